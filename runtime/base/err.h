@@ -28,6 +28,7 @@
     X(ECANCELED, "canceled")                                                                       \
     X(ETIMEDOUT, "timed out")                                                                      \
     X(EBUSY, "busy")                                                                               \
+    X(EAGAIN, "not yet")                                                                           \
     X(ELOCKED, "locked by another process")                                                        \
     X(ECONNECT, "cannot connect")                                                                  \
     X(ECLOSED, "connection closed")                                                                \
