@@ -1,47 +1,30 @@
 # SPDX-License-Identifier: Apache-2.0
 """A real Apache Kafka and a Kafka Streams program beside leat.
 
-The jars come from Maven Central when the benchmark runs: tests/bench/kafka/pom.xml names them and
-compiles StreamsBench.java. Everything is built and kept below build/kafka. Nothing listens beyond
-this machine; what is started is stopped.
+Nothing listens beyond this machine; what is started is stopped.
 """
 import os
 import re
-import shutil
 import socket
 import subprocess
+import sys
 
 from servers import ROOT, Process, free_port
 
-SOURCE = os.path.join(ROOT, "tests/bench/kafka")
-BUILT = os.path.join(ROOT, "build/kafka")
+sys.path.insert(0, ROOT)
+
+from tests.support.kafka_jars import BUILT, CLASSES, JARS, LOGGING, build, why_not
+
+__all__ = ["Kafka", "build", "java", "why_not"]
+
 # What Kafka's own start script gives to the JVM.
 JVM = ("-server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 "
        "-XX:+ExplicitGCInvokesConcurrent -Djava.awt.headless=true -Xmx1G -Xms1G").split()
 API_VERSIONS = b"\0\0\0\x0a\0\x12\0\0\0\0\0\1\xff\xff"
 
 
-def why_not():
-    """What is missing to run it, or None."""
-    for tool in ("java", "mvn"):
-        if shutil.which(tool) is None:
-            return f"there is no {tool}"
-    return None
-
-
-def build():
-    """None, or why it could not be built."""
-    shutil.copytree(SOURCE, BUILT, dirs_exist_ok=True)
-    done = subprocess.run(["mvn", "-q", "package"], cwd=BUILT, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True)
-    lines = [line for line in done.stdout.splitlines() if "ERROR" in line]
-    return None if done.returncode == 0 else "mvn failed: " + (lines or ["?"])[0]
-
-
 def java(*args):
-    classes = os.path.join(BUILT, "target/lib/*") + ":" + os.path.join(BUILT, "target/classes")
-    log = "-Dlog4j2.configurationFile=" + os.path.join(BUILT, "log4j2.properties")
-    return ["java", *JVM, log, "-cp", classes, *args]
+    return ["java", *JVM, LOGGING, "-cp", f"{JARS}:{CLASSES}", *args]
 
 
 class Kafka(Process):

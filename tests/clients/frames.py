@@ -3,7 +3,7 @@
 import subprocess
 
 from tests.clients import install
-from tests.clients.proxy import api_of
+from tests.support.proxy import api_of
 from tests.support.server import ROOT
 from tests.support.wire_schema import Codec
 

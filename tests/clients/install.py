@@ -53,12 +53,10 @@ def python(driver: str, newest: bool) -> list[str]:
 
 
 def kcat(newest: bool) -> list[str]:
-    """The newest librdkafka is the one that comes with confluent-kafka."""
     driver = ["/usr/bin/python3", "-B", str(HERE / "python/drive_kcat.py")]
     if not newest:
         return driver
-    library, = with_newest_clients.environment().glob("lib/*/*/confluent_kafka.libs/librdkafka*")
-    return ["env", f"LD_PRELOAD={library}", *driver]
+    return ["env", f"LD_PRELOAD={with_newest_clients.librdkafka()}", *driver]
 
 
 def node() -> list[str]:

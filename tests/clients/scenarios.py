@@ -107,7 +107,7 @@ def idempotence(stage: Stage) -> None:
     written = ["before:first", "lost:unanswered", "after:last"]
     for offset, pair in enumerate(written):
         if pair.startswith("lost"):
-            stage.proxy.lose_produce_answer()
+            stage.proxy.lose_answer("Produce")
         same("offset", producer("send", "t", 0, pair), [str(offset)])
     tries = sum(b"unanswered" in request for request in stage.proxy.sent(PRODUCE))
     assert tries >= 2, "the record was not sent again"

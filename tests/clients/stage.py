@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Any
 
 from tests.clients.driver import PATIENCE_S, Driver
-from tests.clients.proxy import Proxy
 from tests.support import raw_kafka
+from tests.support.proxy import Proxy
 from tests.support.server import Server
 from tests.support.wire_schema import Codec
 
@@ -50,7 +50,7 @@ class Stage:
     def __init__(self, client: Client):
         self.client = client
         self.server = Server()
-        self.proxy = Proxy(self.server.kafka_port)
+        self.proxy = Proxy(self.server.address, records=True)
         self.address = self.proxy.address
         self.server.args += ["--kafka-advertise", self.address]
         self.folder = Path(self.server.folder)

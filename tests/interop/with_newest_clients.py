@@ -35,6 +35,12 @@ def environment() -> Path:
     return where
 
 
+def librdkafka() -> Path:
+    """The newest librdkafka is the one that comes with confluent-kafka."""
+    library, = environment().glob("lib/*/*/confluent_kafka.libs/librdkafka*")
+    return library
+
+
 if __name__ == "__main__":
     if len(sys.argv) < 2:
         sys.exit("usage: with_newest_clients.py SCRIPT [ARGUMENT...]")

@@ -1,0 +1,7 @@
+# Jobs on an external cluster. Here the cluster is a second leat; tests/cluster/long runs the same
+# scripts against Apache Kafka and with the newest librdkafka.
+
+# leat_cluster_test(name script argument...)
+function(leat_cluster_test name script)
+    leat_outside_test(cluster_${name} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
+endfunction()

@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Apache Kafka's jars, for tests and benchmarks.
+
+Maven fetches what tests/bench/kafka/pom.xml names and compiles the benchmark's programs. All of it
+is kept in build/kafka, or in the folder that LEAT_KAFKA_JARS names.
+"""
+import fcntl
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+SOURCE = ROOT / "tests/bench/kafka"
+BUILT = Path(os.environ.get("LEAT_KAFKA_JARS", ROOT / "build/kafka")).resolve()
+JARS, CLASSES = BUILT / "target/lib/*", BUILT / "target/classes"
+LOGGING = f"-Dlog4j2.configurationFile={SOURCE}/log4j2.properties"
+
+
+def why_not() -> str | None:
+    """What is missing to run Kafka, or None."""
+    for tool in ("java", "mvn"):
+        if shutil.which(tool) is None:
+            return f"there is no {tool}"
+    return None
+
+
+def build(programs: bool = True) -> str | None:
+    """None, or why it could not be built. Without `programs`, the jars of an earlier run do."""
+    BUILT.mkdir(parents=True, exist_ok=True)
+    pom, fetched = (SOURCE / "pom.xml").read_text(), BUILT / "fetched.xml"
+    with open(BUILT / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if fetched.exists() and fetched.read_text() != pom:
+            fetched.unlink()
+            shutil.rmtree(BUILT / "target")
+        if fetched.exists() and not programs:
+            return None
+        shutil.copytree(SOURCE, BUILT, dirs_exist_ok=True)
+        done = subprocess.run(["mvn", "-q", "package"], cwd=BUILT, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True)
+        if done.returncode != 0:
+            errors = (line for line in done.stdout.splitlines() if "ERROR" in line)
+            return "mvn failed: " + next(errors, "?")
+        fetched.write_text(pom)
+    return None
