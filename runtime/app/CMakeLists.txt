@@ -19,6 +19,7 @@ leat_layer(app
         admin.c
         answer_print.c
         cell.c
+        client_options.c
         cmd_check.c
         cmd_consume.c
         cmd_dlq.c

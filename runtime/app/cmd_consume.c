@@ -68,7 +68,7 @@ struct consume {
 static int open_consumer(const struct consume *c, bool uncommitted, struct kafka_client **out,
                          struct err *e)
 {
-    struct kafka_options o = {.brokers = args_get(c->args, "--brokers", "127.0.0.1:9092"),
+    struct kafka_options o = {.access.brokers = args_get(c->args, "--brokers", "127.0.0.1:9092"),
                               .role = KAFKA_CONSUMER,
                               .uncommitted = uncommitted,
                               .wait_ms = c->wait_ms,

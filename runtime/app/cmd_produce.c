@@ -344,10 +344,11 @@ static int parse_options(struct produce *p, struct err *e)
         args_int(p->args, "--skip", 0, INT64_MAX, &p->skip, e) != 0 ||
         args_int(p->args, "--timeout", 1, 86400, &seconds, e) != 0)
         return e->code;
-    p->kafka = (struct kafka_options){.brokers = args_get(p->args, "--brokers", "127.0.0.1:9092"),
-                                      .role = KAFKA_PRODUCER,
-                                      .wait_ms = seconds * 1000,
-                                      .stop = p->kafka.stop};
+    p->kafka =
+        (struct kafka_options){.access.brokers = args_get(p->args, "--brokers", "127.0.0.1:9092"),
+                               .role = KAFKA_PRODUCER,
+                               .wait_ms = seconds * 1000,
+                               .stop = p->kafka.stop};
     p->wait = (struct produce_wait){.data_dir = args_get(p->args, "--data", "data"),
                                     .standstill_ms = seconds * 1000,
                                     .stop = p->kafka.stop};

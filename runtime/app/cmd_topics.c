@@ -3,6 +3,7 @@
 // leat topics: list, create, change settings, delete; on any Kafka cluster.
 #include <stdio.h>
 
+#include "runtime/app/client_options.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/terminal.h"
 #include "runtime/base/datetime.h"
@@ -364,6 +365,8 @@ static int topics_run(struct args *a)
     bool is_describe = verb != NULL && strcmp(verb, "describe") == 0 && a->n_positional == 2;
     struct kafka_client *c = NULL;
     struct err e = {0};
+    struct kafka_access access = {.brokers = "127.0.0.1:9092"};
+    struct arena arena;
     int64_t seconds = 0;
     int rc;
 
@@ -374,15 +377,17 @@ static int topics_run(struct args *a)
                            "unexpected argument \"%s\": only create, describe, settings, set and "
                            "delete take a topic",
                            a->positional[1]);
+    arena_init(&arena);
     rc = args_int(a, "--timeout", 1, 86400, &seconds, &e);
     if (rc == 0)
-        rc = kafka_open(
-            &c,
-            &(struct kafka_options){.brokers = args_get(a, "--brokers", "127.0.0.1:9092"),
-                                    .role = KAFKA_PRODUCER,
-                                    .uncommitted = true,
-                                    .wait_ms = seconds * 1000},
-            &e);
+        rc = client_options(a, "--brokers", &arena, &access, &e);
+    if (rc == 0)
+        rc = kafka_open(&c,
+                        &(struct kafka_options){.access = access,
+                                                .role = KAFKA_PRODUCER,
+                                                .uncommitted = true,
+                                                .wait_ms = seconds * 1000},
+                        &e);
     if (rc == 0)
         rc = is_create     ? create(a, c, a->positional[1], &e)
              : is_delete   ? drop(a, c, a->positional[1], &e)
@@ -393,6 +398,7 @@ static int topics_run(struct args *a)
     if (rc == 0 && !is_create && !is_set)
         note_ignored_options(a);
     kafka_close(c);
+    arena_deinit(&arena);
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
 }
 
@@ -412,6 +418,7 @@ const struct command command_topics = {
                 "  leat topics delete telemetry",
     .max_positional = 2,
     .options = {{"--brokers", 'b', "HOST:PORT", "the cluster (127.0.0.1:9092)"},
+                CLIENT_OPTIONS,
                 {"--partitions", 'p', "N", "create, set: number of partitions (1)"},
                 {"--retention", 0, "TIME", "create, set: how long records are kept: 30d, forever"},
                 {"--compact", 0, NULL, "create, set: keep the newest record of each key"},

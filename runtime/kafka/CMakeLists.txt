@@ -1,9 +1,14 @@
 leat_layer(kafka
     SOURCES
+        access.c
         client.c
+        client_file.c
+        conf.c
+        conf_trouble.c
         consume.c
         ledger.c
         produce.c
+        property.c
         rdk.c
         reach.c
         settings.c

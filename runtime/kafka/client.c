@@ -5,7 +5,7 @@
 
 #include "runtime/base/clock.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/trace.h"
+#include "runtime/kafka/conf.h"
 #include "runtime/kafka/handle.h"
 
 int kafka_error(const struct kafka_client *c, rd_kafka_resp_err_t code, const char *text,
@@ -14,15 +14,14 @@ int kafka_error(const struct kafka_client *c, rd_kafka_resp_err_t code, const ch
     const char *detail = strstr(text, " (after "); // for who looks into librdkafka
     int n = detail != NULL ? (int)(detail - text) : (int)strlen(text);
 
-    switch (code) {
-    case RD_KAFKA_RESP_ERR__TRANSPORT:
-    case RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN:
-    case RD_KAFKA_RESP_ERR__TIMED_OUT:
-    case RD_KAFKA_RESP_ERR__MSG_TIMED_OUT:
-    case RD_KAFKA_RESP_ERR__RESOLVE:
+    if (kafka_security_trouble(&c->access, code, text, e) != 0)
+        return LEAT_ECONNECT;
+    if (code == RD_KAFKA_RESP_ERR__MSG_TIMED_OUT ||
+        kafka_connect_trouble(&c->access, code, text, NULL) != 0)
         return err_set(e, LEAT_ECONNECT,
                        "cannot reach a Kafka broker at %s (%.*s); is the server running?",
-                       c->brokers, n, text);
+                       c->access.brokers, n, text);
+    switch (code) {
     case RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART:
     case RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC:
     case RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION:
@@ -62,7 +61,7 @@ static void on_log(const rd_kafka_t *rk, int level, const char *facility, const 
 
     if (c != NULL && strcmp(facility, "MSGSET") == 0)
         note_refusal(c, text);
-    trace(level <= 3 ? TRACE_INFO : TRACE_DEBUG, "librdkafka", "%s: %s", facility, text);
+    kafka_conf_log(rk, level, facility, text);
 }
 
 // All of them are told to be passing but a fatal one. The last reason stays until a broker answers.
@@ -80,13 +79,9 @@ static void on_error(rd_kafka_t *rk, int code, const char *reason, void *opaque)
 
 // --- settings ---
 
-struct setting {
-    const char *name, *value;
-};
-
 // Nothing times out by itself: a slow broker takes as long as it takes, and whether it goes on is
 // looked at in produce.c. The queue holds what a second sends, not a gigabyte of a file.
-static const struct setting producer_settings[] = {
+static const struct kafka_property producer_settings[] = {
     {"enable.idempotence", "true"},
     {"linger.ms", "5"},
     {"message.max.bytes", "1000000000"}, // the topic has a limit
@@ -97,9 +92,10 @@ static const struct setting producer_settings[] = {
     {"partitioner", "murmur2_random"},
     {"topic.metadata.propagation.max.ms", "5000"},
     {"debug", "msg"}, // for note_refusal
+    {NULL, NULL},
 };
 
-static const struct setting consumer_settings[] = {
+static const struct kafka_property consumer_settings[] = {
     {"group.id", "leat-consume"},
     {"enable.auto.commit", "false"},
     {"enable.auto.offset.store", "false"},
@@ -109,54 +105,33 @@ static const struct setting consumer_settings[] = {
     {"socket.timeout.ms", "10000"},
     {"enable.partition.eof", "true"},
     {"check.crcs", "true"},
+    {NULL, NULL},
 };
 
-static const struct setting common_settings[] = {
-    {"reconnect.backoff.ms", "50"},
-    {"reconnect.backoff.max.ms", "1000"},
-};
-
-static int set_all(struct kafka_client *c, rd_kafka_conf_t *conf, const struct setting *s, size_t n,
-                   struct err *e)
-{
-    char text[256];
-
-    for (size_t i = 0; i < n; i++)
-        if (c->rdk.rd_kafka_conf_set(conf, s[i].name, s[i].value, text, sizeof text) !=
-            RD_KAFKA_CONF_OK)
-            return err_set(e, LEAT_EUNSUPPORTED, "librdkafka: %s", text);
-    return 0;
-}
-
-static int configure(struct kafka_client *c, rd_kafka_conf_t *conf, const struct kafka_options *o,
+static int configure(struct kafka_client *c, const struct kafka_options *o, rd_kafka_conf_t **out,
                      struct err *e)
 {
     bool produces = o->role == KAFKA_PRODUCER;
-    char text[256], bytes[32];
-    struct setting batch = {"batch.size", bytes};
-    struct setting isolation = {"isolation.level",
-                                o->uncommitted ? "read_uncommitted" : "read_committed"};
+    char bytes[32];
+    const struct kafka_property fixed[] = {
+        {"isolation.level", o->uncommitted ? "read_uncommitted" : "read_committed"},
+        {"batch.size", bytes},
+        {NULL, NULL},
+    };
     int rc;
 
     snprintf(bytes, sizeof bytes, "%lld",
              (long long)(o->batch_bytes > 0 ? o->batch_bytes : KAFKA_BATCH_BYTES));
-    if (c->rdk.rd_kafka_conf_set(conf, "bootstrap.servers", c->brokers, text, sizeof text) !=
-        RD_KAFKA_CONF_OK)
-        return err_set(e, LEAT_EINVAL, "--brokers %s: %s", c->brokers, text);
-    rc = set_all(c, conf, common_settings, ARRAY_LEN(common_settings), e);
-    if (rc == 0)
-        rc = set_all(c, conf, &isolation, 1, e);
-    if (rc == 0 && produces)
-        rc = set_all(c, conf, &batch, 1, e);
-    if (rc == 0)
-        rc = produces ? set_all(c, conf, producer_settings, ARRAY_LEN(producer_settings), e)
-                      : set_all(c, conf, consumer_settings, ARRAY_LEN(consumer_settings), e);
-    c->rdk.rd_kafka_conf_set_opaque(conf, c);
-    c->rdk.rd_kafka_conf_set_log_cb(conf, on_log);
-    c->rdk.rd_kafka_conf_set_error_cb(conf, on_error);
+    rc = kafka_conf_new(&c->rdk, &c->access, produces ? producer_settings : consumer_settings,
+                        fixed, out, e);
+    if (rc != 0)
+        return rc;
+    c->rdk.rd_kafka_conf_set_opaque(*out, c);
+    c->rdk.rd_kafka_conf_set_log_cb(*out, on_log);
+    c->rdk.rd_kafka_conf_set_error_cb(*out, on_error);
     if (produces)
-        c->rdk.rd_kafka_conf_set_dr_msg_cb(conf, kafka_delivered);
-    return rc;
+        c->rdk.rd_kafka_conf_set_dr_msg_cb(*out, kafka_delivered);
+    return 0;
 }
 
 // --- life ---
@@ -224,19 +199,17 @@ int kafka_gone(struct kafka_client *c, struct err *e)
 
 static int make_handle(struct kafka_client *c, const struct kafka_options *o, struct err *e)
 {
-    rd_kafka_conf_t *conf = c->rdk.rd_kafka_conf_new();
-    int rc = configure(c, conf, o, e);
+    rd_kafka_conf_t *conf;
+    int rc = configure(c, o, &conf, e);
     char text[256];
 
-    if (rc == 0)
-        c->rk =
-            c->rdk.rd_kafka_new(o->role == KAFKA_PRODUCER ? RD_KAFKA_PRODUCER : RD_KAFKA_CONSUMER,
-                                conf, text, sizeof text);
-    if (rc == 0 && c->rk == NULL)
-        rc = err_set(e, LEAT_EIO, "librdkafka: %s", text);
-    if (rc != 0) {
-        c->rdk.rd_kafka_conf_destroy(conf);
+    if (rc != 0)
         return rc;
+    c->rk = c->rdk.rd_kafka_new(o->role == KAFKA_PRODUCER ? RD_KAFKA_PRODUCER : RD_KAFKA_CONSUMER,
+                                conf, text, sizeof text);
+    if (c->rk == NULL) {
+        c->rdk.rd_kafka_conf_destroy(conf);
+        return err_set(e, LEAT_EIO, "librdkafka: %s", text);
     }
     if (o->role == KAFKA_CONSUMER) {
         c->rdk.rd_kafka_poll_set_consumer(c->rk);
@@ -251,7 +224,7 @@ int kafka_open(struct kafka_client **out, const struct kafka_options *o, struct 
     int rc;
 
     c->clock = clock_system();
-    c->brokers = heap_strdup(o->brokers);
+    c->access = o->access;
     c->wait_ms = o->wait_ms;
     c->stop = o->stop;
     c->failed = -1;
@@ -295,6 +268,5 @@ void kafka_close(struct kafka_client *c)
     pthread_mutex_destroy(&c->refusal_lock);
     ledger_deinit(&c->ledger);
     heap_free(c->acks);
-    heap_free(c->brokers);
     heap_free(c);
 }

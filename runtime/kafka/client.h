@@ -7,6 +7,7 @@
 
 #include <stdatomic.h>
 
+#include "runtime/kafka/access.h"
 #include "runtime/record/event.h"
 
 struct kafka_client;
@@ -16,7 +17,7 @@ enum { KAFKA_BATCH_BYTES = 1000000 }; // what a producer sends at once
 enum kafka_role { KAFKA_PRODUCER, KAFKA_CONSUMER };
 
 struct kafka_options {
-    const char *brokers; // "host:port,host:port"
+    struct kafka_access access; // what it points to must outlive the client
     enum kafka_role role;
     bool uncommitted; // partitions end at the high watermark, and not before an open transaction
     // How long to wait for a server. 0: about a second when the connection is refused, 10 seconds

@@ -27,7 +27,7 @@ struct kafka_client {
     struct rdk rdk;
     struct clock *clock; // measures how long a producer has had no answer
     rd_kafka_t *rk;
-    char *brokers;
+    struct kafka_access access;
     int64_t wait_ms;
     const atomic_bool *stop;
     struct err gone; // why no broker can be reached; code 0 while one can

@@ -106,7 +106,7 @@ static int check_progress(struct kafka_client *c, struct err *e)
         err_set(&c->delivery, LEAT_ENOTFOUND, "%s", c->refusal);
     else if (c->refusal[0] != 0)
         err_set(&c->delivery, LEAT_EIO, "the broker at %s has taken nothing for %lld s: %s%s",
-                c->brokers, (long long)silent_ms / 1000, c->refusal,
+                c->access.brokers, (long long)silent_ms / 1000, c->refusal,
                 strstr(c->refusal, "Disk error") != NULL
                     ? " (its disk is full or failing, or the partition is damaged and read-only: "
                       "`leat status` or the broker's log says which)"
@@ -116,7 +116,7 @@ static int check_progress(struct kafka_client *c, struct err *e)
         c->delivery = c->gone;
     if (c->delivery.code == 0)
         err_set(&c->delivery, LEAT_ECONNECT, "the broker at %s has not answered for %lld s",
-                c->brokers, (long long)silent_ms / 1000);
+                c->access.brokers, (long long)silent_ms / 1000);
     return err_set(e, c->delivery.code, "%s", c->delivery.text);
 }
 

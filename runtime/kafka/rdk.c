@@ -2,16 +2,20 @@
 #include "runtime/kafka/rdk.h"
 
 #include <dlfcn.h>
+#include <stdbool.h>
+#include <stdlib.h>
 #include <string.h>
 
-static int resolve(struct rdk *r, const char *name, void *slot, struct err *e)
+#define WHAT_TO_INSTALL                                                                            \
+    "on Debian: apt-get install librdkafka1, or name a file of version 2.0 or newer in "           \
+    "LEAT_RDKAFKA"
+
+static bool resolve(struct rdk *r, const char *name, void *slot)
 {
     void *f = dlsym(r->library, name);
 
-    if (f == NULL)
-        return err_set(e, LEAT_EUNSUPPORTED, "librdkafka is too old: it has no %s", name);
     memcpy(slot, &f, sizeof f);
-    return 0;
+    return f != NULL;
 }
 
 // The library is loaded once for the process, and so is this.
@@ -22,21 +26,42 @@ void *rdk_opaque(const rd_kafka_t *rk)
     return opaque_of(rk);
 }
 
-int rdk_load(struct rdk *r, struct err *e)
+static int open_library(struct rdk *r, struct err *e)
 {
-    int rc;
+    const char *path = getenv("LEAT_RDKAFKA");
+    bool named = path != NULL && path[0] != 0;
 
-    r->library = dlopen("librdkafka.so.1", RTLD_NOW | RTLD_LOCAL);
+    r->library = dlopen(named ? path : "librdkafka.so.1", RTLD_NOW | RTLD_LOCAL);
+    if (r->library == NULL && named)
+        return err_set(e, LEAT_EUNSUPPORTED, "cannot load the librdkafka of LEAT_RDKAFKA: %s",
+                       dlerror());
     if (r->library == NULL)
         return err_set(e, LEAT_EUNSUPPORTED,
-                       "this command speaks Kafka through librdkafka, which is not installed; on "
-                       "Debian: apt-get install librdkafka1");
-#define X(name)                                                                                    \
-    rc = resolve(r, #name, &r->name, e);                                                           \
-    if (rc != 0)                                                                                   \
+                       "this command speaks Kafka through librdkafka, which is not "
+                       "installed; " WHAT_TO_INSTALL);
+    if (dlsym(r->library, "rd_kafka_version_str") == NULL)
+        return err_set(e, LEAT_EUNSUPPORTED, "the file that LEAT_RDKAFKA names is not librdkafka");
+    return 0;
+}
+
+int rdk_load(struct rdk *r, struct err *e)
+{
+    const char *missing = NULL;
+    int rc = open_library(r, e);
+
+    if (rc != 0)
         return rc;
+#define X(name) missing = resolve(r, #name, &r->name) ? missing : #name;
     RDK_FUNCTIONS(X)
 #undef X
+#define X(result, name, parameters) resolve(r, #name, &r->name);
+    RDK_OPTIONAL(X)
+#undef X
+    if (missing != NULL)
+        return err_set(e, LEAT_EUNSUPPORTED,
+                       "librdkafka %s is too old: it has no %s; " WHAT_TO_INSTALL,
+                       r->rd_kafka_version_str(), missing);
+    r->version = r->rd_kafka_version() & ~0xff; // the last byte counts release candidates
     opaque_of = r->rd_kafka_opaque;
     return 0;
 }

@@ -11,6 +11,8 @@
 #include "runtime/base/err.h"
 
 #define RDK_FUNCTIONS(X)                                                                           \
+    X(rd_kafka_version)                                                                            \
+    X(rd_kafka_version_str)                                                                        \
     X(rd_kafka_conf_new)                                                                           \
     X(rd_kafka_conf_destroy)                                                                       \
     X(rd_kafka_conf_set)                                                                           \
@@ -86,14 +88,28 @@
     X(rd_kafka_event_DescribeConfigs_result)                                                       \
     X(rd_kafka_DescribeConfigs_result_resources)
 
+// Functions of versions after 2.0, which are NULL where the library lacks them. Their types are
+// spelled out, since the header that leat is built with may lack them too: X(result, name,
+// parameters).
+#define RDK_OPTIONAL(X)                                                                            \
+    X(int32_t, rd_kafka_message_leader_epoch, (const rd_kafka_message_t *))                        \
+    X(void, rd_kafka_topic_partition_set_leader_epoch, (rd_kafka_topic_partition_t *, int32_t))
+
+#define RDK_VERSION(major, minor, patch) ((major) << 24 | (minor) << 16 | (patch) << 8)
+
 struct rdk {
     void *library;
+    int version; // the version of the library that is loaded, as RDK_VERSION makes it
 #define X(name) __typeof__(name) *name;
     RDK_FUNCTIONS(X)
 #undef X
+#define X(result, name, parameters) __typeof__(result parameters) *name;
+    RDK_OPTIONAL(X)
+#undef X
 };
 
-// Loads the library into `r`; LEAT_EUNSUPPORTED with the package to install when it is missing.
+// Loads the system's library into `r`, or the file that the variable LEAT_RDKAFKA names.
+// LEAT_EUNSUPPORTED, with what to install, when it is missing or too old.
 int rdk_load(struct rdk *r, struct err *e) LEAT_CHECKED;
 // rd_kafka_opaque for the callback that gets nothing but the handle.
 void *rdk_opaque(const rd_kafka_t *rk);

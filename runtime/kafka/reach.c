@@ -73,7 +73,7 @@ static int try_all(struct kafka_client *c, const struct rd_kafka_metadata *md, s
         struct address told = address_text(b->host, b->port);
         // It has just answered there.
         const char *reason =
-            strcmp(told.text, c->brokers) == 0 ? NULL : try_broker(c, b->host, b->port);
+            strcmp(told.text, c->access.brokers) == 0 ? NULL : try_broker(c, b->host, b->port);
         if (reason == NULL)
             return 0;
         if (why == NULL) {
@@ -87,7 +87,7 @@ static int try_all(struct kafka_client *c, const struct rd_kafka_metadata *md, s
                    "%s answers, but sends clients on to %s%s, which cannot be reached from here "
                    "(%s); the server's --kafka-advertise says where clients are sent "
                    "(advertised.listeners in Apache Kafka)",
-                   c->brokers, first.text, md->broker_cnt > 1 ? " and others" : "", why);
+                   c->access.brokers, first.text, md->broker_cnt > 1 ? " and others" : "", why);
 }
 
 int kafka_reach(struct kafka_client *c, struct err *e)

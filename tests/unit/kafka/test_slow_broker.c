@@ -68,7 +68,7 @@ static int set_up(void **state)
                                        .clock = &fx->clock.base,
                                        .rk = (rd_kafka_t *)fx,
                                        .topic = (rd_kafka_topic_t *)fx,
-                                       .brokers = heap_strdup("slow:1"),
+                                       .access.brokers = "slow:1",
                                        .failed = -1};
     ledger_init(&fx->client.ledger);
     return pthread_mutex_init(&fx->client.refusal_lock, NULL);
@@ -81,7 +81,6 @@ static int tear_down(void **state)
     pthread_mutex_destroy(&fx->client.refusal_lock);
     ledger_deinit(&fx->client.ledger);
     heap_free(fx->client.acks);
-    heap_free(fx->client.brokers);
     heap_free(fx);
     return 0;
 }

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What every librdkafka client of leat has in common: how it is configured, and how its troubles
+// with getting into the cluster are put into words.
+#ifndef LEAT_KAFKA_CONF_H
+#define LEAT_KAFKA_CONF_H
+
+#include "runtime/kafka/access.h"
+#include "runtime/kafka/rdk.h"
+
+// Makes a configuration from the settings common to all clients, then `defaults` (skipped where the
+// library lacks them), then the user's properties, then `fixed`. Each list ends with a NULL name,
+// or is NULL. The log goes to kafka_conf_log. The caller hands the result to rd_kafka_new.
+int kafka_conf_new(const struct rdk *r, const struct kafka_access *access,
+                   const struct kafka_property *defaults, const struct kafka_property *fixed,
+                   rd_kafka_conf_t **out, struct err *e) LEAT_CHECKED;
+// Traces a line of the library's log at debug level, unless it may hold a secret.
+void kafka_conf_log(const rd_kafka_t *rk, int level, const char *facility, const char *text);
+
+// LEAT_ECONNECT and a sentence that names the cause, if `code` is about connecting or logging in;
+// else 0. `reason` is the text that came with the code. The cause is only ever in the error
+// callback's reason: keep that sentence when _ALL_BROKERS_DOWN or a timeout follows it.
+int kafka_connect_trouble(const struct kafka_access *access, rd_kafka_resp_err_t code,
+                          const char *reason, struct err *e);
+// As kafka_connect_trouble, but 0 unless the cause lies in TLS or in the login.
+int kafka_security_trouble(const struct kafka_access *access, rd_kafka_resp_err_t code,
+                           const char *reason, struct err *e);
+
+#endif
