@@ -6,6 +6,10 @@ leat_layer(kafka
         conf.c
         conf_trouble.c
         consume.c
+        external/admin.c
+        external/attendant.c
+        external/bell.c
+        external/line.c
         ledger.c
         produce.c
         property.c

@@ -36,6 +36,13 @@
     X(rd_kafka_topic_partition_list_new)                                                           \
     X(rd_kafka_topic_partition_list_destroy)                                                       \
     X(rd_kafka_topic_partition_list_add)                                                           \
+    X(rd_kafka_AdminOptions_destroy)                                                               \
+    X(rd_kafka_AdminOptions_new)                                                                   \
+    X(rd_kafka_AdminOptions_set_request_timeout)                                                   \
+    X(rd_kafka_clusterid)                                                                          \
+    X(rd_kafka_destroy_flags)                                                                      \
+    X(rd_kafka_error_code)                                                                         \
+    X(rd_kafka_mem_free)                                                                           \
     X(rd_kafka_assign)                                                                             \
     X(rd_kafka_poll_set_consumer)                                                                  \
     X(rd_kafka_consumer_poll)                                                                      \
@@ -88,10 +95,28 @@
     X(rd_kafka_event_DescribeConfigs_result)                                                       \
     X(rd_kafka_DescribeConfigs_result_resources)
 
+struct rd_kafka_TopicCollection_s;
+struct rd_kafka_TopicDescription_s;
+struct rd_kafka_Uuid_s;
+
 // Functions of versions after 2.0, which are NULL where the library lacks them. Their types are
 // spelled out, since the header that leat is built with may lack them too: X(result, name,
 // parameters).
 #define RDK_OPTIONAL(X)                                                                            \
+    X(struct rd_kafka_TopicCollection_s *, rd_kafka_TopicCollection_of_topic_names,                \
+      (const char **, size_t))                                                                     \
+    X(void, rd_kafka_TopicCollection_destroy, (struct rd_kafka_TopicCollection_s *))               \
+    X(void, rd_kafka_DescribeTopics,                                                               \
+      (rd_kafka_t *, const struct rd_kafka_TopicCollection_s *, const rd_kafka_AdminOptions_t *,   \
+       rd_kafka_queue_t *))                                                                        \
+    X(const struct rd_kafka_TopicDescription_s **, rd_kafka_DescribeTopics_result_topics,          \
+      (const rd_kafka_event_t *, size_t *))                                                        \
+    X(const rd_kafka_error_t *, rd_kafka_TopicDescription_error,                                   \
+      (const struct rd_kafka_TopicDescription_s *))                                                \
+    X(const struct rd_kafka_Uuid_s *, rd_kafka_TopicDescription_topic_id,                          \
+      (const struct rd_kafka_TopicDescription_s *))                                                \
+    X(int64_t, rd_kafka_Uuid_most_significant_bits, (const struct rd_kafka_Uuid_s *))              \
+    X(int64_t, rd_kafka_Uuid_least_significant_bits, (const struct rd_kafka_Uuid_s *))             \
     X(int32_t, rd_kafka_message_leader_epoch, (const rd_kafka_message_t *))                        \
     X(void, rd_kafka_topic_partition_set_leader_epoch, (rd_kafka_topic_partition_t *, int32_t))
 

@@ -1,3 +1,5 @@
+leat_test(attendant SOURCES test_attendant.c USES kafka)
+target_include_directories(test_attendant PRIVATE ${RDKAFKA_INCLUDE_DIRS})
 leat_test(kafka SOURCES test_ledger.c USES kafka)
 leat_test(slow_broker SOURCES test_slow_broker.c USES kafka)
 target_include_directories(test_slow_broker PRIVATE ${RDKAFKA_INCLUDE_DIRS})

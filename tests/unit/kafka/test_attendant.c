@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A cluster that is away keeps nobody waiting, and the status says why it cannot be reached.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <cmocka.h>
+
+#include <arpa/inet.h>
+#include <unistd.h>
+
+#include "runtime/kafka/external/admin.h"
+#include "runtime/kafka/external/attendant.h"
+#include "runtime/kafka/external/bell.h"
+#include "runtime/kafka/external/line.h"
+
+// Takes a port and does not listen on it.
+static int given_closed_port(char *address, size_t n)
+{
+    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t size = sizeof at;
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+
+    assert_int_equal(bind(fd, (struct sockaddr *)&at, size), 0);
+    assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &size), 0);
+    snprintf(address, n, "127.0.0.1:%d", ntohs(at.sin_port));
+    return fd;
+}
+
+static void a_cluster_that_is_away_is_named(void **state)
+{
+    char address[32];
+    int fd = given_closed_port(address, sizeof address);
+    struct external_config config = {.access.brokers = address, .prefix = "leat"};
+    struct external_topic_wish wish = {.name = "t"};
+    struct external_status status = {0};
+    struct source_topic topic;
+    struct external *x;
+    struct bell pause;
+
+    (void)state;
+    bell_init(&pause);
+    bell_ring(&pause);
+    assert_int_equal(external_open(&x, &config, NULL), 0);
+    while (status.why[0] == 0 && bell_wait(&pause, 20))
+        external_status(x, &status);
+    assert_false(status.heard);
+    assert_non_null(strstr(status.why, address));
+    assert_non_null(strstr(status.why, "since"));
+
+    struct line l = {.rdk = external_rdk(x), .access = &external_config_of(x)->access};
+    assert_int_equal(line_open(&l, NULL, NULL, NULL), 0);
+    assert_int_equal(external_describe(l.rdk, l.rk, "t", 10, &topic, NULL), LEAT_ECONNECT);
+    assert_int_equal(external_create(l.rdk, l.rk, &wish, 10, NULL), LEAT_ECONNECT);
+    line_close(&l);
+    external_close(x);
+    bell_deinit(&pause);
+    close(fd);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_cluster_that_is_away_is_named)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
