@@ -220,6 +220,7 @@ void outbox_undo(struct jobfile *jf, size_t n_added);
 int outbox_add(struct store *s, struct outbox_row *r, struct err *e);
 int outbox_last(struct store *s, struct uuid topic_id, int32_t partition, int64_t *seq,
                 int64_t *batch_no, struct err *e);
+struct publisher_mark *outbox_marks(struct store *s, size_t *n);
 int outbox_scan(struct store *s, int64_t after, int max,
                 int (*each)(void *arg, const struct outbox_row *r), void *arg, struct err *e);
 int outbox_mark(struct store *s, struct uuid topic_id, int32_t partition, int64_t seq,

@@ -435,6 +435,24 @@ int outbox_last(struct store *store, struct uuid topic_id, int32_t partition, in
     return 0;
 }
 
+struct publisher_mark *outbox_marks(struct store *store, size_t *n)
+{
+    const struct jobfile *jf = jobfile_of(store);
+    struct publisher_mark *marks = heap_alloc((jf->n_marks + 1) * sizeof *marks);
+
+    ASSERT(!jf->in_step);
+    for (size_t i = 0; i < jf->n_marks; i++) {
+        const struct jf_mark *m = jf->mark_list[i];
+        marks[i] = (struct publisher_mark){.topic = m->topic,
+                                           .id = m->topic_id,
+                                           .partition = m->partition,
+                                           .published = m->published_seq + 1,
+                                           .made = m->next_seq};
+    }
+    *n = jf->n_marks;
+    return marks;
+}
+
 static struct outbox_row read_row(struct db_stmt *s)
 {
     return (struct outbox_row){

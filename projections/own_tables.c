@@ -169,8 +169,10 @@ static const struct own_column rulings[] = {
     {"id", "INTEGER", "PRIMARY KEY", "The number of the decision."},
     {"at", "INTEGER", "NOT NULL", "When the decision was recorded, in milliseconds since 1970."},
     {"what", "TEXT", "NOT NULL",
-     "`resume` for an input; `send` or `drop` for records that wait for a deleted topic."},
-    {"topic", "TEXT", "NOT NULL", "The input or output that the decision is about."},
+     "`resume` for an input; `send` or `drop` for records that wait for a deleted topic; "
+     "`accept` for progress on an external cluster that does not fit the file."},
+    {"topic", "TEXT", "NOT NULL",
+     "The input or output that the decision is about; `*` for `accept`."},
     {"from_offset", "INTEGER", "",
      "For `resume`, the offset at which to go on: -2 for the end, null for wherever the job can."},
     {"reason", "TEXT", "NOT NULL", "The reason that the person gave."},

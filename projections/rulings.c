@@ -14,8 +14,7 @@
 #include "projections/jobfile_internal.h"
 #include "runtime/base/heap.h"
 
-static const char *const kinds[] = {
-    [RULING_RESUME] = "resume", [RULING_SEND] = "send", [RULING_DROP] = "drop"};
+static const char *const kinds[] = {RULING_WORDS};
 
 static int drop_open(struct jobfile *jf, const struct ruling *r, struct err *e)
 {
@@ -73,7 +72,8 @@ int ruling_get(struct store *store, bool output, const char *topic, struct rulin
                !bytes_eq_str(db_column_text(s, 1), kinds[out->kind]))
             out->kind++;
         if (out->kind == ARRAY_LEN(kinds))
-            rc = err_set(e, LEAT_ECORRUPT, "row %lld of _leat_rulings is not resume, send or drop",
+            rc = err_set(e, LEAT_ECORRUPT,
+                         "row %lld of _leat_rulings is not resume, send, drop or accept",
                          (long long)out->id);
     }
     db_reset(s);

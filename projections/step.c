@@ -328,6 +328,7 @@ const struct store_ops jobfile_store_ops = {
     .outbox_last = outbox_last,
     .outbox_scan = outbox_scan,
     .outbox_mark = outbox_mark,
+    .outbox_marks = outbox_marks,
     .outbox_earlier = outbox_earlier,
     .outbox_readdress = outbox_readdress,
     .ruling_add = ruling_add,

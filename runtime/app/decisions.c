@@ -6,8 +6,7 @@
 static const char *const kinds[] = {
     [DECISION_RETRY] = "retry", [DECISION_SKIP] = "skip", [DECISION_EDIT] = "edit"};
 
-static const char *const rulings[] = {
-    [RULING_RESUME] = "resume", [RULING_SEND] = "send", [RULING_DROP] = "drop"};
+static const char *const rulings[] = {RULING_WORDS};
 
 static void write_member(const char *name, struct bytes text, struct buf *json)
 {

@@ -11,8 +11,7 @@
 #include "runtime/base/clock.h"
 #include "runtime/record/value.h"
 
-static const char *const words[] = {
-    [RULING_RESUME] = "resume", [RULING_SEND] = "send", [RULING_DROP] = "drop"};
+static const char *const words[] = {RULING_WORDS};
 
 bool rule_add(struct rule *r, struct arena *a, const char *topic)
 {
@@ -96,10 +95,11 @@ static void print_json(const struct rule *r, struct dlq *d)
 
 static void print_text(const struct rule *r, struct dlq *d)
 {
-    static const char *const what[] = {[RULING_RESUME] = "%s: the job goes on with what is there",
-                                       [RULING_SEND] =
-                                           "%s: what waits goes to the topic that has the name now",
-                                       [RULING_DROP] = "%s: what waits is dropped"};
+    static const char *const what[] = {
+        [RULING_RESUME] = "%s: the job goes on with what is there",
+        [RULING_SEND] = "%s: what waits goes to the topic that has the name now",
+        [RULING_DROP] = "%s: what waits is dropped",
+        [RULING_ACCEPT] = "%s: publishing goes on with what the job's file knows"};
 
     for (size_t i = 0; i < r->n; i++) {
         printf(what[r->kind], r->topics[i]);

@@ -1,5 +1,6 @@
 leat_layer(engine
     SOURCES
+        claim.c
         compacted.c
         dead_letter.c
         decision.c

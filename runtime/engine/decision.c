@@ -106,6 +106,8 @@ static int rule(struct store *s, const struct ruling *ruling, struct err *e)
 
     if (r.reason.n == 0)
         return err_set(e, LEAT_EINVAL, "this is done for a reason: say which");
+    if (r.kind == RULING_ACCEPT)
+        r.topic = BYTES_LIT(RULING_ALL_OUTPUTS);
     return s->ops->ruling_add(s, &r, e);
 }
 

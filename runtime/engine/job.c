@@ -20,6 +20,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/trace.h"
+#include "runtime/engine/claim.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/ruling.h"
@@ -113,15 +114,27 @@ void job_close(struct job *j)
     heap_free(j);
 }
 
+static int get_outputs_ready(struct job *j, const struct ruling_case *about, struct err *e)
+{
+    struct publisher *p = j->config.publisher;
+    int rc = j->relay.unclaimed ? claim_outputs(j->store, &j->run.out, p, j->now, e) : 0;
+
+    if (rc == 0)
+        rc = outputs_open(&j->run.out, p, e);
+    if (rc == 0)
+        rc = ruling_outputs(about, &j->run.out, e);
+    if (rc == 0)
+        j->relay.unclaimed = false;
+    return rc;
+}
+
 // Topics, positions, held keys. Again at every turn until all is there.
 static int get_ready(struct job *j, struct err *e)
 {
     struct ruling_case about = {
         .plan = j->plan, .store = j->store, .source = j->config.source, .now = j->now};
-    int rc = outputs_open(&j->run.out, j->config.publisher, e);
+    int rc = get_outputs_ready(j, &about, e);
 
-    if (rc == 0)
-        rc = ruling_outputs(&about, &j->run.out, e);
     if (rc == 0)
         rc = ruling_inputs(&about, e);
     if (rc == 0 && j->store->ops->number_get(j->store, PASSED_OVER, &j->passed_over, e) < 0)

@@ -16,15 +16,40 @@ struct publisher_topic {
     int32_t n_partitions;
 };
 
+// What the job's file knows of one output partition, as numbers of rows.
+struct publisher_mark {
+    const char *topic;
+    struct uuid id;
+    int32_t partition;
+    int64_t published, made;
+};
+
+struct publisher_output {
+    const char *topic;
+    bool ruled; // a person has said to send or drop the rows that wait, so it needs a new id
+};
+
+// What a job brings along when it claims its outputs.
+struct publisher_claim {
+    struct uuid incarnation;
+    struct publisher_mark *marks;
+    size_t n_marks;
+    struct publisher_output *outputs;
+    size_t n_outputs;
+    bool accepts; // a person has said to go on with what the file knows
+};
+
 struct publisher_partition_ops {
     // Appends one batch, which carries the job's producer id and sequence. *end is the offset after
     // its last record; a repeated batch succeeds and gets the original's end.
     //   LEAT_EFORK               the log holds other content under this sequence
     //   LEAT_ESEQUENCE           the log expects another sequence
     //   LEAT_ENOSPC, LEAT_EBUSY  try again later
+    //   LEAT_EAGAIN              full; the job is woken when there is room
     //   LEAT_ENOTFOUND           the topic was deleted, even if another has its name now
     int (*append)(struct publisher_partition *p, struct bytes batch, int64_t *end, struct err *e);
     // Gives the first offset that is not durable yet. A batch is durable once that reaches its end.
+    // LEAT_EFENCED stops the job; any other error says why the batches wait.
     int (*durable)(struct publisher_partition *p, int64_t *offset, struct err *e);
     void (*close)(struct publisher_partition *p);
 };
@@ -35,6 +60,12 @@ struct publisher_partition {
 };
 
 struct publisher_ops {
+    // Makes this file the only one that publishes for the job, before any other call. It is called
+    // until it succeeds, and then raises the marks to what is published. NULL, as `release` is, if
+    // the log itself tells repeats. A publisher that has it wakes the job whenever anything moves.
+    int (*claim)(struct publisher *p, struct publisher_claim *c, struct err *e);
+    // Ends the claim or the attempt, if there is one. No handle is open.
+    void (*release)(struct publisher *p);
     // Describes the topic that has this name now, and creates it if there is none.
     int (*topic)(struct publisher *p, const char *topic, struct publisher_topic *out,
                  struct err *e);

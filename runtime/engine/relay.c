@@ -11,6 +11,7 @@
 // place. Why not less: rows leave the store only when the log calls them durable. A mark is
 // therefore a hint about work done; forgetting one costs a repeat, never a record.
 //
+//   full (EAGAIN)               no refusal: the batch is offered again in the next turn
 //   refused (no space, busy)    this destination waits and tries again, the others go on
 //   topic gone                  the same, visibly: a person has to decide
 //   other content (EFORK)       the job stops: two histories share one identity
@@ -100,6 +101,7 @@ static bool relay_is_sound(const struct relay *r)
 void relay_init(struct relay *r, struct store *s, struct publisher *p, const struct outputs *out)
 {
     *r = (struct relay){.store = s, .publisher = p, .fresh = out, .unscanned = true};
+    r->unclaimed = p->ops->claim != NULL;
 }
 
 void relay_deinit(struct relay *r)
@@ -115,6 +117,8 @@ void relay_deinit(struct relay *r)
         heap_free(d);
     }
     heap_free(r->dests);
+    if (r->publisher->ops->release != NULL)
+        r->publisher->ops->release(r->publisher);
     *r = (struct relay){0};
 }
 
@@ -306,6 +310,8 @@ static int append(struct relay_dest *d, int64_t now, struct err *e)
     int64_t end = -1;
     int rc = d->log->ops->append(d->log, b->bytes, &end, &why);
 
+    if (rc == LEAT_EAGAIN)
+        return rc;
     if (rc == LEAT_EFORK)
         return err_set(e, LEAT_ESTOPPED,
                        "output %s/%d holds other records under this job's sequence %lld: the job "
@@ -318,23 +324,28 @@ static int append(struct relay_dest *d, int64_t now, struct err *e)
                        d->topic, d->partition, (long long)b->first_seq, why.text);
     relay_appended(d, rc, end, now);
     if (rc != 0)
-        snprintf(d->why, sizeof d->why, "%.150s", why.text[0] ? why.text : err_name(rc));
+        snprintf(d->why, sizeof d->why, "%.399s", why.text[0] ? why.text : err_name(rc));
     else if (failpoint("after_publish") != 0)
         return err_set(e, LEAT_ESTOPPED, "failpoint after_publish");
     return 0;
 }
 
-static int ask(struct relay_dest *d, bool *moved)
+// Only a job that may not publish any more gets an error: any other log is asked again next turn.
+static int ask(struct relay_dest *d, bool *moved, struct err *e)
 {
     struct err why = {0};
     int64_t offset;
     int before = d->n;
     int rc = d->log->ops->durable(d->log, &offset, &why);
 
+    if (rc == LEAT_EFENCED)
+        return err_set(e, LEAT_ESTOPPED, "%s", why.text);
     if (rc != 0) {
-        snprintf(d->why, sizeof d->why, "%.150s", why.text[0] ? why.text : err_name(rc));
-        return rc;
+        snprintf(d->why, sizeof d->why, "%.399s", why.text[0] ? why.text : err_name(rc));
+        return 0;
     }
+    if (d->wait_ms == 0)
+        d->why[0] = 0;
     relay_durable(d, offset);
     *moved = *moved || d->n != before;
     return 0;
@@ -345,19 +356,21 @@ static int turn_dest(struct relay_dest *d, int64_t now, bool *moved, struct err 
     while (relay_next(d, now) == RELAY_APPEND) {
         int sent = d->n_sent;
         int rc = append(d, now, e);
+        if (rc == LEAT_EAGAIN)
+            break;
         if (rc != 0)
             return rc;
         *moved = *moved || d->n_sent != sent;
     }
-    if (d->n_sent > 0)
-        (void)ask(d, moved); // an unreachable log is asked again next turn
-    return 0;
+    return d->n_sent > 0 ? ask(d, moved, e) : 0;
 }
 
 int relay_turn(struct relay *r, int64_t now, bool *moved, struct err *e)
 {
     int rc, scans = 0;
 
+    if (r->unclaimed)
+        return 0;
     do {
         rc = scan(r, e);
         for (int i = 0; i < r->n_dests && rc == 0; i++)
@@ -385,7 +398,7 @@ int relay_mark(struct relay *r, struct err *e)
         int rc;
 
         if (d->n_sent > 0)
-            (void)ask(d, &moved);
+            (void)ask(d, &moved, NULL); // the next turn stops the job
         if (d->durable <= d->marked)
             continue;
         rc = r->store->ops->outbox_mark(r->store, d->id, d->partition, d->durable, e);
@@ -405,11 +418,11 @@ void relay_marked(struct relay *r)
 
 int64_t relay_wake(const struct relay *r, int64_t now)
 {
-    int64_t at = INT64_MAX;
+    int64_t at = INT64_MAX, ask_at = r->publisher->ops->claim != NULL ? INT64_MAX : now + 5;
 
     for (int i = 0; i < r->n_dests; i++) {
         const struct relay_dest *d = r->dests[i];
-        int64_t t = d->n_sent > 0 ? now + 5 : d->n > 0 ? d->retry_at : INT64_MAX;
+        int64_t t = d->n_sent > 0 ? ask_at : d->n > 0 ? d->retry_at : INT64_MAX;
         at = t < at ? t : at;
     }
     return at;

@@ -33,7 +33,7 @@ struct relay_dest {
     int64_t marked;   // seq up to which the store has marked rows as published
     int64_t retry_at; // when to try again after a refusal
     int64_t wait_ms;  // the pause after the last refusal; it doubles each time
-    char why[160];    // the reason of the last refusal; empty when all is well
+    char why[400];    // the reason of the last refusal; empty when all is well
     // the batch being put together
     struct batch_builder open;
     int64_t open_no, open_first, open_last;
@@ -53,6 +53,7 @@ struct relay {
     // are catching up.
     int64_t seen_last;
     int n_catching_up;
+    bool unclaimed; // nothing is read or sent until the job has claimed its outputs (claim.h)
     bool unscanned; // there may be rows beyond `seen`
 };
 

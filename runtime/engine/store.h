@@ -13,6 +13,7 @@
 
 #include "runtime/base/uuid.h"
 #include "runtime/plan/plan.h"
+#include "runtime/engine/publisher.h"
 #include "runtime/engine/source.h"
 #include "runtime/engine/state.h"
 #include "runtime/engine/table.h"
@@ -91,7 +92,10 @@ struct late_row {
 };
 
 // What a person has ruled about an input or an output: ruling.h.
-enum ruling_kind { RULING_RESUME, RULING_SEND, RULING_DROP };
+enum ruling_kind { RULING_RESUME, RULING_SEND, RULING_DROP, RULING_ACCEPT };
+
+#define RULING_WORDS "resume", "send", "drop", "accept" // the names of the kinds, in their order
+#define RULING_ALL_OUTPUTS "*"                          // the topic of an `accept`
 
 // Where an input goes on: wherever it can, at its end, or at an offset.
 enum { RULING_FROM_HERE = -1, RULING_FROM_LATEST = -2 };
@@ -143,6 +147,8 @@ struct store_ops {
     int (*outbox_mark)(struct store *s, struct uuid topic_id, int32_t partition, int64_t seq,
                        struct err *e);
     int64_t (*outbox_waiting)(struct store *s); // rows not marked yet
+    // The marks of all output partitions, between steps. The caller frees the array.
+    struct publisher_mark *(*outbox_marks)(struct store *s, size_t *n);
 
     // Parked records. Inside a step. add fills id. What was skipped is no longer one of them:
     // nothing but its row is left.

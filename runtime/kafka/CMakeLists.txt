@@ -8,8 +8,15 @@ leat_layer(kafka
         consume.c
         external/admin.c
         external/attendant.c
+        external/backlog.c
         external/bell.c
         external/line.c
+        external/producer.c
+        external/progress.c
+        external/publisher.c
+        external/sender.c
+        external/sender_topics.c
+        external/tail.c
         ledger.c
         produce.c
         property.c

@@ -54,6 +54,22 @@
     X(rd_kafka_headers_new)                                                                        \
     X(rd_kafka_headers_destroy)                                                                    \
     X(rd_kafka_header_add)                                                                         \
+    X(rd_kafka_begin_transaction)                                                                  \
+    X(rd_kafka_commit_transaction)                                                                 \
+    X(rd_kafka_conf)                                                                               \
+    X(rd_kafka_conf_get)                                                                           \
+    X(rd_kafka_conf_interceptor_add_on_new)                                                        \
+    X(rd_kafka_consume)                                                                            \
+    X(rd_kafka_consume_start)                                                                      \
+    X(rd_kafka_consume_stop)                                                                       \
+    X(rd_kafka_error_destroy)                                                                      \
+    X(rd_kafka_error_is_retriable)                                                                 \
+    X(rd_kafka_error_string)                                                                       \
+    X(rd_kafka_fatal_error)                                                                        \
+    X(rd_kafka_flush)                                                                              \
+    X(rd_kafka_init_transactions)                                                                  \
+    X(rd_kafka_interceptor_add_on_request_sent)                                                    \
+    X(rd_kafka_position)                                                                           \
     X(rd_kafka_NewTopic_new)                                                                       \
     X(rd_kafka_NewTopic_destroy)                                                                   \
     X(rd_kafka_NewTopic_set_config)                                                                \
