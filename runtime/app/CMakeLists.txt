@@ -86,6 +86,7 @@ leat_layer(app
         test_junit.c
         test_report.c
         text_source.c
+        tool_access.c
         topics_made.c
         txn_survey.c
         watch.c

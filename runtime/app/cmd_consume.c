@@ -15,6 +15,7 @@
 #include "runtime/app/shown.h"
 #include "runtime/app/tail.h"
 #include "runtime/app/terminal.h"
+#include "runtime/app/tool_access.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/heap.h"
@@ -41,6 +42,7 @@ struct selected {
 struct consume {
     struct args *args;
     const char *topic;
+    struct kafka_access access;
     struct kafka_client *client;
     const atomic_bool *stop;
     struct fieldplan *fields;
@@ -59,7 +61,7 @@ struct consume {
     int64_t n_bad; // records that could not be read
     double points[PLOT_MAX];
     size_t n_points;
-    struct arena names; // holds the texts of --select
+    struct arena names; // holds the texts of --select and of `access`
     struct arena arena; // reset for each record
 };
 
@@ -68,7 +70,7 @@ struct consume {
 static int open_consumer(const struct consume *c, bool uncommitted, struct kafka_client **out,
                          struct err *e)
 {
-    struct kafka_options o = {.access.brokers = args_get(c->args, "--brokers", "127.0.0.1:9092"),
+    struct kafka_options o = {.access = c->access,
                               .role = KAFKA_CONSUMER,
                               .uncommitted = uncommitted,
                               .wait_ms = c->wait_ms,
@@ -625,6 +627,8 @@ static int open_client(struct consume *c, struct err *e)
     int rc = args_int(c->args, "--timeout", 1, 86400, &seconds, e);
 
     c->wait_ms = seconds * 1000;
+    if (rc == 0)
+        rc = tool_access(c->args, &c->names, &c->access, e);
     return rc != 0 ? rc : open_consumer(c, false, &c->client, e);
 }
 
@@ -675,6 +679,7 @@ const struct command command_consume = {
     .max_positional = 1,
     .options =
         {{"--brokers", 'b', "HOST:PORT", "the cluster (127.0.0.1:9092)"},
+         CLIENT_OPTIONS,
          {"--follow", 'f', NULL, "begin at the end and wait for new records"},
          {"--from", 'o', "WHERE",
           "begin at earliest, latest, an offset, or -N: the last N records of each partition"},

@@ -15,6 +15,7 @@
 #include "runtime/app/produce_wait.h"
 #include "runtime/app/shown.h"
 #include "runtime/app/terminal.h"
+#include "runtime/app/tool_access.h"
 #include "runtime/base/clock.h"
 #include "runtime/kafka/client.h"
 #include "runtime/record/value.h"
@@ -29,6 +30,7 @@ struct produce {
     const char *topic;
     struct input in;
     struct kafka_options kafka;
+    struct arena arena; // holds what kafka.access points to
     struct kafka_client *client;
     struct progress progress;
     int64_t partition;
@@ -344,15 +346,12 @@ static int parse_options(struct produce *p, struct err *e)
         args_int(p->args, "--skip", 0, INT64_MAX, &p->skip, e) != 0 ||
         args_int(p->args, "--timeout", 1, 86400, &seconds, e) != 0)
         return e->code;
-    p->kafka =
-        (struct kafka_options){.access.brokers = args_get(p->args, "--brokers", "127.0.0.1:9092"),
-                               .role = KAFKA_PRODUCER,
-                               .wait_ms = seconds * 1000,
-                               .stop = p->kafka.stop};
+    p->kafka = (struct kafka_options){
+        .role = KAFKA_PRODUCER, .wait_ms = seconds * 1000, .stop = p->kafka.stop};
     p->wait = (struct produce_wait){.data_dir = args_get(p->args, "--data", "data"),
                                     .standstill_ms = seconds * 1000,
                                     .stop = p->kafka.stop};
-    return 0;
+    return tool_access(p->args, &p->arena, &p->kafka.access, e);
 }
 
 static int check_skip(const struct produce *p, struct err *e)
@@ -373,6 +372,7 @@ static int produce_run(struct args *a)
     if (rc != EXIT_OK)
         goto out;
     p.kafka.stop = interrupt_catch(INTERRUPTED_S);
+    arena_init(&p.arena);
     rc = parse_options(&p, &e);
     if (rc == 0)
         rc = connect_to_topic(&p, &e);
@@ -402,6 +402,7 @@ static int produce_run(struct args *a)
     else if (report(&p, started, &e) != 0)
         rc = command_failed(a, &e);
     kafka_close(p.client);
+    arena_deinit(&p.arena);
     produce_wait_deinit(&p.wait);
 out:
     input_deinit(&p.in);
@@ -424,6 +425,7 @@ const struct command command_produce = {
     .min_positional = 1,
     .max_positional = -1,
     .options = {{"--brokers", 'b', "HOST:PORT", "where to send (127.0.0.1:9092)"},
+                CLIENT_OPTIONS,
                 {"--key", 'k', "FIELD", "take the record's key from this field"},
                 {"--delete", 0, "KEY", "send a record without a value for this key; repeatable"},
                 {"--set", 's', "NAME=VALUE", "add a field to every record; repeatable"},

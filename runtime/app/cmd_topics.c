@@ -3,9 +3,9 @@
 // leat topics: list, create, change settings, delete; on any Kafka cluster.
 #include <stdio.h>
 
-#include "runtime/app/client_options.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/terminal.h"
+#include "runtime/app/tool_access.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/number.h"
 #include "runtime/base/suggest.h"
@@ -23,19 +23,6 @@ static void offset_cell(struct table_print *t, int64_t offset)
         table_print_number(t, offset);
 }
 
-// -1: not known.
-static int64_t records_of(const struct kafka_topic *t)
-{
-    int64_t n = 0;
-
-    for (int32_t p = 0; p < t->n_partitions; p++) {
-        if (t->end[p] < 0)
-            return -1;
-        n += t->end[p] - t->start[p];
-    }
-    return n;
-}
-
 static void print_summary(const struct kafka_topic *topics, size_t n)
 {
     static const char *const columns[] = {"topic", "partitions", "records"};
@@ -44,7 +31,7 @@ static void print_summary(const struct kafka_topic *topics, size_t n)
     for (size_t i = 0; i < n; i++) {
         table_print_cell(t, bytes_str(topics[i].name), false);
         table_print_number(t, topics[i].n_partitions);
-        offset_cell(t, records_of(&topics[i]));
+        offset_cell(t, kafka_topic_records(&topics[i]));
     }
     table_print_end(t, stdout);
 }
@@ -365,7 +352,7 @@ static int topics_run(struct args *a)
     bool is_describe = verb != NULL && strcmp(verb, "describe") == 0 && a->n_positional == 2;
     struct kafka_client *c = NULL;
     struct err e = {0};
-    struct kafka_access access = {.brokers = "127.0.0.1:9092"};
+    struct kafka_access access;
     struct arena arena;
     int64_t seconds = 0;
     int rc;
@@ -380,11 +367,11 @@ static int topics_run(struct args *a)
     arena_init(&arena);
     rc = args_int(a, "--timeout", 1, 86400, &seconds, &e);
     if (rc == 0)
-        rc = client_options(a, "--brokers", &arena, &access, &e);
+        rc = tool_access(a, &arena, &access, &e);
     if (rc == 0)
         rc = kafka_open(&c,
                         &(struct kafka_options){.access = access,
-                                                .role = KAFKA_PRODUCER,
+                                                .role = KAFKA_ADMIN,
                                                 .uncommitted = true,
                                                 .wait_ms = seconds * 1000},
                         &e);
@@ -408,7 +395,8 @@ const struct command command_topics = {
     .summary = "list, create, change and delete topics",
     .details =
         "By default a topic keeps records for 7 days after they arrived. --config NAME= with an "
-        "empty value restores the default of a setting.",
+        "empty value restores the default of a setting. The cluster decides how many replicas a "
+        "new topic has.",
     .examples = "  leat topics\n"
                 "  leat topics telemetry\n"
                 "  leat topics create telemetry --partitions 6 --retention 30d\n"

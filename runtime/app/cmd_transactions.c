@@ -199,6 +199,19 @@ static int abort_one(struct args *a, struct wire_client *c, struct err *e)
     return rc;
 }
 
+// Requests are not routed, and each broker of a cluster knows only some of the transactions.
+static void note_other_brokers(struct wire_client *c)
+{
+    struct metadata_request q = {.topics = {0, WIRE_NEW(&c->arena, metadata_request_topic, 1)}};
+    struct metadata_response res;
+
+    if (wire_client_call(c, WIRE_METADATA, 4, &q, &res, NULL) == 0 && res.brokers.n > 1)
+        terminal_printf(stderr,
+                        "note: %s is one of %d brokers, and knows only its own transactions and "
+                        "partitions; Kafka's kafka-transactions.sh asks them all\n",
+                        c->address, res.brokers.n);
+}
+
 static int transactions_run(struct args *a)
 {
     const char *verb = a->n_positional > 0 ? a->positional[0] : "list";
@@ -213,7 +226,13 @@ static int transactions_run(struct args *a)
         return usage_error(a, "unexpected argument \"%s\"", a->positional[1]);
     if (!is_list && (a->n_positional < 2 || args_has(a, "--all")))
         return usage_error(a, "%s wants one transactional id", verb);
+    if (args_has(a, "--client") || args_has(a, "--client-file"))
+        return usage_error(
+            a, "this command has neither TLS nor SASL, since librdkafka cannot ask "
+               "about transactions; use Kafka's kafka-transactions.sh with --command-config");
     rc = wire_client_open(&c, args_get(a, "--brokers", "127.0.0.1:9092"), &e);
+    if (rc == 0)
+        note_other_brokers(&c);
     if (rc == 0)
         rc = is_list ? list(a, &c, &e) : is_abort ? abort_one(a, &c, &e) : describe(a, &c, &e);
     wire_client_close(&c);
@@ -232,6 +251,8 @@ const struct command command_transactions = {
                 "  leat transactions abort billing-1",
     .max_positional = 2,
     .options = {{"--brokers", 'b', "HOST:PORT", "the server (127.0.0.1:9092)"},
-                {"--all", 0, NULL, "list: also the ids that have no open transaction"}},
+                {"--all", 0, NULL, "list: also the ids that have no open transaction"},
+                {"--client", 0, "NAME=VALUE", "refused: this command has neither TLS nor SASL"},
+                {"--client-file", 0, "FILE", "refused, as --client is"}},
     .run = transactions_run,
 };

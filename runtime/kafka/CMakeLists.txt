@@ -4,7 +4,6 @@ leat_layer(kafka
         client.c
         client_file.c
         conf.c
-        conf_trouble.c
         consume.c
         external/admin.c
         external/attendant.c
@@ -17,6 +16,7 @@ leat_layer(kafka
         external/sender.c
         external/sender_topics.c
         external/tail.c
+        hindrance.c
         ledger.c
         produce.c
         property.c

@@ -41,7 +41,7 @@ bool kafka_access_encrypts(const struct kafka_access *access)
     return protocol_is(access, "ssl") || protocol_is(access, "sasl_ssl");
 }
 
-static bool logs_in(const struct kafka_access *access)
+bool kafka_access_logs_in(const struct kafka_access *access)
 {
     return protocol_is(access, "sasl_plaintext") || protocol_is(access, "sasl_ssl");
 }
@@ -97,7 +97,7 @@ static int check_together(const struct kafka_access *access, struct err *e)
                            "TLS, sasl_ssl for TLS with a login, sasl_plaintext for a login alone",
                            name);
     }
-    if (logs_in(access) && !has(access, "sasl.mechanism"))
+    if (kafka_access_logs_in(access) && !has(access, "sasl.mechanism"))
         return err_set(e, LEAT_EUSAGE,
                        "a login needs the client property sasl.mechanism: PLAIN, SCRAM-SHA-256, "
                        "SCRAM-SHA-512, GSSAPI or OAUTHBEARER");

@@ -29,6 +29,8 @@ const char *kafka_access_get(const struct kafka_access *access, const char *name
                              const char *fallback);
 // Whether security.protocol asks for TLS.
 bool kafka_access_encrypts(const struct kafka_access *access);
+// Whether security.protocol asks for SASL.
+bool kafka_access_logs_in(const struct kafka_access *access);
 // The property as it is meant in `file`: a relative path begins at that file's folder.
 struct kafka_property kafka_property_in_file(struct arena *a, struct kafka_property p,
                                              const char *file);

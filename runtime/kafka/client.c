@@ -8,14 +8,16 @@
 #include "runtime/kafka/conf.h"
 #include "runtime/kafka/handle.h"
 
+enum { ANSWER_MS_MIN = 100, ANSWER_MS_MAX = 1600 };
+
 int kafka_error(const struct kafka_client *c, rd_kafka_resp_err_t code, const char *text,
                 struct err *e)
 {
     const char *detail = strstr(text, " (after "); // for who looks into librdkafka
     int n = detail != NULL ? (int)(detail - text) : (int)strlen(text);
 
-    if (kafka_security_trouble(&c->access, code, text, e) != 0)
-        return LEAT_ECONNECT;
+    if (code == RD_KAFKA_RESP_ERR__AUTHENTICATION || code == RD_KAFKA_RESP_ERR__SSL)
+        return kafka_connect_trouble(&c->access, code, text, e);
     if (code == RD_KAFKA_RESP_ERR__MSG_TIMED_OUT ||
         kafka_connect_trouble(&c->access, code, text, NULL) != 0)
         return err_set(e, LEAT_ECONNECT,
@@ -33,6 +35,14 @@ int kafka_error(const struct kafka_client *c, rd_kafka_resp_err_t code, const ch
     default:
         return err_set(e, LEAT_EIO, "%s", text);
     }
+}
+
+int kafka_topic_error(const struct kafka_client *c, rd_kafka_resp_err_t code, const char *text,
+                      const char *right, struct err *e)
+{
+    if (code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED)
+        return err_set(e, LEAT_EBUSY, "needs %s on the topic", right);
+    return kafka_error(c, code, text, e);
 }
 
 // A broker that answers a batch with an error which may pass is asked again without a word to us;
@@ -61,6 +71,8 @@ static void on_log(const rd_kafka_t *rk, int level, const char *facility, const 
 
     if (c != NULL && strcmp(facility, "MSGSET") == 0)
         note_refusal(c, text);
+    if (c != NULL)
+        hindrance_note(&c->hindrance, facility, text);
     kafka_conf_log(rk, level, facility, text);
 }
 
@@ -71,8 +83,14 @@ static void on_error(rd_kafka_t *rk, int code, const char *reason, void *opaque)
     bool summary = code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN;
 
     (void)rk;
-    if (code == RD_KAFKA_RESP_ERR__FATAL && c->delivery.code == 0)
-        kafka_error(c, RD_KAFKA_RESP_ERR__FATAL, reason, &c->delivery);
+    c->all_down = c->all_down || summary || strchr(c->access.brokers, ',') == NULL;
+    if (code == RD_KAFKA_RESP_ERR__FATAL && c->delivery.code == 0) {
+        // Only a user who may write to some topic gets a producer id.
+        bool forbidden = strstr(reason, "Cluster authorization failed") != NULL;
+        kafka_topic_error(
+            c, forbidden ? RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED : RD_KAFKA_RESP_ERR__FATAL,
+            reason, "Write", &c->delivery);
+    }
     if (!summary || c->gone.code == 0) // "1/1 brokers are down" says less than what came before it
         kafka_error(c, (rd_kafka_resp_err_t)code, reason, &c->gone);
 }
@@ -82,7 +100,6 @@ static void on_error(rd_kafka_t *rk, int code, const char *reason, void *opaque)
 // Nothing times out by itself: a slow broker takes as long as it takes, and whether it goes on is
 // looked at in produce.c. The queue holds what a second sends, not a gigabyte of a file.
 static const struct kafka_property producer_settings[] = {
-    {"enable.idempotence", "true"},
     {"linger.ms", "5"},
     {"message.max.bytes", "1000000000"}, // the topic has a limit
     {"queue.buffering.max.messages", "200000"},
@@ -111,11 +128,12 @@ static const struct kafka_property consumer_settings[] = {
 static int configure(struct kafka_client *c, const struct kafka_options *o, rd_kafka_conf_t **out,
                      struct err *e)
 {
-    bool produces = o->role == KAFKA_PRODUCER;
+    bool produces = o->role != KAFKA_CONSUMER;
     char bytes[32];
     const struct kafka_property fixed[] = {
         {"isolation.level", o->uncommitted ? "read_uncommitted" : "read_committed"},
         {"batch.size", bytes},
+        {"enable.idempotence", o->role == KAFKA_PRODUCER ? "true" : "false"},
         {NULL, NULL},
     };
     int rc;
@@ -155,28 +173,37 @@ static void serve(struct kafka_client *c, int ms)
 bool kafka_answers(struct kafka_client *c, int ms)
 {
     const struct rd_kafka_metadata *md;
+    rd_kafka_resp_err_t code = c->rdk.rd_kafka_metadata(c->rk, 0, NULL, &md, ms);
 
-    if (c->rdk.rd_kafka_metadata(c->rk, 0, NULL, &md, ms) != RD_KAFKA_RESP_ERR_NO_ERROR)
+    if (code == RD_KAFKA_RESP_ERR__TIMED_OUT && c->answer_ms < ANSWER_MS_MAX)
+        c->answer_ms *= 2; // there is a connection, but the broker may be far away
+    if (code != RD_KAFKA_RESP_ERR_NO_ERROR)
         return false;
     c->rdk.rd_kafka_metadata_destroy(md);
     c->gone = (struct err){0};
+    hindrance_passed(&c->hindrance);
     return true;
 }
 
 // A refused connection will be refused again, but a name may have two addresses, and a server that
 // has just been started needs a moment.
+static int64_t patience_ms(const struct kafka_client *c, enum hindrance_kind hindrance)
+{
+    if (c->wait_ms > 0 && hindrance != HINDRANCE_CERTAIN)
+        return c->wait_ms;
+    return c->all_down || hindrance != HINDRANCE_NONE ? KAFKA_REFUSED_MS : KAFKA_TIMEOUT_MS;
+}
+
 static int connect_to(struct kafka_client *c, struct err *e)
 {
     int64_t start = now_ms();
 
-    while (!kafka_answers(c, 100)) {
+    while (!kafka_answers(c, c->answer_ms)) {
         int64_t waited = now_ms() - start;
         if (kafka_stopped(c))
             return err_set(e, LEAT_ECANCELED, "stopped");
         serve(c, 0);
-        if (waited >= (c->wait_ms > 0      ? c->wait_ms
-                       : c->gone.code != 0 ? KAFKA_REFUSED_MS
-                                           : KAFKA_TIMEOUT_MS))
+        if (waited >= patience_ms(c, hindrance_get(&c->hindrance, &c->gone)))
             return c->gone.code != 0 ? err_set(e, c->gone.code, "%s", c->gone.text)
                                      : kafka_error(c, RD_KAFKA_RESP_ERR__TIMED_OUT, "no answer", e);
     }
@@ -192,8 +219,9 @@ bool kafka_stopped(const struct kafka_client *c)
 
 int kafka_gone(struct kafka_client *c, struct err *e)
 {
-    if (c->gone.code == 0 || kafka_answers(c, 100))
+    if (c->gone.code == 0 || kafka_answers(c, c->answer_ms))
         return 0;
+    hindrance_get(&c->hindrance, &c->gone);
     return err_set(e, c->gone.code, "%s", c->gone.text);
 }
 
@@ -205,7 +233,7 @@ static int make_handle(struct kafka_client *c, const struct kafka_options *o, st
 
     if (rc != 0)
         return rc;
-    c->rk = c->rdk.rd_kafka_new(o->role == KAFKA_PRODUCER ? RD_KAFKA_PRODUCER : RD_KAFKA_CONSUMER,
+    c->rk = c->rdk.rd_kafka_new(o->role != KAFKA_CONSUMER ? RD_KAFKA_PRODUCER : RD_KAFKA_CONSUMER,
                                 conf, text, sizeof text);
     if (c->rk == NULL) {
         c->rdk.rd_kafka_conf_destroy(conf);
@@ -228,6 +256,8 @@ int kafka_open(struct kafka_client **out, const struct kafka_options *o, struct 
     c->wait_ms = o->wait_ms;
     c->stop = o->stop;
     c->failed = -1;
+    c->answer_ms = ANSWER_MS_MIN;
+    hindrance_init(&c->hindrance, &c->rdk, &c->access, false);
     ledger_init(&c->ledger);
     pthread_mutex_init(&c->refusal_lock, NULL);
     rc = rdk_load(&c->rdk, e);
@@ -266,6 +296,7 @@ void kafka_close(struct kafka_client *c)
     if (c->rk != NULL)
         close_handle(c);
     pthread_mutex_destroy(&c->refusal_lock);
+    hindrance_deinit(&c->hindrance);
     ledger_deinit(&c->ledger);
     heap_free(c->acks);
     heap_free(c);

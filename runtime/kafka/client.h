@@ -14,7 +14,9 @@ struct kafka_client;
 
 enum { KAFKA_BATCH_BYTES = 1000000 }; // what a producer sends at once
 
-enum kafka_role { KAFKA_PRODUCER, KAFKA_CONSUMER };
+// Each role may look at topics and change them. KAFKA_ADMIN does only that, and needs no right to
+// write.
+enum kafka_role { KAFKA_PRODUCER, KAFKA_CONSUMER, KAFKA_ADMIN };
 
 struct kafka_options {
     struct kafka_access access; // what it points to must outlive the client
@@ -40,6 +42,7 @@ void kafka_close(struct kafka_client *c);
 struct kafka_topic {
     const char *name;
     int32_t n_partitions;
+    int n_replicas;       // the fewest that a partition has
     int64_t *start, *end; // per partition; -1 where the leader did not answer
 };
 
@@ -47,7 +50,9 @@ struct kafka_topic {
 // arena.
 int kafka_topics(struct kafka_client *c, const char *name, struct arena *a,
                  struct kafka_topic **topics, size_t *n, struct err *e) LEAT_CHECKED;
-// configs: name, value, name, value...
+// The offsets between the starts and the ends, or -1 if a leader did not answer.
+int64_t kafka_topic_records(const struct kafka_topic *t);
+// The cluster decides how many replicas the topic gets. configs: name, value, name, value...
 int kafka_create_topic(struct kafka_client *c, const char *name, int32_t n_partitions,
                        const char *const *configs, size_t n_configs, struct err *e) LEAT_CHECKED;
 // The topic's explicit settings, without the defaults, as name, value, name, value...

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/kafka/conf.h"
 
+#include <stdio.h>
+
 #include "runtime/base/suggest.h"
 #include "runtime/base/trace.h"
 #include "runtime/kafka/property.h"
@@ -47,6 +49,52 @@ void kafka_conf_log(const rd_kafka_t *rk, int level, const char *facility, const
     trace(TRACE_DEBUG, "librdkafka", "%s: %s", facility, text);
 }
 
+// `error` is one of OpenSSL's X509_V_ERR numbers.
+static const char *certificate_flaw(int error)
+{
+    switch (error) {
+    case 2:  // UNABLE_TO_GET_ISSUER_CERT
+    case 7:  // CERT_SIGNATURE_FAILURE
+    case 18: // DEPTH_ZERO_SELF_SIGNED_CERT
+    case 19: // SELF_SIGNED_CERT_IN_CHAIN
+    case 20: // UNABLE_TO_GET_ISSUER_CERT_LOCALLY
+    case 21: // UNABLE_TO_VERIFY_LEAF_SIGNATURE
+        return "is not signed by a trusted authority; ssl.ca.location must name the certificate of "
+               "its issuer";
+    case 9: // CERT_NOT_YET_VALID
+        return "is not valid yet, by this machine's clock";
+    case 10: // CERT_HAS_EXPIRED
+        return "has expired, by this machine's clock";
+    case 62: // HOSTNAME_MISMATCH
+    case 64: // IP_ADDRESS_MISMATCH
+        return "is made out to another host name; use a name that it has";
+    default:
+        return NULL;
+    }
+}
+
+// Leaves OpenSSL's verdict as it is. Without this callback librdkafka logs the same words for a
+// wrong authority, a wrong name and an old certificate.
+static int on_certificate(rd_kafka_t *rk, const char *broker, int32_t id, int *error, int depth,
+                          const char *der, size_t n_der, char *text, size_t size, void *opaque)
+{
+    (void)rk, (void)broker, (void)id, (void)depth, (void)der, (void)n_der, (void)opaque;
+    if (certificate_flaw(*error) != NULL)
+        snprintf(text, size, "%s", certificate_flaw(*error));
+    else
+        snprintf(text, size, "is refused with OpenSSL's verification error %d", *error);
+    return *error == 0;
+}
+
+static bool verifies(const struct rdk *r, const rd_kafka_conf_t *conf)
+{
+    char value[8] = "";
+    size_t size = sizeof value;
+
+    r->rd_kafka_conf_get(conf, "enable.ssl.certificate.verification", value, &size);
+    return strcmp(value, "true") == 0;
+}
+
 static int set(const struct rdk *r, rd_kafka_conf_t *conf, struct kafka_property p, struct err *e)
 {
     struct suggestion near = {.name = p.name};
@@ -89,6 +137,8 @@ int kafka_conf_new(const struct rdk *r, const struct kafka_access *access,
         rc = set(r, conf, *fixed, e);
     if (rc == 0 && access->brokers != NULL)
         rc = set(r, conf, (struct kafka_property){"bootstrap.servers", access->brokers}, e);
+    if (verifies(r, conf))
+        r->rd_kafka_conf_set_ssl_cert_verify_cb(conf, on_certificate);
     if (rc == 0)
         *out = conf;
     else

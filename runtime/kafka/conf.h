@@ -18,12 +18,8 @@ int kafka_conf_new(const struct rdk *r, const struct kafka_access *access,
 void kafka_conf_log(const rd_kafka_t *rk, int level, const char *facility, const char *text);
 
 // LEAT_ECONNECT and a sentence that names the cause, if `code` is about connecting or logging in;
-// else 0. `reason` is the text that came with the code. The cause is only ever in the error
-// callback's reason: keep that sentence when _ALL_BROKERS_DOWN or a timeout follows it.
+// else 0. `reason` is the text that came with the code. hindrance.h knows more causes.
 int kafka_connect_trouble(const struct kafka_access *access, rd_kafka_resp_err_t code,
                           const char *reason, struct err *e);
-// As kafka_connect_trouble, but 0 unless the cause lies in TLS or in the login.
-int kafka_security_trouble(const struct kafka_access *access, rd_kafka_resp_err_t code,
-                           const char *reason, struct err *e);
 
 #endif

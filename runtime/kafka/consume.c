@@ -44,11 +44,13 @@ static void read_headers(struct kafka_client *c, rd_kafka_message_t *m, struct a
     }
 }
 
-// What librdkafka recovers from by itself; kafka_gone tells how it stands.
+// What librdkafka recovers from by itself; kafka_gone tells how it stands. It also looks for the
+// coordinator of a group that is never used, so no right to that group is needed.
 static bool is_passing(rd_kafka_resp_err_t code)
 {
     return code == RD_KAFKA_RESP_ERR__TRANSPORT || code == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN ||
-           code == RD_KAFKA_RESP_ERR__TIMED_OUT || code == RD_KAFKA_RESP_ERR__RESOLVE;
+           code == RD_KAFKA_RESP_ERR__TIMED_OUT || code == RD_KAFKA_RESP_ERR__RESOLVE ||
+           code == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED;
 }
 
 // Damage that the broker has met, or that librdkafka has found in a batch.
@@ -79,10 +81,10 @@ int kafka_consume(struct kafka_client *c, int timeout_ms, struct arena *a, struc
             "the server's data folder says how many; --partition and --from read on after them",
             (long long)got->offset, got->partition);
     if (got->err != RD_KAFKA_RESP_ERR_NO_ERROR)
-        return kafka_error(c, got->err,
-                           got->payload != NULL ? (const char *)got->payload
-                                                : c->rdk.rd_kafka_err2str(got->err),
-                           e);
+        return kafka_topic_error(c, got->err,
+                                 got->payload != NULL ? (const char *)got->payload
+                                                      : c->rdk.rd_kafka_err2str(got->err),
+                                 "Read", e);
     c->gone = (struct err){0};
     *m = (struct kafka_message){
         .partition = got->partition,

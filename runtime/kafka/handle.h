@@ -8,6 +8,7 @@
 
 #include "runtime/base/clock.h"
 #include "runtime/kafka/client.h"
+#include "runtime/kafka/hindrance.h"
 #include "runtime/kafka/ledger.h"
 #include "runtime/kafka/rdk.h"
 
@@ -31,6 +32,9 @@ struct kafka_client {
     int64_t wait_ms;
     const atomic_bool *stop;
     struct err gone; // why no broker can be reached; code 0 while one can
+    struct hindrance hindrance;
+    bool all_down; // every address has failed at least once
+    int answer_ms; // how long one question for a sign of life waits
     // producer
     rd_kafka_topic_t *topic; // the first record's topic; with it librdkafka finds leaders at once
     struct ledger ledger;
@@ -49,6 +53,9 @@ struct kafka_client {
 // LEAT_ECONNECT with the brokers named for transport errors, else a code near the Kafka one.
 int kafka_error(const struct kafka_client *c, rd_kafka_resp_err_t code, const char *text,
                 struct err *e);
+// As kafka_error for a request about a topic. A refusal names the `right` that it needs.
+int kafka_topic_error(const struct kafka_client *c, rd_kafka_resp_err_t code, const char *text,
+                      const char *right, struct err *e);
 // LEAT_ECONNECT, naming the address, when none of the advertised addresses can be reached.
 int kafka_reach(struct kafka_client *c, struct err *e) LEAT_CHECKED;
 // Whether the caller has set kafka_options.stop.

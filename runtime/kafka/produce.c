@@ -84,7 +84,7 @@ void kafka_delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
         c->rdk.rd_kafka_message_status(m) == RD_KAFKA_MSG_STATUS_POSSIBLY_PERSISTED)
         ack_of(c, m->partition)->unknown++;
     if (!purged && c->delivery.code == 0) {
-        kafka_error(c, m->err, c->rdk.rd_kafka_err2str(m->err), &c->delivery);
+        kafka_topic_error(c, m->err, c->rdk.rd_kafka_err2str(m->err), "Write", &c->delivery);
         c->failed = ledger_mark(&c->ledger, number);
     }
 }
@@ -148,7 +148,7 @@ int kafka_produce(struct kafka_client *c, const char *topic, const struct kafka_
         return err_set(e, c->delivery.code, "%s", c->delivery.text);
     if (rc == 0 && code != RD_KAFKA_RESP_ERR_NO_ERROR) {
         c->failed = r->mark;
-        return kafka_error(c, code, c->rdk.rd_kafka_err2str(code), e);
+        return kafka_topic_error(c, code, c->rdk.rd_kafka_err2str(code), "Write", e);
     }
     return rc;
 }

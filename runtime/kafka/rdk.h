@@ -15,6 +15,9 @@
     X(rd_kafka_version_str)                                                                        \
     X(rd_kafka_conf_new)                                                                           \
     X(rd_kafka_conf_destroy)                                                                       \
+    X(rd_kafka_conf_get)                                                                           \
+    X(rd_kafka_conf_set_ssl_cert_verify_cb)                                                        \
+    X(rd_kafka_offsets_for_times)                                                                  \
     X(rd_kafka_conf_set)                                                                           \
     X(rd_kafka_conf_set_dr_msg_cb)                                                                 \
     X(rd_kafka_conf_set_error_cb)                                                                  \
@@ -57,7 +60,6 @@
     X(rd_kafka_begin_transaction)                                                                  \
     X(rd_kafka_commit_transaction)                                                                 \
     X(rd_kafka_conf)                                                                               \
-    X(rd_kafka_conf_get)                                                                           \
     X(rd_kafka_conf_interceptor_add_on_new)                                                        \
     X(rd_kafka_consume)                                                                            \
     X(rd_kafka_consume_start)                                                                      \

@@ -28,14 +28,15 @@ static int await(struct kafka_client *c, rd_kafka_queue_t *q, rd_kafka_event_t *
     return rc;
 }
 
-static int resource_error(struct kafka_client *c, const rd_kafka_ConfigResource_t *r, struct err *e)
+static int resource_error(struct kafka_client *c, const rd_kafka_ConfigResource_t *r,
+                          const char *right, struct err *e)
 {
     rd_kafka_resp_err_t code = c->rdk.rd_kafka_ConfigResource_error(r);
     const char *why = c->rdk.rd_kafka_ConfigResource_error_string(r);
 
     if (code == RD_KAFKA_RESP_ERR_NO_ERROR)
         return 0;
-    return kafka_error(c, code, why != NULL ? why : c->rdk.rd_kafka_err2str(code), e);
+    return kafka_topic_error(c, code, why != NULL ? why : c->rdk.rd_kafka_err2str(code), right, e);
 }
 
 // Where the settings of one topic go.
@@ -95,7 +96,7 @@ static int describe(struct kafka_client *c, const char *topic, struct settings *
     if (rc == 0) {
         found = c->rdk.rd_kafka_DescribeConfigs_result_resources(
             c->rdk.rd_kafka_event_DescribeConfigs_result(ev), &n_found);
-        if (n_found == 1 && (rc = resource_error(c, found[0], e)) == 0)
+        if (n_found == 1 && (rc = resource_error(c, found[0], "DescribeConfigs", e)) == 0)
             take(c, found[0], s);
         c->rdk.rd_kafka_event_destroy(ev);
     }
@@ -155,7 +156,7 @@ static int send_all(struct kafka_client *c, rd_kafka_ConfigResource_t *r, struct
     if (rc == 0) {
         found = c->rdk.rd_kafka_AlterConfigs_result_resources(
             c->rdk.rd_kafka_event_AlterConfigs_result(ev), &n);
-        rc = n == 1 ? resource_error(c, found[0], e) : 0;
+        rc = n == 1 ? resource_error(c, found[0], "AlterConfigs", e) : 0;
         c->rdk.rd_kafka_event_destroy(ev);
     }
     c->rdk.rd_kafka_queue_destroy(q);
