@@ -38,11 +38,10 @@ static const struct own_column offsets[] = {
     {"read_at", "INTEGER", "",
      "When the record of `last_time` was read, in milliseconds since 1970."},
     {"mark_offset", "INTEGER", "",
-     "For an input that is an application's outbox, the number of the row that `mark` belongs to. "
-     "Null for a topic."},
+     "The offset or the row number of the record that `mark` belongs to."},
     {"mark", "INTEGER", "",
-     "A number by which leat recognizes the last row that it read from an application's outbox. "
-     "Null for a topic."},
+     "A number by which leat recognizes the last record that it read from an application's outbox "
+     "or an external cluster. Null for a topic of the embedded broker."},
 };
 
 static const struct own_column commits[] = {

@@ -207,7 +207,7 @@ static int source_topic(struct source *s, const char *topic, struct source_topic
     release_deleted(em);
     rc = broker_topic_info(em->broker, bytes_str(topic), &info, e);
     if (rc == 0)
-        *out = (struct source_topic){info.id, info.n_partitions};
+        *out = (struct source_topic){.id = info.id, .n_partitions = info.n_partitions};
     return rc;
 }
 

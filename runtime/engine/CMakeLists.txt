@@ -8,6 +8,8 @@ leat_layer(engine
         input.c
         input_batches.c
         input_decode.c
+        input_remote.c
+        input_status.c
         job.c
         job_park.c
         job_record.c

@@ -87,6 +87,8 @@ void inputs_init(struct inputs *in, const struct plan *p, struct source *src, st
 
 static void part_deinit(struct input_part *p)
 {
+    if (p->log->ops->remote != NULL)
+        p->log->ops->remote->release(p->log);
     p->log->ops->close(p->log);
     buf_deinit(&p->data);
     arena_deinit(&p->batch_arena);
@@ -128,6 +130,28 @@ static int ask(const struct inputs *in, const char *topic, int32_t partition, co
 static const char *topic_of(const struct inputs *in, const struct input_part *p)
 {
     return in->sources[p->source].plan->topic;
+}
+
+// Completes the sentence with which a remote partition stops the job.
+static int explain(const struct inputs *in, const struct input_part *p, int rc, struct err *e)
+{
+    if (rc != LEAT_ESTOPPED || p->log->ops->remote == NULL)
+        return rc;
+    struct err why = *e;
+    return ask(in, topic_of(in, p), p->partition, why.text, e);
+}
+
+static int ask_about_gap(struct inputs *in, const struct input_part *p, struct err *e)
+{
+    char why[128] = "records that the job has not read are gone (retention)";
+    int64_t start, stable;
+
+    in->skips_gap = in->sources[p->source].plan->skip_gaps;
+    if (p->log->ops->remote != NULL && p->log->ops->bounds(p->log, &start, &stable, e) == 0)
+        snprintf(why, sizeof why,
+                 "offsets %lld to %lld, which the job has not read, are gone (retention)",
+                 (long long)p->next, (long long)start - 1);
+    return ask(in, topic_of(in, p), p->partition, why, e);
 }
 
 static struct watermark_part *wm_of(const struct inputs *in, const struct input_part *p)
@@ -187,8 +211,10 @@ static int load_offset(void *arg, const struct store_offset *o)
 
         if (p->partition != o->partition || strcmp(s->plan->topic, o->topic) != 0)
             continue;
-        if (!uuid_eq(o->topic_id, s->topic.id))
+        if (!input_is_same_topic(o->topic_id, &s->topic))
             return ask(l->in, o->topic, o->partition, MADE_ANEW, l->err);
+        if (uuid_is_zero(s->topic.id)) // a later run may be able to compare it again
+            s->topic.id = o->topic_id;
         p->next = p->committed = o->next;
         p->epoch = p->stored_epoch = o->epoch;
         *w = watermark_part_new(o->watermark);
@@ -196,10 +222,25 @@ static int load_offset(void *arg, const struct store_offset *o)
         w->read_at = o->read_at;
         w->idle = o->idle;
         p->stored = *w;
-        if (p->log->ops->resume != NULL && o->mark.sign != 0)
-            return p->log->ops->resume(p->log, o->mark, l->err);
+        p->resumed = o->mark;
     }
     return 0;
+}
+
+// All partitions are asked before the job waits for one, so that they can answer together.
+static int resume_parts(struct inputs *in, struct err *e)
+{
+    int all = 0;
+
+    for (int i = 0; i < in->n_parts && (all == 0 || all == LEAT_EAGAIN); i++) {
+        struct input_part *p = &in->parts[i];
+
+        if (p->log->ops->resume == NULL || p->resumed.sign == 0)
+            continue;
+        int rc = explain(in, p, p->log->ops->resume(p->log, p->resumed, e), e);
+        all = rc != 0 ? rc : all;
+    }
+    return all;
 }
 
 static int start_compacted(struct inputs *in, struct input_part *p, struct err *e)
@@ -226,10 +267,9 @@ static int start_new(struct inputs *in, struct input_part *p, bool known, struct
         rc = start_compacted(in, p, e);
     if (rc != 0)
         return rc;
-    if (p->next >= 0) {
+    if (p->committed >= 0 || p - in->parts < in->n_begun) {
         if (p->next < start)
-            return ask(in, s->topic, p->partition,
-                       "records that the job has not read are gone (retention)", e);
+            return ask_about_gap(in, p, e);
         if (p->next > stable)
             return ask(in, s->topic, p->partition,
                        "it ends before what the job has read: was it restored from a backup?", e);
@@ -239,7 +279,7 @@ static int start_new(struct inputs *in, struct input_part *p, bool known, struct
         return stop(e, s->topic, p->partition,
                     "the partition is new; records of one key may now be in two. A new version "
                     "of the job reads them all from the start");
-    p->next = p->first = s->from_latest ? stable : start;
+    p->next = p->first = s->from_latest && !known ? stable : start; // all in a new one is news
     p->stored = *wm_of(in, p);
     return 0;
 }
@@ -279,11 +319,15 @@ static int place_parts(struct inputs *in, struct err *e)
     struct loading l = {.in = in, .err = e};
     int rc = in->store->ops->offsets(in->store, load_offset, &l, e);
 
+    if (rc == 0)
+        rc = resume_parts(in, e);
     for (int i = 0; i < in->n_parts && rc == 0; i++)
         if (in->parts[i].committed < 0)
             inherit_watermark(in, &in->parts[i]);
     for (int i = 0; i < in->n_parts && rc == 0; i++)
         rc = start_new(in, &in->parts[i], has_offsets(in, in->parts[i].source), e);
+    if (rc == 0)
+        inputs_begin(in);
     for (int i = 0; i < in->n_parts && rc == 0; i++)
         if (in->parts[i].committed >= 0)
             tell_committed(&in->parts[i]);
@@ -318,7 +362,8 @@ static int waits(const struct input_source *s, const char *for_what, int rc, str
 {
     if (s->plan->outbox.table != NULL)
         return err_wrap(e, rc, "waits for outbox %s", s->plan->topic);
-    return err_set(e, rc, "waits for topic %s %s", s->plan->topic, for_what);
+    return err_set(e, rc, "waits for topic %s %s%s", s->plan->topic, for_what,
+                   s->topic.remote ? ", or for the right to read it" : "");
 }
 
 // No partition is opened before all topics are there: while the job waits for one topic, another
@@ -348,21 +393,17 @@ int inputs_open(struct inputs *in, struct err *e)
 static int refresh_source(struct inputs *in, int i, struct err *e)
 {
     struct input_source *s = &in->sources[i];
-    struct source_topic t;
+    struct source_topic t = {0};
     int rc = in->source->ops->topic(in->source, s->plan->topic, &t, e);
 
     if (rc == LEAT_ENOTFOUND)
         return waits(s, "again: it is gone", rc, e);
     if (rc != 0)
         return rc;
-    if (!uuid_eq(t.id, s->topic.id))
+    if (!input_is_same_topic(s->topic.id, &t) || (uuid_is_zero(t.id) && t.n_partitions < s->wm.n))
         return ask(in, s->plan->topic, 0, MADE_ANEW, e);
-    for (int32_t k = s->topic.n_partitions; k < t.n_partitions; k++) {
+    for (int32_t k = s->wm.n; k < t.n_partitions; k++)
         part_add(in, i, k);
-        rc = start_new(in, &in->parts[in->n_parts - 1], true, e);
-        if (rc != 0)
-            return rc;
-    }
     s->topic.n_partitions = t.n_partitions;
     return 0;
 }
@@ -373,11 +414,16 @@ int inputs_refresh(struct inputs *in, struct err *e)
 
     for (int i = 0; i < in->n_sources && rc == 0; i++)
         rc = refresh_source(in, i, e);
+    for (int i = in->n_begun; i < in->n_parts && rc == 0; i++)
+        rc = start_new(in, &in->parts[i], true, e);
+    if (rc == 0)
+        inputs_begin(in);
+    in->seen_ms = inputs_seen_ms(in);
     for (int i = 0; i < in->n_parts && rc == 0; i++) {
         struct input_part *p = &in->parts[i];
         int64_t start, stable;
 
-        rc = p->log->ops->bounds(p->log, &start, &stable, e);
+        rc = explain(in, p, p->log->ops->bounds(p->log, &start, &stable, e), e);
         if (rc == 0 && stable > p->stable)
             p->stable = stable;
         if (rc == 0 && p->log->ops->hold != NULL)
@@ -435,11 +481,8 @@ static int fetch(struct inputs *in, struct input_part *p, struct err *e)
     input_drop_fetched(p);
     rc = p->log->ops->fetch(p->log, p->next, in->fetch_bytes, &p->data, &next, e);
     p->fetched = next;
-    if (rc == LEAT_ERANGE) {
-        in->skips_gap = in->sources[p->source].plan->skip_gaps;
-        return ask(in, topic_of(in, p), p->partition,
-                   "records that the job has not read are gone (retention)", e);
-    }
+    if (rc == LEAT_ERANGE)
+        return ask_about_gap(in, p, e);
     return rc;
 }
 
@@ -532,9 +575,10 @@ int inputs_advance(struct inputs *in, struct input_part *p, int64_t now, struct 
 
     ASSERT(p->has_head);
     p->next = p->record.offset + 1;
+    p->epoch = p->iter.header.leader_epoch;
     p->has_head = false;
     rc = get_head(in, p, now, e);
-    if (rc < 0 && p->log->ops->past_damage != NULL) {
+    if (rc < 0 && (p->log->ops->past_damage != NULL || p->log->ops->remote != NULL)) {
         input_drop_fetched(p);
         in->skips_gap = false;
         rc = 0;
@@ -612,64 +656,6 @@ int64_t inputs_watermark(const struct inputs *in)
         if (in->sources[i].wm.w < w)
             w = in->sources[i].wm.w;
     return w;
-}
-
-// Whether a timestamp, read as seconds, lies between September 2001 and tomorrow. Timestamps that
-// are small on purpose count from zero and rarely get that far.
-static bool looks_like_seconds(int64_t timestamp, int64_t now)
-{
-    return timestamp >= 1000000000 && timestamp <= now / 1000 + 86400;
-}
-
-// Such records are not parked, as those with seconds in a `time` field are: a job that does not
-// care about time handles them correctly.
-void inputs_tell_seconds(const struct inputs *in, int64_t now, char *out, size_t n)
-{
-    out[0] = 0;
-    for (int i = 0; i < in->n_parts; i++) {
-        const struct input_part *p = &in->parts[i];
-        int64_t newest = wm_of(in, p)->newest;
-
-        if (in->sources[p->source].plan->has_time || !looks_like_seconds(newest, now))
-            continue;
-        snprintf(out, n,
-                 "records of %.90s have timestamps like %lld: in milliseconds that is early in "
-                 "1970. Seconds? Have the producer send milliseconds, or give the source "
-                 "time = \"$time * 1000\"",
-                 topic_of(in, p), (long long)newest);
-        return;
-    }
-}
-
-int64_t inputs_stable_ends(const struct inputs *in)
-{
-    int64_t sum = 0;
-
-    for (int i = 0; i < in->n_parts; i++) {
-        const struct input_part *p = &in->parts[i];
-        if (p->log != NULL && p->log->ops->in_process)
-            sum += p->stable > p->next ? p->stable : p->next;
-    }
-    return sum;
-}
-
-int64_t inputs_lag(const struct inputs *in)
-{
-    int64_t lag = 0;
-
-    for (int i = 0; i < in->n_parts; i++)
-        if (in->parts[i].stable > in->parts[i].next)
-            lag += in->parts[i].stable - in->parts[i].next;
-    return lag;
-}
-
-int64_t inputs_held(const struct inputs *in)
-{
-    int64_t held = 0;
-
-    for (int i = 0; i < in->n_parts; i++)
-        held += in->parts[i].hold.offsets;
-    return held;
 }
 
 // --- with the commit ---

@@ -5,6 +5,7 @@
 #ifndef LEAT_ENGINE_INPUT_H
 #define LEAT_ENGINE_INPUT_H
 
+#include "runtime/base/clock.h"
 #include "runtime/engine/compacted.h"
 #include "runtime/engine/merge.h"
 #include "runtime/engine/source.h"
@@ -18,12 +19,13 @@ struct input_part {
     uint32_t rank; // decides between heads with equal times (merge.c)
     struct source_partition *log;
 
-    int64_t next;            // offset to read next
-    int64_t committed;       // next, as the store has it; -1: no row yet
-    int64_t first;           // where a new job starts
-    int64_t stable;          // end of what may be read, sampled at the start of the step
-    int32_t epoch;           // leader epoch of the batch read last; -1: not known
-    struct source_hold hold; // what holds `stable` back
+    int64_t next;               // offset to read next
+    int64_t committed;          // next, as the store has it; -1: no row yet
+    int64_t first;              // where a new job starts
+    int64_t stable;             // end of what may be read, sampled at the start of the step
+    int32_t epoch;              // leader epoch of the record before `next`; -1: not known
+    struct source_hold hold;    // what holds `stable` back
+    struct source_mark resumed; // the stored mark with which the job began
     struct compacted compacted;
 
     struct buf data; // whole batches
@@ -72,6 +74,8 @@ struct inputs {
     int n_sources;
     struct input_part *parts;
     int n_parts;
+    int n_begun;     // the first so many partitions know where they begin
+    int64_t seen_ms; // inputs_seen_ms before the stable ends were last sampled
     struct merge merge;
     const struct suspect *suspect;
     size_t fetch_bytes;                  // how much one partition fetches at a time
@@ -133,6 +137,15 @@ int64_t inputs_watermark(const struct inputs *in);
 // Writes a warning if a source takes its event time from timestamps that seem to be in seconds, and
 // "" otherwise.
 void inputs_tell_seconds(const struct inputs *in, int64_t now, char *out, size_t n);
+// Whether a topic can be the one that had the id `known`.
+bool input_is_same_topic(struct uuid known, const struct source_topic *is);
+// Tells the partitions from n_begun on where the job begins.
+void inputs_begin(struct inputs *in);
+// A remote partition also falls silent when its leader is cut off. Returns false, and has the
+// leader asked, if one would turn idle whose leader has not answered since its idle time ran out.
+bool inputs_silence_is_sure(struct inputs *in, int64_t now, struct clock *clock);
+// The earliest source_remote_ops.seen_ms; INT64_MAX without remote partitions.
+int64_t inputs_seen_ms(const struct inputs *in);
 int64_t inputs_lag(const struct inputs *in);
 int64_t inputs_stable_ends(const struct inputs *in);
 // The number of offsets that wait for undecided transactions.

@@ -29,8 +29,6 @@ static int next_batch(struct input_part *p, struct err *e)
     }
     rc = batch_iter_init(&p->iter, rest, BATCH_INFLATED_MAX, &p->batch_arena, e);
     p->in_batch = rc == 0;
-    if (rc == 0)
-        p->epoch = h.leader_epoch;
     return rc;
 }
 

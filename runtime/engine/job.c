@@ -189,6 +189,12 @@ static int turn_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
         *wait = 0;
         return 0;
     }
+    j->uninformed = rc == LEAT_EAGAIN || rc == LEAT_ECONNECT || rc == LEAT_EBUSY;
+    if (rc == LEAT_EAGAIN) {
+        j->state = j->backoff_ms == 0 ? JOB_RUNNING : j->state;
+        *wait = ANSWER_WAIT_MS;
+        return 0;
+    }
     if (waits_for(rc)) {
         j->state = JOB_WAITING;
         j->absent = rc == LEAT_ENOTFOUND;
@@ -293,7 +299,7 @@ static void tell_hold(const struct inputs *in, struct job_hold *out)
 
     for (int i = 0; i < in->n_parts; i++) {
         const struct input_part *p = &in->parts[i];
-        if (p->hold.offsets > 0 && p->hold.producer_id >= 0 &&
+        if (p->hold.offsets > 0 && p->hold.producer_id != -1 &&
             (oldest == NULL || p->hold.age_ms > oldest->hold.age_ms))
             oldest = p;
     }
@@ -304,7 +310,15 @@ static void tell_hold(const struct inputs *in, struct job_hold *out)
     out->oldest = oldest->hold;
     out->partition = oldest->partition;
     snprintf(out->topic, sizeof out->topic, "%s", topic);
-    if (out->oldest.age_ms >= HOLD_TELL_MS)
+    if (out->oldest.age_ms < HOLD_TELL_MS)
+        return;
+    if (out->oldest.producer_id == SOURCE_PRODUCER_UNKNOWN)
+        snprintf(out->why, sizeof out->why,
+                 "input %.255s/%d has waited at offset %lld for %lld s for an open transaction "
+                 "(see `leat transactions list`)",
+                 topic, out->partition, (long long)out->oldest.first_offset,
+                 (long long)(out->oldest.age_ms / 1000));
+    else
         snprintf(
             out->why, sizeof out->why,
             "input %.255s/%d waits at offset %lld for a transaction that producer %lld has had "
@@ -316,7 +330,7 @@ static void tell_hold(const struct inputs *in, struct job_hold *out)
 static void publish_status(struct job *j)
 {
     const struct relay_dest *stuck = relay_stuck(&j->relay);
-    struct job_status s = {.looked = true,
+    struct job_status s = {.seen_ms = j->in.seen_ms,
                            .state = j->state,
                            .absent = j->state == JOB_WAITING && j->absent,
                            .missed_ms = j->missed_ms,
@@ -349,6 +363,7 @@ static void publish_status(struct job *j)
                            sizeof s.compacted_why))
             break;
     tell_hold(&j->in, &s.hold);
+    s.looked = !j->uninformed || s.lag > 0;
     s.done = j->nothing_left && s.lag == 0 && s.hold.offsets == 0 && s.outbox_waiting == 0;
     percentiles(j, &s);
     pthread_mutex_lock(&j->lock);
@@ -403,7 +418,7 @@ static void follow_rulings(struct job *j, int64_t now)
     struct err e = {0};
 
     start_over(j);
-    if (ruling_inputs(&about, &e) != 0)
+    if (ruling_inputs(&about, &e) != 0 && e.code != LEAT_EAGAIN)
         trace(TRACE_INFO, "engine", "%s: a ruling is left to the next turn: %s", j->plan->job,
               e.text);
 }
@@ -436,7 +451,9 @@ int job_decide(struct job *j, const struct decision *d, size_t n, int64_t now, s
         return 0;
     }
     rc = parking_load(&j->parking, e);
-    if (rc == 0 && j->state == JOB_STOPPED)
+    if (rc == 0 && j->state == JOB_STOPPED && j->in.n_begun < j->in.n_parts)
+        start_over(j); // the checks of its inputs have not been passed
+    else if (rc == 0 && j->state == JOB_STOPPED)
         j->state = JOB_RUNNING; // the next turn finds out whether that helped
     DEBUG_ASSERT(job_is_sound(j));
     return rc;

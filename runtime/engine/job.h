@@ -76,8 +76,10 @@ struct job_status {
     int64_t records_in, records_out, commits, parked, late, skipped, passed_over;
     bool absent; // it waits for a topic or a file that is not there; `why` names it
     bool done;   // the last turn found nothing that is left to do before something comes
-    bool looked; // a turn has been done: the figures below are of this run
+    bool looked; // a turn has been done, and `lag` is not 0 for want of an answer
     int64_t lag; // records between the offsets and the stable ends
+    // When the stable ends were asked for, on the monotonic clock. INT64_MAX: no input is remote.
+    int64_t seen_ms;
     // The sum of those stable ends that are in_process; -1: not known. By how much it has grown
     // since, a reader tells what has arrived during a long step.
     int64_t stable_ends;

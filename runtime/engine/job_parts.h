@@ -20,6 +20,7 @@ enum {
     CLOCK_EVERY_RECORDS = 64, // the most records between two readings of the clock
     CLOCK_SLOW_MS = 5,        // readings this far apart mean slow records: read it after each
     MEMORY_EVERY_RECORDS = 8, // one record may bring in STATE_BYTES_MAX
+    ANSWER_WAIT_MS = 1000, // the longest sleep while an answer is on its way, which wakes the job
     SAMPLES_KEPT_MAX = 1000
 };
 
@@ -53,6 +54,7 @@ struct job {
     bool again;           // a failed step is to be run again at once
     bool absent;          // the job waits for a topic or file that does not exist
     int64_t missed_ms;    // see job_status
+    bool uninformed;      // the last try lacked an answer from a cluster
     bool nothing_left;    // this turn found no reason for a step
     bool stop_after;      // park = "stop": commit what came before, then stop
     struct err stop_err;

@@ -396,6 +396,8 @@ int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
     if (rc == 0) // known data that is not here: the merge could not tell what goes first
         return *wait = 1, 0;
     inputs_look(&j->in, j->now);
+    if (!inputs_silence_is_sure(&j->in, j->now, j->config.clock))
+        return *wait = ANSWER_WAIT_MS, 0;
     rc = wishes(j, &w, e);
     if (rc != 0)
         return rc;

@@ -17,7 +17,7 @@
 #include "runtime/engine/ruling.h"
 
 #include "runtime/base/heap.h"
-#include "runtime/engine/compacted.h"
+#include "runtime/engine/input.h"
 
 enum { RESULT_MAX = 400 };
 
@@ -77,18 +77,16 @@ static void tell_place(struct buf *out, const struct store_offset *was, const st
         buf_append_str(out, ": records are read again");
 }
 
-// Whether the numbers of an outbox still belong to the same rows.
-static bool numbers_hold(struct source *s, struct source_partition *log,
-                         const struct store_offset *was)
+// Whether the marked record still has its offset: 1 or 0, or why a remote log cannot tell yet.
+static int mark_holds(struct source *s, struct source_partition *log,
+                      const struct store_offset *was, struct err *e)
 {
-    struct err why;
-    bool hold;
-
     if (log->ops->resume == NULL || was->mark.sign == 0)
-        return true;
-    hold = log->ops->resume(log, was->mark, &why) != LEAT_ESTOPPED;
-    s->ops->forget(s, was->topic);
-    return hold;
+        return 1;
+    int rc = log->ops->resume(log, was->mark, e);
+    if (s->ops->forget != NULL)
+        s->ops->forget(s, was->topic);
+    return rc == LEAT_ESTOPPED ? 0 : rc != 0 && log->ops->remote != NULL ? rc : 1;
 }
 
 struct placing {
@@ -137,8 +135,13 @@ static int place(struct placing *p, int32_t partition, struct source_partition *
         return rc;
     if (partition < p->places.n && p->places.was[partition].next >= 0)
         was = p->places.was[partition];
-    b.same = was.next >= 0 && uuid_eq(was.topic_id, p->topic.id) &&
-             numbers_hold(p->c->source, log, &was);
+    b.same = was.next >= 0 && input_is_same_topic(was.topic_id, &p->topic);
+    int holds = b.same ? mark_holds(p->c->source, log, &was, e) : 0;
+    if (holds < 0)
+        return holds;
+    // A remote topic that still has its id was cut back, and what is left of it has been read.
+    bool same_id = uuid_eq(was.topic_id, p->topic.id);
+    b.same = holds || (p->topic.remote && same_id && !uuid_is_zero(p->topic.id));
     if (p->places.n == 0) {
         was.next = p->from_latest ? b.stable : b.start;
         b.same = true;
@@ -148,13 +151,14 @@ static int place(struct placing *p, int32_t partition, struct source_partition *
     next = go_on_at(p->ruling != NULL ? p->ruling->from : RULING_FROM_HERE, &was, &b);
     if (p->ruling != NULL && p->ruling->from == RULING_FROM_HERE && log->ops->past_damage != NULL)
         next = go_on_at(log->ops->past_damage(log, next), &was, &b);
-    if (b.same && next == was.next && p->places.n > 0)
+    if (holds && same_id && next == was.next)
         return 0;
     tell_place(&p->told, &was, &b, next);
     if (b.same && next > was.next)
         p->passed += next - was.next;
     was.topic_id = p->topic.id;
     was.next = next;
+    was.epoch = -1;
     was.mark = (struct source_mark){0};
     p->is[p->n++] = was;
     return 0;
@@ -206,12 +210,13 @@ static int place_all(struct placing *p, struct err *e)
         return rc;
     p->compacted = heap_zalloc((size_t)p->topic.n_partitions * sizeof *p->compacted);
     p->is = heap_alloc((size_t)p->topic.n_partitions * sizeof *p->is);
-    for (int32_t k = 0; k < p->topic.n_partitions && rc == 0; k++) {
+    for (int32_t k = 0; k < p->topic.n_partitions && (rc == 0 || rc == LEAT_EAGAIN); k++) {
         struct source_partition *log = ops->open(p->c->source, p->places.topic, p->topic.id, k);
+        int placed = place(p, k, log, e);
 
-        rc = place(p, k, log, e);
-        if (rc == 0)
-            rc = accept_compaction(p, k, log, e);
+        if (placed == 0)
+            placed = accept_compaction(p, k, log, e);
+        rc = placed != 0 ? placed : rc;
         log->ops->close(log);
     }
     return rc != 0 || (p->n == 0 && p->ruling == NULL) ? rc : write_places(p, e);

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Where a job's records come from: the embedded broker's partitions, an application's outbox, or a
-// test's lists. The job asks the source about a topic by name, opens each of its partitions, and
-// from then on uses their handles.
+// Where a job's records come from: the embedded broker's partitions, an external cluster's, an
+// application's outbox, or a test's lists. The job asks the source about a topic by name, opens
+// each of its partitions, and from then on uses their handles.
 //
 // All calls come from the job's thread; implementations do their own locking. A source shows only
 // records that are committed and on disk, so what the engine has seen cannot disappear.
+//
+// No call waits for the network. A source whose answer is on its way returns LEAT_EAGAIN, and wakes
+// the job when it has come.
 #ifndef LEAT_ENGINE_SOURCE_H
 #define LEAT_ENGINE_SOURCE_H
 
@@ -18,6 +21,9 @@ struct source_partition;
 struct source_topic {
     struct uuid id;
     int32_t n_partitions;
+    // The topic is on an external cluster. Its id may then be zero, for "not known". This field is
+    // set with LEAT_ENOTFOUND too.
+    bool remote;
 };
 
 // Identifies a record that has been read, so that it can be recognised later. All zero: no record.
@@ -26,12 +32,36 @@ struct source_mark {
     int64_t sign; // a hash of what tells the record from others
 };
 
+// Where a job stands in a partition.
+struct source_place {
+    int64_t next;
+    int32_t epoch; // the leader epoch of the marked record; -1: not known
+    struct source_mark mark;
+};
+
+// The producer_id of a transaction that is open on an external cluster.
+#define SOURCE_PRODUCER_UNKNOWN (-2)
+
 // What keeps records that have arrived from being read: an undecided transaction.
 struct source_hold {
     int64_t offsets;     // how many offsets lie beyond the stable end; 0: nothing is held
     int64_t producer_id; // -1: the transaction has ended, and its marker is on the way to the disk
     int64_t first_offset;
     int64_t age_ms;
+};
+
+// What a partition on another machine needs besides. Its `bounds` and `resume` return LEAT_ESTOPPED
+// with a reason alone, to which the job adds the partition's name and what a person can do.
+struct source_remote_ops {
+    // Says where the job begins, once, before the first fetch. Reading ahead starts with the next
+    // call of `bounds`. The job never fetches below this offset or below what it has committed.
+    void (*read_from)(struct source_partition *p, const struct source_place *at);
+    // Ends reading, and forgets what was known of the partition.
+    void (*release)(struct source_partition *p);
+    // The time on the monotonic clock before which all that was stable lies within `bounds`.
+    int64_t (*seen_ms)(struct source_partition *p);
+    // Has the end asked for at once. The job is woken by the answer.
+    void (*look)(struct source_partition *p);
 };
 
 struct source_partition_ops {
@@ -64,6 +94,7 @@ struct source_partition_ops {
     void (*close)(struct source_partition *p);
     // Whoever reads the job's status can see the stable end too (job_status.stable_ends).
     bool in_process;
+    const struct source_remote_ops *remote; // NULL for a partition on this machine
 };
 
 // The handle of an opened partition. It must be closed before its source is.
@@ -78,7 +109,7 @@ struct source_ops {
     // Opening cannot fail: a partition that cannot be reached says so whenever it is used.
     struct source_partition *(*open)(struct source *s, const char *topic, struct uuid id,
                                      int32_t partition);
-    // Forgets the marks of a topic, as if none of it had been read. NULL without marks.
+    // Forgets the marks of a topic, as if none of it had been read. May be NULL.
     void (*forget)(struct source *s, const char *topic);
     // After how many ms the job should look again. NULL if the job is woken when records arrive.
     int64_t (*poll_ms)(struct source *s);

@@ -9,12 +9,19 @@ leat_layer(kafka
         external/attendant.c
         external/backlog.c
         external/bell.c
+        external/feed.c
         external/line.c
         external/producer.c
         external/progress.c
         external/publisher.c
         external/sender.c
         external/sender_topics.c
+        external/shelf.c
+        external/source.c
+        external/source_fetcher.c
+        external/source_lag.c
+        external/source_probes.c
+        external/source_surveyor.c
         external/tail.c
         hindrance.c
         ledger.c

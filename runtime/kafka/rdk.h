@@ -46,6 +46,16 @@
     X(rd_kafka_destroy_flags)                                                                      \
     X(rd_kafka_error_code)                                                                         \
     X(rd_kafka_mem_free)                                                                           \
+    X(rd_kafka_commit_queue)                                                                       \
+    X(rd_kafka_consume_batch_queue)                                                                \
+    X(rd_kafka_consume_queue)                                                                      \
+    X(rd_kafka_consume_start_queue)                                                                \
+    X(rd_kafka_get_watermark_offsets)                                                              \
+    X(rd_kafka_message_errstr)                                                                     \
+    X(rd_kafka_queue_cb_event_enable)                                                              \
+    X(rd_kafka_queue_forward)                                                                      \
+    X(rd_kafka_queue_get_partition)                                                                \
+    X(rd_kafka_queue_length)                                                                       \
     X(rd_kafka_assign)                                                                             \
     X(rd_kafka_poll_set_consumer)                                                                  \
     X(rd_kafka_consumer_poll)                                                                      \

@@ -134,6 +134,9 @@ void batch_builder_deinit(struct batch_builder *b);
 void batch_builder_reset(struct batch_builder *b);
 void batch_builder_producer(struct batch_builder *b, int64_t id, int16_t epoch,
                             int32_t base_sequence);
+// Gives the record that is added next its offset and leader epoch; otherwise records are numbered
+// from 0. Returns false if it needs a new batch: its epoch differs, or its offset is too far away.
+bool batch_builder_place(struct batch_builder *b, int64_t offset, int32_t leader_epoch);
 void batch_builder_add(struct batch_builder *b, int64_t timestamp, struct bytes key,
                        struct bytes value, const struct header *headers, size_t n_headers);
 // Like batch_builder_add, with headers that are encoded already, as in batch_record.headers.

@@ -25,10 +25,11 @@ static const struct batch_header fresh = {
     .base_sequence = -1,
 };
 
-// Offsets have no holes, and the buffer has room for the header once there is a record.
+// Each record has an offset of its own, and the buffer has room for the header once there is a
+// record.
 static bool builder_is_sound(const struct batch_builder *b)
 {
-    return b->h.last_offset_delta == b->h.n_records - 1 &&
+    return b->h.last_offset_delta >= b->h.n_records - 1 &&
            b->h.base_timestamp <= b->h.max_timestamp &&
            (b->h.n_records == 0 ? b->buf.n == 0 : b->buf.n > BATCH_HEADER_BYTES);
 }
@@ -58,6 +59,19 @@ void batch_builder_producer(struct batch_builder *b, int64_t id, int16_t epoch,
     b->h.producer_id = id;
     b->h.producer_epoch = epoch;
     b->h.base_sequence = base_sequence;
+}
+
+bool batch_builder_place(struct batch_builder *b, int64_t offset, int32_t leader_epoch)
+{
+    if (b->h.n_records == 0) {
+        b->h.base_offset = offset;
+        b->h.leader_epoch = leader_epoch;
+    }
+    ASSERT(offset > batch_last_offset(&b->h));
+    if (leader_epoch != b->h.leader_epoch || offset - b->h.base_offset >= INT32_MAX)
+        return false;
+    b->h.last_offset_delta = (int32_t)(offset - b->h.base_offset) - 1;
+    return true;
 }
 
 static size_t size_bytes(struct bytes s)
@@ -111,7 +125,7 @@ static void record_begin(struct batch_builder *b, int64_t timestamp, struct byte
     if (timestamp > h->max_timestamp)
         h->max_timestamp = timestamp;
     put_fields(b,
-               &(struct batch_record){h->base_offset + h->n_records, timestamp, key, value,
+               &(struct batch_record){batch_last_offset(h) + 1, timestamp, key, value,
                                       .n_headers = n_headers},
                headers_bytes);
     h->last_offset_delta++;

@@ -13,6 +13,7 @@
 #include "runtime/kafka/external/attendant.h"
 #include "runtime/kafka/external/bell.h"
 #include "runtime/kafka/external/line.h"
+#include "runtime/kafka/external/source.h"
 
 // Takes a port and does not listen on it.
 static int given_closed_port(char *address, size_t n)
@@ -25,6 +26,11 @@ static int given_closed_port(char *address, size_t n)
     assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &size), 0);
     snprintf(address, n, "127.0.0.1:%d", ntohs(at.sin_port));
     return fd;
+}
+
+static void ring(void *bell)
+{
+    bell_ring(bell);
 }
 
 static void a_cluster_that_is_away_is_named(void **state)
@@ -40,7 +46,6 @@ static void a_cluster_that_is_away_is_named(void **state)
 
     (void)state;
     bell_init(&pause);
-    bell_ring(&pause);
     assert_int_equal(external_open(&x, &config, NULL), 0);
     while (status.why[0] == 0 && bell_wait(&pause, 20))
         external_status(x, &status);
@@ -53,6 +58,15 @@ static void a_cluster_that_is_away_is_named(void **state)
     assert_int_equal(external_describe(l.rdk, l.rk, "t", 10, &topic, NULL), LEAT_ECONNECT);
     assert_int_equal(external_create(l.rdk, l.rk, &wish, 10, NULL), LEAT_ECONNECT);
     line_close(&l);
+
+    struct external_job job = {.name = "j", .wake = ring, .arg = &pause};
+    struct source *s = external_source_new(x, &job);
+    struct err e;
+    while (s->ops->topic(s, "t", &topic, &e) == LEAT_EAGAIN)
+        bell_wait(&pause, INT32_MAX);
+    assert_int_equal(e.code, LEAT_ECONNECT);
+    assert_non_null(strstr(e.text, address));
+    external_source_free(s);
     external_close(x);
     bell_deinit(&pause);
     close(fd);
