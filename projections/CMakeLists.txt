@@ -24,6 +24,7 @@ leat_layer(projections
         late_samples.c
         numbers.c
         offsets.c
+        origin.c
         outbox.c
         outline.c
         own_tables.c

@@ -11,7 +11,8 @@
 static const struct own_column meta[] = {
     {"name", "TEXT", "PRIMARY KEY",
      "The name of the fact, such as `job`, `version`, `format`, `leat` (the release that made the "
-     "file), `incarnation` or `plan`."},
+     "file), `incarnation`, `plan` or `cluster` (the id of the external cluster that the job runs "
+     "on)."},
     {"value", "ANY", "", "The value of the fact. For `plan` it is the job's plan as JSON."},
 };
 

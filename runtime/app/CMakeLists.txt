@@ -53,6 +53,7 @@ leat_layer(app
         dlq_rows.c
         fields_wanted.c
         flight_file.c
+        home_embedded.c
         hosted_job.c
         http_get.c
         inputs_left.c

@@ -84,19 +84,19 @@ static void member(struct buf *out, const char *name, const char *value)
 
 static void greet(struct server *s, const struct server_config *c, bool json)
 {
-    struct address kafka = address_text(c->kafka_host, server_kafka_port(s)),
-                   http = address_text(c->http_host, server_http_port(s));
+    const char *kafka = server_home(s)->address;
+    struct address http = address_text(c->http_host, server_http_port(s));
     struct buf line = BUF_EMPTY;
 
     if (json) {
         member(&line, "leat", LEAT_VERSION);
-        member(&line, "kafka", kafka.text);
+        member(&line, "kafka", kafka);
         member(&line, "http", http.text);
         member(&line, "data", c->data_dir);
         buf_append_byte(&line, '}');
     } else {
-        buf_printf(&line, "leat %s  kafka %s  http %s  data %s%s", LEAT_VERSION, kafka.text,
-                   http.text, c->data_dir, c->durable ? "" : "  (acks do not wait for the disk)");
+        buf_printf(&line, "leat %s  kafka %s  http %s  data %s%s", LEAT_VERSION, kafka, http.text,
+                   c->data_dir, c->durable ? "" : "  (acks do not wait for the disk)");
     }
     printf("%s\n", buf_cstr(&line));
     fflush(stdout);

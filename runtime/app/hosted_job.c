@@ -161,15 +161,12 @@ static void tell_version(const struct plan *p, const struct job_versions *v, con
 }
 
 // A changelog means the same after compaction, but a stream of events does not.
-static void tell_compacted(const struct plan *p, struct broker *b)
+static void tell_compacted(const struct plan *p, struct home *h)
 {
-    struct broker_topic t;
-
-    for (int i = 0; i < p->n_nodes; i++) {
+    for (int i = 0; i < p->n_nodes && h->ops->is_compacted != NULL; i++) {
         const struct plan_source *s = &p->nodes[i].source;
         if (p->nodes[i].kind == NODE_SOURCE && !s->changelog && s->outbox.table == NULL &&
-            broker_topic_info(b, bytes_str(s->topic), &t, NULL) == 0 &&
-            (t.config.cleanup_policy & CLEANUP_COMPACT))
+            h->ops->is_compacted(h, s->topic))
             trace(TRACE_WARN, p->job,
                   "version %d reads the compacted topic %s as events, and will lack those that "
                   "compaction has removed",
@@ -197,7 +194,8 @@ int hosted_job_check(struct hosted_job *j, const struct job_host *host, struct e
     j->readers.plan = j->plan;
     j->readers.db = j->db;
     options = options_of(j, host);
-    return jobfile_may_open(j->plan, &options, e);
+    rc = jobfile_may_open(j->plan, &options, e);
+    return rc == 0 ? host->home->ops->check_file(host->home, j->db, e) : rc;
 }
 
 // Which version answers until this one has caught up. Folders of older programs do not say: there
@@ -264,20 +262,22 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
         return rc;
     if (job_versions_decide(j->plan, &v, NULL) == VERSION_ANEW) {
         tell_version(j->plan, &v, host->data_dir);
-        tell_compacted(j->plan, host->broker);
+        tell_compacted(j->plan, host->home);
     }
     options = options_of(j, host);
     rc = jobfile_open(&j->store, j->plan, &options, e);
     if (rc != 0)
         return rc;
-    embedded_init(&j->embedded, host->broker);
+    worker_init(&j->worker);
+    j->ports = host->home->ops->attach(
+        host->home, &(struct ports_job){j->plan, j->store, worker_wake, &j->worker});
     c.store = j->store;
-    c.source = j->sources = sources_new(j->plan, &j->embedded.source, clock_system());
-    c.publisher = &j->embedded.publisher;
+    c.source = j->sources = sources_new(j->plan, j->ports->source, clock_system());
+    c.publisher = j->ports->publisher;
     c.gate = host->gate;
     c.flight = map_flight(j);
     j->opened = true;
-    rc = worker_start(&j->worker, &c, broker_flusher(host->broker), &j->embedded.used, e);
+    rc = worker_start(&j->worker, &c, j->ports, e);
     if (rc == 0)
         cast_roles(j, &v, host->data_dir);
     DEBUG_ASSERT(hosted_job_is_sound(j));
@@ -334,8 +334,12 @@ void hosted_job_failed(struct hosted_job *j, const struct err *e)
 
 void hosted_job_end(struct hosted_job *j)
 {
-    if (j->opened)
+    if (j->ports != NULL) {
         worker_end(&j->worker);
+        sources_free(j->sources, j->ports->source);
+        j->ports->ops->detach(j->ports);
+        j->ports = NULL;
+    }
     jobfile_close(j->store);
     j->store = NULL;
     DEBUG_ASSERT(hosted_job_is_sound(j));
@@ -347,8 +351,6 @@ void hosted_job_free(struct hosted_job *j)
         return;
     hosted_job_end(j);
     if (j->opened) {
-        sources_free(j->sources, &j->embedded.source);
-        embedded_deinit(&j->embedded);
         worker_free(&j->worker);
         flight_file_unmap(j->flight);
     }
@@ -401,9 +403,9 @@ bool hosted_job_cannot_publish(const struct job_status *s)
 // acknowledged could be missing from the tables while the lag is 0.
 static void read_running(struct hosted_job *j, struct job_status *out)
 {
-    int64_t ends = embedded_stable_ends(&j->embedded);
+    int64_t ends = j->ports->ops->stable_ends != NULL ? j->ports->ops->stable_ends(j->ports) : -1;
 
-    job_status(j->worker.job, out);
+    worker_status(&j->worker, out);
     if (out->looked && out->stable_ends >= 0 && ends > out->stable_ends)
         out->lag += ends - out->stable_ends;
     out->done = out->done && out->lag == 0;

@@ -7,7 +7,7 @@
 //   hosted_job_load     evaluates the file: errors are the author's, nothing is touched
 //   hosted_job_check    whether it may start on what is there, with nothing touched either
 //   hosted_job_start    opens the database, starts the worker
-//   hosted_job_end      ends the worker, closes the database; queries are still answered
+//   hosted_job_end      ends the worker, closes ports and database; queries are still answered
 //   hosted_job_free
 //
 // A job that cannot be loaded or started keeps its place: hosted_job_failed remembers why, and its
@@ -15,7 +15,6 @@
 #ifndef LEAT_APP_HOSTED_JOB_H
 #define LEAT_APP_HOSTED_JOB_H
 
-#include "runtime/connect/embedded.h"
 #include "runtime/connect/outbox_source.h"
 #include "runtime/app/readers.h"
 #include "runtime/app/standin.h"
@@ -27,11 +26,11 @@ struct hosted_job {
     char *db;          // path of the job's database
     struct plan *plan; // NULL while the job is not loaded
     struct store *store;
-    struct embedded embedded;
+    struct ports *ports; // NULL unless the job is started
     struct source *sources;
     struct flight *flight; // the page that says what the job does; NULL if not mapped
     struct worker worker;
-    bool opened;             // `worker`, `embedded` and `outboxes` are initialised
+    bool opened;             // `worker` is initialised
     bool routed;             // the HTTP server has routes for the job's queries
     char why[ERR_TEXT_MAX];  // why the job is not running; empty while it runs
     bool passing;            // the reason in `why` may pass, so the start is tried again
@@ -44,7 +43,7 @@ struct hosted_job {
 // What a hosted job runs against; shared by all jobs of the server.
 struct job_host {
     const char *data_dir; // jobs/<job>/<version>.db go below
-    struct broker *broker;
+    struct home *home;
     pthread_mutex_t *gate; // see `gate` in struct job_config
     bool from_now, drop;   // how far a changed job may go: see struct jobfile_options
 };

@@ -6,6 +6,7 @@
 #include "projections/jobfile.h"
 #include "runtime/app/job_path.h"
 #include "runtime/base/heap.h"
+#include "runtime/broker/datadir.h"
 #include "runtime/broker/metadata_peek.h"
 #include "runtime/io/fs.h"
 #include "runtime/log/checkpoint.h"
@@ -13,6 +14,7 @@
 // One input, as the version before has left it and as it is now.
 struct input {
     const char *name;
+    bool external;          // the topic is on a cluster, so only what was read of it is known
     struct uuid id;         // id of the topic that has the name now
     int64_t read;           // records of this topic that the previous version read
     int64_t read_elsewhere; // records it read of an earlier topic with this name
@@ -25,7 +27,7 @@ static int add_read(void *arg, const struct jobfile_input *in)
 
     if (strcmp(in->topic, i->name) != 0)
         return 0;
-    if (uuid_eq(in->topic_id, i->id))
+    if (i->external || uuid_eq(in->topic_id, i->id))
         i->read += in->next;
     else
         i->read_elsewhere += in->next;
@@ -76,7 +78,8 @@ static void look_at_topic(struct input *i, const char *data_dir)
 static void look_at_input(struct inputs_left *l, const char *data_dir, const char *before,
                           const struct plan_source *s)
 {
-    struct input i = {.name = s->topic};
+    struct input i = {.name = s->topic,
+                      .external = datadir_check(fs_posix(), data_dir, NULL) == DATADIR_EXTERNAL};
     int64_t gone, rows;
 
     if (s->outbox.table == NULL)

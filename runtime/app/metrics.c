@@ -4,9 +4,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "runtime/app/storage_report.h"
-#include "runtime/broker/compaction.h"
-
 static int64_t rss_bytes(void)
 {
     FILE *f = fopen("/proc/self/statm", "re");
@@ -25,30 +22,11 @@ static void head(struct buf *out, const char *name, const char *type, const char
     buf_printf(out, "# HELP leat_%s %s\n# TYPE leat_%s %s\n", name, help, name, type);
 }
 
-static void broker_metric(struct buf *out, const char *name, const char *type, const char *help,
-                          int64_t value)
+void metrics_put(struct buf *out, const char *name, const char *type, const char *help,
+                 int64_t value)
 {
     head(out, name, type, help);
     buf_printf(out, "leat_%s %lld\n", name, (long long)value);
-}
-
-static void compaction_metrics(struct broker *b, struct buf *out)
-{
-    struct compaction_figures f;
-
-    broker_compaction(b, &f, NULL, NULL);
-    broker_metric(out, "compaction_passes_total", "counter", "Passes over a partition.", f.passes);
-    broker_metric(out, "compaction_removed_records_total", "counter", "Records removed.",
-                  f.removed_records);
-    broker_metric(out, "compaction_freed_bytes_total", "counter", "Bytes freed.", f.freed_bytes);
-    broker_metric(out, "compaction_unread_records_total", "counter",
-                  "Older versions removed before a job or group read them.", f.unread_records);
-    broker_metric(out, "compaction_unread_deletions_total", "counter",
-                  "Tombstones removed before a job or group read them.", f.unread_deletions);
-    broker_metric(out, "compaction_held_partitions", "gauge",
-                  "Partitions whose compaction waits for a job.", f.held);
-    broker_metric(out, "compaction_failed_partitions", "gauge",
-                  "Partitions whose last pass failed.", f.failed);
 }
 
 struct job_metric {
@@ -115,22 +93,9 @@ static void job_state_write(struct hosted_job **jobs, size_t n, struct buf *out)
     }
 }
 
-void metrics_write(struct broker *b, struct hosted_job **jobs, size_t n, struct buf *text)
+void metrics_write(struct hosted_job **jobs, size_t n, struct buf *text)
 {
-    struct broker_stats s;
-
-    broker_stats(b, &s);
-    broker_metric(text, "connections", "gauge", "Kafka connections.", s.connections);
-    broker_metric(text, "requests_total", "counter", "Kafka requests.", s.requests);
-    broker_metric(text, "throttled_requests_total", "counter", "Requests beyond a client's quota.",
-                  s.throttled);
-    broker_metric(text, "produced_bytes_total", "counter", "Batch bytes appended by clients.",
-                  s.produced_bytes);
-    broker_metric(text, "topics", "gauge", "Topics.", s.topics);
-    broker_metric(text, "groups", "gauge", "Consumer groups.", s.groups);
-    broker_metric(text, "resident_bytes", "gauge", "Resident memory.", rss_bytes());
-    storage_metrics(b, text);
-    compaction_metrics(b, text);
+    metrics_put(text, "resident_bytes", "gauge", "Resident memory.", rss_bytes());
     job_state_write(jobs, n, text);
     for (size_t i = 0; i < ARRAY_LEN(job_metrics); i++)
         job_metric_write(&job_metrics[i], jobs, n, text);

@@ -5,8 +5,11 @@
 #define LEAT_APP_METRICS_H
 
 #include "runtime/app/hosted_job.h"
-#include "runtime/broker/broker.h"
 
-void metrics_write(struct broker *b, struct hosted_job **jobs, size_t n, struct buf *text);
+// Appends the metric leat_<name>, which has one sample.
+void metrics_put(struct buf *out, const char *name, const char *type, const char *help,
+                 int64_t value);
+// Appends the metrics of the process and of its jobs.
+void metrics_write(struct hosted_job **jobs, size_t n, struct buf *text);
 
 #endif

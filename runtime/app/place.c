@@ -30,12 +30,10 @@ static void look_at_jobs(struct server *s)
     struct hosted_job **jobs;
     struct fs_stat is;
     size_t n = server_jobs(s, &jobs);
-    bool gone = false;
 
-    for (size_t i = 0; i < n && !gone; i++)
-        gone = jobs[i]->opened && fs->look(fs, jobs[i]->db, &is, NULL) == LEAT_ENOTFOUND;
-    if (gone)
-        flusher_moved(broker_flusher(server_broker(s)));
+    for (size_t i = 0; i < n; i++)
+        if (jobs[i]->opened && fs->look(fs, jobs[i]->db, &is, NULL) == LEAT_ENOTFOUND)
+            worker_wake(&jobs[i]->worker);
 }
 
 int place_look(struct place *p, struct server *s, struct err *e)

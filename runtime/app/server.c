@@ -7,15 +7,13 @@
 
 #include "runtime/app/admin.h"
 #include "runtime/app/job_params.h"
-#include "runtime/app/job_positions.h"
 #include "runtime/app/metrics.h"
-#include "runtime/app/storage_report.h"
 #include "runtime/base/address.h"
 #include "runtime/base/heap.h"
 
 struct server {
     struct server_config config;
-    struct broker *broker;
+    struct home *home;
     struct http_server *http;
     pthread_rwlock_t lock; // guards `jobs`: the main thread writes, other threads read
     struct hosted_job **jobs;
@@ -49,7 +47,7 @@ static bool server_is_sound(const struct server *s)
 static struct job_host host_of(struct server *s)
 {
     return (struct job_host){.data_dir = s->config.data_dir,
-                             .broker = s->broker,
+                             .home = s->home,
                              .gate = &s->gate,
                              .from_now = s->config.from_now,
                              .drop = s->config.drop};
@@ -95,34 +93,14 @@ static int load_jobs(struct server *s, struct err *e)
     return n_failed == 0 ? job_params_fit(&s->config.script, e) : 0;
 }
 
-static int open_broker(struct server *s, struct err *e)
+static int open_home(struct server *s, struct err *e)
 {
-    const struct server_config *c = &s->config;
-    struct broker_config b;
-
-    broker_config_default(&b);
-    b.fs = fs_posix();
-    b.clock = clock_system();
-    b.data_dir = c->data_dir;
-    b.list_jobs = job_positions_list;
-    b.host = c->kafka_host;
-    b.port = c->kafka_port;
-    b.advertised_host = c->advertised_host;
-    b.advertised_port = c->advertised_port;
-    b.auto_create = c->auto_create;
-    b.durable = c->durable;
-    b.default_partitions = c->default_partitions;
-    b.initial_rebalance_delay_ms = c->rebalance_delay_ms;
-    if (c->offsets_retention_ms != 0)
-        b.offsets_retention_ms = c->offsets_retention_ms;
-    b.settings = c->broker_settings;
-    b.n_settings = c->n_broker_settings;
-    return broker_open(&s->broker, &b, e);
+    return home_open_embedded(&s->home, &s->config, e);
 }
 
-static int make_topics(struct server *s, struct err *e)
+static int start_home(struct server *s, struct err *e)
 {
-    return topics_make(s->broker, s->config.topics, s->config.n_topics, e);
+    return s->home->ops->start(s->home, e);
 }
 
 static int start_jobs(struct server *s, struct err *e)
@@ -144,22 +122,13 @@ static int start_jobs(struct server *s, struct err *e)
 static void on_status(void *arg, struct buf *json)
 {
     struct server *s = arg;
-    struct broker_stats b;
 
-    broker_stats(s->broker, &b);
-    buf_printf(json,
-               "{\"version\":\"%s\",\"cluster_id\":\"%s\",\"kafka\":\"%s\",\"http\":\"%s\","
-               "\"uptime_ms\":%lld,\"durable\":%s,\"connections\":%lld,\"topics\":%lld,"
-               "\"groups\":%lld,\"storage\":",
-               LEAT_VERSION, broker_cluster_id(s->broker),
-               address_text(s->config.kafka_host, server_kafka_port(s)).text,
+    buf_printf(json, "{\"version\":\"%s\",\"kafka\":", LEAT_VERSION);
+    json_write_text(bytes_str(s->home->address), json);
+    buf_printf(json, ",\"http\":\"%s\",\"uptime_ms\":%lld",
                address_text(s->config.http_host, server_http_port(s)).text,
-               (long long)(clock_mono_ms(clock_system()) - s->started_ms),
-               s->config.durable ? "true" : "false", (long long)b.connections, (long long)b.topics,
-               (long long)b.groups);
-    storage_status(s->broker, json);
-    buf_append_str(json, ",\"compaction\":");
-    compaction_status(s->broker, json);
+               (long long)(clock_mono_ms(clock_system()) - s->started_ms));
+    s->home->ops->status(s->home, json);
     buf_append_str(json, ",\"jobs\":[");
     pthread_rwlock_rdlock(&s->lock);
     for (size_t i = 0; i < s->n_jobs; i++) {
@@ -174,8 +143,9 @@ static void on_metrics(void *arg, struct buf *text)
 {
     struct server *s = arg;
 
+    s->home->ops->metrics(s->home, text);
     pthread_rwlock_rdlock(&s->lock);
-    metrics_write(s->broker, s->jobs, s->n_jobs, text);
+    metrics_write(s->jobs, s->n_jobs, text);
     pthread_rwlock_unlock(&s->lock);
 }
 
@@ -241,8 +211,7 @@ static int open_http(struct server *s, struct err *e)
 static int write_admin(struct server *s, struct err *e)
 {
     struct address http = address_text(s->config.http_host, server_http_port(s));
-    struct address kafka = address_text(s->config.kafka_host, server_kafka_port(s));
-    struct admin admin = {.http = http.text, .kafka = kafka.text, .token = s->token};
+    struct admin admin = {.http = http.text, .kafka = s->home->address, .token = s->token};
     int rc = admin_write(s->config.data_dir, &admin, e);
 
     s->admin = rc == 0;
@@ -269,8 +238,7 @@ static int write_ready_file(struct server *s, struct err *e)
     beside = heap_printf("%s.new", s->config.ready_file);
     f = fopen(beside, "we");
     ok = f != NULL &&
-         fprintf(f, "kafka=%s\nhttp=%s\npid=%d\n",
-                 address_text(s->config.kafka_host, server_kafka_port(s)).text,
+         fprintf(f, "kafka=%s\nhttp=%s\npid=%d\n", s->home->address,
                  address_text(s->config.http_host, server_http_port(s)).text, (int)getpid()) > 0;
     if (f != NULL)
         ok = fclose(f) == 0 && ok;
@@ -283,8 +251,9 @@ static int write_ready_file(struct server *s, struct err *e)
 int server_start(struct server **out, const struct server_config *c, struct err *e)
 {
     // The ready file of a server that runs is behind the lock of its folder.
-    static int (*const steps[])(struct server *, struct err *) = {load_jobs, open_broker,
-                                                                  remove_ready_file, make_topics};
+    static int (*const steps[])(struct server *, struct err *) = {
+        load_jobs,  open_home, remove_ready_file, start_home,
+        start_jobs, open_http, write_admin,       write_ready_file};
     struct server *s = heap_zalloc(sizeof *s);
     int rc = 0;
 
@@ -295,16 +264,6 @@ int server_start(struct server **out, const struct server_config *c, struct err 
     s->started_ms = clock_mono_ms(clock_system());
     for (size_t i = 0; i < ARRAY_LEN(steps) && rc == 0; i++)
         rc = steps[i](s, e);
-    if (rc == 0)
-        rc = broker_start(s->broker, e);
-    if (rc == 0)
-        rc = start_jobs(s, e);
-    if (rc == 0)
-        rc = open_http(s, e);
-    if (rc == 0)
-        rc = write_admin(s, e);
-    if (rc == 0)
-        rc = write_ready_file(s, e);
     if (rc != 0) {
         server_stop(s);
         return rc;
@@ -327,12 +286,9 @@ void server_stop(struct server *s)
             http_remove_job(s->http, hosted_job_face(s->jobs[i]));
     http_stop(s->http);
     for (size_t i = 0; i < s->n_jobs; i++)
-        hosted_job_end(s->jobs[i]);
-    if (s->broker != NULL)
-        broker_stop(s->broker);
-    for (size_t i = 0; i < s->n_jobs; i++)
         hosted_job_free(s->jobs[i]);
-    broker_free(s->broker);
+    if (s->home != NULL)
+        s->home->ops->free(s->home);
     pthread_rwlock_destroy(&s->lock);
     pthread_mutex_destroy(&s->gate);
     heap_free(s->jobs);
@@ -503,12 +459,12 @@ static void rest_jobs(struct server *s)
 int server_follow(struct server *s, int32_t leader, struct err *e)
 {
     rest_jobs(s);
-    return broker_follow(s->broker, leader, e);
+    return broker_follow(s->home->broker, leader, e);
 }
 
 int server_lead(struct server *s, int32_t epoch, struct err *e)
 {
-    int rc = broker_lead(s->broker, epoch, e);
+    int rc = broker_lead(s->home->broker, epoch, e);
 
     if (rc != 0 && rc != LEAT_EFENCED)
         rest_jobs(s);
@@ -523,19 +479,14 @@ int server_lead(struct server *s, int32_t epoch, struct err *e)
 
 // --- what it is doing ---
 
-int server_kafka_port(const struct server *s)
-{
-    return broker_port(s->broker);
-}
-
 int server_http_port(const struct server *s)
 {
     return s->http_port;
 }
 
-struct broker *server_broker(struct server *s)
+struct home *server_home(struct server *s)
 {
-    return s->broker;
+    return s->home;
 }
 
 size_t server_jobs(const struct server *s, struct hosted_job ***jobs)

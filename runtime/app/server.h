@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The server behind `leat serve` and `leat run`: broker, jobs, HTTP, wired together, started and
-// stopped in order.
+// The server behind `leat serve` and `leat run`: the home of the topics (home.h), jobs and HTTP,
+// wired together, started and stopped in order.
 //
-//   start: jobs are loaded → broker opens its data → configured topics are made → broker listens →
+//   start: jobs are loaded → the home locks the data folder → the home starts →
 //          jobs open their databases and run → HTTP listens → ready file
-//   stop:  HTTP, jobs, broker: the reverse
+//   stop:  HTTP, jobs, home: the reverse
 //
 // A job that cannot be loaded or started does not keep the server from starting: it is there, as
 // stopped, with the reason. Only a job file that is not there does, since that is a slip of
@@ -52,9 +52,8 @@ struct server;
 int server_start(struct server **out, const struct server_config *c, struct err *e) LEAT_CHECKED;
 void server_stop(struct server *s); // NULL is fine
 
-int server_kafka_port(const struct server *s);
 int server_http_port(const struct server *s);
-struct broker *server_broker(struct server *s);
+struct home *server_home(struct server *s);
 // Gives the list of jobs and returns its length. Only for the thread that started the server.
 size_t server_jobs(const struct server *s, struct hosted_job ***jobs);
 
@@ -64,7 +63,8 @@ size_t server_jobs(const struct server *s, struct hosted_job ***jobs);
 int server_reload(struct server *s, size_t i, struct err *e) LEAT_CHECKED;
 
 // broker_follow and broker_lead, with the jobs: while the server follows they are ended and shown
-// as waiting, and queries are answered from their files. For the thread that started the server.
+// as waiting, and queries are answered from their files. For the thread that started the server,
+// whose home must be embedded.
 int server_follow(struct server *s, int32_t leader, struct err *e) LEAT_CHECKED;
 int server_lead(struct server *s, int32_t epoch, struct err *e) LEAT_CHECKED;
 

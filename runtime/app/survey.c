@@ -231,12 +231,14 @@ int survey_run(struct survey *survey, struct err *e)
                                     .records = survey->records,
                                     .found = on_finding,
                                     .go_on = on_progress}};
-    int rc = datadir_check(fs_posix(), survey->dir, e);
+    int format = datadir_check(fs_posix(), survey->dir, e);
 
-    if (rc != 0)
-        return rc;
+    if (format < 0)
+        return format;
     arena_init(&s.arena);
-    s.meta = check_database(&s, arena_printf(&s.arena, "%s/meta.db", survey->dir), SURVEY_METADATA);
+    if (format == DATADIR_EMBEDDED)
+        s.meta =
+            check_database(&s, arena_printf(&s.arena, "%s/meta.db", survey->dir), SURVEY_METADATA);
     each_in(&s, arena_printf(&s.arena, "%s/jobs", survey->dir), check_job);
     each_in(&s, arena_printf(&s.arena, "%s/topics", survey->dir), note_topic);
     check_partitions(&s);

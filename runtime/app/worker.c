@@ -5,6 +5,9 @@
 
 #include "runtime/base/lock.h"
 #include "runtime/base/trace.h"
+#include "runtime/engine/class.h"
+
+enum { ADMIT_AGAIN_MS = 20 };
 
 static void deadline_in(int64_t ms, struct timespec *ts)
 {
@@ -17,20 +20,14 @@ static void deadline_in(int64_t ms, struct timespec *ts)
     }
 }
 
-static void worker_wake(struct worker *w)
+void worker_wake(void *worker)
 {
+    struct worker *w = worker;
+
     pthread_mutex_lock(&w->lock);
     w->woken = true;
     pthread_cond_signal(&w->wake);
     pthread_mutex_unlock(&w->lock);
-}
-
-static void flushed(struct flush_watch *watch, const struct partition *p)
-{
-    struct worker *w = container_of(watch, struct worker, watch);
-
-    if (p == NULL || partition_set_has(w->used, p))
-        worker_wake(w);
 }
 
 static bool worker_sleep(struct worker *w, int64_t ms)
@@ -56,6 +53,26 @@ static void worker_told(struct worker *w)
     pthread_mutex_unlock(&w->lock);
 }
 
+static bool is_final(int refusal)
+{
+    return refusal != 0 && refusal != LEAT_EAGAIN && !class_is_passing(refusal);
+}
+
+static bool worker_admit(struct worker *w)
+{
+    struct err e = {0};
+
+    if (w->ports->ops->admit == NULL || is_final(w->refusal.code))
+        return w->refusal.code == 0;
+    e.code = w->ports->ops->admit(w->ports, &e);
+    if (is_final(e.code))
+        trace(TRACE_ERROR, w->config.plan->job, "the job stopped: %s", e.text);
+    pthread_mutex_lock(&w->lock);
+    w->refusal = e;
+    pthread_mutex_unlock(&w->lock);
+    return e.code == 0;
+}
+
 // How long to sleep. A job that has stopped is turned as often as it is woken: it says that it has
 // stopped, until somebody has helped it.
 static int64_t worker_turn(struct worker *w)
@@ -63,6 +80,8 @@ static int64_t worker_turn(struct worker *w)
     struct job_turn turn;
     struct err e = {0};
 
+    if (!worker_admit(w))
+        return is_final(w->refusal.code) ? JOB_WAIT_MS_MAX : ADMIT_AGAIN_MS;
     if (job_turn(w->job, clock_wall_ms(w->config.clock), &turn, &e) != 0) {
         if (!w->said)
             trace(TRACE_ERROR, w->config.plan->job, "the job stopped: %s", e.text);
@@ -99,9 +118,12 @@ static bool worker_answer(struct worker *w)
     pthread_mutex_lock(&w->lock);
     q = w->question;
     pthread_mutex_unlock(&w->lock);
-    if (q == NULL)
+    if (q == NULL || w->refusal.code == LEAT_EAGAIN)
         return false;
-    q->rc = q->f(w->job, q->arg, q->e); // who asks waits, and so does the next
+    if (w->refusal.code != 0)
+        q->rc = err_set(q->e, LEAT_ECLOSED, "the job is not running: %s", w->refusal.text);
+    else
+        q->rc = q->f(w->job, q->arg, q->e); // who asks waits, and so does the next
     pthread_mutex_lock(&w->lock);
     w->question = NULL;
     q->done = true;
@@ -156,10 +178,11 @@ static void *worker_run(void *arg)
     return NULL;
 }
 
-static void worker_init(struct worker *w)
+void worker_init(struct worker *w)
 {
     pthread_condattr_t attr;
 
+    *w = (struct worker){0};
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
     pthread_mutex_init(&w->lock, NULL);
@@ -167,21 +190,17 @@ static void worker_init(struct worker *w)
     pthread_cond_init(&w->committed, &attr);
     pthread_cond_init(&w->answered, &attr);
     pthread_condattr_destroy(&attr);
-    w->watch.moved = flushed;
 }
 
-int worker_start(struct worker *w, const struct job_config *c, struct flusher *flusher,
-                 const struct partition_set *used, struct err *e)
+int worker_start(struct worker *w, const struct job_config *c, struct ports *ports, struct err *e)
 {
     int rc;
 
-    *w = (struct worker){.config = *c, .flusher = flusher, .used = used};
-    worker_init(w);
+    w->config = *c;
+    w->ports = ports;
     rc = job_open(&w->job, c, e);
     if (rc != 0)
         return rc;
-    if (flusher != NULL)
-        flusher_watch(flusher, &w->watch);
     if (pthread_create(&w->thread, NULL, worker_run, w) != 0)
         return err_set(e, LEAT_ENOMEM, "job %s: cannot start its thread", c->plan->job);
     w->started = true;
@@ -200,8 +219,6 @@ void worker_end(struct worker *w)
     else
         worker_ended(w);
     w->started = false;
-    if (w->flusher != NULL && w->job != NULL)
-        flusher_unwatch(w->flusher, &w->watch);
     job_close(w->job);
     w->job = NULL;
 }
@@ -230,4 +247,16 @@ bool worker_wait_commit(struct worker *w, int64_t ms)
     goes_on = !w->stopping;
     pthread_mutex_unlock(&w->lock);
     return goes_on;
+}
+
+void worker_status(struct worker *w, struct job_status *out)
+{
+    job_status(w->job, out);
+    pthread_mutex_lock(&w->lock);
+    if (w->refusal.code != 0 && w->refusal.code != LEAT_EAGAIN) {
+        out->state = is_final(w->refusal.code) ? JOB_STOPPED : JOB_WAITING;
+        out->absent = out->done = false;
+        memcpy(out->why, w->refusal.text, sizeof out->why);
+    }
+    pthread_mutex_unlock(&w->lock);
 }

@@ -8,21 +8,19 @@
 //                             │    ◄──a person's decision──┤
 //                             └────────worker_end──────────┴──► ended
 //
-// The status of a stopped job says why it has stopped.
+// The status of a stopped job says why it has stopped. A job is neither turned nor asked anything
+// while its ports do not admit it.
 #ifndef LEAT_APP_WORKER_H
 #define LEAT_APP_WORKER_H
 
 #include <pthread.h>
 
-#include "runtime/engine/job.h"
-#include "runtime/log/flusher.h"
-#include "runtime/log/partition_set.h"
+#include "runtime/app/home.h"
 
 struct worker {
     struct job_config config;
-    struct flusher *flusher;          // wakes the worker when records are flushed; NULL: it polls
-    const struct partition_set *used; // the partitions whose flushes wake the worker
-    struct flush_watch watch;
+    struct ports *ports;
+    struct err refusal; // written under lock: why the ports do not admit the job; code 0: they do
     pthread_t thread;
     pthread_mutex_t lock;
     pthread_cond_t wake, committed;
@@ -35,9 +33,12 @@ struct worker {
     struct job *job;
 };
 
+void worker_init(struct worker *w);
+// Has the job turned soon. Any thread may call it, from worker_init until worker_free.
+void worker_wake(void *worker);
 // Opens the job on the caller's thread (so that errors are the caller's) and starts its thread.
-int worker_start(struct worker *w, const struct job_config *c, struct flusher *flusher,
-                 const struct partition_set *used, struct err *e) LEAT_CHECKED;
+int worker_start(struct worker *w, const struct job_config *c, struct ports *ports,
+                 struct err *e) LEAT_CHECKED;
 // Finishes the turn, ends the thread and closes the job; waiting threads are woken. Call it after a
 // failed start too.
 void worker_end(struct worker *w);
@@ -49,5 +50,7 @@ int worker_ask(struct worker *w, int (*f)(struct job *j, void *arg, struct err *
                struct err *e) LEAT_CHECKED;
 // Called from any thread. Waits for the next step, at most `ms`. False if the worker has ended.
 bool worker_wait_commit(struct worker *w, int64_t ms);
+// The status of the job, for any thread, between a good start and worker_end.
+void worker_status(struct worker *w, struct job_status *out);
 
 #endif

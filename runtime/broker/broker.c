@@ -154,7 +154,7 @@ static void close_coordinators(struct broker *b)
 int broker_open(struct broker **out, const struct broker_config *c, struct err *e)
 {
     struct broker *b = broker_new(c);
-    int rc = datadir_open(&b->dir, c->fs, c->data_dir, e);
+    int rc = datadir_open(&b->dir, c->fs, c->data_dir, DATADIR_EMBEDDED, e);
 
     if (rc == 0)
         rc = check_metadata_file(b, e);

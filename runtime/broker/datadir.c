@@ -11,13 +11,13 @@
 // An older number is overwritten in place: one byte changes, so no crash can tear the file.
 static int version_write(struct datadir *d, const char *path, struct err *e)
 {
-    static const char text[] = VERSION_PREFIX "2\n";
-    _Static_assert(DATADIR_FORMAT == 2, "the text names the format");
+    char text[] = VERSION_PREFIX "?\n";
     struct fs_file *f;
     int rc = d->fs->open(d->fs, path, FS_WRITE, &f, e);
 
     if (rc < 0)
         return rc;
+    text[sizeof VERSION_PREFIX - 1] = (char)('0' + d->format);
     rc = d->fs->write(d->fs, f, text, sizeof text - 1, 0, e);
     if (rc == 0)
         rc = d->fs->sync(d->fs, f, e);
@@ -25,7 +25,7 @@ static int version_write(struct datadir *d, const char *path, struct err *e)
     return rc == 0 ? d->fs->sync_dir(d->fs, d->path, e) : rc;
 }
 
-// Returns 0 for the present format and 1 for an older one.
+// Returns the number of the format.
 static int version_parse(const struct datadir *d, struct bytes text, struct err *e)
 {
     int64_t v;
@@ -38,12 +38,31 @@ static int version_parse(const struct datadir *d, struct bytes text, struct err 
             &v) != 0)
         return err_set(e, LEAT_ECORRUPT, "%s/VERSION is not that of a leat data directory",
                        d->path);
-    if (v > DATADIR_FORMAT)
+    if (v > DATADIR_EXTERNAL)
         return err_set(
             e, LEAT_EUNSUPPORTED,
             "%s was written by a newer leat (format %d, this one knows %d): use that one", d->path,
-            (int)v, DATADIR_FORMAT);
-    return v < DATADIR_FORMAT;
+            (int)v, DATADIR_EXTERNAL);
+    return v < 1 ? 1 : (int)v;
+}
+
+static int version_accept(struct datadir *d, const char *path, int found, struct err *e)
+{
+    if (found == (int)d->format)
+        return 0;
+    if (found == DATADIR_EXTERNAL)
+        return err_set(e, LEAT_EINVAL,
+                       "the jobs in %s run on a Kafka cluster, and their offsets mean nothing in "
+                       "leat's own broker: name the cluster with --kafka or in leat.lua, or give "
+                       "another folder with --data",
+                       d->path);
+    if (d->format == DATADIR_EXTERNAL)
+        return err_set(e, LEAT_EINVAL,
+                       "%s belongs to leat's own broker, and the offsets of its jobs mean nothing "
+                       "on a Kafka cluster: give a new folder with --data, in which the jobs begin "
+                       "anew",
+                       d->path);
+    return version_write(d, path, e);
 }
 
 static int version_check(struct datadir *d, struct err *e)
@@ -63,8 +82,8 @@ static int version_check(struct datadir *d, struct err *e)
             rc = version_write(d, path, e);
         else
             rc = n < 0 ? (int)n : version_parse(d, bytes_of(text, (size_t)n), e);
-        if (rc == 1)
-            rc = version_write(d, path, e);
+        if (rc > 0)
+            rc = version_accept(d, path, rc, e);
     }
     heap_free(path);
     return rc;
@@ -79,12 +98,14 @@ static int make_dir(struct datadir *d, const char *name, struct err *e)
     return rc;
 }
 
-int datadir_open(struct datadir *d, struct fs *fs, const char *path, struct err *e)
+int datadir_open(struct datadir *d, struct fs *fs, const char *path, enum datadir_format format,
+                 struct err *e)
 {
     char *lock;
     int rc;
 
-    *d = (struct datadir){.fs = fs, .path = heap_strdup(path), .lock = {.fd = -1}};
+    *d =
+        (struct datadir){.fs = fs, .path = heap_strdup(path), .format = format, .lock = {.fd = -1}};
     rc = fs->mkdir(fs, path, e);
     if (rc < 0)
         return err_wrap(e, rc, "cannot make the data directory");
@@ -96,7 +117,7 @@ int datadir_open(struct datadir *d, struct fs *fs, const char *path, struct err 
             e, rc, "the data directory %s is in use by another leat: stop that one first", path);
     if (rc == 0)
         rc = version_check(d, e);
-    if (rc == 0)
+    if (rc == 0 && format == DATADIR_EMBEDDED)
         rc = make_dir(d, "topics", e);
     return rc == 0 ? fs->sync_dir(fs, path, e) : rc;
 }
@@ -143,5 +164,5 @@ int datadir_check(struct fs *fs, const char *path, struct err *e)
         err_set(e, rc, "%s is no data folder of leat: there is no %s/VERSION", path, path);
     buf_deinit(&text);
     heap_free(d.path);
-    return rc < 0 ? rc : 0;
+    return rc == 1 ? DATADIR_EMBEDDED : rc;
 }

@@ -298,25 +298,25 @@ static void a_newer_format_is_refused(void **state)
     assert_int_equal(db_exec(f->m.db, "update meta set value = 2 where key = 'format'", NULL), 0);
     metadata_close(&f->m);
     assert_int_equal(metadata_open(&f->m, f->path, &f->defaults, &e), LEAT_EUNSUPPORTED);
-    assert_int_equal(datadir_open(&d, fs_posix(), f->dir, &e), 0);
+    assert_int_equal(datadir_open(&d, fs_posix(), f->dir, DATADIR_EMBEDDED, &e), 0);
     datadir_close(&d);
     snprintf(path, sizeof path, "%s/VERSION", f->dir);
     file = fopen(path, "w");
     fputs("leat data 1\n", file);
     fclose(file);
-    assert_int_equal(datadir_open(&d, fs_posix(), f->dir, &e), 0);
+    assert_int_equal(datadir_open(&d, fs_posix(), f->dir, DATADIR_EMBEDDED, &e), 0);
     datadir_close(&d);
     file = fopen(path, "r+"); // the number was raised, so that an older leat refuses the folder
     assert_string_equal(fgets((char[32]){0}, 32, file), "leat data 2\n");
     rewind(file);
-    fputs("leat data 3\n", file);
+    fputs("leat data 4\n", file);
     fclose(file);
-    assert_int_equal(datadir_open(&d, fs_posix(), f->dir, &e), LEAT_EUNSUPPORTED);
+    assert_int_equal(datadir_open(&d, fs_posix(), f->dir, DATADIR_EMBEDDED, &e), LEAT_EUNSUPPORTED);
     datadir_close(&d);
     file = fopen(path, "w");
     fputs("something else\n", file);
     fclose(file);
-    assert_int_equal(datadir_open(&d, fs_posix(), f->dir, &e), LEAT_ECORRUPT);
+    assert_int_equal(datadir_open(&d, fs_posix(), f->dir, DATADIR_EMBEDDED, &e), LEAT_ECORRUPT);
     datadir_close(&d);
 }
 
@@ -327,11 +327,11 @@ static void one_server_per_directory(void **state)
     struct datadir a, b;
     struct err e;
 
-    assert_int_equal(datadir_open(&a, fs_posix(), f->dir, &e), 0);
-    assert_int_equal(datadir_open(&b, fs_posix(), f->dir, &e), LEAT_ELOCKED);
+    assert_int_equal(datadir_open(&a, fs_posix(), f->dir, DATADIR_EMBEDDED, &e), 0);
+    assert_int_equal(datadir_open(&b, fs_posix(), f->dir, DATADIR_EMBEDDED, &e), LEAT_ELOCKED);
     datadir_close(&b);
     datadir_close(&a);
-    assert_int_equal(datadir_open(&b, fs_posix(), f->dir, &e), 0);
+    assert_int_equal(datadir_open(&b, fs_posix(), f->dir, DATADIR_EMBEDDED, &e), 0);
     datadir_close(&b);
 }
 

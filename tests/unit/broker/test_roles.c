@@ -161,7 +161,7 @@ static struct server *given_a_server(struct fixture *f, const char **job)
     assert_int_equal(create_topic(f, BYTES_LIT("other")), KAFKA_OK);
     broker_free(f->b);
     assert_int_equal(server_start(&s, &c, &e), 0);
-    f->b = server_broker(s);
+    f->b = server_home(s)->broker;
     when_connected(f);
     return s;
 }

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The row `cluster` of _leat_meta: the id of the external cluster that the file's offsets are from.
+// It stands in the file and not in the data folder, so that it goes with every copy of the file.
+#include <stdio.h>
+
+#include "projections/jobfile_internal.h"
+
+static int origin_read(struct db *db, struct jobfile_origin *out, struct err *e)
+{
+    struct db_stmt *s;
+    bool unused = true;
+    int rc = file_is_unused(db, &unused, e);
+
+    *out = (struct jobfile_origin){.used = !unused};
+    if (rc == 0)
+        rc = db_prepare(db, "SELECT value FROM _leat_meta WHERE name = 'cluster'", &s, e);
+    if (rc != 0)
+        return rc;
+    rc = db_next(s, e);
+    if (rc == 1)
+        snprintf(out->cluster_id, sizeof out->cluster_id, "%.*s", BYTES_FMT(db_column_text(s, 0)));
+    db_stmt_free(s);
+    return rc < 0 ? rc : 0;
+}
+
+int jobfile_origin_peek(const char *path, struct jobfile_origin *out, struct err *e)
+{
+    struct db *db;
+    int rc = file_open_made(path, &db, e);
+
+    *out = (struct jobfile_origin){0};
+    if (rc == 0) {
+        rc = origin_read(db, out, e);
+        db_close(db);
+    }
+    return rc == LEAT_ENOTFOUND ? 0 : err_wrap(e, rc, "%s", path);
+}
+
+int jobfile_origin_get(struct store *s, struct jobfile_origin *out, struct err *e)
+{
+    return origin_read(container_of(s, struct jobfile, store)->db, out, e);
+}
+
+int jobfile_origin_put(struct store *s, const char *cluster_id, struct err *e)
+{
+    struct jobfile *jf = container_of(s, struct jobfile, store);
+
+    ASSERT(!db_in_transaction(jf->db));
+    int rc = db_begin(jf->db, e);
+    if (rc == 0)
+        rc = jf_meta_put_text(jf, "cluster", bytes_str(cluster_id), e);
+    if (rc == 0)
+        rc = db_commit(jf->db, e);
+    if (rc != 0)
+        db_rollback(jf->db);
+    return rc;
+}
