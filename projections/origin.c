@@ -39,12 +39,12 @@ int jobfile_origin_peek(const char *path, struct jobfile_origin *out, struct err
 
 int jobfile_origin_get(struct store *s, struct jobfile_origin *out, struct err *e)
 {
-    return origin_read(container_of(s, struct jobfile, store)->db, out, e);
+    return origin_read(jobfile_of(s)->db, out, e);
 }
 
 int jobfile_origin_put(struct store *s, const char *cluster_id, struct err *e)
 {
-    struct jobfile *jf = container_of(s, struct jobfile, store);
+    struct jobfile *jf = jobfile_of(s);
 
     ASSERT(!db_in_transaction(jf->db));
     int rc = db_begin(jf->db, e);

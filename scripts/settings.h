@@ -24,6 +24,23 @@ struct settings_topic {
     struct settings_named config;
 };
 
+// A property of the Kafka client. It has either a value, or the path of a file that holds it.
+struct settings_property {
+    const char *name, *value, *file;
+};
+
+// The external cluster.
+struct settings_kafka {
+    const char *file;    // the leat.lua that has the setting `kafka`; NULL: none has
+    const char *brokers; // addresses, with commas between them
+    struct settings_property *client;
+    size_t n_client;
+    const char *prefix;
+    int64_t every_ms;
+    bool at_least_once;
+    bool never_create; // create = false
+};
+
 struct settings {
     struct arena arena;          // holds all texts and arrays of the settings
     const char *data;            // the data folder
@@ -38,6 +55,7 @@ struct settings {
     int32_t default_partitions;   // the partitions of a topic that gives no number
     bool auto_create;
     struct settings_named broker;
+    struct settings_kafka kafka;
 };
 
 void settings_init(struct settings *s);

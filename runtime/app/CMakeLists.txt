@@ -20,6 +20,7 @@ leat_layer(app
         answer_print.c
         cell.c
         client_options.c
+        cluster_settings.c
         cmd_check.c
         cmd_consume.c
         cmd_dlq.c
@@ -54,6 +55,7 @@ leat_layer(app
         fields_wanted.c
         flight_file.c
         home_embedded.c
+        home_external.c
         hosted_job.c
         http_get.c
         inputs_left.c

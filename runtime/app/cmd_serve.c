@@ -11,6 +11,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "runtime/app/client_options.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/place.h"
 #include "runtime/app/reloading.h"
@@ -232,6 +233,11 @@ static int run_run(struct args *a)
         {"--drop-removed", 0, NULL,                                                                \
          "delete the data of operators and tables that were removed from a job"},                  \
         {"--yes", 0, NULL, "another name for --drop-removed"},                                     \
+        {"--kafka", 0, "HOSTS", "run the jobs on this Kafka cluster, and start no broker"},        \
+        CLIENT_OPTIONS,                                                                            \
+        {"--prefix", 0, "NAME", "what leat's own names on the cluster begin with (leat)"},         \
+        {"--accept-cluster", 0, "ID",                                                              \
+         "let jobs go on with this cluster, which has replaced theirs"},                           \
         {"--ready-file", 0, "FILE", "write the addresses to this file once the server is ready"},  \
         {"--verbose", 'v', NULL, "say more on stderr"}
 
@@ -260,7 +266,7 @@ const struct command command_serve = {
 const struct command command_run = {
     .name = "run",
     .arguments = "JOB.lua...",
-    .summary = "run jobs on an embedded broker with a live view, for development",
+    .summary = "run jobs with a live view, for development",
     .details =
         "When a job's file is saved, the job switches to the new version after its current "
         "step, if the change can be applied in place (see `leat plan`). Otherwise the old "
@@ -268,6 +274,7 @@ const struct command command_run = {
         "object, and there is no live view.",
     .examples = "  leat run job.lua\n"
                 "  leat run jobs/*.lua -p limit=95\n"
+                "  leat run job.lua --kafka kafka-1:9092,kafka-2:9092\n"
                 "  leat run job.lua --until end",
     .min_positional = 1,
     .max_positional = -1,

@@ -96,11 +96,32 @@ static void print_compaction(const struct value *status, struct arena *a)
         print_reason("-", BYTES_LIT("storage"), "", note.s);
 }
 
+// Prints the line of an external cluster, if the server has one, and returns its object.
+static struct value print_cluster(const struct value *status, struct arena *a)
+{
+    struct value cluster, brokers;
+
+    if (value_member(status, BYTES_LIT("cluster"), a, &cluster, NULL) != 0 ||
+        value_member(&cluster, BYTES_LIT("brokers"), a, &brokers, NULL) != 0 ||
+        brokers.type != VALUE_INT)
+        return VALUE_OF_MISSING;
+    if (brokers.i == 0)
+        fputs("cluster has not answered yet", stdout);
+    else
+        terminal_printf(stdout, "cluster %.*s  %lld broker%s",
+                        BYTES_FMT(text_of(status, "cluster_id", a)), (long long)brokers.i,
+                        brokers.i == 1 ? "" : "s");
+    terminal_printf(
+        stdout, "  prefix %.*s  %.*s  librdkafka %.*s\n", BYTES_FMT(text_of(&cluster, "prefix", a)),
+        BYTES_FMT(text_of(&cluster, "delivery", a)), BYTES_FMT(text_of(&cluster, "library", a)));
+    return cluster;
+}
+
 static int print_status(struct bytes body, struct arena *a, struct err *e)
 {
     static const char *const columns[] = {"job", "state",  "version", "in",       "out",
                                           "lag", "parked", "late",    "watermark"};
-    struct value status, jobs, job;
+    struct value status, cluster, jobs, job;
     struct table_print *t;
     struct bytes name;
     struct value_iter it;
@@ -111,8 +132,10 @@ static int print_status(struct bytes body, struct arena *a, struct err *e)
     if (rc != 0)
         return rc;
     terminal_printf(
-        stdout, "leat %.*s  kafka %.*s  http %.*s\n\n", BYTES_FMT(text_of(&status, "version", a)),
+        stdout, "leat %.*s  kafka %.*s  http %.*s\n", BYTES_FMT(text_of(&status, "version", a)),
         BYTES_FMT(text_of(&status, "kafka", a)), BYTES_FMT(text_of(&status, "http", a)));
+    cluster = print_cluster(&status, a);
+    putchar('\n');
     t = table_print_new(columns, ARRAY_LEN(columns));
     value_iter_init(&it, &jobs, a);
     while ((rc = value_iter_next(&it, &name, &job, e)) == 1)
@@ -120,7 +143,9 @@ static int print_status(struct bytes body, struct arena *a, struct err *e)
     table_print_end(t, stdout);
     print_storage(&status, a);
     print_compaction(&status, a);
+    print_reason("!", BYTES_LIT("cluster"), "", text_of(&cluster, "why", a));
     print_reasons(&jobs, a);
+    print_reason("-", BYTES_LIT("cluster"), "", text_of(&cluster, "lacks", a));
     return rc;
 }
 

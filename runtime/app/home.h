@@ -73,5 +73,7 @@ struct home {
 // The settings must outlive the home. *out is to be freed after a failure too.
 int home_open_embedded(struct home **out, const struct server_config *c,
                        struct err *e) LEAT_CHECKED;
+int home_open_external(struct home **out, const struct server_config *c,
+                       struct err *e) LEAT_CHECKED;
 
 #endif

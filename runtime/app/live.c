@@ -143,7 +143,10 @@ static void job_row(struct table_print *t, const char *name, const struct live_j
     table_print_cell(t, bytes_str(name), false);
     table_print_cell(t, bytes_str(in), true);
     table_print_cell(t, bytes_str(out), true);
-    number_cell(t, s->lag);
+    if (s->looked)
+        number_cell(t, s->lag);
+    else
+        table_print_cell(t, BYTES_LIT("?"), true);
     number_cell(t, s->parked);
     number_cell(t, s->late);
     watermark_text(j, s, text);
@@ -190,11 +193,17 @@ static int remarks(struct buf *out, const struct live *l, struct hosted_job **jo
 
     if (l->said_ns != 0 && l->looked_ns - l->said_ns < (int64_t)SAID_S * 1000000000)
         lines += wrap_append(out, stdout, 2, "%s", l->said);
+    if (l->news.trouble[0] != 0)
+        lines += wrap_append(out, stdout, 2, "! cluster: %s", l->news.trouble);
     for (size_t i = 0; i < n; i++)
         lines += job_remarks(out, jobs[i], &s[i]);
     for (size_t i = 0; i < n; i++)
         if (s[i].absent)
             lines += wrap_append(out, stdout, 2, "! %s: %s", hosted_job_name(jobs[i]), s[i].why);
+    if (l->news.about[0] != 0)
+        lines += wrap_append(out, stdout, 2, "%s", l->news.about);
+    if (l->news.lacks[0] != 0)
+        lines += wrap_append(out, stdout, 2, "- cluster: %s", l->news.lacks);
     return lines;
 }
 
@@ -283,9 +292,12 @@ static void print_lines(struct live *l, struct hosted_job **jobs, size_t n,
             print_json(jobs[i]);
             continue;
         }
-        terminal_printf(stdout, "%s %s: %lld in, %lld out, lag %lld, parked %lld, late %lld%s%s\n",
+        char lag[24] = "?";
+        if (s[i].looked)
+            snprintf(lag, sizeof lag, "%lld", (long long)s[i].lag);
+        terminal_printf(stdout, "%s %s: %lld in, %lld out, lag %s, parked %lld, late %lld%s%s\n",
                         hosted_job_name(jobs[i]), states[s[i].state], (long long)s[i].records_in,
-                        (long long)s[i].records_out, (long long)s[i].lag, (long long)s[i].parked,
+                        (long long)s[i].records_out, lag, (long long)s[i].parked,
                         (long long)s[i].late, s[i].why[0] ? ": " : "", s[i].why);
         if (late)
             terminal_printf(stdout, "%s: late: %s\n", hosted_job_name(jobs[i]), s[i].late_why);
@@ -297,6 +309,40 @@ static void print_lines(struct live *l, struct hosted_job **jobs, size_t n,
     if (due)
         l->printed_ns = now;
     fflush(stdout);
+}
+
+static void print_news(const struct live *l, const char *label, const char *text)
+{
+    struct buf line = BUF_EMPTY;
+
+    if (text[0] == 0 || live_draws(l))
+        return;
+    if (!l->json) {
+        terminal_printf(stdout, "%s%s\n", label, text);
+        return;
+    }
+    buf_append_str(&line, "{\"event\":\"cluster\",\"text\":");
+    json_write_text(bytes_str(text), &line);
+    buf_append_str(&line, "}\n");
+    terminal_write(stdout, buf_bytes(&line));
+    buf_deinit(&line);
+}
+
+// An outage is told when it begins and when it ends, however often its reason changes.
+static void look_at_home(struct live *l)
+{
+    struct home *h = server_home(l->server);
+    struct home_news is = {0};
+
+    if (h->ops->news != NULL)
+        h->ops->news(h, &is);
+    if (strcmp(is.about, l->news.about) != 0)
+        print_news(l, "", is.about);
+    if (strcmp(is.lacks, l->news.lacks) != 0)
+        print_news(l, "cluster: ", is.lacks);
+    if ((is.trouble[0] != 0) != (l->news.trouble[0] != 0))
+        print_news(l, "cluster: ", is.trouble[0] != 0 ? is.trouble : "answers again");
+    l->news = is;
 }
 
 void live_look(struct live *l)
@@ -312,6 +358,7 @@ void live_look(struct live *l)
         measure(&l->jobs[i], &status[i], seconds > 0 ? seconds : 1);
     }
     l->looked_ns = now;
+    look_at_home(l);
     if (live_draws(l)) {
         draw(l, jobs, n, status);
     } else {

@@ -95,6 +95,8 @@ static int load_jobs(struct server *s, struct err *e)
 
 static int open_home(struct server *s, struct err *e)
 {
+    if (s->config.cluster != NULL)
+        return home_open_external(&s->home, &s->config, e);
     return home_open_embedded(&s->home, &s->config, e);
 }
 

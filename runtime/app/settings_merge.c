@@ -101,16 +101,18 @@ static struct broker_setting number_setting(struct arena *a, const char *name, i
     return (struct broker_setting){name, arena_printf(a, "%lld", (long long)value)};
 }
 
-// Refuses a topic whose `config` undoes what its other words say.
+// Refuses a topic whose `config` undoes what its other words say. Only an external cluster
+// itself knows which settings it has.
 static int check_agreement(const struct settings_topic *t, const struct broker_setting *list, int n,
-                           struct err *e)
+                           bool external, struct err *e)
 {
     const char *clash = NULL;
     struct topic_config c;
 
     topic_config_default(&c);
     for (int i = 0; i < n; i++)
-        if (topic_config_set(&c, bytes_str(list[i].name), bytes_str(list[i].value), e) < 0)
+        if (topic_config_set(&c, bytes_str(list[i].name), bytes_str(list[i].value), e) < 0 &&
+            !external)
             return err_wrap(e, e->code = LEAT_ELOAD, "leat.lua: topics: %s: config", t->name);
     if (t->compact && !(c.cleanup_policy & CLEANUP_COMPACT))
         clash = "compact = true contradicts cleanup.policy";
@@ -124,10 +126,26 @@ static int check_agreement(const struct settings_topic *t, const struct broker_s
     return clash == NULL ? 0 : err_set(e, LEAT_ELOAD, "leat.lua: topics: %s: %s", t->name, clash);
 }
 
-// All that the file says of a topic, under Kafka's names. Of two values for a name the last counts.
-static int topic_of_file(struct arena *a, const struct settings_topic *t, struct server_topic *out,
-                         struct err *e)
+// Keeps the last value of each name, and returns how many there are.
+static int keep_last(struct broker_setting *list, int n)
 {
+    int kept = 0;
+
+    for (int i = 0; i < n; i++) {
+        int at = 0;
+        while (at < kept && strcmp(list[at].name, list[i].name) != 0)
+            at++;
+        list[at] = list[i];
+        kept += at == kept;
+    }
+    return kept;
+}
+
+// All that the file says of a topic, under Kafka's names. Of two values for a name the last counts.
+static int topic_of_file(struct serve_settings *s, const struct settings_topic *t,
+                         struct server_topic *out, struct err *e)
+{
+    struct arena *a = &s->arena;
     struct broker_setting *list = arena_alloc(a, (t->config.n + 4) * sizeof *list);
     bool deletes = t->retention_ms > 0 || t->retention_bytes > 0;
     int n = 0;
@@ -143,8 +161,9 @@ static int topic_of_file(struct arena *a, const struct settings_topic *t, struct
         list[n++] = number_setting(a, "retention.bytes", t->retention_bytes);
     for (size_t i = 0; i < t->config.n; i++)
         list[n++] = (struct broker_setting){t->config.names[i], t->config.values[i]};
+    n = keep_last(list, n);
     *out = (struct server_topic){t->name, t->partitions, list, n};
-    return check_agreement(t, list, n, e);
+    return check_agreement(t, list, n, s->config.cluster != NULL, e);
 }
 
 static int broker_of_file(struct serve_settings *s, struct err *e)
@@ -174,7 +193,7 @@ static int apply_file(struct serve_settings *s, struct err *e)
     for (size_t i = 0; i < f->n_topics && rc == 0; i++) {
         if (s->config.n_topics == SERVE_TOPICS_MAX)
             return err_set(e, LEAT_ELOAD, "more than %d topics", SERVE_TOPICS_MAX);
-        rc = topic_of_file(&s->arena, &f->topics[i], &s->topics[s->config.n_topics++], e);
+        rc = topic_of_file(s, &f->topics[i], &s->topics[s->config.n_topics++], e);
     }
     return rc;
 }
@@ -218,6 +237,87 @@ static int advertise(const struct args *a, struct serve_settings *s, struct err 
     return 0;
 }
 
+// --- the embedded broker, or a cluster ---
+
+static int refuse_options(const struct args *a, const char *const *names, const char *why,
+                          struct err *e)
+{
+    for (; *names != NULL; names++)
+        if (args_has(a, *names))
+            return err_set(e, LEAT_EUSAGE, "%s %s", *names, why);
+    return 0;
+}
+
+// Settings of the embedded broker are not refused, so that one leat.lua serves with and without
+// --kafka.
+static void leave_broker_settings(struct settings *f)
+{
+    const struct {
+        const char *name;
+        bool given;
+    } all[] = {
+        {"listen.kafka", f->kafka_listen != NULL},
+        {"advertise.kafka", f->kafka_advertise != NULL},
+        {"partitions", f->default_partitions != 0},
+        {"auto_create", f->auto_create},
+        {"offsets_retention", f->offsets_retention_ms != 0},
+        {"broker", f->broker.n > 0},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(all); i++)
+        if (all[i].given)
+            trace(TRACE_WARN, "server",
+                  "leat.lua: %s is for leat's own broker, and has no effect on a cluster",
+                  all[i].name);
+    f->kafka_listen = f->kafka_advertise = NULL;
+}
+
+static int choose_home(const struct args *a, struct serve_settings *s, struct err *e)
+{
+    static const char *const of_broker[] = {"--kafka-listen", "--kafka-advertise",
+                                            "--page-cache-acks", "--auto-create", NULL};
+    static const char *const of_cluster[] = {"--client", "--prefix", "--accept-cluster", NULL};
+    int rc;
+
+    if (!args_has(a, "--kafka") && !args_has(a, "--client-file") && s->file.kafka.file == NULL)
+        return refuse_options(a, of_cluster, "is for a Kafka cluster: name one with --kafka", e);
+    rc = refuse_options(a, of_broker,
+                        "is for leat's own broker, which is not started on a cluster: leave it out",
+                        e);
+    if (rc != 0)
+        return rc;
+    leave_broker_settings(&s->file);
+    s->config.cluster = &s->cluster;
+    s->config.accepted_cluster = args_get(a, "--accept-cluster", NULL);
+    return cluster_settings(a, &s->file.kafka, &s->arena, &s->cluster, e);
+}
+
+// A cluster's topics may belong to others, so those that exist are never changed.
+static void wish_topics(struct serve_settings *s)
+{
+    size_t n = s->config.n_topics;
+    struct external_topic_wish *wishes = arena_alloc(&s->arena, (n + 1) * sizeof *wishes);
+
+    for (size_t i = 0; i < n; i++) {
+        const struct server_topic *t = &s->topics[i];
+        struct kafka_property *list =
+            arena_alloc(&s->arena, ((size_t)t->n_settings + 1) * sizeof *list);
+        for (int k = 0; k < t->n_settings; k++)
+            list[k] = (struct kafka_property){t->settings[k].name, t->settings[k].value};
+        wishes[i] = (struct external_topic_wish){t->name, t->n_partitions, list, t->n_settings};
+    }
+    s->cluster.topics = wishes;
+    s->cluster.n_topics = n;
+    if (n > 0 && !s->cluster.create)
+        trace(TRACE_WARN, "topics", "with create = false, `topics` and --topic have no effect");
+    else if (n > 0)
+        trace(TRACE_INFO, "topics",
+              "missing topics are made; those that the cluster has keep their partitions and "
+              "settings");
+}
+
+// --- all together ---
+
 static int options(const struct args *a, struct serve_settings *s, struct err *e)
 {
     const char *text;
@@ -249,6 +349,8 @@ int settings_merge(const struct args *a, bool development, struct serve_settings
     settings_init(&s->file);
     rc = read_arguments(a, s, e);
     if (rc == 0)
+        rc = choose_home(a, s, e);
+    if (rc == 0)
         rc = apply_file(s, e);
     if (rc == 0)
         rc = options(a, s, e);
@@ -256,6 +358,8 @@ int settings_merge(const struct args *a, bool development, struct serve_settings
         settings_merge_deinit(s);
         return rc;
     }
+    if (s->config.cluster != NULL)
+        wish_topics(s);
     if (!development)
         mention_unread_file(a);
     s->config.data_dir = args_get(a, "--data", s->file.data != NULL ? s->file.data : "data");

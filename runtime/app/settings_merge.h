@@ -4,7 +4,7 @@
 #ifndef LEAT_APP_SETTINGS_MERGE_H
 #define LEAT_APP_SETTINGS_MERGE_H
 
-#include "runtime/app/command.h"
+#include "runtime/app/cluster_settings.h"
 #include "runtime/app/server.h"
 #include "runtime/base/address.h"
 #include "scripts/settings.h"
@@ -16,6 +16,7 @@ struct serve_settings {
     struct arena arena;
     struct settings file; // the settings read from leat.lua
     struct server_config config;
+    struct external_config cluster;
     struct server_topic topics[SERVE_TOPICS_MAX];
     const char *jobs[SERVE_JOBS_MAX];
     const char *params[SERVE_PARAMS_MAX + 1];

@@ -293,6 +293,103 @@ static int read_auto_create(struct loading *x, void *into, const struct value *v
     return v->type == VALUE_BOOL ? 0 : refuse(x, "must be true or false");
 }
 
+// --- an external cluster ---
+
+static int read_brokers(struct loading *x, void *into, const struct value *v)
+{
+    const struct value *items = v->type == VALUE_ARRAY ? v->array->items : v;
+    size_t n = v->type == VALUE_ARRAY ? v->array->n : 1;
+    struct settings_kafka *k = into;
+
+    for (size_t i = 0; i < n; i++) {
+        const char *one = text_of(x, &items[i]);
+        if (one == NULL)
+            return refuse(x, "each must be \"host:port\"");
+        k->brokers = i == 0 ? one : arena_printf(&x->out->arena, "%s,%s", k->brokers, one);
+    }
+    return 0;
+}
+
+static int read_property(struct loading *x, struct settings_property *p, const struct value *v)
+{
+    p->value = setting_text(x, v);
+    if (p->value != NULL)
+        return 0;
+    if (v->type != VALUE_OBJECT || v->object->n != 1 ||
+        !bytes_eq_str(v->object->names[0], "file") || v->object->values[0].type != VALUE_TEXT)
+        return refuse(x, "must be a text, a number, true, false or { file = \"path\" }");
+    p->file = path_of(x, text_of(x, &v->object->values[0]));
+    return check_path(x, p->file);
+}
+
+static int read_client(struct loading *x, void *into, const struct value *v)
+{
+    struct settings_kafka *k = into;
+
+    if (v->type != VALUE_OBJECT)
+        return refuse(x, "must be a table: { [\"name.of.property\"] = value }");
+    k->client = arena_zalloc(&x->out->arena, (v->object->n + 1) * sizeof *k->client);
+    for (size_t i = 0; i < v->object->n; i++) {
+        struct settings_property *p = &k->client[k->n_client++];
+        p->name = (const char *)arena_copy(&x->out->arena, v->object->names[i]).p;
+        if (read_property(x, p, &v->object->values[i]) != 0)
+            return err_wrap(x->e, LEAT_ELOAD, "%s", p->name);
+    }
+    return 0;
+}
+
+static int read_prefix(struct loading *x, void *into, const struct value *v)
+{
+    ((struct settings_kafka *)into)->prefix = text_of(x, v);
+    return v->type == VALUE_TEXT ? 0 : refuse(x, "must be a text");
+}
+
+static int read_every(struct loading *x, void *into, const struct value *v)
+{
+    int64_t *ms = &((struct settings_kafka *)into)->every_ms;
+
+    if (v->type != VALUE_TEXT || duration_parse(v->s, ms) != 0 || *ms < 1 || *ms > 3600000)
+        return refuse(x, "must be a duration from \"1ms\" to \"1h\"");
+    return 0;
+}
+
+static int read_delivery(struct loading *x, void *into, const struct value *v)
+{
+    struct bytes text = v->type == VALUE_TEXT ? v->s : BYTES_LIT("");
+    struct settings_kafka *k = into;
+
+    k->at_least_once = bytes_eq_str(text, "at-least-once");
+    if (!k->at_least_once && !bytes_eq_str(text, "exactly-once"))
+        return refuse(x, "must be \"exactly-once\" or \"at-least-once\"");
+    return 0;
+}
+
+static int read_create(struct loading *x, void *into, const struct value *v)
+{
+    ((struct settings_kafka *)into)->never_create = v->type == VALUE_BOOL && !v->b;
+    return v->type == VALUE_BOOL ? 0 : refuse(x, "must be true or false");
+}
+
+static int read_unshared(struct loading *x, void *into, const struct value *v)
+{
+    (void)into;
+    if (v->type == VALUE_BOOL && !v->b)
+        return 0;
+    return refuse(x, "is not supported by this version: a job runs whole, in one process, and its "
+                     "file is in the data folder only");
+}
+
+static int read_kafka(struct loading *x, void *into, const struct value *v)
+{
+    struct settings_kafka *k = &x->out->kafka;
+
+    (void)into;
+    *k = (struct settings_kafka){.file = arena_strdup(&x->out->arena, x->file)};
+    return v->type == VALUE_OBJECT ? read_members(x, v, "kafka.", k) : read_brokers(x, k, v);
+}
+
+// --- all settings ---
+
 static const struct server_setting known[] = {
     {read_data,
      .term = {"data", "string",
@@ -369,7 +466,42 @@ static const struct server_setting known[] = {
                            .about = "Any settings of the broker, under Kafka's names. They "
                                     "override the three above and `--auto-create`.",
                            .example = "broker = { [\"log.retention.hours\"] = 24 }"}},
-    {read_later, .term.name = "kafka", .later = true},
+    {read_kafka,
+     .term = {"kafka", "table",
+              .about = "An existing Kafka cluster for the jobs to run on: its addresses, then the "
+                       "settings below. The server then starts no broker.",
+              .example = "kafka = { \"kafka-1:9092\", \"kafka-2:9092\", prefix = \"shop\" }"}},
+    {read_brokers, .term = {"kafka.brokers", "string|string[]",
+                            .about = "The cluster's addresses, if they are not listed in `kafka` "
+                                     "itself. `--kafka` overrides both.",
+                            .example = "kafka = { brokers = \"kafka-1:9092,kafka-2:9092\" }"}},
+    {read_client,
+     .term = {"kafka.client", "table",
+              .about =
+                  "Properties of librdkafka, as for TLS and SASL. `{ file = PATH }` takes a value "
+                  "from a file. `--client-file` and `--client` override them one by one.",
+              .example =
+                  "kafka = { client = { [\"sasl.password\"] = { file = \"kafka.password\" } } }"}},
+    {read_prefix, .term = {"kafka.prefix", "string",
+                           .about = "What the names of leat's own topics, groups and transactional "
+                                    "ids begin with; without it, `leat`. `--prefix` overrides it.",
+                           .example = "kafka = { prefix = \"staging\" }"}},
+    {read_every,
+     .term = {"kafka.every", "string",
+              .about = "The shortest time between two transactions of a job; without it, 100 ms.",
+              .example = "kafka = { every = \"1s\" }"}},
+    {read_delivery, .term = {"kafka.delivery", "string",
+                             .about = "`\"exactly-once\"`, the default, or `\"at-least-once\"`, "
+                                      "which needs no transactions.",
+                             .example = "kafka = { delivery = \"at-least-once\" }"}},
+    {read_create, .term = {"kafka.create", "boolean",
+                           .about = "Whether leat makes missing output topics, and those of "
+                                    "`topics`; without it, it does.",
+                           .example = "kafka = { create = false }"}},
+    {read_unshared, .term.name = "kafka.replicate", .later = true},
+    {read_unshared, .term.name = "kafka.standby", .later = true},
+    {read_unshared, .term.name = "kafka.partitioner", .later = true},
+    {read_unshared, .term.name = "shards", .later = true},
 };
 
 const struct term *settings_term(int i)
@@ -400,7 +532,7 @@ static int refuse_unknown(struct loading *x, const char *within, const char *nam
     for (size_t k = 0; k < ARRAY_LEN(known); k++) {
         const char *other = name_within(&known[k], within);
 
-        if (other == NULL)
+        if (other == NULL || known[k].later)
             continue;
         suggest(&s, other);
         buf_printf(&all, "%s%s", all.n == 0 ? "; there are " : ", ", other);
@@ -442,6 +574,26 @@ static int read_members(struct loading *x, const struct value *v, const char *wi
     return 0;
 }
 
+// A plain value is a list or an object, but `kafka` is both. Its list becomes its member `brokers`.
+static void name_brokers(lua_State *L, const char *file)
+{
+    int root = lua_gettop(L), kafka = root + 1;
+
+    if (lua_getfield(L, root, "kafka") == LUA_TTABLE && lua_rawlen(L, kafka) > 0) {
+        if (lua_getfield(L, kafka, "brokers") != LUA_TNIL)
+            (void)luaL_error(L, "%s: kafka: has both a list of addresses and brokers", file);
+        lua_newtable(L); // [root, kafka, nil, list]
+        for (lua_Integer i = (lua_Integer)lua_rawlen(L, kafka); i > 0; i--) {
+            (void)lua_rawgeti(L, kafka, i);
+            lua_rawseti(L, -2, i);
+            lua_pushnil(L);
+            lua_rawseti(L, kafka, i);
+        }
+        lua_setfield(L, kafka, "brokers");
+    }
+    lua_settop(L, root);
+}
+
 static int run_settings(lua_State *L)
 {
     struct loading *x = lua_touserdata(L, 1);
@@ -454,6 +606,7 @@ static int run_settings(lua_State *L)
     lua_call(L, 0, 1);
     if (lua_type(L, -1) != LUA_TTABLE)
         return luaL_error(L, "%s: must return a table: return { data = \"data\", ... }", x->file);
+    name_brokers(L, x->file);
     value_take(L, -1, &x->out->arena, &x->root);
     return 0;
 }

@@ -111,7 +111,9 @@ class Answer:
 
 
 class Server:
-    def __init__(self, *args, command="serve", data=None, env=None, settings=None):
+    def __init__(self, *args, command="serve", data=None, env=None, settings=None, cluster=None):
+        """`cluster` is the address of an external cluster that the settings name."""
+        self.cluster = cluster
         self.args, self.verb, self.env = list(args), command, env or {}
         self.folder = tempfile.mkdtemp(prefix="leat-test-")
         self.data = data or os.path.join(self.folder, "data")
@@ -141,8 +143,13 @@ class Server:
             shutil.rmtree(self.folder, ignore_errors=True)
 
     @property
+    def external(self) -> str | None:
+        """The address of the cluster that it runs on, unless it has its own broker."""
+        return self.args[self.args.index("--kafka") + 1] if "--kafka" in self.args else self.cluster
+
+    @property
     def address(self):
-        return f"127.0.0.1:{self.kafka_port}"
+        return self.external or f"127.0.0.1:{self.kafka_port}"
 
     @property
     def http(self):
@@ -151,8 +158,9 @@ class Server:
     # --- life ---
 
     def command(self):
+        listen = [] if self.external else ["--kafka-listen", self.address]
         return [binary(), self.verb, *self.args, "--data", self.data,
-                "--kafka-listen", self.address, "--http-listen", self.http,
+                *listen, "--http-listen", self.http,
                 "--ready-file", os.path.join(self.folder, "ready")]
 
     def start(self):
@@ -218,7 +226,8 @@ class Server:
     # --- talking to it ---
 
     def connect(self, timeout=60):
-        return Connection("127.0.0.1", self.kafka_port, timeout)
+        host, port = self.address.split(",")[0].rsplit(":", 1)
+        return Connection(host, int(port), timeout)
 
     def leat(self, name, *args, **more):
         """A command, with where this server is."""

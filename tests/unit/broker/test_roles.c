@@ -7,6 +7,7 @@
 
 #include "runtime/app/command.h"
 #include "runtime/app/server.h"
+#include "runtime/connect/embedded.h"
 #include "runtime/base/heap.h"
 #include "runtime/broker/api/api.h"
 #include "runtime/log/partition_impl.h"
@@ -171,7 +172,8 @@ static bool is_woken_by(struct fixture *f, const struct hosted_job *j, const cha
     struct slot *s;
 
     assert_int_equal(broker_partition(f->b, bytes_str(topic), 0, &s, NULL), 0);
-    bool is = partition_set_has(j->worker.used, s->partition);
+    bool is = partition_set_has(&container_of(j->ports->source, struct embedded, source)->used,
+                                s->partition);
     slot_unref(s);
     return is;
 }

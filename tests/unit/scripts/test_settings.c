@@ -100,6 +100,30 @@ static void test_settings(void **state)
     settings_deinit(&s);
 }
 
+// `kafka` has addresses beside named settings, and its paths start from the file's folder.
+static void test_cluster(void **state)
+{
+    struct folder *f = *state;
+    struct settings s;
+    struct err e = {0};
+
+    if (load(f,
+             "return { kafka = { 'a:1', 'b:2', every = '2s', prefix = 'p', create = false,\n"
+             "  delivery = 'at-least-once', standby = false, client = { retries = 3,\n"
+             "  ['sasl.password'] = { file = 'pw' }, ['sasl.username'] = 'ca' } } }",
+             &s, &e) != 0)
+        fail_msg("%s", e.text);
+    assert_string_equal(s.kafka.brokers, "a:1,b:2");
+    assert_string_equal(s.kafka.prefix, "p");
+    assert_int_equal(s.kafka.every_ms, 2000);
+    assert_true(s.kafka.never_create && s.kafka.at_least_once);
+    assert_int_equal(s.kafka.n_client, 3);
+    assert_string_equal(s.kafka.client[0].value, "3");
+    assert_string_equal(s.kafka.client[1].file, arena_printf(&s.arena, "%s/pw", f->path));
+    assert_string_equal(s.kafka.client[2].value, "ca");
+    settings_deinit(&s);
+}
+
 // A setting that is not known, or not of its kind, is an error that names it.
 static void test_bad_settings(void **state)
 {
@@ -115,7 +139,14 @@ static void test_bad_settings(void **state)
          "topics: a: partitions: must be a whole number from 1 to 10000"},
         {"return { topics = { a = { retention = 'soon' } } }",
          "topics: a: retention: must be \"forever\" or a duration such as \"7d\""},
-        {"return { kafka = { 'h:1' } }", "kafka: is not supported by this version"},
+        {"return { kafka = { 'h:1', replicate = true } }", "kafka: replicate: is not supported"},
+        {"return { shards = { a = 2 } }", "shards: is not supported"},
+        {"return { kafka = { 'h:1', 2 } }", "kafka: brokers: each must be"},
+        {"return { kafka = { 'h:1', brokers = 'h:2' } }", "kafka: has both"},
+        {"return { kafka = { every = 100 } }", "kafka: every: must be a duration"},
+        {"return { kafka = { delivery = 'once' } }", "kafka: delivery: must be"},
+        {"return { kafka = { client = { a = { path = 'p' } } } }",
+         "kafka: client: a: must be a text"},
         {"return { data = '.\\new' }", "data: the path has a control character"},
         {"return { jobs = { 'jobs\\totals.lua' } }", "jobs: the path has a control character"},
         {"return { jobs = { 'jobs\\\\*.lua' } }", "*.lua\": write / between folders"},
@@ -140,6 +171,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_settings, setup_folder, teardown_folder),
+        cmocka_unit_test_setup_teardown(test_cluster, setup_folder, teardown_folder),
         cmocka_unit_test_setup_teardown(test_bad_settings, setup_folder, teardown_folder),
     };
 

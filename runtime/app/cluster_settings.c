@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/app/cluster_settings.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#include "runtime/app/client_options.h"
+#include "runtime/base/address.h"
+
+enum { EVERY_MS = 100, PREFIX_LENGTH_MAX = 64, VALUE_BYTES_MAX = 64 * 1024 };
+
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+
+// The file's text without the line ends after it. Its mode is not checked, because orchestrators
+// mount secrets with modes of their own.
+static int read_value(const char *path, struct arena *arena, const char **out, struct err *e)
+{
+    char *text = arena_zalloc(arena, VALUE_BYTES_MAX + 1);
+    FILE *f = fopen(path, "re");
+    size_t n = f != NULL ? fread(text, 1, VALUE_BYTES_MAX, f) : 0;
+    int rc = 0;
+
+    if (f == NULL || ferror(f))
+        rc = err_set(e, LEAT_ELOAD, "cannot read %s: %s", path, strerror(errno));
+    else if (n == 0 || n == VALUE_BYTES_MAX || strlen(text) != n)
+        rc = err_set(e, LEAT_ELOAD, "%s is empty, or no text of less than %d KiB", path,
+                     VALUE_BYTES_MAX / 1024);
+    if (f != NULL)
+        (void)fclose(f);
+    while (n > 0 && (text[n - 1] == '\n' || text[n - 1] == '\r'))
+        text[--n] = 0;
+    *out = text;
+    return rc;
+}
+
+static int cluster_access(const struct settings_kafka *k, struct arena *arena,
+                          struct kafka_access *out, struct err *e)
+{
+    *out = (struct kafka_access){.brokers = k->brokers};
+    for (size_t i = 0; i < k->n_client; i++) {
+        struct kafka_property p = {k->client[i].name, k->client[i].value};
+        if (p.value == NULL && read_value(k->client[i].file, arena, &p.value, e) != 0)
+            return err_wrap(e, LEAT_ELOAD, "%s: kafka: client: %s", k->file, p.name);
+        kafka_access_add(out, arena, kafka_property_in_file(arena, p, k->file));
+    }
+    return 0;
+}
+
+// A server would wait for ever for an address that is none. The text is not quoted, because it may
+// be a URL with a password.
+static int check_brokers(const char *brokers, struct arena *arena, struct err *e)
+{
+    char *rest = arena_strdup(arena, brokers != NULL ? brokers : ""), *one, host[ADDRESS_HOST_SIZE];
+    int port;
+
+    while ((one = strsep(&rest, ",")) != NULL) {
+        one += strspn(one, " ");
+        if (one[0] == 0 || one[0] == '-' || one[strspn(one, NAME_CHARACTERS ":[]%")] != 0 ||
+            address_parse(one, host, &port, 9092) != 0 || port == 0)
+            return err_set(
+                e, LEAT_EUSAGE,
+                "the cluster needs addresses of the form HOST:PORT: --kafka a:9092,b:9092, or "
+                "kafka = { \"a:9092\", \"b:9092\" } in leat.lua");
+    }
+    return 0;
+}
+
+static int check_prefix(const char *prefix, struct err *e)
+{
+    size_t n = strspn(prefix, NAME_CHARACTERS);
+
+    if (n > 0 && n <= PREFIX_LENGTH_MAX && prefix[n] == 0)
+        return 0;
+    return err_set(e, LEAT_EUSAGE,
+                   "the prefix \"%s\" cannot begin a topic's name: use 1 to %d letters, digits, "
+                   "'.', '_' and '-'",
+                   prefix, PREFIX_LENGTH_MAX);
+}
+
+int cluster_settings(const struct args *a, const struct settings_kafka *k, struct arena *arena,
+                     struct external_config *out, struct err *e)
+{
+    *out = (struct external_config){
+        .prefix = args_get(a, "--prefix", k->prefix != NULL ? k->prefix : "leat"),
+        .every_ms = k->every_ms != 0 ? k->every_ms : EVERY_MS,
+        .at_least_once = k->at_least_once,
+        .create = !k->never_create};
+    int rc = cluster_access(k, arena, &out->access, e);
+
+    if (rc == 0)
+        rc = client_options(a, "--kafka", arena, &out->access, e);
+    if (rc == 0)
+        rc = check_brokers(out->access.brokers, arena, e);
+    return rc == 0 ? check_prefix(out->prefix, e) : rc;
+}

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The settings of an external cluster: the defaults, `kafka` of a leat.lua, the options; the later
+// wins.
+#ifndef LEAT_APP_CLUSTER_SETTINGS_H
+#define LEAT_APP_CLUSTER_SETTINGS_H
+
+#include "runtime/app/command.h"
+#include "runtime/kafka/external/external.h"
+#include "scripts/settings.h"
+
+// Fills all of `out` but the topics from `k`, which may be all zero, and from --kafka, --prefix,
+// --client and --client-file. `out` points into `k` and the arena. LEAT_ELOAD: the file of a
+// property cannot be read. LEAT_EUSAGE also when nothing gives an address.
+int cluster_settings(const struct args *a, const struct settings_kafka *k, struct arena *arena,
+                     struct external_config *out, struct err *e) LEAT_CHECKED;
+
+#endif

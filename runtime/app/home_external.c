@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// An existing Kafka cluster as the home of a server's topics. No broker is started, and the server
+// does not wait for the cluster: jobs open their files and answer queries while it is away.
+//
+// Offsets mean something in one cluster only, and older client libraries know no topic ids. So a
+// job's file names its cluster, and before each turn that is compared with the one that answers:
+//
+//   the cluster            the file names   the job
+//   has not answered yet   anything         waits
+//   is A                   no cluster       commits A to its file, then runs
+//   is A                   A                runs
+//   is A                   B                stops
+//   is A, and accepted     B                commits A to its file, then runs
+//
+// Accepting a cluster moves no offset. The source and the publisher still check that they find the
+// last record that was read, and the job's progress record.
+#include "runtime/app/home.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "projections/jobfile.h"
+#include "runtime/app/metrics.h"
+#include "runtime/app/server.h"
+#include "runtime/base/address.h"
+#include "runtime/base/heap.h"
+#include "runtime/base/trace.h"
+#include "runtime/broker/datadir.h"
+#include "runtime/kafka/external/external.h"
+#include "runtime/kafka/external/publisher.h"
+#include "runtime/kafka/external/source.h"
+
+struct external_home {
+    struct home home;
+    const struct server_config *config;
+    struct datadir dir;
+    struct external *external; // NULL before the start
+    struct address host;       // how other servers name this one
+};
+
+struct external_ports {
+    struct ports ports;
+    struct external_home *home;
+    struct external_job job;
+    struct store *store;
+    struct jobfile_origin origin; // as last read from the file
+};
+
+static struct external_home *own_of(struct home *h)
+{
+    return container_of(h, struct external_home, home);
+}
+
+// --- a job's ports ---
+
+static int ports_join_cluster(struct external_ports *p, const char *id, struct err *e)
+{
+    const char *accepted = p->home->config->accepted_cluster, *was = p->origin.cluster_id;
+    int rc = jobfile_origin_get(p->store, &p->origin, e);
+
+    if (rc != 0 || strcmp(was, id) == 0)
+        return rc;
+    if (was[0] != 0 && (accepted == NULL || strcmp(accepted, id) != 0))
+        return err_set(e, LEAT_ESTOPPED,
+                       "the job's offsets are from cluster %s, but %.120s is cluster %s: correct "
+                       "the address, or begin anew with another --data; if this cluster has "
+                       "replaced the other, start once with --accept-cluster %s",
+                       was, p->home->home.address, id, id);
+    rc = jobfile_origin_put(p->store, id, e);
+    if (rc == 0 && was[0] != 0)
+        trace(TRACE_WARN, p->job.name, "has moved from cluster %s to cluster %s", was, id);
+    return rc == 0 ? jobfile_origin_get(p->store, &p->origin, e) : rc;
+}
+
+static int ports_admit(struct ports *ports, struct err *e)
+{
+    struct external_ports *p = container_of(ports, struct external_ports, ports);
+    struct external_status s;
+
+    external_status(p->home->external, &s);
+    if (!s.heard)
+        return err_set(e, s.why[0] != 0 ? LEAT_ECONNECT : LEAT_EAGAIN, "%s", s.why);
+    const char *id = s.cluster_id[0] != 0 ? s.cluster_id : "unnamed"; // Kafka allows a null id
+    return strcmp(id, p->origin.cluster_id) == 0 ? 0 : ports_join_cluster(p, id, e);
+}
+
+static void ports_detach(struct ports *ports)
+{
+    external_publisher_free(ports->publisher);
+    external_source_free(ports->source);
+    heap_free(container_of(ports, struct external_ports, ports));
+}
+
+static struct ports *home_attach(struct home *h, const struct ports_job *job)
+{
+    static const struct ports_ops ops = {.admit = ports_admit, .detach = ports_detach};
+    struct external_ports *p = heap_alloc(sizeof *p);
+    struct external_home *own = own_of(h);
+
+    *p = (struct external_ports){.ports.ops = &ops, .home = own, .store = job->store};
+    p->job = (struct external_job){.name = job->plan->job,
+                                   .version = job->plan->version,
+                                   .host = own->host.text,
+                                   .wake = job->wake,
+                                   .arg = job->arg};
+    p->ports.source = external_source_new(own->external, &p->job);
+    p->ports.publisher = external_publisher_new(own->external, &p->job);
+    return &p->ports;
+}
+
+static int home_check_file(struct home *h, const char *path, struct err *e)
+{
+    struct jobfile_origin origin;
+    int rc = jobfile_origin_peek(path, &origin, e);
+
+    (void)h;
+    if (rc != 0 || !origin.used || origin.cluster_id[0] != 0)
+        return rc;
+    return err_set(e, LEAT_EINVAL,
+                   "%s has offsets of leat's own broker, which mean nothing on a Kafka cluster: "
+                   "move the job's folder back, or away to let the job begin anew",
+                   path);
+}
+
+// --- reports ---
+
+static bool is_reachable(const struct external_status *s)
+{
+    return s->heard && s->why[0] == 0;
+}
+
+static void home_news(struct home *h, struct home_news *out)
+{
+    struct external_status s;
+
+    external_status(own_of(h)->external, &s);
+    if (s.heard)
+        snprintf(out->about, sizeof out->about, "cluster %s  %d broker%s  prefix %s  librdkafka %s",
+                 s.cluster_id, s.n_brokers, s.n_brokers == 1 ? "" : "s",
+                 own_of(h)->config->cluster->prefix, s.library);
+    snprintf(out->trouble, sizeof out->trouble, "%s", s.why);
+    snprintf(out->lacks, sizeof out->lacks, "%s", s.lacks);
+}
+
+static void home_status(struct home *h, struct buf *json)
+{
+    const struct external_config *c = own_of(h)->config->cluster;
+    struct external_status s;
+
+    external_status(own_of(h)->external, &s);
+    const char *silent = s.why[0] != 0 ? "unreachable" : "connecting";
+    const char *const texts[][2] = {
+        {"state", is_reachable(&s) ? "ok" : silent},
+        {"why", s.why},
+        {"prefix", c->prefix},
+        {"delivery", c->at_least_once ? "at-least-once" : "exactly-once"},
+        {"library", s.library},
+        {"lacks", s.lacks},
+    };
+    buf_append_str(json, ",\"cluster_id\":");
+    json_write_text(bytes_str(s.cluster_id), json);
+    buf_printf(json, ",\"cluster\":{\"brokers\":%d", s.n_brokers);
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+        buf_printf(json, ",\"%s\":", texts[i][0]);
+        json_write_text(bytes_str(texts[i][1]), json);
+    }
+    buf_append_byte(json, '}');
+}
+
+static void home_metrics(struct home *h, struct buf *text)
+{
+    struct external_status s;
+
+    external_status(own_of(h)->external, &s);
+    metrics_put(text, "cluster_reachable", "gauge", "1 while the Kafka cluster answers.",
+                is_reachable(&s));
+    metrics_put(text, "cluster_brokers", "gauge", "Brokers that the cluster named last.",
+                s.n_brokers);
+    metrics_put(text, "cluster_library_lacks", "gauge",
+                "1 if /status has a warning about the version of librdkafka.", s.lacks[0] != 0);
+}
+
+// --- life ---
+
+// The HTTP address, with the machine's name where the address would not tell machines apart.
+static struct address host_of(const struct server_config *c)
+{
+    struct address name = {""};
+
+    if ((!address_is_loopback(c->http_host) && !address_is_wildcard(c->http_host)) ||
+        gethostname(name.text, ADDRESS_HOST_SIZE - 1) != 0)
+        snprintf(name.text, sizeof name.text, "%s", c->http_host);
+    return c->http_port != 0 ? address_text(name.text, c->http_port) : name;
+}
+
+static int home_start(struct home *h, struct err *e)
+{
+    struct external_home *own = own_of(h);
+
+    h->address = own->config->cluster->access.brokers;
+    return external_open(&own->external, own->config->cluster, e);
+}
+
+static void home_free(struct home *h)
+{
+    struct external_home *own = own_of(h);
+
+    if (own->external != NULL)
+        external_close(own->external);
+    datadir_close(&own->dir);
+    heap_free(own);
+}
+
+static const struct home_ops home_ops = {.start = home_start,
+                                         .free = home_free,
+                                         .check_file = home_check_file,
+                                         .attach = home_attach,
+                                         .status = home_status,
+                                         .metrics = home_metrics,
+                                         .news = home_news};
+
+int home_open_external(struct home **out, const struct server_config *c, struct err *e)
+{
+    struct external_home *own = heap_alloc(sizeof *own);
+
+    *own = (struct external_home){.home.ops = &home_ops, .config = c, .host = host_of(c)};
+    *out = &own->home;
+    return datadir_open(&own->dir, fs_posix(), c->data_dir, DATADIR_EXTERNAL, e);
+}
