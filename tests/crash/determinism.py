@@ -384,10 +384,10 @@ def run(job, path, data, fail=None):
     return False
 
 
-def try_parked(data):
+def try_parked(data, name="*"):
     """All that is parked, when there is a next run: what can be cured is, with what waits behind
     it. Whether there was anything."""
-    job_db, = Path(data).glob("jobs/*/1.db")
+    job_db, = Path(data).glob(f"jobs/{name}/1.db")
     db = sqlite3.connect(job_db)
     n, = db.execute("select count(*) from _leat_parked").fetchone()
     db.close()
@@ -438,8 +438,8 @@ def without_due(blob):
     return blob if end is None or due is None else blob[:end + 1] + blob[due + 1:]
 
 
-def tables(job, data):
-    path, = Path(data).glob("jobs/*/1.db")
+def tables(job, data, name="*"):
+    path, = Path(data).glob(f"jobs/{name}/1.db")
     db = sqlite3.connect(path)
     every = [n for n, in db.execute("select name from sqlite_schema where type = 'table'")]
     names = [n for n in every if n not in SKIPPED_TABLES

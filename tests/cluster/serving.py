@@ -1,0 +1,173 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""A server on a cluster: its settings, what it reports, reloading, and where its folder belongs."""
+import json
+import os
+import shutil
+import signal
+import sys
+import unittest
+import uuid
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+
+from tests.support import kafka
+from tests.support.server import Server, free_port, leat, main, until
+
+JOB = """job "sums" { version = 1, rebuild = { outputs = "publish" } }
+local moves = from "TAG.in"
+moves:by "k":aggregate { total = sum "n" }:into "sums"
+moves:to "TAG.out"
+query "total" { sql = "select total from sums" }
+"""
+
+
+def contents(folder: str) -> dict[Path, bytes]:
+    return {p: p.read_bytes() for p in Path(folder).rglob("*") if p.is_file() and p.name != "LOCK"}
+
+
+class Serving(unittest.TestCase):
+    cluster: kafka.Cluster
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = cls.enterClassContext(kafka.cluster(OPTIONS))
+
+    def setUp(self) -> None:
+        self.tag = f"s{uuid.uuid4().hex[:8]}"
+        self.job = JOB.replace("TAG", self.tag)
+
+    def server(self, *args: str, data: str | None = None, settings: str | None = None) -> Server:
+        server = Server(*args, "--topic", f"{self.tag}.in=1", data=data, settings=settings)
+        server.args.append(server.file("sums.lua", self.job))
+        self.addCleanup(server.close)
+        return server
+
+    def on(self, address: str, *args: str, data: str | None = None) -> Server:
+        return self.server("--kafka", address, "--prefix", self.tag, *args, data=data)
+
+    def add(self, server: Server, n: int) -> None:
+        server.settled("sums")
+        server.leat("produce", f"{self.tag}.in", "--wait", "--data", server.data, "--timeout", "60",
+                    stdin=json.dumps({"k": "a", "n": n}))
+
+    def used(self, server: Server) -> str:
+        """The data folder that the server leaves after one record."""
+        self.add(server.start(), 5)
+        server.terminate()
+        return server.data
+
+    def total(self, server: Server) -> int:
+        return server.get("/q/sums/total").json[0]["total"]
+
+    def published(self, server: Server) -> list[int]:
+        return [record["n"] for record in server.consume(f"{self.tag}.out")]
+
+    def stopped(self, server: Server, words: str) -> str:
+        return server.wait_job("sums", lambda j: j["state"] == "stopped" and words in j["why"])["why"]
+
+    def test_options_of_the_other_kind_are_refused(self) -> None:
+        there = self.cluster.address
+        for server, words in (
+                (self.on(there, "--kafka-listen", "127.0.0.1:0"), "--kafka-listen is for leat's"),
+                (self.on(there, "--page-cache-acks"), "--page-cache-acks is for leat's"),
+                (self.on(there, "--prefix", "a b"), "cannot begin a topic's name"),
+                (self.on(""), "HOST:PORT"),
+                (self.on(f"ann:sesame@{there}"), "HOST:PORT"),
+                (self.server("--prefix", "p"), "name one with --kafka"),
+                (self.server("--client", "sasl.password=sesame"), "name one with --kafka")):
+            said = leat(*server.command()[1:], code=2).err
+            self.assertIn(words, said)
+            self.assertNotIn("sesame", said)
+            self.assertFalse(os.path.exists(server.data))
+
+    def test_settings_arrive_and_no_secret_leaves(self) -> None:
+        server = self.server("--verbose", settings=f"""return {{ partitions = 4,
+            topics = {{ ["{self.tag}.out"] = {{ partitions = 2, retention = "1d" }} }},
+            kafka = {{ "{self.cluster.address}", prefix = "{self.tag}", delivery = "at-least-once",
+                       client = {{ ["ssl.key.password"] = {{ file = "password" }} }} }} }}""")
+        server.cluster = self.cluster.address
+        self.assertIn("ssl.key.password: cannot read", server.refused())
+        server.file("password", "sesame\n")
+        self.add(server.start(), 1)
+        status, metrics = server.get("/status"), server.get("/metrics").body
+        self.assertEqual([status.json["cluster"][k] for k in ("state", "prefix", "delivery")],
+                         ["ok", self.tag, "at-least-once"])
+        self.assertIn("\nleat_cluster_reachable 1\n", metrics)
+        self.assertRegex(server.leat("topics", "settings", f"{self.tag}.out").out, "86400000|1d")
+        self.cluster.end(f"{self.tag}.out", 1)
+        trace = Path(server.trace_path).read_text()
+        self.assertIn("partitions is for leat's own broker", trace)
+        self.assertNotIn("sesame", f"{status.body}{metrics}{trace}{contents(server.data)}")
+
+    def test_offsets_stay_with_their_kind_of_folder(self) -> None:
+        embedded, external = self.used(self.server()), self.used(self.on(self.cluster.address))
+        before = contents(embedded), contents(external)
+        self.assertIn("new folder with --data",
+                      self.on(self.cluster.address, data=embedded).refused())
+        self.assertIn("name the cluster with --kafka", self.server(data=external).refused())
+        self.assertEqual((contents(embedded), contents(external)), before)
+        self.assertEqual(Path(external, "VERSION").read_text(), "leat data 3\n")
+        leat("verify", "--data", external)
+        for data, other in ((embedded, self.on(self.cluster.address)), (external, self.server())):
+            shutil.copytree(f"{data}/jobs", f"{other.data}/jobs")
+            self.stopped(other.start(), "which mean nothing")
+
+    def test_a_cluster_that_is_away_and_then_replaced(self) -> None:
+        data = self.used(self.on(self.cluster.address))
+        new = kafka.LeatBroker()
+        self.addCleanup(new.close)
+        server = self.on(new.address, "--accept-cluster", "a-third-one", data=data).start()
+        job = server.wait_job("sums", lambda j: "cannot reach" in j["why"])
+        self.assertEqual((job["state"], job["lag"], self.total(server)), ("waiting", None, 5))
+        self.assertIn("! cluster: cannot reach", server.leat("status").out)
+        self.assertIn("\nleat_cluster_reachable 0\n", server.get("/metrics").body)
+        self.assertIn("in use", self.on(f"127.0.0.1:{free_port()}", data=data).refused())
+
+        new.start()
+        advice = self.stopped(server, "offsets are from cluster").split()[-2:]
+        new.end(f"{self.tag}.in", 0)
+        server.produce(f"{self.tag}.in", {"k": "a", "n": 10}, {"k": "a", "n": 20})
+        self.assertNotIn(f"{self.tag}.out", server.leat("topics").out)
+        server.terminate()
+
+        server = self.on(new.address, *advice, data=data).start()
+        self.stopped(server, "leat outbox accept sums")
+        leat("outbox", "accept", "sums", "--data", data)
+        self.stopped(server, "leat inputs resume")
+        self.assertEqual(self.total(server), 5)
+        leat("inputs", "resume", "sums", f"{self.tag}.in", "--from", "0", "--reason", "replaced",
+             "--data", data)
+        server.terminate()
+        server = self.on(new.address, data=data).start()
+        self.add(server, 40)
+        self.assertEqual((self.total(server), self.published(server)), (75, [10, 20, 40]))
+
+    def test_reloading_and_a_new_version(self) -> None:
+        server = self.on(self.cluster.address).start()
+        self.add(server, 1)
+        server.file("sums.lua", self.job + 'query "one" { sql = "select 1" }')
+        server.process.send_signal(signal.SIGHUP)
+        server.wait_job("sums", lambda j: "/q/sums/one" in j["queries"])
+        self.add(server, 2)
+        self.assertEqual((self.total(server), self.published(server)), (3, [1, 2]))
+        server.file("sums.lua", self.job.replace("version = 1", "version = 2")
+                    .replace('sum "n"', 'sum "n * 10"'))
+        server.process.send_signal(signal.SIGHUP)
+        answer = until("version 2 answers", lambda: {self.total(server)} - {3})
+        self.assertEqual(answer, {30})
+        server.settled("sums")
+        self.assertEqual(self.published(server), [1, 2, 1, 2])
+        self.assertNotIn("will lack", server.trace())
+
+    def test_there_is_no_end_without_the_input(self) -> None:
+        server = self.on(self.cluster.address, "--until", "end")
+        server.verb = "run"
+        server.file("sums.lua", self.job.replace('.in"', '.missing"'))
+        self.assertIn("there is no end to come to", server.refused())
+
+
+if __name__ == "__main__":
+    OPTIONS = kafka.options()
+    main()
