@@ -4,12 +4,15 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "runtime/base/buf.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
 #include "runtime/record/value.h"
+
+enum { ADMIN_BYTES_MAX = 64 * 1024 };
 
 void admin_make_token(char out[ADMIN_TOKEN_SIZE])
 {
@@ -32,6 +35,18 @@ static int write_new(const char *path, struct bytes text, struct err *e)
     return rc;
 }
 
+static void write_cluster(const struct admin_cluster *c, struct buf *text)
+{
+    buf_append_str(text, ",\"settings\":");
+    json_write_text(bytes_str(c->settings), text);
+    buf_append_str(text, ",\"client_files\":[");
+    for (size_t i = 0; i < c->n_client_files; i++) {
+        buf_append_str(text, i > 0 ? "," : "");
+        json_write_text(bytes_str(c->client_files[i]), text);
+    }
+    buf_append_byte(text, ']');
+}
+
 // Made beside and renamed: whoever reads it reads it whole.
 int admin_write(const char *data_dir, const struct admin *admin, struct err *e)
 {
@@ -43,6 +58,8 @@ int admin_write(const char *data_dir, const struct admin *admin, struct err *e)
     json_write_text(bytes_str(admin->http), &text);
     buf_append_str(&text, ",\"kafka\":");
     json_write_text(bytes_str(admin->kafka), &text);
+    if (admin->cluster != NULL)
+        write_cluster(admin->cluster, &text);
     buf_printf(&text, ",\"token\":\"%s\"}\n", admin->token);
     (void)unlink(beside);
     rc = write_new(beside, buf_bytes(&text), e);
@@ -60,6 +77,26 @@ void admin_remove(const char *data_dir)
 
     (void)unlink(path);
     heap_free(path);
+}
+
+static const struct admin_cluster *parse_cluster(const struct value *root, struct arena *a)
+{
+    struct admin_cluster *c = arena_zalloc(a, sizeof *c);
+    struct value settings, files, file;
+    struct value_iter it;
+    struct bytes name;
+
+    if (value_member(root, BYTES_LIT("settings"), a, &settings, NULL) != 0 ||
+        settings.type != VALUE_TEXT ||
+        value_member(root, BYTES_LIT("client_files"), a, &files, NULL) != 0 ||
+        !value_is_array(&files))
+        return NULL;
+    c->settings = (const char *)arena_copy(a, settings.s).p;
+    c->client_files = arena_alloc(a, ((size_t)value_count(&files) + 1) * sizeof *c->client_files);
+    value_iter_init(&it, &files, a);
+    while (value_iter_next(&it, &name, &file, NULL) == 1 && file.type == VALUE_TEXT)
+        c->client_files[c->n_client_files++] = (const char *)arena_copy(a, file.s).p;
+    return c;
 }
 
 static int parse(struct bytes text, struct arena *a, struct admin *out, struct err *e)
@@ -81,22 +118,28 @@ static int parse(struct bytes text, struct arena *a, struct admin *out, struct e
             ? (const char *)arena_copy(a, kafka.s).p
             : NULL;
     out->token = (const char *)arena_copy(a, token.s).p;
+    out->cluster = parse_cluster(&root, a);
     return 0;
 }
 
 int admin_read(const char *data_dir, struct arena *a, struct admin *out, struct err *e)
 {
     const char *path = arena_printf(a, "%s/admin.json", data_dir);
-    char *text = arena_alloc(a, 4096);
+    char *text = arena_alloc(a, ADMIN_BYTES_MAX);
     int fd = open(path, O_RDONLY | O_CLOEXEC), rc;
+    struct stat is;
     ssize_t n;
 
     if (fd < 0)
         return err_errno(e, errno, "%s", path);
-    n = read(fd, text, 4096);
+    n = fstat(fd, &is) == 0 ? read(fd, text, ADMIN_BYTES_MAX) : -1;
     (void)close(fd);
     if (n < 0)
         return err_errno(e, errno, "%s", path);
     rc = parse(bytes_of(text, (size_t)n), a, out, e);
+    // A file that is not private may have come with a download. It must not choose where a command
+    // sends its records and passwords.
+    if ((is.st_mode & (S_IRWXG | S_IRWXO)) != 0)
+        out->cluster = NULL;
     return rc != 0 ? err_wrap(e, rc, "%s", path) : 0;
 }

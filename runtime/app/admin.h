@@ -12,10 +12,19 @@
 
 enum { ADMIN_TOKEN_SIZE = 65 };
 
+// The files that have the client properties of an external cluster, as absolute paths. The
+// properties themselves may be secrets, and are not copied.
+struct admin_cluster {
+    const char *settings; // a leat.lua, or ""
+    const char **client_files;
+    size_t n_client_files;
+};
+
 struct admin {
     const char *http;  // the HTTP address: "127.0.0.1:8080"
     const char *kafka; // the Kafka address; NULL in the file of an older server
     const char *token;
+    const struct admin_cluster *cluster; // NULL: `kafka` is the server's own broker
 };
 
 void admin_make_token(char out[ADMIN_TOKEN_SIZE]);

@@ -2,7 +2,9 @@
 #include "runtime/app/cluster_settings.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "runtime/app/client_options.h"
 #include "runtime/base/address.h"
@@ -92,4 +94,27 @@ int cluster_settings(const struct args *a, const struct settings_kafka *k, struc
     if (rc == 0)
         rc = check_brokers(out->access.brokers, arena, e);
     return rc == 0 ? check_prefix(out->prefix, e) : rc;
+}
+
+// Links are not followed: paths in the file start from the folder in which it was named.
+static const char *absolute(const char *path, struct arena *arena)
+{
+    char here[PATH_MAX];
+
+    return path[0] == '/' || getcwd(here, sizeof here) == NULL
+               ? path
+               : arena_printf(arena, "%s/%s", here, path);
+}
+
+const struct admin_cluster *cluster_files(const struct args *a, const struct settings_kafka *k,
+                                          struct arena *arena)
+{
+    struct admin_cluster *c = arena_zalloc(arena, sizeof *c);
+    const char *file;
+
+    c->settings = k->n_client > 0 ? absolute(k->file, arena) : "";
+    c->client_files = arena_alloc(arena, COMMAND_VALUES_MAX * sizeof *c->client_files);
+    while ((file = args_nth(a, "--client-file", c->n_client_files)) != NULL)
+        c->client_files[c->n_client_files++] = absolute(file, arena);
+    return c;
 }

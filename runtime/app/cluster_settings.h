@@ -5,6 +5,7 @@
 #ifndef LEAT_APP_CLUSTER_SETTINGS_H
 #define LEAT_APP_CLUSTER_SETTINGS_H
 
+#include "runtime/app/admin.h"
 #include "runtime/app/command.h"
 #include "runtime/kafka/external/external.h"
 #include "scripts/settings.h"
@@ -14,5 +15,8 @@
 // property cannot be read. LEAT_EUSAGE also when nothing gives an address.
 int cluster_settings(const struct args *a, const struct settings_kafka *k, struct arena *arena,
                      struct external_config *out, struct err *e) LEAT_CHECKED;
+// The files from which cluster_settings takes client properties.
+const struct admin_cluster *cluster_files(const struct args *a, const struct settings_kafka *k,
+                                          struct arena *arena);
 
 #endif

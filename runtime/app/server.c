@@ -213,7 +213,10 @@ static int open_http(struct server *s, struct err *e)
 static int write_admin(struct server *s, struct err *e)
 {
     struct address http = address_text(s->config.http_host, server_http_port(s));
-    struct admin admin = {.http = http.text, .kafka = s->home->address, .token = s->token};
+    struct admin admin = {.http = http.text,
+                          .kafka = s->home->address,
+                          .token = s->token,
+                          .cluster = s->config.cluster_files};
     int rc = admin_write(s->config.data_dir, &admin, e);
 
     s->admin = rc == 0;

@@ -21,12 +21,14 @@
 #include "runtime/app/topics_made.h"
 #include "runtime/broker/broker.h"
 
+struct admin_cluster;
 struct external_config;
 
 struct server_config {
     const char *data_dir;
-    const struct external_config *cluster; // where the topics are; NULL: in the embedded broker
-    const char *accepted_cluster;          // the id of a cluster that jobs may move to, or NULL
+    const struct external_config *cluster;     // where the topics are; NULL: in the embedded broker
+    const struct admin_cluster *cluster_files; // for admin.json; NULL without a cluster
+    const char *accepted_cluster;              // the id of a cluster that jobs may move to, or NULL
     const char *kafka_host;
     int kafka_port;
     const char *advertised_host; // see struct broker_config

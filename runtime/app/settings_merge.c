@@ -288,6 +288,7 @@ static int choose_home(const struct args *a, struct serve_settings *s, struct er
         return rc;
     leave_broker_settings(&s->file);
     s->config.cluster = &s->cluster;
+    s->config.cluster_files = cluster_files(a, &s->file.kafka, &s->arena);
     s->config.accepted_cluster = args_get(a, "--accept-cluster", NULL);
     return cluster_settings(a, &s->file.kafka, &s->arena, &s->cluster, e);
 }
@@ -310,10 +311,6 @@ static void wish_topics(struct serve_settings *s)
     s->cluster.n_topics = n;
     if (n > 0 && !s->cluster.create)
         trace(TRACE_WARN, "topics", "with create = false, `topics` and --topic have no effect");
-    else if (n > 0)
-        trace(TRACE_INFO, "topics",
-              "missing topics are made; those that the cluster has keep their partitions and "
-              "settings");
 }
 
 // --- all together ---

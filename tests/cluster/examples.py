@@ -27,9 +27,10 @@ Outcome = dict[str, list[str]]
 
 
 def tagged(job: Job) -> Job:
-    source = re.sub(r'((?:\bfrom|\bfrom\.changelog|:to|\bdead\s*=)\s*\(?\s*")', rf"\1{TAG}.",
+    source = re.sub(r'((?:\bfrom|:to|\bdead\s*=)\s*\(?\s*")', rf"\1{TAG}.",
                     job.source.split("\ntest(")[0])
-    return job._replace(source=source, outputs=determinism.outputs_of(source),
+    name = next(iter(re.findall(r'^job\W+(\w+)', source, re.M)), job.name)
+    return job._replace(name=name, source=source, outputs=determinism.outputs_of(source),
                         inputs={f"{TAG}.{topic}": sent for topic, sent in job.inputs.items()})
 
 
@@ -74,7 +75,7 @@ def outcome(job: Job, server: Server) -> Outcome:
 
 class Examples(unittest.TestCase):
     def test_same_rows_and_records(self) -> None:
-        determinism.SKIPPED_COLUMNS["_leat_offsets"] |= {"epoch", "mark_offset", "mark_sign"}
+        determinism.SKIPPED_COLUMNS["_leat_offsets"] |= {"epoch", "mark_offset", "mark"}
         own = self.enterContext(kafka.LeatBroker())
         cluster = self.enterContext(kafka.cluster(OPTIONS))
         embedded = Server(command="run", data=str(own.nodes[0].folder / "data"))

@@ -65,7 +65,8 @@ class Serving(unittest.TestCase):
         return [record["n"] for record in server.consume(f"{self.tag}.out")]
 
     def stopped(self, server: Server, words: str) -> str:
-        return server.wait_job("sums", lambda j: j["state"] == "stopped" and words in j["why"])["why"]
+        job = server.wait_job("sums", lambda j: j["state"] == "stopped" and words in j["why"])
+        return job["why"]
 
     def test_options_of_the_other_kind_are_refused(self) -> None:
         there = self.cluster.address
