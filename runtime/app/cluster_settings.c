@@ -35,8 +35,8 @@ static int read_value(const char *path, struct arena *arena, const char **out, s
     return rc;
 }
 
-static int cluster_access(const struct settings_kafka *k, struct arena *arena,
-                          struct kafka_access *out, struct err *e)
+int cluster_access(const struct settings_kafka *k, struct arena *arena, struct kafka_access *out,
+                   struct err *e)
 {
     *out = (struct kafka_access){.brokers = k->brokers};
     for (size_t i = 0; i < k->n_client; i++) {

@@ -15,6 +15,9 @@
 // property cannot be read. LEAT_EUSAGE also when nothing gives an address.
 int cluster_settings(const struct args *a, const struct settings_kafka *k, struct arena *arena,
                      struct external_config *out, struct err *e) LEAT_CHECKED;
+// Only the addresses and properties of `k`, not checked yet.
+int cluster_access(const struct settings_kafka *k, struct arena *arena, struct kafka_access *out,
+                   struct err *e) LEAT_CHECKED;
 // The files from which cluster_settings takes client properties.
 const struct admin_cluster *cluster_files(const struct args *a, const struct settings_kafka *k,
                                           struct arena *arena);

@@ -1,8 +1,52 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/app/tool_access.h"
 
+#include "runtime/app/cluster_settings.h"
+#include "runtime/kafka/client_file.h"
+
+static int access_of_settings(const char *file, struct arena *arena, struct kafka_access *out,
+                              struct err *e)
+{
+    struct kafka_access given = {0};
+    struct settings s;
+
+    settings_init(&s);
+    int rc = settings_load(&s, file, e);
+    if (rc == 0)
+        rc = cluster_access(&s.kafka, &s.arena, &given, e);
+    if (given.brokers != NULL)
+        out->brokers = arena_strdup(arena, given.brokers);
+    for (size_t i = 0; i < given.n_properties; i++)
+        kafka_access_add(out, arena,
+                         (struct kafka_property){arena_strdup(arena, given.properties[i].name),
+                                                 arena_strdup(arena, given.properties[i].value)});
+    settings_deinit(&s);
+    return rc;
+}
+
+// A --client-file may name another cluster, which must not get the server's passwords.
+static int access_of_server(const struct args *a, struct arena *arena, struct kafka_access *out,
+                            struct err *e)
+{
+    const char *data = args_get(a, "--data", "data");
+    bool same_login = !args_has(a, "--client-file");
+    struct admin admin;
+    int rc = 0;
+
+    if (admin_read(data, arena, &admin, NULL) != 0 || admin.cluster == NULL || admin.kafka == NULL)
+        return 0;
+    if (same_login && admin.cluster->settings[0] != 0)
+        rc = access_of_settings(admin.cluster->settings, arena, out, e);
+    for (size_t i = 0; same_login && rc == 0 && i < admin.cluster->n_client_files; i++)
+        rc = client_file_read(admin.cluster->client_files[i], arena, out, e);
+    out->brokers = admin.kafka;
+    return err_wrap(e, rc, "the client properties of the server of %s", data);
+}
+
 int tool_access(const struct args *a, struct arena *arena, struct kafka_access *out, struct err *e)
 {
     *out = (struct kafka_access){.brokers = "127.0.0.1:9092"};
-    return client_options(a, "--brokers", arena, out, e);
+    int rc = args_has(a, "--brokers") ? 0 : access_of_server(a, arena, out, e);
+
+    return rc != 0 ? rc : client_options(a, "--brokers", arena, out, e);
 }

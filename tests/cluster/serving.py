@@ -74,7 +74,7 @@ class Serving(unittest.TestCase):
                 (self.on(there, "--kafka-listen", "127.0.0.1:0"), "--kafka-listen is for leat's"),
                 (self.on(there, "--page-cache-acks"), "--page-cache-acks is for leat's"),
                 (self.on(there, "--prefix", "a b"), "cannot begin a topic's name"),
-                (self.on(""), "HOST:PORT"),
+                (self.on(","), "HOST:PORT"),
                 (self.on(f"ann:sesame@{there}"), "HOST:PORT"),
                 (self.server("--prefix", "p"), "name one with --kafka"),
                 (self.server("--client", "sasl.password=sesame"), "name one with --kafka")):
