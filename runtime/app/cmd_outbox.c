@@ -11,11 +11,12 @@
 #include "runtime/app/rule.h"
 #include "runtime/app/terminal.h"
 #include "runtime/base/datetime.h"
+#include "runtime/broker/datadir.h"
 #include "runtime/broker/metadata_peek.h"
 #include "runtime/record/value.h"
 
 struct outbox {
-    const char *meta; // path of the broker's meta.db
+    const char *meta; // path of the broker's meta.db; NULL with an external cluster
     const char *job;  // name of the job that is being read
     struct arena arena;
     struct table_print *table; // the table to print; NULL with --json
@@ -24,11 +25,18 @@ struct outbox {
     bool deleted; // some rows wait for a topic that has been deleted
 };
 
+static void outbox_init(struct outbox *o, const char *data_dir)
+{
+    arena_init(&o->arena);
+    if (datadir_check(fs_posix(), data_dir, NULL) != DATADIR_EXTERNAL)
+        o->meta = arena_printf(&o->arena, "%s/meta.db", data_dir);
+}
+
 // Why the topic does not take them, as far as it can be told from outside.
 static const char *reason(const struct outbox *o, const struct jobfile_waiting *w)
 {
     struct uuid id;
-    int rc = metadata_peek_topic(o->meta, w->topic, &id, NULL);
+    int rc = o->meta != NULL ? metadata_peek_topic(o->meta, w->topic, &id, NULL) : LEAT_ENOTFOUND;
 
     if (rc == 0)
         return "the topic has been deleted";
@@ -141,6 +149,8 @@ static void print(struct outbox *o)
     } else {
         table_print_end(o->table, stdout);
         o->table = NULL;
+        if (o->meta == NULL)
+            puts("\n`leat status` says why the cluster has not taken them.");
         if (o->deleted)
             puts("\nRows for a topic that has been deleted wait until somebody decides:\n"
                  "`leat outbox send JOB --reason TEXT`, or `leat outbox drop JOB --reason TEXT`.");
@@ -156,8 +166,7 @@ static int list(struct args *a)
     struct err e = {0};
     int rc = 0;
 
-    arena_init(&o.arena);
-    o.meta = arena_printf(&o.arena, "%s/meta.db", data_dir);
+    outbox_init(&o, data_dir);
     if (!args_has(a, "--json"))
         o.table = table_print_new(columns, ARRAY_LEN(columns));
     for (size_t i = 0; i < a->n_positional && rc == 0; i++)
@@ -172,7 +181,7 @@ static int list(struct args *a)
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
 }
 
-// --- send, drop ---
+// --- send, drop, accept ---
 
 struct gone {
     struct outbox *outbox;
@@ -183,8 +192,10 @@ struct gone {
 static int take_gone(void *arg, const struct jobfile_waiting *w)
 {
     struct gone *g = arg;
+    // Only the job can tell what has become of a topic on an external cluster.
+    bool stuck = g->outbox->meta == NULL || reason(g->outbox, w)[0] != 0;
 
-    if (reason(g->outbox, w)[0] != 0 && (g->topic == NULL || strcmp(g->topic, w->topic) == 0))
+    if (stuck && (g->topic == NULL || strcmp(g->topic, w->topic) == 0))
         (void)rule_add(g->rule, &g->outbox->arena, w->topic);
     return 0;
 }
@@ -198,9 +209,12 @@ static int decide(struct args *a, enum ruling_kind kind, struct err *e)
     struct gone g = {.outbox = &o, .rule = &r};
     int rc;
 
-    arena_init(&o.arena);
-    o.meta = arena_printf(&o.arena, "%s/meta.db", data_dir);
+    outbox_init(&o, data_dir);
     rc = job_path(data_dir, r.job, JOB_RUNS, &o.arena, &path, e);
+    if (rc == 0 && o.meta == NULL && kind == RULING_DROP && a->n_positional == 2)
+        rc = err_set(e, LEAT_EUSAGE,
+                     "on an external cluster, drop wants the topic: leat outbox drop %s TOPIC",
+                     r.job);
     for (size_t i = 2; rc == 0 && (i < a->n_positional || i == 2); i++) {
         size_t n = r.n;
         g.topic = i < a->n_positional ? a->positional[i] : NULL;
@@ -215,22 +229,43 @@ static int decide(struct args *a, enum ruling_kind kind, struct err *e)
     return rc;
 }
 
+static int accept_file(struct args *a, struct err *e)
+{
+    struct rule r = {.args = a,
+                     .job = a->positional[1],
+                     .kind = RULING_ACCEPT,
+                     .topics = {a->positional[1]},
+                     .n = 1,
+                     .from = RULING_FROM_HERE};
+    int format = datadir_check(fs_posix(), args_get(a, "--data", "data"), NULL);
+
+    if (a->n_positional > 2)
+        return err_set(e, LEAT_EUSAGE, "accept is about all outputs of a job, and takes no topic");
+    if (format > 0 && format != DATADIR_EXTERNAL)
+        return err_set(e, LEAT_EINVAL, "accept is for jobs on an external cluster");
+    return rule_run(&r, e);
+}
+
 static int outbox_run(struct args *a)
 {
     const char *verb = a->n_positional > 1 ? a->positional[0] : "";
-    bool send = strcmp(verb, "send") == 0;
     struct err e = {0};
     int rc;
 
-    if (!send && strcmp(verb, "drop") != 0)
+    if (strcmp(verb, "send") == 0)
+        rc = decide(a, RULING_SEND, &e);
+    else if (strcmp(verb, "drop") == 0)
+        rc = decide(a, RULING_DROP, &e);
+    else if (strcmp(verb, "accept") == 0)
+        rc = accept_file(a, &e);
+    else
         return list(a);
-    rc = decide(a, send ? RULING_SEND : RULING_DROP, &e);
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
 }
 
 const struct command command_outbox = {
     .name = "outbox",
-    .arguments = "[JOB...] | send|drop JOB [TOPIC...]",
+    .arguments = "[JOB...] | send|drop JOB [TOPIC...] | accept JOB",
     .summary = "show the records that jobs could not publish yet",
     .details =
         "Records are published right after the commit that made them, so the list is usually "
@@ -239,13 +274,16 @@ const struct command command_outbox = {
         "when it has been created again, until you decide:\n"
         "  send   publishes all waiting records to the topic that has the name now, and creates "
         "it if there is none\n"
-        "  drop   discards the waiting records; later ones are published",
+        "  drop   discards the waiting records; later ones are published\n"
+        "A job on an external cluster stops when its progress record there is gone, or does not "
+        "fit its file:\n"
+        "  accept goes on with what the file knows; records may be published again",
     .examples = "  leat outbox\n"
                 "  leat outbox shop --data /var/lib/leat --json\n"
                 "  leat outbox send shop --reason \"mails was deleted by mistake\"\n"
                 "  leat outbox drop shop mails --reason \"nobody reads them\"",
     .max_positional = -1,
     .options = {{"--data", 'd', "DIR", "the server's data folder (data)"},
-                {"--reason", 'r', "TEXT", "send, drop: the reason for the decision"}},
+                {"--reason", 'r', "TEXT", "send, drop, accept: the reason for the decision"}},
     .run = outbox_run,
 };

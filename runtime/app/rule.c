@@ -24,6 +24,11 @@ bool rule_add(struct rule *r, struct arena *a, const char *topic)
     return true;
 }
 
+static const char *reason_of(const struct rule *r)
+{
+    return args_get(r->args, "--reason", r->kind == RULING_ACCEPT ? "none was given" : "");
+}
+
 static struct bytes who(struct arena *a)
 {
     const struct passwd *p = getpwuid(geteuid());
@@ -116,13 +121,12 @@ static int rule(const struct rule *r, struct dlq *d, struct err *e)
     int rc = job_path(d->data, d->job, JOB_RUNS, &d->arena, &d->path, e);
 
     for (size_t i = 0; i < r->n; i++)
-        decisions[i] =
-            (struct decision){.kind = DECISION_RULING,
-                              .ruling = {.kind = r->kind,
-                                         .topic = bytes_str(r->topics[i]),
-                                         .reason = bytes_str(args_get(r->args, "--reason", "")),
-                                         .who = name,
-                                         .from = r->from}};
+        decisions[i] = (struct decision){.kind = DECISION_RULING,
+                                         .ruling = {.kind = r->kind,
+                                                    .topic = bytes_str(r->topics[i]),
+                                                    .reason = bytes_str(reason_of(r)),
+                                                    .who = name,
+                                                    .from = r->from}};
     return rc == 0 ? dlq_decide(d, decisions, r->n, e) : rc;
 }
 
@@ -134,7 +138,7 @@ int rule_run(struct rule *r, struct err *e)
                     .now = clock_wall_ms(clock_system())};
     int rc;
 
-    if (args_get(r->args, "--reason", "")[0] == 0)
+    if (reason_of(r)[0] == 0)
         return err_set(e, LEAT_EUSAGE, "%s wants --reason TEXT: it is kept in the job's file",
                        words[r->kind]);
     arena_init(&d.arena);

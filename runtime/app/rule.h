@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// leat outbox send|drop, leat inputs resume: a ruling goes to the running server, or into the job's
-// file when none runs.
+// leat outbox send|drop|accept, leat inputs resume: a ruling goes to the running server, or into
+// the job's file when none runs.
 #ifndef LEAT_APP_RULE_H
 #define LEAT_APP_RULE_H
 

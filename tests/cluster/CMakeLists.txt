@@ -5,3 +5,4 @@
 function(leat_cluster_test name script)
     leat_outside_test(cluster_${name} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
 endfunction()
+leat_cluster_test(publishing publishing.py)

@@ -1,0 +1,155 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""What a job publishes to an external cluster: its records as they are, numbered where there are no
+transactions, and what becomes of them after a person's decision.
+
+    publishing.py [--cluster leat|kafka] [--library system|newest]
+"""
+import json
+import sys
+import unittest
+import uuid
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+
+from tests.support import kafka, raw_kafka
+from tests.support.proxy import Call, Fields, Proxy
+from tests.support.server import Server, leat, main, until
+
+OPTIONS = kafka.options()
+NOT_ENOUGH_REPLICAS = 19
+
+
+class Publishing(unittest.TestCase):
+    cluster: kafka.Cluster
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = cls.enterClassContext(kafka.cluster(OPTIONS))
+
+    def setUp(self) -> None:
+        self.prefix = "p" + uuid.uuid4().hex[:8]
+        self.input, self.output = f"{self.prefix}.in", f"{self.prefix}.out"
+        self.cluster.create({self.input: 1})
+
+    def server(self, settings: str = "", fail: str = "", via: Proxy | None = None) -> Server:
+        """Starts a job that copies the input to the output."""
+        brokers = (via or self.cluster).address
+        table = f'"{brokers}", prefix = "{self.prefix}", {settings}'
+        server = Server(settings=f"return {{ kafka = {{ {table} }} }}", cluster=brokers,
+                        env={"LEAT_FAIL": fail})
+        server.args.append(server.file(
+            "copy.lua", f'job "copy" {{ version = 1 }}\nfrom "{self.input}" :to "{self.output}"'))
+        self.addCleanup(server.close)
+        server.start().settled("copy")
+        return server
+
+    def send(self, numbers: Iterable[int], pad: int = 0) -> None:
+        lines = "".join(json.dumps({"v": v, "pad": "x" * pad}) + "\n" for v in numbers)
+        leat("produce", self.input, "--key", "v", "--brokers", self.cluster.address, stdin=lines)
+
+    def records(self, topic: str = "") -> list[dict[str, Any]]:
+        done = leat("consume", topic or self.output, "--json", "--brokers", self.cluster.address)
+        return [json.loads(line) for line in done.out.splitlines()]
+
+    def values_up_to(self, last: int) -> list[int]:
+        def read() -> list[int]:
+            values = [r["value"]["v"] for r in self.records()]
+            return values if last in values else []
+        return until(f"{last} is published", read)
+
+    def test_keys_headers_and_times_arrive_as_they_are(self) -> None:
+        self.server()
+        headers = [(b"empty", b""), (b"none", None), (b"twice", b"1"), (b"twice", b"\xff")]
+        with self.cluster.leader(self.input, 0).connect() as c:
+            c.produce(self.input, 0, raw_kafka.batch(
+                [(None, b'{"v":1}'), (b"", b'{"v":2}', headers), (b"\0\xff", b'{"v":3}')]))
+        self.values_up_to(3)
+        sent, came = ([{**r, "topic": "", "offset": 0} for r in self.records(topic)]
+                      for topic in (self.input, self.output))
+        self.assertEqual(came, sent)
+
+    def test_without_transactions_repeats_have_the_same_numbers(self) -> None:
+        server = self.server('delivery = "at-least-once"', fail="before_mark=kill")
+        self.send(range(5))
+        until("the server is killed", lambda: not server.is_running())
+        server.env = {}
+        server.start()
+        self.send([5])
+        values = self.values_up_to(5)
+        self.assertGreater(len(values), 6)
+        self.assertEqual(list(dict.fromkeys(values)), list(range(6)))
+        self.assertEqual([r["headers"] for r in self.records()],
+                         [{"leat.job": "copy", "leat.seq": str(v)} for v in values])
+
+    def put_off_progress(self, call: Call) -> Fields | None:
+        topic = call.request["topic_data"][0]["name"]
+        return None if topic == self.output else {"responses": [{
+            "name": topic, "partition_responses": [{"error_code": NOT_ENOUGH_REPLICAS}]}]}
+
+    def after_a_late_commit(self, fail: str) -> list[int]:
+        """A commit that was repeated reaches the broker in the middle of the next transaction."""
+        proxy = self.enterContext(Proxy(self.cluster.address))
+        server = self.server(fail=fail, via=proxy)
+        late = proxy.hold("EndTxn", cut=True)
+        self.send([1])
+        server.wait_job("copy", lambda j: j["records_out"] == 1 and j["outbox_waiting"] == 0)
+        proxy.on("Produce", self.put_off_progress)
+        end = until("the commit's marker is there", lambda: self.records()
+                    and self.cluster.end(self.output, 0))
+        self.send([2])
+        until("the row is sent", lambda: self.cluster.end(self.output, 0) > end)
+        late.release()
+        server.kill()
+        proxy.on("Produce", lambda _: None)
+        server.start()
+        self.send([3])
+        return self.values_up_to(3)
+
+    def test_a_late_commit_ends_no_other_transaction(self) -> None:
+        self.assertEqual(self.after_a_late_commit(""), [1, 2, 3])
+
+    def test_control_with_the_same_producer_it_does(self) -> None:
+        self.assertEqual(self.after_a_late_commit("ext_keep_producer"), [1, 2, 2, 3])
+
+    def test_small_records_pass_a_limit_that_their_batch_exceeds(self) -> None:
+        self.cluster.create({self.output: 1}, {"max.message.bytes": 20000})
+        self.server()
+        self.send(range(200), pad=1000)
+        self.assertEqual(self.values_up_to(199), list(range(200)))
+
+    def test_refused_records_can_be_dropped(self) -> None:
+        self.cluster.create({self.output: 1}, {"max.message.bytes": 2000})
+        server = self.server()
+        self.send([1])
+        self.values_up_to(1)
+        self.send([2], pad=3000)
+        server.wait_job("copy", lambda j: "max.message.bytes" in j["why"])
+        leat("outbox", "drop", "copy", "--reason", "too large", "--data", server.data, code=2)
+        leat("outbox", "drop", "copy", self.output, "--reason", "too large", "--data", server.data)
+        server.settled("copy")
+        server.kill()
+        server.start()
+        self.send([3])
+        self.assertEqual(self.values_up_to(3), [1, 3])
+
+    def test_needless_decisions_repeat_nothing(self) -> None:
+        server = self.server(fail="before_mark=kill")
+        self.send([1])
+        until("the server is killed", lambda: not server.is_running())
+        leat("outbox", "send", "copy", "--reason", "it seems stuck", "--data", server.data)
+        leat("outbox", "accept", "copy", "--data", server.data)
+        server.env = {}
+        server.start()
+        self.send([2])
+        self.assertEqual(self.values_up_to(2), [1, 2])
+        pending = server.leat("query", "copy", "--json",
+                              "select what from _leat_rulings where done_at is null")
+        self.assertNotIn("what", pending.out)
+
+
+if __name__ == "__main__":
+    main()
