@@ -34,9 +34,27 @@ enum { TICK_MS = 200, TICKS_PER_LOOK = 3, ABSENT_TICKS = 10 };
 // what one job has just published may be another's input: of several, all must have ended twice.
 struct until_end {
     bool wanted;
-    int ticks;        // ticks in a row at which all jobs had ended
-    int64_t since_ms; // when the second of those ticks began, on the monotonic clock
+    int ticks;                     // ticks in a row at which all jobs had ended
+    int64_t since_ms;              // when the second of those ticks began, on the monotonic clock
+    int rounds;                    // how often the ends on an external cluster have been waited for
+    int64_t round_ms, records_out; // when the last of those rounds began, and all outputs by then
 };
+
+// On an external cluster a job hears of its inputs' ends later. So all must have ended at ends that
+// were asked for after the last output. Each round takes records at least one job further down a
+// chain; outputs that go on for longer come from input that is still arriving.
+static bool ends_are_fresh(struct until_end *u, int64_t seen_ms, int64_t records_out, size_t n_jobs)
+{
+    if (seen_ms <= u->round_ms)
+        return false;
+    if (seen_ms == INT64_MAX || (u->rounds > 0 && records_out == u->records_out) ||
+        (size_t)u->rounds > n_jobs + 1)
+        return true;
+    u->rounds++;
+    u->round_ms = clock_mono_ms(clock_system()) + TICK_MS; // markers follow a commit's answer
+    u->records_out = records_out;
+    return false;
+}
 
 static bool all_ended(struct until_end *u, struct server *s)
 {
@@ -44,11 +62,15 @@ static bool all_ended(struct until_end *u, struct server *s)
     struct job_status status;
     size_t n = server_jobs(s, &jobs);
     bool absent = false, looked_since = true;
+    int64_t seen_ms = INT64_MAX, records_out = 0;
 
     if (u->ticks <= 1)
         u->since_ms = clock_mono_ms(clock_system());
     for (size_t i = 0; i < n; i++) {
         hosted_job_read(jobs[i], &status);
+        records_out += status.records_out;
+        if (status.done && status.seen_ms < seen_ms)
+            seen_ms = status.seen_ms;
         absent = absent || status.absent;
         looked_since = looked_since && (!status.absent || status.missed_ms > u->since_ms);
         if (!status.absent && !status.done && status.state != JOB_STOPPED) {
@@ -56,7 +78,10 @@ static bool all_ended(struct until_end *u, struct server *s)
             return false;
         }
     }
-    return u->ticks++ >= (absent ? ABSENT_TICKS : n > 1 ? 1 : 0) && looked_since;
+    return u->ticks++ >= (absent  ? ABSENT_TICKS
+                          : n > 1 ? 1
+                                  : 0) &&
+           looked_since && ends_are_fresh(u, seen_ms, records_out, n);
 }
 
 // LEAT_ESTOPPED when not all has been read.

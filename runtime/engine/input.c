@@ -412,6 +412,7 @@ int inputs_refresh(struct inputs *in, struct err *e)
 {
     int rc = 0;
 
+    in->damaged = false;
     for (int i = 0; i < in->n_sources && rc == 0; i++)
         rc = refresh_source(in, i, e);
     for (int i = in->n_begun; i < in->n_parts && rc == 0; i++)
@@ -424,6 +425,8 @@ int inputs_refresh(struct inputs *in, struct err *e)
         int64_t start, stable;
 
         rc = explain(in, p, p->log->ops->bounds(p->log, &start, &stable, e), e);
+        p->disowned = rc == LEAT_ESTOPPED && p->log->ops->remote != NULL;
+        in->damaged = p->disowned;
         if (rc == 0 && stable > p->stable)
             p->stable = stable;
         if (rc == 0 && p->log->ops->hold != NULL)
@@ -664,7 +667,7 @@ static bool changed(const struct input_part *p, const struct watermark_part *w)
 {
     return p->next != p->committed || p->epoch != p->stored_epoch || w->w != p->stored.w ||
            w->newest != p->stored.newest || w->read_at != p->stored.read_at ||
-           w->idle != p->stored.idle;
+           w->idle != p->stored.idle || p->disowned;
 }
 
 static struct source_mark mark_of(const struct input_part *p)
@@ -725,7 +728,7 @@ void inputs_committed(struct inputs *in)
 bool inputs_unplaced(const struct inputs *in)
 {
     for (int i = 0; i < in->n_parts; i++)
-        if (in->parts[i].committed != in->parts[i].next)
+        if (in->parts[i].committed != in->parts[i].next || in->parts[i].disowned)
             return true;
     return false;
 }

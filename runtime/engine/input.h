@@ -26,6 +26,7 @@ struct input_part {
     int32_t epoch;              // leader epoch of the record before `next`; -1: not known
     struct source_hold hold;    // what holds `stable` back
     struct source_mark resumed; // the stored mark with which the job began
+    bool disowned; // the log is another one, and the mark that shows it is to be stored
     struct compacted compacted;
 
     struct buf data; // whole batches
@@ -83,7 +84,7 @@ struct inputs {
     bool may_grow;                       // in tests, partitions may appear even when `keyed` is set
     const struct input_drained *drained; // idle clocks taken over from a crashed job, or NULL
     int n_drained;
-    bool damaged;   // the last inputs_fill stopped at records that cannot be read
+    bool damaged;   // reading stopped at records that cannot be read, or at another log
     bool skips_gap; // reading stopped at a gap in the log that on_gap = "skip" passes over
 };
 

@@ -362,7 +362,8 @@ static int check_limits(struct job *j, struct err *e)
 }
 
 // A ruling skips the damage that lies at the stored position. So a position that has moved without
-// a record, over markers for example, is stored before the job stops.
+// a record, over markers for example, is stored before the job stops. So is the mark by which a
+// log was found to be another, or a restart might not find that again.
 static int stop_at_damage(struct job *j, struct err *e)
 {
     struct err why = *e;
@@ -386,11 +387,11 @@ int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
     struct step_wish w;
     int rc = check_limits(j, e);
 
-    if (rc == 0)
-        rc = inputs_refresh(&j->in, e);
     if (rc != 0)
         return rc;
-    rc = inputs_fill(&j->in, j->now, e);
+    rc = inputs_refresh(&j->in, e);
+    if (rc == 0)
+        rc = inputs_fill(&j->in, j->now, e);
     if (rc < 0)
         return j->in.damaged ? stop_at_damage(j, e) : rc;
     if (rc == 0) // known data that is not here: the merge could not tell what goes first
