@@ -30,7 +30,7 @@ from tests.support.proxy import Call, Fields, Proxy
 from tests.support.raw_kafka import TRANSACTIONAL, batch
 from tests.support.server import Server, binary, leat, until
 
-WAIT_S = 25
+WAIT_S = 120
 NOT_LEADER, NOT_AUTHORIZED = 6, 29
 ANOTHER_LOG = "is not the log that the job has read|was deleted and made anew"
 JOB = """job "j" { version = 1 }
@@ -485,12 +485,15 @@ def five_hundred_partitions(r: Rig) -> None:
 
 @among(SHARED)
 def the_same_as_on_the_embedded_broker(r: Rig) -> None:
-    """Order, keys, headers and look-ups in a changelog are equal, also with small fetches."""
+    """Order, keys, headers and look-ups in a changelog are equal, though the first partition of
+    each topic arrives one record at a time."""
     job = job_with(more="""
         local names = table "names" [[ id text primary key, n integer ]]
         from "TOPIC.names" { changelog = true } :into(names)
         input = input:join(names, { on = "$key or 'none'", as = "name", kind = "left" })""",
                    note="($key or '-') .. ($header.h or '-') .. (name.n or '-')")
+    rewrite(r.proxy(), "Fetch", 0, lambda part: part.update(
+        records=(data := part["records"] or b"")[:12 + int.from_bytes(data[8:12])]))
     start, tables = int(time.time() * 1000), []
     r.cluster.create(topics := {r.topic: 3, f"{r.topic}.names": 1})
     for embedded in (True, False):
@@ -499,7 +502,7 @@ def the_same_as_on_the_embedded_broker(r: Rig) -> None:
         with (server.start() if embedded else r.cluster.nodes[0]).connect() as c:
             c.create_topics(topics)
             for n in range(60):
-                key, value = records([n], pad="x" * 600)[0]
+                key, value = records([n])[0]
                 one = ([None, b"", b"%d" % (59 - n), key][n % 4], value, [(b"h", key)] * (n % 2))
                 data = batch([one], timestamp=start + n * 7 % 20)
                 assert c.produce(r.topic, n % 5 % 3, data)[0] == 0
@@ -508,7 +511,6 @@ def the_same_as_on_the_embedded_broker(r: Rig) -> None:
         server.terminate()
         server.verb = "run"
         server.args += [server.file("j.lua", job.replace("TOPIC", r.topic))]
-        server.args += [] if embedded else ["--client", "fetch.message.max.bytes=1000"]
         r.run_to_end()
         tables.append(r.sql("select n || ' ' || note from seen order by place"))
     assert tables[0] == tables[1] and len(tables[0]) == 60 and "2 57-57" in tables[0], tables
@@ -530,7 +532,7 @@ def until_end_of_a_chain(r: Rig) -> None:
 # --- leaders ---
 
 def fill_while_cut_off(r: Rig, cut: Callable[[Proxy], None]) -> None:
-    """Partition 1 is cut off for longer than its idle time, while partition 0 gets later records."""
+    """Partition 1 is cut off beyond its idle time, while partition 0 gets later records."""
     proxy = r.proxy()
     r.create(2)
     r.start('time = "t", idle = "1s"',

@@ -1,6 +1,7 @@
 leat_test(attendant SOURCES test_attendant.c USES kafka)
 leat_test(backlog SOURCES test_backlog.c USES kafka)
 target_include_directories(test_attendant PRIVATE ${RDKAFKA_INCLUDE_DIRS})
+leat_test(feed SOURCES test_feed.c USES kafka)
 leat_test(kafka SOURCES test_ledger.c USES kafka)
 leat_test(slow_broker SOURCES test_slow_broker.c USES kafka)
 target_include_directories(test_slow_broker PRIVATE ${RDKAFKA_INCLUDE_DIRS})
