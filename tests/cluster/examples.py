@@ -29,7 +29,10 @@ Outcome = dict[str, list[str]]
 def tagged(job: Job) -> Job:
     source = re.sub(r'((?:\bfrom|:to|\bdead\s*=)\s*\(?\s*")', rf"\1{TAG}.",
                     job.source.split("\ntest(")[0])
-    name = next(iter(re.findall(r'^job\W+(\w+)', source, re.M)), job.name)
+    # However slow the machine is, no input turns idle and lets the wall clock move time.
+    source = re.sub(r'(\bfrom "[^"]+")(?!\s*{)', r"\1 {}", source)
+    source = re.sub(r'(\bfrom(?: "[^"]+"|\.outbox)\s*{)', r'\1 idle = "3650d",', source)
+    name, = re.findall(r'^job "([^"]+)"', source, re.M)
     return job._replace(name=name, source=source, outputs=determinism.outputs_of(source),
                         inputs={f"{TAG}.{topic}": sent for topic, sent in job.inputs.items()})
 
@@ -50,16 +53,16 @@ def fill(cluster: kafka.Cluster) -> None:
 
 def run_all(server: Server) -> None:
     for job in JOBS:
-        server.args.append(server.file(f"{job.name}.lua", job.source))
+        server.args.append(Path(server.file(f"{job.name}.lua", job.source)).name)
         if job.outbox:
             path = f"{server.folder}/{job.name}.db"
             job.outbox[1](random.Random(job.name), path)
             server.args += ["-p", f"{job.outbox[0]}={path}"]
     command = [*server.command()[1:], "--until", "end"]
-    leat(*command, timeout=600)
+    leat(*command, cwd=server.folder, timeout=600)
     retried = [job for job in JOBS if determinism.try_parked(server.data, job.name)]
     assert retried, "no example has parked a record"
-    leat(*command, timeout=600)
+    leat(*command, cwd=server.folder, timeout=600)
 
 
 def outcome(job: Job, server: Server) -> Outcome:

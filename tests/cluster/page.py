@@ -28,9 +28,9 @@ ANSWERS = {
     "leat topics": r"_leat\.weather\.1",
     "leat status": r"(?s)kafka 127.0.0.1:19092.*\ncluster \S+  1 broker  prefix leat.* lag ",
     "leat inputs": "17518",
-    "leat outbox": "nothing",
+    "leat outbox": "nothing waits",
     "leat dlq list": "yesterday",
-    "leat dlq edit": "1",
+    "leat dlq edit": "record 1 is amended",
 }
 
 

@@ -83,14 +83,14 @@ class Serving(unittest.TestCase):
             self.assertNotIn("sesame", said)
             self.assertFalse(os.path.exists(server.data))
 
-    def test_settings_arrive_and_no_secret_leaves(self) -> None:
-        server = self.server("--verbose", settings=f"""return {{ partitions = 4,
+    def test_settings_arrive(self) -> None:
+        server = self.server(settings=f"""return {{ partitions = 4,
             topics = {{ ["{self.tag}.out"] = {{ partitions = 2, retention = "1d" }} }},
             kafka = {{ "{self.cluster.address}", prefix = "{self.tag}", delivery = "at-least-once",
-                       client = {{ ["ssl.key.password"] = {{ file = "password" }} }} }} }}""")
+                       client = {{ ["security.protocol"] = {{ file = "protocol" }} }} }} }}""")
         server.cluster = self.cluster.address
-        self.assertIn("ssl.key.password: cannot read", server.refused())
-        server.file("password", "sesame\n")
+        self.assertIn("security.protocol: cannot read", server.refused())
+        server.file("protocol", "plaintext\n")
         self.add(server.start(), 1)
         status, metrics = server.get("/status"), server.get("/metrics").body
         self.assertEqual([status.json["cluster"][k] for k in ("state", "prefix", "delivery")],
@@ -98,9 +98,24 @@ class Serving(unittest.TestCase):
         self.assertIn("\nleat_cluster_reachable 1\n", metrics)
         self.assertRegex(server.leat("topics", "settings", f"{self.tag}.out").out, "86400000|1d")
         self.cluster.end(f"{self.tag}.out", 1)
-        trace = Path(server.trace_path).read_text()
-        self.assertIn("partitions is for leat's own broker", trace)
-        self.assertNotIn("sesame", f"{status.body}{metrics}{trace}{contents(server.data)}")
+        self.assertIn("partitions is for leat's own broker", server.trace())
+
+    def test_commands_get_the_login_and_no_secret_leaves(self) -> None:
+        """The cluster knows no logins, so the server has something to report."""
+        server = self.server("--verbose", "--kafka", self.cluster.address, settings="""return {
+            kafka = { client = { ["security.protocol"] = "sasl_plaintext",
+                                 ["sasl.password"] = { file = "password" } } } }""")
+        server.file("password", "sesame\n")
+        login = server.file("login", "sasl.mechanism=PLAIN\nsasl.username=ann\n")
+        os.chmod(login, 0o600)
+        server.args += ["--client-file", login]
+        server.start().wait_job("sums", lambda j: "refuses ann" in j["why"])
+        said = leat("topics", cwd=server.folder, code=3).err
+        self.assertIn(f"uses the cluster at {self.cluster.address}", said)
+        leat("topics", "--brokers", self.cluster.address, "--timeout", "60", cwd=server.folder)
+        for text in (said, server.get("/status").body, server.get("/metrics").body,
+                     Path(server.trace_path).read_text(), str(contents(server.data))):
+            self.assertNotIn("sesame", text)
 
     def test_offsets_stay_with_their_kind_of_folder(self) -> None:
         embedded, external = self.used(self.server()), self.used(self.on(self.cluster.address))
@@ -144,6 +159,16 @@ class Serving(unittest.TestCase):
         server = self.on(new.address, data=data).start()
         self.add(server, 40)
         self.assertEqual((self.total(server), self.published(server)), (75, [10, 20, 40]))
+
+    def test_a_cluster_that_is_replaced_under_a_running_job(self) -> None:
+        node, = self.enterContext(kafka.LeatBroker()).nodes
+        server = self.on(node.address).start()
+        self.add(server, 5)
+        node.kill()
+        shutil.rmtree(node.folder / "data")
+        node.start()
+        self.stopped(server, "offsets are from cluster")
+        self.assertEqual(self.total(server), 5)
 
     def test_reloading_and_a_new_version(self) -> None:
         server = self.on(self.cluster.address).start()
