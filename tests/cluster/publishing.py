@@ -5,6 +5,7 @@ transactions, and what becomes of them after a person's decision.
 
     publishing.py [--cluster leat|kafka] [--library system|newest]
 """
+import itertools
 import json
 import sys
 import unittest
@@ -114,6 +115,54 @@ class Publishing(unittest.TestCase):
 
     def test_control_with_the_same_producer_it_does(self) -> None:
         self.assertEqual(self.after_a_late_commit("ext_keep_producer"), [1, 2, 2, 3])
+
+    def after_an_old_view(self, ends: list[str], marked: bool = False) -> list[int]:
+        """A job starts again, and its topic at first seems to end before its last transaction.
+        `ends` are the fields of a fetch's answer that say so."""
+        proxy = self.enterContext(Proxy(self.cluster.address))
+        server = self.server(fail="" if marked else "before_mark=kill", via=proxy)
+        own, fetches = f"_{self.prefix}.copy.1", itertools.count()
+        end = until("the claim is visible", lambda: self.records(own))[-1]["offset"] + 2
+        self.send([1])
+        if marked:
+            server.wait_job("copy", lambda j: j["records_out"] == 1 and j["outbox_waiting"] == 0)
+            server.kill()
+        until("the server is killed", lambda: not server.is_running())
+
+        def list_offsets(call: Call) -> Fields:
+            answer = call.forward()
+            part = answer["topics"][0]["partitions"][0]
+            part["offset"] = min(part["offset"], end)
+            return answer
+
+        def fetch(call: Call) -> Fields:
+            answer = call.forward()
+            part = answer["responses"][0]["partitions"][0]
+            data, n = part["records"] or b"", 0
+            while n < len(data) and int.from_bytes(data[n:n + 8]) < end:
+                n += 12 + int.from_bytes(data[n + 8:n + 12])
+            part.update(dict.fromkeys(ends, end), records=data[:n])
+            if "high_watermark" not in ends and next(fetches) == 30:
+                proxy.heal()
+            return answer
+
+        proxy.on("ListOffsets", list_offsets)
+        proxy.on("Fetch", fetch)
+        proxy.on("Produce", lambda _: proxy.heal())
+        server.env = {}
+        server.start()
+        self.send([2])
+        return self.values_up_to(2)
+
+    def test_progress_that_an_open_transaction_hides_is_waited_for(self) -> None:
+        self.assertEqual(self.after_an_old_view(["last_stable_offset"]), [1, 2])
+
+    def test_progress_from_a_former_leader_is_not_believed(self) -> None:
+        self.assertEqual(self.after_an_old_view(["last_stable_offset", "high_watermark"]), [1, 2])
+
+    def test_progress_from_a_former_leader_stops_no_job(self) -> None:
+        ends = ["last_stable_offset", "high_watermark"]
+        self.assertEqual(self.after_an_old_view(ends, marked=True), [1, 2])
 
     def test_small_records_pass_a_limit_that_their_batch_exceeds(self) -> None:
         self.cluster.create({self.output: 1}, {"max.message.bytes": 20000})

@@ -183,6 +183,45 @@ static void a_full_lane_leaves_room_and_turns_to_others(void **state)
     backlog_deinit(&b);
 }
 
+// Fills the lanes and ships once over a link of this speed. Returns whether that was in time.
+static bool ship_at(struct backlog *b, size_t bytes_per_ms)
+{
+    enum { TIMEOUT_MS = 1000 };
+    size_t bytes = 0;
+
+    for (size_t k = 0; k < b->n_lanes; k++)
+        if (b->targets[0]->lanes[k]->bytes == 0)
+            assert_int_equal(append(b, b->targets[0]->lanes[k], 1000, "a value of some length"), 0);
+    assert_true(backlog_take(b, 0));
+    for (size_t i = 0; i < b->n_shipment; i++)
+        bytes += b->shipment[i]->n;
+    int64_t ms = (int64_t)(bytes / bytes_per_ms);
+    backlog_pace(b, ms < TIMEOUT_MS ? ms : TIMEOUT_MS, TIMEOUT_MS);
+    if (ms < TIMEOUT_MS)
+        backlog_shipped(b);
+    else
+        assert_false(backlog_failed(b, 0, false, 0));
+    return ms < TIMEOUT_MS;
+}
+
+static void shipments_follow_the_speed_of_the_link(void **state)
+{
+    enum { LANES = 60, SLOW = 300, FAST = 100000 };
+    struct backlog b;
+
+    (void)state;
+    backlog_init(&b, NULL, 0);
+    struct target *t = backlog_address(&b, "a", (struct publisher_topic){first_id, LANES}, false);
+    for (int i = 0; i < LANES; i++)
+        assert_int_equal(ship_at(&b, SLOW), i >= 2);
+    for (int k = 0; k < LANES; k++)
+        assert_true(t->lanes[k]->published.rows > 0);
+    for (int i = 0; i < 6; i++)
+        assert_true(ship_at(&b, FAST));
+    assert_int_equal(b.bytes, 0);
+    backlog_deinit(&b);
+}
+
 static void a_topic_keeps_its_target_whether_or_not_its_id_is_told(void **state)
 {
     struct publisher_topic untold = {.n_partitions = 2}, second = {second_id, 2};
@@ -223,6 +262,7 @@ int main(void)
         cmocka_unit_test(only_the_same_batch_counts_as_published),
         cmocka_unit_test(a_refusal_that_names_nobody_is_traced_to_its_topic),
         cmocka_unit_test(a_full_lane_leaves_room_and_turns_to_others),
+        cmocka_unit_test(shipments_follow_the_speed_of_the_link),
         cmocka_unit_test(a_topic_keeps_its_target_whether_or_not_its_id_is_told),
         cmocka_unit_test(a_job_without_outputs_needs_no_cluster_to_claim_them),
     };
