@@ -18,9 +18,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.e2e.tour import Terminal, blocks
 from tests.support import kafka, own_net
-from tests.support.server import ROOT, binary, main, until
+from tests.support.server import ROOT, binary, leat, main, until
 
 PAGE = (ROOT / "docs/external.md").read_text()
+HOT_DAYS = 24
 ANSWERS = {
     "leat produce": "weather has read them",
     "leat query": "2010-07-28",
@@ -56,7 +57,13 @@ class Page(unittest.TestCase):
             terminal.type(command)
         terminal.serve(run)
         until("the server has started", Path(folder, "data/admin.json").exists)
+
+        def count(topic: str, word: str) -> int:
+            return leat("consume", topic, cwd=folder).out.count(word)
+
         for command in results + parking:
+            if "leat consume" in command:  # markers are written after a commit is confirmed
+                until("all hot days show", lambda: count("weather.hot_days", "seattle") == HOT_DAYS)
             answer = terminal.type(command)
             print(f"$ {command}", *answer.splitlines()[:12], sep="\n")
             self.assertRegex(answer, next(v for k, v in ANSWERS.items() if k in command))
@@ -74,7 +81,7 @@ class Page(unittest.TestCase):
 
         until(lambda: terminal.type("leat status"), settled)
         self.assertEqual(terminal.type("leat consume weather.hot_days"), hot_days)
-        self.assertEqual(terminal.type("leat consume weather.frost").count("oslo"), 1)
+        self.assertEqual(until("frost in Oslo", lambda: count("weather.frost", "oslo")), 1)
 
 
 if __name__ == "__main__":

@@ -61,8 +61,12 @@ class Serving(unittest.TestCase):
     def total(self, server: Server) -> int:
         return server.get("/q/sums/total").json[0]["total"]
 
-    def published(self, server: Server) -> list[int]:
-        return [record["n"] for record in server.consume(f"{self.tag}.out")]
+    def expect_published(self, server: Server, wanted: list[int]) -> None:
+        """A cluster confirms a transaction before its markers let readers see it."""
+        def found() -> list[int]:
+            return [record["n"] for record in server.consume(f"{self.tag}.out")]
+
+        until(lambda: f"{wanted}, not {found()}", lambda: found() == wanted)
 
     def stopped(self, server: Server, words: str) -> str:
         job = server.wait_job("sums", lambda j: j["state"] == "stopped" and words in j["why"])
@@ -158,7 +162,8 @@ class Serving(unittest.TestCase):
         server.terminate()
         server = self.on(new.address, data=data).start()
         self.add(server, 40)
-        self.assertEqual((self.total(server), self.published(server)), (75, [10, 20, 40]))
+        self.assertEqual(self.total(server), 75)
+        self.expect_published(server, [10, 20, 40])
 
     def test_a_cluster_that_is_replaced_under_a_running_job(self) -> None:
         node, = self.enterContext(kafka.LeatBroker()).nodes
@@ -177,19 +182,28 @@ class Serving(unittest.TestCase):
         server.process.send_signal(signal.SIGHUP)
         server.wait_job("sums", lambda j: "/q/sums/one" in j["queries"])
         self.add(server, 2)
-        self.assertEqual((self.total(server), self.published(server)), (3, [1, 2]))
+        self.assertEqual(self.total(server), 3)
+        self.expect_published(server, [1, 2])
         server.file("sums.lua", self.job.replace("version = 1", "version = 2")
                     .replace('sum "n"', 'sum "n * 10"'))
         server.process.send_signal(signal.SIGHUP)
         answer = until("version 2 answers", lambda: {self.total(server)} - {3})
         self.assertEqual(answer, {30})
         server.settled("sums")
-        self.assertEqual(self.published(server), [1, 2, 1, 2])
+        self.expect_published(server, [1, 2, 1, 2])
         self.assertNotIn("will lack", server.trace())
 
-    def test_there_is_no_end_without_the_input(self) -> None:
+    def test_until_end(self) -> None:
         server = self.on(self.cluster.address, "--until", "end")
         server.verb = "run"
+        self.cluster.create({f"{self.tag}.in": 1})
+        for n in (1, 2):
+            server.produce(f"{self.tag}.in", {"k": "a", "n": n})
+            leat(*server.command()[1:])
+            self.assertIn("nothing waits", leat("outbox", "sums", "--data", server.data).out)
+        self.expect_published(server, [1, 2])
+        shutil.rmtree(server.data)
+        server.args += ["--prefix", f"{self.tag}-other"]
         server.file("sums.lua", self.job.replace('.in"', '.missing"'))
         self.assertIn("there is no end to come to", server.refused())
 
