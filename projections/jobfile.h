@@ -56,13 +56,15 @@ int jobfile_published(const char *path, bool *published, struct err *e) LEAT_CHE
 // Where a file's offsets are from.
 struct jobfile_origin {
     char cluster_id[256]; // "": the job has never run on an external cluster
+    char prefix[128];     // what the names of the job begin with there
     bool used;            // as jobfile_used says
 };
 // Read-only, as jobfile_compare. A file that is not there is unused.
 int jobfile_origin_peek(const char *path, struct jobfile_origin *out, struct err *e) LEAT_CHECKED;
 // These two are called between steps. jobfile_origin_put commits.
 int jobfile_origin_get(struct store *s, struct jobfile_origin *out, struct err *e) LEAT_CHECKED;
-int jobfile_origin_put(struct store *s, const char *cluster_id, struct err *e) LEAT_CHECKED;
+int jobfile_origin_put(struct store *s, const char *cluster_id, const char *prefix,
+                       struct err *e) LEAT_CHECKED;
 
 // The records that wait to be published to one output partition.
 struct jobfile_waiting {

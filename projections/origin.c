@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The row `cluster` of _leat_meta: the id of the external cluster that the file's offsets are from.
-// It stands in the file and not in the data folder, so that it goes with every copy of the file.
+// The rows `cluster` and `prefix` of _leat_meta: the id of the external cluster that the file's
+// offsets are from, and the prefix of the job's names there. They stand in the file and not in the
+// data folder, so that they go with every copy of the file.
 #include <stdio.h>
 
 #include "projections/jobfile_internal.h"
@@ -14,12 +15,17 @@ static int origin_read(struct db *db, struct jobfile_origin *out, struct err *e)
 
     *out = (struct jobfile_origin){.used = !unused};
     if (rc == 0)
-        rc = db_prepare(db, "SELECT value FROM _leat_meta WHERE name = 'cluster'", &s, e);
+        rc = db_prepare(db,
+                        "SELECT c.value, p.value FROM _leat_meta c, _leat_meta p"
+                        " WHERE c.name = 'cluster' AND p.name = 'prefix'",
+                        &s, e);
     if (rc != 0)
         return rc;
     rc = db_next(s, e);
-    if (rc == 1)
+    if (rc == 1) {
         snprintf(out->cluster_id, sizeof out->cluster_id, "%.*s", BYTES_FMT(db_column_text(s, 0)));
+        snprintf(out->prefix, sizeof out->prefix, "%.*s", BYTES_FMT(db_column_text(s, 1)));
+    }
     db_stmt_free(s);
     return rc < 0 ? rc : 0;
 }
@@ -42,7 +48,7 @@ int jobfile_origin_get(struct store *s, struct jobfile_origin *out, struct err *
     return origin_read(jobfile_of(s)->db, out, e);
 }
 
-int jobfile_origin_put(struct store *s, const char *cluster_id, struct err *e)
+int jobfile_origin_put(struct store *s, const char *cluster_id, const char *prefix, struct err *e)
 {
     struct jobfile *jf = jobfile_of(s);
 
@@ -50,6 +56,8 @@ int jobfile_origin_put(struct store *s, const char *cluster_id, struct err *e)
     int rc = db_begin(jf->db, e);
     if (rc == 0)
         rc = jf_meta_put_text(jf, "cluster", bytes_str(cluster_id), e);
+    if (rc == 0)
+        rc = jf_meta_put_text(jf, "prefix", bytes_str(prefix), e);
     if (rc == 0)
         rc = db_commit(jf->db, e);
     if (rc != 0)

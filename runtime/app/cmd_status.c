@@ -3,6 +3,7 @@
 // leat status: what a running server is doing, asked over HTTP.
 #include <stdio.h>
 
+#include "runtime/app/admin.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/http_get.h"
 #include "runtime/app/terminal.h"
@@ -149,6 +150,15 @@ static int print_status(struct bytes body, struct arena *a, struct err *e)
     return rc;
 }
 
+// A server on an external cluster is found by its data folder, as produce and consume find it.
+static const char *default_address(struct arena *a)
+{
+    struct admin admin;
+
+    return admin_read("data", a, &admin, NULL) == 0 && admin.cluster != NULL ? admin.http
+                                                                             : "127.0.0.1:8080";
+}
+
 static int status_run(struct args *a)
 {
     struct buf body = BUF_EMPTY;
@@ -157,7 +167,8 @@ static int status_run(struct args *a)
     int status, rc;
 
     arena_init(&arena);
-    rc = http_get(args_get(a, "--http", "127.0.0.1:8080"), "/status", 5000, &status, &body, &e);
+    rc = http_get(args_get(a, "--http", default_address(&arena)), "/status", 5000, &status, &body,
+                  &e);
     if (rc == 0 && status != 200)
         rc = err_set(&e, LEAT_EIO, "the server answered %d: %s", status, buf_cstr(&body));
     if (rc == 0 && args_has(a, "--json"))

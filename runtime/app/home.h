@@ -44,6 +44,7 @@ struct ports {
 
 // What the live view says about the home. Each text is "" when there is nothing to say.
 struct home_news {
+    bool unheard; // the home has not answered since the start
     char about[ERR_TEXT_MAX];
     char trouble[ERR_TEXT_MAX]; // why the topics cannot be reached
     char lacks[ERR_TEXT_MAX];   // which checks the client library cannot make

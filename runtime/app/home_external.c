@@ -13,6 +13,9 @@
 //   is A                   B                stops
 //   is A, and accepted     B                commits A to its file, then runs
 //
+// Once a job has read something, another prefix counts as another cluster: its progress record
+// would not be found there.
+//
 // Accepting a cluster moves no offset. The source and the publisher still check that they find the
 // last record that was read, and the job's progress record.
 #include "runtime/app/home.h"
@@ -54,22 +57,49 @@ static struct external_home *own_of(struct home *h)
 
 // --- a job's ports ---
 
-static int ports_join_cluster(struct external_ports *p, const char *id, struct err *e)
+// Whether the job may go on from its origin to this cluster and the configured prefix.
+static int ports_may_move(const struct external_ports *p, const char *id, struct err *e)
 {
-    const char *accepted = p->home->config->accepted_cluster, *was = p->origin.cluster_id;
-    int rc = jobfile_origin_get(p->store, &p->origin, e);
+    const struct server_config *c = p->home->config;
+    const struct jobfile_origin *was = &p->origin;
 
-    if (rc != 0 || strcmp(was, id) == 0)
-        return rc;
-    if (was[0] != 0 && (accepted == NULL || strcmp(accepted, id) != 0))
+    if (was->cluster_id[0] == 0 ||
+        (c->accepted_cluster != NULL && strcmp(c->accepted_cluster, id) == 0))
+        return 0;
+    if (strcmp(was->cluster_id, id) != 0)
         return err_set(e, LEAT_ESTOPPED,
                        "the job's offsets are from cluster %s, but %.120s is cluster %s: correct "
                        "the address, or begin anew with another --data; if this cluster has "
                        "replaced the other, start once with --accept-cluster %s",
-                       was, p->home->home.address, id, id);
-    rc = jobfile_origin_put(p->store, id, e);
-    if (rc == 0 && was[0] != 0)
-        trace(TRACE_WARN, p->job.name, "has moved from cluster %s to cluster %s", was, id);
+                       was->cluster_id, c->cluster->access.brokers, id, id);
+    if (was->used)
+        return err_set(e, LEAT_ESTOPPED,
+                       "the job has run with --prefix %s, not %s: give that one again; to change "
+                       "it on purpose, start once with --accept-cluster %s",
+                       was->prefix, c->cluster->prefix, id);
+    return 0;
+}
+
+static bool ports_are_at(const struct external_ports *p, const char *id)
+{
+    return strcmp(p->origin.cluster_id, id) == 0 &&
+           strcmp(p->origin.prefix, p->home->config->cluster->prefix) == 0;
+}
+
+static int ports_join_cluster(struct external_ports *p, const char *id, struct err *e)
+{
+    const char *prefix = p->home->config->cluster->prefix;
+    int rc = jobfile_origin_get(p->store, &p->origin, e);
+
+    if (rc != 0 || ports_are_at(p, id))
+        return rc;
+    rc = ports_may_move(p, id, e);
+    if (rc == 0)
+        rc = jobfile_origin_put(p->store, id, prefix, e);
+    if (rc == 0 && p->origin.used)
+        trace(TRACE_WARN, p->job.name,
+              "has moved from cluster %s, prefix %s to cluster %s, prefix %s", p->origin.cluster_id,
+              p->origin.prefix, id, prefix);
     return rc == 0 ? jobfile_origin_get(p->store, &p->origin, e) : rc;
 }
 
@@ -82,7 +112,7 @@ static int ports_admit(struct ports *ports, struct err *e)
     if (!s.heard)
         return err_set(e, s.why[0] != 0 ? LEAT_ECONNECT : LEAT_EAGAIN, "%s", s.why);
     const char *id = s.cluster_id[0] != 0 ? s.cluster_id : "unnamed"; // Kafka allows a null id
-    return strcmp(id, p->origin.cluster_id) == 0 ? 0 : ports_join_cluster(p, id, e);
+    return ports_are_at(p, id) ? 0 : ports_join_cluster(p, id, e);
 }
 
 static void ports_detach(struct ports *ports)
@@ -139,6 +169,7 @@ static void home_news(struct home *h, struct home_news *out)
         snprintf(out->about, sizeof out->about, "cluster %s  %d broker%s  prefix %s  librdkafka %s",
                  s.cluster_id, s.n_brokers, s.n_brokers == 1 ? "" : "s",
                  own_of(h)->config->cluster->prefix, s.library);
+    out->unheard = !s.heard;
     snprintf(out->trouble, sizeof out->trouble, "%s", s.why);
     snprintf(out->lacks, sizeof out->lacks, "%s", s.lacks);
 }

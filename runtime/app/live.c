@@ -295,10 +295,12 @@ static void print_lines(struct live *l, struct hosted_job **jobs, size_t n,
         char lag[24] = "?";
         if (s[i].looked)
             snprintf(lag, sizeof lag, "%lld", (long long)s[i].lag);
-        terminal_printf(stdout, "%s %s: %lld in, %lld out, lag %s, parked %lld, late %lld%s%s\n",
-                        hosted_job_name(jobs[i]), states[s[i].state], (long long)s[i].records_in,
-                        (long long)s[i].records_out, lag, (long long)s[i].parked,
-                        (long long)s[i].late, s[i].why[0] ? ": " : "", s[i].why);
+        terminal_printf(
+            stdout, "%s %s: %lld in, %lld out, lag %s, parked %lld, late %lld%s%s\n",
+            hosted_job_name(jobs[i]),
+            l->news.unheard && s[i].state == JOB_RUNNING ? "connecting" : states[s[i].state],
+            (long long)s[i].records_in, (long long)s[i].records_out, lag, (long long)s[i].parked,
+            (long long)s[i].late, s[i].why[0] ? ": " : "", s[i].why);
         if (late)
             terminal_printf(stdout, "%s: late: %s\n", hosted_job_name(jobs[i]), s[i].late_why);
         if (hold)

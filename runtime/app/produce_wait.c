@@ -71,7 +71,7 @@ static void add(struct produce_wait *w, const char *job)
             w->cap = w->cap ? 2 * w->cap : 8;
             w->takers = heap_realloc(w->takers, w->cap * sizeof *w->takers);
         }
-        w->takers[w->n++] = (struct taker){heap_strdup(job), c.late, c.parked};
+        w->takers[w->n++] = (struct taker){heap_strdup(job), c.late, c.parked, c.next};
     }
     r->ops->close(r);
 }
@@ -207,23 +207,26 @@ static int give_up(const struct produce_wait *w, const char *job, bool read, str
 }
 
 // Until the position is reached and nothing waits to be published: as long as the job gets on.
-static int wait_for(const struct produce_wait *w, struct query_reader *r, const char *job,
+static int wait_for(const struct produce_wait *w, struct query_reader *r, const struct taker *t,
                     struct bytes position, struct counts *c, struct err *e)
 {
-    bool another = read_another(w, job, position);
+    bool another = read_another(w, t->job, position);
     struct counts before = {.next = -1};
     int64_t moved = clock_mono_ms(clock_system());
 
     for (;;) {
         int reached = another ? 0 : r->ops->reached(r, position, e);
         int rc = reached < 0 ? reached : read_counts(r, c, e);
+        // Offsets that were beyond the records before they were sent are those of a deleted topic.
+        if (rc == 0 && position.n > 0 && c->next == t->next)
+            reached = 0;
         if (rc < 0 || (reached == 1 && c->waiting == 0))
             return rc;
         if (c->next != before.next || c->waiting != before.waiting)
             moved = clock_mono_ms(clock_system());
         before = *c;
         if (atomic_load(w->stop) || clock_mono_ms(clock_system()) - moved >= w->standstill_ms)
-            return give_up(w, job, reached == 1, e);
+            return give_up(w, t->job, reached == 1, e);
         pause_a_little();
     }
 }
@@ -240,11 +243,11 @@ int produce_wait_end(struct produce_wait *w, struct bytes position, struct err *
         bool reads = r != NULL && r->ops->reached(r, position, NULL) >= 0;
 
         if (reads)
-            rc = wait_for(w, r, t.job, position, &c, e);
+            rc = wait_for(w, r, &t, position, &c, e);
         if (r != NULL)
             r->ops->close(r);
         if (reads && rc == 0)
-            w->takers[kept++] = (struct taker){t.job, c.late - t.late, c.parked - t.parked};
+            w->takers[kept++] = (struct taker){t.job, c.late - t.late, c.parked - t.parked, t.next};
         else
             heap_free(t.job);
     }

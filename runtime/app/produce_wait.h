@@ -16,6 +16,7 @@
 struct taker {
     char *job;
     int64_t late, parked;
+    int64_t next; // the sum of the job's offsets before the records were sent
 };
 
 struct produce_wait {

@@ -47,7 +47,7 @@ def fill(cluster: kafka.Cluster) -> None:
     with cluster.nodes[0].connect() as c:
         for job in JOBS:
             for topic, (n, key, records) in job.inputs.items():
-                determinism.send(c, random.Random(topic), topic, n,
+                determinism.send(c, random.Random(job.name), topic, n,
                                  [determinism.sent(r, key) for r in records])
 
 

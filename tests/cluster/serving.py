@@ -3,6 +3,7 @@
 """A server on a cluster: its settings, what it reports, reloading, and where its folder belongs."""
 import json
 import os
+import re
 import shutil
 import signal
 import sys
@@ -173,7 +174,18 @@ class Serving(unittest.TestCase):
         shutil.rmtree(node.folder / "data")
         node.start()
         self.stopped(server, "offsets are from cluster")
+        said = until("the record is sent", lambda: re.search("all is sent.*|has read them", str(
+            server.leat("produce", f"{self.tag}.in", "--create", "1", "--wait", "--timeout", "1",
+                        "--data", server.data, stdin="{}", code=None))))
+        self.assertIn("has not read it all", said[0])
         self.assertEqual(self.total(server), 5)
+
+    def test_a_forgotten_prefix_is_named(self) -> None:
+        data = self.used(self.on(self.cluster.address))
+        server = self.on(self.cluster.address, "--prefix", f"typo-{self.tag}", data=data).start()
+        self.stopped(server, f"has run with --prefix {self.tag}, not typo")
+        self.assertIn(server.http, leat("status", cwd=Path(data).parent).out)
+        self.assertNotIn(f"typo-{self.tag}", server.leat("topics").out)
 
     def test_reloading_and_a_new_version(self) -> None:
         server = self.on(self.cluster.address).start()
