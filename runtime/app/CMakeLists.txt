@@ -70,6 +70,7 @@ leat_layer(app
         live.c
         metrics.c
         place.c
+        plan_cluster.c
         produce_input.c
         produce_wait.c
         readers.c

@@ -679,7 +679,7 @@ const struct command command_consume = {
     .max_positional = 1,
     .options =
         {{"--brokers", 'b', "HOST:PORT", "the cluster (127.0.0.1:9092)"},
-         CLIENT_OPTIONS,
+         TOOL_ACCESS_OPTIONS,
          {"--follow", 'f', NULL, "begin at the end and wait for new records"},
          {"--from", 'o', "WHERE",
           "begin at earliest, latest, an offset, or -N: the last N records of each partition"},

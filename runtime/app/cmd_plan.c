@@ -6,18 +6,29 @@
 
 #include "operators/operators.h"
 #include "projections/jobfile.h"
+#include "runtime/app/cluster_settings.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/inputs_left.h"
 #include "runtime/app/job_params.h"
 #include "runtime/app/job_path.h"
 #include "runtime/app/job_versions.h"
+#include "runtime/app/plan_cluster.h"
 #include "runtime/app/terminal.h"
+#include "runtime/app/tool_access.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/heap.h"
 #include "scripts/script.h"
 #include "operators/language.h"
 
 enum { EXIT_REBUILD = 2, TEXT_COLUMNS_MAX = 72 };
+
+// Where the jobs would run.
+struct site {
+    struct settings settings; // what --settings has read; its arena holds all of `cluster`
+    const char *data_dir;
+    bool external;
+    struct external_config cluster;
+};
 
 // One job on its way through.
 struct outlook {
@@ -29,7 +40,9 @@ struct outlook {
     struct err refused; // the reason, if the start is VERSION_REFUSED
     int against;        // the version that it is compared with; 0: none has run
     struct jobfile_comparison c;
-    struct inputs_left left; // the input that a rebuild would find
+    struct inputs_left left;               // the input that a rebuild would find
+    const struct external_config *cluster; // NULL unless the job would run on a cluster
+    struct inspection found;               // what it would find there
 };
 
 static int look(struct outlook *o, const char *data_dir, struct err *e)
@@ -263,16 +276,42 @@ static void print_json(const struct outlook *o)
         buf_append_str(&out, i ? ",\n " : "\n ");
         difference_json(&o->c.differences.items[i], &out);
     }
-    buf_append_str(&out, "]}\n");
+    buf_append_byte(&out, ']');
+    if (o->cluster != NULL) {
+        buf_append_str(&out, ",\"cluster\":");
+        plan_cluster_json(&o->found, o->cluster, &out);
+    }
+    buf_append_str(&out, "}\n");
     terminal_write(stdout, buf_bytes(&out));
     buf_deinit(&out);
 }
 
 // --- command ---
 
-static int plan_file(struct args *a, struct script_options *s, bool *rebuild, struct err *e)
+static int site_read(const struct args *a, struct site *site, struct err *e)
 {
-    struct outlook o = {.file = s->file};
+    struct settings *s = &site->settings;
+    const char *file = args_get(a, "--settings", NULL);
+    struct external_topic_wish *wishes;
+    int rc = file != NULL ? tool_settings_load(s, file, e) : 0;
+
+    site->data_dir = args_get(a, "--data", s->data != NULL ? s->data : "data");
+    site->external = file != NULL || args_has(a, "--kafka") || args_has(a, "--client-file") ||
+                     args_has(a, "--client") || args_has(a, "--prefix");
+    if (rc != 0 || !site->external)
+        return rc;
+    rc = cluster_settings(a, &s->kafka, &s->arena, &site->cluster, e);
+    site->cluster.topics = wishes = arena_zalloc(&s->arena, (s->n_topics + 1) * sizeof *wishes);
+    site->cluster.n_topics = s->n_topics;
+    for (size_t i = 0; i < s->n_topics; i++)
+        wishes[i].name = s->topics[i].name;
+    return rc;
+}
+
+static int plan_file(struct args *a, const struct site *site, struct script_options *s,
+                     bool *rebuild, struct err *e)
+{
+    struct outlook o = {.file = s->file, .cluster = site->external ? &site->cluster : NULL};
     int rc = script_load(&o.plan, s, e);
 
     if (rc != 0)
@@ -280,13 +319,18 @@ static int plan_file(struct args *a, struct script_options *s, bool *rebuild, st
     arena_init(&o.arena);
     rc = jobfile_check(o.plan, NULL, e);
     if (rc == 0)
-        rc = look(&o, args_get(a, "--data", "data"), e);
+        rc = look(&o, site->data_dir, e);
+    if (rc == 0 && site->external)
+        rc = plan_cluster_inspect(o.plan, o.cluster, &o.arena, &o.found, e);
     if (rc == 0 && is_rebuild(&o))
-        inputs_left_look(&o.left, args_get(a, "--data", "data"), o.plan, o.against);
+        inputs_left_look(&o.left, site->data_dir, o.plan, o.against,
+                         site->external ? &o.found : NULL);
     if (rc == 0 && args_has(a, "--json"))
         print_json(&o);
     else if (rc == 0)
         print_text(&o);
+    if (rc == 0 && site->external && !args_has(a, "--json"))
+        plan_cluster_print(&o.found, o.cluster);
     *rebuild = *rebuild || (rc == 0 && is_rebuild(&o));
     arena_deinit(&o.arena);
     inputs_left_deinit(&o.left);
@@ -294,7 +338,7 @@ static int plan_file(struct args *a, struct script_options *s, bool *rebuild, st
     return rc;
 }
 
-static int plan_run(struct args *a)
+static int plan_files(struct args *a, const struct site *site)
 {
     const char *params[JOB_PARAMS_MAX + 1];
     struct script_asked asked = {.n = 0};
@@ -308,7 +352,7 @@ static int plan_run(struct args *a)
     for (size_t i = 0; i < a->n_positional; i++) {
         err_clear(&e);
         o.file = a->positional[i];
-        if (plan_file(a, &o, &rebuild, &e) != 0)
+        if (plan_file(a, site, &o, &rebuild, &e) != 0)
             exit_code = command_failed(a, &e);
     }
     if (exit_code == EXIT_OK && job_params_fit(&o, &e) != 0) {
@@ -318,6 +362,18 @@ static int plan_run(struct args *a)
     return exit_code == EXIT_OK && rebuild ? EXIT_REBUILD : exit_code;
 }
 
+static int plan_run(struct args *a)
+{
+    struct site site = {.external = false};
+    struct err e = {0};
+    int exit_code;
+
+    settings_init(&site.settings);
+    exit_code = site_read(a, &site, &e) == 0 ? plan_files(a, &site) : command_failed(a, &e);
+    settings_deinit(&site.settings);
+    return exit_code;
+}
+
 const struct command command_plan = {
     .name = "plan",
     .arguments = "JOB.lua...",
@@ -325,15 +381,23 @@ const struct command command_plan = {
     .details = "Compares a job with the one that last ran on its file in the data folder. For each "
                "difference it says whether the change is applied in place, applies from now on, "
                "deletes the data of something that was removed, or needs a rebuild. The command "
-               "changes nothing, and the server may be running.",
+               "changes nothing, and the server may be running.\n"
+               "\n"
+               "With a cluster it also shows the job's topics there, settings that can lose "
+               "records, and which rights are missing. Trying the right to write leaves the marker "
+               "of an empty transaction in each topic that the job writes, but no record.",
     .examples = "  leat plan jobs/orders.lua\n"
-                "  leat plan jobs/*.lua --data /var/lib/leat --json",
+                "  leat plan jobs/*.lua --data /var/lib/leat --json\n"
+                "  leat plan jobs/orders.lua --kafka kafka-1:9092",
     .exits = "0 nothing is rebuilt, 1 the operation failed (a job does not load) or wrong usage,\n"
-             "2 a rebuild is needed.",
+             "2 a rebuild is needed, 3 the cluster cannot be reached.",
     .usage_exit = EXIT_FAILED,
     .min_positional = 1,
     .max_positional = -1,
     .options = {{"--data", 'd', "DIR", "the server's data folder (data)"},
-                {"--param", 'p', "NAME=VALUE", "a parameter of the jobs; repeatable"}},
+                {"--param", 'p', "NAME=VALUE", "a parameter of the jobs; repeatable"},
+                {"--kafka", 0, "HOSTS", "also look at what the jobs need on this cluster"},
+                TOOL_ACCESS_OPTIONS,
+                {"--prefix", 0, "NAME", "the prefix with which the jobs run there (leat)"}},
     .run = plan_run,
 };

@@ -425,7 +425,7 @@ const struct command command_produce = {
     .min_positional = 1,
     .max_positional = -1,
     .options = {{"--brokers", 'b', "HOST:PORT", "where to send (127.0.0.1:9092)"},
-                CLIENT_OPTIONS,
+                TOOL_ACCESS_OPTIONS,
                 {"--key", 'k', "FIELD", "take the record's key from this field"},
                 {"--delete", 0, "KEY", "send a record without a value for this key; repeatable"},
                 {"--set", 's', "NAME=VALUE", "add a field to every record; repeatable"},

@@ -406,7 +406,7 @@ const struct command command_topics = {
                 "  leat topics delete telemetry",
     .max_positional = 2,
     .options = {{"--brokers", 'b', "HOST:PORT", "the cluster (127.0.0.1:9092)"},
-                CLIENT_OPTIONS,
+                TOOL_ACCESS_OPTIONS,
                 {"--partitions", 'p', "N", "create, set: number of partitions (1)"},
                 {"--retention", 0, "TIME", "create, set: how long records are kept: 30d, forever"},
                 {"--compact", 0, NULL, "create, set: keep the newest record of each key"},

@@ -152,7 +152,7 @@ static void tell_version(const struct plan *p, const struct job_versions *v, con
     trace(TRACE_WARN, p->job,
           "version %d begins at the start of its inputs; the file of version %d stays", p->version,
           v->other);
-    inputs_left_look(&left, data_dir, p, v->other);
+    inputs_left_look(&left, data_dir, p, v->other, NULL);
     if (left.gone > 0)
         trace(TRACE_WARN, p->job,
               "version %d will lack what was made of records that have been deleted: %s",

@@ -9,6 +9,7 @@
 #include "runtime/broker/datadir.h"
 #include "runtime/broker/metadata_peek.h"
 #include "runtime/io/fs.h"
+#include "runtime/kafka/external/inspection.h"
 #include "runtime/log/checkpoint.h"
 
 // One input, as the version before has left it and as it is now.
@@ -76,14 +77,20 @@ static void look_at_topic(struct input *i, const char *data_dir)
 }
 
 static void look_at_input(struct inputs_left *l, const char *data_dir, const char *before,
-                          const struct plan_source *s)
+                          const struct plan_source *s, const struct inspection *cluster)
 {
     struct input i = {.name = s->topic,
                       .external = datadir_check(fs_posix(), data_dir, NULL) == DATADIR_EXTERNAL};
+    const struct inspected_topic *t =
+        cluster != NULL ? inspection_find(cluster, s->topic, USE_INPUT) : NULL;
     int64_t gone, rows;
 
-    if (s->outbox.table == NULL)
+    if (t != NULL && t->records >= 0) {
+        i.first = t->deleted;
+        i.end = t->deleted + t->records;
+    } else if (s->outbox.table == NULL) {
         look_at_topic(&i, data_dir);
+    }
     if (jobfile_inputs(before, add_read, &i, NULL) != 0)
         i.read = i.read_elsewhere = 0;
     if (s->outbox.table == NULL) {
@@ -99,14 +106,15 @@ static void look_at_input(struct inputs_left *l, const char *data_dir, const cha
     l->gone += gone;
 }
 
-void inputs_left_look(struct inputs_left *l, const char *data_dir, const struct plan *p, int before)
+void inputs_left_look(struct inputs_left *l, const char *data_dir, const struct plan *p, int before,
+                      const struct inspection *cluster)
 {
     char *path = job_version_path(data_dir, p->job, before);
 
     *l = (struct inputs_left){0};
     for (int i = 0; i < p->n_nodes; i++)
         if (p->nodes[i].kind == NODE_SOURCE)
-            look_at_input(l, data_dir, path, &p->nodes[i].source);
+            look_at_input(l, data_dir, path, &p->nodes[i].source, cluster);
     heap_free(path);
 }
 

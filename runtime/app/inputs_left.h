@@ -9,6 +9,8 @@
 #include "runtime/base/buf.h"
 #include "runtime/plan/plan.h"
 
+struct inspection;
+
 struct inputs_left {
     int64_t there;    // an upper bound of the records that are still there
     int64_t gone;     // records that the inputs once had and have no longer
@@ -16,9 +18,9 @@ struct inputs_left {
 };
 
 // `before` is the version that has run. Reads the data folder beside the server that uses it; what
-// cannot be read counts as whole.
-void inputs_left_look(struct inputs_left *l, const char *data_dir, const struct plan *p,
-                      int before);
+// cannot be read counts as whole. `cluster` has the inputs of an external cluster, or is NULL.
+void inputs_left_look(struct inputs_left *l, const char *data_dir, const struct plan *p, int before,
+                      const struct inspection *cluster);
 void inputs_left_deinit(struct inputs_left *l);
 
 #endif

@@ -4,6 +4,15 @@
 #include "runtime/app/cluster_settings.h"
 #include "runtime/kafka/client_file.h"
 
+int tool_settings_load(struct settings *s, const char *file, struct err *e)
+{
+    int rc = settings_load(s, file, e);
+
+    if (rc == 0 && s->kafka.file == NULL)
+        return err_set(e, LEAT_EUSAGE, "%s names no cluster: it has no setting `kafka`", file);
+    return rc;
+}
+
 static int access_of_settings(const char *file, struct arena *arena, struct kafka_access *out,
                               struct err *e)
 {
@@ -11,7 +20,7 @@ static int access_of_settings(const char *file, struct arena *arena, struct kafk
     struct settings s;
 
     settings_init(&s);
-    int rc = settings_load(&s, file, e);
+    int rc = tool_settings_load(&s, file, e);
     if (rc == 0)
         rc = cluster_access(&s.kafka, &s.arena, &given, e);
     if (given.brokers != NULL)
@@ -45,8 +54,13 @@ static int access_of_server(const struct args *a, struct arena *arena, struct ka
 
 int tool_access(const struct args *a, struct arena *arena, struct kafka_access *out, struct err *e)
 {
-    *out = (struct kafka_access){.brokers = "127.0.0.1:9092"};
-    int rc = args_has(a, "--brokers") ? 0 : access_of_server(a, arena, out, e);
+    const char *settings = args_get(a, "--settings", NULL);
+    int rc = 0;
 
+    *out = (struct kafka_access){.brokers = "127.0.0.1:9092"};
+    if (settings != NULL)
+        rc = access_of_settings(settings, arena, out, e);
+    else if (!args_has(a, "--brokers"))
+        rc = access_of_server(a, arena, out, e);
     return rc != 0 ? rc : client_options(a, "--brokers", arena, out, e);
 }

@@ -6,6 +6,17 @@
 
 #include "runtime/app/client_options.h"
 
+// Rows for a command's table of options.
+// clang-format off
+#define TOOL_ACCESS_OPTIONS \
+    {"--settings", 'S', "FILE", "use the cluster and the client properties of this leat.lua"}, \
+    CLIENT_OPTIONS
+// clang-format on
+
+struct settings;
+
+// As settings_load, and LEAT_EUSAGE if the file says nothing about a cluster.
+int tool_settings_load(struct settings *s, const char *file, struct err *e) LEAT_CHECKED;
 // Without options it is the external cluster of the server that has the data folder open, or else
 // 127.0.0.1:9092. `out` points into the arena.
 int tool_access(const struct args *a, struct arena *arena, struct kafka_access *out,

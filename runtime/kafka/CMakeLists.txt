@@ -10,10 +10,12 @@ leat_layer(kafka
         external/backlog.c
         external/bell.c
         external/feed.c
+        external/inspection.c
         external/line.c
         external/producer.c
         external/progress.c
         external/publisher.c
+        external/rights.c
         external/sender.c
         external/sender_topics.c
         external/shelf.c

@@ -30,6 +30,8 @@ int kafka_error(const struct kafka_client *c, rd_kafka_resp_err_t code, const ch
         return err_set(e, LEAT_ENOTFOUND, "%s", text);
     case RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS:
         return err_set(e, LEAT_EEXISTS, "%s", text);
+    case RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE:
+        return err_set(e, LEAT_EUNSUPPORTED, "%s", text);
     case RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE:
         return err_set(e, LEAT_ETOOBIG, "%s", text);
     default:
@@ -113,7 +115,6 @@ static const struct kafka_property producer_settings[] = {
 };
 
 static const struct kafka_property consumer_settings[] = {
-    {"group.id", "leat-consume"},
     {"enable.auto.commit", "false"},
     {"enable.auto.offset.store", "false"},
     {"auto.offset.reset", "error"},
@@ -133,6 +134,7 @@ static int configure(struct kafka_client *c, const struct kafka_options *o, rd_k
     const struct kafka_property fixed[] = {
         {"isolation.level", o->uncommitted ? "read_uncommitted" : "read_committed"},
         {"batch.size", bytes},
+        {"group.id", o->group != NULL ? o->group : "leat-consume"},
         {"enable.idempotence", o->role == KAFKA_PRODUCER ? "true" : "false"},
         {NULL, NULL},
     };
@@ -159,15 +161,16 @@ static int64_t now_ms(void)
     return clock_mono_ns(clock_system()) / 1000000;
 }
 
-// Serves the callbacks for errors; nothing is consumed yet.
-static void serve(struct kafka_client *c, int ms)
+void kafka_serve(struct kafka_client *c, int ms)
 {
     rd_kafka_message_t *m;
 
-    if (c->assignment == NULL)
+    if (c->assignment == NULL) {
         c->rdk.rd_kafka_poll(c->rk, ms);
-    else if ((m = c->rdk.rd_kafka_consumer_poll(c->rk, ms)) != NULL)
+    } else if ((m = c->rdk.rd_kafka_consumer_poll(c->rk, ms)) != NULL) {
+        c->group_forbidden |= m->err == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED;
         c->rdk.rd_kafka_message_destroy(m);
+    }
 }
 
 bool kafka_answers(struct kafka_client *c, int ms)
@@ -202,12 +205,12 @@ static int connect_to(struct kafka_client *c, struct err *e)
         int64_t waited = now_ms() - start;
         if (kafka_stopped(c))
             return err_set(e, LEAT_ECANCELED, "stopped");
-        serve(c, 0);
+        kafka_serve(c, 0);
         if (waited >= patience_ms(c, hindrance_get(&c->hindrance, &c->gone)))
             return c->gone.code != 0 ? err_set(e, c->gone.code, "%s", c->gone.text)
                                      : kafka_error(c, RD_KAFKA_RESP_ERR__TIMED_OUT, "no answer", e);
     }
-    serve(c, 0); // errors from before
+    kafka_serve(c, 0); // errors from before
     c->gone = (struct err){0};
     return 0;
 }

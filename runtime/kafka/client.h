@@ -21,7 +21,8 @@ enum kafka_role { KAFKA_PRODUCER, KAFKA_CONSUMER, KAFKA_ADMIN };
 struct kafka_options {
     struct kafka_access access; // what it points to must outlive the client
     enum kafka_role role;
-    bool uncommitted; // partitions end at the high watermark, and not before an open transaction
+    const char *group; // the group of a consumer, which it never joins; may be NULL
+    bool uncommitted;  // partitions end at the high watermark, and not before an open transaction
     // How long to wait for a server. 0: about a second when the connection is refused, 10 seconds
     // when nothing answers, 30 when a server that has answered stalls.
     int64_t wait_ms;

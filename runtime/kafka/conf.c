@@ -103,10 +103,12 @@ static int set(const struct rdk *r, rd_kafka_conf_t *conf, struct kafka_property
 
     if (result == RD_KAFKA_CONF_OK)
         return 0;
-    if (result == RD_KAFKA_CONF_INVALID)
-        return err_set(e, LEAT_EUSAGE, "client property %s: %.*s", p.name,
-                       property_is_quotable(p) ? (int)strcspn(text, "\n") : ERR_TEXT_MAX,
-                       property_is_quotable(p) ? text : "librdkafka does not take this value");
+    if (result == RD_KAFKA_CONF_INVALID) {
+        bool shown = property_is_quotable(p) || strstr(text, "not supported in this build") != NULL;
+        text[strcspn(text, "\n")] = 0;
+        return err_set(e, LEAT_EUSAGE, "client property %s: %s", p.name,
+                       shown ? text : "librdkafka does not take this value");
+    }
     for (size_t i = 0; i < ARRAY_LEN(usual); i++)
         suggest(&near, usual[i]);
     return err_set(e, LEAT_EUSAGE, "librdkafka %s has no client property %s%s",

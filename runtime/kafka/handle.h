@@ -46,6 +46,7 @@ struct kafka_client {
     pthread_mutex_t refusal_lock; // guards `refusal`, which librdkafka's threads write
     char refusal[128];            // the error that the broker keeps answering with
     // consumer
+    bool group_forbidden; // kafka_serve has heard that the group may not be described
     rd_kafka_topic_partition_list_t *assignment;
     rd_kafka_message_t *message; // the message that was handed out last
 };
@@ -58,10 +59,23 @@ int kafka_topic_error(const struct kafka_client *c, rd_kafka_resp_err_t code, co
                       const char *right, struct err *e);
 // LEAT_ECONNECT, naming the address, when none of the advertised addresses can be reached.
 int kafka_reach(struct kafka_client *c, struct err *e) LEAT_CHECKED;
+// Takes the library's errors. A consumer must not have an assignment yet.
+void kafka_serve(struct kafka_client *c, int ms);
 // Whether the caller has set kafka_options.stop.
 bool kafka_stopped(const struct kafka_client *c);
 // Whether a broker answers within the time.
 bool kafka_answers(struct kafka_client *c, int ms);
 void kafka_delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque);
+
+struct kafka_creation {
+    const char *name;
+    int32_t n_partitions; // -1: the cluster's default
+    const char *const *configs;
+    size_t n_configs;
+    bool dry; // the cluster only says whether it would make the topic
+};
+
+int kafka_create_request(struct kafka_client *c, const struct kafka_creation *topic,
+                         struct err *e) LEAT_CHECKED;
 
 #endif

@@ -65,3 +65,21 @@ int rdk_load(struct rdk *r, struct err *e)
     opaque_of = r->rd_kafka_opaque;
     return 0;
 }
+
+int rdk_flaw(int version, struct err *e)
+{
+    const char *lacks = NULL;
+
+    if (version < RDK_VERSION(2, 1, 0))
+        lacks = "knows neither topic ids nor leader epochs, so an input that was made again or cut "
+                "back is noticed only by reading a record again, up to some seconds later";
+    else if (version < RDK_VERSION(2, 3, 0))
+        lacks = "knows no topic ids, and can take a broken connection for a lost offset";
+    else if (version == RDK_VERSION(2, 5, 0) || version == RDK_VERSION(2, 10, 0))
+        lacks = "has faults that its next release mends";
+    if (lacks == NULL)
+        return 0;
+    return err_set(e, LEAT_EUNSUPPORTED,
+                   "librdkafka %d.%d.%d %s; LEAT_RDKAFKA=PATH names a newer library", version >> 24,
+                   version >> 16 & 0xff, version >> 8 & 0xff, lacks);
+}

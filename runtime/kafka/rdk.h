@@ -18,6 +18,11 @@
     X(rd_kafka_conf_get)                                                                           \
     X(rd_kafka_conf_set_ssl_cert_verify_cb)                                                        \
     X(rd_kafka_offsets_for_times)                                                                  \
+    X(rd_kafka_abort_transaction)                                                                  \
+    X(rd_kafka_commit)                                                                             \
+    X(rd_kafka_committed)                                                                          \
+    X(rd_kafka_topic_name)                                                                         \
+    X(rd_kafka_AdminOptions_set_validate_only)                                                     \
     X(rd_kafka_conf_set)                                                                           \
     X(rd_kafka_conf_set_dr_msg_cb)                                                                 \
     X(rd_kafka_conf_set_error_cb)                                                                  \
@@ -164,6 +169,8 @@ struct rdk {
 // Loads the system's library into `r`, or the file that the variable LEAT_RDKAFKA names.
 // LEAT_EUNSUPPORTED, with what to install, when it is missing or too old.
 int rdk_load(struct rdk *r, struct err *e) LEAT_CHECKED;
+// LEAT_EUNSUPPORTED and a warning, if jobs run less safely with this version of the library.
+int rdk_flaw(int version, struct err *e) LEAT_CHECKED;
 // rd_kafka_opaque for the callback that gets nothing but the handle.
 void *rdk_opaque(const rd_kafka_t *rk);
 

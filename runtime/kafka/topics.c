@@ -195,24 +195,45 @@ static void await_leaders(struct kafka_client *c, const char *name, int32_t n_pa
     arena_deinit(&a);
 }
 
-int kafka_create_topic(struct kafka_client *c, const char *name, int32_t n_partitions,
-                       const char *const *configs, size_t n_configs, struct err *e)
+static int create_with(struct kafka_client *c, const struct kafka_creation *topic, int n_replicas,
+                       struct err *e)
 {
     char text[256];
-    rd_kafka_NewTopic_t *t =
-        c->rdk.rd_kafka_NewTopic_new(name, n_partitions, -1, text, sizeof text);
+    rd_kafka_NewTopic_t *t = c->rdk.rd_kafka_NewTopic_new(topic->name, topic->n_partitions,
+                                                          n_replicas, text, sizeof text);
+    rd_kafka_AdminOptions_t *options;
     rd_kafka_queue_t *q;
     int rc;
 
     if (t == NULL)
-        return err_set(e, LEAT_EINVAL, "topic %s: %s", name, text);
-    for (size_t i = 0; i + 1 < n_configs; i += 2)
-        c->rdk.rd_kafka_NewTopic_set_config(t, configs[i], configs[i + 1]);
+        return err_set(e, LEAT_EINVAL, "%s", text);
+    for (size_t i = 0; i + 1 < topic->n_configs; i += 2)
+        c->rdk.rd_kafka_NewTopic_set_config(t, topic->configs[i], topic->configs[i + 1]);
+    options = c->rdk.rd_kafka_AdminOptions_new(c->rk, RD_KAFKA_ADMIN_OP_CREATETOPICS);
+    c->rdk.rd_kafka_AdminOptions_set_validate_only(options, topic->dry, text, sizeof text);
     q = c->rdk.rd_kafka_queue_new(c->rk);
-    c->rdk.rd_kafka_CreateTopics(c->rk, &t, 1, NULL, q);
+    c->rdk.rd_kafka_CreateTopics(c->rk, &t, 1, options, q);
     rc = await(c, q, TOPIC_CREATE, e);
     c->rdk.rd_kafka_queue_destroy(q);
+    c->rdk.rd_kafka_AdminOptions_destroy(options);
     c->rdk.rd_kafka_NewTopic_destroy(t);
+    return rc;
+}
+
+// Kafka before 2.4 cannot be asked for its default number of replicas (KIP-464).
+int kafka_create_request(struct kafka_client *c, const struct kafka_creation *topic, struct err *e)
+{
+    int rc = create_with(c, topic, -1, e);
+
+    return rc == LEAT_EUNSUPPORTED ? create_with(c, topic, 1, e) : rc;
+}
+
+int kafka_create_topic(struct kafka_client *c, const char *name, int32_t n_partitions,
+                       const char *const *configs, size_t n_configs, struct err *e)
+{
+    struct kafka_creation topic = {name, n_partitions, configs, n_configs, .dry = false};
+    int rc = kafka_create_request(c, &topic, e);
+
     if (rc == 0)
         await_leaders(c, name, n_partitions);
     return err_wrap(e, rc, "create topic %s", name);

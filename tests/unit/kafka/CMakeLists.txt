@@ -1,3 +1,5 @@
+leat_test(access SOURCES test_access.c USES kafka)
+target_include_directories(test_access PRIVATE ${RDKAFKA_INCLUDE_DIRS})
 leat_test(attendant SOURCES test_attendant.c USES kafka)
 leat_test(backlog SOURCES test_backlog.c USES kafka)
 target_include_directories(test_attendant PRIVATE ${RDKAFKA_INCLUDE_DIRS})
