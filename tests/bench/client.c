@@ -7,6 +7,7 @@
 //   bench_client consume HOST:PORT TOPIC COUNT SIZE
 //   bench_client latency HOST:PORT TOPIC COUNT SIZE       one record at a time: p50, p99 in µs
 //   bench_client beside HOST:PORT TOPIC COUNT SIZE        latency, until stdin has something
+//   bench_client through HOST:PORT TOPIC COUNT PER_SECOND until a job's copy is in TOPIC.out, in ms
 //   bench_client scatter HOST:PORT TOPIC COUNT PARTITIONS produce 1 KB to each partition in turn
 //   bench_client gather HOST:PORT TOPIC COUNT PARTITIONS  consume from all of them
 //   bench_client telemetry HOST:PORT TOPIC COUNT KEYS     readings of KEYS devices, for the jobs
@@ -53,6 +54,7 @@ static rd_kafka_t *connect_as(rd_kafka_type_t type, const char *brokers, const c
     set(c, "bootstrap.servers", brokers);
     if (type == RD_KAFKA_PRODUCER) {
         set(c, "linger.ms", linger_ms);
+        set(c, "socket.nagle.disable", strcmp(linger_ms, "0") == 0 ? "true" : "false");
         set(c, "batch.num.messages", "100000");
         set(c, "batch.size", "1000000");
         set(c, "queue.buffering.max.messages", "1000000");
@@ -66,6 +68,7 @@ static rd_kafka_t *connect_as(rd_kafka_type_t type, const char *brokers, const c
         set(c, "queued.max.messages.kbytes", "400000");
         set(c, "fetch.message.max.bytes", "4000000");
         set(c, "auto.offset.reset", "earliest");
+        set(c, "isolation.level", "read_committed");
     }
     rk = rd_kafka_new(type, c, text, sizeof text);
     if (rk == NULL) {
@@ -180,6 +183,88 @@ static void latency(const char *brokers, const char *topic, long n, size_t size,
     heap_free(payload);
     rd_kafka_topic_destroy(t);
     rd_kafka_destroy(rk);
+}
+
+// Records that go through a job. The value of each is the time at which it was due to be sent, so
+// a client that falls behind does not hide a delay.
+struct passage {
+    uint64_t start_ns; // when the first record is due; copies of earlier records are skipped
+    uint64_t gap_ns;
+    long n_sent, n_seen;
+    double *ms; // for each record seen, how long it took
+};
+
+static uint64_t passage_due(const struct passage *p, long i)
+{
+    return p->start_ns + (uint64_t)i * p->gap_ns;
+}
+
+static void passage_saw(struct passage *p, const rd_kafka_message_t *m)
+{
+    uint64_t due;
+
+    if (m->err != RD_KAFKA_RESP_ERR_NO_ERROR || m->len < sizeof due)
+        return;
+    memcpy(&due, m->payload, sizeof due);
+    if (due < p->start_ns)
+        return;
+    if (due != passage_due(p, p->n_seen)) {
+        fprintf(stderr, "bench: copy %ld is not that of record %ld\n", p->n_seen, p->n_seen);
+        exit(1);
+    }
+    p->ms[p->n_seen++] = (double)(bench_now_ns() - due) / 1e6;
+}
+
+static void passage_run(struct passage *p, rd_kafka_t *rk, rd_kafka_topic_t *in,
+                        rd_kafka_topic_t *out, long n)
+{
+    char payload[150] = {0};
+
+    *p = (struct passage){.start_ns = bench_now_ns() + p->gap_ns, .gap_ns = p->gap_ns, .ms = p->ms};
+    while (p->n_seen < n) {
+        uint64_t due = passage_due(p, p->n_sent), now = bench_now_ns();
+        rd_kafka_message_t *m;
+
+        if (p->n_sent < n && due <= now) {
+            memcpy(payload, &due, sizeof due);
+            enqueue(rk, in, 0, payload, sizeof payload);
+            rd_kafka_poll(rk, 0);
+            p->n_sent++;
+        } else if (now > due + 120000000000u) {
+            fprintf(stderr, "bench: %ld of %ld copies have come\n", p->n_seen, n);
+            exit(1);
+        } else if ((m = rd_kafka_consume(out, 0, 1)) != NULL) {
+            passage_saw(p, m);
+            rd_kafka_message_destroy(m);
+        }
+    }
+}
+
+// One record shows that the job runs, and those of the next second warm it up. Neither counts.
+static void through(const char *brokers, const char *topic, long n, long per_second)
+{
+    rd_kafka_t *producer = connect_as(RD_KAFKA_PRODUCER, brokers, "0");
+    rd_kafka_t *consumer = connect_as(RD_KAFKA_CONSUMER, brokers, NULL);
+    struct passage p = {.gap_ns = 1000000000u / (uint64_t)per_second,
+                        .ms = heap_alloc((size_t)(n + per_second) * sizeof *p.ms)};
+    rd_kafka_topic_t *in = rd_kafka_topic_new(producer, topic, NULL), *out;
+    char name[256];
+
+    snprintf(name, sizeof name, "%s.out", topic);
+    out = rd_kafka_topic_new(consumer, name, NULL);
+    rd_kafka_consume_start(out, 0, RD_KAFKA_OFFSET_BEGINNING);
+    passage_run(&p, producer, in, out, 1);
+    passage_run(&p, producer, in, out, per_second);
+    passage_run(&p, producer, in, out, n);
+    printf("p50 %.1f\n", bench_quantile(p.ms, (size_t)n, 0.5));
+    printf("p99 %.1f\n", bench_quantile(p.ms, (size_t)n, 0.99));
+    heap_free(p.ms);
+    rd_kafka_poll(producer, 0);
+    rd_kafka_consume_stop(out, 0);
+    rd_kafka_topic_destroy(out);
+    rd_kafka_topic_destroy(in);
+    rd_kafka_destroy(consumer);
+    rd_kafka_destroy(producer);
 }
 
 // One reading of about 150 bytes. Returns its length; the device is the record's key.
@@ -399,6 +484,8 @@ int main(int argc, char **argv)
         latency(argv[2], argv[3], n, size, false);
     else if (strcmp(argv[1], "beside") == 0)
         latency(argv[2], argv[3], n, size, true);
+    else if (strcmp(argv[1], "through") == 0)
+        through(argv[2], argv[3], n, (long)size);
     else if (strcmp(argv[1], "nexmark") == 0)
         nexmark(argv[2], argv[3], n);
     else if (strcmp(argv[1], "spread") == 0)

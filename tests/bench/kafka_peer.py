@@ -4,7 +4,6 @@
 Nothing listens beyond this machine; what is started is stopped.
 """
 import os
-import re
 import socket
 import subprocess
 import sys
@@ -63,14 +62,13 @@ class Kafka(Process):
             except OSError:
                 return False
 
-    def streams(self, mode, topic, n, guarantee="exactly_once_v2"):
-        """Records per second of a fresh Kafka Streams application over the filled topic, from its
-        first commit on: neither the JVM's start nor joining the group counts against it."""
-        state = self.bench.fresh("streams")
-        command = java("leatbench.StreamsBench", self.kafka, topic, mode, guarantee, str(n), state)
+    def streams_command(self, mode: str, topic: str, n: int) -> list[str]:
+        return java("leatbench.StreamsBench", self.kafka, topic, mode, "exactly_once_v2", str(n),
+                    self.bench.fresh("streams"))
+
+    def streams(self, mode: str, topic: str, n: int) -> dict[str, float]:
+        """The figures of a fresh Kafka Streams application over the filled topic. Its rate is from
+        its first commit on: neither the JVM's start nor joining the group counts against it."""
+        command = self.streams_command(mode, topic, n)
         self.bench.saw(["java", "leatbench.StreamsBench", "HOST:PORT", *command[-5:]])
-        done = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True, timeout=1200)
-        found = re.search(r"warm (\d+)", done.stdout)
-        if found is None:
-            raise SystemExit("bench: Kafka Streams did not finish: " + done.stdout)
-        return float(found.group(1))
+        return self.bench.numbers(command)

@@ -6,10 +6,14 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.ExecutionException;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.Serdes;
@@ -30,11 +34,12 @@ import org.apache.kafka.streams.state.WindowStore;
  * to a topic, one thread, a commit each 100 ms as leat does.
  *
  * <p>rawkey: count per record key and minute, the value not parsed. json: parse, drop status=fault,
- * per device (the key) count, sum, min, max of temp * 1.8 + 32.
+ * per device (the key) count, sum, min, max of temp * 1.8 + 32. copy: every record goes to
+ * TOPIC.out, until the process is ended.
  *
- * <p>Arguments: bootstrap topic mode guarantee records state-folder. Prints "records N all R warm R":
- * records per second from start() until the committed offset has reached N, and from the first
- * commit on.
+ * <p>Arguments: bootstrap topic mode guarantee records state-folder. Prints lines of a name and a
+ * number: "rate", records per second from the first commit until the committed offset has reached
+ * N; "rows", the pairs of key and minute in the results; "counted", the sum of their counts.
  */
 public final class StreamsBench {
     private static final ObjectMapper MAPPER = new ObjectMapper();
@@ -116,11 +121,35 @@ public final class StreamsBench {
         }
     }
 
+    // The last result of a key and minute is its row; a result has the time of its newest record.
+    private static void printResults(String bootstrap, String topic) {
+        Map<String, Object> client = Map.of("bootstrap.servers", bootstrap, "isolation.level", "read_committed",
+            "auto.offset.reset", "earliest", "max.poll.records", 10000, "fetch.max.wait.ms", 20);
+        TopicPartition tp = new TopicPartition(topic, 0);
+        Map<String, Long> rows = new HashMap<>();
+        try (KafkaConsumer<String, ByteBuffer> c =
+                 new KafkaConsumer<>(client, Serdes.String().deserializer(), Serdes.ByteBuffer().deserializer())) {
+            c.assign(List.of(tp));
+            for (long end = c.endOffsets(List.of(tp)).get(tp); c.position(tp) < end;) {
+                for (ConsumerRecord<String, ByteBuffer> r : c.poll(Duration.ofMillis(100))) {
+                    long n = r.value().remaining() == Long.BYTES ? r.value().getLong() : r.value().getInt();
+                    rows.put(r.key() + " " + r.timestamp() / MINUTE.size(), n);
+                }
+            }
+        }
+        System.out.printf("rows %d%ncounted %d%n", rows.size(), rows.values().stream().mapToLong(n -> n).sum());
+    }
+
     public static void main(String[] args) throws Exception {
         String application = "bench-" + System.currentTimeMillis();
         TopicPartition tp = new TopicPartition(args[1], 0);
         long n = Long.parseLong(args[4]);
         StreamsBuilder b = new StreamsBuilder();
+        if (args[2].equals("copy")) {
+            b.stream(args[1], Consumed.with(Serdes.Bytes(), Serdes.Bytes())).to(args[1] + ".out");
+            new KafkaStreams(b.build(), settings(args, application)).start();
+            return;
+        }
         if (args[2].equals("rawkey")) {
             rawkey(b, args[1], "out-" + application);
         } else {
@@ -129,7 +158,7 @@ public final class StreamsBench {
         Map<String, Object> client = Map.of("bootstrap.servers", args[0]);
         try (Admin admin = Admin.create(client);
              KafkaStreams ks = new KafkaStreams(b.build(), settings(args, application))) {
-            admin.createTopics(java.util.List.of(new org.apache.kafka.clients.admin.NewTopic("out-" + application, 1, (short) 1)))
+            admin.createTopics(List.of(new org.apache.kafka.clients.admin.NewTopic("out-" + application, 1, (short) 1)))
                 .all().get();
             long start = System.nanoTime(), first = 0, done = 0, atFirst = 0;
             ks.start();
@@ -144,7 +173,8 @@ public final class StreamsBench {
             long end = System.nanoTime();
             double all = done * 1e9 / (end - start);
             double warm = done > atFirst ? (done - atFirst) * 1e9 / (end - first) : all;
-            System.out.printf("records %d all %.0f warm %.0f%n", done, all, warm);
+            System.out.printf("rate %.0f%n", warm);
         }
+        printResults(args[0], "out-" + application);
     }
 }
