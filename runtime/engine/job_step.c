@@ -382,6 +382,18 @@ static int stop_at_damage(struct job *j, struct err *e)
     return LEAT_ESTOPPED;
 }
 
+static void tell_full_outbox(struct job *j, long long rows)
+{
+    const struct relay_dest *stuck = relay_stuck(&j->relay);
+
+    if (stuck == NULL)
+        (void)err_set(&j->why, LEAT_EBUSY, "%lld outbox rows wait to be published", rows);
+    else
+        (void)err_set(&j->why, LEAT_EBUSY,
+                      "%lld outbox rows wait to be published; output %s/%d waits: %s", rows,
+                      stuck->topic, stuck->partition, stuck->why);
+}
+
 int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
 {
     struct step_wish w;
@@ -411,8 +423,7 @@ int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
         return 0;
     case STEP_BLOCKED:
         j->state = JOB_WAITING;
-        (void)err_set(&j->why, LEAT_EBUSY, "%lld outbox rows wait to be published",
-                      (long long)w.outbox_waiting);
+        tell_full_outbox(j, w.outbox_waiting);
         *wait = 100;
         return 0;
     case STEP_YES:
