@@ -678,7 +678,8 @@ const struct command command_consume = {
     .min_positional = 1,
     .max_positional = 1,
     .options =
-        {{"--brokers", 'b', "HOST:PORT", "the cluster (127.0.0.1:9092)"},
+        {{"--brokers", 'b', "HOST:PORT",
+          "the cluster (127.0.0.1:9092, or the cluster of this folder's server)"},
          TOOL_ACCESS_OPTIONS,
          {"--follow", 'f', NULL, "begin at the end and wait for new records"},
          {"--from", 'o', "WHERE",

@@ -394,7 +394,9 @@ const struct command command_topics = {
     .arguments = "[[create | settings | set | delete] TOPIC]",
     .summary = "list, create, change and delete topics",
     .details =
-        "By default a topic keeps records for 7 days after they arrived. --config NAME= with an "
+        "By default a topic keeps records for 7 days: in leat after they arrived, in Apache Kafka "
+        "after their own time. Records are counted by offsets, so the markers of transactions "
+        "count too. --config NAME= with an "
         "empty value restores the default of a setting. The cluster decides how many replicas a "
         "new topic has.",
     .examples = "  leat topics\n"
@@ -405,7 +407,8 @@ const struct command command_topics = {
                 "  leat topics set telemetry --retention forever\n"
                 "  leat topics delete telemetry",
     .max_positional = 2,
-    .options = {{"--brokers", 'b', "HOST:PORT", "the cluster (127.0.0.1:9092)"},
+    .options = {{"--brokers", 'b', "HOST:PORT",
+                 "the cluster (127.0.0.1:9092, or the cluster of this folder's server)"},
                 TOOL_ACCESS_OPTIONS,
                 {"--partitions", 'p', "N", "create, set: number of partitions (1)"},
                 {"--retention", 0, "TIME", "create, set: how long records are kept: 30d, forever"},

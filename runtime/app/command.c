@@ -113,10 +113,15 @@ static const struct option *find_option(const struct command *c, const char *wor
 
 static int unknown_option(const struct args *a, const char *word, size_t len)
 {
+    static const char *const twins[] = {"--kafka", "--brokers"}; // both name a cluster
     char name[64];
     struct suggestion s = {.name = name};
 
     snprintf(name, sizeof name, "%.*s", (int)len, word);
+    for (size_t i = 0; i < ARRAY_LEN(twins); i++)
+        if (strcmp(name, twins[1 - i]) == 0 &&
+            find_option(a->command, twins[i], strlen(twins[i])) != NULL)
+            return usage_error(a, "unknown option %s; this command calls it %s", name, twins[i]);
     for (size_t i = 0; i < COMMAND_OPTIONS_MAX && a->command->options[i].name != NULL; i++)
         suggest(&s, a->command->options[i].name);
     for (size_t i = 0; i < COMMON_OPTIONS; i++)

@@ -13,6 +13,7 @@
 struct trouble {
     struct bytes host; // the broker that the text names, or else all addresses
     struct bytes what; // the text without the broker and the remark at its end
+    bool advertised;   // the cluster has named this address, and the user has not
 };
 
 static bool says(const char *reason, const char *words)
@@ -30,6 +31,9 @@ static struct trouble take_apart(const struct kafka_access *access, const char *
         const char *slash = memchr(host, '/', (size_t)(colon - host));
         if (slash != NULL) {
             t.host = bytes_of(host, (size_t)(slash - host));
+            t.advertised = memchr(host, ':', t.host.n) != NULL && access->brokers != NULL &&
+                           strncmp(slash, "/bootstrap", 10) != 0 &&
+                           memmem(access->brokers, strlen(access->brokers), host, t.host.n) == NULL;
             reason = colon + 2;
         }
     }
@@ -130,6 +134,18 @@ static const char *guessed_cause(const struct kafka_access *access, const char *
     return NULL;
 }
 
+// librdkafka's guesses at a broker older than 0.10 are left out.
+static int not_answering(struct trouble t, const char *reason, struct err *e)
+{
+    if (hung_up(reason))
+        t.what = BYTES_LIT("it hangs up");
+    else if (says(reason, "ApiVersion"))
+        t.what = BYTES_LIT("no answer");
+    return err_set(e, LEAT_ECONNECT, "cannot reach %.*s: %.*s; is the broker up, and %s right?",
+                   BYTES_FMT(t.host), BYTES_FMT(t.what),
+                   t.advertised ? "its advertised.listeners" : "the address");
+}
+
 int kafka_connect_trouble(const struct kafka_access *access, rd_kafka_resp_err_t code,
                           const char *reason, struct err *e)
 {
@@ -146,7 +162,7 @@ int kafka_connect_trouble(const struct kafka_access *access, rd_kafka_resp_err_t
     case RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE:
         if (certain_cause(access, reason, e) != 0)
             return LEAT_ECONNECT;
-        return cannot_reach(take_apart(access, reason), NULL, e);
+        return not_answering(take_apart(access, reason), reason, e);
     default:
         return 0;
     }

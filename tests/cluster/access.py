@@ -69,6 +69,7 @@ class Properties(Case):
             self.assertIn("acks is set by leat", done.err)
         done = leat("transactions", "-b", cluster.address, "--client", "client.id=a", code=2)
         self.assertIn("neither TLS nor SASL", done.err)
+        self.assertIn("calls it --brokers", leat("topics", "--kafka", cluster.address, code=2).err)
 
     def test_a_far_cluster_decides_the_replicas(self) -> None:
         asked: list[dict[str, Any]] = []
@@ -100,6 +101,34 @@ class Properties(Case):
             server = Server("--kafka", cluster.address, env={"LEAT_RDKAFKA": library})
             self.addCleanup(server.close)
             self.assertRegex(server.refused(), words)
+
+
+@unittest.skipUnless(OPTIONS.cluster == "kafka", "a leat has one node")
+class ThreeNodes(Case):
+    def test_the_commands_with_all_nodes_and_without_one(self) -> None:
+        three = self.enterContext(kafka.ApacheKafka(3, controllers=1))
+        at = ",".join(node.address for node in reversed(three.nodes))
+        source, sink = f"{self.tag}-in", f"{self.tag}-out"
+        records = "".join(f'{{"k":{i}}}\n' for i in range(1000))
+
+        def run(*args: str, stdin: str = "") -> str:
+            return leat(*args, "--brokers", at, stdin=stdin).out
+
+        run("produce", source, "--create", "12", "--key", "k", stdin=records)
+        run("topics", "create", sink, "--config", "min.insync.replicas=1", "--config",
+            "unclean.leader.election.enable=true")
+        said = leat("plan", self.job, "--kafka", at, cwd=self.folder).out
+        self.assertIn(f"{source}: 12 partitions, 3 replicas, 1000 records, kept for", said)
+        self.assertRegex(said, f"{sink} can lose .*min.insync.*\n.*{sink} can lose .*unclean")
+        self.assertIn(f"granted    Describe, Write on topic {sink}", said)
+        self.assertIn("one of 3 brokers", leat("transactions", "-b", three.nodes[0].address).err)
+        three.create({"lone": 3}, replicas=1)
+        three.nodes[2].kill()
+        for partition in range(12):
+            three.end(source, partition)
+        run("produce", source, "--key", "k", stdin=records)
+        self.assertCountEqual(run("consume", source).split(), (records * 2).split())
+        self.assertRegex(run("topics"), rf"(?s){source} +12 +2000\n.*lone +3 +\?")
 
 
 @unittest.skipUnless(shutil.which("openssl"), "the openssl program makes the certificates")

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "runtime/kafka/client_file.h"
+#include "runtime/kafka/conf.h"
 #include "runtime/kafka/hindrance.h"
 
 #define SECRET "hunter2"
@@ -165,6 +166,27 @@ static void a_hang_up_is_blamed_on_the_protocol_only_before_the_first_answer(voi
     hindrance_deinit(&h);
 }
 
+static void a_broker_that_is_away_is_named_with_what_to_check(void **state)
+{
+    static const char *const rows[][2] = {
+        {"a:1/1: Disconnected while requesting ApiVersion: ...",
+         "a:1: it hangs up; is the broker up"},
+        {"a:1/bootstrap: ApiVersionRequest failed: ...",
+         "a:1: no answer; is the broker up, and the address"},
+        {"ssl://b:2/7: refused (after 0ms)",
+         "b:2: refused; is the broker up, and its advertised.listeners"},
+    };
+    struct fixture *f = *state;
+
+    f->access.brokers = "a:1";
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        assert_int_equal(
+            kafka_connect_trouble(&f->access, RD_KAFKA_RESP_ERR__TRANSPORT, rows[i][0], &f->e),
+            LEAT_ECONNECT);
+        expect_words(&f->e, rows[i][1]);
+    }
+}
+
 static void versions_with_known_faults_are_named(void **state)
 {
     static const int flawed[] = {RDK_VERSION(2, 0, 2), RDK_VERSION(2, 1, 0), RDK_VERSION(2, 2, 9),
@@ -189,6 +211,7 @@ int main(void)
         TEST(a_java_store_is_known_by_its_first_bytes),
         TEST(the_file_is_for_its_owner_only),
         TEST(a_hang_up_is_blamed_on_the_protocol_only_before_the_first_answer),
+        TEST(a_broker_that_is_away_is_named_with_what_to_check),
         TEST(versions_with_known_faults_are_named),
     };
 
