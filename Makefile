@@ -8,7 +8,7 @@
 #   make test        everything that CI runs
 #   make docs        docs/reference, from the tables in the code
 #   make bench       figures of this machine, beside their limits and (with Java) beside Kafka
-#   make check-long  the long campaigns: all clients, power cuts, kills, models, fuzzing
+#   make check-long  the long campaigns: all clients, power cuts, kills, models, fuzzing, Apache Kafka
 .PHONY: all install release dev crash demo docs test bench check-long clean packages-build packages-test
 
 PREFIX ?= /usr/local
@@ -57,6 +57,7 @@ check-long: crash
 	@tests/tools/lint analyze
 	@LEAT=build/crash/runtime/app/leat tests/clients/run
 	@tests/crash/long
+	@tests/cluster/long
 
 clean:
 	rm -rf build

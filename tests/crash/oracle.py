@@ -10,7 +10,7 @@ fifty keys k and a time t.
     E1   tables equal the fold of the input up to the offsets of the same snapshot
     E2   offsets never pass the durable end of the input
     E3   each output partition holds what the fold says, once and in order
-    E4   records = outputs + dead letters, which follows from E3 and E5
+    E4   each record ends as exactly one of: a row, an output, a dead letter
     E5   the dead letters are the poison, with their headers
 
 Input, outputs and snapshots may be shown to it in pieces, and each may be ahead of the others.
@@ -206,8 +206,9 @@ class Lane:
 
 class Oracle:
     def __init__(self) -> None:
+        self.inputs = array("q")  # v of each record
         self.n_in = self.n_out = self.n_snapshots = self.last_ms = 0
-        self.read_to = dict.fromkeys(range(PARTITIONS), 0)  # the offset after each last record
+        self.read_to = dict.fromkeys(range(PARTITIONS), 0)  # the input is seen up to here
         self.keys: dict[str, Key] = {}
         self.lanes: defaultdict[tuple[str, int | str], Lane] = defaultdict(Lane)
         self.unordered: dict[str, set[Any]] = {topic: set() for topic in UNORDERED}
@@ -242,6 +243,7 @@ class Oracle:
 
     def fold(self, p: int, offset: int, k: str, v: int, t: int) -> None:
         self.n_in, self.read_to[p], self.last_ms = self.n_in + 1, offset + 1, max(self.last_ms, t)
+        self.inputs.append(v)
         if k not in self.keys:
             self.keys[k] = Key(p)
         n, total, h = self.keys[k].add(offset, v)
@@ -308,6 +310,9 @@ class Oracle:
         if sorted(self.dead) != sorted(self.poison):
             raise Violation(f"E5: the {len(self.dead)} dead letters are not the "
                             f"{len(self.poison)} poisoned records")
+        moved = (v for v, in rows_of(data, "bank", "select v from moves"))
+        if sorted([*moved, *self.unordered["bank.refused"]]) != sorted(self.inputs):
+            raise Violation("E4: bank: the moves and the refusals together are not the input")
         for k, v, t in self.unordered["windows.late"]:
             self.count_in_window(k, v, t, -1)
         windows = {(*at, *sums) for at, sums in self.windows.items() if any(sums)}

@@ -1,5 +1,5 @@
 -- W3: transfers between accounts; the money stays the same in every snapshot, no account is
--- overdrawn, and the moves explain the balances.
+-- overdrawn, and the moves explain the balances. Each record is either a move or refused.
 job "bank" { version = 1 }
 
 local accounts = table "accounts" [[
@@ -11,6 +11,7 @@ local moves = table "moves" [[
 
 from "in" { idle = false } :map(function(e, ctx)
   local from_id, to_id, amount = e.v % 20, e.v // 20 % 20, e.v % 7
+  if e.v % 23 == 0 then amount = 10000 end -- more than the bank has
   for _, id in ipairs { from_id, to_id } do
     if not ctx.db.accounts:get(id) then ctx.db.accounts:insert { id = id, balance = 100 } end
   end
