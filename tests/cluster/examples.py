@@ -20,7 +20,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from tests.crash import determinism
 from tests.crash.determinism import Job
 from tests.support import kafka
-from tests.support.server import Server, leat, main, until
+from tests.support.server import Server, leat, main
 
 TAG = f"x{uuid.uuid4().hex[:8]}"  # begins all names, so that a cluster can be used again
 Outcome = dict[str, list[str]]
@@ -65,19 +65,10 @@ def run_all(server: Server) -> None:
     leat(*command, cwd=server.folder, timeout=600)
 
 
-def wait_for_markers(server: Server, topic: str) -> None:
-    with server.connect() as c:
-        def is_stable(partition: int) -> bool:
-            _, high, stable, _, _ = c.fetch(topic, partition, 0, max_wait_ms=0)
-            return high == stable
-
-        until(f"{topic} has no open transaction", lambda: all(map(is_stable, range(3))))
-
-
 def outcome(job: Job, server: Server) -> Outcome:
     found: Outcome = determinism.tables(job, server.data, job.name)
     for topic in job.outputs:
-        wait_for_markers(server, topic)
+        server.wait_for_markers(topic, 3)
         for line in server.leat("consume", topic, "--json").out.splitlines():
             record = json.loads(line)
             for name in ("offset", "timestamp") if job.outbox else ("offset",):

@@ -17,7 +17,7 @@ class Golden(unittest.TestCase):
     maxDiff = 4000
 
     def test_each_format(self) -> None:
-        with folders.server() as fresh:
+        with tempfile.TemporaryDirectory() as folder, folders.server(folder) as fresh:
             halves = []
             for half in (0, 1):
                 folders.send(fresh, half)
@@ -28,12 +28,13 @@ class Golden(unittest.TestCase):
             with self.subTest(path.name), tempfile.TemporaryDirectory() as folder:
                 with tarfile.open(path) as tar:
                     tar.extractall(folder)
-                with folders.server(f"{folder}/data") as s:
+                external = path.name.startswith("external")
+                with folders.server(folder, external) as s:
                     s.settled("ferry")
                     self.same(folders.contents(s), halves[0])
                     folders.send(s, 1)
                     self.same(folders.contents(s), halves[1])
-                    if path.name not in ("format-1.tar.gz", "format-2.tar.gz"):
+                    if not external and path.name not in ("format-1.tar.gz", "format-2.tar.gz"):
                         broker_state.check_and_go_on(s)
 
     def same(self, got: dict[str, object], want: dict[str, object]) -> None:

@@ -270,6 +270,16 @@ class Server:
             return job if condition(job) else None
         return until(lambda: f"job {name}: {self.job(name)}\n{self.trace()}", fits, seconds)
 
+    def wait_for_markers(self, topic: str, partitions: int = 1) -> None:
+        """A commit is answered before its markers are written, and so before readers see it."""
+        with self.connect() as c:
+            def is_stable(partition: int) -> bool:
+                _, high, stable, _, _ = c.fetch(topic, partition, 0, max_wait_ms=0)
+                return bool(high == stable)
+
+            until(f"{topic} has no open transaction",
+                  lambda: all(map(is_stable, range(partitions))))
+
     def settled(self, name: str) -> dict[str, Any]:
         """The job's status once it has read all that its topics have acknowledged, and consumers
         can see all of its outputs. A query can be answered before either shows."""

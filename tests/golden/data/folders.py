@@ -6,13 +6,17 @@
 
 One is made with the last program that wrote a format; tests/e2e/golden.py opens all of them. The
 records are the same each time: `records(0)` are in the folders, `records(1)` come after they have
-been opened by a later program.
+been opened by a later program. A NAME that begins with `external` makes the folder of a job on an
+external cluster, and beside it that of the cluster, which holds the job's progress record.
 """
+import contextlib
 import json
 import os
 import sqlite3
 import sys
 import tarfile
+import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -47,11 +51,19 @@ def records(half: int) -> Records:
     return out
 
 
-def server(data: str | None = None) -> Server:
+@contextlib.contextmanager
+def server(folder: str, external: bool = False) -> Iterator[Server]:
     """Its topics keep everything: the first program deleted what was of long ago at once."""
     topics = ", ".join(f"['{t}'] = {{ retention = 'forever' }}" for t in (*TOPICS, *OUTPUTS))
     settings = f"return {{ topics = {{ {topics} }} }}"
-    return Server(os.path.relpath(HERE / "job.lua"), data=data, settings=settings)
+    job, data = os.path.relpath(HERE / "job.lua"), f"{folder}/data"
+    if not external:
+        with Server(job, data=data, settings=settings) as s:
+            yield s
+        return
+    with (Server(data=f"{folder}/cluster", settings=settings) as cluster,
+          Server(job, "--kafka", cluster.address, data=data) as s):
+        yield s
 
 
 def send(to: Server, half: int) -> None:
@@ -59,7 +71,7 @@ def send(to: Server, half: int) -> None:
     for topic, all_of_it in records(half).items():
         position = to.produce(topic, *all_of_it, key="line" if topic == "fares" else "id")
         to.leat("query", "ferry", "select 1", "--min-position", position, "--wait", "60000")
-    to.wait_job("ferry", lambda j: j["lag"] == 0 and j["outbox_waiting"] == 0)
+    to.settled("ferry")
 
 
 def contents(of: Server) -> dict[str, object]:
@@ -77,6 +89,7 @@ def contents(of: Server) -> dict[str, object]:
         "select topic, offset, class, state from _leat_parked order by topic, offset").fetchall()
     db.close()
     for topic in OUTPUTS:
+        of.wait_for_markers(topic)
         lines = of.leat("consume", topic, "--json", code=None).out.splitlines()
         read = [r for r in map(json.loads, lines) if "key" in r]
         found[topic] = [[r["key"], r["value"]] for r in read]
@@ -86,12 +99,14 @@ def contents(of: Server) -> dict[str, object]:
 
 
 def make(name: str) -> None:
-    with server() as s:
-        send(s, 0)
-        broker_state.leave(s)
-        s.terminate()
+    with tempfile.TemporaryDirectory() as folder:
+        with server(folder, name.startswith("external")) as s:
+            send(s, 0)
+            if not name.startswith("external"):
+                broker_state.leave(s)
         with tarfile.open(HERE / f"{name}.tar.gz", "w:gz") as tar:
-            tar.add(s.data, "data", filter=lambda t: None if t.name.endswith(LEFT_OUT) else t)
+            for part in sorted(Path(folder).iterdir()):
+                tar.add(part, part.name, filter=lambda t: None if t.name.endswith(LEFT_OUT) else t)
 
 
 if __name__ == "__main__":
