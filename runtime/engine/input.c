@@ -270,7 +270,7 @@ static int start_new(struct inputs *in, struct input_part *p, bool known, struct
     if (p->committed >= 0 || p - in->parts < in->n_begun) {
         if (p->next < start)
             return ask_about_gap(in, p, e);
-        if (p->next > stable)
+        if (p->next > stable && p->log->ops->remote == NULL) // a remote log asks more than once
             return ask(in, s->topic, p->partition,
                        "it ends before what the job has read: was it restored from a backup?", e);
         return 0;
@@ -408,17 +408,10 @@ static int refresh_source(struct inputs *in, int i, struct err *e)
     return 0;
 }
 
-int inputs_refresh(struct inputs *in, struct err *e)
+static int sample_ends(struct inputs *in, struct err *e)
 {
     int rc = 0;
 
-    in->damaged = false;
-    for (int i = 0; i < in->n_sources && rc == 0; i++)
-        rc = refresh_source(in, i, e);
-    for (int i = in->n_begun; i < in->n_parts && rc == 0; i++)
-        rc = start_new(in, &in->parts[i], true, e);
-    if (rc == 0)
-        inputs_begin(in);
     in->seen_ms = inputs_seen_ms(in);
     for (int i = 0; i < in->n_parts && rc == 0; i++) {
         struct input_part *p = &in->parts[i];
@@ -431,6 +424,25 @@ int inputs_refresh(struct inputs *in, struct err *e)
             p->stable = stable;
         if (rc == 0 && p->log->ops->hold != NULL)
             p->hold = p->log->ops->hold(p->log);
+    }
+    return rc;
+}
+
+int inputs_refresh(struct inputs *in, struct err *e)
+{
+    int rc = 0;
+
+    in->damaged = false;
+    for (int i = 0; i < in->n_sources && rc == 0; i++)
+        rc = refresh_source(in, i, e);
+    for (int i = in->n_begun; i < in->n_parts && rc == 0; i++)
+        rc = start_new(in, &in->parts[i], true, e);
+    if (rc == 0)
+        inputs_begin(in);
+    while (rc == 0) {
+        rc = sample_ends(in, e);
+        if (in->seen_ms == INT64_MAX || in->seen_ms == inputs_seen_ms(in))
+            break; // all remote ends are from one survey
     }
     DEBUG_ASSERT(inputs_are_sound(in));
     return rc;

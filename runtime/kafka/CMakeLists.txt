@@ -16,6 +16,7 @@ leat_layer(kafka
         external/progress.c
         external/publisher.c
         external/rights.c
+        external/runner.c
         external/sender.c
         external/sender_topics.c
         external/shelf.c

@@ -558,6 +558,27 @@ def a_leader_refuses_while_others_fill_it(r: Rig) -> None:
     fill_while_cut_off(r, cut)
 
 
+@among(SHARED)
+def a_slow_partition_is_not_overtaken(r: Rig) -> None:
+    proxy = r.proxy()
+    r.create(2)
+    r.start('time = "t"')
+    r.expect()
+    refuse(proxy, "Fetch", 1, NOT_LEADER)
+    proxy.cut()  # ends the fetch that is under way
+    r.send([0], partition=1, t="2020-01-01T00:00:00Z")
+    r.send([1], partition=0, t="2020-01-01T05:00:00Z")
+    r.wait(lambda j: j["lag"] == 2 or j["records_in"])
+    proxy.heal()
+    r.expect(range(2))
+
+
+@among(SHARED)
+def a_leader_answers_slowly(r: Rig) -> None:
+    r.proxy().on("ListOffsets", lambda _: time.sleep(1.2))
+    r.has_read(10)
+
+
 @among(THREE_NODES)
 def a_leader_out_of_reach_while_others_fill_it(r: Rig) -> None:
     fill_while_cut_off(r, lambda proxy: proxy.block(r.cluster.leader(r.topic, 1).address))
@@ -656,7 +677,7 @@ def main() -> None:
     shared, three = ([c for c in cases if re.search("|".join(options.cases), c.__name__)]
                      for cases in (SHARED, THREE_NODES))
     settings = {"log.cleaner.backoff.ms": 200} if options.cluster == "leat" else None
-    with kafka.cluster(options, settings=settings) as cluster, ThreadPoolExecutor(6) as pool:
+    with kafka.cluster(options, settings=settings) as cluster, ThreadPoolExecutor(12) as pool:
         results = list(pool.map(lambda case: passes(cluster, case), shared))
     if three and options.cluster == "kafka":
         with kafka.ApacheKafka(3, {"unclean.leader.election.interval.ms": 1000},

@@ -35,7 +35,7 @@ static void given_batch(struct feed *f, int64_t first, int64_t second)
 
 static bool given_survey(struct feed *f, int64_t ms, int64_t start, int64_t stable)
 {
-    return feed_surveyed(f, &(struct feed_survey){ms, f->shelf.position, start, stable});
+    return feed_surveyed(f, &(struct feed_survey){ms, f->shelf.position, start, stable, ms + 100});
 }
 
 static int bounds_at(const struct feed *f, int64_t ms)
@@ -104,13 +104,20 @@ static void an_old_end_is_not_used_and_a_shorter_log_stops(void **state)
 {
     struct feed *f = *state;
 
-    assert_int_equal(bounds_at(f, 1 + FEED_STALE_MS), 0);
-    assert_int_equal(bounds_at(f, 2 + FEED_STALE_MS), LEAT_EAGAIN);
-    feed_surveyed(f, &(struct feed_survey){2, 10, 0, 10}); // asked before the records came
+    assert_int_equal(bounds_at(f, 1 + 100), 0);
+    assert_int_equal(bounds_at(f, 2 + 100), LEAT_EAGAIN);
+    feed_surveyed(f, &(struct feed_survey){2, 10, 0, 10, 100}); // asked before the records came
     assert_int_equal(bounds_at(f, 2), 0);
-    assert_int_equal(feed_end(f), 15);
     given_survey(f, 3, 0, 14);
-    assert_int_equal(bounds_at(f, 3), LEAT_ESTOPPED);
+    assert_int_equal(bounds_at(f, 3), LEAT_EAGAIN);
+    given_survey(f, 4, 0, 15);
+    assert_int_equal(bounds_at(f, 4), 0);
+    assert_false(feed_admits(f)); // it may have grown with other records
+    given_survey(f, 5, 0, 14);
+    given_survey(f, 4 + FEED_SURE_MS, 0, 14);
+    assert_int_equal(bounds_at(f, 4 + FEED_SURE_MS), LEAT_EAGAIN);
+    given_survey(f, 5 + FEED_SURE_MS, 0, 14);
+    assert_int_equal(bounds_at(f, 5 + FEED_SURE_MS), LEAT_ESTOPPED);
 }
 
 static void a_proof_from_before_a_disturbance_does_not_count(void **state)
