@@ -130,7 +130,10 @@ static int try_client(const struct rdk *r, const struct kafka_access *access, rd
     rk = r->rd_kafka_new(type, conf, text, sizeof text);
     if (rk == NULL) {
         r->rd_kafka_conf_destroy(conf);
-        return err_set(e, LEAT_EUSAGE, "client properties: %s", text);
+        return err_set(e, LEAT_EUSAGE, "client properties: %s%s", text,
+                       strstr(text, "ssl.key.location failed") != NULL
+                           ? "; is it the certificate's key, in PEM, and is ssl.key.password right?"
+                           : "");
     }
     r->rd_kafka_destroy(rk);
     return 0;

@@ -107,6 +107,7 @@ static void each_mistake_is_named(void **state)
         {"security.protocol=sasl_ssl", "needs the client property sasl.mechanism"},
         {"security.protocol=sasl_plaintext\nsasl.mechanism=PLAIN", "sasl.username"},
         {"ssl.ca.location=leat-none/ca.pem", "cannot read /tmp/leat-none/ca.pem"},
+        {"security.protocol=ssl\nssl.key.location=/dev/null", "is ssl.key.password right"},
         {"ssl.key.location=-----BEGIN " SECRET, "cannot read the file"},
     };
     struct fixture *f = *state;
