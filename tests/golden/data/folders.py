@@ -68,9 +68,11 @@ def server(folder: str, external: bool = False) -> Iterator[Server]:
 
 def send(to: Server, half: int) -> None:
     """Topic by topic, each read before the next is sent: so the batches are the same each time."""
+    total = to.job("ferry")["records_in"] + sum(map(len, records(half).values()))
     for topic, all_of_it in records(half).items():
         position = to.produce(topic, *all_of_it, key="line" if topic == "fares" else "id")
         to.leat("query", "ferry", "select 1", "--min-position", position, "--wait", "60000")
+    to.wait_job("ferry", lambda j: j["records_in"] >= total)
     to.settled("ferry")
 
 
