@@ -104,13 +104,16 @@ static void print_text(const struct rule *r, struct dlq *d)
         [RULING_RESUME] = "%s: the job goes on with what is there",
         [RULING_SEND] = "%s: what waits goes to the topic that has the name now",
         [RULING_DROP] = "%s: what waits is dropped",
-        [RULING_ACCEPT] = "%s: publishing goes on with what the job's file knows"};
+        [RULING_ACCEPT] = "%s: publishing is tried once more with what the job's file knows"};
 
     for (size_t i = 0; i < r->n; i++) {
         printf(what[r->kind], r->topics[i]);
         printf("%s\n", d->by_server ? "" : ", when the job runs again");
         if (r->kind == RULING_RESUME)
             printf("  %s\n", outcome_of(r, d, i));
+        if (r->kind == RULING_ACCEPT)
+            puts("  `leat status` shows the outcome. A job that was published from another data "
+                 "folder stops again.");
     }
 }
 

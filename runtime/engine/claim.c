@@ -56,6 +56,14 @@ int claim_outputs(struct store *s, const struct outputs *o, struct publisher *p,
     }
     if (rc >= 0)
         rc = p->ops->claim(p, &c, e);
+    // An `accept` that has not helped is closed too, or it would excuse some later trouble.
+    if (rc == LEAT_ESTOPPED) {
+        struct err why;
+        int closed = close_ruling(s, RULING_ALL_OUTPUTS, "the job has stopped again", now, &why);
+
+        if (closed != 0)
+            rc = err_set(e, closed, "%s", why.text);
+    }
     for (size_t i = 0; i < c.n_outputs && rc == 0; i++)
         if (c.outputs[i].ruled)
             rc = prepare_ruling(s, &c, c.outputs[i].topic, now, e);

@@ -7,7 +7,10 @@ transactions, and what becomes of them after a person's decision.
 """
 import itertools
 import json
+import re
+import shutil
 import sys
+import time
 import unittest
 import uuid
 from collections.abc import Iterable
@@ -22,6 +25,8 @@ from tests.support.server import Server, leat, main, until
 
 OPTIONS = kafka.options()
 NOT_ENOUGH_REPLICAS = 19
+TOPIC_AUTHORIZATION_FAILED = 29
+DAY_MS = 24 * 3600 * 1000
 
 
 class Publishing(unittest.TestCase):
@@ -36,14 +41,16 @@ class Publishing(unittest.TestCase):
         self.input, self.output = f"{self.prefix}.in", f"{self.prefix}.out"
         self.cluster.create({self.input: 1})
 
-    def server(self, settings: str = "", fail: str = "", via: Proxy | None = None) -> Server:
-        """Starts a job that copies the input to the output."""
+    def server(self, settings: str = "", fail: str = "", via: Proxy | None = None,
+               more: str = "") -> Server:
+        """Starts a job that copies the input to the output, and has `more` lines."""
         brokers = (via or self.cluster).address
         table = f'"{brokers}", prefix = "{self.prefix}", {settings}'
         server = Server(settings=f"return {{ kafka = {{ {table} }} }}", cluster=brokers,
                         env={"LEAT_FAIL": fail})
         server.args.append(server.file(
-            "copy.lua", f'job "copy" {{ version = 1 }}\nfrom "{self.input}" :to "{self.output}"'))
+            "copy.lua", f'job "copy" {{ version = 1 }}\nlocal input = from "{self.input}"\n'
+                        f'input :to "{self.output}"\n{more}'))
         self.addCleanup(server.close)
         server.start().settled("copy")
         return server
@@ -198,6 +205,130 @@ class Publishing(unittest.TestCase):
         pending = server.leat("query", "copy", "--json",
                               "select what from _leat_rulings where done_at is null")
         self.assertNotIn("what", pending.out)
+
+    def test_old_times_are_judged_by_each_topics_settings(self) -> None:
+        topics: dict[str, dict[str, Any]] = {
+            "out": {"retention.ms": DAY_MS}, "hidden": {"retention.ms": -1},
+            "long": {"retention.ms": 100 * DAY_MS}, "forever": {"retention.ms": -1},
+            "table": {"cleanup.policy": "compact"},
+            "stamped": {"message.timestamp.type": "LogAppendTime"}}
+        self.input = f"{self.prefix}.old"
+        for name, settings in {**topics, "old": {"retention.ms": -1}}.items():
+            self.cluster.create({f"{self.prefix}.{name}": 1}, settings)
+
+        def hide(call: Call) -> Fields:
+            answer = call.forward()
+            if answer["results"][0]["resource_name"].endswith("hidden"):
+                answer["results"][0].update(error_code=TOPIC_AUTHORIZATION_FAILED, configs=[])
+            return answer
+
+        proxy = self.enterContext(Proxy(self.cluster.address))
+        proxy.on("DescribeConfigs", hide)
+        server = self.server(via=proxy, more="\n".join(
+            f'input :to "{self.prefix}.{name}"' for name in list(topics)[1:]))
+        old = raw_kafka.batch([(b"k", b"{}")], timestamp=int(time.time() * 1000) - 30 * DAY_MS)
+        rounds = itertools.count(1)
+
+        def warnings() -> list[tuple[str, str]]:
+            with self.cluster.leader(self.input, 0).connect() as c:
+                c.produce(self.input, 0, old)
+            n = next(rounds) * len(topics)
+            server.wait_job("copy", lambda j: (j["records_out"], j["outbox_waiting"]) == (n, 0))
+            return sorted(re.findall(r"times to \w+\.(\w+) that are (older|over)", server.trace()))
+
+        until("the job warns twice", lambda: len(warnings()) >= 2)
+        self.assertEqual(warnings(), [("hidden", "over"), ("out", "older")])
+
+    def test_an_own_topic_without_compaction_gets_a_warning(self) -> None:
+        self.cluster.create({f"_{self.prefix}.copy.1": 1})
+        server = self.server()
+
+        def warns() -> bool:  # a start that gets no answer in time does not
+            if "should have cleanup.policy=compact" in server.trace():
+                return True
+            server.kill()
+            server.start().settled("copy")
+            return False
+
+        until("the job warns", warns)
+
+    def follow_advice(self, server: Server, command: str) -> None:
+        """Waits until the status advises this command, and types it as it stands there."""
+        why = server.wait_job("copy", lambda j: f"`leat {command}" in j["why"])["why"]
+        leat(*re.findall(f"`leat ({command}.*?)`", why)[0].split(), cwd=Path(server.data).parent)
+
+    def test_starting_over_without_the_data_folder(self) -> None:
+        server = self.server()
+        self.send([1])
+        self.values_up_to(1)
+        server.kill()
+        shutil.rmtree(server.data)
+        server.start().wait_job("copy", lambda j: "another data folder" in j["why"])
+        self.assertNotIn("goes on", leat("outbox", "accept", "copy", "--data", server.data).out)
+        until("the decision is closed", lambda: "stopped again" in server.leat(
+            "query", "copy", "--json", "select * from _leat_rulings where done_at is not null").out)
+        self.assertNotIn("cleanup.policy", server.trace())
+        self.follow_advice(server, "topics delete")
+        server.kill()
+        server.start()
+        self.send([2])
+        self.assertEqual(self.values_up_to(2), [1, 1, 2])
+
+    def with_rows_left_for_two_partitions(self, via: Proxy | None = None) -> Server:
+        self.cluster.create({self.output: 2})
+        self.send(range(8))
+        server = self.server(via=via)
+        server.wait_job("copy", lambda j: j["records_out"] == 8 and j["outbox_waiting"] == 0)
+        server.terminate()
+        server.env = {"LEAT_FAIL": "ext_between_rows=kill"}
+        server.start()
+        self.send([8])
+        until("the server is killed", lambda: not server.is_running())
+        server.env = {}
+        return server
+
+    def test_one_low_count_of_partitions_replaces_no_topic(self) -> None:
+        proxy = self.enterContext(Proxy(self.cluster.address))
+        server = self.with_rows_left_for_two_partitions(proxy)
+        answers = itertools.count()
+
+        def lag(call: Call) -> Fields:
+            answer = call.forward()
+            for topic in answer["topics"]:
+                if topic["name"] == self.output and next(answers) < 3:  # the library asks too
+                    topic["partitions"] = [p for p in topic["partitions"]
+                                           if p["partition_index"] == 0]
+            return answer
+
+        proxy.on("Metadata", lag)
+        server.start()
+        self.assertEqual(sorted(self.values_up_to(8)), list(range(9)))
+
+    def test_a_lasting_low_count_does(self) -> None:
+        server = self.with_rows_left_for_two_partitions()
+        self.cluster.delete(self.output)
+        self.cluster.create({self.output: 1})
+        self.follow_advice(server.start(), "outbox drop")
+        server.settled("copy")
+        self.send([9])
+        self.assertEqual(self.values_up_to(9), [9])
+
+    def test_a_slow_cluster_is_heard_about_a_deleted_topic(self) -> None:
+        proxy = self.enterContext(Proxy(self.cluster.address))
+        server = self.server(via=proxy)
+        self.cluster.delete(self.output)
+
+        def slowly(call: Call) -> None:
+            if any(topic["name"] == self.output for topic in call.request["topics"] or []):
+                time.sleep(0.6)
+
+        proxy.on("Metadata", slowly)
+        self.send([1])
+        server.wait_job("copy", lambda j: "has been deleted" in j["why"])
+        proxy.heal()
+        self.follow_advice(server, "outbox send")
+        server.settled("copy")
+        self.assertEqual(self.values_up_to(1), [1])
 
 
 if __name__ == "__main__":
