@@ -94,9 +94,12 @@ class Publishing(unittest.TestCase):
                          [{"leat.job": "copy", "leat.seq": str(v)} for v in values])
 
     def put_off_progress(self, call: Call) -> Fields | None:
-        topic = call.request["topic_data"][0]["name"]
-        return None if topic == self.output else {"responses": [{
-            "name": topic, "partition_responses": [{"error_code": NOT_ENOUGH_REPLICAS}]}]}
+        """Refuses the record that counts two rows. That of a claim before it must pass."""
+        topic = call.request["topic_data"][0]
+        if b'"rows":[2]' not in bytes(topic["partition_data"][0]["records"]):
+            return None
+        return {"responses": [{
+            "name": topic["name"], "partition_responses": [{"error_code": NOT_ENOUGH_REPLICAS}]}]}
 
     def after_a_late_commit(self, fail: str) -> list[int]:
         """A commit that was repeated reaches the broker in the middle of the next transaction."""
