@@ -62,7 +62,7 @@ static int tell_partition(void *arg, const struct jobfile_input *in)
     else if (o->from >= 0 && o->from < in->next)
         buf_append_str(&o->text, ": records will be read again");
     else if (o->from < 0)
-        buf_append_str(&o->text, ": `leat inputs` will show what is passed over");
+        buf_append_str(&o->text, ": `leat inputs` will show where it goes on");
     return 0;
 }
 

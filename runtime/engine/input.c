@@ -362,8 +362,7 @@ static int waits(const struct input_source *s, const char *for_what, int rc, str
 {
     if (s->plan->outbox.table != NULL)
         return err_wrap(e, rc, "waits for outbox %s", s->plan->topic);
-    return err_set(e, rc, "waits for topic %s %s%s", s->plan->topic, for_what,
-                   s->topic.remote ? ", or for the right to read it" : "");
+    return err_set(e, rc, "waits for topic %s %s", s->plan->topic, for_what);
 }
 
 // No partition is opened before all topics are there: while the job waits for one topic, another
@@ -374,8 +373,11 @@ static int open_parts(struct inputs *in, struct err *e)
         struct input_source *s = &in->sources[i];
         int rc = in->source->ops->topic(in->source, s->plan->topic, &s->topic, e);
 
+        if (rc == LEAT_ENOTFOUND)
+            return waits(s, s->topic.remote ? "to exist, or for the right to read it" : "to exist",
+                         rc, e);
         if (rc != 0)
-            return rc == LEAT_ENOTFOUND ? waits(s, "to exist", rc, e) : rc;
+            return rc;
     }
     for (int i = 0; i < in->n_sources; i++)
         for (int32_t k = 0; k < in->sources[i].topic.n_partitions; k++)
@@ -397,7 +399,9 @@ static int refresh_source(struct inputs *in, int i, struct err *e)
     int rc = in->source->ops->topic(in->source, s->plan->topic, &t, e);
 
     if (rc == LEAT_ENOTFOUND)
-        return waits(s, "again: it is gone", rc, e);
+        return waits(s,
+                     t.remote ? "again: it is gone, or may no longer be read" : "again: it is gone",
+                     rc, e);
     if (rc != 0)
         return rc;
     if (!input_is_same_topic(s->topic.id, &t) || (uuid_is_zero(t.id) && t.n_partitions < s->wm.n))

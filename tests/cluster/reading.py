@@ -465,13 +465,17 @@ def five_hundred_partitions(r: Rig) -> None:
     """250 MB are read in 200 MiB. With sanitizers memory says nothing, and records are small."""
     sanitized = re.search(b"__[at]san_init", Path(binary()).read_bytes())
     pad, times = ("", 1) if sanitized else ("x" * 2000, 25)
-    data = batch(records(range(10), pad=pad))
+    began = int(time.time() * 1000)
     with r.cluster.nodes[0].connect() as c:
         assert c.create_topics({r.topic: 500}) == {r.topic: 0}
         for partition in range(500):
             until("a leader", lambda p=partition: c.list_offsets(r.topic, p)[0] == 0, WAIT_S)
-            for _ in range(times):
-                assert c.produce(r.topic, partition, data)[0] == 0
+        for i in range(times):
+            data = batch(records(range(10), pad=pad), timestamp=began + i)
+            answer = r.cluster.call("Produce", 7, {"acks": -1, "timeout_ms": 60000, "topic_data": [
+                {"name": r.topic,
+                 "partition_data": [{"index": p, "records": data} for p in range(500)]}]})
+            assert not any(p["error_code"] for p in answer["responses"][0]["partition_responses"])
     r.start()
     r.wait(lambda j: j["records_in"] >= 5000 * times)
     status = Path(f"/proc/{r.server.process.pid}/status").read_text()
