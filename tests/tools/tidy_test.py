@@ -13,6 +13,7 @@ from pathlib import Path
 
 TIDY = Path(__file__).with_name("tidy")
 SPDX = "// SPDX-License-Identifier: Apache-2.0\n"
+SCRIPT, ESSAY = "runtime/console/a.js", SPDX + "// What it is.\n"
 HEADERS = ["runtime/log/log.h", "runtime/engine/step.h", "runtime/engine/source.h",
            "runtime/io/fs.h", "runtime/io/loop.h", "runtime/record/batch.h",
            "runtime/broker/broker.h", "operators/map.h"]
@@ -116,6 +117,17 @@ CASES = {
     "a member of that name": ({LOG: "int x = v->free(p) + v.free(p);\n"}, None),
     "malloc in a test": ({TEST: "void *p = malloc(3);\n"}, None),
     "SPDX": ({LOG: "// no licence\n"}, "first line is not // SPDX"),
+    "a script without an essay": ({SCRIPT: SPDX + "f();\n"}, "and an essay"),
+    "markup from text": ({SCRIPT: ESSAY + "e.innerHTML = t;\n"}, "uses innerHTML"),
+    "code from text": ({SCRIPT: ESSAY + "eval(t);\n"}, "uses eval("),
+    "an inline handler": ({"runtime/console/a.html": "<a onclick=f()>\n"}, "uses <a onclick="),
+    "rounded numbers": ({SCRIPT: ESSAY + "JSON.parse(t);\n"}, "it rounds numbers"),
+    "another origin": ({SCRIPT: ESSAY + 'f("https://a.example");\n'}, "no other origin"),
+    "a long script": ({SCRIPT: ESSAY + "f();\n" * 399}, "more than 400 lines"),
+    "a script's longest function":
+        ({SCRIPT: ESSAY + "function f() {\n" + "    g();\n" * 58 + "}\n"}, None),
+    "a script's long function":
+        ({SCRIPT: ESSAY + "function f() {\n" + "    g();\n" * 59 + "}\n"}, "more than 60 lines"),
     "a file in no target": ({"runtime/log/b.c": ""}, "is in no CMake target"),
     "a file in a target of another folder":
         ({"runtime/log/b.c": "",

@@ -1,0 +1,45 @@
+set(files
+    api.js
+    app.js
+    console.css
+    index.html
+    leat.svg
+    pages/help.js
+    pages/overview.js
+    parts/dialog.js
+    parts/editor.js
+    parts/format.js
+    parts/html.js
+    parts/json.js
+    parts/page.js
+    parts/plot.js
+    parts/table.js
+    parts/ui.js
+    parts/value.js
+    places.js
+)
+
+# The pages of the documentation that the console shows as its help.
+set(help console-help reference/declarations reference/words reference/aggregates
+    reference/expressions reference/tables reference/lua reference/errors reference/tests)
+list(TRANSFORM help REPLACE "(.+)" "${CMAKE_SOURCE_DIR}/docs/\\1.md")
+
+find_path(LEAT_CODEMIRROR lib/codemirror.js PATHS /usr/share/javascript/codemirror NO_DEFAULT_PATH
+          DOC "The folder of CodeMirror 5, or an empty text to do without it")
+set(editor)
+if(LEAT_CODEMIRROR)
+    set(editor lib/codemirror.js mode/sql/sql.js mode/javascript/javascript.js
+        addon/hint/show-hint.js lib/codemirror.css addon/hint/show-hint.css)
+    list(TRANSFORM editor PREPEND "${LEAT_CODEMIRROR}/")
+else()
+    message(STATUS "No CodeMirror 5 (-DLEAT_CODEMIRROR=DIR): the console has plain text fields")
+endif()
+
+set(assets ${CMAKE_CURRENT_BINARY_DIR}/assets.c)
+add_custom_command(OUTPUT ${assets}
+    COMMAND ${Python3_EXECUTABLE} embed.py ${assets} --own ${files} --docs ${help} --editor ${editor}
+    DEPENDS embed.py ${files} ${help} ${editor}
+    WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+    COMMENT "Compressing the files of the console"
+    VERBATIM)
+leat_layer(console SOURCES ${assets})

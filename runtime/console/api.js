@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Requests to the server. A failure throws an Error with the members of the server's problem;
+// without an answer it has a `detail` and no `status`.
+import { redraw } from "./parts/html.js";
+import { parse, stringify } from "./parts/json.js";
+
+const RETRY_MS = 2000;
+
+// `epoch` grows whenever what has been fetched may be out of date.
+export const server = { mayChange: false, epoch: 0 };
+
+export const at = (texts, ...inserts) => String.raw(texts, ...inserts.map(encodeURIComponent));
+
+export function url(path, query) {
+    const pairs = Object.entries(query ?? {}).filter(([, value]) => (value ?? "") !== "");
+    return pairs.length ? `${path}?${pairs.map(([n, v]) => at`${n}=${v}`).join("&")}` : path;
+}
+
+function unanswered(error) {
+    if (error.name !== "AbortError") error.detail = "The server does not answer.";
+    throw error;
+}
+
+async function read(response) {
+    const text = await response.text().catch(unanswered);
+    return /[/+]json/.test(response.headers.get("Content-Type")) ? parse(text) : text;
+}
+
+async function send(address, options) {
+    const response = await fetch(address, options).catch(unanswered), { status } = response;
+    if (response.ok) return response;
+    if (status === 401) server.mayChange = false;
+    const problem = await read(response);
+    const detail = problem.detail ?? problem.error ?? `The server answers ${status}.`;
+    throw Object.assign(new Error(detail), problem, { detail, status });
+}
+
+export async function request(method, address, body, options) {
+    const headers = method === "GET" ? {} : { "Content-Type": "application/json" };
+    if (sessionStorage.token) headers["Leat-Token"] = sessionStorage.token;
+    const response = await send(address,
+        { method, headers, body: body && stringify(body), ...options });
+    return { data: await read(response), headers: response.headers, status: response.status };
+}
+
+export async function change(method, address, body) {
+    try {
+        return (await request(method, address, body)).data;
+    } finally {
+        server.epoch++;
+        redraw();
+    }
+}
+
+// Begins a session with the code of `leat console`, or without one asks whether the tab has one.
+export async function login(code) {
+    if (code) sessionStorage.token = (await request("POST", "/v1/session", { code })).data.token;
+    if (sessionStorage.token)
+        server.mayChange = (await request("GET", "/v1/session")).data.may_change;
+    redraw();
+}
+
+async function* events(response) {
+    const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+    for (let rest = "", chunk; (chunk = (await reader.read().catch(unanswered)).value); redraw()) {
+        const blocks = (rest + chunk).split("\n\n");
+        rest = blocks.pop();
+        yield blocks.map((block) => {
+            const event = {};
+            for (const [, name, text] of block.matchAll(/(?:^|\n)(\w+): ?([^\n]*)/g))
+                event[name] = (event[name] ?? "") + text;
+            return event;
+        }).filter((event) => event.data);
+    }
+}
+
+// Calls on[event](data, id) for Server-Sent Events, and returns a function that stops. Unless it
+// is `once`, a stream goes on after a break, and gives up its connection while the tab is hidden.
+export function stream(address, on, { signal, once } = {}) {
+    const headers = { Accept: "text/event-stream" }, life = new AbortController();
+    let attempt, timer;
+    async function connect() {
+        attempt?.abort();
+        clearTimeout(timer);
+        if (document.hidden && !once) return;
+        attempt = new AbortController();
+        const ended = AbortSignal.any([attempt, life].map((c) => c.signal).concat(signal ?? []));
+        try {
+            for await (const some of events(await send(address, { headers, signal: ended }))) {
+                for (const { event, data, id } of some) {
+                    if (id) headers["Last-Event-ID"] = id;
+                    if (!ended.aborted) on[event]?.(parse(data), id);
+                }
+            }
+        } catch (error) {
+            if (ended.aborted) return;
+            if (!error.detail) throw error;
+            on.error?.(error);
+            if (error.status < 500) life.abort();
+        }
+        if (once) on.close?.();
+        else timer = setTimeout(connect, RETRY_MS);
+        redraw();
+    }
+    if (!once) document.addEventListener("visibilitychange", connect, { signal: life.signal });
+    signal?.addEventListener("abort", () => life.abort());
+    connect();
+    return () => life.abort();
+}

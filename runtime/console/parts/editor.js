@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A field for SQL or JSON. It is a plain text field until it gets the focus, and then becomes
+// CodeMirror, unless the build has none or the reader has switched that off. Tab always leaves it.
+import { h, redraw } from "./html.js";
+
+let loading;
+
+function load() {
+    const style = new Promise((onload) => document.head.prepend(Object.assign(
+        document.createElement("link"),
+        { rel: "stylesheet", href: "/console/codemirror.css", onload, onerror: onload })));
+    return Promise.allSettled([import("../codemirror.js"), style]);
+}
+
+function completions(rich, words) {
+    const to = rich.getCursor(), [typed] = /\w*$/.exec(rich.getLine(to.line).slice(0, to.ch));
+    const list = [...new Set(words)].filter((word) => word.match(RegExp("^" + typed, "i")));
+    return { list, from: { line: to.line, ch: to.ch - typed.length }, to };
+}
+
+export function editor({ label, mode, text = "", run, changed, words }) {
+    const box = document.createElement("div");
+    const plain = box.appendChild(document.createElement("textarea"));
+    const read = () => rich?.getValue() ?? plain.value;
+    let rich;
+    function oninput() {
+        changed?.(read());
+        redraw();
+    }
+    async function onfocus() {
+        if (localStorage.editor === "off") return;
+        box.className = "loading";
+        await (loading ??= load());
+        box.className = "";
+        if (rich || !window.CodeMirror || document.activeElement !== plain) return;
+        const ends = [plain.selectionStart, plain.selectionEnd];
+        const hint = () => completions(rich, words?.() ?? []);
+        rich = window.CodeMirror(box, {
+            value: plain.value, mode: mode === "sql" ? "text/x-sqlite" : "application/json",
+            inputStyle: "contenteditable", screenReaderLabel: label, theme: "leat",
+            lineWrapping: true, smartIndent: false,
+            extraKeys: { Tab: false, "Shift-Tab": false, "Ctrl-Space": "autocomplete" },
+            hintOptions: { hint },
+        });
+        // Left to itself, CodeMirror reads pasted or dictated text 80 ms later.
+        Object.assign(rich.getInputField(), { role: "textbox",
+            oninput: (event) => event.isComposing || rich.display.input.updateFromDOM() });
+        rich.on("change", (_, { origin }) => origin !== "setValue" && oninput());
+        rich.setSelection(...ends.map((end) => rich.posFromIndex(end)));
+        rich.focus();
+        plain.remove();
+    }
+    function onkeydown(event) {
+        if (!run || event.key !== "Enter" || !(event.ctrlKey || event.metaKey)) return;
+        event.preventDefault();
+        return run(read());
+    }
+    Object.assign(plain, { value: text, ariaLabel: label, spellcheck: false, oninput, onfocus });
+    return {
+        view: () => h("div.editor.field", { onkeydown, oncreate: () => rich?.refresh() },
+            h("span", label), box),
+        focus: () => (rich ?? plain).focus(),
+        get text() { return read(); },
+        set text(value) {
+            plain.value = value;
+            rich?.setValue(value);
+        },
+    };
+}

@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The small parts that pages are made of. A tone is "good", "warn", "bad" or nothing.
+import { at, server } from "../api.js";
+import { exists } from "../places.js";
+import { ask } from "./dialog.js";
+import { ago, visible } from "./format.js";
+import { h, notice } from "./html.js";
+
+export { notice };
+
+// Whatever `address` is, the result stays on this server.
+export const href = (address) => (/^(\/\w|[?#])/.test(address) ? address : "/console/" + address);
+
+export function link(address, ...children) {
+    const a = h("a", ...children);
+    a.attributes.href = href(address);
+    return a;
+}
+
+export const helpLink = (word, text) => link("help#" + word, text);
+export const badge = (word, tone) => h("span.badge", { class: tone }, word);
+export const jobState = ({ state }) => badge(state, { running: "good", stopped: "bad" }[state]);
+export const note = (tone, ...children) => h("div.note", { class: tone }, children);
+export const empty = (sentence, ...more) => h("div.empty.stack", h("p", sentence), more);
+export const section = (title, ...children) => h("section.stack", h("h2", title), children);
+export const closer = (onclick) =>
+    h("button.close", { type: "button", "aria-label": "Close", onclick }, "×");
+
+export const head = (title, { up, badge, says, actions } = {}) => h("div.head",
+    h("div.row", up && [link(up[0], up[1]), h("span.dim", "/")], h("h1", title), badge,
+        h("div.row.actions", actions)),
+    says && h("p.dim", says));
+
+export const tabs = (list) => h("nav.tabs", { "aria-label": "Parts" }, list.filter(Boolean)
+    .map(([address, text, current]) => link(address, { "aria-current": current && "page" }, text)));
+
+export function jobHead(page, options) {
+    const name = page.params.job, job = page.status.jobs.find((j) => j.job === name);
+    const base = at`jobs/${name}`;
+    return [head(name, { up: ["jobs", "Jobs"], badge: job && jobState(job), ...options }),
+        tabs([["", "Job"], ["/data", "Data"], ["/changes", "Changes"]].map(([end, text]) =>
+            exists("jobs/:job" + end) && [base + end, text, page.path === base + end]))];
+}
+
+// A panel takes the focus, and gives it back to the current row or to what had it before.
+export function panel(title, onclose, ...children) {
+    function oncreate(element) {
+        element.opener = document.activeElement;
+        element.focus();
+    }
+    function close({ target }) {
+        const element = target.closest(".panel");
+        (element.parentNode.querySelector("tr[aria-current=true]") ?? element.opener).focus();
+        onclose();
+    }
+    return h("aside.panel.card.pad.stack", { tabindex: -1, "aria-label": "Details", oncreate },
+        h("h2", title), closer(close), children);
+}
+
+const terms = (selector) => (list) => h(selector, list.map((term) => term &&
+    h("div", h("dt", term[0]), h("dd", term[1]), term[2] && h("dd.dim.small", term[2]))));
+
+export const facts = terms("dl.facts");
+export const figures = terms("dl.figures.card");
+
+export const problem = (error) =>
+    error && h("div.note.bad", { role: "alert" }, visible(error.detail ?? error.message ?? error));
+
+export const problems = (list) => list.length > 0 && h("ul.problems.card", list.map((p) => h("li",
+    p.severity === "error" ? badge("urgent", "bad") : badge("warning", "warn"),
+    h("div.stack", h("p", visible(p.sentence)),
+        p.next?.startsWith("/") ? link(p.next, "What to do") : p.next && copyable(p.next)),
+    h("div.row", h("span.dim.small", ago(p.since)),
+        p.page && p.page !== location.pathname && link(p.page, { class: "button" }, "Open")))));
+
+export const loaded = ({ data, error }, view) => [
+    (error?.status || data === undefined) && problem(error),
+    data !== undefined ? view(data) : !error && h("p.loading.dim", "Loading…")];
+
+export const explainLogin = () => ask({
+    title: "This page can only read",
+    body: [h("p", h("code", "leat console"),
+        " in the server's folder opens this page with the right to change things."),
+    command("console")],
+});
+
+// Without `onclick` a button submits its form. One that `changes` something needs a session.
+export function button(text, onclick, { primary, danger, small, changes, ...more } = {}) {
+    function refuse(event) {
+        event.preventDefault();
+        explainLogin();
+    }
+    return h("button", {
+        type: onclick ? "button" : "submit",
+        class: [primary && "primary", danger && "danger", small && "small"]
+            .filter(Boolean).join(" "),
+        onclick: changes && !server.mayChange ? refuse : onclick,
+        ...more,
+    }, text);
+}
+
+export const valuesOf = (element) => Object.fromEntries(new FormData(element));
+
+export const form = (submit, ...children) => h("form.fields", {
+    onsubmit: (event) => submit(valuesOf(event.target)),
+    onkeydown(event) {
+        if (event.key === "Enter" && (event.ctrlKey || event.metaKey) && !event.defaultPrevented) {
+            event.preventDefault();
+            event.currentTarget.querySelector("[type=submit]")?.click();
+        }
+    },
+}, children);
+
+export function field(label, name, { options, hint, error, grow, mono, search, ...more } = {}) {
+    const pairs = options?.map((option) => (Array.isArray(option) ? option : [option, option]));
+    if (pairs) more.value ??= pairs[0]?.[0];
+    return h("label.field", { key: name, class: grow && "grow" }, h("span", label),
+        h(pairs ? "select" : more.rows ? "textarea" : "input", {
+            name, class: mono && "mono", autocomplete: "off", spellcheck: "false",
+            "data-search": search, "aria-invalid": Boolean(error), ...more,
+        }, pairs?.map(([value, text]) => h("option", { value, key: value }, text))),
+        error ? h("small.bad", { role: "alert" }, error.detail ?? error)
+            : hint && h("small.dim", hint));
+}
+
+export function copyable(text) {
+    async function copy({ target }) {
+        getSelection().selectAllChildren(target.previousSibling);
+        notice(await navigator.clipboard?.writeText(text).then(() => "Copied.", () => null) ??
+            "Press Ctrl+C to copy.");
+    }
+    return h("div.command", h("code", text), button("Copy", copy, { small: true }));
+}
+
+// A word for a shell. Control characters are written out, as a terminal would obey them.
+function quote(word) {
+    if (/^[\w@%+=:,./-]+$/.test(word)) return word;
+    if (visible(word) !== word) return `$'${visible(word.replace(/['\\]/g, "\\$&"))}'`;
+    if (word.includes("'") && !/["$`\\!]/.test(word)) return `"${word}"`;
+    return `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+export const command = (...words) => copyable(["leat", ...words.flat(9)]
+    .filter((word) => word || word === 0).map(String).map(quote).join(" "));
+
+export function download(name, content) {
+    const address = URL.createObjectURL(new Blob([content]));
+    Object.assign(document.createElement("a"), { href: address, download: name }).click();
+    URL.revokeObjectURL(address);
+}

@@ -1,0 +1,9 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The addresses below /console/, each with the module of pages/ that shows it.
+export const places = [
+    ["", "overview"],
+    ["help", "help"],
+];
+
+export const exists = (address) => places.some((place) => place[0] === address);

@@ -1,0 +1,5 @@
+# The web console in a browser. Each file starts one.
+foreach(area
+    )
+    leat_outside_test(console_${area} ${CMAKE_CURRENT_SOURCE_DIR}/${area}.py)
+endforeach()
