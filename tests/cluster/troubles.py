@@ -136,7 +136,10 @@ class Trouble(unittest.TestCase):
         batch = raw_kafka.batch([(None, json.dumps(value).encode())],
                                 timestamp=int((time.time() - age_s) * 1000))
         with self.cluster.leader(self.input, 0).connect() as c:
-            self.assertEqual(c.produce(self.input, 0, batch)[0], 0)
+            # An overloaded Kafka misses its heartbeats, and then does not lead for a while.
+            error, _ = until("the input has a leader", lambda: (
+                (answer := c.produce(self.input, 0, batch))[0] != NOT_LEADER and answer), WAIT_S)
+        self.assertEqual(error, 0)
         self.n_sent += count
 
     def set_output(self, setting: str) -> None:
@@ -299,15 +302,10 @@ class Quick(Trouble):
         self.proxy.heal()
         self.expect_goes_on(self.restarted(server))
 
-    def test_cluster_is_older_than_transactions(self) -> None:
-        def hook(call: Call) -> Fields:
-            answer = call.forward()
-            for api in answer["api_keys"]:
-                if api["api_key"] == raw_kafka.FIND_COORDINATOR:
-                    api["max_version"] = 0
-            return answer
-
-        self.expect_does_without_transactions("ApiVersions", hook)
+    def test_cluster_refuses_transactional_producers(self) -> None:
+        self.expect_does_without_transactions(
+            "InitProducerId",
+            lambda call: call.request["transactional_id"] and refusal(call, UNSUPPORTED_VERSION))
 
     def test_transaction_timeout_is_too_long(self) -> None:
         server = self.server("--client", "transaction.timeout.ms=900001").start()
@@ -470,10 +468,16 @@ class Slow(Trouble):
 
     # --- transactions ---
 
-    def test_cluster_refuses_transactional_producers(self) -> None:
-        self.expect_does_without_transactions(
-            "InitProducerId",
-            lambda call: call.request["transactional_id"] and refusal(call, UNSUPPORTED_VERSION))
+    def test_cluster_is_older_than_transactions(self) -> None:
+        """Here librdkafka leaks a block of its own, so a build with LeakSanitizer fails."""
+        def hook(call: Call) -> Fields:
+            answer = call.forward()
+            for api in answer["api_keys"]:
+                if api["api_key"] == raw_kafka.FIND_COORDINATOR:
+                    api["max_version"] = 0
+            return answer
+
+        self.expect_does_without_transactions("ApiVersions", hook)
 
     def test_cluster_offers_no_transactions(self) -> None:
         """librdkafka does not tell this from a coordinator that is away."""
