@@ -72,7 +72,8 @@ class Run:
     """The cluster, leat, the traffic and the oracle; `stack` ends them."""
 
     def __init__(self, args: argparse.Namespace, stack: contextlib.ExitStack):
-        self.args, self.rng, self.oracle = args, random.Random(args.seed), oracle.Oracle()
+        self.args, self.rng = args, random.Random(args.seed)
+        self.oracle = oracle.Oracle(args.fan)
         self.stack, self.deaths, self.looked_at = stack, 0, 0.0
         self.victims = itertools.cycle(self.rng.sample(BUSY, len(BUSY)))
         self.cluster = stack.enter_context(kafka.cluster(args, args.nodes, own=True))
@@ -144,6 +145,7 @@ class Run:
 
     def launch(self, failpoint: str = "", timeout_ms: int = LONG_TIMEOUT_MS) -> None:
         self.server.args = [*self.files, "--kafka", self.proxy.address,
+                            "--param", f"fan={self.args.fan}",
                             "--client", f"transaction.timeout.ms={timeout_ms}"]
         self.server.env["LEAT_FAIL"] = f"{self.args.control or ''},{failpoint}"
         self.server.launch()
@@ -415,6 +417,8 @@ def main() -> int:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("n", metavar="N", type=int, nargs="?", default=20000)
     parser.add_argument("--faults", type=int, default=0)
+    parser.add_argument("--fan", type=int, default=50,
+                        help="the most outputs that the job fan makes of one record (50)")
     parser.add_argument("--only", default="", metavar="TEXT", help="faults with this in their name")
     parser.add_argument("--nodes", type=int, choices=(1, 3), default=1, help="of Apache Kafka")
     parser.add_argument("--within", type=float, default=60, metavar="SECONDS",

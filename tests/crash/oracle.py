@@ -205,7 +205,8 @@ class Lane:
 
 
 class Oracle:
-    def __init__(self) -> None:
+    def __init__(self, fan: int = 50):
+        self.fan = fan  # the parameter of fan.lua
         self.inputs = array("q")  # v of each record
         self.n_in = self.n_out = self.n_snapshots = self.last_ms = 0
         self.read_to = dict.fromkeys(range(PARTITIONS), 0)  # the input is seen up to here
@@ -257,7 +258,7 @@ class Oracle:
             self.lanes["poison.out", p].want.append(v)
         for first in (1, 2, 3):
             lane = self.lanes[FAN[(v + first) % 3], p]
-            lane.want += [(v, i) for i in range(first, v % 51 + 1, 3)]
+            lane.want += [(v, i) for i in range(first, v % (self.fan + 1) + 1, 3)]
         self.count_in_window(k, v, t, 1)
         if v % 10 == 0:
             self.timers.add((k, f"t{v}", t + TIMER_MS))
