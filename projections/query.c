@@ -387,9 +387,11 @@ static int reader_run(struct query_reader *base, const struct query_request *q, 
     int rc = find_question(r, q, a, &asked, &kept, e);
 
     *out = (struct query_answer){.remark = asked.remark};
-    if (rc == 0)
+    if (rc == 0 && q->only_columns)
+        describe(r, &asked, &(struct collector){.out = out, .arena = a});
+    else if (rc == 0)
         rc = query_bind(q, asked.s, a, e);
-    if (rc == 0)
+    if (rc == 0 && !q->only_columns)
         rc = run_inside(r, q, &asked, a, out, e);
     if (!kept)
         db_stmt_free(asked.s);

@@ -18,6 +18,10 @@ leat_layer(app
     SOURCES
         admin.c
         answer_print.c
+        api/api.c
+        api/decide.c
+        api/routes.c
+        api/status.c
         cell.c
         client_options.c
         cluster_settings.c

@@ -9,19 +9,9 @@
 
 #include "runtime/base/buf.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/random.h"
 #include "runtime/record/value.h"
 
 enum { ADMIN_BYTES_MAX = 64 * 1024 };
-
-void admin_make_token(char out[ADMIN_TOKEN_SIZE])
-{
-    uint8_t secret[(ADMIN_TOKEN_SIZE - 1) / 2];
-
-    random_entropy(secret, sizeof secret);
-    for (size_t i = 0; i < sizeof secret; i++)
-        snprintf(out + 2 * i, 3, "%02x", secret[i]);
-}
 
 static int write_new(const char *path, struct bytes text, struct err *e)
 {

@@ -10,8 +10,6 @@
 #include "runtime/base/arena.h"
 #include "runtime/base/err.h"
 
-enum { ADMIN_TOKEN_SIZE = 65 };
-
 // The files that have the client properties of an external cluster, as absolute paths. The
 // properties themselves may be secrets, and are not copied.
 struct admin_cluster {
@@ -27,7 +25,6 @@ struct admin {
     const struct admin_cluster *cluster; // NULL: `kafka` is the server's own broker
 };
 
-void admin_make_token(char out[ADMIN_TOKEN_SIZE]);
 int admin_write(const char *data_dir, const struct admin *admin, struct err *e) LEAT_CHECKED;
 void admin_remove(const char *data_dir);
 // Reads admin.json. LEAT_ENOTFOUND: no server has the folder open.

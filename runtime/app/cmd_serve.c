@@ -166,7 +166,7 @@ static int look_on(struct args *a, struct server *s, const struct server_config 
     for (int tick = 0; rc == 0 && !obey(&l, signals_next(TICK_MS)); tick++) {
         if (development)
             reloading_look(reloading);
-        server_look_at_versions(s);
+        server_tick(s);
         if (tick % TICKS_PER_LOOK == 0) {
             live_look(&live);
             server_look(s);

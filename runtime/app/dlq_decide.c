@@ -10,7 +10,6 @@
 #include "runtime/app/admin.h"
 #include "runtime/app/decisions.h"
 #include "runtime/app/http_get.h"
-#include "runtime/record/value.h"
 
 enum { SERVER_MS = 60000 };
 
@@ -31,23 +30,12 @@ static int in_file(struct dlq *d, const struct decision *decisions, size_t n, st
     return rc;
 }
 
-// What the server says about an error, without the JSON around it.
-static int refused(int status, struct buf *body, struct arena *a, struct err *e)
-{
-    struct value root, text;
-
-    if (value_decode(FORMAT_JSON, buf_bytes(body), a, &root, NULL) == 0 && value_is_object(&root) &&
-        value_member(&root, BYTES_LIT("error"), a, &text, NULL) == 0 && text.type == VALUE_TEXT)
-        return err_set(e, status == 404 ? LEAT_ENOTFOUND : LEAT_EINVAL, "%.*s", BYTES_FMT(text.s));
-    return err_set(e, LEAT_EPROTO, "the server answered %d: %s", status, buf_cstr(body));
-}
-
 static int in_server(struct dlq *d, const struct decision *decisions, size_t n, struct err *e)
 {
     struct buf json = BUF_EMPTY, body = BUF_EMPTY;
     struct admin admin;
     struct http_ask how;
-    int status = 0, rc = admin_read(d->data, &d->arena, &admin, e);
+    int rc = admin_read(d->data, &d->arena, &admin, e);
 
     if (rc == LEAT_ENOTFOUND)
         return err_set(e, LEAT_ELOCKED,
@@ -57,13 +45,12 @@ static int in_server(struct dlq *d, const struct decision *decisions, size_t n, 
     if (rc != 0)
         return rc;
     how = (struct http_ask){.authority = admin.http,
+                            .verb = "POST",
                             .token = admin.token,
                             .path = arena_printf(&d->arena, "/jobs/%s/parked", d->job),
                             .ms = SERVER_MS};
     decisions_write(decisions, n, &json);
-    rc = http_post(&how, buf_bytes(&json), &status, &body, e);
-    if (rc == 0 && status != 200)
-        rc = refused(status, &body, &d->arena, e);
+    rc = http_ask(&how, buf_bytes(&json), &body, e);
     buf_deinit(&json);
     buf_deinit(&body);
     return rc;

@@ -5,7 +5,6 @@
 
 #include "operators/operators.h"
 #include "projections/jobfile.h"
-#include "runtime/app/decisions.h"
 #include "runtime/app/flight_file.h"
 #include "runtime/app/inputs_left.h"
 #include "runtime/app/job_path.h"
@@ -34,47 +33,13 @@ static void reader_give_back(struct http_job *h, struct query_reader *r)
     readers_give_back(&of_http(h)->readers, r);
 }
 
-static bool wait_commit(struct http_job *h, int64_t ms)
+int hosted_job_ask(struct hosted_job *j, int (*f)(struct job *job, void *arg, struct err *e),
+                   void *arg, struct err *e)
 {
-    return of_http(h)->opened && worker_wait_commit(&of_http(h)->worker, ms);
-}
-
-struct deciding {
-    const struct decision *decisions;
-    size_t n;
-};
-
-static int decide_here(struct job *j, void *arg, struct err *e)
-{
-    const struct deciding *d = arg;
-
-    return job_decide(j, d->decisions, d->n, clock_wall_ms(clock_system()), e);
-}
-
-static void decide(struct http_job *h, struct bytes body, struct http_answer *out)
-{
-    struct deciding d = {0};
-    struct decision *decisions = NULL;
-    struct err e = {0};
-    struct arena a;
-    int rc;
-
-    arena_init(&a);
-    rc = decisions_read(body, &a, &decisions, &d.n, &e);
-    d.decisions = decisions;
-    if (rc == 0 && !of_http(h)->opened)
-        rc = err_set(&e, LEAT_ECLOSED, "the job is not running: %s", of_http(h)->why);
-    if (rc == 0)
-        rc = worker_ask(&of_http(h)->worker, decide_here, &d, &e);
-    if (rc == 0)
-        buf_printf(&out->body, "{\"decided\":%zu}\n", d.n);
-    else
-        http_answer_error(out,
-                          rc == LEAT_ENOTFOUND ? 404
-                          : rc == LEAT_ECLOSED ? 503
-                                               : 400,
-                          "%s", e.text);
-    arena_deinit(&a);
+    if (!j->opened)
+        return err_set(e, LEAT_ECLOSED, "job %s is not running; `leat status` says why",
+                       hosted_job_name(j));
+    return worker_ask(&j->worker, f, arg, e);
 }
 
 // --- life ---
@@ -84,8 +49,28 @@ static bool hosted_job_is_sound(const struct hosted_job *j)
 {
     if (j->store != NULL && (j->plan == NULL || j->db == NULL || !j->opened))
         return false;
-    return j->standin == NULL ||
-           (j->standin->built == &j->http && j->standin->version != j->http.version);
+    return j->standin == NULL || j->standin->version != j->http.version;
+}
+
+static void destroy(struct http_job *h)
+{
+    struct hosted_job *j = of_http(h);
+
+    ASSERT(j->ports == NULL && j->store == NULL);
+    if (j->opened) {
+        worker_free(&j->worker);
+        flight_file_unmap(j->flight);
+    }
+    if (j->standin != NULL)
+        http_job_release(&j->standin->http);
+    readers_deinit(&j->readers);
+    if (j->plan != NULL && --*j->plan_users == 0) {
+        plan_free(j->plan);
+        heap_free(j->plan_users);
+    }
+    heap_free(j->file);
+    heap_free(j->db);
+    heap_free(j);
 }
 
 struct hosted_job *hosted_job_new(const char *file)
@@ -93,20 +78,23 @@ struct hosted_job *hosted_job_new(const char *file)
     struct hosted_job *j = heap_zalloc(sizeof *j);
 
     j->file = heap_strdup(file);
+    j->http = (struct http_job){.file = j->file,
+                                .holds = 1,
+                                .borrow = reader_borrow,
+                                .give_back = reader_give_back,
+                                .destroy = destroy};
     readers_init(&j->readers, NULL, NULL);
     return j;
 }
 
-static void set_up_http(struct hosted_job *j)
+static void use_plan(struct hosted_job *j, atomic_int *users)
 {
-    j->http = (struct http_job){.name = j->plan->job,
-                                .version = j->plan->version,
-                                .queries = j->plan->queries,
-                                .n_queries = j->plan->n_queries,
-                                .borrow = reader_borrow,
-                                .give_back = reader_give_back,
-                                .decide = decide,
-                                .wait_commit = wait_commit};
+    j->plan_users = users;
+    ++*users;
+    j->http.name = j->plan->job;
+    j->http.version = j->plan->version;
+    j->http.queries = j->plan->queries;
+    j->http.n_queries = j->plan->n_queries;
 }
 
 int hosted_job_load(struct hosted_job *j, const struct script_options *o, struct err *e)
@@ -127,7 +115,7 @@ int hosted_job_load(struct hosted_job *j, const struct script_options *o, struct
         j->plan = NULL;
         return rc;
     }
-    set_up_http(j);
+    use_plan(j, heap_zalloc(sizeof *j->plan_users));
     DEBUG_ASSERT(hosted_job_is_sound(j));
     return 0;
 }
@@ -136,13 +124,8 @@ void hosted_job_adopt(struct hosted_job *j, const struct hosted_job *old)
 {
     ASSERT(j->plan == NULL && old->store == NULL);
     j->plan = old->plan;
-    set_up_http(j);
+    use_plan(j, old->plan_users);
     DEBUG_ASSERT(hosted_job_is_sound(j));
-}
-
-void hosted_job_disown(struct hosted_job *old)
-{
-    old->plan = NULL;
 }
 
 static void tell_version(const struct plan *p, const struct job_versions *v, const char *data_dir)
@@ -232,8 +215,8 @@ static void cast_roles(struct hosted_job *j, const struct job_versions *v, const
     struct err e;
 
     if (version != j->plan->version &&
-        standin_new(&j->standin, version, job_version_path(data_dir, j->plan->job, version),
-                    &j->http, &e) != 0)
+        standin_new(&j->standin, version, job_version_path(data_dir, j->plan->job, version), &e) !=
+            0)
         trace(TRACE_WARN, j->plan->job, "version %d does not answer any more: %s", version, e.text);
     write_roles(j, data_dir);
 }
@@ -268,7 +251,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
     rc = jobfile_open(&j->store, j->plan, &options, e);
     if (rc != 0)
         return rc;
-    worker_init(&j->worker);
+    worker_init(&j->worker, host->committed, host->listener);
     j->ports = host->home->ops->attach(
         host->home, &(struct ports_job){j->plan, j->store, worker_wake, &j->worker});
     c.store = j->store;
@@ -312,7 +295,7 @@ void hosted_job_answers(struct hosted_job *j, const char *data_dir)
 {
     trace(TRACE_INFO, j->plan->job, "version %d has caught up and answers, not version %d",
           j->plan->version, j->standin->version);
-    standin_free(j->standin);
+    http_job_release(&j->standin->http);
     j->standin = NULL;
     write_roles(j, data_dir);
     DEBUG_ASSERT(hosted_job_is_sound(j));
@@ -327,6 +310,7 @@ bool hosted_job_passing(int rc)
 void hosted_job_failed(struct hosted_job *j, const struct err *e)
 {
     snprintf(j->why, sizeof j->why, "%s", e->text);
+    hosted_job_face(j)->halted = true;
     j->passing = j->plan != NULL && hosted_job_passing(e->code);
     trace(TRACE_ERROR, hosted_job_name(j), "the job is not running: %s", e->text);
     DEBUG_ASSERT(hosted_job_is_sound(j));
@@ -345,21 +329,10 @@ void hosted_job_end(struct hosted_job *j)
     DEBUG_ASSERT(hosted_job_is_sound(j));
 }
 
-void hosted_job_free(struct hosted_job *j)
+void hosted_job_release(struct hosted_job *j)
 {
-    if (j == NULL)
-        return;
-    hosted_job_end(j);
-    if (j->opened) {
-        worker_free(&j->worker);
-        flight_file_unmap(j->flight);
-    }
-    standin_free(j->standin);
-    readers_deinit(&j->readers);
-    plan_free(j->plan);
-    heap_free(j->file);
-    heap_free(j->db);
-    heap_free(j);
+    if (j != NULL)
+        http_job_release(&j->http);
 }
 
 // --- status ---

@@ -8,7 +8,7 @@
 //   hosted_job_check    whether it may start on what is there, with nothing touched either
 //   hosted_job_start    opens the database, starts the worker
 //   hosted_job_end      ends the worker, closes ports and database; queries are still answered
-//   hosted_job_free
+//   hosted_job_release  frees it, unless a request still holds it
 //
 // A job that cannot be loaded or started keeps its place: hosted_job_failed remembers why, and its
 // status says so.
@@ -22,9 +22,10 @@
 #include "scripts/script.h"
 
 struct hosted_job {
-    char *file;        // path of the job's Lua file
-    char *db;          // path of the job's database
-    struct plan *plan; // NULL while the job is not loaded
+    char *file;             // path of the job's Lua file
+    char *db;               // path of the job's database
+    struct plan *plan;      // NULL while the job is not loaded
+    atomic_int *plan_users; // how many hosted jobs share `plan`
     struct store *store;
     struct ports *ports; // NULL unless the job is started
     struct source *sources;
@@ -35,7 +36,7 @@ struct hosted_job {
     char why[ERR_TEXT_MAX];  // why the job is not running; empty while it runs
     bool passing;            // the reason in `why` may pass, so the start is tried again
     char note[ERR_TEXT_MAX]; // why the last reload failed; empty if none did
-    struct http_job http;
+    struct http_job http;    // its count of holds is the count for the whole job
     struct readers readers;
     struct standin *standin; // answers until this version has caught up; NULL: nobody does
 };
@@ -46,6 +47,8 @@ struct job_host {
     struct home *home;
     pthread_mutex_t *gate; // see `gate` in struct job_config
     bool from_now, drop;   // how far a changed job may go: see struct jobfile_options
+    void (*committed)(void *listener, const char *job); // see worker_init
+    void *listener;
 };
 
 struct hosted_job *hosted_job_new(const char *file);
@@ -53,22 +56,24 @@ int hosted_job_load(struct hosted_job *j, const struct script_options *o,
                     struct err *e) LEAT_CHECKED;
 int hosted_job_check(struct hosted_job *j, const struct job_host *host, struct err *e) LEAT_CHECKED;
 int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct err *e) LEAT_CHECKED;
-// Gives `j`, which has no plan, the plan of the ended job `old`. They share it until one of them
-// disowns it, which that one must do before it is freed; its queries may not be run after that.
+// Gives `j`, which has no plan, the plan of the ended job `old`. The last of them frees it.
 void hosted_job_adopt(struct hosted_job *j, const struct hosted_job *old);
-void hosted_job_disown(struct hosted_job *old);
 void hosted_job_failed(struct hosted_job *j, const struct err *e);
 // What answers the job's queries: the job itself, or the version before it.
 struct http_job *hosted_job_face(struct hosted_job *j);
 // Whether a version that is being built has read what the one before it had, or all there is.
 bool hosted_job_caught_up(struct hosted_job *j);
-// Frees the stand-in, so that the job answers for itself. Call it when no route leads to the
+// Releases the stand-in, so that the job answers for itself. Call it when no route leads to the
 // stand-in any more.
 void hosted_job_answers(struct hosted_job *j, const char *data_dir);
 // Whether what keeps a job from being started may pass by itself.
 bool hosted_job_passing(int rc);
 void hosted_job_end(struct hosted_job *j);
-void hosted_job_free(struct hosted_job *j); // ends it first; NULL is fine
+// The last release frees the job, which must have been ended by then. NULL is fine.
+void hosted_job_release(struct hosted_job *j);
+// worker_ask for any thread that holds the job. LEAT_ECLOSED if the job is not running.
+int hosted_job_ask(struct hosted_job *j, int (*f)(struct job *job, void *arg, struct err *e),
+                   void *arg, struct err *e) LEAT_CHECKED;
 
 // The job's name, or its file when it is not loaded.
 const char *hosted_job_name(const struct hosted_job *j);

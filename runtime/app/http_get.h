@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// One blocking GET or POST over loopback, for commands that ask a running server. Not a general
+// Blocking requests, for commands that ask a running server. Not a general
 // HTTP client.
 #ifndef LEAT_APP_HTTP_GET_H
 #define LEAT_APP_HTTP_GET_H
@@ -14,12 +14,32 @@
 int http_get(const char *authority, const char *path, int64_t ms, int *status, struct buf *body,
              struct err *e) LEAT_CHECKED;
 
-// Where http_post sends a request, with the server's token (admin.h), and how long it waits.
 struct http_ask {
-    const char *authority, *path, *token;
-    int64_t ms;
+    const char *authority, *path;
+    const char *verb;  // NULL: GET
+    const char *token; // the server's token (admin.h); may be NULL
+    int64_t ms;        // how long the server may be silent; a stream speaks every 15 s
 };
-int http_post(const struct http_ask *how, struct bytes json, int *status, struct buf *body,
-              struct err *e) LEAT_CHECKED;
+
+// Sends `json`, which may be empty, and appends the body of the answer. A status of 400 or more is
+// an error with the server's sentence: LEAT_ENOTFOUND for 404, LEAT_EEXISTS for 409, else
+// LEAT_EINVAL.
+int http_ask(const struct http_ask *how, struct bytes json, struct buf *body,
+             struct err *e) LEAT_CHECKED;
+
+struct http_event {
+    const char *name, *id;
+    struct bytes data;
+};
+
+// Reads a stream and calls `on` for each event, `end` included, until that returns false. Fails as
+// http_ask does, with LEAT_ECLOSED if the stream breaks off before `end`, and with LEAT_ECANCELED
+// if a signal interrupts it.
+int http_follow(const struct http_ask *how, struct bytes json,
+                bool (*on)(void *arg, const struct http_event *event), void *arg,
+                struct err *e) LEAT_CHECKED;
+
+// Appends text as a segment of a path or as the value of a parameter.
+void http_escape(struct bytes text, struct buf *out);
 
 #endif

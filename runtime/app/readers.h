@@ -9,7 +9,7 @@
 
 #include "runtime/engine/query.h"
 
-enum { READERS_IDLE_MAX = 4 };
+enum { READERS_IDLE_MAX = 12 };
 
 struct readers {
     const struct plan *plan; // the job's plan; NULL: each reader loads the one in the file

@@ -6,10 +6,22 @@
 #include <unistd.h>
 
 #include "runtime/app/admin.h"
+#include "runtime/app/api/routes.h"
 #include "runtime/app/job_params.h"
-#include "runtime/app/metrics.h"
 #include "runtime/base/address.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/list.h"
+#include "runtime/http/sessions.h"
+
+// A function that waits for the main thread.
+struct errand {
+    struct link link;
+    int (*f)(struct server *s, void *arg, struct err *e);
+    void *arg;
+    struct err *e;
+    int rc;
+    bool done;
+};
 
 struct server {
     struct server_config config;
@@ -18,14 +30,19 @@ struct server {
     pthread_rwlock_t lock; // guards `jobs`: the main thread writes, other threads read
     struct hosted_job **jobs;
     size_t n_jobs;
-    _Atomic int http_port; // the bound port, or 0 before; HTTP's threads read it
     int64_t started_ms;
     pthread_mutex_t gate; // shared by jobs that suspect a record (engine/suspect.c)
-    char token[ADMIN_TOKEN_SIZE];
+    char token[SECRET_SIZE];
     bool admin;       // this server has written admin.json
     bool ready;       // this server has written the ready file
     bool following;   // no job may start
     size_t looked_at; // the job that server_look tried last
+    void **parts;     // the states of api_parts
+    size_t n_parts;
+    pthread_mutex_t mail; // guards the fields below, and is held while parts are told of a commit
+    pthread_cond_t errand_done;
+    struct link errands;
+    bool stopping;
 };
 
 // Each job file has its place. A job either has its database open and its routes in place, or has
@@ -42,6 +59,82 @@ static bool server_is_sound(const struct server *s)
     return s->n_jobs == s->config.n_jobs;
 }
 
+// --- parts and errands ---
+
+static int start_parts(struct server *s, struct err *e)
+{
+    size_t n = 0;
+
+    (void)e;
+    while (api_parts[n] != NULL)
+        n++;
+    s->parts = heap_zalloc((n + 1) * sizeof *s->parts);
+    for (; s->n_parts < n; s->n_parts++)
+        s->parts[s->n_parts] = api_parts[s->n_parts]->start(s);
+    return 0;
+}
+
+void *server_part(struct server *s, const struct server_part *part)
+{
+    size_t i = 0;
+
+    while (i < s->n_parts && api_parts[i] != part)
+        i++;
+    ASSERT(i < s->n_parts);
+    return s->parts[i];
+}
+
+static void on_committed(void *listener, const char *job)
+{
+    struct server *s = listener;
+
+    http_job_moved(s->http, job);
+    pthread_mutex_lock(&s->mail);
+    for (size_t i = 0; i < s->n_parts && !s->stopping; i++)
+        if (api_parts[i]->committed != NULL)
+            api_parts[i]->committed(s->parts[i], job);
+    pthread_mutex_unlock(&s->mail);
+}
+
+static void tell_replaced(struct server *s, const char *job)
+{
+    for (size_t i = 0; i < s->n_parts; i++)
+        if (api_parts[i]->replaced != NULL)
+            api_parts[i]->replaced(s->parts[i], job);
+}
+
+int server_on_main(struct server *s, int (*f)(struct server *s, void *arg, struct err *e),
+                   void *arg, struct err *e)
+{
+    struct errand errand = {.f = f, .arg = arg, .e = e};
+
+    pthread_mutex_lock(&s->mail);
+    list_push(&s->errands, &errand.link);
+    while (!errand.done && !s->stopping)
+        pthread_cond_wait(&s->errand_done, &s->mail);
+    list_remove(&errand.link);
+    pthread_mutex_unlock(&s->mail);
+    return errand.done ? errand.rc : err_set(e, LEAT_ECLOSED, "the server is stopping");
+}
+
+// Errands that come meanwhile wait for the next tick, so that signals are obeyed in between.
+static void run_errands(struct server *s)
+{
+    struct link ready, *l;
+
+    pthread_mutex_lock(&s->mail);
+    list_take(&s->errands, &ready);
+    while ((l = list_pop(&ready)) != NULL) {
+        struct errand *errand = container_of(l, struct errand, link);
+        pthread_mutex_unlock(&s->mail);
+        errand->rc = errand->f(s, errand->arg, errand->e);
+        pthread_mutex_lock(&s->mail);
+        errand->done = true;
+        pthread_cond_broadcast(&s->errand_done);
+    }
+    pthread_mutex_unlock(&s->mail);
+}
+
 // --- start, step by step ---
 
 static struct job_host host_of(struct server *s)
@@ -50,7 +143,9 @@ static struct job_host host_of(struct server *s)
                              .home = s->home,
                              .gate = &s->gate,
                              .from_now = s->config.from_now,
-                             .drop = s->config.drop};
+                             .drop = s->config.drop,
+                             .committed = on_committed,
+                             .listener = s};
 }
 
 // Another job of that name would use the same files; of one outbox, it would take the rows away.
@@ -121,59 +216,6 @@ static int start_jobs(struct server *s, struct err *e)
     return 0;
 }
 
-static void on_status(void *arg, struct buf *json)
-{
-    struct server *s = arg;
-
-    buf_printf(json, "{\"version\":\"%s\",\"kafka\":", LEAT_VERSION);
-    json_write_text(bytes_str(s->home->address), json);
-    buf_printf(json, ",\"http\":\"%s\",\"uptime_ms\":%lld",
-               address_text(s->config.http_host, server_http_port(s)).text,
-               (long long)(clock_mono_ms(clock_system()) - s->started_ms));
-    s->home->ops->status(s->home, json);
-    buf_append_str(json, ",\"jobs\":[");
-    pthread_rwlock_rdlock(&s->lock);
-    for (size_t i = 0; i < s->n_jobs; i++) {
-        buf_append_str(json, i ? ",\n " : "\n ");
-        hosted_job_status(s->jobs[i], json);
-    }
-    pthread_rwlock_unlock(&s->lock);
-    buf_append_str(json, "]}\n");
-}
-
-static void on_metrics(void *arg, struct buf *text)
-{
-    struct server *s = arg;
-
-    s->home->ops->metrics(s->home, text);
-    pthread_rwlock_rdlock(&s->lock);
-    metrics_write(s->jobs, s->n_jobs, text);
-    pthread_rwlock_unlock(&s->lock);
-}
-
-// Lists what has stopped. The server itself is well when it can answer: ending it would take the
-// broker from everybody because one job has a mistake.
-static bool on_healthy(void *arg, struct buf *why)
-{
-    struct server *s = arg;
-    struct job_status status;
-    bool healthy = true;
-
-    pthread_rwlock_rdlock(&s->lock);
-    for (size_t i = 0; i < s->n_jobs; i++) {
-        hosted_job_read(s->jobs[i], &status);
-        if (status.state == JOB_STOPPED)
-            buf_printf(why, "job %s has stopped: %s\n", hosted_job_name(s->jobs[i]), status.why);
-        else if (hosted_job_cannot_publish(&status))
-            buf_printf(why, "job %s cannot publish: %s\n", hosted_job_name(s->jobs[i]), status.why);
-        else
-            continue;
-        healthy = false;
-    }
-    pthread_rwlock_unlock(&s->lock);
-    return healthy;
-}
-
 // A job whose queries cannot be reached would look as if it ran.
 static void add_routes(struct server *s, struct hosted_job *j)
 {
@@ -181,7 +223,8 @@ static void add_routes(struct server *s, struct hosted_job *j)
 
     if (j->why[0] != 0)
         return;
-    if (http_add_job(s->http, hosted_job_face(j), &e) == 0) {
+    if (http_check_job(s->http, hosted_job_face(j), NULL, &e) == 0) {
+        http_replace_job(s->http, NULL, hosted_job_face(j));
         j->routed = true;
         return;
     }
@@ -189,25 +232,25 @@ static void add_routes(struct server *s, struct hosted_job *j)
     hosted_job_failed(j, &e);
 }
 
-static int open_http(struct server *s, struct err *e)
+static struct http_server *make_http(struct server *s)
 {
     struct http_config h = {.host = s->config.http_host,
                             .port = s->config.http_port,
                             .hosts = s->config.http_hosts,
                             .n_hosts = s->config.n_http_hosts,
                             .token = s->token,
-                            .status = on_status,
-                            .metrics = on_metrics,
-                            .healthy = on_healthy,
-                            .arg = s};
-    int rc = http_start(&s->http, &h, e);
+                            .routes = api_routes,
+                            .no_console = s->config.no_console,
+                            .app = s};
 
-    if (rc != 0)
-        return rc;
-    s->http_port = http_port(s->http);
+    return http_new(&h);
+}
+
+static int open_http(struct server *s, struct err *e)
+{
     for (size_t i = 0; i < s->n_jobs; i++)
         add_routes(s, s->jobs[i]);
-    return 0;
+    return http_start(s->http, e);
 }
 
 static int write_admin(struct server *s, struct err *e)
@@ -257,15 +300,19 @@ int server_start(struct server **out, const struct server_config *c, struct err 
 {
     // The ready file of a server that runs is behind the lock of its folder.
     static int (*const steps[])(struct server *, struct err *) = {
-        load_jobs,  open_home, remove_ready_file, start_home,
+        load_jobs,  open_home, remove_ready_file, start_home,      start_parts,
         start_jobs, open_http, write_admin,       write_ready_file};
     struct server *s = heap_zalloc(sizeof *s);
     int rc = 0;
 
     s->config = *c;
-    admin_make_token(s->token);
+    secret_make(s->token);
     pthread_rwlock_init(&s->lock, NULL);
     pthread_mutex_init(&s->gate, NULL);
+    pthread_mutex_init(&s->mail, NULL);
+    pthread_cond_init(&s->errand_done, NULL);
+    list_init(&s->errands);
+    s->http = make_http(s);
     s->started_ms = clock_mono_ms(clock_system());
     for (size_t i = 0; i < ARRAY_LEN(steps) && rc == 0; i++)
         rc = steps[i](s, e);
@@ -278,6 +325,12 @@ int server_start(struct server **out, const struct server_config *c, struct err 
     return 0;
 }
 
+static void discard(struct hosted_job *j)
+{
+    hosted_job_end(j);
+    hosted_job_release(j);
+}
+
 void server_stop(struct server *s)
 {
     if (s == NULL)
@@ -286,16 +339,24 @@ void server_stop(struct server *s)
         (void)remove_ready_file(s, NULL);
     if (s->admin)
         admin_remove(s->config.data_dir);
-    for (size_t i = 0; i < s->n_jobs; i++)
-        if (s->jobs[i]->routed)
-            http_remove_job(s->http, hosted_job_face(s->jobs[i]));
+    pthread_mutex_lock(&s->mail);
+    s->stopping = true;
+    pthread_cond_broadcast(&s->errand_done);
+    pthread_mutex_unlock(&s->mail);
     http_stop(s->http);
+    for (size_t i = s->n_parts; i-- > 0;)
+        if (api_parts[i]->stop != NULL)
+            api_parts[i]->stop(s->parts[i]);
     for (size_t i = 0; i < s->n_jobs; i++)
-        hosted_job_free(s->jobs[i]);
+        discard(s->jobs[i]);
+    http_free(s->http);
     if (s->home != NULL)
         s->home->ops->free(s->home);
     pthread_rwlock_destroy(&s->lock);
     pthread_mutex_destroy(&s->gate);
+    pthread_mutex_destroy(&s->mail);
+    pthread_cond_destroy(&s->errand_done);
+    heap_free(s->parts);
     heap_free(s->jobs);
     heap_free(s);
 }
@@ -325,6 +386,10 @@ static void take_place(struct server *s, size_t i, struct hosted_job *j)
     http_replace_job(s->http, hosted_job_face(old), hosted_job_face(j));
     j->routed = true;
     s->jobs[i] = j;
+    if (strcmp(hosted_job_name(old), hosted_job_name(j)) != 0)
+        tell_replaced(s, hosted_job_name(old));
+    tell_replaced(s, hosted_job_name(j));
+    hosted_job_release(old);
 }
 
 // What ran before `j` could not start, once more. It has its plan from the old one.
@@ -334,7 +399,7 @@ static void run_again(struct server *s, size_t i, const struct job_host *host)
     struct err e = {0};
 
     if (old->plan == NULL) {
-        hosted_job_free(again);
+        discard(again);
         return;
     }
     hosted_job_adopt(again, old);
@@ -343,8 +408,6 @@ static void run_again(struct server *s, size_t i, const struct job_host *host)
         hosted_job_failed(again, &e);
     }
     take_place(s, i, again);
-    hosted_job_disown(old);
-    hosted_job_free(old);
 }
 
 static int change_over(struct server *s, size_t i, struct hosted_job *j, struct err *e)
@@ -356,12 +419,11 @@ static int change_over(struct server *s, size_t i, struct hosted_job *j, struct 
     hosted_job_end(old);
     rc = hosted_job_start(j, &host, e);
     if (rc != 0) {
-        hosted_job_free(j);
+        discard(j);
         run_again(s, i, &host);
         return rc;
     }
     take_place(s, i, j);
-    hosted_job_free(old);
     return 0;
 }
 
@@ -375,7 +437,7 @@ int server_reload(struct server *s, size_t i, struct err *e)
         rc = change_over(s, i, j, e);
         pthread_rwlock_unlock(&s->lock);
     } else {
-        hosted_job_free(j);
+        discard(j);
     }
     if (rc != 0) {
         pthread_rwlock_wrlock(&s->lock);
@@ -402,11 +464,8 @@ static void start_again(struct server *s, size_t i)
     pthread_rwlock_wrlock(&s->lock);
     if (rc == 0) {
         take_place(s, i, again);
-        hosted_job_disown(old);
-        hosted_job_free(old);
     } else {
-        hosted_job_disown(again);
-        hosted_job_free(again);
+        discard(again);
         if (!hosted_job_passing(rc))
             hosted_job_failed(old, &e);
     }
@@ -420,15 +479,20 @@ static void change_answers(struct server *s, struct hosted_job *j)
     pthread_rwlock_wrlock(&s->lock);
     http_replace_job(s->http, hosted_job_face(j), &j->http);
     hosted_job_answers(j, s->config.data_dir);
+    tell_replaced(s, hosted_job_name(j));
     pthread_rwlock_unlock(&s->lock);
     DEBUG_ASSERT(server_is_sound(s));
 }
 
-void server_look_at_versions(struct server *s)
+void server_tick(struct server *s)
 {
     for (size_t i = 0; i < s->n_jobs; i++)
         if (s->jobs[i]->standin != NULL && hosted_job_caught_up(s->jobs[i]))
             change_answers(s, s->jobs[i]);
+    run_errands(s);
+    for (size_t i = 0; i < s->n_parts; i++)
+        if (api_parts[i]->tick != NULL)
+            api_parts[i]->tick(s->parts[i]);
 }
 
 void server_look(struct server *s)
@@ -456,7 +520,9 @@ static void rest_jobs(struct server *s)
         hosted_job_end(j);
         snprintf(j->why, sizeof j->why, "another node leads");
         j->passing = true;
+        hosted_job_face(j)->halted = true;
     }
+    http_job_moved(s->http, NULL);
     pthread_rwlock_unlock(&s->lock);
     DEBUG_ASSERT(server_is_sound(s));
 }
@@ -486,7 +552,7 @@ int server_lead(struct server *s, int32_t epoch, struct err *e)
 
 int server_http_port(const struct server *s)
 {
-    return s->http_port;
+    return http_port(s->http);
 }
 
 struct home *server_home(struct server *s)
@@ -498,4 +564,45 @@ size_t server_jobs(const struct server *s, struct hosted_job ***jobs)
 {
     *jobs = s->jobs;
     return s->n_jobs;
+}
+
+const struct server_config *server_settings(const struct server *s)
+{
+    return &s->config;
+}
+
+struct http_server *server_http(struct server *s)
+{
+    return s->http;
+}
+
+int64_t server_uptime_ms(const struct server *s)
+{
+    return clock_mono_ms(clock_system()) - s->started_ms;
+}
+
+size_t server_jobs_lock(struct server *s, struct hosted_job ***jobs)
+{
+    pthread_rwlock_rdlock(&s->lock);
+    return server_jobs(s, jobs);
+}
+
+void server_jobs_unlock(struct server *s)
+{
+    pthread_rwlock_unlock(&s->lock);
+}
+
+// Of two files with one name, the one that has been started is meant.
+struct hosted_job *server_job(struct server *s, const char *name)
+{
+    struct hosted_job *j = NULL;
+
+    pthread_rwlock_rdlock(&s->lock);
+    for (size_t i = 0; i < s->n_jobs; i++)
+        if (strcmp(hosted_job_name(s->jobs[i]), name) == 0 && (j == NULL || s->jobs[i]->routed))
+            j = s->jobs[i];
+    if (j != NULL)
+        http_job_hold(&j->http);
+    pthread_rwlock_unlock(&s->lock);
+    return j;
 }

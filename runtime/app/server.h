@@ -37,6 +37,7 @@ struct server_config {
     int http_port;
     const char *const *http_hosts; // names allowed in Host
     size_t n_http_hosts;
+    bool no_console; // the web page is turned off
     bool auto_create;
     bool durable;
     int32_t default_partitions;
@@ -78,8 +79,45 @@ int server_lead(struct server *s, int32_t epoch, struct err *e) LEAT_CHECKED;
 // disk. The thread that started the server calls it now and then. Each call tries one job, since it
 // may wait for a lock.
 void server_look(struct server *s);
-// Lets new versions that have caught up answer queries. The thread that started the server calls it
-// several times a second.
-void server_look_at_versions(struct server *s);
+// Lets new versions that have caught up answer queries, runs what server_on_main has queued, and
+// ticks the parts. The thread that started the server calls it several times a second.
+void server_tick(struct server *s);
+
+// --- for any thread ---
+
+const struct server_config *server_settings(const struct server *s);
+struct http_server *server_http(struct server *s);
+int64_t server_uptime_ms(const struct server *s);
+
+// Gives the list of jobs, and keeps all jobs from being started, ended or replaced until
+// server_jobs_unlock. Other threads than the main one need this lock for hosted_job_read and
+// hosted_job_status, and for the fields why, note, standin, ports and worker.job. Hold it briefly.
+size_t server_jobs_lock(struct server *s, struct hosted_job ***jobs);
+void server_jobs_unlock(struct server *s);
+// Holds the job with that hosted_job_name until hosted_job_release; NULL if there is none. Its
+// file, db, plan and readers, and hosted_job_ask, can be used without a lock, even after a reload
+// has replaced it. `plan` and `db` are NULL if it never got that far.
+struct hosted_job *server_job(struct server *s, const char *name);
+
+// Runs `f` in the next server_tick and returns its result. LEAT_ECLOSED: the server is stopping.
+int server_on_main(struct server *s, int (*f)(struct server *s, void *arg, struct err *e),
+                   void *arg, struct err *e) LEAT_CHECKED;
+
+// Something that lives as long as the server, listed in api/routes.c. All but `start` may be NULL.
+struct server_part {
+    // Returns the part's state. The home has started by then; jobs and HTTP have not.
+    void *(*start)(struct server *s);
+    void (*tick)(void *state); // on the main thread, several times a second
+    // Called on the job's thread after each of its commits. It must only take note.
+    void (*committed)(void *state, const char *job);
+    // Called on the main thread, with the jobs locked, when another plan or version answers for
+    // that name, or none does any more. It must only take note.
+    void (*replaced)(void *state, const char *job);
+    // Frees the state. No handler or other hook runs any more; jobs and home are still there.
+    void (*stop)(void *state);
+};
+
+// The state of a part.
+void *server_part(struct server *s, const struct server_part *part);
 
 #endif

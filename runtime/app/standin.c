@@ -19,14 +19,16 @@ static void give_back(struct http_job *h, struct query_reader *r)
     readers_give_back(&of_http(h)->readers, r);
 }
 
-static bool wait_commit(struct http_job *h, int64_t ms)
+static void destroy(struct http_job *h)
 {
-    return of_http(h)->built->wait_commit(of_http(h)->built, ms);
-}
+    struct standin *s = of_http(h);
 
-static void decide(struct http_job *h, struct bytes body, struct http_answer *out)
-{
-    of_http(h)->built->decide(of_http(h)->built, body, out);
+    readers_deinit(&s->readers);
+    if (s->first != NULL)
+        s->first->ops->close(s->first);
+    buf_deinit(&s->position);
+    heap_free(s->db);
+    heap_free(s);
 }
 
 // Each answer says what it reflects.
@@ -45,30 +47,30 @@ static int read_position(struct standin *s, struct err *e)
     return rc;
 }
 
-int standin_new(struct standin **out, int version, char *db, struct http_job *built, struct err *e)
+int standin_new(struct standin **out, int version, char *db, struct err *e)
 {
     struct standin *s = heap_zalloc(sizeof *s);
     const struct plan *p;
     int rc;
 
-    *s = (struct standin){.built = built, .version = version, .db = db};
+    *s = (struct standin){.version = version, .db = db};
     rc = jobfile_reader(&s->first, NULL, db, e);
     if (rc == 0)
         rc = read_position(s, e);
     readers_init(&s->readers, NULL, db);
     if (rc != 0) {
-        standin_free(s);
+        destroy(&s->http);
         return rc;
     }
     p = s->first->ops->plan(s->first);
-    s->http = (struct http_job){.name = built->name,
+    s->http = (struct http_job){.name = p->job,
                                 .version = version,
                                 .queries = p->queries,
                                 .n_queries = p->n_queries,
                                 .borrow = borrow,
                                 .give_back = give_back,
-                                .decide = decide,
-                                .wait_commit = wait_commit};
+                                .holds = 1,
+                                .destroy = destroy};
     *out = s;
     return 0;
 }
@@ -87,16 +89,4 @@ bool standin_reached(struct standin *s, const struct plan *p, struct query_reade
         left = end != NULL ? bytes_of(end + 1, left.n - one.n - 1) : BYTES_NULL;
     }
     return true;
-}
-
-void standin_free(struct standin *s)
-{
-    if (s == NULL)
-        return;
-    readers_deinit(&s->readers);
-    if (s->first != NULL)
-        s->first->ops->close(s->first);
-    buf_deinit(&s->position);
-    heap_free(s->db);
-    heap_free(s);
 }

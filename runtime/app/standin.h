@@ -14,9 +14,6 @@
 
 struct standin {
     struct http_job http;
-    // The version that is being built. Only that one runs, so the stand-in passes on to it the
-    // waits for a commit and the decisions about parked records.
-    struct http_job *built;
     int version;
     char *db;
     struct query_reader *first; // owns the plan that stands in the file
@@ -24,13 +21,11 @@ struct standin {
     struct readers readers;
 };
 
-// Makes a stand-in: `version` answers from the file `db` in place of `built`. Takes `db`. Fails if
-// the file cannot be read.
-int standin_new(struct standin **out, int version, char *db, struct http_job *built,
-                struct err *e) LEAT_CHECKED;
+// Makes a stand-in: `version` answers from the file `db` until `http` is released. Takes `db`.
+// Fails if the file cannot be read.
+int standin_new(struct standin **out, int version, char *db, struct err *e) LEAT_CHECKED;
 // Whether `r`, a reader of a job with plan `p`, reflects all that the stand-in's file does, of the
 // topics that both read.
 bool standin_reached(struct standin *s, const struct plan *p, struct query_reader *r);
-void standin_free(struct standin *s); // NULL is fine
 
 #endif

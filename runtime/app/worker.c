@@ -45,14 +45,6 @@ static bool worker_sleep(struct worker *w, int64_t ms)
     return go_on;
 }
 
-static void worker_told(struct worker *w)
-{
-    pthread_mutex_lock(&w->lock);
-    w->commits++;
-    pthread_cond_broadcast(&w->committed);
-    pthread_mutex_unlock(&w->lock);
-}
-
 static bool is_final(int refusal)
 {
     return refusal != 0 && refusal != LEAT_EAGAIN && !class_is_passing(refusal);
@@ -90,7 +82,7 @@ static int64_t worker_turn(struct worker *w)
     }
     w->said = false;
     if (turn.worked)
-        worker_told(w);
+        w->committed(w->listener, w->config.plan->job);
     return turn.worked ? 0 : turn.wait_ms;
 }
 
@@ -178,16 +170,16 @@ static void *worker_run(void *arg)
     return NULL;
 }
 
-void worker_init(struct worker *w)
+void worker_init(struct worker *w, void (*committed)(void *listener, const char *job),
+                 void *listener)
 {
     pthread_condattr_t attr;
 
-    *w = (struct worker){0};
+    *w = (struct worker){.committed = committed, .listener = listener};
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
     pthread_mutex_init(&w->lock, NULL);
     pthread_cond_init(&w->wake, &attr);
-    pthread_cond_init(&w->committed, &attr);
     pthread_cond_init(&w->answered, &attr);
     pthread_condattr_destroy(&attr);
 }
@@ -212,7 +204,6 @@ void worker_end(struct worker *w)
     pthread_mutex_lock(&w->lock);
     w->stopping = true;
     pthread_cond_signal(&w->wake);
-    pthread_cond_broadcast(&w->committed);
     pthread_mutex_unlock(&w->lock);
     if (w->started)
         pthread_join(w->thread, NULL);
@@ -227,26 +218,8 @@ void worker_free(struct worker *w)
 {
     ASSERT(w->ended && w->question == NULL && w->job == NULL);
     pthread_cond_destroy(&w->wake);
-    pthread_cond_destroy(&w->committed);
     pthread_cond_destroy(&w->answered);
     pthread_mutex_destroy(&w->lock);
-}
-
-bool worker_wait_commit(struct worker *w, int64_t ms)
-{
-    struct timespec until;
-    int64_t seen;
-    bool goes_on;
-
-    deadline_in(ms, &until);
-    pthread_mutex_lock(&w->lock);
-    seen = w->commits;
-    while (w->commits == seen && !w->stopping &&
-           pthread_cond_timedwait(&w->committed, &w->lock, &until) == 0)
-        continue;
-    goes_on = !w->stopping;
-    pthread_mutex_unlock(&w->lock);
-    return goes_on;
 }
 
 void worker_status(struct worker *w, struct job_status *out)

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The thread of one job: turn after turn of runtime/engine/job.h, asleep in between until a source
-// moved or the turn's time is up. Everything else asks it through atomics and two conditions:
-// `wake` (there may be work) and `committed` (a step went in).
+// moved or the turn's time is up.
 //
 //   starting ──job_open──► running ──job_turn fails──► stopped
 //                             │    ◄──a person's decision──┤
@@ -21,11 +20,12 @@ struct worker {
     struct job_config config;
     struct ports *ports;
     struct err refusal; // written under lock: why the ports do not admit the job; code 0: they do
+    void (*committed)(void *listener, const char *job);
+    void *listener;
     pthread_t thread;
     pthread_mutex_t lock;
-    pthread_cond_t wake, committed;
+    pthread_cond_t wake;
     bool woken, stopping, started; // under lock
-    int64_t commits;               // under lock: counts turns that worked
     pthread_cond_t answered;
     struct worker_question *question; // under lock: the pending worker_ask, or NULL
     bool ended;                       // under lock: the thread takes no more questions
@@ -33,7 +33,9 @@ struct worker {
     struct job *job;
 };
 
-void worker_init(struct worker *w);
+// `committed` is called on the worker's thread after each turn that worked.
+void worker_init(struct worker *w, void (*committed)(void *listener, const char *job),
+                 void *listener);
 // Has the job turned soon. Any thread may call it, from worker_init until worker_free.
 void worker_wake(void *worker);
 // Opens the job on the caller's thread (so that errors are the caller's) and starts its thread.
@@ -48,8 +50,6 @@ void worker_free(struct worker *w);
 // stopped, and returns what it returned. LEAT_ECLOSED: the worker has ended.
 int worker_ask(struct worker *w, int (*f)(struct job *j, void *arg, struct err *e), void *arg,
                struct err *e) LEAT_CHECKED;
-// Called from any thread. Waits for the next step, at most `ms`. False if the worker has ended.
-bool worker_wait_commit(struct worker *w, int64_t ms);
 // The status of the job, for any thread, between a good start and worker_end.
 void worker_status(struct worker *w, struct job_status *out);
 

@@ -16,6 +16,7 @@ struct query_request {
     const struct bytes *names;      // parameters as text from URL or command line
     const struct bytes *texts;
     size_t n_params;
+    bool only_columns;          // nothing is run: the answer has names and, where known, types
     int64_t deadline_ms;        // how long the statement may run; 0: QUERY_MS_MAX
     size_t rows_max, bytes_max; // 0: the limits
 };

@@ -1,10 +1,19 @@
 leat_layer(http
     SOURCES
+        access.c
         answer.c
-        change.c
+        call.c
+        dispatch.c
+        figures.c
+        job.c
+        openapi.c
         query_route.c
         reply.c
         route.c
+        rows.c
         server.c
+        sessions.c
+        stream.c
+        waits.c
     USES base record engine
     LIBS PkgConfig::MHD)

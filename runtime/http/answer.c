@@ -4,29 +4,107 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "runtime/base/err.h"
-#include "runtime/record/value.h"
+#include "runtime/record/json_put.h"
+
+// The last row stands for every other status.
+static const struct problem_kind {
+    int status;
+    const char *code, *title;
+} kinds[] = {
+    {400, "request", "The request is wrong"},
+    {401, "login", "The right to change things is needed"},
+    {403, "origin", "This is not allowed"},
+    {404, "not-found", "Nothing was found"},
+    {405, "method", "The method is not served here"},
+    {408, "timeout", "It took too long"},
+    {409, "conflict", "This conflicts with what is there"},
+    {413, "too-large", "It is too large"},
+    {415, "content-type", "The Content-Type is not accepted"},
+    {421, "host", "The Host is not known"},
+    {501, "unsupported", "This server cannot do that"},
+    {503, "unavailable", "This is not possible now"},
+    {504, "position", "The position has not been reached"},
+    {0, "request", "The request failed"},
+};
 
 void http_answer_deinit(struct http_answer *a)
 {
     buf_deinit(&a->body);
-    buf_deinit(&a->position);
-    buf_deinit(&a->remark);
-    buf_deinit(&a->job);
+    buf_deinit(&a->headers);
 }
 
-void http_answer_error(struct http_answer *a, int status, const char *fmt, ...)
+void http_answer_header(struct http_answer *a, const char *name, const char *fmt, ...)
 {
-    char text[ERR_TEXT_MAX];
+    size_t at;
+    va_list ap;
+
+    buf_append(&a->headers, name, strlen(name) + 1);
+    at = a->headers.n;
+    va_start(ap, fmt);
+    buf_vprintf(&a->headers, fmt, ap);
+    va_end(ap);
+    for (; at < a->headers.n; at++)
+        if (a->headers.p[at] < ' ' || a->headers.p[at] >= 0x7f)
+            a->headers.p[at] = '?';
+    buf_append_byte(&a->headers, 0);
+}
+
+void http_answer_problem(struct http_answer *a, int status, const char *code, const char *fmt, ...)
+{
+    const struct problem_kind *kind = kinds;
+    char text[2 * ERR_TEXT_MAX];
     va_list ap;
 
     va_start(ap, fmt);
     vsnprintf(text, sizeof text, fmt, ap);
     va_end(ap);
+    while (kind->status != 0 && kind->status != status)
+        kind++;
+    if (code == NULL)
+        code = kind->code;
     a->status = status;
-    a->type = "application/json";
+    a->problem = true;
     buf_clear(&a->body);
-    buf_append_str(&a->body, "{\"error\":");
-    json_write_text(bytes_str(text), &a->body);
-    buf_append_str(&a->body, "}\n");
+    json_put_open(&a->body, NULL, '{');
+    json_put_text(&a->body, "error", text);
+    buf_printf(&a->body, ",\"type\":\"/console/help#%s\"", code);
+    json_put_text(&a->body, "title", kind->title);
+    json_put_int(&a->body, "status", status);
+    json_put_text(&a->body, "code", code);
+    json_put_text(&a->body, "detail", text);
+}
+
+static int status_of(int code)
+{
+    switch (code) {
+    case LEAT_EINVAL:
+    case LEAT_EUSAGE:
+    case LEAT_ERANGE:
+    case LEAT_ESQL:
+    case LEAT_ELOAD:
+    case LEAT_EDECODE:
+    case LEAT_ESCHEMA:
+    case LEAT_ENUMBER:
+    case LEAT_ETYPE:
+    case LEAT_ETIME:
+    case LEAT_EKEY:
+        return 400;
+    case LEAT_ENOTFOUND:
+        return 404;
+    case LEAT_ETIMEDOUT:
+        return 408;
+    case LEAT_EEXISTS:
+        return 409;
+    case LEAT_ETOOBIG:
+        return 413;
+    case LEAT_EUNSUPPORTED:
+        return 501;
+    default:
+        return 503;
+    }
+}
+
+void http_answer_failed(struct http_answer *a, const struct err *e)
+{
+    http_answer_problem(a, status_of(e->code), e->code == LEAT_ESQL ? "sql" : NULL, "%s", e->text);
 }

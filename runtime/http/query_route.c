@@ -1,110 +1,121 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/http/query_route.h"
 
-#include "runtime/base/limits.h"
+#include "runtime/http/internal.h"
+#include "runtime/http/rows.h"
+#include "runtime/record/json_put.h"
 
-enum { NOT_REACHED = 0, REACHED = 1, WAIT_AGAIN = 2 };
-
-// Polls after each commit until the read model has reached the position.
-static int wait_position(struct http_job *j, struct query_reader *r, const struct http_args *args,
-                         struct err *e)
+void query_route_failed(struct http_call *c, const struct http_job *j, const struct plan_query *q,
+                        const struct err *e)
 {
-    for (;;) {
-        int rc = r->ops->reached(r, args->min_position, e);
-        int64_t left = args->deadline - clock_mono_ms(clock_system());
-        if (rc != 0)
-            return rc;
-        if (left <= 0)
-            return NOT_REACHED;
-        if (atomic_load(&args->waits->changing) > 0)
-            return WAIT_AGAIN;
-        if (!j->wait_commit(j, left < 100 ? left : 100))
-            return err_set(e, LEAT_ESTOPPED, "job %s is being restarted: ask again", j->name);
-    }
-}
-
-// Limits the number of waiting requests. Each holds a connection, and some connections must stay
-// free for other requests, such as /healthz.
-static int wait_in_number(struct http_job *j, struct query_reader *r, const struct http_args *args,
-                          struct err *e)
-{
-    int rc;
-
-    if (atomic_fetch_add(&args->waits->waiting, 1) >= HTTP_WAITS_MAX)
-        rc = err_set(e, LEAT_EBUSY, "%d requests wait for positions already: ask again",
-                     HTTP_WAITS_MAX);
+    if (e->code == LEAT_EINVAL || e->code == LEAT_ENUMBER)
+        http_answer_problem(&c->answer, 400, q != NULL ? "parameter" : NULL, "%s", e->text);
+    else if (e->code == LEAT_ESQL || e->code == LEAT_ETIMEDOUT || e->code == LEAT_ETOOBIG)
+        http_answer_failed(&c->answer, e);
     else
-        rc = wait_position(j, r, args, e);
-    atomic_fetch_sub(&args->waits->waiting, 1);
-    return rc;
+        http_answer_problem(&c->answer, 503, NULL, "%s", e->text);
+    json_put_text(&c->answer.body, "job", j->name);
+    if (q == NULL || j->file == NULL)
+        return;
+    json_put_text(&c->answer.body, "file", j->file);
+    json_put_int(&c->answer.body, "line", q->line);
 }
 
-static int status_of(int code)
+static struct query_reader *borrow(struct http_call *c, struct http_job *j)
 {
-    switch (code) {
-    case LEAT_EINVAL:
-    case LEAT_ESQL:
-    case LEAT_ENUMBER:
-        return 400;
-    case LEAT_ETIMEDOUT:
-        return 408;
-    case LEAT_ETOOBIG:
-        return 413;
-    default:
-        return 503;
-    }
+    struct err e;
+    struct query_reader *r = j->borrow(j, &e);
+
+    if (r == NULL)
+        http_answer_problem(&c->answer, 503, NULL, "%s", e.text);
+    return r;
 }
 
-static int run(struct query_reader *r, const struct plan_query *q, const struct http_args *args,
-               struct http_answer *out, struct err *e)
+bool query_route_reached(struct http_call *c, struct http_job *j)
 {
-    struct query_request request = {
-        .named = q, .names = args->names, .texts = args->texts, .n_params = args->n};
-    struct query_answer answer;
-    struct arena arena;
+    struct query_reader *r;
+    struct err e;
     int rc;
 
-    arena_init(&arena);
-    rc = r->ops->run(r, &request, &arena, &answer, e);
-    if (rc == 0) {
-        buf_append_bytes(&out->position, answer.position);
-        out->truncated = answer.truncated;
-        out->tagged = true;
-        if (answer.remark != NULL)
-            buf_printf(&out->remark, "types may be lost: %s", answer.remark);
-        if (q->one && answer.n_rows == 0)
-            http_answer_error(out, 404, "%s: no row", q->name);
-        else
-            rc = query_answer_json(&answer, q->one, &out->body, e);
+    if (j->version > 0)
+        http_answer_header(&c->answer, "Leat-Job", "%s@%d", j->name, j->version);
+    if (c->min_position.n == 0)
+        return true;
+    r = borrow(c, j);
+    if (r == NULL)
+        return false;
+    rc = r->ops->reached(r, c->min_position, &e);
+    j->give_back(j, r);
+    if (rc == 0 && j->halted)
+        rc = err_set(&e, LEAT_ESTOPPED, "job %s is being restarted: ask again", j->name);
+    if (rc < 0)
+        query_route_failed(c, j, NULL, &e);
+    if (rc == 0)
+        waits_ask(c, j->name);
+    return rc == 1;
+}
+
+void query_route_headers(struct http_call *c, const struct query_answer *rows)
+{
+    if (rows->position.n > 0)
+        http_answer_header(&c->answer, "Leat-Position", "%.*s", BYTES_FMT(rows->position));
+    if (rows->truncated)
+        http_answer_header(&c->answer, "Leat-Truncated", "1");
+    if (rows->remark != NULL)
+        http_answer_header(&c->answer, "Leat-Remark", "types may be lost: %.280s", rows->remark);
+}
+
+static int write_csv(struct http_call *c, const struct query_answer *rows, struct err *e)
+{
+    int rc = 0;
+
+    http_rows_heading(rows->columns, rows->n_columns, &c->answer.body);
+    for (size_t i = 0; i < rows->n_rows * rows->n_columns && rc == 0; i++) {
+        rc = http_rows_cell(&rows->cells[i], &c->arena, &c->answer.body, e);
+        buf_append_byte(&c->answer.body, (i + 1) % rows->n_columns != 0 ? ',' : '\n');
     }
-    arena_deinit(&arena);
     return rc;
 }
 
-bool query_route_answer(struct http_job *j, const struct plan_query *q,
-                        const struct http_args *args, struct http_answer *out)
+static int write_rows(struct http_call *c, struct query_answer *rows, bool one, struct err *e)
 {
-    struct err e = {0};
-    struct query_reader *r = j->borrow(j, &e);
-    int rc = REACHED;
+    struct buf json = BUF_EMPTY;
+    int rc;
 
-    if (r == NULL) {
-        http_answer_error(out, 503, "%s", e.text);
-        return true;
+    if (c->format != HTTP_CSV && c->format != HTTP_NDJSON)
+        return query_answer_json(rows, one, &c->answer.body, e);
+    c->answer.type = http_format_type(c->format);
+    if (one)
+        rows->n_rows = 1;
+    if (c->format == HTTP_CSV)
+        return write_csv(c, rows, e);
+    rc = query_answer_json(rows, false, &json, e);
+    if (rc == 0)
+        rc = http_rows_write(HTTP_NDJSON, buf_bytes(&json), NULL, 0, &c->answer.body, e);
+    buf_deinit(&json);
+    return rc;
+}
+
+void query_route_answer(struct http_call *c, struct http_job *j, const struct query_request *q)
+{
+    struct query_reader *r = borrow(c, j);
+    bool one = q->named != NULL && q->named->one;
+    struct query_answer rows;
+    struct err e;
+    int rc;
+
+    if (r == NULL)
+        return;
+    rc = r->ops->run(r, q, &c->arena, &rows, &e);
+    if (rc == 0) {
+        query_route_headers(c, &rows);
+        c->answer.tagged = true;
+        if (one && rows.n_rows == 0)
+            http_answer_problem(&c->answer, 404, "no-row", "%s: no row", q->named->name);
+        else
+            rc = write_rows(c, &rows, one, &e);
     }
-    if (j->version > 0)
-        buf_printf(&out->job, "%s@%d", j->name, j->version);
-    if (args->min_position.n > 0)
-        rc = wait_in_number(j, r, args, &e);
-    if (rc == NOT_REACHED)
-        http_answer_error(out, 504, "job %s has not reached %.*s within %d ms", j->name,
-                          BYTES_FMT(args->min_position), MIN_POSITION_WAIT_MS);
-    if (rc == REACHED && run(r, q, args, out, &e) < 0)
-        rc = e.code;
-    if (rc < 0)
-        http_answer_error(out, status_of(rc), "%s", e.text);
     j->give_back(j, r);
-    if (rc == WAIT_AGAIN)
-        buf_clear(&out->job);
-    return rc != WAIT_AGAIN;
+    if (rc != 0)
+        query_route_failed(c, j, q->named, &e);
 }

@@ -6,13 +6,13 @@
 // The ETag is made of the body. A client that sends it back in If-None-Match gets 304 and no body
 // as long as the rows are the same, wherever the job is by then; Leat-Position tells that in both
 // cases.
-#include "runtime/http/reply.h"
-
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-enum { TAG_SIZE = 40, REMARK_MAX = 300 };
+#include "runtime/http/internal.h"
+
+enum { TAG_SIZE = 40 };
 
 static void tag_of(struct bytes body, char out[TAG_SIZE])
 {
@@ -28,54 +28,65 @@ static bool has_it(struct MHD_Connection *c, const char *tag)
     return list != NULL && (strcmp(list, "*") == 0 || strstr(list, tag) != NULL);
 }
 
-// Text of others: what is no printable ASCII ends headers or is not allowed in them.
-static void add_text(struct MHD_Response *r, const char *name, const struct buf *text)
+// Named queries and the routes that are older than /v1 keep the type that their clients expect.
+static const char *problem_type(const struct request *r)
 {
-    char clean[REMARK_MAX + 1];
-    size_t n = text->n < REMARK_MAX ? text->n : REMARK_MAX;
+    static const char problem[] = "application/problem+json";
+    const struct http_call *c = &r->call;
+    const char *accept = http_header(c, "Accept");
+    bool versioned = c->route != NULL ? !c->route->unversioned
+                                      : r->figures == NULL && strncmp(c->path, "/v1/", 4) == 0;
 
-    for (size_t i = 0; i < n; i++)
-        clean[i] = text->p[i] >= ' ' && text->p[i] < 0x7f ? (char)text->p[i] : '?';
-    clean[n] = 0;
-    if (n > 0)
-        MHD_add_response_header(r, name, clean);
+    return versioned || (accept != NULL && strstr(accept, problem) != NULL) ? problem
+                                                                            : "application/json";
 }
 
-static void add_headers(struct MHD_Response *r, struct http_answer *a)
+static void add_headers(struct MHD_Response *to, const struct request *r)
 {
-    MHD_add_response_header(r, "X-Content-Type-Options", "nosniff");
-    MHD_add_response_header(r, "Cache-Control", "no-cache");
-    if (a->truncated)
-        MHD_add_response_header(r, "Leat-Truncated", "1");
-    if (a->allow != NULL)
-        MHD_add_response_header(r, "Allow", a->allow);
+    const struct http_answer *a = &r->call.answer;
+
+    if (a->status != MHD_HTTP_NOT_MODIFIED)
+        MHD_add_response_header(to, "Content-Type", a->problem ? problem_type(r) : a->type);
+    MHD_add_response_header(to, "X-Content-Type-Options", "nosniff");
+    MHD_add_response_header(to, "Cache-Control", "no-cache");
     if (a->status == MHD_HTTP_UNAUTHORIZED)
-        MHD_add_response_header(r, "WWW-Authenticate", "Bearer");
-    if (a->position.n > 0)
-        MHD_add_response_header(r, "Leat-Position", buf_cstr(&a->position));
-    add_text(r, "Leat-Job", &a->job);
-    add_text(r, "Leat-Remark", &a->remark);
+        MHD_add_response_header(to, "WWW-Authenticate", "Bearer");
+    if (r->call.route != NULL && r->call.route->console) {
+        MHD_add_response_header(to, "X-Frame-Options", "DENY");
+        MHD_add_response_header(to, "Referrer-Policy", "no-referrer");
+    }
+    if (r->stream != NULL) {
+        MHD_add_response_header(to, "Connection", "close");
+        MHD_add_response_header(to, "X-Accel-Buffering", "no"); // nginx would hold events back
+    }
+    for (size_t at = 0; at < a->headers.n;) {
+        const char *name = (const char *)a->headers.p + at, *value = name + strlen(name) + 1;
+        MHD_add_response_header(to, name, value);
+        at += strlen(name) + strlen(value) + 2;
+    }
 }
 
-enum MHD_Result reply_send(struct MHD_Connection *c, struct http_answer *a)
+void reply_make(struct request *r)
 {
-    bool same;
-    struct MHD_Response *r;
-    char tag[TAG_SIZE] = "";
-    enum MHD_Result ok;
+    struct http_answer *a = &r->call.answer;
+    char tag[TAG_SIZE];
 
-    if (a->tagged)
+    if (a->problem)
+        buf_append_str(&a->body, "}\n");
+    if (a->tagged && r->stream == NULL) {
         tag_of(buf_bytes(&a->body), tag);
-    same = a->tagged && a->status == MHD_HTTP_OK && has_it(c, tag);
-    r = MHD_create_response_from_buffer(same ? 0 : a->body.n, a->body.p, MHD_RESPMEM_MUST_COPY);
-    if (r == NULL)
-        return MHD_NO;
-    if (!same)
-        MHD_add_response_header(r, "Content-Type", a->type);
-    if (a->tagged)
-        MHD_add_response_header(r, "ETag", tag);
-    add_headers(r, a);
-    ok = MHD_queue_response(c, same ? MHD_HTTP_NOT_MODIFIED : (unsigned)a->status, r);
-    MHD_destroy_response(r);
-    return ok;
+        http_answer_header(a, "ETag", "%s", tag);
+        if (a->status == MHD_HTTP_OK && has_it(r->connection, tag)) {
+            a->status = MHD_HTTP_NOT_MODIFIED;
+            buf_clear(&a->body);
+        }
+    }
+    if (r->stream != NULL && !a->problem)
+        r->response = stream_response(r->stream);
+    else // the body lives until the request is completed
+        r->response = MHD_create_response_from_buffer(a->body.n, a->body.p, MHD_RESPMEM_PERSISTENT);
+    if (r->response != NULL)
+        add_headers(r->response, r);
+    figures_count(r);
+    r->state = REQUEST_ANSWERED;
 }

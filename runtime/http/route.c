@@ -60,8 +60,13 @@ bool route_matches(const char *pattern, const char *path, struct route_match *m)
     m->n = 0;
     while (*pattern == '/' && *path == '/') {
         struct bytes want = segment(&pattern), got = segment(&path);
-        if (want.n > 0 && want.p[0] == ':') {
-            if (got.n == 0 || m->n == ROUTE_PARAMS_MAX)
+        bool rest = want.n > 0 && want.p[0] == '*';
+        if (rest) {
+            got = bytes_str((const char *)got.p);
+            path += strlen(path);
+        }
+        if (rest || (want.n > 0 && want.p[0] == ':')) {
+            if ((got.n == 0 && !rest) || m->n == ROUTE_PARAMS_MAX)
                 return false;
             m->params[m->n++] = (struct route_param){bytes_of(want.p + 1, want.n - 1), got};
         } else if (!bytes_eq(want, got)) {

@@ -6,6 +6,7 @@ leat_layer(record
         json.c
         json_doc.c
         json_index.c
+        json_put.c
         json_write.c
         marker.c
         msgpack.c

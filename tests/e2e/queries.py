@@ -122,7 +122,8 @@ class Query(Shop):
 class Http(Shop):
     def error(self, status, message, path, headers=None, method="GET"):
         a = self.server.get(path, headers, method)
-        self.assertEqual((a.status, a.json), (status, {"error": message}))
+        self.assertEqual((a.status, a.headers["Content-Type"], a.json["error"], a.json["detail"]),
+                         (status, "application/json", message, message))
 
     def test_named_query_by_job_and_by_path(self):
         for path in ("/q/shop/by_n?n=4", "/orders/4"):
@@ -189,7 +190,8 @@ class Http(Shop):
 
     def test_other_methods(self):
         for method in ("POST", "PUT", "DELETE"):
-            self.error(405, "only GET and HEAD are served", "/q/shop/by_n", method=method)
+            self.error(405, f"{method} is not served here, only GET, HEAD", "/q/shop/by_n",
+                       method=method)
         self.assertEqual(self.server.get("/status", method="PUT").headers["Allow"], "GET, HEAD")
         self.assertEqual(self.server.get("/q/shop/by_n", method="HEAD").body, "")
 

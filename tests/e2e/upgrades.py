@@ -283,9 +283,7 @@ class Reload(Changing):
         self.edit("select * from orders", "select id from orders")
         self.reloaded()
         waiting.join()
-        self.assertIn(answers[0].status, (503, 504))  # 504: it had not waited so long
-        if answers[0].status == 503:
-            self.assertIn("job shop is being restarted: ask again", answers[0].body)
+        self.assertEqual((answers[0].status, answers[0].json["code"]), (504, "position"))
 
     def test_who_waits_on_another_job_holds_nobody_up(self):
         """Somebody always waits for a position: a reload has its turn all the same, and the wait

@@ -30,6 +30,7 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+from tests.support.events import Events
 from tests.support.raw_kafka import Connection
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -250,14 +251,39 @@ class Server:
         """The values of a topic that are JSON."""
         return [json.loads(x) for x in self.leat("consume", topic, *args).out.splitlines()]
 
-    def get(self, path, headers=None, method="GET"):
+    def get(self, path, headers=None, method="GET", body=None):
         request = urllib.request.Request(f"http://{self.http}{path}", headers=headers or {},
-                                         method=method)
+                                         method=method, data=body)
         try:
             with urllib.request.urlopen(request, timeout=60) as response:
                 return Answer(response)
         except urllib.error.HTTPError as response:
             return Answer(response)
+
+    @property
+    def token(self) -> str:
+        """The token that gives the right to change things."""
+        return str(json.loads(Path(self.data, "admin.json").read_text())["token"])
+
+    def request(self, verb: str, path: str, body: Any = None,
+                headers: dict[str, str] | None = None, token: bool = True) -> Answer:
+        """A body of bytes or text is sent as it is, and any other as JSON."""
+        own = {} if verb == "GET" else {"Content-Type": "application/json"}
+        if token:
+            own["Authorization"] = f"Bearer {self.token}"
+        if body is not None and not isinstance(body, bytes):
+            body = (body if isinstance(body, str) else json.dumps(body)).encode()
+        return self.get(path, own | (headers or {}), verb, body)
+
+    def events(self, path: str, headers: dict[str, str] | None = None, body: Any = None) -> Events:
+        own = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"}
+        return Events(self.http, path, own | (headers or {}),
+                      None if body is None else json.dumps(body).encode())
+
+    def console_link(self) -> str:
+        """The address that opens the page with the right to change things, once."""
+        code = self.request("POST", "/v1/session/codes").json["code"]
+        return f"http://{self.http}/console/#code={code}"
 
     def job(self, name):
         """The status of a job."""

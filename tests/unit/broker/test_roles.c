@@ -178,6 +178,47 @@ static bool is_woken_by(struct fixture *f, const struct hosted_job *j, const cha
     return is;
 }
 
+static int lead(struct server *s, void *done, struct err *e)
+{
+    *(bool *)done = true;
+    return server_lead(s, 1, e);
+}
+
+struct asker {
+    struct server *server;
+    bool done;
+    int rc;
+};
+
+static void *ask_to_lead(void *arg)
+{
+    struct asker *a = arg;
+
+    a->rc = server_on_main(a->server, lead, &a->done, NULL);
+    return NULL;
+}
+
+static void when_another_thread_asks_to_lead(struct server *s)
+{
+    struct asker a = {.server = s};
+    pthread_t thread;
+
+    assert_int_equal(pthread_create(&thread, NULL, ask_to_lead, &a), 0);
+    while (!a.done)
+        server_tick(s);
+    pthread_join(thread, NULL);
+    assert_int_equal(a.rc, 0);
+}
+
+static bool refuses_waits(struct server *s, const struct hosted_job *j)
+{
+    struct http_job *face = http_job_find(server_http(s), hosted_job_name(j));
+    bool halted = face->halted;
+
+    http_job_release(face);
+    return halted;
+}
+
 static void jobs_rest_while_the_server_follows(void **state)
 {
     struct fixture *f = *state;
@@ -201,8 +242,10 @@ static void jobs_rest_while_the_server_follows(void **state)
     hosted_job_read(jobs[0], &status);
     assert_int_equal(status.state, JOB_WAITING);
     assert_null(jobs[0]->store);
+    assert_true(refuses_waits(s, jobs[0]));
 
-    assert_int_equal(server_lead(s, 1, &e), 0);
+    when_another_thread_asks_to_lead(s);
+    assert_false(refuses_waits(s, jobs[0]));
     when_connected(f);
     assert_int_equal(produce_value(f, T, BYTES_LIT("{}"))->error_code, KAFKA_OK);
     wait_for_output(f, 2);

@@ -1,0 +1,252 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Who may ask what. It is decided from the headers, before the body is read.
+//
+// A page in somebody's browser can send requests to this machine, with whatever that browser adds
+// by itself. So nothing that a browser adds by itself is enough to change something:
+//
+//   every request         a Host that the server knows                                         421
+//   all but GET and HEAD  no sign of a page of another origin                                  403
+//                         a Content-Type that a form cannot send                               415
+//   produce and admin     from a program, Authorization: Bearer with the token of admin.json;  401
+//                         from the console, the session's cookie and, for all but GET and
+//                         HEAD, its token in Leat-Token and the page's own Origin
+//
+// A browser sends a cookie to every port of a host, so another server on this machine may learn it.
+// That is why the session's token is told only in exchange for a code, and never for the cookie.
+#include <stdio.h>
+#include <strings.h>
+
+#include "runtime/http/internal.h"
+#include "runtime/record/json_put.h"
+
+#define COOKIE_NAME "leat_session_%d"
+#define COOKIE_RULES "; Path=/v1; HttpOnly; SameSite=Strict"
+
+// Names of hosts have no case.
+static bool same_host(struct bytes name, const char *host)
+{
+    return name.n == strlen(host) && strncasecmp((const char *)name.p, host, name.n) == 0;
+}
+
+// "name", "name:port", "[::1]:port" against the names we answer to. Keeps a page that rebinds its
+// DNS name out.
+static bool host_allowed(const struct http_config *s, const char *header)
+{
+    static const char *const loopback[] = {"localhost", "127.0.0.1", "[::1]"};
+    size_t n;
+
+    n = header[0] == '[' ? strcspn(header, "]") + 1 : strcspn(header, ":");
+    struct bytes name = bytes_of(header, n < strlen(header) ? n : strlen(header));
+    if (header[name.n] != 0 && header[name.n] != ':')
+        return false;
+    for (size_t i = 0; i < ARRAY_LEN(loopback); i++)
+        if (same_host(name, loopback[i]))
+            return true;
+    for (size_t i = 0; i < s->n_hosts; i++)
+        if (same_host(name, s->hosts[i]))
+            return true;
+    if (name.n > 2 && name.p[0] == '[')
+        name = bytes_of(name.p + 1, name.n - 2);
+    return same_host(name, s->host);
+}
+
+// HTTP/1.0 knows no Host. A browser always sends one, so no page of another name comes in that way.
+bool access_host(struct http_call *c, const char *authority, const char *version)
+{
+    const char *host = http_header(c, "Host");
+
+    if ((authority[0] == 0 || host_allowed(&c->server->config, authority)) &&
+        (host != NULL ? host_allowed(&c->server->config, host) : strcmp(version, "HTTP/1.0") == 0))
+        return true;
+    http_answer_problem(&c->answer, 421, NULL,
+                        "this server does not answer for that Host; allow it with --http-host");
+    return false;
+}
+
+// A proxy in front of the server may speak TLS.
+static bool has_tls_origin(const struct http_call *c)
+{
+    return bytes_starts(bytes_str(http_header(c, "Origin")), BYTES_LIT("https://"));
+}
+
+static bool is_foreign(const struct http_call *c)
+{
+    const char *origin = http_header(c, "Origin"), *site = http_header(c, "Sec-Fetch-Site");
+    const char *host = http_header(c, "Host"), *scheme = has_tls_origin(c) ? "https://" : "http://";
+
+    if (site != NULL && strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0)
+        return true;
+    return origin != NULL && (host == NULL || strncmp(origin, scheme, strlen(scheme)) != 0 ||
+                              strcasecmp(origin + strlen(scheme), host) != 0);
+}
+
+static bool has_token(const struct http_call *c)
+{
+    static const char scheme[] = "Bearer ";
+    const char *given = http_header(c, "Authorization");
+
+    return given != NULL && strncasecmp(given, scheme, sizeof scheme - 1) == 0 &&
+           secret_matches(given + sizeof scheme - 1, c->server->config.token);
+}
+
+static const char *cookie_of(const struct http_call *c)
+{
+    char name[32];
+
+    snprintf(name, sizeof name, COOKIE_NAME, c->server->port);
+    return MHD_lookup_connection_value(request_of(c)->connection, MHD_COOKIE_KIND, name);
+}
+
+static bool has_session(const struct http_call *c, bool with_token)
+{
+    struct http_server *s = c->server;
+    const char *cookie = cookie_of(c);
+    const struct console_session *session;
+    bool has;
+
+    if (cookie == NULL)
+        return false;
+    pthread_mutex_lock(&s->lock);
+    session = sessions_find(&s->sessions, cookie, http_now_ms(s));
+    has = session != NULL &&
+          (!with_token || secret_matches(http_header(c, "Leat-Token"), session->token));
+    pthread_mutex_unlock(&s->lock);
+    return has;
+}
+
+static bool has_fit_type(const struct http_call *c)
+{
+    if (call_is_read(c) || strcmp(c->verb, "DELETE") == 0 || call_has_type(c, "application/json"))
+        return true;
+    return c->route->uploads &&
+           (call_has_type(c, "application/x-ndjson") || call_has_type(c, "text/csv"));
+}
+
+bool access_allowed(struct http_call *c)
+{
+    bool read = call_is_read(c), origin = http_header(c, "Origin") != NULL;
+    bool session = has_session(c, !read) && (read || origin); // reading keeps a session alive too
+    bool guarded = http_scope_is_guarded(c->route->scope);
+
+    if (read && !guarded)
+        return true;
+    if (c->route->unversioned && (origin || http_header(c, "Sec-Fetch-Site") != NULL))
+        http_answer_problem(&c->answer, 403, NULL, "nothing is changed for a page in a browser");
+    else if (is_foreign(c))
+        http_answer_problem(&c->answer, 403, NULL, "a page of another origin may not ask this");
+    else if (guarded && !session && !has_token(c))
+        http_answer_problem(&c->answer, 401, NULL,
+                            "this changes something: it needs the token of the server's data "
+                            "folder, or the page that `leat console` opens");
+    else if (!has_fit_type(c))
+        http_answer_problem(&c->answer, 415, NULL, "the Content-Type must be application/json%s",
+                            c->route->uploads ? ", application/x-ndjson or text/csv" : "");
+    else
+        return true;
+    return false;
+}
+
+// --- the routes of sessions ---
+
+// A session that could make codes could prolong itself for ever.
+static void code_make(struct http_call *c)
+{
+    struct http_server *s = c->server;
+
+    if (!has_token(c)) {
+        http_answer_problem(&c->answer, 401, NULL,
+                            "a code is made only for the token of the server's data folder");
+        return;
+    }
+    pthread_mutex_lock(&s->lock);
+    buf_printf(&c->answer.body, "{\"code\":\"%s\",\"expires_in_ms\":%d}\n",
+               sessions_offer(&s->sessions, http_now_ms(s))->code, SESSION_CODE_MS);
+    pthread_mutex_unlock(&s->lock);
+}
+
+const struct http_route route_session_code = {
+    .verb = "POST",
+    .path = "/v1/session/codes",
+    .name = "create_session_code",
+    .scope = SCOPE_ADMIN,
+    .summary = "Makes a code that opens one session of the console within 60 seconds.",
+    .prompt = true,
+    .console = true,
+    .handle = code_make,
+};
+
+static void session_open(struct http_call *c)
+{
+    struct http_server *s = c->server;
+    const struct console_session *session;
+
+    pthread_mutex_lock(&s->lock);
+    session = sessions_redeem(&s->sessions, http_text(c, "code"), cookie_of(c), http_now_ms(s));
+    if (session != NULL) {
+        http_answer_header(&c->answer, "Set-Cookie", COOKIE_NAME "=%s" COOKIE_RULES "%s", s->port,
+                           session->cookie, has_tls_origin(c) ? "; Secure" : "");
+        buf_printf(&c->answer.body, "{\"token\":\"%s\"}\n", session->token);
+    } else {
+        http_answer_problem(&c->answer, 401, NULL,
+                            "this link has been used or is older than a minute; `leat console` "
+                            "makes a new one");
+    }
+    pthread_mutex_unlock(&s->lock);
+}
+
+const struct http_route route_session_open = {
+    .verb = "POST",
+    .path = "/v1/session",
+    .name = "open_session",
+    .scope = SCOPE_READ,
+    .summary = "Exchanges a code for a cookie and for the token that goes into `Leat-Token`.",
+    .members = {{"code", HTTP_TEXT, "the code in the link of `leat console`", HTTP_REQUIRED}},
+    .prompt = true,
+    .console = true,
+    .handle = session_open,
+};
+
+static void session_show(struct http_call *c)
+{
+    json_put_open(&c->answer.body, NULL, '{');
+    json_put_bool(&c->answer.body, "may_change", has_token(c) || has_session(c, true));
+    buf_append_str(&c->answer.body, "}\n");
+}
+
+const struct http_route route_session = {
+    .verb = "GET",
+    .path = "/v1/session",
+    .name = "get_session",
+    .scope = SCOPE_READ,
+    .summary = "Says whether the caller may change things.",
+    .prompt = true,
+    .console = true,
+    .handle = session_show,
+};
+
+static void session_close(struct http_call *c)
+{
+    struct http_server *s = c->server;
+    struct console_session *session;
+
+    pthread_mutex_lock(&s->lock);
+    session = sessions_find(&s->sessions, cookie_of(c), http_now_ms(s));
+    if (session != NULL)
+        *session = (struct console_session){0};
+    pthread_mutex_unlock(&s->lock);
+    http_answer_header(&c->answer, "Set-Cookie", COOKIE_NAME "=" COOKIE_RULES "; Max-Age=0",
+                       s->port);
+    session_show(c);
+}
+
+const struct http_route route_session_close = {
+    .verb = "DELETE",
+    .path = "/v1/session",
+    .name = "close_session",
+    .scope = SCOPE_ADMIN,
+    .summary = "Ends the caller's session.",
+    .prompt = true,
+    .console = true,
+    .handle = session_close,
+};

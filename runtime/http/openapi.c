@@ -1,0 +1,347 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// /openapi.json, version 3.1: the routes of the table, and the named queries of the jobs that
+// answer now, with the types of their parameters and columns. The answers of routes are described
+// as open objects, since releases add members to them.
+#include "runtime/http/internal.h"
+#include "runtime/http/rows.h"
+#include "runtime/record/json_put.h"
+
+// Appends JSON that is written with ' for ".
+static void put(struct buf *out, const char *json)
+{
+    if (*json != '}' && *json != ']')
+        json_put_name(out, NULL);
+    for (; *json != 0; json++)
+        buf_append_byte(out, *json == '\'' ? '"' : (uint8_t)*json);
+}
+
+// Opens the member for "/a/:b", which is named "/a/{b}". Patterns need no escapes.
+static void open_path(struct buf *out, const char *pattern)
+{
+    put(out, "\n'");
+    for (const char *p = pattern; *p == '/';) {
+        int n = (int)strcspn(++p, "/");
+        if (*p == ':' || *p == '*')
+            buf_printf(out, "/{%.*s}", n - 1, p + 1);
+        else
+            buf_printf(out, "/%.*s", n, p);
+        p += n;
+    }
+    buf_append_str(out, "\":{");
+}
+
+// A pattern matches itself, and so tells the names of its parameters.
+static struct route_match params_of(const char *pattern)
+{
+    struct route_match m;
+
+    (void)route_matches(pattern, pattern, &m);
+    return m;
+}
+
+static void open_parameter(struct buf *out, struct bytes name, bool in_path, bool required)
+{
+    put(out, "{");
+    json_put_bytes(out, "name", name);
+    json_put_text(out, "in", in_path ? "path" : "query");
+    json_put_bool(out, "required", in_path || required);
+}
+
+static void put_as_text(struct buf *out, const char *type)
+{
+    json_put_open(out, type, '{');
+    put(out, "'schema':{'type':'string'}}");
+}
+
+static void put_row_formats(struct buf *out)
+{
+    put_as_text(out, http_format_type(HTTP_NDJSON));
+    put_as_text(out, "text/csv");
+}
+
+static void close_operation(struct buf *out)
+{
+    put(out, "'default':{'$ref':'#/components/responses/Problem'}}}");
+}
+
+// --- routes ---
+
+static void put_field_schema(struct buf *out, const char *name, const struct http_field *f)
+{
+    static const char *const types[] = {[HTTP_TEXT] = "'type':'string'",
+                                        [HTTP_INT] = "'type':'integer','format':'int64'",
+                                        [HTTP_NUMBER] = "'type':'number'",
+                                        [HTTP_BOOL] = "'type':'boolean'",
+                                        [HTTP_OBJECT] = "'type':'object'",
+                                        [HTTP_ARRAY] = "'type':'array','items':{}",
+                                        [HTTP_ANY] = ""};
+
+    json_put_open(out, name, '{');
+    put(out, types[f->type]);
+    json_put_text(out, "description", f->about);
+    put(out, "}");
+}
+
+static void put_route_parameters(struct buf *out, const struct http_route *r)
+{
+    struct http_field fields[HTTP_PARAMS_MAX];
+    struct route_match m = params_of(r->path);
+
+    put(out, "'parameters':[");
+    for (size_t i = 0; i < m.n; i++) {
+        open_parameter(out, m.params[i].name, true, true);
+        put(out, "'schema':{'type':'string'}}");
+    }
+    http_route_params(r, fields);
+    for (const struct http_field *f = fields; f->name != NULL; f++) {
+        open_parameter(out, bytes_str(f->name), false, f->need == HTTP_REQUIRED);
+        put_field_schema(out, "schema", f);
+        put(out, "}");
+    }
+    put(out, "]");
+}
+
+// A body is required even without members, because clients send the Content-Type only with one.
+static void put_body(struct buf *out, const struct http_route *r)
+{
+    put(out, "'requestBody':{'required':true,'content':{'application/json':{'schema':{"
+             "'type':'object','properties':{");
+    for (const struct http_field *f = r->members; f->name != NULL; f++)
+        put_field_schema(out, f->name, f);
+    put(out, "},'required':[");
+    for (const struct http_field *f = r->members; f->name != NULL; f++)
+        if (f->need == HTTP_REQUIRED)
+            json_put_text(out, NULL, f->name);
+    put(out, "]");
+    json_put_bool(out, "additionalProperties", r->raw_body);
+    put(out, "}}");
+    if (r->uploads)
+        put_row_formats(out);
+    put(out, "}}");
+}
+
+static void put_success(struct buf *out, const struct http_route *r, int status)
+{
+    const char *events = http_format_type(HTTP_EVENTS);
+
+    json_put_name(out, NULL);
+    buf_printf(out, "\"%d\":{", status);
+    json_put_text(out, "description", MHD_get_reason_phrase_for((unsigned)status));
+    put(out, "'content':{");
+    if (r->type != NULL) {
+        put_as_text(out, r->type);
+    } else if (r->list) {
+        put(out, "'application/json':{'schema':{'$ref':'#/components/schemas/Page'}}");
+        put_row_formats(out);
+    } else {
+        put(out, "'application/json':{'schema':{'$ref':'#/components/schemas/Answer'}}");
+    }
+    if (r->events != NULL && !bytes_eq_str(bytes_str(r->type), events))
+        put_as_text(out, events);
+    put(out, "}}");
+}
+
+static void put_route(struct buf *out, const struct http_route *r)
+{
+    static const char *const scopes[] = {[SCOPE_NONE] = "none",
+                                         [SCOPE_READ] = "read",
+                                         [SCOPE_METRICS] = "metrics",
+                                         [SCOPE_PRODUCE] = "produce",
+                                         [SCOPE_ADMIN] = "admin"};
+    char verb[8] = "";
+
+    for (size_t i = 0; i + 1 < sizeof verb && r->verb[i] != 0; i++)
+        verb[i] = (char)(r->verb[i] - 'A' + 'a');
+    json_put_open(out, verb, '{');
+    json_put_text(out, "operationId", r->name);
+    json_put_text(out, "summary", r->summary);
+    put(out, "'tags':['server']");
+    json_put_text(out, "x-leat-scope", scopes[r->scope]);
+    if (r->events != NULL)
+        json_put_text(out, "x-leat-events", r->events);
+    if (http_scope_is_guarded(r->scope))
+        put(out, "'security':[{'token':[]}]");
+    put_route_parameters(out, r);
+    if (strcmp(verb, "get") != 0 && strcmp(verb, "delete") != 0)
+        put_body(out, r);
+    put(out, "'responses':{");
+    put_success(out, r, 200);
+    if (r->other_status != 0)
+        put_success(out, r, r->other_status);
+    close_operation(out);
+}
+
+static void put_routes(struct buf *out, const struct http_config *c)
+{
+    for (const struct http_route *const *r = c->routes; *r != NULL; r++) {
+        const struct http_route *const *same = c->routes;
+        while (strcmp((*same)->path, (*r)->path) != 0)
+            same++;
+        if (same != r || (*r)->asset || ((*r)->console && c->no_console))
+            continue;
+        open_path(out, (*r)->path);
+        for (; *same != NULL; same++)
+            if (strcmp((*same)->path, (*r)->path) == 0)
+                put_route(out, *same);
+        put(out, "}");
+    }
+}
+
+// --- named queries ---
+
+// Every column may be null. One of a type that is not listed here may hold anything.
+static void put_logical_type(struct buf *out, const char *logical, bool is_column)
+{
+    static const struct {
+        const char *logical, *type, *format;
+    } types[] = {{"text", "string", NULL},     {"int", "integer", "int64"},
+                 {"real", "number", "double"}, {"time", "string", "date-time"},
+                 {"bool", "boolean", NULL},    {"decimal", "string", "decimal"},
+                 {"blob", "string", NULL}};
+
+    for (size_t i = 0; i < ARRAY_LEN(types); i++) {
+        if (!bytes_starts(bytes_str(logical), bytes_str(types[i].logical)))
+            continue;
+        put(out, is_column ? "'type':['null'" : "'type':");
+        json_put_text(out, NULL, types[i].type);
+        buf_append_str(out, is_column ? "]" : "");
+        if (types[i].format != NULL)
+            json_put_text(out, "format", types[i].format);
+        return;
+    }
+    if (!is_column)
+        put(out, "'type':'string'");
+}
+
+static void put_query_parameters(struct buf *out, const struct plan_query *q, const char *pattern)
+{
+    struct route_match m = params_of(pattern);
+
+    put(out, "'parameters':[");
+    for (const struct plan_param *p = q->params; p != q->params + q->n_params; p++) {
+        bool in_path = false;
+        for (size_t i = 0; i < m.n; i++)
+            in_path = in_path || bytes_eq_str(m.params[i].name, p->name);
+        open_parameter(out, bytes_str(p->name), in_path,
+                       value_is_nil(&p->fallback) && !p->nullable);
+        json_put_text(out, "description", p->type);
+        put(out, "'schema':{");
+        put_logical_type(out, p->type, false);
+        put(out, "}}");
+    }
+    put(out, "{'name':'Leat-Min-Position','in':'header','schema':{'type':'string'},"
+             "'description':'waits until the job has read this far: topic:0@12'}]");
+}
+
+// Of two columns with one name, the last has that name in a row.
+static void put_row(struct buf *out, const struct query_answer *row)
+{
+    put(out, "{'type':'object','properties':{");
+    for (size_t i = 0; i < row->n_columns; i++) {
+        size_t later = i + 1;
+        while (later < row->n_columns && !bytes_eq(row->columns[later], row->columns[i]))
+            later++;
+        if (later < row->n_columns)
+            continue;
+        json_put_bytes(out, NULL, row->columns[i]);
+        buf_append_str(out, ":{");
+        put_logical_type(out, row->types[i], true);
+        put(out, "}");
+    }
+    put(out, "}}");
+}
+
+static void put_query(struct http_call *c, const struct http_job *j, const struct plan_query *q,
+                      const char *pattern, const struct query_answer *row)
+{
+    struct buf *out = &c->answer.body;
+
+    open_path(out, pattern);
+    put(out, "'get':{'tags':['queries']");
+    json_put_text(
+        out, "operationId",
+        arena_printf(&c->arena, "%s.%s%s", j->name, q->name, pattern == q->path ? ".at_path" : ""));
+    json_put_text(out, "summary", arena_printf(&c->arena, "Query %s of job %s.", q->name, j->name));
+    put_query_parameters(out, q, pattern);
+    put(out, "'responses':{'200':{'description':'OK','headers':{"
+             "'Leat-Position':{'schema':{'type':'string'}},"
+             "'Leat-Truncated':{'schema':{'type':'string'}}},"
+             "'content':{'application/json':{'schema':");
+    put(out, q->one ? "" : "{'type':'array','items':");
+    put_row(out, row);
+    put(out, q->one ? "}" : "}}");
+    put_row_formats(out);
+    if (c->server->config.live != NULL)
+        put_as_text(out, http_format_type(HTTP_EVENTS));
+    put(out, "}}");
+    close_operation(out);
+    put(out, "}");
+}
+
+// A document has each path once. Such a query is still described at /q/JOB/QUERY.
+static bool is_path_of_a_route(const struct http_config *c, const char *pattern)
+{
+    struct route_match m;
+
+    for (const struct http_route *const *r = c->routes; *r != NULL; r++)
+        if (!(*r)->asset && route_matches((*r)->path, pattern, &m))
+            return true;
+    return false;
+}
+
+// A query that cannot be prepared is described without its columns.
+static void put_job(struct http_call *c, struct http_job *j)
+{
+    struct query_reader *r = j->n_queries > 0 ? j->borrow(j, NULL) : NULL;
+
+    for (int i = 0; i < j->n_queries; i++) {
+        const struct plan_query *q = &j->queries[i];
+        struct query_request request = {.named = q, .only_columns = true};
+        struct query_answer row;
+        if (r == NULL || r->ops->run(r, &request, &c->arena, &row, NULL) != 0)
+            row = (struct query_answer){0};
+        put_query(c, j, q, arena_printf(&c->arena, "/q/%s/%s", j->name, q->name), &row);
+        if (q->path != NULL && !is_path_of_a_route(&c->server->config, q->path))
+            put_query(c, j, q, q->path, &row);
+    }
+    if (r != NULL)
+        j->give_back(j, r);
+}
+
+static void openapi(struct http_call *c)
+{
+    struct buf *out = &c->answer.body;
+
+    put(out, "{'openapi':'3.1.0','info':{'title':'leat','version':'" LEAT_VERSION "'},'paths':{");
+    put_routes(out, &c->server->config);
+    for (struct http_job **j = paths_hold_jobs(c); *j != NULL; j++) {
+        put_job(c, *j);
+        http_job_release(*j);
+    }
+    put(out, "},\n'components':{'securitySchemes':{'token':{'type':'http','scheme':'bearer',"
+             "'description':'the token in admin.json of the data folder'}},"
+             "'responses':{'Problem':{'description':'A problem (RFC 9457)','content':{"
+             "'application/problem+json':{'schema':{'$ref':'#/components/schemas/Problem'}},"
+             "'application/json':{'schema':{'$ref':'#/components/schemas/Problem'}}}}},"
+             "'schemas':{'Answer':{'type':'object'},"
+             "'Page':{'type':'object','required':['items'],'properties':{"
+             "'items':{'type':'array','items':{'$ref':'#/components/schemas/Answer'}},"
+             "'next':{'type':['string','null']}}},"
+             "'Problem':{'type':'object','required':['type','title','status','code','detail'],"
+             "'properties':{'type':{'type':'string'},'title':{'type':'string'},"
+             "'status':{'type':'integer'},'code':{'type':'string'},'detail':{'type':'string'},"
+             "'error':{'type':'string'},'job':{'type':'string'},'file':{'type':'string'},"
+             "'line':{'type':'integer'},'column':{'type':'integer'},"
+             "'position':{'type':'string'}}}}}}\n");
+    c->answer.tagged = true;
+}
+
+const struct http_route route_openapi = {
+    .verb = "GET",
+    .path = "/openapi.json",
+    .name = "get_openapi",
+    .scope = SCOPE_READ,
+    .summary = "All routes, and the named queries of all jobs with their types, as OpenAPI 3.1.",
+    .handle = openapi,
+};

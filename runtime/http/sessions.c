@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/http/sessions.h"
+
+#include <stdio.h>
+
+#include "runtime/base/random.h"
+
+void secret_make(char out[SECRET_SIZE])
+{
+    uint8_t secret[(SECRET_SIZE - 1) / 2];
+
+    random_entropy(secret, sizeof secret);
+    for (size_t i = 0; i < sizeof secret; i++)
+        snprintf(out + 2 * i, 3, "%02x", secret[i]);
+}
+
+bool secret_matches(const char *given, const char *secret)
+{
+    struct bytes a = bytes_str(given), b = bytes_str(secret);
+    unsigned difference = 0;
+
+    if (a.n == 0 || a.n != b.n)
+        return false;
+    for (size_t i = 0; i < a.n; i++)
+        difference |= a.p[i] ^ b.p[i];
+    return difference == 0;
+}
+
+const struct console_session *sessions_offer(struct sessions *s, int64_t now)
+{
+    struct console_session *first = &s->places[0];
+
+    for (int i = 1; i < SESSIONS_MAX; i++)
+        if (s->places[i].expires < first->expires)
+            first = &s->places[i];
+    *first = (struct console_session){.expires = now + SESSION_CODE_MS};
+    secret_make(first->code);
+    return first;
+}
+
+struct console_session *sessions_find(struct sessions *s, const char *cookie, int64_t now)
+{
+    for (int i = 0; i < SESSIONS_MAX; i++) {
+        struct console_session *p = &s->places[i];
+        if (now >= p->expires || !secret_matches(cookie, p->cookie))
+            continue;
+        p->expires = now + SESSION_IDLE_MS;
+        if (p->expires > p->expires_at_last)
+            p->expires = p->expires_at_last;
+        return p;
+    }
+    return NULL;
+}
+
+const struct console_session *sessions_redeem(struct sessions *s, const char *code,
+                                              const char *cookie, int64_t now)
+{
+    for (int i = 0; i < SESSIONS_MAX; i++) {
+        struct console_session *offer = &s->places[i], *open;
+        if (now >= offer->expires || !secret_matches(code, offer->code))
+            continue;
+        *offer = (struct console_session){0};
+        open = sessions_find(s, cookie, now);
+        if (open == NULL) {
+            open = offer;
+            secret_make(open->cookie);
+            secret_make(open->token);
+        }
+        open->expires = now + SESSION_IDLE_MS;
+        open->expires_at_last = now + SESSION_MS;
+        return open;
+    }
+    return NULL;
+}

@@ -1,0 +1,397 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A stream is two buffers between whoever sends and the polling thread. `sending` is being copied
+// to the socket, and `queued` collects what comes meanwhile. When both are empty the connection is
+// suspended, and the next send resumes it.
+//
+//   open ──ended by its owner, the client does not read, the server stops──► over
+//     │                                                                       │ all is written
+//     └──────────────────────the client has gone──────────────────────► detached
+//
+// A client that does not read loses what is queued. Both buffers end with a whole event, so it sees
+// an unbroken beginning of the stream and then `end`. That happens when
+//
+//   - more than STREAM_BEHIND_BYTES have been waiting for STREAM_PATIENCE_MS, or
+//   - it has taken nothing for STREAM_PATIENCE_MS, or
+//   - the queue is longer than QUEUE_BYTES_MAX, or than its share while all streams together hold
+//     more than ALL_BYTES_MAX.
+//
+// A feed only pauses while its client is behind, so a download is ended by the library's timeout
+// alone. The request, the server's list and the owner each hold the stream. One that is over never
+// touches the server on its owner's behalf.
+#include "runtime/http/stream.h"
+
+#include <inttypes.h>
+#include <sys/socket.h>
+
+#include "runtime/base/heap.h"
+#include "runtime/base/lock.h"
+#include "runtime/http/internal.h"
+#include "runtime/http/rows.h"
+#include "runtime/record/json_put.h"
+
+enum {
+    STREAM_BEHIND_BYTES = 1024 * 1024,
+    STREAM_PATIENCE_MS = 10000,
+    QUEUE_BYTES_MAX = 4 * 1024 * 1024,
+    QUEUE_SHARE_BYTES = 16 * 1024,
+    ALL_BYTES_MAX = 32 * 1024 * 1024,
+    FEED_AHEAD_BYTES = 16 * 1024, // a feed pauses while more than this waits
+    SOCKET_BYTES = 128 * 1024,    // the kernel would otherwise buffer megabytes for each stream
+    PIECE_BYTES = 16 * 1024,      // how much of the connection's memory a stream writes to
+    COMMENT_MS = 15000,
+    PROBE_MS = 1000,
+    LINGER_S = 120, // how long a client that does not read can still fetch the reason
+};
+
+enum feed_state { FEED_NONE, FEED_RESTING, FEED_RUNNING };
+
+struct http_stream {
+    struct http_server *server;
+    struct link link;
+    atomic_int holds;
+    struct http_feed feed;
+    struct crew_task task;
+
+    pthread_mutex_t lock;    // guards the fields below
+    struct request *request; // NULL until the answer has begun, and once it is detached
+    bool over, detached;
+    bool broken; // the connection is closed without the last chunk
+    bool asleep; // the connection is suspended
+    struct buf sending, queued;
+    size_t sent;     // how much of `sending` has been copied
+    int64_t counted; // this stream's part of http_server.stream_bytes
+    int64_t n_events;
+    int64_t moved_ms;     // when bytes were last taken, or began to wait
+    int64_t caught_up_ms; // when at most STREAM_BEHIND_BYTES were last seen waiting
+    int64_t probed_ms;
+    enum feed_state feeding;
+    int64_t due_ms; // when the feed's next step is due
+};
+
+static size_t backlog(const struct http_stream *s)
+{
+    return s->sending.n - s->sent + s->queued.n;
+}
+
+// Restores the invariants after a change: `queued` is empty if `sending` is, and the connection
+// sleeps only while the stream is open and empty.
+static void settle(struct http_stream *s)
+{
+    ASSERT_LOCKED(&s->lock);
+    if (s->sent == s->sending.n) {
+        buf_deinit(&s->sending);
+        s->sending = s->queued;
+        s->queued = BUF_EMPTY;
+        s->sent = 0;
+        s->moved_ms = http_now_ms(s->server);
+    }
+    s->server->stream_bytes += (int64_t)backlog(s) - s->counted;
+    s->counted = (int64_t)backlog(s);
+    if (s->asleep && (s->over || backlog(s) > 0)) {
+        s->asleep = false;
+        MHD_resume_connection(s->request->connection);
+    }
+}
+
+// A line end within the data would end the field, so each line gets a field of its own.
+static void write_data(struct bytes data, struct buf *out)
+{
+    size_t at = 0;
+
+    do {
+        size_t end = at;
+        while (end < data.n && data.p[end] != '\n' && data.p[end] != '\r')
+            end++;
+        buf_append_str(out, "data: ");
+        if (end > at)
+            buf_append(out, data.p + at, end - at);
+        buf_append_byte(out, '\n');
+        at = end + 1;
+    } while (at < data.n);
+    buf_append_byte(out, '\n');
+}
+
+// `end` has no id, so that a client goes on after the last event that it did get.
+static void finish(struct http_stream *s, const char *code, const char *reason)
+{
+    if (s->over)
+        return;
+    s->over = true;
+    if (s->feed.type == NULL) {
+        buf_append_str(&s->queued, "event: end\ndata: {");
+        json_put_text(&s->queued, "code", code);
+        json_put_text(&s->queued, "reason", reason);
+        buf_append_str(&s->queued, "}\n\n");
+    } else {
+        s->broken = strcmp(code, "done") != 0;
+    }
+    settle(s);
+}
+
+static void cut_off(struct http_stream *s)
+{
+    s->server->streams_cut++;
+    buf_deinit(&s->queued);
+    finish(s, "slow", "the client does not read as fast as events come; connect again to go on");
+}
+
+static bool has_room(struct http_stream *s)
+{
+    if (!s->over && s->feed.step == NULL &&
+        s->queued.n >
+            (s->server->stream_bytes > ALL_BYTES_MAX ? QUEUE_SHARE_BYTES : QUEUE_BYTES_MAX))
+        cut_off(s);
+    return !s->over;
+}
+
+// --- the owner's side ---
+
+bool http_stream_send(struct http_stream *s, const char *event, const char *id, struct bytes data)
+{
+    bool open;
+
+    pthread_mutex_lock(&s->lock);
+    open = has_room(s);
+    if (open) {
+        if (id != NULL)
+            buf_printf(&s->queued, "event: %s\nid: %.*s\n", event, (int)strcspn(id, "\r\n"), id);
+        else
+            buf_printf(&s->queued, "event: %s\nid: %" PRId64 "\n", event, ++s->n_events);
+        write_data(data, &s->queued);
+        settle(s);
+    }
+    pthread_mutex_unlock(&s->lock);
+    return open;
+}
+
+bool http_stream_write(struct http_stream *s, struct bytes data)
+{
+    bool open;
+
+    pthread_mutex_lock(&s->lock);
+    open = has_room(s);
+    if (open) {
+        buf_append_bytes(&s->queued, data);
+        settle(s);
+    }
+    pthread_mutex_unlock(&s->lock);
+    return open;
+}
+
+void http_stream_end(struct http_stream *s, const char *code, const char *reason)
+{
+    pthread_mutex_lock(&s->lock);
+    finish(s, code, reason);
+    pthread_mutex_unlock(&s->lock);
+}
+
+bool http_stream_is_over(struct http_stream *s)
+{
+    bool over;
+
+    pthread_mutex_lock(&s->lock);
+    over = s->over;
+    pthread_mutex_unlock(&s->lock);
+    return over;
+}
+
+void http_stream_release(struct http_stream *s)
+{
+    http_stream_end(s, "done", "there is nothing more to send");
+    if (--s->holds > 0)
+        return;
+    ASSERT(s->detached && backlog(s) == 0);
+    pthread_mutex_destroy(&s->lock);
+    heap_free(s);
+}
+
+// --- feeds ---
+
+// Unlocks the stream, and hands its feed to a worker if a step or its `done` is due.
+static void unlock_and_feed(struct http_stream *s, int64_t now)
+{
+    bool due =
+        s->feeding == FEED_RESTING &&
+        (s->over || (s->request != NULL && now >= s->due_ms && backlog(s) <= FEED_AHEAD_BYTES));
+
+    if (due)
+        s->feeding = FEED_RUNNING;
+    pthread_mutex_unlock(&s->lock);
+    if (due)
+        crew_submit(&s->server->lanes[LANE_FEEDS], &s->task);
+}
+
+static void feed_run(struct crew_task *t)
+{
+    struct http_stream *s = container_of(t, struct http_stream, task);
+    int64_t ms, now;
+
+    if (http_stream_is_over(s)) { // the feed stays FEED_RUNNING, so this is its last run
+        if (s->feed.done != NULL)
+            s->feed.done(s->feed.arg);
+        http_stream_release(s);
+        return;
+    }
+    ms = s->feed.step(s, s->feed.arg);
+    now = http_now_ms(s->server);
+    pthread_mutex_lock(&s->lock);
+    s->feeding = FEED_RESTING;
+    s->due_ms = now + ms;
+    unlock_and_feed(s, now);
+}
+
+static struct http_stream *stream_new(struct http_call *c, const struct http_feed *feed)
+{
+    struct http_server *server = c->server;
+    int64_t now = http_now_ms(server);
+    struct http_stream *s;
+
+    ASSERT(request_of(c)->stream == NULL);
+    if (server->n_streams++ >= server->streams_max)
+        http_answer_problem(&c->answer, 503, NULL, "%d streams are open already: ask again",
+                            server->streams_max);
+    if (c->answer.problem || !ticker_start(c)) {
+        server->n_streams--;
+        return NULL;
+    }
+    s = request_of(c)->stream = heap_alloc(sizeof *s);
+    *s = (struct http_stream){.server = server,
+                              .holds = 3,
+                              .feed = *feed,
+                              .task.run = feed_run,
+                              .moved_ms = now,
+                              .caught_up_ms = now,
+                              .probed_ms = now,
+                              .feeding = feed->step != NULL ? FEED_RESTING : FEED_NONE};
+    pthread_mutex_init(&s->lock, NULL);
+    c->answer.type = feed->type != NULL ? feed->type : http_format_type(HTTP_EVENTS);
+    pthread_mutex_lock(&server->streams_lock);
+    list_push(&server->streams, &s->link);
+    pthread_mutex_unlock(&server->streams_lock);
+    return s;
+}
+
+struct http_stream *http_stream_open(struct http_call *c)
+{
+    return stream_new(c, &(struct http_feed){0});
+}
+
+void http_stream_feed(struct http_call *c, const struct http_feed *feed)
+{
+    if (stream_new(c, feed) == NULL && feed->done != NULL)
+        feed->done(feed->arg);
+}
+
+// --- the polling thread's side ---
+
+static ssize_t on_read(void *cls, uint64_t position, char *to, size_t max)
+{
+    struct http_stream *s = cls;
+    int64_t now = http_now_ms(s->server);
+    size_t n;
+    ssize_t result = 0;
+
+    (void)position;
+    pthread_mutex_lock(&s->lock);
+    n = s->sending.n - s->sent;
+    n = n < max ? n : max;
+    n = n < PIECE_BYTES ? n : PIECE_BYTES;
+    if (n > 0) {
+        memcpy(to, s->sending.p + s->sent, n);
+        s->sent += n;
+        s->moved_ms = now;
+        settle(s);
+        result = (ssize_t)n;
+    } else if (s->over) {
+        result = s->broken ? MHD_CONTENT_READER_END_WITH_ERROR : MHD_CONTENT_READER_END_OF_STREAM;
+    } else if (!s->asleep) {
+        s->asleep = true;
+        MHD_suspend_connection(s->request->connection);
+    }
+    unlock_and_feed(s, now);
+    return result;
+}
+
+// The block is used only for clients of HTTP/1.0, which get no chunks.
+struct MHD_Response *stream_response(struct http_stream *s)
+{
+    return MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 1024, on_read, s, NULL);
+}
+
+void stream_attach(struct http_stream *s, struct request *r)
+{
+    (void)setsockopt(r->fd, SOL_SOCKET, SO_SNDBUF, &(int){SOCKET_BYTES}, sizeof(int));
+    MHD_set_connection_option(r->connection, MHD_CONNECTION_OPTION_TIMEOUT, (unsigned)LINGER_S);
+    pthread_mutex_lock(&s->lock);
+    s->request = r;
+    if (s->feed.type == NULL &&
+        backlog(s) == 0) // the library holds headers back until a body comes
+        buf_append_str(&s->queued, ":\n\n");
+    settle(s);
+    pthread_mutex_unlock(&s->lock);
+}
+
+void stream_detach(struct http_stream *s)
+{
+    pthread_mutex_lock(&s->lock);
+    s->over = s->detached = true;
+    s->asleep = false;
+    s->request = NULL;
+    s->sent = s->sending.n;
+    buf_deinit(&s->queued);
+    settle(s);
+    unlock_and_feed(s, 0);
+    http_stream_release(s);
+}
+
+// --- the ticker's side ---
+
+static void look_at_events(struct http_stream *s, int64_t now)
+{
+    if (backlog(s) <= STREAM_BEHIND_BYTES)
+        s->caught_up_ms = now;
+    if (backlog(s) == 0 && now - s->moved_ms >= COMMENT_MS) {
+        buf_append_str(&s->queued, ":\n\n");
+        settle(s);
+    } else if (backlog(s) > 0 && (now - s->moved_ms >= STREAM_PATIENCE_MS ||
+                                  now - s->caught_up_ms >= STREAM_PATIENCE_MS)) {
+        cut_off(s);
+    }
+}
+
+// The library does not watch a suspended connection, so it would not see the client go.
+static void look(struct http_stream *s, int64_t now)
+{
+    if (s->server->stopping)
+        finish(s, "stopping", "the server is stopping");
+    if (s->asleep && now - s->probed_ms >= PROBE_MS) {
+        s->probed_ms = now;
+        if (socket_is_closed(s->request->fd))
+            finish(s, "closed", "the client has closed its side of the connection");
+    }
+    if (!s->over && s->request != NULL && s->feed.type == NULL)
+        look_at_events(s, now);
+}
+
+void streams_tick(struct http_server *server)
+{
+    int64_t now = http_now_ms(server);
+
+    pthread_mutex_lock(&server->streams_lock);
+    for (struct link *l = server->streams.next, *next; l != &server->streams; l = next) {
+        struct http_stream *s = container_of(l, struct http_stream, link);
+        bool detached;
+        next = l->next;
+        pthread_mutex_lock(&s->lock);
+        look(s, now);
+        detached = s->detached;
+        unlock_and_feed(s, now);
+        if (detached) {
+            list_remove(l);
+            server->n_streams--;
+            http_stream_release(s);
+        }
+    }
+    pthread_mutex_unlock(&server->streams_lock);
+}

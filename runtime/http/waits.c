@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Requests that wait for a position, and the ticker: the one thread that looks after the deadlines
+// of waits and streams. It is started for the first of them, and sleeps while there is none.
+//
+// A waiting request holds nothing but the name of its job. It is handled anew after each commit, so
+// it goes on waiting across a reload. A commit between the handler's look and the parking is not
+// missed, because http_server.moves has changed then.
+#include <time.h>
+
+#include "runtime/base/heap.h"
+#include "runtime/base/limits.h"
+#include "runtime/http/internal.h"
+#include "runtime/record/json_put.h"
+
+enum { TICK_MS = 50 };
+
+void lane_submit(struct request *r)
+{
+    const struct http_route *route = r->call.route;
+    enum lane lane = route == NULL                   ? LANE_QUERIES
+                     : route->prompt || route->asset ? LANE_PROMPT
+                                                     : LANE_ROUTES;
+
+    crew_submit(&r->call.server->lanes[lane], &r->task);
+}
+
+static bool is_overdue(const struct request *r)
+{
+    return http_now_ms(r->call.server) >= r->began_ns / 1000000 + MIN_POSITION_WAIT_MS;
+}
+
+// The lane of a waiting request has a thread already, so submitting never runs it under the lock.
+static void wake(struct http_server *s, const char *job, bool only_overdue)
+{
+    for (struct link *l = s->waits.next, *next; l != &s->waits; l = next) {
+        struct request *r = container_of(l, struct request, waiting);
+        next = l->next;
+        if (only_overdue ? is_overdue(r) : job == NULL || strcmp(job, r->awaited) == 0) {
+            list_remove(l);
+            lane_submit(r);
+        }
+    }
+}
+
+void http_job_moved(struct http_server *s, const char *name)
+{
+    pthread_mutex_lock(&s->lock);
+    s->moves++;
+    wake(s, name, false);
+    pthread_mutex_unlock(&s->lock);
+}
+
+static void ticker_sleep(struct http_server *s)
+{
+    int64_t ns = clock_mono_ns(clock_system()) + (int64_t)TICK_MS * 1000000;
+    struct timespec until = {.tv_sec = ns / 1000000000, .tv_nsec = ns % 1000000000};
+
+    s->ticker_idle = s->n_waits == 0 && s->n_streams == 0;
+    if (s->ticker_idle)
+        pthread_cond_wait(&s->tick, &s->lock);
+    else
+        pthread_cond_timedwait(&s->tick, &s->lock, &until);
+}
+
+static void *ticker_run(void *arg)
+{
+    struct http_server *s = arg;
+
+    pthread_mutex_lock(&s->lock);
+    while (!s->stopping) {
+        ticker_sleep(s);
+        wake(s, NULL, true);
+        pthread_mutex_unlock(&s->lock);
+        streams_tick(s);
+        pthread_mutex_lock(&s->lock);
+    }
+    pthread_mutex_unlock(&s->lock);
+    return NULL;
+}
+
+bool ticker_start(struct http_call *c)
+{
+    struct http_server *s = c->server;
+    const char *why = NULL;
+
+    pthread_mutex_lock(&s->lock);
+    if (s->stopping)
+        why = "the server is stopping";
+    else if (s->has_ticker || pthread_create(&s->ticker, NULL, ticker_run, s) == 0)
+        s->has_ticker = true;
+    else
+        why = "the server cannot start a thread";
+    if (s->ticker_idle)
+        pthread_cond_signal(&s->tick);
+    pthread_mutex_unlock(&s->lock);
+    if (why != NULL)
+        http_answer_problem(&c->answer, 503, NULL, "%s: ask again", why);
+    return why == NULL;
+}
+
+// The number of waits is limited, because each costs a look into the file after every commit.
+void waits_ask(struct http_call *c, const char *job)
+{
+    struct request *r = request_of(c);
+    bool is_new = !r->has_place;
+
+    r->has_place = true;
+    if (is_new && c->server->n_waits++ >= HTTP_WAITS_MAX) {
+        http_answer_problem(&c->answer, 503, NULL,
+                            "%d requests wait for positions already: ask again", HTTP_WAITS_MAX);
+    } else if (is_overdue(r)) {
+        http_answer_problem(&c->answer, 504, NULL, "job %s has not reached %.*s within %d ms", job,
+                            BYTES_FMT(c->min_position), MIN_POSITION_WAIT_MS);
+        json_put_text(&c->answer.body, "job", job);
+        json_put_bytes(&c->answer.body, "position", c->min_position);
+    } else if (ticker_start(c)) {
+        r->awaited = heap_strdup(job);
+    }
+}
+
+void waits_park(struct request *r)
+{
+    struct http_server *s = r->call.server;
+    bool missed;
+
+    pthread_mutex_lock(&s->lock);
+    missed = s->moves != r->moves;
+    if (!missed)
+        list_push(&s->waits, &r->waiting);
+    pthread_mutex_unlock(&s->lock);
+    if (missed)
+        lane_submit(r);
+}

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/record/json_put.h"
+
+#include <math.h>
+
+#include "runtime/base/datetime.h"
+#include "runtime/base/number.h"
+#include "runtime/record/value.h"
+
+void json_put_name(struct buf *out, const char *name)
+{
+    size_t n = out->n;
+
+    while (n > 0 && (out->p[n - 1] == ' ' || out->p[n - 1] == '\n'))
+        n--;
+    if (n > 0 && strchr("{[:,", out->p[n - 1]) == NULL)
+        buf_append_byte(out, ',');
+    if (name == NULL)
+        return;
+    json_write_text(bytes_str(name), out);
+    buf_append_byte(out, ':');
+}
+
+static void put_word(struct buf *out, const char *name, const char *word)
+{
+    json_put_name(out, name);
+    buf_append_str(out, word);
+}
+
+void json_put_open(struct buf *out, const char *name, char bracket)
+{
+    json_put_name(out, name);
+    buf_append_byte(out, (uint8_t)bracket);
+}
+
+void json_put_bytes(struct buf *out, const char *name, struct bytes text)
+{
+    json_put_name(out, name);
+    if (bytes_is_null(text))
+        buf_append_str(out, "null");
+    else
+        json_write_text(text, out);
+}
+
+void json_put_text(struct buf *out, const char *name, const char *text)
+{
+    json_put_bytes(out, name, bytes_str(text));
+}
+
+void json_put_int(struct buf *out, const char *name, int64_t value)
+{
+    char text[NUMBER_TEXT_SIZE];
+
+    number_format_int(value, text);
+    put_word(out, name, text);
+}
+
+void json_put_real(struct buf *out, const char *name, double value)
+{
+    char text[NUMBER_TEXT_SIZE] = "null";
+
+    if (isfinite(value))
+        number_format_float(value, text);
+    put_word(out, name, text);
+}
+
+void json_put_bool(struct buf *out, const char *name, bool value)
+{
+    put_word(out, name, value ? "true" : "false");
+}
+
+void json_put_time(struct buf *out, const char *name, int64_t ms)
+{
+    char text[DATETIME_TEXT_SIZE];
+    bool known = ms >= DATETIME_MIN && ms <= DATETIME_MAX;
+
+    if (known)
+        datetime_format(ms, text);
+    json_put_text(out, name, known ? text : NULL);
+}

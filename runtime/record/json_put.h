@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Writes JSON piece by piece. Each function puts a comma first if the buffer ends in a value.
+// `name` is the name of a member, or NULL for an element of an array and for the outermost value.
+//
+//   json_put_open(out, NULL, '{');
+//   json_put_text(out, "topic", name);
+//   json_put_int(out, "partitions", 6);
+//   buf_append_byte(out, '}');
+#ifndef LEAT_RECORD_JSON_PUT_H
+#define LEAT_RECORD_JSON_PUT_H
+
+#include "runtime/base/buf.h"
+
+// Writes only the comma and the name. The caller appends the value.
+void json_put_name(struct buf *out, const char *name);
+void json_put_open(struct buf *out, const char *name, char bracket);
+void json_put_text(struct buf *out, const char *name, const char *text);   // NULL gives null
+void json_put_bytes(struct buf *out, const char *name, struct bytes text); // BYTES_NULL gives null
+void json_put_int(struct buf *out, const char *name, int64_t value);
+void json_put_real(struct buf *out, const char *name, double value); // null unless it is finite
+void json_put_bool(struct buf *out, const char *name, bool value);
+// Writes a time as ISO text, or null if it is outside the calendar, as INT64_MIN is.
+void json_put_time(struct buf *out, const char *name, int64_t ms);
+
+#endif
