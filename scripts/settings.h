@@ -54,6 +54,7 @@ struct settings {
     int64_t offsets_retention_ms; // how long an empty group keeps its offsets; -1: forever
     int32_t default_partitions;   // the partitions of a topic that gives no number
     bool auto_create;
+    bool no_console;
     struct settings_named broker;
     struct settings_kafka kafka;
 };

@@ -19,6 +19,7 @@ leat_layer(app
         admin.c
         answer_print.c
         api/api.c
+        api/console.c
         api/decide.c
         api/routes.c
         api/status.c
@@ -102,7 +103,7 @@ leat_layer(app
         worker.c
         ${project_c}
     USES base record expr wire db log plan engine trial broker connect kafka http operators projections scripts
-         editor_words)
+         console editor_words)
 
 add_executable(leat main.c)
 target_link_libraries(leat PRIVATE leat_app)

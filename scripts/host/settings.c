@@ -293,6 +293,13 @@ static int read_auto_create(struct loading *x, void *into, const struct value *v
     return v->type == VALUE_BOOL ? 0 : refuse(x, "must be true or false");
 }
 
+static int read_console(struct loading *x, void *into, const struct value *v)
+{
+    (void)into;
+    x->out->no_console = v->type == VALUE_BOOL && !v->b;
+    return v->type == VALUE_BOOL ? 0 : refuse(x, "must be true or false");
+}
+
 // --- an external cluster ---
 
 static int read_brokers(struct loading *x, void *into, const struct value *v)
@@ -457,6 +464,8 @@ static const struct server_setting known[] = {
      .term = {"auto_create", "boolean",
               .about = "Lets clients make a topic by naming it, as `--auto-create` does.",
               .example = "auto_create = true"}},
+    {read_console, .term = {"console", "boolean", .about = "`false` turns the web console off.",
+                            .example = "console = false"}},
     {read_offsets_retention,
      .term = {"offsets_retention", "string",
               .about = "How long a consumer group without members keeps its offsets: a duration or "

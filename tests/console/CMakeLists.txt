@@ -1,5 +1,6 @@
 # The web console in a browser. Each file starts one.
 foreach(area
+        assets
     )
     leat_outside_test(console_${area} ${CMAKE_CURRENT_SOURCE_DIR}/${area}.py)
 endforeach()

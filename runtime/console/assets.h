@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The files of the web console as they lie in the binary. embed.py writes the table.
+#ifndef LEAT_CONSOLE_ASSETS_H
+#define LEAT_CONSOLE_ASSETS_H
+
+#include <stddef.h>
+
+struct console_asset {
+    const char *name; // its path below /console/
+    const unsigned char *gzipped;
+    size_t size;
+};
+
+// The table ends with a NULL name.
+extern const struct console_asset console_assets[];
+
+#endif
