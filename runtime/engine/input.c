@@ -156,29 +156,29 @@ static int ask_about_gap(struct inputs *in, const struct input_part *p, struct e
 
 static struct watermark_part *wm_of(const struct inputs *in, const struct input_part *p)
 {
-    return &in->sources[p->source].wm.parts[p->partition];
+    return &in->sources[p->source].wm.parts[p->slot];
 }
 
-// Partitions of one source are added in order, so their number is also their place in its arrays.
 static void part_add(struct inputs *in, int source, int32_t partition)
 {
     struct input_source *s = &in->sources[source];
     uint32_t order = (uint32_t)(s->plan->changelog ? source : in->n_sources + source);
-    size_t n = (size_t)partition + 1, all = (size_t)in->n_parts + 1;
+    int slot = s->wm.n++;
+    size_t n = (size_t)s->wm.n, all = (size_t)in->n_parts + 1;
     struct source_partition *log =
         in->source->ops->open(in->source, s->plan->topic, s->topic.id, partition);
 
-    ASSERT(partition == s->wm.n && partition < 65536);
+    ASSERT(partition < 65536);
     in->parts = heap_realloc(in->parts, all * sizeof *in->parts);
     in->merge.heads = heap_realloc(in->merge.heads, all * sizeof *in->merge.heads);
     s->wm.parts = heap_realloc(s->wm.parts, n * sizeof *s->wm.parts);
     s->drained = heap_realloc(s->drained, n * sizeof *s->drained);
-    s->wm.parts[partition] = watermark_part_new(s->wm.w);
-    s->drained[partition] = false;
-    s->wm.n = partition + 1;
+    s->wm.parts[slot] = watermark_part_new(s->wm.w);
+    s->drained[slot] = false;
     in->parts[in->n_parts++] =
         (struct input_part){.source = source,
                             .partition = partition,
+                            .slot = slot,
                             .rank = order << 16 | (uint32_t)partition,
                             .log = log,
                             .compacted = {.topic = s->plan->topic, .partition = partition},
@@ -191,6 +191,14 @@ static void part_add(struct inputs *in, int source, int32_t partition)
         in->fetch_bytes = FETCH_MAX;
     if (in->fetch_bytes < FETCH_MIN)
         in->fetch_bytes = FETCH_MIN;
+}
+
+static void add_new_parts(struct inputs *in, int source)
+{
+    const struct input_source *s = &in->sources[source];
+
+    for (int32_t k; (k = source_topic_partition(&s->topic, s->wm.n)) >= 0;)
+        part_add(in, source, k);
 }
 
 // --- where each partition stands ---
@@ -335,15 +343,15 @@ static int place_parts(struct inputs *in, struct err *e)
         watermark_loaded(&in->sources[i].wm);
     for (int i = 0; i < in->n_drained && rc == 0; i++) {
         const struct input_drained *d = &in->drained[i];
-        if (d->partition < in->sources[d->source].wm.n)
-            in->sources[d->source].wm.parts[d->partition].drained_since = d->since;
+        if (d->slot < in->sources[d->source].wm.n)
+            in->sources[d->source].wm.parts[d->slot].drained_since = d->since;
     }
     return rc;
 }
 
 static int64_t silent_since(const struct inputs *in, const struct input_part *p)
 {
-    return watermark_silent_since(&in->sources[p->source].wm, p->partition);
+    return watermark_silent_since(&in->sources[p->source].wm, p->slot);
 }
 
 void inputs_drained(const struct inputs *in, bool committed, struct input_drained *out)
@@ -352,7 +360,7 @@ void inputs_drained(const struct inputs *in, bool committed, struct input_draine
         const struct input_part *p = &in->parts[i];
 
         out[i] = (struct input_drained){.source = p->source,
-                                        .partition = p->partition,
+                                        .slot = p->slot,
                                         .since = committed ? p->silent_since : silent_since(in, p)};
     }
 }
@@ -380,8 +388,7 @@ static int open_parts(struct inputs *in, struct err *e)
             return rc;
     }
     for (int i = 0; i < in->n_sources; i++)
-        for (int32_t k = 0; k < in->sources[i].topic.n_partitions; k++)
-            part_add(in, i, k);
+        add_new_parts(in, i);
     return 0;
 }
 
@@ -404,11 +411,12 @@ static int refresh_source(struct inputs *in, int i, struct err *e)
                      rc, e);
     if (rc != 0)
         return rc;
-    if (!input_is_same_topic(s->topic.id, &t) || (uuid_is_zero(t.id) && t.n_partitions < s->wm.n))
+    if (!input_is_same_topic(s->topic.id, &t) ||
+        (uuid_is_zero(t.id) && t.n_partitions < s->topic.n_partitions))
         return ask(in, s->plan->topic, 0, MADE_ANEW, e);
-    for (int32_t k = s->wm.n; k < t.n_partitions; k++)
-        part_add(in, i, k);
-    s->topic.n_partitions = t.n_partitions;
+    if (t.n_partitions > s->topic.n_partitions)
+        s->topic.n_partitions = t.n_partitions;
+    add_new_parts(in, i);
     return 0;
 }
 
@@ -624,8 +632,7 @@ void inputs_look(struct inputs *in, int64_t now)
         struct input_part *p = &in->parts[i];
         bool coming = comes(p);
         wm_of(in, p)->held = p->hold.offsets > 0;
-        in->sources[p->source].drained[p->partition] =
-            !p->has_head && p->next >= p->stable && !coming;
+        in->sources[p->source].drained[p->slot] = !p->has_head && p->next >= p->stable && !coming;
     }
     for (int i = 0; i < in->n_sources; i++)
         watermark_look(&in->sources[i].wm, in->sources[i].drained, now);

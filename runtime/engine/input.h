@@ -16,6 +16,7 @@
 struct input_part {
     int source; // index into inputs.sources
     int32_t partition;
+    int slot;      // the partition's place in the arrays of its source
     uint32_t rank; // decides between heads with equal times (merge.c)
     struct source_partition *log;
 
@@ -62,8 +63,7 @@ struct input_source {
 
 // Since when a partition has been drained. A trial hands this from a crashed job to the next.
 struct input_drained {
-    int source;
-    int32_t partition;
+    int source, slot;
     int64_t since;
 };
 

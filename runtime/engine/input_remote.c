@@ -28,10 +28,9 @@ bool inputs_silence_is_sure(struct inputs *in, int64_t now, struct clock *clock)
         const struct source_remote_ops *remote = p->log->ops->remote;
         const struct watermark *m = &in->sources[p->source].wm;
 
-        if (remote == NULL || m->idle_ms < 0 || m->parts[p->partition].idle ||
-            m->parts[p->partition].waits)
+        if (remote == NULL || m->idle_ms < 0 || m->parts[p->slot].idle || m->parts[p->slot].waits)
             continue;
-        int64_t idle_for = now - watermark_silent_since(m, p->partition) - m->idle_ms;
+        int64_t idle_for = now - watermark_silent_since(m, p->slot) - m->idle_ms;
         if (idle_for >= 0 && clock_mono_ms(clock) - in->seen_ms > idle_for + CLOCKS_APART_MS) {
             remote->look(p->log);
             return false;

@@ -19,7 +19,7 @@ void inputs_tell_seconds(const struct inputs *in, int64_t now, char *out, size_t
     out[0] = 0;
     for (int i = 0; i < in->n_parts; i++) {
         const struct input_part *p = &in->parts[i];
-        int64_t newest = in->sources[p->source].wm.parts[p->partition].newest;
+        int64_t newest = in->sources[p->source].wm.parts[p->slot].newest;
 
         if (in->sources[p->source].plan->has_time || !looks_like_seconds(newest, now))
             continue;

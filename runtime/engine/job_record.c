@@ -37,7 +37,7 @@ static int enter_source(struct job *j, struct input_part *p, struct err *e)
     if (rc == 0) {
         flight_set(flight, FLIGHT_RECORD, inputs_flight(&j->in, p));
         flight->alone = j->suspect.alone;
-        j->run.slept_to = watermark_slept_to(j->run.source, p->partition, p->time);
+        j->run.slept_to = watermark_slept_to(j->run.source, p->slot, p->time);
         rc = run_enter(&j->run, node, OUT_MAIN, &p->event, &why);
         j->run.slept_to = INT64_MIN;
         flight_phase(flight, FLIGHT_STEP);
@@ -60,7 +60,7 @@ static int move_watermark(struct job *j, struct input_part *p, struct err *e)
 
     if (!p->timed || class_is_timeless(p->class))
         return 0;
-    moved = watermark_record(&s->wm, p->partition, p->time, j->now);
+    moved = watermark_record(&s->wm, p->slot, p->time, j->now);
     if (moved) {
         j->moved_part = (int)(p - j->in.parts);
         j->moved_offset = p->record.offset;

@@ -210,7 +210,10 @@ static int place_all(struct placing *p, struct err *e)
         return rc;
     p->compacted = heap_zalloc((size_t)p->topic.n_partitions * sizeof *p->compacted);
     p->is = heap_alloc((size_t)p->topic.n_partitions * sizeof *p->is);
-    for (int32_t k = 0; k < p->topic.n_partitions && (rc == 0 || rc == LEAT_EAGAIN); k++) {
+    for (int i = 0; rc == 0 || rc == LEAT_EAGAIN; i++) {
+        int32_t k = source_topic_partition(&p->topic, i);
+        if (k < 0)
+            break;
         struct source_partition *log = ops->open(p->c->source, p->places.topic, p->topic.id, k);
         int placed = place(p, k, log, e);
 

@@ -24,7 +24,17 @@ struct source_topic {
     // The topic is on an external cluster. Its id may then be zero, for "not known". This field is
     // set with LEAT_ENOTFOUND too.
     bool remote;
+    // The job reads the partitions first, first + stride and so on. A stride of 0 counts as 1.
+    int32_t first, stride;
 };
+
+// The number of the job's i-th partition of the topic, or -1 if it has no more.
+static inline int32_t source_topic_partition(const struct source_topic *t, int i)
+{
+    int32_t partition = t->first + i * (t->stride > 0 ? t->stride : 1);
+
+    return partition < t->n_partitions ? partition : -1;
+}
 
 // Identifies a record that has been read, so that it can be recognised later. All zero: no record.
 struct source_mark {

@@ -204,7 +204,8 @@ static int source_topic(struct source *s, const char *topic, struct source_topic
 
     if (t == NULL)
         return err_set(e, LEAT_ENOTFOUND, "topic %s does not exist", topic);
-    *out = (struct source_topic){.id = t->id, .n_partitions = t->n_parts};
+    *out = (struct source_topic){
+        .id = t->id, .n_partitions = t->n_parts, .first = l->first, .stride = l->stride};
     return 0;
 }
 

@@ -49,7 +49,8 @@ struct driver_log {
     struct publisher publisher;
     struct driver_topic **topics;
     size_t n_topics;
-    int32_t n_partitions; // how many partitions a new topic gets
+    int32_t n_partitions;  // how many partitions a new topic gets
+    int32_t first, stride; // the partitions that the job reads: see source_topic
     uint64_t next_id;
     struct driver_faults faults;
     struct arena arena; // holds the records that were read or taken last

@@ -654,6 +654,28 @@ static void test_streams_meet(void **state)
     rig_stop(&r);
 }
 
+// The partitions of others hold up neither the merge nor the watermark.
+static void test_a_job_reads_its_share_of_partitions(void **state)
+{
+    struct rig *r = *state;
+
+    rig_start(r, 4);
+    driver_topics(r->d)->first = 1;
+    driver_topics(r->d)->stride = 2;
+    rig_crash(r);
+    for (int32_t k = 0; k < 6; k++) {
+        char json[32];
+
+        snprintf(json, sizeof json, "{\"n\":%d}", k);
+        rig_send(r, "in", k, "k", json);
+        rig_run(r);
+        if (k == 3)
+            rig_crash(r);
+    }
+    rig_expect(r, "out", "{\"n\":1} {\"n\":3} {\"n\":5}");
+    assert_true(rig_status(r).lag == 0 && rig_status(r).watermark > INT64_MIN);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -684,6 +706,8 @@ int main(void)
         cmocka_unit_test(test_clock_set_back),
         cmocka_unit_test(test_every),
         cmocka_unit_test(test_streams_meet),
+        cmocka_unit_test_setup_teardown(test_a_job_reads_its_share_of_partitions, given_user,
+                                        after),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
