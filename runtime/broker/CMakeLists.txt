@@ -41,6 +41,7 @@ leat_layer(broker
         api/txn_request.c
         broker.c
         broker_settings.c
+        census.c
         changes.c
         compaction.c
         config.c

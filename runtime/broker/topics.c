@@ -2,6 +2,7 @@
 //
 // Looking up, creating and configuring topics, for the rest of the process.
 #include "runtime/base/heap.h"
+#include "runtime/broker/census.h"
 #include "runtime/broker/core.h"
 
 static void topic_copy(const struct topic *t, struct broker_topic *out)
@@ -23,6 +24,20 @@ int broker_topic_info(struct broker *b, struct bytes name, struct broker_topic *
         topic_copy(t, out);
     pthread_mutex_unlock(&b->slots.lock);
     return t == NULL ? err_set(e, LEAT_ENOTFOUND, "no such topic: %.*s", BYTES_FMT(name)) : 0;
+}
+
+size_t census_topics(struct broker *b, struct arena *a, struct broker_topic **out)
+{
+    size_t n;
+
+    pthread_mutex_lock(&b->slots.lock);
+    struct topic **all = metadata_topics(&b->metadata, &n);
+    *out = arena_alloc(a, n * sizeof **out);
+    for (size_t i = 0; i < n; i++)
+        topic_copy(all[i], &(*out)[i]);
+    pthread_mutex_unlock(&b->slots.lock);
+    heap_free(all);
+    return n;
 }
 
 int broker_topic_create(struct broker *b, struct bytes name, int32_t n_partitions,

@@ -20,6 +20,7 @@ leat_layer(log
         replica.c
         retention.c
         roster.c
+        scan.c
         segment.c
         sieve.c
         storage.c

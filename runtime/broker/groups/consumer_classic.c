@@ -36,6 +36,13 @@ static bool decode(const struct wire_message *m, struct bytes b, struct arena *a
     return wire_decode_front(m, version_of(m, b), &rest, a, out, NULL) == 0;
 }
 
+bool consumer_classic_assignment(const struct group *g, const struct group_member *m,
+                                 struct arena *a, struct consumer_protocol_assignment *out)
+{
+    return bytes_eq(g->protocol_type, PROTOCOL_TYPE) &&
+           decode(&wire_consumer_protocol_assignment, m->assignment, a, out);
+}
+
 static void add_by_name(struct assignment *a, const struct topic_list *l, struct bytes name,
                         const int32_t *partitions, int32_t n)
 {

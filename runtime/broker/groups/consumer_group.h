@@ -185,6 +185,10 @@ void consumer_classic_sync(struct consumer_group *g, const struct group_sync *s,
                            const struct consumer_world *w, struct sync_group_response *out);
 int16_t consumer_classic_heartbeat(struct consumer_group *g, const struct heartbeat_request *q,
                                    const struct consumer_world *w);
+// Decodes what a member of a classic group was assigned. False unless it is a consumer's
+// partitions.
+bool consumer_classic_assignment(const struct group *g, const struct group_member *m,
+                                 struct arena *a, struct consumer_protocol_assignment *out);
 // LeaveGroup, with which an administrator also removes members of the consumer protocol.
 int16_t consumer_classic_leave(struct consumer_group *g, struct bytes id, struct bytes instance);
 
