@@ -19,10 +19,14 @@ leat_layer(app
         admin.c
         answer_print.c
         api/api.c
+        api/append.c
         api/console.c
         api/decide.c
+        api/groups.c
+        api/records.c
         api/routes.c
         api/status.c
+        api/topics.c
         cell.c
         client_options.c
         cluster_settings.c
@@ -96,6 +100,10 @@ leat_layer(app
         test_report.c
         text_source.c
         tool_access.c
+        topics/bound.c
+        topics/desk.c
+        topics/record_json.c
+        topics/search.c
         topics_made.c
         txn_survey.c
         watch.c

@@ -197,7 +197,7 @@ static void init(struct input *in, const struct args *a)
     in->columns.nulls = in->nulls;
 }
 
-int input_init_file(struct input *in, const char *path, const char *key, struct err *e)
+static void init_single(struct input *in, const char *path, const char *key)
 {
     static const struct args none;
 
@@ -206,7 +206,19 @@ int input_init_file(struct input *in, const char *path, const char *key, struct 
     in->files = arena_zalloc(&in->arena, sizeof *in->files);
     in->n_files = 1;
     choose_format(in, &in->files[0], path != NULL ? path : "");
+}
+
+int input_init_file(struct input *in, const char *path, const char *key, struct err *e)
+{
+    init_single(in, path, key);
     return text_open(&in->files[0].text, path, NULL, e);
+}
+
+void input_init_text(struct input *in, struct bytes text, enum lines_format format, const char *key)
+{
+    init_single(in, NULL, key);
+    in->files[0].format = format;
+    text_open_memory(&in->files[0].text, "body", text);
 }
 
 int input_init(struct input *in, const struct args *a)
@@ -365,6 +377,23 @@ int input_next(struct input *in, struct input_record *out, struct err *e)
         in->file++;
     }
     return 0;
+}
+
+void input_put_notes(const struct input *in, struct buf *out)
+{
+    struct bytes left = buf_bytes(&in->columns.notes);
+
+    if (left.n == 0)
+        return;
+    buf_append_str(out, ",\"notes\":[");
+    while (left.n > 0) {
+        size_t n = (size_t)((const uint8_t *)memchr(left.p, '\n', left.n) - left.p);
+        json_write_text(bytes_of(left.p, n), out);
+        left = bytes_of(left.p + n + 1, left.n - n - 1);
+        if (left.n > 0)
+            buf_append_byte(out, ',');
+    }
+    buf_append_byte(out, ']');
 }
 
 int64_t input_position(const struct input *in)

@@ -51,6 +51,9 @@ int input_init(struct input *in, const struct args *a);
 // Like input_init, for one file and no option but the key. A NULL path means standard input.
 int input_init_file(struct input *in, const char *path, const char *key,
                     struct err *e) LEAT_CHECKED;
+// Like input_init_file, for the body of a request.
+void input_init_text(struct input *in, struct bytes text, enum lines_format format,
+                     const char *key);
 void input_deinit(struct input *in);
 
 // Reads what can be read twice, and decides what the columns are. No record may be larger than
@@ -62,6 +65,8 @@ int input_next(struct input *in, struct input_record *out, struct err *e) LEAT_C
 // LEAT_ETOOBIG for a record that the topic would not take.
 int input_check_size(const struct input_record *r, const char *topic, int64_t bytes_max,
                      struct err *e) LEAT_CHECKED;
+// Appends what was decided about the input, if anything, as a further member `notes` of an object.
+void input_put_notes(const struct input *in, struct buf *out);
 // How many of in->bytes have been read.
 int64_t input_position(const struct input *in);
 

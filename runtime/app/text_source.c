@@ -29,6 +29,16 @@ int text_open(struct text_source *s, const char *path, const char *encoding, str
     return 0;
 }
 
+void text_open_memory(struct text_source *s, const char *name, struct bytes memory)
+{
+    *s = (struct text_source){.name = name,
+                              .again = true,
+                              .fd = -1,
+                              .memory = memory,
+                              .n_read_max = (int64_t)memory.n,
+                              .line = 1};
+}
+
 void text_close(struct text_source *s)
 {
     if (s->converts)
@@ -44,7 +54,7 @@ void text_close(struct text_source *s)
 int text_rewind(struct text_source *s, struct err *e)
 {
     ASSERT(s->again);
-    if (lseek(s->fd, s->start, SEEK_SET) < 0)
+    if (s->fd >= 0 && lseek(s->fd, s->start, SEEK_SET) < 0)
         return err_errno(e, errno, "%s", s->name);
     if (s->converts)
         iconv_close((iconv_t)s->converter);
@@ -183,7 +193,9 @@ static int read_bytes(struct text_source *s, struct buf *to, struct err *e)
     if (s->n_read_max >= 0 && s->n_read_max - s->n_read < (int64_t)room)
         room = (size_t)(s->n_read_max - s->n_read);
     buf_reserve(to, READ_BYTES);
-    n = read(s->fd, to->p + to->n, room);
+    if (s->fd < 0 && room > 0)
+        memcpy(to->p + to->n, s->memory.p + s->n_read, room);
+    n = s->fd < 0 ? (ssize_t)room : read(s->fd, to->p + to->n, room);
     if (n < 0 && errno == EINTR) // the only signals with handlers are those that end the command
         return err_set(e, LEAT_ECANCELED, "stopped");
     if (n < 0)

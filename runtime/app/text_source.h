@@ -23,6 +23,7 @@ struct text_source {
     bool again;       // the source is a file, so it can be read a second time
     // internal
     int fd;
+    struct bytes memory;  // what is read if fd is -1
     const char *encoding; // the encoding that the user named, or NULL
     int64_t start;        // the position in the file at which the text begins
     int64_t n_read;       // bytes read from the file
@@ -36,6 +37,8 @@ struct text_source {
 // Opens a file, or standard input if `path` is NULL. `encoding`: a name that iconv knows, or NULL.
 int text_open(struct text_source *s, const char *path, const char *encoding,
               struct err *e) LEAT_CHECKED;
+// Reads from memory, which must outlive the source.
+void text_open_memory(struct text_source *s, const char *name, struct bytes memory);
 // Appends more text to s->in. May set s->end in the same call. With `binary` the input need not be
 // text.
 int text_read(struct text_source *s, bool binary, struct err *e) LEAT_CHECKED;

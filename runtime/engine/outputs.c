@@ -18,6 +18,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
 #include "runtime/base/varint.h"
+#include "runtime/record/partitioner.h"
 
 enum {
     BATCH_ROWS_MAX = 1000,
@@ -241,9 +242,8 @@ static int write_row(struct outputs *o, struct output_row *r, struct store *s, s
     struct outbox_row row = row_of(o, r);
     int rc;
 
-    row.partition =
-        r->null_key ? (int32_t)(r->partition_hint % (uint32_t)d->n_partitions)
-                    : (int32_t)((bytes_murmur2(row.key) & 0x7fffffffu) % (uint32_t)d->n_partitions);
+    row.partition = r->null_key ? (int32_t)(r->partition_hint % (uint32_t)d->n_partitions)
+                                : partitioner_murmur2(row.key, d->n_partitions);
     rc = slot_load(d, row.partition, s, e);
     if (rc != 0)
         return rc;

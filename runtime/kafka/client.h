@@ -65,6 +65,8 @@ struct kafka_setting {
     const char *source; // where the value was set: topic, node, cluster, start or default
 };
 
+// The word for a source as Kafka numbers them.
+const char *kafka_setting_source(int source);
 // Every setting of the topic with the value that is in force.
 int kafka_topic_all_settings(struct kafka_client *c, const char *topic, struct arena *a,
                              struct kafka_setting **out, size_t *n, struct err *e) LEAT_CHECKED;

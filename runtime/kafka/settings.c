@@ -49,7 +49,7 @@ struct settings {
     int64_t message_bytes; // max.message.bytes, also as a default; 0: not told
 };
 
-static const char *source_name(rd_kafka_ConfigSource_t source)
+const char *kafka_setting_source(int source)
 {
     static const char *const names[] = {"unknown", "topic", "node", "cluster", "start", "default"};
 
@@ -68,9 +68,9 @@ static void take(struct kafka_client *c, const rd_kafka_ConfigResource_t *r, str
         const char *value = c->rdk.rd_kafka_ConfigEntry_value(entries[i]);
         if (value == NULL)
             continue;
-        s->all[s->n_all++] =
-            (struct kafka_setting){arena_strdup(s->arena, name), arena_strdup(s->arena, value),
-                                   source_name(c->rdk.rd_kafka_ConfigEntry_source(entries[i]))};
+        s->all[s->n_all++] = (struct kafka_setting){
+            arena_strdup(s->arena, name), arena_strdup(s->arena, value),
+            kafka_setting_source((int)c->rdk.rd_kafka_ConfigEntry_source(entries[i]))};
         if (strcmp(name, "max.message.bytes") == 0 &&
             number_parse_int(bytes_str(value), &s->message_bytes) != 0)
             s->message_bytes = 0;

@@ -12,6 +12,7 @@ leat_layer(record
         msgpack.c
         msgpack_write.c
         names.c
+        partitioner.c
         row_record.c
         schema.c
         tree.c

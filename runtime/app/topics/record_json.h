@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A record of a topic as JSON, and the guess at what its value is.
+#ifndef LEAT_APP_TOPICS_RECORD_JSON_H
+#define LEAT_APP_TOPICS_RECORD_JSON_H
+
+#include "runtime/record/event.h"
+
+// In the place of an enum format: the first that fits of JSON, JSON after a schema id, a map or
+// list in MessagePack, text, and bytes.
+enum { RECORD_GUESS = -1 };
+
+enum { RECORD_SHOWN_BYTES = 64 * 1024 };
+
+// Reads the name of a format; NULL gives RECORD_GUESS. LEAT_EUSAGE names `option`.
+int record_format(const char *name, const char *option, int *format, struct err *e) LEAT_CHECKED;
+
+// Makes a view of the value in any case. LEAT_EDECODE says why it is one of text or bytes, unless
+// that was asked for.
+int record_decode(struct view *v, const struct fieldplan *plan, int format, struct bytes raw,
+                  struct arena *a, struct err *e) LEAT_CHECKED;
+
+// Each of these appends members to an object that is open.
+void record_put_base64(const char *name, struct bytes b, struct buf *out);
+// All that the HTTP API says of a record whose view record_decode has made of `raw`. Unless it is
+// wanted `whole`, a long value is cut. `problem` may be NULL.
+void record_put(const struct event *ev, struct bytes raw, const char *problem, bool whole,
+                struct buf *out);
+
+// Reads base64 into the arena. LEAT_EINVAL names `what`.
+int record_read_base64(struct bytes text, const char *what, struct arena *a, struct bytes *out,
+                       struct err *e) LEAT_CHECKED;
+
+#endif
