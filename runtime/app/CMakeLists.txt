@@ -28,6 +28,9 @@ leat_layer(app
         api/status.c
         api/topics.c
         cell.c
+        cli/locate.c
+        cli/output.c
+        cli/table.c
         client_options.c
         cluster_settings.c
         cmd_check.c

@@ -127,9 +127,8 @@ int admin_read(const char *data_dir, struct arena *a, struct admin *out, struct 
     if (n < 0)
         return err_errno(e, errno, "%s", path);
     rc = parse(bytes_of(text, (size_t)n), a, out, e);
-    // A file that is not private may have come with a download. It must not choose where a command
-    // sends its records and passwords.
-    if ((is.st_mode & (S_IRWXG | S_IRWXO)) != 0)
+    out->is_private = (is.st_mode & (S_IRWXG | S_IRWXO)) == 0;
+    if (!out->is_private)
         out->cluster = NULL;
     return rc != 0 ? err_wrap(e, rc, "%s", path) : 0;
 }

@@ -23,6 +23,9 @@ struct admin {
     const char *kafka; // the Kafka address; NULL in the file of an older server
     const char *token;
     const struct admin_cluster *cluster; // NULL: `kafka` is the server's own broker
+    // Set by admin_read. A file that is not private may have come with a download. It must not
+    // choose where a command sends its records and passwords.
+    bool is_private;
 };
 
 int admin_write(const char *data_dir, const struct admin *admin, struct err *e) LEAT_CHECKED;

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 
 #include "projections/jobfile.h"
+#include "runtime/app/cli/locate.h"
+#include "runtime/app/cli/output.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/job_path.h"
 #include "runtime/app/rule.h"
@@ -58,16 +60,16 @@ static int list(struct args *a, struct err *e)
     for (size_t i = 0; i < a->n_positional && rc == 0; i++) {
         const char *path;
         l.job = a->positional[i];
-        rc = job_path(args_get(a, "--data", "data"), l.job, JOB_RUNS, &arena, &path, e);
+        rc = job_path(locate_data(a), l.job, JOB_RUNS, &arena, &path, e);
         if (rc == 0)
             rc = jobfile_inputs(path, each, &l, e);
     }
     if (rc == 0 && l.table == NULL) {
         terminal_write(stdout, buf_bytes(&l.json));
-    } else if (rc == 0 && l.n == 0) {
+    } else if (rc == 0 && l.n == 0 && output_format(a) == TABLE_ALIGNED) {
         printf("nothing has been read yet\n");
     } else if (rc == 0) {
-        table_print_end(l.table, stdout);
+        output_table(a, l.table);
         l.table = NULL;
     }
     table_print_free(l.table);
@@ -137,9 +139,10 @@ const struct command command_inputs = {
                 "  leat inputs resume letters desk --from 2 --reason \"desk.db is from a backup\"",
     .min_positional = 1,
     .max_positional = -1,
-    .options = {{"--data", 'd', "DIR", "the server's data folder (data)"},
+    .options = {DATA_OPTION,
                 {"--from", 'f', "OFFSET",
                  "resume: move every partition to this offset, or to latest"},
-                {"--reason", 'r', "TEXT", "resume: the reason, which is stored"}},
+                {"--reason", 'r', "TEXT", "resume: the reason, which is stored"},
+                FORMAT_OPTIONS},
     .run = inputs_run,
 };

@@ -6,6 +6,7 @@
 
 #include "operators/operators.h"
 #include "projections/jobfile.h"
+#include "runtime/app/cli/locate.h"
 #include "runtime/app/cluster_settings.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/inputs_left.h"
@@ -295,7 +296,7 @@ static int site_read(const struct args *a, struct site *site, struct err *e)
     struct external_topic_wish *wishes;
     int rc = file != NULL ? tool_settings_load(s, file, e) : 0;
 
-    site->data_dir = args_get(a, "--data", s->data != NULL ? s->data : "data");
+    site->data_dir = args_get(a, "--data", s->data != NULL ? s->data : locate_data(a));
     site->external = file != NULL || args_has(a, "--kafka") || args_has(a, "--client-file") ||
                      args_has(a, "--client") || args_has(a, "--prefix");
     if (rc != 0 || !site->external)

@@ -8,6 +8,7 @@
 
 #include "projections/jobfile.h"
 #include "runtime/app/answer_print.h"
+#include "runtime/app/cli/locate.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/job_path.h"
 #include "runtime/app/terminal.h"
@@ -28,8 +29,7 @@ struct query {
 
 static int find_file(struct query *q, struct arena *a, const char **path, struct err *e)
 {
-    return job_path(args_get(q->args, "--data", "data"), q->args->positional[0], JOB_ANSWERS, a,
-                    path, e);
+    return job_path(locate_data(q->args), q->args->positional[0], JOB_ANSWERS, a, path, e);
 }
 
 // "select", "with", "explain"...: SQL rather than a name.
@@ -290,7 +290,7 @@ const struct command command_query = {
                 "  leat query weather warmest -p n=3 --min-position weather.readings:0@17517",
     .min_positional = 1,
     .max_positional = 2,
-    .options = {{"--data", 'd', "DIR", "the server's data folder (data)"},
+    .options = {DATA_OPTION,
                 {"--param", 'p', "NAME=VALUE", "a parameter of the query; repeatable"},
                 {"--csv", 0, NULL, "print CSV"},
                 {"--spreadsheet", 0, NULL,

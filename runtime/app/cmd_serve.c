@@ -239,7 +239,7 @@ static int run_run(struct args *a)
     return serve(a, true);
 }
 
-#define SERVER_OPTIONS                                                                             \
+#define SERVE_OPTIONS                                                                              \
     {"--data", 'd', "DIR", "the server's data folder (data)"},                                     \
         {"--kafka-listen", 0, "HOST:PORT",                                                         \
          "the address for Kafka clients (127.0.0.1:9092; port 0: any)"},                           \
@@ -283,7 +283,7 @@ const struct command command_serve = {
                 "  leat serve leat.lua\n"
                 "  leat serve jobs/shop.lua --data /var/lib/leat --topic shop.events=6",
     .max_positional = -1,
-    .options = {SERVER_OPTIONS,
+    .options = {SERVE_OPTIONS,
                 {"--auto-create", 0, NULL, "make topics when clients first name them"}},
     .run = serve_run,
 };
@@ -303,6 +303,6 @@ const struct command command_run = {
                 "  leat run job.lua --until end",
     .min_positional = 1,
     .max_positional = -1,
-    .options = {SERVER_OPTIONS, {"--until", 0, "end", "stop when all input is processed"}},
+    .options = {SERVE_OPTIONS, {"--until", 0, "end", "stop when all input is processed"}},
     .run = run_run,
 };

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "runtime/app/admin.h"
+#include "runtime/app/cli/locate.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/http_get.h"
 #include "runtime/app/terminal.h"
@@ -150,25 +151,18 @@ static int print_status(struct bytes body, struct arena *a, struct err *e)
     return rc;
 }
 
-// A server on an external cluster is found by its data folder, as produce and consume find it.
-static const char *default_address(struct arena *a)
-{
-    struct admin admin;
-
-    return admin_read("data", a, &admin, NULL) == 0 && admin.cluster != NULL ? admin.http
-                                                                             : "127.0.0.1:8080";
-}
-
 static int status_run(struct args *a)
 {
     struct buf body = BUF_EMPTY;
     struct err e = {0};
     struct arena arena;
-    int status, rc;
+    struct located at;
+    int status = 0, rc;
 
     arena_init(&arena);
-    rc = http_get(args_get(a, "--http", default_address(&arena)), "/status", 5000, &status, &body,
-                  &e);
+    rc = locate_http(a, &arena, &at, &e);
+    if (rc == 0)
+        rc = http_get(at.address, "/status", 5000, &status, &body, &e);
     if (rc == 0 && status != 200)
         rc = err_set(&e, LEAT_EIO, "the server answered %d: %s", status, buf_cstr(&body));
     if (rc == 0 && args_has(a, "--json"))
@@ -187,6 +181,6 @@ const struct command command_status = {
     .examples = "  leat status\n"
                 "  leat status --json | jq '.jobs[] | select(.state != \"running\")'",
     .max_positional = 0,
-    .options = {{"--http", 0, "HOST:PORT", "the server's HTTP port (127.0.0.1:8080)"}},
+    .options = {SERVER_OPTIONS},
     .run = status_run,
 };

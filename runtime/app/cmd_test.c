@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "operators/operators.h"
+#include "runtime/app/cli/output.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/job_params.h"
 #include "runtime/app/rehearsal.h"
@@ -41,7 +42,7 @@ static void test_file(struct session *s, const struct test_file *f)
         if (args_has(s->args, "--json"))
             test_print_json(f, &results);
         else
-            test_print_text(f, &results);
+            test_print_text(f, &results, output_color(s->args, stdout));
         junit_add(&s->junit, f, &results);
     }
     s->run += results.n;

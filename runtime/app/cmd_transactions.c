@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // leat transactions: which are open, whom they hold up, and aborting one.
+#include "runtime/app/cli/locate.h"
+#include "runtime/app/cli/output.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/terminal.h"
 #include "runtime/app/txn_survey.h"
@@ -89,7 +91,7 @@ static void places_cell(struct table_print *table, const struct surveyed_txn *t)
     buf_deinit(&text);
 }
 
-static void print_txns(const struct surveyed_txn *all, size_t n)
+static void print_txns(const struct args *a, const struct surveyed_txn *all, size_t n)
 {
     static const char *const columns[] = {"id",       "state",    "producer",        "epoch",
                                           "open for", "time-out", "holds readers at"};
@@ -107,10 +109,10 @@ static void print_txns(const struct surveyed_txn *all, size_t n)
         duration_cell(table, t->told.transaction_timeout_ms);
         places_cell(table, t);
     }
-    table_print_end(table, stdout);
+    output_table(a, table);
 }
 
-static void print_partitions(const struct surveyed_txn *t)
+static void print_partitions(const struct args *a, const struct surveyed_txn *t)
 {
     static const char *const columns[] = {"topic", "partition", "first offset", "readers"};
     struct table_print *table = table_print_new(columns, ARRAY_LEN(columns));
@@ -127,8 +129,7 @@ static void print_partitions(const struct surveyed_txn *t)
             table_print_cell(table, BYTES_LIT("-"), true);
         table_print_cell(table, bytes_str(p->first_offset >= 0 ? readers : ""), false);
     }
-    printf("\n");
-    table_print_end(table, stdout);
+    output_table(a, table);
 }
 
 // --- verbs ---
@@ -140,10 +141,10 @@ static int list(struct args *a, struct wire_client *c, struct err *e)
 
     if (rc == 0 && args_has(a, "--json"))
         print_json(all, n, true);
-    else if (rc == 0 && n == 0)
+    else if (rc == 0 && n == 0 && output_format(a) == TABLE_ALIGNED)
         puts(args_has(a, "--all") ? "no transactional ids" : "no open transactions");
     else if (rc == 0)
-        print_txns(all, n);
+        print_txns(a, all, n);
     return rc;
 }
 
@@ -154,10 +155,14 @@ static int describe(struct args *a, struct wire_client *c, struct err *e)
 
     if (rc == 0 && args_has(a, "--json")) {
         print_json(&t, 1, false);
+    } else if (rc == 0 && output_format(a) != TABLE_ALIGNED) {
+        print_partitions(a, &t);
     } else if (rc == 0) {
-        print_txns(&t, 1);
-        if (t.n_partitions > 0)
-            print_partitions(&t);
+        print_txns(a, &t, 1);
+        if (t.n_partitions > 0) {
+            printf("\n");
+            print_partitions(a, &t);
+        }
     }
     return rc;
 }
@@ -230,7 +235,7 @@ static int transactions_run(struct args *a)
         return usage_error(
             a, "this command has neither TLS nor SASL, since librdkafka cannot ask "
                "about transactions; use Kafka's kafka-transactions.sh with --command-config");
-    rc = wire_client_open(&c, args_get(a, "--brokers", "127.0.0.1:9092"), &e);
+    rc = wire_client_open(&c, a, &e);
     if (rc == 0)
         note_other_brokers(&c);
     if (rc == 0)
@@ -251,6 +256,9 @@ const struct command command_transactions = {
                 "  leat transactions abort billing-1",
     .max_positional = 2,
     .options = {{"--brokers", 'b', "HOST:PORT", "the server (127.0.0.1:9092)"},
+                DATA_OPTION,
+                WAIT_OPTION,
+                FORMAT_OPTIONS,
                 {"--all", 0, NULL, "list: also the ids that have no open transaction"},
                 {"--client", 0, "NAME=VALUE", "refused: this command has neither TLS nor SASL"},
                 {"--client-file", 0, "FILE", "refused, as --client is"}},

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // leat verify: prints what survey.h finds in a data folder, and what to do about it.
+#include "runtime/app/cli/locate.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/survey.h"
 #include "runtime/app/terminal.h"
@@ -152,7 +153,7 @@ static int verify_run(struct args *a)
 
     if (a->n_positional > 0 && args_has(a, "--data"))
         return usage_error(a, "give the folder once, as DIR or with --data");
-    r.survey.dir = a->n_positional > 0 ? a->positional[0] : args_get(a, "--data", "data");
+    r.survey.dir = a->n_positional > 0 ? a->positional[0] : locate_data(a);
     r.survey.records = args_has(a, "--records");
     r.survey.found = on_finding;
     if (survey_run(&r.survey, &e) != 0)

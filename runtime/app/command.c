@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include "runtime/app/admin.h"
+#include "runtime/app/cli/locate.h"
+#include "runtime/app/cli/output.h"
 #include "runtime/app/shown.h"
 #include "runtime/app/terminal.h"
 #include "runtime/base/heap.h"
@@ -45,7 +47,7 @@ int exit_code_of(const struct args *a, const struct err *e)
 // Who is not where it was looked for may have been started with other ports, in this folder.
 static void name_own_server(const struct args *a, struct buf *out)
 {
-    const char *data = args_get(a, "--data", "data");
+    const char *data = locate_data(a);
     struct admin admin;
     struct arena arena;
 
@@ -136,6 +138,7 @@ static int parse_option(struct args *a, int argc, char **argv, int *i)
     size_t len = equals != NULL && word[1] == '-' ? (size_t)(equals - word) : strlen(word);
     const struct option *o = find_option(a->command, word, len);
     const char *value = NULL;
+    struct err e = {0};
 
     if (o == NULL)
         return unknown_option(a, word, len);
@@ -149,16 +152,13 @@ static int parse_option(struct args *a, int argc, char **argv, int *i)
     } else if (word[len] == '=') {
         return usage_error(a, "%s takes no value", o->name);
     }
-    if (a->n_values == COMMAND_VALUES_MAX)
-        return usage_error(a, "more than %d options", COMMAND_VALUES_MAX);
-    a->values[a->n_values].option = o;
-    a->values[a->n_values++].value = value;
-    return EXIT_OK;
+    return args_add(a, o->name, value, &e) == 0 ? EXIT_OK : usage_error(a, "%s", e.text);
 }
 
 static int parse(struct args *a, int argc, char **argv)
 {
     bool options = true;
+    struct err e = {0};
 
     for (int i = 0; i < argc; i++) {
         if (options && strcmp(argv[i], "--") == 0) {
@@ -178,7 +178,7 @@ static int parse(struct args *a, int argc, char **argv)
     if (a->command->max_positional >= 0 && (int)a->n_positional > a->command->max_positional)
         return usage_error(a, "unexpected argument \"%s\"",
                            a->positional[a->command->max_positional]);
-    return EXIT_OK;
+    return output_options_check(a, &e) == 0 ? EXIT_OK : usage_error(a, "%s", e.text);
 }
 
 // Whether all that was printed has arrived; an export that a full disk has cut must not look whole.
@@ -295,5 +295,35 @@ int args_int(const struct args *a, const char *option, int64_t min, int64_t max,
     if (number_parse_int(bytes_str(text), out) != 0 || *out < min || *out > max)
         return err_set(e, LEAT_EUSAGE, "%s wants a whole number from %lld to %lld, not \"%s\"",
                        option, (long long)min, (long long)max, text);
+    return 0;
+}
+
+int args_choice(const char *what, const char *value, const char *const *names, struct err *e)
+{
+    struct suggestion near = {.name = value};
+    struct buf all = BUF_EMPTY;
+
+    for (int i = 0; names[i] != NULL; i++)
+        if (strcmp(names[i], value) == 0)
+            return i;
+    for (int i = 0; names[i] != NULL; i++) {
+        suggest(&near, names[i]);
+        buf_printf(&all, "%s%s", i == 0 ? "" : names[i + 1] != NULL ? ", " : " or ", names[i]);
+    }
+    err_set(e, LEAT_EUSAGE, "%s wants %s, not \"%s\"%s", what, buf_cstr(&all), value,
+            suggest_text(&near));
+    buf_deinit(&all);
+    return LEAT_EUSAGE;
+}
+
+int args_add(struct args *a, const char *option, const char *value, struct err *e)
+{
+    const struct option *o = find_option(a->command, option, strlen(option));
+
+    ASSERT(o != NULL);
+    if (a->n_values == COMMAND_VALUES_MAX)
+        return err_set(e, LEAT_EUSAGE, "more than %d options", COMMAND_VALUES_MAX);
+    a->values[a->n_values].option = o;
+    a->values[a->n_values++].value = value;
     return 0;
 }

@@ -3,16 +3,17 @@
 // Commands of the binary as data: name, options, help and examples in one table, from which parsing
 // and every help text follow.
 //
-// Exit codes: 0 ok, 1 the operation failed, 2 wrong usage, 3 cannot reach the server.
+// Exit codes: 0 ok, 1 the operation failed, 2 wrong usage, 3 cannot reach the server, 4 a person
+// must decide.
 #ifndef LEAT_APP_COMMAND_H
 #define LEAT_APP_COMMAND_H
 
 #include "runtime/base/buf.h"
 #include "runtime/base/err.h"
 
-enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_UNREACHABLE = 3 };
+enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_UNREACHABLE = 3, EXIT_DECIDE = 4 };
 
-enum { COMMAND_OPTIONS_MAX = 28, COMMAND_VALUES_MAX = 64 };
+enum { COMMAND_OPTIONS_MAX = 36, COMMAND_VALUES_MAX = 64 };
 
 struct option {
     const char *name;     // the long name: "--brokers"
@@ -50,8 +51,8 @@ struct args {
 // The command table, NULL-terminated.
 extern const struct command *const commands[];
 
-// What every command has: --json and --help.
-enum { COMMON_OPTIONS = 2 };
+// What every command has: --json, --color and --help.
+enum { COMMON_OPTIONS = 3 };
 extern const struct option common_options[COMMON_OPTIONS];
 
 // What --help prints of one command, and of all (command_help.c).
@@ -70,6 +71,11 @@ const char *args_nth(const struct args *a, const char *option, size_t i);
 // the option is not given.
 int args_int(const struct args *a, const char *option, int64_t min, int64_t max, int64_t *out,
              struct err *e) LEAT_CHECKED;
+// The index of `value` in the NULL-terminated `names`, or LEAT_EUSAGE with a sentence about `what`.
+int args_choice(const char *what, const char *value, const char *const *names,
+                struct err *e) LEAT_CHECKED;
+// Adds one of the command's options, as if it had been given last.
+int args_add(struct args *a, const char *option, const char *value, struct err *e) LEAT_CHECKED;
 
 // Prints "leat produce: <text>" and how to get help; returns the exit code of wrong usage.
 int usage_error(const struct args *a, const char *fmt, ...) LEAT_PRINTF(2, 3);

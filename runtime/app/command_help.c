@@ -12,6 +12,7 @@ enum { WIDTH = 79, COMMANDS_INDENT = 13, OPTIONS_INDENT = 35 };
 
 const struct option common_options[COMMON_OPTIONS] = {
     {"--json", 0, NULL, "print JSON instead of text for people"},
+    {"--color", 0, "WHEN", "auto, always or never"},
     {"--help", 'h', NULL, "print this help"},
 };
 

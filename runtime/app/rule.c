@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "projections/jobfile.h"
+#include "runtime/app/cli/locate.h"
 #include "runtime/app/dlq.h"
 #include "runtime/app/job_path.h"
 #include "runtime/base/clock.h"
@@ -136,7 +137,7 @@ static int rule(const struct rule *r, struct dlq *d, struct err *e)
 int rule_run(struct rule *r, struct err *e)
 {
     struct dlq d = {.args = r->args,
-                    .data = args_get(r->args, "--data", "data"),
+                    .data = locate_data(r->args),
                     .job = r->job,
                     .now = clock_wall_ms(clock_system())};
     int rc;

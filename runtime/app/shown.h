@@ -19,5 +19,9 @@ enum shown {
 // Appends `text`: control characters (NUL too), bidi marks and line separators as \uXXXX, bytes
 // that are not UTF-8 as \xXX, all else as it is.
 void shown_append(struct buf *out, struct bytes text, enum shown how);
+// The columns that such text takes on a terminal.
+size_t shown_width(struct bytes text);
+// The longest beginning of such text that takes at most `width` columns.
+struct bytes shown_prefix(struct bytes text, size_t width);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "runtime/app/cli/table.h"
 #include "runtime/base/buf.h"
 
 // Columns of `f` when it is a terminal, else 0.
@@ -18,22 +19,6 @@ void terminal_write(FILE *f, struct bytes text);
 // Prints a sentence that quotes a record, a job file or another server. Control characters are
 // always escaped, since a log is read on a terminal too.
 void terminal_printf(FILE *f, const char *fmt, ...) LEAT_PRINTF(2, 3);
-
-// --- tables: column widths follow the contents; numbers to the right ---
-//
-// What terminals obey is shown as text. On a terminal that is too narrow long texts are cut, with
-// "…" at their end, and then the last columns are left out and named below; numbers are whole.
-
-struct table_print;
-
-struct table_print *table_print_new(const char *const *columns, size_t n);
-void table_print_cell(struct table_print *t, struct bytes text, bool number);
-void table_print_number(struct table_print *t, int64_t v);
-// Keeps the cell that was added last from being cut, because a part of it would be useless.
-void table_print_whole(struct table_print *t);
-// Prints with the header, and frees. Returns the number of lines.
-int table_print_end(struct table_print *t, FILE *f);
-void table_print_free(struct table_print *t); // NULL is fine
 
 // Appends a sentence for `f`: on a terminal in whole words and lines of its width, the first after
 // `indent` spaces and the others after two more; elsewhere as one line. What terminals obey is

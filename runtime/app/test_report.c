@@ -2,7 +2,6 @@
 #include "runtime/app/test_report.h"
 
 #include <stdio.h>
-#include <unistd.h>
 
 #include "runtime/app/terminal.h"
 #include "runtime/record/value.h"
@@ -69,10 +68,8 @@ static void print_failure(const struct test_file *f, const struct script_test_re
     buf_deinit(&out);
 }
 
-void test_print_text(const struct test_file *f, const struct script_test_results *r)
+void test_print_text(const struct test_file *f, const struct script_test_results *r, bool color)
 {
-    bool color = isatty(STDOUT_FILENO) != 0;
-
     printf("%s   %zu test%s   %zu passed", test_file_shown(f), r->n, r->n == 1 ? "" : "s",
            r->n - r->n_failed);
     if (r->n_failed > 0)

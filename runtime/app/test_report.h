@@ -9,7 +9,7 @@
 #include "scripts/test.h"
 
 // Prints a line for the file, and what failed.
-void test_print_text(const struct test_file *f, const struct script_test_results *r);
+void test_print_text(const struct test_file *f, const struct script_test_results *r, bool color);
 // Prints a JSON object for each test, one a line.
 void test_print_json(const struct test_file *f, const struct script_test_results *r);
 

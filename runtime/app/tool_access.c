@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/app/tool_access.h"
 
+#include "runtime/app/cli/locate.h"
 #include "runtime/app/cluster_settings.h"
 #include "runtime/kafka/client_file.h"
 
@@ -37,19 +38,20 @@ static int access_of_settings(const char *file, struct arena *arena, struct kafk
 static int access_of_server(const struct args *a, struct arena *arena, struct kafka_access *out,
                             struct err *e)
 {
-    const char *data = args_get(a, "--data", "data");
     bool same_login = !args_has(a, "--client-file");
-    struct admin admin;
-    int rc = 0;
+    struct located at;
+    int rc = locate_brokers(a, arena, &at, e);
 
-    if (admin_read(data, arena, &admin, NULL) != 0 || admin.cluster == NULL || admin.kafka == NULL)
-        return 0;
-    if (same_login && admin.cluster->settings[0] != 0)
-        rc = access_of_settings(admin.cluster->settings, arena, out, e);
-    for (size_t i = 0; same_login && rc == 0 && i < admin.cluster->n_client_files; i++)
-        rc = client_file_read(admin.cluster->client_files[i], arena, out, e);
-    out->brokers = admin.kafka;
-    return err_wrap(e, rc, "the client properties of the server of %s", data);
+    if (rc == 0)
+        out->brokers = at.address;
+    if (rc != 0 || at.cluster == NULL)
+        return rc;
+    if (same_login && at.cluster->settings[0] != 0)
+        rc = access_of_settings(at.cluster->settings, arena, out, e);
+    for (size_t i = 0; same_login && rc == 0 && i < at.cluster->n_client_files; i++)
+        rc = client_file_read(at.cluster->client_files[i], arena, out, e);
+    out->brokers = at.address;
+    return err_wrap(e, rc, "the client properties of the server of %s", locate_data(a));
 }
 
 int tool_access(const struct args *a, struct arena *arena, struct kafka_access *out, struct err *e)
@@ -60,7 +62,7 @@ int tool_access(const struct args *a, struct arena *arena, struct kafka_access *
     *out = (struct kafka_access){.brokers = "127.0.0.1:9092"};
     if (settings != NULL)
         rc = access_of_settings(settings, arena, out, e);
-    else if (!args_has(a, "--brokers"))
+    else
         rc = access_of_server(a, arena, out, e);
     return rc != 0 ? rc : client_options(a, "--brokers", arena, out, e);
 }

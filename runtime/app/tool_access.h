@@ -17,8 +17,7 @@ struct settings;
 
 // As settings_load, and LEAT_EUSAGE if the file says nothing about a cluster.
 int tool_settings_load(struct settings *s, const char *file, struct err *e) LEAT_CHECKED;
-// Without options it is the external cluster of the server that has the data folder open, or else
-// 127.0.0.1:9092. `out` points into the arena.
+// Without --settings the cluster is found as cli/locate.h says. `out` points into the arena.
 int tool_access(const struct args *a, struct arena *arena, struct kafka_access *out,
                 struct err *e) LEAT_CHECKED;
 

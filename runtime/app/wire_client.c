@@ -4,17 +4,25 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "runtime/app/cli/locate.h"
 #include "runtime/app/dial.h"
 #include "runtime/base/endian.h"
 
 #define WAIT_MS 30000
 #define ANSWER_BYTES_MAX (256 * 1024 * 1024)
 
-int wire_client_open(struct wire_client *c, const char *address, struct err *e)
+int wire_client_open(struct wire_client *c, const struct args *a, struct err *e)
 {
-    *c = (struct wire_client){.address = address, .fd = -1};
+    struct located at;
+    int rc;
+
+    *c = (struct wire_client){.fd = -1};
     arena_init(&c->arena);
-    return dial(address, "--brokers", "", WAIT_MS, &c->fd, e);
+    rc = locate_brokers(a, &c->arena, &at, e);
+    if (rc != 0)
+        return rc;
+    c->address = arena_printf(&c->arena, "%.*s", (int)strcspn(at.address, ","), at.address);
+    return dial(c->address, "--brokers", "", WAIT_MS, &c->fd, e);
 }
 
 void wire_client_close(struct wire_client *c)

@@ -10,7 +10,7 @@ def on_terminal(*command: str, columns: int = 80, env: dict[str, str] | None = N
     ours, theirs = pty.openpty()
     with subprocess.Popen(["sh", "-c", f'stty cols {columns}; exec "$@"', "sh", *command],
                           stdin=theirs, stdout=theirs, stderr=theirs,
-                          env={**os.environ, **(env or {})}):
+                          env={**os.environ, "PAGER": "", **(env or {})}):
         os.close(theirs)
         seen = b""
         try:

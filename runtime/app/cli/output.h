@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What --format, --color and --no-pager do to the output of a command, and how it asks a person.
+#ifndef LEAT_APP_CLI_OUTPUT_H
+#define LEAT_APP_CLI_OUTPUT_H
+
+#include "runtime/app/command.h"
+#include "runtime/app/terminal.h"
+
+// Rows for a command's table of options. `--format json` also sets --json.
+// clang-format off
+#define PAGER_OPTION {"--no-pager", 0, NULL, "print long output without $PAGER"}
+#define FORMAT_OPTIONS \
+    {"--format", 0, "FORMAT", "table, json, ndjson, csv, tsv, markdown or lines"}, PAGER_OPTION
+#define YES_OPTION {"--yes", 'y', NULL, "do it without asking"}
+// clang-format on
+
+// Refuses wrong values of --format and --color before the command runs.
+int output_options_check(struct args *a, struct err *e) LEAT_CHECKED;
+// The format that was asked for. Headings and remarks belong to TABLE_ALIGNED only.
+enum table_format output_format(const struct args *a);
+// Whether text for `f` may have colours.
+bool output_color(const struct args *a, FILE *f);
+
+// Prints the table to standard output in the format that was asked for, and frees it.
+void output_table(const struct args *a, struct table_print *t);
+// Prints text as it is. If it is longer than the screen, it goes through the pager.
+void output_page(const struct args *a, struct bytes text);
+
+// Gets consent to what cannot be taken back. The sentence says what will happen and to how much:
+// "deletes shop.events: 41 records". Returns 0 with --yes, or if a person at a terminal answers
+// yes; LEAT_ECANCELED for another answer; LEAT_EUSAGE if nobody is there to ask.
+int output_confirm(const struct args *a, struct err *e, const char *fmt, ...)
+    LEAT_PRINTF(3, 4) LEAT_CHECKED;
+// Whether standard input and standard error are terminals, so that a question can be answered.
+bool output_has_person(void);
+
+#endif
