@@ -29,7 +29,9 @@ leat_layer(app
         api/topics.c
         cell.c
         cli/locate.c
+        cli/offers.c
         cli/output.c
+        cli/plot.c
         cli/table.c
         client_options.c
         cluster_settings.c
@@ -91,6 +93,10 @@ leat_layer(app
         rule.c
         server.c
         settings_merge.c
+        shell/inquiry.c
+        shell/prompt.c
+        shell/shell.c
+        shell/statement.c
         shown.c
         signals.c
         standin.c

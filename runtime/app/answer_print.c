@@ -21,11 +21,13 @@
 #include <string.h>
 #include <strings.h>
 
+#include "runtime/app/cli/plot.h"
+#include "runtime/app/json_text.h"
 #include "runtime/app/shown.h"
-#include "runtime/app/terminal.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/number.h"
+#include "runtime/base/suggest.h"
 
 static bool has_type(const struct query_answer *a, size_t column, const char *type)
 {
@@ -95,8 +97,6 @@ static void table_text(const struct value *cell, bool terminal, struct buf *out)
     } else {
         cell_text(cell, out);
     }
-    if (value_is_nil(cell))
-        buf_append_str(out, "null");
 }
 
 static bool is_own_time(const char *column)
@@ -140,51 +140,22 @@ static void shorter_time(struct buf *text)
     }
 }
 
-void answer_print_table(const struct query_answer *a, FILE *f)
+static void add_for_people(struct table_print *t, const struct query_answer *a, size_t i,
+                           bool shorten, struct buf *text)
 {
-    const char **names = heap_alloc((a->n_columns + 1) * sizeof *names);
-    bool terminal = terminal_width(f) > 0;
-    struct buf text = BUF_EMPTY;
-    struct table_print *t;
+    bool time, own = own_text(&a->cells[i], a->own[i % a->n_columns], text, &time);
 
-    for (size_t k = 0; k < a->n_columns; k++)
-        names[k] = (const char *)a->columns[k].p;
-    t = table_print_new(names, a->n_columns);
-    for (size_t i = 0; i < a->n_rows * a->n_columns; i++) {
-        bool time, own = own_text(&a->cells[i], a->own[i % a->n_columns], &text, &time);
-        if (!own)
-            table_text(&a->cells[i], terminal, &text);
-        time = time || (a->cells[i].type == VALUE_TEXT && has_type(a, i % a->n_columns, "time"));
-        if (time && terminal)
-            shorter_time(&text);
-        table_print_cell(t, buf_bytes(&text), !own && is_number(a, i));
-        if (time)
-            table_print_whole(t);
-    }
-    (void)table_print_end(t, f);
-    buf_deinit(&text);
-    heap_free(names);
+    if (!own)
+        table_text(&a->cells[i], shorten, text);
+    time = time || (a->cells[i].type == VALUE_TEXT && has_type(a, i % a->n_columns, "time"));
+    if (time && shorten)
+        shorter_time(text);
+    table_print_cell(t, buf_bytes(text), !own && is_number(a, i));
+    if (time)
+        table_print_whole(t);
 }
 
-// --- CSV ---
-
-static void csv_cell(struct bytes text, bool last, FILE *f)
-{
-    bool quote = false;
-
-    for (size_t i = 0; i < text.n; i++)
-        quote = quote || (text.p[i] != 0 && strchr(",\"\r\n", text.p[i]) != NULL);
-    if (quote)
-        putc('"', f);
-    for (size_t i = 0; i < text.n; i++) {
-        if (text.p[i] == '"')
-            putc('"', f);
-        putc(text.p[i], f);
-    }
-    if (quote)
-        putc('"', f);
-    putc(last ? '\n' : ',', f);
-}
+// --- spreadsheets ---
 
 static bool is_formula(struct bytes text)
 {
@@ -282,30 +253,75 @@ static void sheet_text(const struct query_answer *a, size_t i, struct buf *text)
     }
 }
 
-void answer_print_csv(const struct query_answer *a, bool spreadsheet, FILE *f)
-{
-    bool terminal = terminal_width(f) > 0;
-    struct buf text = BUF_EMPTY, shown = BUF_EMPTY;
+// --- rows ---
 
-    if (spreadsheet) // else some take UTF-8 for the encoding of their country
-        fputs("\xef\xbb\xbf", f);
-    for (size_t k = 0; k < a->n_columns; k++) {
-        bool formula = spreadsheet && is_formula(a->columns[k]);
-        if (formula)
-            put_apostrophe(a->columns[k], &text);
-        csv_cell(formula ? buf_bytes(&text) : a->columns[k], k + 1 == a->n_columns, f);
-    }
+static struct table_print *table_of(const struct query_answer *a, bool spreadsheet)
+{
+    struct arena arena;
+
+    arena_init(&arena);
+    const char **names = arena_alloc(&arena, (a->n_columns + 1) * sizeof *names);
+    for (size_t k = 0; k < a->n_columns; k++)
+        names[k] = arena_printf(&arena, spreadsheet && is_formula(a->columns[k]) ? "'%.*s" : "%.*s",
+                                BYTES_FMT(a->columns[k]));
+    struct table_print *t = table_print_new(names, a->n_columns);
+    arena_deinit(&arena);
+    return t;
+}
+
+static void append_table(const struct query_answer *a, const struct answer_form *form,
+                         struct buf *out)
+{
+    const struct table_style *style = &form->style;
+    bool shorten = style->format == TABLE_ALIGNED && style->width > 0 && !style->whole;
+    struct table_print *t = table_of(a, form->spreadsheet);
+    struct buf text = BUF_EMPTY;
+
     for (size_t i = 0; i < a->n_rows * a->n_columns; i++) {
-        cell_text(&a->cells[i], &text);
-        if (spreadsheet)
-            sheet_text(a, i, &text);
-        buf_clear(&shown);
-        if (terminal)
-            shown_append(&shown, buf_bytes(&text), SHOWN_LINES);
-        csv_cell(buf_bytes(terminal ? &shown : &text), (i + 1) % a->n_columns == 0, f);
+        if (value_is_nil(&a->cells[i])) {
+            table_print_null(t);
+        } else if (style->format == TABLE_CSV || style->format == TABLE_TSV) {
+            cell_text(&a->cells[i], &text);
+            if (form->spreadsheet)
+                sheet_text(a, i, &text);
+            table_print_cell(t, buf_bytes(&text), false);
+        } else {
+            add_for_people(t, a, i, shorten, &text);
+        }
     }
-    buf_deinit(&shown);
+    if (form->spreadsheet) // else some take UTF-8 for the encoding of their country
+        buf_append_str(out, "\xef\xbb\xbf");
+    table_print_append(t, style, out);
     buf_deinit(&text);
+}
+
+static int append_ndjson(const struct query_answer *a, struct buf *out, struct err *e)
+{
+    struct query_answer row = *a;
+    struct buf json = BUF_EMPTY;
+    int rc = 0;
+
+    for (; row.n_rows > 0 && rc == 0; row.n_rows--, row.cells += row.n_columns) {
+        buf_clear(&json);
+        rc = query_answer_json(&row, true, &json, e);
+        json_compact(buf_bytes(&json), out); // a cell of JSON may have line ends
+        buf_append_byte(out, '\n');
+    }
+    buf_deinit(&json);
+    return rc;
+}
+
+// The escapes for a terminal are JSON's own.
+static int append_json(const struct query_answer *a, const struct answer_form *form,
+                       struct buf *out, struct err *e)
+{
+    struct buf raw = BUF_EMPTY, *to = form->style.width > 0 ? &raw : out;
+    int rc = form->style.format == TABLE_JSON ? query_answer_json(a, form->one, to, e)
+                                              : append_ndjson(a, to, e);
+
+    shown_append(out, buf_bytes(&raw), SHOWN_LINES);
+    buf_deinit(&raw);
+    return rc;
 }
 
 // --- plot ---
@@ -313,11 +329,15 @@ void answer_print_csv(const struct query_answer *a, bool spreadsheet, FILE *f)
 struct point {
     double value;
     struct bytes time; // the row's time; BYTES_NULL if the answer has no time column
+    size_t row;
 };
 
 static int compare_points(const void *x, const void *y)
 {
-    return bytes_cmp(((const struct point *)x)->time, ((const struct point *)y)->time);
+    const struct point *a = x, *b = y;
+    int by_time = bytes_cmp(a->time, b->time);
+
+    return by_time != 0 ? by_time : (a->row > b->row) - (a->row < b->row);
 }
 
 static bool number_of(const struct query_answer *a, size_t i, double *out)
@@ -333,13 +353,16 @@ static bool number_of(const struct query_answer *a, size_t i, double *out)
     return isfinite(*out);
 }
 
-static size_t column_named(const struct query_answer *a, const char *name)
+static int column_named(const struct query_answer *a, const char *name, size_t *k, struct err *e)
 {
-    size_t k = 0;
+    struct suggestion near = {.name = name};
 
-    while (k < a->n_columns && !bytes_eq_str(a->columns[k], name))
-        k++;
-    return k;
+    for (*k = 0; *k < a->n_columns; ++*k) {
+        if (bytes_eq_str(a->columns[*k], name))
+            return 0;
+        suggest(&near, (const char *)a->columns[*k].p);
+    }
+    return err_set(e, LEAT_EUSAGE, "the answer has no column %s%s", name, suggest_text(&near));
 }
 
 static size_t column_of(const struct query_answer *a, const char *type)
@@ -369,6 +392,7 @@ static size_t collect(const struct query_answer *a, size_t column, struct point 
 
     for (size_t i = 0; i < a->n_rows; i++) {
         out[n].time = time < a->n_columns ? a->cells[i * a->n_columns + time].s : BYTES_NULL;
+        out[n].row = i;
         n += number_of(a, i * a->n_columns + column, &out[n].value);
     }
     if (time < a->n_columns)
@@ -376,28 +400,59 @@ static size_t collect(const struct query_answer *a, size_t column, struct point 
     return n;
 }
 
-int answer_print_plot(const struct query_answer *a, const char *column, FILE *f, struct err *e)
+// Points of different lines that have the same time stand above each other.
+static void draw(const struct query_answer *a, const struct point *points, size_t n, size_t by,
+                 struct plot *plot)
 {
-    size_t k = column_named(a, column), n;
-    struct point *points;
-    double *values;
-    char left[32] = "first", right[32] = "last";
+    struct buf name = BUF_EMPTY;
 
-    if (k == a->n_columns)
-        return err_set(e, LEAT_EUSAGE, "--plot: the answer has no column %s", column);
-    points = heap_alloc((a->n_rows + 1) * sizeof *points);
-    values = heap_alloc((a->n_rows + 1) * sizeof *values);
-    n = collect(a, k, points);
-    for (size_t i = 0; i < n; i++)
-        values[i] = points[i].value;
-    if (n > 0 && !bytes_is_null(points[0].time)) {
-        snprintf(left, sizeof left, "%.16s", (const char *)points[0].time.p);
-        snprintf(right, sizeof right, "%.16s", (const char *)points[n - 1].time.p);
+    for (size_t i = 0, step = 0; i < n; i++) {
+        bool named = by < a->n_columns, timed = !bytes_is_null(points[i].time);
+        if (named)
+            cell_text(&a->cells[points[i].row * a->n_columns + by], &name);
+        step += i > 0 && !(named && timed && bytes_eq(points[i].time, points[i - 1].time));
+        plot_add(plot, buf_bytes(&name), step, points[i].value);
     }
-    plot_print(values, n, 10, left, right, f);
-    heap_free(values);
+    buf_deinit(&name);
+}
+
+static int append_plot(const struct query_answer *a, const struct answer_form *form,
+                       struct buf *out, struct err *e)
+{
+    char left[DATETIME_TEXT_SIZE] = "first", right[DATETIME_TEXT_SIZE] = "last";
+    size_t column, by = a->n_columns;
+    struct plot plot = {0};
+    int64_t from, to;
+    int rc = column_named(a, form->plot, &column, e);
+
+    if (rc == 0 && form->by != NULL)
+        rc = column_named(a, form->by, &by, e);
+    if (rc != 0)
+        return rc;
+    struct point *points = heap_alloc((a->n_rows + 1) * sizeof *points);
+    size_t n = collect(a, column, points);
+    draw(a, points, n, by, &plot);
+    if (n > 0 && points[0].time.n > 0 && datetime_parse(points[0].time, &from) == 0 &&
+        datetime_parse(points[n - 1].time, &to) == 0) {
+        datetime_format(from, left);
+        datetime_format(to, right);
+        left[16] = right[16] = 0; // up to the minute
+    }
+    plot_append(&plot, &form->style, left, right, out);
+    plot_deinit(&plot);
     heap_free(points);
     if (n == 0 && a->n_rows > 0)
-        return err_set(e, LEAT_EUSAGE, "--plot: %s has no numbers", column);
+        return err_set(e, LEAT_EUSAGE, "column %s has no numbers to draw", form->plot);
+    return 0;
+}
+
+int answer_append(const struct query_answer *a, const struct answer_form *form, struct buf *out,
+                  struct err *e)
+{
+    if (form->plot != NULL)
+        return append_plot(a, form, out, e);
+    if (form->style.format == TABLE_JSON || form->style.format == TABLE_NDJSON)
+        return append_json(a, form, out, e);
+    append_table(a, form, out);
     return 0;
 }

@@ -1,19 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The answer of a query for people and programs: a table, CSV, CSV for a spreadsheet, a plot.
+// The answer of a query for people and programs: in a format of tables, as CSV for a spreadsheet,
+// or as a plot.
 #ifndef LEAT_APP_ANSWER_PRINT_H
 #define LEAT_APP_ANSWER_PRINT_H
 
-#include <stdio.h>
-
+#include "runtime/app/cli/table.h"
 #include "runtime/engine/query.h"
 
-void answer_print_table(const struct query_answer *a, FILE *f);
-// Prints CSV. With `spreadsheet`, text is marked so that a spreadsheet neither computes it nor
-// takes it for a number.
-void answer_print_csv(const struct query_answer *a, bool spreadsheet, FILE *f);
-// Draws one column. LEAT_EUSAGE: there is no such column, or it has no numbers.
-int answer_print_plot(const struct query_answer *a, const char *column, FILE *f,
-                      struct err *e) LEAT_CHECKED;
+struct answer_form {
+    struct table_style style;
+    bool one;         // JSON is the first row or null, instead of an array
+    bool spreadsheet; // text is marked, so that it is neither computed nor taken for a number
+    const char *plot; // the column to draw, or NULL
+    const char *by;   // the column for each value of which a line is drawn, or NULL
+};
+
+// LEAT_EUSAGE: a column to draw is not there, or has no numbers.
+int answer_append(const struct query_answer *a, const struct answer_form *form, struct buf *out,
+                  struct err *e) LEAT_CHECKED;
 
 #endif

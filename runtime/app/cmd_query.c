@@ -2,35 +2,13 @@
 //
 // leat query: a named query or SQL over a job's read model, straight from its file; the server may
 // run or not.
-#include <stdio.h>
-#include <strings.h>
-#include <time.h>
+#include <unistd.h>
 
-#include "projections/jobfile.h"
-#include "runtime/app/answer_print.h"
 #include "runtime/app/cli/locate.h"
+#include "runtime/app/cli/output.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/job_path.h"
-#include "runtime/app/terminal.h"
-#include "runtime/base/clock.h"
-#include "runtime/base/heap.h"
-#include "runtime/base/limits.h"
-
-enum { PARAMS_MAX = 64, ANOTHER_FILE = 1 };
-
-struct query {
-    struct args *args;
-    struct arena arena;
-    const char *path; // path of the job file that answers
-    struct query_reader *reader;
-    struct query_request request;
-    struct bytes names[PARAMS_MAX], texts[PARAMS_MAX];
-};
-
-static int find_file(struct query *q, struct arena *a, const char **path, struct err *e)
-{
-    return job_path(locate_data(q->args), q->args->positional[0], JOB_ANSWERS, a, path, e);
-}
+#include "runtime/app/shell/shell.h"
 
 // "select", "with", "explain"...: SQL rather than a name.
 static bool is_sql(const char *text)
@@ -38,192 +16,10 @@ static bool is_sql(const char *text)
     return strpbrk(text, " \t\n") != NULL;
 }
 
-static int params(struct query *q, struct err *e)
-{
-    const char *text;
-    size_t i;
-
-    for (i = 0; (text = args_nth(q->args, "--param", i)) != NULL; i++) {
-        const char *equals = strchr(text, '=');
-        if (equals == NULL || i == PARAMS_MAX)
-            return err_set(e, LEAT_EUSAGE, "--param wants name=value, at most %d times",
-                           PARAMS_MAX);
-        q->names[i] = bytes_of(text, (size_t)(equals - text));
-        q->texts[i] = bytes_str(equals + 1);
-    }
-    q->request.names = q->names;
-    q->request.texts = q->texts;
-    q->request.n_params = i;
-    return 0;
-}
-
-static int find_named(struct query *q, const char *name, struct err *e)
-{
-    const struct plan *p = q->reader->ops->plan(q->reader);
-    struct buf names = BUF_EMPTY;
-
-    for (int i = 0; i < p->n_queries; i++) {
-        if (strcmp(p->queries[i].name, name) == 0)
-            q->request.named = &p->queries[i];
-        buf_printf(&names, "%s%s", i ? ", " : "", p->queries[i].name);
-    }
-    if (q->request.named == NULL)
-        err_set(e, LEAT_ENOTFOUND, "job %s has no query \"%s\"%s%s; SQL starts with select", p->job,
-                name, names.n ? "; it has: " : "", buf_cstr(&names));
-    buf_deinit(&names);
-    return q->request.named != NULL ? 0 : LEAT_ENOTFOUND;
-}
-
-// Whether the server answers from another version's file by now: this one stands still then.
-static bool has_moved(struct query *q)
-{
-    struct arena a;
-    const char *path;
-    bool moved;
-
-    arena_init(&a);
-    moved = find_file(q, &a, &path, NULL) == 0 && strcmp(path, q->path) != 0;
-    arena_deinit(&a);
-    return moved;
-}
-
-// ANOTHER_FILE: it has to be opened.
-static int wait_position(struct query *q, struct err *e)
-{
-    const char *position = args_get(q->args, "--min-position", NULL);
-    struct timespec pause = {.tv_nsec = 5000000};
-    int64_t wait_ms = MIN_POSITION_WAIT_MS, deadline;
-    int rc = args_int(q->args, "--wait", 0, 86400000, &wait_ms, e);
-
-    if (rc != 0 || position == NULL)
-        return rc;
-    deadline = clock_mono_ms(clock_system()) + wait_ms;
-    for (;;) {
-        rc = q->reader->ops->reached(q->reader, bytes_str(position), e);
-        if (rc != 0)
-            return rc < 0 ? rc : 0;
-        if (clock_mono_ms(clock_system()) >= deadline)
-            return err_set(e, LEAT_ETIMEDOUT,
-                           "the job has not reached %s within %lld ms; `leat status` "
-                           "says what it is doing",
-                           position, (long long)wait_ms);
-        if (has_moved(q))
-            return ANOTHER_FILE;
-        nanosleep(&pause, NULL);
-    }
-}
-
-// --- what there is to ask ---
-
-static int list_relation(struct query *q, const char *name, struct buf *out, struct err *e)
-{
-    struct buf sql = BUF_EMPTY;
-    struct query_request request = {.rows_max = 1};
-    struct query_answer answer;
-    int rc;
-
-    buf_printf(&sql, "SELECT * FROM \"%s\" LIMIT 0", name);
-    request.sql = buf_bytes(&sql);
-    rc = q->reader->ops->run(q->reader, &request, &q->arena, &answer, e);
-    buf_deinit(&sql);
-    if (rc != 0)
-        return rc;
-    buf_printf(out, "  %s (", name);
-    for (size_t k = 0; k < answer.n_columns; k++)
-        buf_printf(out, "%s%.*s%s%s", k ? ", " : "", BYTES_FMT(answer.columns[k]),
-                   strcmp(answer.types[k], "any") == 0 ? "" : " ",
-                   strcmp(answer.types[k], "any") == 0 ? "" : answer.types[k]);
-    buf_append_str(out, ")\n");
-    return 0;
-}
-
-static void list_param(const struct plan_param *p, struct buf *out)
-{
-    bool optional = p->nullable || !value_is_nil(&p->fallback);
-
-    buf_printf(out, optional ? " [-p %s=%s]" : " -p %s=%s", p->name, p->type);
-}
-
-// A job without a question: its queries, tables and views.
-static int list(struct query *q, struct err *e)
-{
-    const struct plan *p = q->reader->ops->plan(q->reader);
-    struct buf out = BUF_EMPTY;
-    int rc = 0;
-
-    buf_append_str(&out, p->n_queries > 0 ? "queries\n" : "");
-    for (int i = 0; i < p->n_queries; i++) {
-        buf_printf(&out, "  %s", p->queries[i].name);
-        for (int k = 0; k < p->queries[i].n_params; k++)
-            list_param(&p->queries[i].params[k], &out);
-        buf_append_byte(&out, '\n');
-    }
-    buf_append_str(&out, p->n_tables + p->n_views > 0 ? "tables and views\n" : "no tables\n");
-    for (int i = 0; i < p->n_tables && rc == 0; i++)
-        rc = list_relation(q, p->tables[i].name, &out, e);
-    for (int i = 0; i < p->n_views && rc == 0; i++)
-        rc = list_relation(q, p->views[i].name, &out, e);
-    if (rc == 0)
-        fwrite(out.p, 1, out.n, stdout);
-    buf_deinit(&out);
-    return rc;
-}
-
-// --- all of it ---
-
-static int print_answer(struct query *q, const struct query_answer *a, struct err *e)
-{
-    const char *plot = args_get(q->args, "--plot", NULL);
-    struct buf json = BUF_EMPTY;
-    int rc = 0;
-
-    if (args_has(q->args, "--json")) {
-        rc = query_answer_json(a, q->request.named != NULL && q->request.named->one, &json, e);
-        if (rc == 0)
-            terminal_write(stdout, buf_bytes(&json)); // the escapes for people are JSON's own
-        buf_deinit(&json);
-    } else if (plot != NULL) {
-        rc = answer_print_plot(a, plot, stdout, e);
-    } else if (args_has(q->args, "--csv") || args_has(q->args, "--spreadsheet")) {
-        answer_print_csv(a, args_has(q->args, "--spreadsheet"), stdout);
-    } else {
-        answer_print_table(a, stdout);
-    }
-    fflush(stdout); // remarks go where a program does not read them as rows
-    if (rc == 0 && a->truncated)
-        fprintf(stderr, "leat query: cut at %zu rows; --all has them all\n", a->n_rows);
-    if (rc == 0 && a->remark != NULL)
-        fprintf(stderr,
-                "leat query: times, decimals and bools may be shown as the integers that are "
-                "stored: %s\n",
-                a->remark);
-    return rc;
-}
-
-static int ask_reader(struct query *q, struct err *e)
-{
-    const char *what = q->args->n_positional > 1 ? q->args->positional[1] : NULL;
-    struct query_answer answer;
-    int rc = 0;
-
-    if (what == NULL)
-        return list(q, e);
-    if (is_sql(what))
-        q->request.sql = bytes_str(what);
-    else
-        rc = find_named(q, what, e);
-    if (rc == 0)
-        rc = wait_position(q, e);
-    q->request.rows_max = q->request.bytes_max = args_has(q->args, "--all") ? SIZE_MAX : 0;
-    if (rc == 0)
-        rc = q->reader->ops->run(q->reader, &q->request, &q->arena, &answer, e);
-    return rc == 0 ? print_answer(q, &answer, e) : rc;
-}
-
 static int one_form(const struct args *a, struct err *e)
 {
     static const char *const forms[] = {"--json", "--csv", "--spreadsheet", "--plot"};
-    const char *first = NULL;
+    const char *first = args_has(a, "--format") && !args_has(a, "--json") ? "--format" : NULL;
 
     for (size_t i = 0; i < ARRAY_LEN(forms); i++) {
         if (!args_has(a, forms[i]))
@@ -236,69 +32,133 @@ static int one_form(const struct args *a, struct err *e)
     return 0;
 }
 
-static int open_and_ask(struct query *q, struct err *e)
+static int read_options(const struct args *a, struct inquiry_question *q, struct err *e)
 {
-    int rc = find_file(q, &q->arena, &q->path, e);
+    const char *text;
+    int rc = one_form(a, e);
 
-    q->request.named = NULL;
-    if (rc == 0)
-        rc = jobfile_reader(&q->reader, NULL, q->path, e);
-    if (rc != 0)
-        return rc;
-    rc = ask_reader(q, e);
-    q->reader->ops->close(q->reader);
+    q->all = args_has(a, "--all");
+    q->form = (struct answer_form){.style = output_style(a),
+                                   .spreadsheet = args_has(a, "--spreadsheet"),
+                                   .plot = args_get(a, "--plot", NULL),
+                                   .by = args_get(a, "--by", NULL)};
+    if (q->form.spreadsheet || args_has(a, "--csv"))
+        q->form.style.format = TABLE_CSV;
+    if (q->form.by != NULL && q->form.plot == NULL)
+        return err_set(e, LEAT_EUSAGE, "--by needs --plot");
+    for (size_t i = 0; rc == 0 && (text = args_nth(a, "--param", i)) != NULL; i++)
+        rc = inquiry_add_param(q, text, e);
     return rc;
 }
 
-static int ask(struct query *q, struct err *e)
+// The only job of a data folder need not be named.
+static int read_arguments(struct inquiry *in, struct inquiry_question *q, struct arena *arena,
+                          struct err *e)
 {
-    int rc = one_form(q->args, e);
+    const struct args *a = in->args;
+    const char *last = a->n_positional > 0 ? a->positional[a->n_positional - 1] : "";
 
+    if (is_sql(last))
+        q->sql = last;
+    else if (a->n_positional == 2)
+        q->name = last;
+    else if (args_has(a, "--live"))
+        return err_set(e, LEAT_EUSAGE, "--live needs the name of a query, or SQL");
+    if (a->n_positional > (q->sql != NULL ? 1U : 0U)) {
+        in->job = a->positional[0];
+        return 0;
+    }
+    const char **jobs = job_names(locate_data(a), arena);
+    if (jobs[0] == NULL)
+        return err_set(e, LEAT_EUSAGE, "no job can be read in %s (is --data right?)",
+                       locate_data(a));
+    const char *list = in->job = jobs[0];
+    for (size_t i = 1; jobs[i] != NULL && strlen(list) < ERR_TEXT_MAX; i++)
+        list = arena_printf(arena, "%s, %s", list, jobs[i]);
+    return jobs[1] == NULL ? 0 : err_set(e, LEAT_EUSAGE, "name one of the jobs: %s", list);
+}
+
+// Lists the job's queries, tables and views.
+static int list(struct inquiry *in, struct err *e)
+{
+    struct buf out = BUF_EMPTY;
+    int rc;
+
+    buf_append_str(&out, in->plan->n_queries > 0 ? "queries\n" : "");
+    inquiry_list_queries(in, "-p ", &out);
+    buf_append_str(&out, inquiry_relation(in, 0) != NULL ? "tables and views\n" : "no tables\n");
+    rc = inquiry_list_relations(in, &out, e);
     if (rc == 0)
-        rc = params(q, e);
-    if (rc == 0)
-        rc = open_and_ask(q, e);
-    while (rc == ANOTHER_FILE)
-        rc = open_and_ask(q, e);
+        output_page(in->args, buf_bytes(&out));
+    buf_deinit(&out);
     return rc;
+}
+
+static int ask(struct inquiry *in, const struct inquiry_question *q, struct err *e)
+{
+    int rc = SHELL_NO_INPUT;
+
+    if (q->name != NULL || q->sql != NULL)
+        return args_has(in->args, "--live") ? inquiry_follow(in, q, e) : inquiry_print(in, q, e);
+    in->in_shell = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
+    if (in->in_shell || !isatty(STDIN_FILENO))
+        rc = shell_run(in, q, e);
+    return rc == SHELL_NO_INPUT ? list(in, e) : rc;
 }
 
 static int query_run(struct args *a)
 {
-    struct query q = {.args = a};
+    struct inquiry in = {.args = a};
+    struct inquiry_question q = {0};
     struct err e = {0};
-    int rc;
+    struct arena arena;
+    int rc = read_options(a, &q, &e);
 
-    arena_init(&q.arena);
-    rc = ask(&q, &e);
-    arena_deinit(&q.arena);
+    arena_init(&arena);
+    if (rc == 0)
+        rc = read_arguments(&in, &q, &arena, &e);
+    if (rc == 0)
+        rc = inquiry_open(&in, &e);
+    if (rc == 0)
+        rc = inquiry_wait(&in, &e);
+    if (rc == 0)
+        rc = ask(&in, &q, &e);
+    inquiry_deinit(&in);
+    arena_deinit(&arena);
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
 }
 
 const struct command command_query = {
     .name = "query",
-    .arguments = "JOB [NAME|SQL]",
-    .summary = "run a named query or SQL on a job's tables",
+    .arguments = "[JOB [QUERY|SQL]]",
+    .summary = "run a named query or SQL on a job's tables, or open a shell",
     .details =
-        "Without NAME or SQL, lists the job's queries, tables and views. A query reads the "
+        "Without QUERY or SQL, opens a shell on a terminal, and otherwise runs the statements on "
+        "standard input. If there are none, it lists the job's queries, tables and views. The only "
+        "job of a data folder need not be named.\n\n"
+        "A query reads the "
         "job's SQLite file in one transaction, whether or not the server runs. Times are shown "
         "as ISO text. With --min-position the query waits until the job has committed that far; "
         "`leat produce` prints positions.",
-    .examples = "  leat query weather warmest -p station=seattle\n"
+    .examples = "  leat query weather\n"
+                "  leat query weather warmest -p station=seattle\n"
                 "  leat query weather \"select station, count(*) from daily group by station\"\n"
-                "  leat query weather \"select avg(high) as high from daily\" --plot high\n"
+                "  leat query weather \"select * from daily\" --plot high --by station --live\n"
                 "  leat query weather warmest -p n=3 --min-position weather.readings:0@17517",
-    .min_positional = 1,
     .max_positional = 2,
     .options = {DATA_OPTION,
                 {"--param", 'p', "NAME=VALUE", "a parameter of the query; repeatable"},
+                FORMAT_OPTIONS,
                 {"--csv", 0, NULL, "print CSV"},
                 {"--spreadsheet", 0, NULL,
                  "print CSV in which text such as =1+1 or 0150 stays text in a spreadsheet"},
                 {"--plot", 0, "COLUMN", "draw this column"},
+                {"--by", 0, "COLUMN", "draw a line for each value of this column"},
+                {"--live", 0, NULL, "keep the answer up to date until Ctrl-C"},
                 {"--all", 0, NULL, "print all rows instead of the first 1000"},
                 {"--min-position", 0, "POSITION",
                  "wait until the job has reached this position: topic:0@12,1@7"},
-                {"--wait", 0, "MS", "how long to wait for --min-position (5000)"}},
+                {"--wait", 0, "MS",
+                 "how long to wait for --min-position (5000); also written as 30s"}},
     .run = query_run,
 };

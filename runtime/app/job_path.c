@@ -7,8 +7,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "runtime/base/array.h"
 #include "runtime/base/buf.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/suggest.h"
 
 char *job_version_path(const char *data_dir, const char *job, int version)
 {
@@ -60,16 +62,29 @@ static bool version_of(const char *name, long *version)
     return end != name && strcmp(end, ".db") == 0;
 }
 
-static void list_jobs(const char *jobs, struct buf *names)
+static int compare_names(const void *x, const void *y)
 {
-    DIR *d = opendir(jobs);
+    return strcmp(*(const char *const *)x, *(const char *const *)y);
+}
+
+const char **job_names(const char *data_dir, struct arena *a)
+{
+    DIR *d = opendir(arena_printf(a, "%s/jobs", data_dir));
+    const char **found = NULL, **names;
+    size_t n = 0, cap = 0;
     struct dirent *entry;
 
     while (d != NULL && (entry = readdir(d)) != NULL)
         if (entry->d_name[0] != '.')
-            buf_printf(names, "%s%s", names->n ? ", " : "", entry->d_name);
+            ARRAY_PUSH(found, n, cap, arena_strdup(a, entry->d_name));
     if (d != NULL)
         closedir(d);
+    names = arena_zalloc(a, (n + 1) * sizeof *names);
+    for (size_t i = 0; i < n; i++)
+        names[i] = found[i];
+    heap_free(found);
+    qsort(names, n, sizeof *names, compare_names);
+    return names;
 }
 
 // `wanted` when it has a file, else the highest version that has one; -1: none has.
@@ -93,6 +108,7 @@ int job_path(const char *data_dir, const char *job, enum job_role role, struct a
     const char *jobs = arena_printf(a, "%s/jobs", data_dir),
                *dir = arena_printf(a, "%s/%s", jobs, job);
     struct buf names = BUF_EMPTY;
+    struct suggestion near = {.name = job};
     int roles[JOB_ROLES], rc;
     long version;
 
@@ -107,7 +123,13 @@ int job_path(const char *data_dir, const char *job, enum job_role role, struct a
                        job, dir, roles[role]);
     if (job[0] != 0 && access(dir, F_OK) == 0)
         return err_set(e, LEAT_ENOTFOUND, "job %s has no file that can be read in %s", job, dir);
-    list_jobs(jobs, &names);
+    if (access(jobs, R_OK) != 0 && errno == EACCES)
+        return err_set(e, LEAT_ENOTFOUND, "this user may not read %s", jobs);
+    for (const char **name = job_names(data_dir, a); *name != NULL; name++) {
+        suggest(&near, *name);
+        buf_printf(&names, "%s%s", names.n ? ", " : "", *name);
+    }
+    buf_append_str(&names, suggest_text(&near));
     rc = err_set(e, LEAT_ENOTFOUND, "no job \"%s\" has run in %s%s%s", job, data_dir,
                  names.n ? "; there are: " : " (is --data right?)", buf_cstr(&names));
     buf_deinit(&names);

@@ -25,6 +25,8 @@ void job_roles_read(const char *data_dir, const char *job, int out[JOB_ROLES]);
 int job_roles_write(const char *data_dir, const char *job, const int roles[JOB_ROLES],
                     struct err *e) LEAT_CHECKED;
 
+// The names of the jobs that have run in the folder, sorted and NULL-terminated.
+const char **job_names(const char *data_dir, struct arena *a);
 // Returns "data/jobs/<job>/<version>.db", which the caller frees.
 char *job_version_path(const char *data_dir, const char *job, int version);
 // The file of the job's version in that role. LEAT_ENOTFOUND lists the jobs there are.

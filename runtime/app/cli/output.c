@@ -7,11 +7,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "runtime/app/shown.h"
 #include "runtime/base/heap.h"
 
 enum { SHELL_NOT_FOUND = 127 };
 
-static const char *const output_color_names[] = {"auto", "always", "never", NULL};
+const char *const output_color_names[] = {"auto", "always", "never", NULL};
 
 int output_options_check(struct args *a, struct err *e)
 {
@@ -37,7 +38,7 @@ enum table_format output_format(const struct args *a)
     return (enum table_format)format;
 }
 
-static bool output_is_screen(FILE *f)
+bool output_is_screen(FILE *f)
 {
     return terminal_width(f) > 0 && !bytes_eq_str(bytes_str(getenv("TERM")), "dumb");
 }
@@ -51,7 +52,7 @@ bool output_color(const struct args *a, FILE *f)
     return output_is_screen(f) && bytes_str(getenv("NO_COLOR")).n == 0;
 }
 
-static struct table_style output_style(const struct args *a)
+struct table_style output_style(const struct args *a)
 {
     return (struct table_style){.format = output_format(a),
                                 .width = terminal_width(stdout),
@@ -66,6 +67,28 @@ void output_table(const struct args *a, struct table_print *t)
     table_print_append(t, &style, &text);
     output_page(a, buf_bytes(&text));
     buf_deinit(&text);
+}
+
+// Wrapping is off meanwhile, so that each line takes one row.
+void output_redraw(int *lines, struct bytes text, const char *footer)
+{
+    int room = terminal_height(stdout) - 3, n = 0;
+    struct buf out = BUF_EMPTY;
+
+    if (*lines > 0)
+        buf_printf(&out, "\x1b[%dA", *lines);
+    buf_append_str(&out, "\r\x1b[?7l\x1b[J");
+    for (size_t i = 0; i < text.n; n += text.p[i++] == '\n')
+        if (n < room)
+            buf_append_byte(&out, text.p[i]);
+    if (n > room)
+        buf_printf(&out, " … and %d more below the screen\n", n - room);
+    shown_append(&out, bytes_str(footer), SHOWN_LINE);
+    buf_append_str(&out, "\x1b[?7h\n");
+    *lines = n > room ? room + 2 : n + 1;
+    fwrite(out.p, 1, out.n, stdout);
+    fflush(stdout);
+    buf_deinit(&out);
 }
 
 // --- the pager ---

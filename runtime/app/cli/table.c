@@ -97,7 +97,8 @@ static void measure(struct table_print *t)
         if (shown.n != c->text.n)
             c->text = arena_copy(&t->arena, buf_bytes(&shown));
         size_t width = shown_width(c->text);
-        size_t least = c->whole || width < TEXT_WIDTH_MIN ? width : TEXT_WIDTH_MIN;
+        size_t least =
+            c->whole || t->style.whole || width < TEXT_WIDTH_MIN ? width : TEXT_WIDTH_MIN;
         if (width > column->width)
             column->width = width;
         if (least > column->width_min)
@@ -191,8 +192,9 @@ static void name_hidden(struct table_print *t, size_t shown, struct buf *out)
 static void write_aligned(struct table_print *t, struct buf *out)
 {
     size_t n = fit(t);
+    bool too_wide = n < t->n_columns || t->columns[0].width >= (size_t)t->style.width;
 
-    if (n < t->n_columns && t->style.upright && t->n_cells > t->n_columns) {
+    if (too_wide && t->style.upright && t->n_cells > t->n_columns) {
         write_lines(t, out);
         return;
     }

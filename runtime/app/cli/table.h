@@ -31,6 +31,7 @@ struct table_style {
     int width;    // the columns of the terminal; 0 for a pipe, on which nothing is cut
     bool color;   // null is dim
     bool upright; // an aligned table that would lose columns is written as TABLE_LINES
+    bool whole;   // no cell is cut or rounded
 };
 
 struct table_print;
