@@ -1,18 +1,34 @@
-# The files of `leat init` are part of the binary.
-set(project_c)
-foreach(file job=jobs/pageviews.lua settings=leat.lua luarc=luarc.json gitignore=gitignore
-        readme=README.md)
-    string(REGEX REPLACE "=.*" "" name ${file})
-    string(REGEX REPLACE ".*=" "" path project/${file})
-    set(out ${CMAKE_CURRENT_BINARY_DIR}/project_${name}.c)
+# Makes a file part of the binary, as an array of that name.
+set(embedded_c)
+function(embed name path)
+    set(out ${CMAKE_CURRENT_BINARY_DIR}/${name}.c)
     add_custom_command(OUTPUT ${out}
-        COMMAND ${CMAKE_COMMAND} -DIN=project/${path} -DOUT=${out} -DNAME=project_${name}
+        COMMAND ${CMAKE_COMMAND} "-DIN=\"${path}\"" -DOUT=${out} -DNAME=${name}
                 -P ${CMAKE_SOURCE_DIR}/cmake/embed.cmake
-        DEPENDS project/${path} ${CMAKE_SOURCE_DIR}/cmake/embed.cmake
+        DEPENDS ${path} ${CMAKE_SOURCE_DIR}/cmake/embed.cmake
         WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
         VERBATIM)
-    list(APPEND project_c ${out})
-endforeach()
+    set(embedded_c ${embedded_c} ${out} PARENT_SCOPE)
+endfunction()
+
+embed(project_job project/jobs/pageviews.lua)
+embed(project_settings project/leat.lua)
+embed(project_luarc project/luarc.json)
+embed(project_gitignore project/gitignore)
+embed(project_readme project/README.md)
+embed(completion_bash cli/completion.bash)
+embed(completion_zsh cli/completion.zsh)
+embed(completion_fish cli/completion.fish)
+
+# `leat docs` has every page, so the pages are not listed by hand.
+file(GLOB_RECURSE pages CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/docs/*.md)
+set(manual ${CMAKE_CURRENT_BINARY_DIR}/manual.gz)
+add_custom_command(OUTPUT ${manual}
+    COMMAND ${Python3_EXECUTABLE} manual/typeset.py ${CMAKE_SOURCE_DIR}/docs ${manual}
+    DEPENDS manual/typeset.py ${pages}
+    WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+    VERBATIM)
+embed(manual_gzipped ${manual})
 
 leat_layer(app
     SOURCES
@@ -28,10 +44,14 @@ leat_layer(app
         api/status.c
         api/topics.c
         cell.c
+        cli/cmd_completion.c
+        cli/finding.c
         cli/locate.c
         cli/offers.c
         cli/output.c
         cli/plot.c
+        cli/scratch.c
+        cli/synopsis.c
         cli/table.c
         client_options.c
         cluster_settings.c
@@ -82,6 +102,9 @@ leat_layer(app
         json_text.c
         lines.c
         live.c
+        manual/cmd_docs.c
+        manual/man_pages.c
+        manual/manual.c
         metrics.c
         place.c
         plan_cluster.c
@@ -118,9 +141,10 @@ leat_layer(app
         watch.c
         wire_client.c
         worker.c
-        ${project_c}
+        ${embedded_c}
     USES base record expr wire db log plan engine trial broker connect kafka http operators projections scripts
          console editor_words)
+target_include_directories(leat_app SYSTEM PRIVATE ${EDIT_INCLUDE_DIRS})
 
 add_executable(leat main.c)
 target_link_libraries(leat PRIVATE leat_app)

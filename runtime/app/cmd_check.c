@@ -6,6 +6,8 @@
 
 #include "operators/operators.h"
 #include "projections/jobfile.h"
+#include "runtime/app/cli/finding.h"
+#include "runtime/app/cli/output.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/job_params.h"
 #include "runtime/app/rehearsal.h"
@@ -110,6 +112,14 @@ static void print_text(const struct checked *c)
     printf("\n");
 }
 
+static void print_findings(const struct checked *c)
+{
+    struct bytes rest = buf_bytes(&c->warnings), line;
+
+    while (next_warning(&rest, &line))
+        finding_print(c->file, "warning", line);
+}
+
 // The plan's own object, with two members more.
 static void print_json(const struct checked *c)
 {
@@ -138,7 +148,9 @@ static int check_file(struct args *a, struct script_options *o, const char *file
     struct checked c = {.file = file};
     int rc = load(&c, o, e);
 
-    if (rc == 0 && args_has(a, "--json"))
+    if (output_format(a) == TABLE_LINES)
+        print_findings(&c);
+    else if (rc == 0 && args_has(a, "--json"))
         print_json(&c);
     else if (rc == 0)
         print_text(&c);
@@ -154,14 +166,20 @@ static int check_run(struct args *a)
     struct script_asked asked = {.n = 0};
     struct script_options o = {.language = &job_language, .params = params, .asked = &asked};
     int exit_code = EXIT_OK, warnings = 0;
+    bool lines = output_format(a) == TABLE_LINES;
     struct err e = {0};
 
+    if (args_has(a, "--format") && !lines && !args_has(a, "--json"))
+        return usage_error(a, "--format wants lines or json here");
     if (job_params(a, params, &e) != 0)
         return command_failed(a, &e);
     for (size_t i = 0; i < a->n_positional; i++) {
         err_clear(&e);
-        if (check_file(a, &o, a->positional[i], &warnings, &e) != 0)
-            exit_code = command_failed(a, &e);
+        if (check_file(a, &o, a->positional[i], &warnings, &e) == 0)
+            continue;
+        if (lines)
+            finding_print(a->positional[i], "error", bytes_str(e.text));
+        exit_code = lines ? exit_code_of(a, &e) : command_failed(a, &e);
     }
     if (exit_code == EXIT_OK && job_params_fit(&o, &e) != 0)
         return command_failed(a, &e);
@@ -186,6 +204,7 @@ const struct command command_check = {
     .min_positional = 1,
     .max_positional = -1,
     .options = {{"--strict", 0, NULL, "treat warnings as errors"},
+                {"--format", 0, "lines|json", "lines: FILE:LINE:COLUMN: error: TEXT, for editors"},
                 {"--param", 'p', "NAME=VALUE", "a parameter of the job; repeatable"}},
     .run = check_run,
 };

@@ -11,6 +11,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "runtime/app/cli/scratch.h"
 #include "runtime/app/client_options.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/place.h"
@@ -228,6 +229,11 @@ static int serve_run(struct args *a)
     return serve(a, false);
 }
 
+static int develop(struct args *a)
+{
+    return serve(a, true);
+}
+
 static int run_run(struct args *a)
 {
     const char *until = args_get(a, "--until", "end");
@@ -236,7 +242,7 @@ static int run_run(struct args *a)
         return usage_error(a, "--until wants \"end\", not \"%s\"", until);
     if (args_has(a, "--verbose"))
         trace_level_set(TRACE_DEBUG);
-    return serve(a, true);
+    return args_has(a, "--exec") ? scratch_run(a, develop) : develop(a);
 }
 
 #define SERVE_OPTIONS                                                                              \
@@ -296,13 +302,18 @@ const struct command command_run = {
         "When a job's file is saved, the job switches to the new version after its current "
         "step, if the change can be applied in place (see `leat plan`). Otherwise the old "
         "version goes on, and the reason is shown. With --json each line of output is a JSON "
-        "object, and there is no live view.",
+        "object, and there is no live view.\n\n"
+        "With --exec the server has free ports and a temporary folder, which the command finds in "
+        "LEAT_BROKERS, LEAT_HTTP and LEAT_DATA. The exit code is the command's.",
     .examples = "  leat run job.lua\n"
                 "  leat run jobs/*.lua -p limit=95\n"
                 "  leat run job.lua --kafka kafka-1:9092,kafka-2:9092\n"
+                "  leat run jobs/*.lua --exec 'pytest -q'\n"
                 "  leat run job.lua --until end",
     .min_positional = 1,
     .max_positional = -1,
-    .options = {SERVE_OPTIONS, {"--until", 0, "end", "stop when all input is processed"}},
+    .options = {SERVE_OPTIONS,
+                {"--until", 0, "end", "stop when all input is processed"},
+                {"--exec", 0, "COMMAND", "run a shell command against an empty server, then end"}},
     .run = run_run,
 };

@@ -221,7 +221,9 @@ static int transactions_run(struct args *a)
 {
     const char *verb = a->n_positional > 0 ? a->positional[0] : "list";
     bool is_list = strcmp(verb, "list") == 0, is_abort = strcmp(verb, "abort") == 0;
-    struct wire_client c;
+    struct wire_client c = {.fd = -1};
+    struct located at;
+    struct arena arena;
     struct err e = {0};
     int rc;
 
@@ -235,12 +237,16 @@ static int transactions_run(struct args *a)
         return usage_error(
             a, "this command has neither TLS nor SASL, since librdkafka cannot ask "
                "about transactions; use Kafka's kafka-transactions.sh with --command-config");
-    rc = wire_client_open(&c, a, &e);
+    arena_init(&arena);
+    rc = locate_brokers(a, &arena, &at, &e);
+    if (rc == 0)
+        rc = wire_client_open(&c, at.address, &e);
     if (rc == 0)
         note_other_brokers(&c);
     if (rc == 0)
         rc = is_list ? list(a, &c, &e) : is_abort ? abort_one(a, &c, &e) : describe(a, &c, &e);
     wire_client_close(&c);
+    arena_deinit(&arena);
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
 }
 

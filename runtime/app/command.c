@@ -9,6 +9,7 @@
 #include "runtime/app/admin.h"
 #include "runtime/app/cli/locate.h"
 #include "runtime/app/cli/output.h"
+#include "runtime/app/cli/synopsis.h"
 #include "runtime/app/shown.h"
 #include "runtime/app/terminal.h"
 #include "runtime/base/heap.h"
@@ -23,6 +24,27 @@ static int usage_exit(const struct args *a)
     return a->command->usage_exit != 0 ? a->command->usage_exit : EXIT_USAGE;
 }
 
+// If the message quotes a first argument that is nearly one of the command's verbs, adds that verb.
+static void suggest_verb(const struct args *a, struct buf *message)
+{
+    struct offers verbs;
+    bool known = false;
+
+    if (a->n_positional == 0 || strstr(buf_cstr(message), a->positional[0]) == NULL ||
+        strstr(buf_cstr(message), "did you mean") != NULL)
+        return;
+    struct suggestion near = {.name = a->positional[0]};
+    offers_init(&verbs, BYTES_NULL);
+    synopsis_next(a->command->arguments, a->positional, 0, &verbs);
+    for (size_t i = 0; i < verbs.n; i++) {
+        known = known || strcmp(verbs.words[i], near.name) == 0;
+        if (synopsis_is_verb(bytes_str(verbs.words[i])))
+            suggest(&near, verbs.words[i]);
+    }
+    buf_append_str(message, known ? "" : suggest_text(&near));
+    offers_deinit(&verbs);
+}
+
 int usage_error(const struct args *a, const char *fmt, ...)
 {
     struct buf text = BUF_EMPTY;
@@ -31,6 +53,7 @@ int usage_error(const struct args *a, const char *fmt, ...)
     va_start(ap, fmt);
     buf_vprintf(&text, fmt, ap);
     va_end(ap);
+    suggest_verb(a, &text);
     terminal_printf(stderr, "leat %s: %s", a->command->name, buf_cstr(&text));
     buf_deinit(&text);
     fprintf(stderr, "\nTry `leat %s --help`.\n", a->command->name);
@@ -75,6 +98,7 @@ int command_failed(const struct args *a, const struct err *e)
     } else { // it may quote what a file or record holds
         buf_printf(&out, "leat %s: ", a->command->name);
         shown_append(&out, bytes_str(e->text), SHOWN_LINES);
+        suggest_verb(a, &out);
         if (e->code == LEAT_ECONNECT)
             name_own_server(a, &out);
     }
@@ -85,32 +109,23 @@ int command_failed(const struct args *a, const struct err *e)
 
 // --- parsing ---
 
-static const struct option *find_in(const struct option *o, size_t n, const char *name, size_t len)
+const struct option *command_option(const struct command *c, size_t i)
 {
-    for (size_t i = 0; i < n && o[i].name != NULL; i++)
-        if (strlen(o[i].name) == len && memcmp(o[i].name, name, len) == 0)
-            return &o[i];
-    return NULL;
+    size_t n = 0;
+
+    while (n < COMMAND_OPTIONS_MAX && c->options[n].name != NULL)
+        n++;
+    return i < n ? &c->options[i] : i - n < COMMON_OPTIONS ? &common_options[i - n] : NULL;
 }
 
-static const struct option *find_letter(const struct option *o, size_t n, char letter)
-{
-    for (size_t i = 0; i < n && o[i].name != NULL; i++)
-        if (o[i].letter == letter)
-            return &o[i];
-    return NULL;
-}
-
-static const struct option *find_option(const struct command *c, const char *word, size_t len)
+const struct option *command_find_option(const struct command *c, const char *word, size_t len)
 {
     const struct option *o;
 
-    if (word[1] != '-') {
-        o = len == 2 ? find_letter(c->options, COMMAND_OPTIONS_MAX, word[1]) : NULL;
-        return o != NULL || len != 2 ? o : find_letter(common_options, COMMON_OPTIONS, word[1]);
-    }
-    o = find_in(c->options, COMMAND_OPTIONS_MAX, word, len);
-    return o != NULL ? o : find_in(common_options, COMMON_OPTIONS, word, len);
+    for (size_t i = 0; (o = command_option(c, i)) != NULL; i++)
+        if (len == 2 ? o->letter == word[1] : bytes_eq_str(bytes_of(word, len), o->name))
+            break;
+    return o;
 }
 
 static int unknown_option(const struct args *a, const char *word, size_t len)
@@ -122,12 +137,10 @@ static int unknown_option(const struct args *a, const char *word, size_t len)
     snprintf(name, sizeof name, "%.*s", (int)len, word);
     for (size_t i = 0; i < ARRAY_LEN(twins); i++)
         if (strcmp(name, twins[1 - i]) == 0 &&
-            find_option(a->command, twins[i], strlen(twins[i])) != NULL)
+            command_find_option(a->command, twins[i], strlen(twins[i])) != NULL)
             return usage_error(a, "unknown option %s; this command calls it %s", name, twins[i]);
-    for (size_t i = 0; i < COMMAND_OPTIONS_MAX && a->command->options[i].name != NULL; i++)
-        suggest(&s, a->command->options[i].name);
-    for (size_t i = 0; i < COMMON_OPTIONS; i++)
-        suggest(&s, common_options[i].name);
+    for (size_t i = 0; command_option(a->command, i) != NULL; i++)
+        suggest(&s, command_option(a->command, i)->name);
     return usage_error(a, "unknown option %s%s", name, word[1] == '-' ? suggest_text(&s) : "");
 }
 
@@ -136,7 +149,7 @@ static int parse_option(struct args *a, int argc, char **argv, int *i)
     const char *word = argv[*i];
     const char *equals = strchr(word, '=');
     size_t len = equals != NULL && word[1] == '-' ? (size_t)(equals - word) : strlen(word);
-    const struct option *o = find_option(a->command, word, len);
+    const struct option *o = command_find_option(a->command, word, len);
     const char *value = NULL;
     struct err e = {0};
 
@@ -216,7 +229,7 @@ static int run(const struct command *c, int argc, char **argv)
     return rc;
 }
 
-static const struct command *find_command(const char *name)
+const struct command *command_find(const char *name)
 {
     for (size_t i = 0; commands[i] != NULL; i++)
         if (strcmp(commands[i]->name, name) == 0)
@@ -227,8 +240,8 @@ static const struct command *find_command(const char *name)
 // What needs no command: help and the version. Its exit code, or -1.
 static int introduce(int argc, char **argv, const char *name)
 {
-    if (strcmp(name, "help") == 0 && argc > 2 && find_command(argv[2]) != NULL) {
-        help_command(find_command(argv[2]));
+    if (strcmp(name, "help") == 0 && argc > 2 && command_find(argv[2]) != NULL) {
+        help_command(command_find(argv[2]));
         return EXIT_OK;
     }
     if (strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0 || strcmp(name, "help") == 0) {
@@ -245,7 +258,7 @@ static int introduce(int argc, char **argv, const char *name)
 int command_main(int argc, char **argv)
 {
     const char *name = argc > 1 ? argv[1] : "--help";
-    const struct command *c = find_command(name);
+    const struct command *c = command_find(name);
     int rc = introduce(argc, argv, name);
 
     if (rc >= 0)
@@ -318,7 +331,7 @@ int args_choice(const char *what, const char *value, const char *const *names, s
 
 int args_add(struct args *a, const char *option, const char *value, struct err *e)
 {
-    const struct option *o = find_option(a->command, option, strlen(option));
+    const struct option *o = command_find_option(a->command, option, strlen(option));
 
     ASSERT(o != NULL);
     if (a->n_values == COMMAND_VALUES_MAX)

@@ -26,7 +26,7 @@ struct args;
 
 struct command {
     const char *name;
-    const char *arguments;              // the arguments in the usage line: "TOPIC [FILE]"
+    const char *arguments;              // for the usage line (cli/synopsis.h): "TOPIC [FILE]"
     const char *summary;                // one line for the list of commands
     const char *details;                // paragraphs of the help; may be NULL
     const char *examples;               // one command per line, indented two spaces
@@ -54,6 +54,18 @@ extern const struct command *const commands[];
 // What every command has: --json, --color and --help.
 enum { COMMON_OPTIONS = 3 };
 extern const struct option common_options[COMMON_OPTIONS];
+
+// The command of that name, or NULL.
+const struct command *command_find(const char *name);
+// A command's i-th option, with the common ones last, or NULL after those.
+const struct option *command_option(const struct command *c, size_t i);
+// The option that the first `len` bytes of `word` name, as -b or as --brokers; or NULL.
+const struct option *command_find_option(const struct command *c, const char *word, size_t len);
+
+#define COMMAND_SUMMARY                                                                            \
+    "a broker that Kafka clients talk to, and stream jobs in Lua that become SQLite tables, "      \
+    "exactly once"
+#define COMMAND_EXITS "0 ok, 1 the operation failed, 2 wrong usage, 3 cannot reach the server"
 
 // What --help prints of one command, and of all (command_help.c).
 void help_command(const struct command *c);

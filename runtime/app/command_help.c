@@ -8,7 +8,7 @@
 
 #include "runtime/app/command.h"
 
-enum { WIDTH = 79, COMMANDS_INDENT = 13, OPTIONS_INDENT = 35 };
+enum { WIDTH = 79, COMMANDS_INDENT = 15, OPTIONS_INDENT = 35 };
 
 const struct option common_options[COMMON_OPTIONS] = {
     {"--json", 0, NULL, "print JSON instead of text for people"},
@@ -106,25 +106,19 @@ void help_command(const struct command *c)
         set_text(c->details);
     }
     printf("\nOptions:\n");
-    for (size_t i = 0; i < COMMAND_OPTIONS_MAX && c->options[i].name != NULL; i++)
-        print_option(&c->options[i]);
-    for (size_t i = 0; i < COMMON_OPTIONS; i++)
-        print_option(&common_options[i]);
+    for (size_t i = 0; command_option(c, i) != NULL; i++)
+        print_option(command_option(c, i));
     printf("\nExamples:\n%s\n\n", c->examples);
-    snprintf(head, sizeof head, "Exit codes: %s",
-             c->exits != NULL ? c->exits
-                              : "0 ok, 1 the operation failed, 2 wrong usage, 3 cannot reach the "
-                                "server.");
+    snprintf(head, sizeof head, "Exit codes: %s", c->exits != NULL ? c->exits : COMMAND_EXITS ".");
     set_text(head);
 }
 
 void help_all(void)
 {
-    set_text("leat " LEAT_VERSION " - a broker that Kafka clients talk to, and stream jobs in Lua"
-             " that become SQLite tables, exactly once");
+    set_text("leat " LEAT_VERSION " - " COMMAND_SUMMARY);
     printf("\nUsage: leat COMMAND [options] [arguments]\n\nCommands:\n");
     for (size_t i = 0; commands[i] != NULL; i++) {
-        printf("  %-10s ", commands[i]->name);
+        printf("  %-12s ", commands[i]->name);
         set_words(commands[i]->summary, strlen(commands[i]->summary), COMMANDS_INDENT,
                   COMMANDS_INDENT);
     }

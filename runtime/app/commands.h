@@ -6,6 +6,8 @@
 
 #include "runtime/app/command.h"
 
+extern const struct command command_docs, command_completion;
+
 extern const struct command command_run, command_serve, command_test, command_check,
     command_explain, command_produce, command_consume, command_topics, command_transactions,
     command_query, command_status, command_expr, command_plan, command_outbox, command_inputs,

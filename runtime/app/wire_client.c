@@ -4,24 +4,17 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "runtime/app/cli/locate.h"
 #include "runtime/app/dial.h"
 #include "runtime/base/endian.h"
 
 #define WAIT_MS 30000
 #define ANSWER_BYTES_MAX (256 * 1024 * 1024)
 
-int wire_client_open(struct wire_client *c, const struct args *a, struct err *e)
+int wire_client_open(struct wire_client *c, const char *address, struct err *e)
 {
-    struct located at;
-    int rc;
-
     *c = (struct wire_client){.fd = -1};
     arena_init(&c->arena);
-    rc = locate_brokers(a, &c->arena, &at, e);
-    if (rc != 0)
-        return rc;
-    c->address = arena_printf(&c->arena, "%.*s", (int)strcspn(at.address, ","), at.address);
+    c->address = arena_printf(&c->arena, "%.*s", (int)strcspn(address, ","), address);
     return dial(c->address, "--brokers", "", WAIT_MS, &c->fd, e);
 }
 

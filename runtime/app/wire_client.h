@@ -4,7 +4,6 @@
 #ifndef LEAT_APP_WIRE_CLIENT_H
 #define LEAT_APP_WIRE_CLIENT_H
 
-#include "runtime/app/command.h"
 #include "runtime/wire/wire.h"
 
 struct wire_client {
@@ -14,8 +13,8 @@ struct wire_client {
     struct arena arena; // holds all answers until the client is closed
 };
 
-// Connects to the first broker that cli/locate.h finds. Closing is also due after a failed opening.
-int wire_client_open(struct wire_client *c, const struct args *a, struct err *e) LEAT_CHECKED;
+// Of a list of addresses the first is taken. Closing is also due after a failed opening.
+int wire_client_open(struct wire_client *c, const char *address, struct err *e) LEAT_CHECKED;
 void wire_client_close(struct wire_client *c);
 // Sends the API's request struct and fills its response struct.
 int wire_client_call(struct wire_client *c, int key, int version, const void *request,

@@ -81,7 +81,8 @@ class Query(Shop):
         self.assertLess(os.times().children_user - start, 10)
 
     def test_unknown_name(self):
-        self.refused('job shop has no query "nope"; it has: by_n, one, slow; SQL starts with '
+        self.refused('job shop has no query "nope" (did you mean \'one\'?); '
+                     'it has: by_n, one, slow; SQL starts with '
                      'select', "nope")
 
     def test_unknown_table(self):

@@ -152,7 +152,7 @@ static void put_row(const struct drawing *d, int row, struct buf *out)
 {
     double share = (double)row / (HEIGHT - 1), value = d->high * (1 - share) + d->low * share;
 
-    buf_printf(out, d->low > -1e5 && d->high < 1e6 ? " %9.2f ┤" : "%10.4g ┤", value);
+    buf_printf(out, d->low > -1e5 && d->high < 1e6 ? " %9.2f ┤" : "%10.3g ┤", value);
     for (size_t k = 0; k < d->width; k++) {
         const char *sign = NULL;
         size_t i = 0;

@@ -115,8 +115,8 @@ const struct plan_query *inquiry_named(const struct inquiry *in, const char *nam
         suggest(&near, p->queries[i].name);
         buf_printf(&names, "%s%s", i > 0 ? ", " : "; it has: ", p->queries[i].name);
     }
-    err_set(e, LEAT_ENOTFOUND, "job %s has no query \"%s\"%s; SQL starts with select%s", p->job,
-            name, buf_cstr(&names), suggest_text(&near));
+    err_set(e, LEAT_ENOTFOUND, "job %s has no query \"%s\"%s%s; SQL starts with select", p->job,
+            name, suggest_text(&near), buf_cstr(&names));
     buf_deinit(&names);
     return NULL;
 }

@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Sets the documentation for `leat docs`, so that the binary need not read Markdown.
+
+    typeset.py DOCS OUT
+
+OUT is gzipped, and holds the pieces that manual.h describes: each page as text in 80 columns, and
+the reference once more as the bodies of two manual pages. A table becomes a list with an item for
+each row, because few tables fit a terminal.
+"""
+
+import gzip
+import re
+import sys
+import textwrap
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+MANUALS = {
+    "leat.lua.5": ["settings"],
+    "leat-jobs.7": ["../language", "declarations", "words", "aggregates", "expressions", "lua",
+                    "tests", "errors", "tables"],
+}
+BLOCK = re.compile(r"^```.*?^```|^#[^\n]*|^ *\S.*?(?=\n\n|\n```|\n?\Z)", re.M | re.S)
+INLINE = re.compile(r"(`[^`]+`)|\[((?:`[^`]*`|[^]`])+)\]\([^)]+\)|\*\*(.+?)\*\*")
+ITEM = re.compile(r"^ *(-|\d+\.) ", re.M)
+LOOKED_UP = ("setting", "class", "code", "metric")  # headers of columns that name their rows
+
+
+class Block(NamedTuple):
+    kind: str  # title, heading, text, code, item or row
+    text: str
+    label: str = ""  # an item's sign, or a row's first cell
+    name: str = ""  # the word under which a row is found
+
+
+def plain(text: str) -> str:
+    return INLINE.sub(lambda m: m[1] or plain(m[2] or m[3]), " ".join(text.split()))
+
+
+def rows(table: str) -> Iterator[Block]:
+    header, *rest = ([plain(c).replace("\\|", "|") for c in re.split(r"(?<!\\)\|", line)[1:-1]]
+                     for line in table.split("\n"))
+    for cells in filter(None, rest[1:]):
+        lines = [cell if name in ("", "meaning") or len(header) == 2 else f"{name}: {cell}"
+                 for name, cell in zip(header[1:], cells[1:]) if cell]
+        yield Block("row", "\n".join(lines), cells[0],
+                    cells[0].strip("`") if header[0] in LOOKED_UP else "")
+
+
+def blocks(path: Path) -> Iterator[Block]:
+    for text in BLOCK.findall(re.sub(r"(?s)<!--.*?-->", "", path.read_text(encoding="utf-8"))):
+        if text.startswith("```"):
+            yield Block("code", "\n".join(text.split("\n")[1:-1]))
+        elif text.startswith("    "):
+            yield Block("code", textwrap.dedent(text))
+        elif text.startswith("#"):
+            yield Block("heading" if text.startswith("##") else "title",
+                        plain(text.lstrip("#")).replace("`", ""))
+        elif text.startswith("|"):
+            yield from rows(text)
+        elif ITEM.match(text):
+            parts = ITEM.split(text)
+            for sign, item in zip(parts[1::2], parts[2::2]):
+                yield Block("item", plain(item), sign)
+        else:
+            yield Block("text", plain(text))
+
+
+def fill(text: str, indent: str) -> str:
+    return "".join(textwrap.fill(line, 79, initial_indent=indent,
+                                 subsequent_indent=" " * len(indent), break_on_hyphens=False,
+                                 break_long_words=False) + "\n" for line in text.splitlines())
+
+
+def as_text(b: Block) -> str:
+    if b.kind in ("title", "heading"):
+        return f"{b.text}\n{('=' if b.kind == 'title' else '-') * len(b.text)}\n"
+    if b.kind == "code":
+        return textwrap.indent(b.text, "    ") + "\n"
+    if b.kind == "row":
+        return fill(b.label.replace("`", ""), "  ") + fill(b.text, "      ")
+    return fill(b.text, f"{b.label} ".lstrip())
+
+
+def roff(text: str, bold: bool = True) -> str:
+    signs = {"\\": r"\e", "-": r"\-", "'": r"\(aq", '"': r"\(dq", "~": r"\(ti", "^": r"\(ha"}
+    text = "".join(signs.get(c, c) if c.isascii() else rf"\[u{ord(c):04X}]" for c in text)
+    text = re.sub(r"(?m)^\.", r"\\&.", text)
+    return re.sub(r"`([^`]+)`", r"\\fB\1\\fR", text) if bold else text
+
+
+def as_roff(b: Block) -> str:
+    if b.kind == "code":
+        return f".IP\n.EX\n{roff(b.text, bold=False)}\n.EE"
+    macro = {"title": ".SH ", "heading": ".SS ", "text": ".PP\n",
+             "item": f".IP {roff(b.label)} 3\n", "row": f".TP\n{roff(b.label)}\n"}[b.kind]
+    return macro + roff(b.text).replace("\n", "\n.br\n")
+
+
+def pieces(docs: Path) -> Iterator[tuple[str, str, str, str]]:
+    for path in sorted(docs.rglob("*.md")):
+        section = ""
+        for b in blocks(path):
+            section = b.text if b.kind == "heading" else section
+            yield str(path.relative_to(docs)), section, b.name, as_text(b)
+    for name, pages in MANUALS.items():
+        yield "", name, "", "".join(as_roff(b) + "\n" for page in pages
+                                    for b in blocks(docs / "reference" / f"{page}.md"))
+
+
+if __name__ == "__main__":
+    fields = "".join(field + "\0" for piece in pieces(Path(sys.argv[1])) for field in piece)
+    Path(sys.argv[2]).write_bytes(gzip.compress(fields.encode(), mtime=0))
