@@ -56,6 +56,7 @@ bench: release
 check-long: crash
 	@tests/tools/lint analyze
 	@LEAT=build/crash/runtime/app/leat tests/clients/run
+	@LEAT=build/crash/runtime/app/leat tests/e2e/live_crowd.py --subscribers 1000 --waves 20
 	@tests/crash/long
 	@tests/cluster/long
 

@@ -33,6 +33,7 @@ leat_layer(projections
         query.c
         query_params.c
         query_policy.c
+        query_tables.c
         readahead.c
         rows.c
         rows_sql.c

@@ -19,6 +19,7 @@
 
 #include "projections/held_types.h"
 #include "projections/query_params.h"
+#include "projections/query_tables.h"
 #include "projections/rows.h"
 #include "projections/sql_types.h"
 #include "runtime/base/datetime.h"
@@ -33,6 +34,7 @@ struct question {
     struct db_stmt *s;
     const char **names;            // the names of the result columns, as they were written
     const struct column **columns; // the types of the result columns; NULL: only bare ones have one
+    const bool *key;               // see query_tables_key
     const char *remark;            // why types may be lost, or NULL
 };
 
@@ -42,6 +44,8 @@ struct reader {
     struct plan *stored; // the plan, when it was read from the file: its tables and queries
     struct db *db;
     bool borrowed;
+    struct bytes pinned; // the position of the commit that all runs see; BYTES_NULL: the newest
+    struct arena pin_arena;
     struct arena arena;
     struct ddl own_ddl;
     const struct ddl *ddl;
@@ -153,6 +157,7 @@ static int understand(struct reader *r, const struct plan_query *named, struct b
     out->names = arena_alloc(a, (size_t)(n + 1) * sizeof *out->names);
     for (int i = 0; i < n; i++)
         out->names[i] = arena_strdup(a, db_column_name(out->s, i));
+    out->key = query_tables_key(r->ddl, out->s, a);
     rc = sql_types(&asked, a, &typed, e);
     if (rc < 0)
         return rc;
@@ -192,7 +197,9 @@ static void describe(struct reader *r, const struct question *q, struct collecto
     struct db_stmt *s = q->s;
     size_t n = (size_t)db_column_count(s);
     struct query_answer *out = c->out;
+    bool *key = q->key != NULL ? arena_zalloc(c->arena, n * sizeof *key) : NULL;
 
+    out->key = key;
     out->columns = arena_zalloc(c->arena, (n + 1) * sizeof *out->columns);
     out->types = arena_zalloc(c->arena, (n + 1) * sizeof *out->types);
     out->own = arena_zalloc(c->arena, (n + 1) * sizeof *out->own);
@@ -207,6 +214,8 @@ static void describe(struct reader *r, const struct question *q, struct collecto
         out->own[out->n_columns] = own_column(s, i, c->arena);
         if (c->origins[out->n_columns] != NULL)
             out->types[out->n_columns] = c->origins[out->n_columns]->type_text;
+        if (key != NULL)
+            key[out->n_columns] = q->key[i];
         out->n_columns++;
     }
 }
@@ -354,6 +363,21 @@ static int find_question(struct reader *r, const struct query_request *q, struct
     return understand(r, q->named, sql, a, out, e);
 }
 
+static int tell_timeout(struct reader *r, const struct query_request *q, int64_t ms,
+                        struct arena *a, struct err *e)
+{
+    struct bytes sql = q->named != NULL ? bytes_str(q->named->sql) : q->sql;
+    const char *table = NULL;
+    struct db_stmt *plan = NULL;
+
+    if (prepare(r, bytes_str(arena_printf(a, "EXPLAIN QUERY PLAN %.*s", BYTES_FMT(sql))), &plan,
+                NULL) == 0)
+        table = query_tables_scanned(r->ddl, plan, sql, a);
+    db_stmt_free(plan);
+    return err_set(e, LEAT_ETIMEDOUT, "the query ran longer than %d ms%s%s", (int)ms,
+                   table != NULL ? "; it reads all of table " : "", table != NULL ? table : "");
+}
+
 static int run_inside(struct reader *r, const struct query_request *q, const struct question *asked,
                       struct arena *a, struct query_answer *out, struct err *e)
 {
@@ -362,7 +386,8 @@ static int run_inside(struct reader *r, const struct query_request *q, const str
                           .rows_max = q->rows_max ? q->rows_max : QUERY_ROWS_MAX,
                           .bytes_max = q->bytes_max ? q->bytes_max : QUERY_BYTES_MAX};
     int64_t ms = q->deadline_ms ? q->deadline_ms : QUERY_MS_MAX;
-    int rc = r->borrowed ? 0 : db_begin(r->db, e);
+    bool own_transaction = !r->borrowed && r->pinned.p == NULL;
+    int rc = own_transaction ? db_begin(r->db, e) : 0;
 
     if (rc < 0)
         return rc;
@@ -370,10 +395,12 @@ static int run_inside(struct reader *r, const struct query_request *q, const str
     rc = collect(r, asked, &c, e);
     db_set_deadline(r->db, 0);
     if (rc == LEAT_ETIMEDOUT)
-        rc = err_set(e, rc, "the query ran longer than %d ms", (int)ms);
-    if (rc == 0)
+        rc = tell_timeout(r, q, ms, a, e);
+    if (rc == 0 && r->pinned.p != NULL)
+        out->position = arena_copy(a, r->pinned);
+    else if (rc == 0)
         rc = read_position(r, a, &out->position, e);
-    if (!r->borrowed)
+    if (own_transaction)
         db_rollback(r->db);
     return rc;
 }
@@ -398,6 +425,25 @@ static int reader_run(struct query_reader *base, const struct query_request *q, 
     else if (asked.s != NULL)
         db_reset(asked.s);
     return rc;
+}
+
+static int reader_pin(struct query_reader *base, struct err *e)
+{
+    struct reader *r = container_of(base, struct reader, base);
+    int rc;
+
+    ASSERT(!r->borrowed && r->pinned.p == NULL);
+    rc = db_begin(r->db, e);
+    return rc == 0 ? read_position(r, &r->pin_arena, &r->pinned, e) : rc;
+}
+
+static void reader_unpin(struct query_reader *base)
+{
+    struct reader *r = container_of(base, struct reader, base);
+
+    db_rollback(r->db);
+    r->pinned = BYTES_NULL;
+    arena_reset(&r->pin_arena);
 }
 
 // --- positions ---
@@ -510,13 +556,18 @@ static void reader_close(struct query_reader *base)
     if (!r->borrowed)
         db_close(r->db);
     arena_deinit(&r->arena);
+    arena_deinit(&r->pin_arena);
     plan_free(r->stored);
     heap_free(r->named);
     heap_free(r);
 }
 
-static const struct query_ops reader_ops = {
-    .run = reader_run, .plan = reader_plan, .reached = reader_reached, .close = reader_close};
+static const struct query_ops reader_ops = {.run = reader_run,
+                                            .plan = reader_plan,
+                                            .reached = reader_reached,
+                                            .pin = reader_pin,
+                                            .unpin = reader_unpin,
+                                            .close = reader_close};
 
 static struct reader *reader_new(void)
 {
@@ -524,6 +575,7 @@ static struct reader *reader_new(void)
 
     r->base.ops = &reader_ops;
     arena_init(&r->arena);
+    arena_init(&r->pin_arena);
     return r;
 }
 

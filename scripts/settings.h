@@ -53,6 +53,7 @@ struct settings {
     size_t n_topics;
     int64_t offsets_retention_ms; // how long an empty group keeps its offsets; -1: forever
     int32_t default_partitions;   // the partitions of a topic that gives no number
+    bool has_sql, sql;            // whether the file sets `sql`, and to what
     bool auto_create;
     bool no_console;
     struct settings_named broker;

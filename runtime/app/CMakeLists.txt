@@ -39,10 +39,15 @@ leat_layer(app
         api/console.c
         api/decide.c
         api/groups.c
+        api/queries.c
         api/records.c
         api/routes.c
         api/status.c
         api/topics.c
+        ask/audience.c
+        ask/live_hub.c
+        ask/rowset.c
+        ask/trail.c
         cell.c
         cli/cmd_completion.c
         cli/finding.c

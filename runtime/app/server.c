@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "runtime/app/admin.h"
+#include "runtime/app/api/queries.h"
 #include "runtime/app/api/routes.h"
 #include "runtime/app/job_params.h"
 #include "runtime/base/address.h"
@@ -240,6 +241,7 @@ static struct http_server *make_http(struct server *s)
                             .n_hosts = s->config.n_http_hosts,
                             .token = s->token,
                             .routes = api_routes,
+                            .live = queries_subscribe,
                             .no_console = s->config.no_console,
                             .app = s};
 

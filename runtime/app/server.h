@@ -40,6 +40,7 @@ struct server_config {
     bool no_console; // the web page is turned off
     bool auto_create;
     bool durable;
+    bool sql; // HTTP answers any `select`, besides named queries
     int32_t default_partitions;
     int32_t rebalance_delay_ms;
     int64_t offsets_retention_ms;      // how long groups' offsets are kept; 0: the default

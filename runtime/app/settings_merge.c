@@ -363,6 +363,7 @@ int settings_merge(const struct args *a, bool development, struct serve_settings
     s->config.auto_create = development || args_has(a, "--auto-create") || s->file.auto_create;
     s->config.no_console = s->file.no_console;
     s->config.durable = !args_has(a, "--page-cache-acks");
+    s->config.sql = s->file.has_sql ? s->file.sql : development;
     s->config.default_partitions = s->file.default_partitions > 0 ? s->file.default_partitions : 1;
     s->config.offsets_retention_ms = s->file.offsets_retention_ms;
     s->config.rebalance_delay_ms = development ? 0 : 3000;

@@ -14,20 +14,35 @@ static size_t others(const struct query_answer *a, size_t from, size_t to, struc
     return n;
 }
 
-static void member_name(const struct query_answer *a, size_t k, struct buf *out)
+void query_answer_name(const struct query_answer *a, size_t k, struct buf *out)
 {
     struct buf name = BUF_EMPTY;
 
     buf_append_bytes(&name, a->columns[k]);
     if (others(a, k + 1, a->n_columns, a->columns[k]) > 0)
         buf_printf(&name, "_%zu", 1 + others(a, 0, k, a->columns[k]));
-    buf_append_str(out, k ? "," : "{");
     json_write_text(buf_bytes(&name), out);
-    buf_append_byte(out, ':');
     buf_deinit(&name);
 }
 
-// `names` has what stands before each value, `ends` where each of them ends.
+// Writes what stands before the value of each column, which is nothing for one that is left out.
+// Returns where each of these ends.
+static size_t *member_names(const struct query_answer *a, const bool *only, struct buf *names)
+{
+    size_t *ends = heap_alloc((a->n_columns + 1) * sizeof *ends);
+
+    for (size_t k = 0; k < a->n_columns; k++) {
+        if (only == NULL || only[k]) {
+            buf_append_byte(names, names->n > 0 ? ',' : '{');
+            query_answer_name(a, k, names);
+            buf_append_byte(names, ':');
+        }
+        ends[k] = names->n;
+    }
+    return ends;
+}
+
+// `names` and `ends` come from member_names.
 static int row_json(const struct query_answer *a, size_t row, struct bytes names,
                     const size_t *ends, struct buf *out, struct err *e)
 {
@@ -37,6 +52,8 @@ static int row_json(const struct query_answer *a, size_t row, struct bytes names
     for (size_t k = 0; k < a->n_columns && rc == 0; k++) {
         const struct value *cell = &a->cells[row * a->n_columns + k];
         size_t from = k > 0 ? ends[k - 1] : 0;
+        if (from == ends[k])
+            continue;
         buf_append(out, names.p + from, ends[k] - from);
         if (value_is_nil(cell))
             buf_append_str(out, "null");
@@ -51,15 +68,11 @@ static int row_json(const struct query_answer *a, size_t row, struct bytes names
 
 int query_answer_json(const struct query_answer *a, bool one, struct buf *out, struct err *e)
 {
-    size_t *ends = heap_alloc((a->n_columns + 1) * sizeof *ends), start = out->n;
     size_t n_rows = one && a->n_rows > 0 ? 1 : a->n_rows;
     struct buf names = BUF_EMPTY;
+    size_t *ends = member_names(a, NULL, &names), start = out->n;
     int rc = 0;
 
-    for (size_t k = 0; k < a->n_columns; k++) {
-        member_name(a, k, &names);
-        ends[k] = names.n;
-    }
     buf_append_str(out, !one ? "[" : n_rows == 0 ? "null" : "");
     for (size_t i = 0; i < n_rows && rc == 0; i++) {
         buf_append_str(out, i ? ",\n " : "");
@@ -70,5 +83,27 @@ int query_answer_json(const struct query_answer *a, bool one, struct buf *out, s
         out->n = start; // no half of an answer
     buf_deinit(&names);
     heap_free(ends);
+    return rc;
+}
+
+int query_answer_line(const struct query_answer *a, const bool *only, struct buf *out, size_t *ends,
+                      struct err *e)
+{
+    struct buf names = BUF_EMPTY;
+    size_t *name_ends = member_names(a, only, &names), start = out->n;
+    int rc = 0;
+
+    buf_append_byte(out, '[');
+    for (size_t i = 0; i < a->n_rows && rc == 0; i++) {
+        buf_append_str(out, i ? "," : "");
+        rc = row_json(a, i, buf_bytes(&names), name_ends, out, e);
+        ends[i] = out->n;
+    }
+    buf_append_byte(out, ']');
+    for (size_t i = start; i < out->n; i++) // a column of JSON keeps the layout that it came with
+        if (out->p[i] == '\n' || out->p[i] == '\r')
+            out->p[i] = ' ';
+    buf_deinit(&names);
+    heap_free(name_ends);
     return rc;
 }

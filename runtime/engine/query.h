@@ -26,6 +26,7 @@ struct query_answer {
     struct bytes *columns; // names
     const char **types;    // logical: text integer real time bool decimal(p,s) json blob any
     const char **own;      // for a column of leat's own tables its name there, else NULL
+    const bool *key; // marks the columns of whole primary keys, which a join may repeat; or NULL
     size_t n_rows;
     struct value *cells; // n_rows * n_columns; time as ISO text, bool as booleans, decimals as text
     bool truncated;      // a cap was reached
@@ -42,6 +43,10 @@ struct query_ops {
     // 1 when the record at each offset of `position` has been committed, 0 not yet, LEAT_EINVAL if
     // it does not parse.
     int (*reached)(struct query_reader *r, struct bytes position, struct err *e);
+    // Between these two, all runs see the same commit and share one transaction. `unpin` must
+    // follow soon, also after an error.
+    int (*pin)(struct query_reader *r, struct err *e);
+    void (*unpin)(struct query_reader *r);
     void (*close)(struct query_reader *r);
 };
 
@@ -53,5 +58,11 @@ struct query_reader {
 // error: a number that is not finite has no JSON.
 int query_answer_json(const struct query_answer *a, bool one, struct buf *out,
                       struct err *e) LEAT_CHECKED;
+// The same array in one line, with the columns that `only` marks, or all if it is NULL. `ends` gets
+// the length of `out` after each row.
+int query_answer_line(const struct query_answer *a, const bool *only, struct buf *out, size_t *ends,
+                      struct err *e) LEAT_CHECKED;
+// Appends the name that column k has in JSON, with its quotes.
+void query_answer_name(const struct query_answer *a, size_t k, struct buf *out);
 
 #endif

@@ -55,10 +55,26 @@ bool query_route_reached(struct http_call *c, struct http_job *j)
     return rc == 1;
 }
 
+enum { TYPES_COLUMNS_MAX = 200 }; // the types of more columns would be too long for some proxies
+
+static void tell_types(struct http_call *c, const struct query_answer *rows)
+{
+    struct buf types = BUF_EMPTY;
+
+    for (size_t k = 0; k < rows->n_columns; k++) {
+        buf_append_str(&types, k > 0 ? ";" : "");
+        buf_append_str(&types, rows->types[k]);
+    }
+    http_answer_header(&c->answer, "Leat-Types", "%s", buf_cstr(&types));
+    buf_deinit(&types);
+}
+
 void query_route_headers(struct http_call *c, const struct query_answer *rows)
 {
     if (rows->position.n > 0)
         http_answer_header(&c->answer, "Leat-Position", "%.*s", BYTES_FMT(rows->position));
+    if (rows->n_columns > 0 && rows->n_columns <= TYPES_COLUMNS_MAX)
+        tell_types(c, rows);
     if (rows->truncated)
         http_answer_header(&c->answer, "Leat-Truncated", "1");
     if (rows->remark != NULL)

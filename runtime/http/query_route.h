@@ -10,7 +10,7 @@
 // Whether the job has reached c->min_position. If not, the handler must return at once: either the
 // call has been answered, or it waits without a thread and is handled anew after the next commit.
 bool query_route_reached(struct http_call *c, struct http_job *j);
-// Adds the headers Leat-Position, Leat-Truncated and Leat-Remark.
+// Adds the headers Leat-Position, Leat-Types, Leat-Truncated and Leat-Remark.
 void query_route_headers(struct http_call *c, const struct query_answer *rows);
 // Answers with the error of a query. `q` is NULL for a statement that has no name.
 void query_route_failed(struct http_call *c, const struct http_job *j, const struct plan_query *q,

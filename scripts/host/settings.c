@@ -286,6 +286,14 @@ static int read_default_partitions(struct loading *x, void *into, const struct v
     return read_count(x, &x->out->default_partitions, v);
 }
 
+static int read_sql(struct loading *x, void *into, const struct value *v)
+{
+    (void)into;
+    x->out->has_sql = true;
+    x->out->sql = v->type == VALUE_BOOL && v->b;
+    return v->type == VALUE_BOOL ? 0 : refuse(x, "must be true or false");
+}
+
 static int read_auto_create(struct loading *x, void *into, const struct value *v)
 {
     (void)into;
@@ -460,6 +468,11 @@ static const struct server_setting known[] = {
               .about =
                   "The number of partitions of a topic for which none is given; without it, 1.",
               .example = "partitions = 4"}},
+    {read_sql,
+     .term = {"sql", "boolean",
+              .about = "Lets HTTP and the console run any `select` on the tables of jobs; without "
+                       "it, `leat run` does and `leat serve` does not.",
+              .example = "sql = true"}},
     {read_auto_create,
      .term = {"auto_create", "boolean",
               .about = "Lets clients make a topic by naming it, as `--auto-create` does.",

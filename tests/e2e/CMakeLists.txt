@@ -19,6 +19,8 @@ foreach(area
         init
         language
         lifecycle
+        live_crowd
+        live_queries
         malformed_frames
         mistakes
         outbox
@@ -34,6 +36,7 @@ foreach(area
         saved_files
         service
         sql_model
+        sql_route
         terminal
         testing
         times
