@@ -284,6 +284,8 @@ static int drop(struct jobfile *jf, struct expiry_rows *x, int64_t at, int max, 
         return cannot_go(jf, x, rc, e);
     }
     *n += (int)db_changes(jf->db);
+    if (jf->tables.expired != NULL && x - jf->expiry->rows < jf->plan->n_tables)
+        jf->tables.expired[x - jf->expiry->rows] += db_changes(jf->db);
     DEBUG_ASSERT(expiry_is_sound(jf->expiry, x));
     return jf_error(jf, history_write(jf, e), e);
 }

@@ -47,7 +47,7 @@ static uint64_t add_folder(uint64_t state, const char *path)
     return state;
 }
 
-static uint64_t state_of(const char *file)
+uint64_t watch_state(const char *file)
 {
     const char *slash = strrchr(file, '/');
     int n = slash != NULL ? (int)(slash - file) : 1;
@@ -62,7 +62,7 @@ static uint64_t state_of(const char *file)
 
 void watch_init(struct watch *w, const char *file)
 {
-    uint64_t state = state_of(file);
+    uint64_t state = watch_state(file);
 
     *w = (struct watch){.file = file, .known = state, .seen = state};
 }
@@ -71,7 +71,7 @@ bool watch_look(struct watch *w)
 {
     uint64_t before = w->seen;
 
-    w->seen = state_of(w->file);
+    w->seen = watch_state(w->file);
     if (w->seen != before || w->seen == w->known)
         return false;
     w->known = w->seen;
@@ -82,7 +82,7 @@ bool watch_changed(struct watch *w)
 {
     uint64_t before = w->known;
 
-    w->known = w->seen = state_of(w->file);
+    w->known = w->seen = watch_state(w->file);
     return w->known != before;
 }
 

@@ -16,6 +16,9 @@ struct watch {
     uint64_t seen;  // hash of the files' state at the last look
 };
 
+// A hash of the times and sizes of the job's files.
+uint64_t watch_state(const char *file);
+
 void watch_init(struct watch *w, const char *file);
 // Whether something has been saved since the last time that this was true.
 bool watch_look(struct watch *w);

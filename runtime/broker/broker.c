@@ -22,6 +22,7 @@
 #include "runtime/broker/scrubber.h"
 #include "runtime/broker/session.h"
 #include "runtime/broker/api/api.h"
+#include "runtime/broker/traffic.h"
 
 #define HOUSEKEEPING_MS 1000
 #define CHORE_THREADS 8
@@ -74,6 +75,7 @@ static struct broker *broker_new(const struct broker_config *c)
     if (told == NULL && !address_is_wildcard(c->host))
         told = c->host;
     b->config = *c;
+    b->traffic = traffic_new();
     b->host = heap_strdup(c->host);
     b->advertised_host = told != NULL ? heap_strdup(told) : NULL;
     b->data_path = heap_strdup(c->data_dir);
@@ -193,6 +195,7 @@ fail_dir:
     heap_free(b->host);
     heap_free(b->advertised_host);
     heap_free(b->data_path);
+    heap_free(b->traffic);
     heap_free(b);
     return rc;
 }
@@ -479,6 +482,7 @@ void broker_stats(struct broker *b, struct broker_stats *out)
 void broker_storage(struct broker *b, struct broker_storage *out)
 {
     *out = (struct broker_storage){0};
+    out->unopened = slots_unopened(&b->slots, &out->unopened_why);
     out->full = storage_look(&b->storage, &out->refused, &out->why);
     pthread_mutex_lock(&b->slots.lock);
     for (struct link *l = b->slots.open.next; l != &b->slots.open; l = l->next) {

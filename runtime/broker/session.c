@@ -14,6 +14,9 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
+#include "runtime/broker/traffic.h"
+#include "runtime/wire/errors.h"
+#include "runtime/wire/first_error.h"
 
 // --- requests ---
 static void request_free(struct request *r)
@@ -100,6 +103,7 @@ static struct request *request_new(struct session *s, struct frame *f, struct er
     r->session = s;
     r->broker = s->broker;
     r->frame = f;
+    r->arrived_ns = clock_mono_ns(clock_system());
     list_init(&r->wait.link);
     list_init(&r->opening);
     list_init(&r->opened);
@@ -340,6 +344,7 @@ static void request_done(struct request *r)
 {
     ASSERT(r->state == REQUEST_RUNNING);
     r->state = REQUEST_DONE;
+    traffic_count(r->broker->traffic, r);
     if (r->session->stalled == r)
         r->session->stalled = NULL;
     session_pump(r->session); // r may be gone
@@ -347,6 +352,7 @@ static void request_done(struct request *r)
 
 void request_abort(struct request *r)
 {
+    r->error = KAFKA_UNKNOWN;
     if (r->session->conn != NULL)
         conn_close(r->session->conn);
     request_done(r);
@@ -394,6 +400,7 @@ static void prepare(struct request *r, const void *response, struct buf *records
     struct err e;
 
     if (wire_response_encode(&r->q, response, &gaps, &encoded, &e) == 0) {
+        r->error = wire_first_error(r->q.api->response, r->q.version, response);
         out_weave(r, &encoded, &gaps, records);
         return;
     }

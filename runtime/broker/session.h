@@ -71,6 +71,8 @@ struct request {
     bool fallback;   // an ApiVersions of a version that we do not know
     struct buf *out; // the reply
     int n_out;
+    int error; // the first Kafka error in the reply
+    int64_t arrived_ns;
 };
 
 int session_opened(void *arg, struct conn *c);

@@ -246,7 +246,33 @@ static int not_opened(struct slots *s, const struct topic *t, int32_t index, con
     else if (!tp->said)
         trace(TRACE_ERROR, "broker", "topic %s/%d cannot be opened: %s", t->name, index, e->text);
     tp->said = true;
-    return e->code != 0 ? e->code : LEAT_EIO;
+    tp->unopened = e->code != LEAT_ENOSPC;
+    s->unopened.topic = t->id;
+    s->unopened.partition = index;
+    return err_set(&s->unopened.why, e->code != 0 ? e->code : LEAT_EIO, "%s/%d: %s", t->name, index, e->text);
+}
+
+int slots_unopened(struct slots *s, struct err *why)
+{
+    size_t n_topics = 0;
+    int n = 0;
+
+    pthread_mutex_lock(&s->lock);
+    struct topic **all = s->unopened.why.code != 0 ? metadata_topics(s->metadata, &n_topics) : NULL;
+    for (size_t i = 0; i < n_topics; i++)
+        for (int32_t k = 0; k < all[i]->n_partitions; k++) {
+            if (!all[i]->partitions[k].unopened)
+                continue;
+            if (n++ == 0)
+                err_set(why, LEAT_EIO, "%s/%d: the server's log says why", all[i]->name, k);
+            if (uuid_eq(all[i]->id, s->unopened.topic) && k == s->unopened.partition)
+                *why = s->unopened.why;
+        }
+    if (n == 0)
+        s->unopened.why.code = 0;
+    pthread_mutex_unlock(&s->lock);
+    heap_free(all);
+    return n;
 }
 
 static struct opening *begin_opening(struct slots *s, const struct topic *t, int32_t index)
@@ -300,7 +326,7 @@ static void install(struct slots *s, struct topic *t, struct opening *o)
     take_limits(s, t, &o->config); // they may have changed during the recovery
     partition_configure(o->slot->partition, &o->config);
     end_transit(s, o->slot, tp);
-    tp->said = false;
+    tp->said = tp->unopened = false;
     tp->slot = o->slot;
     list_push(&s->open, &o->slot->link);
     s->n_open++;
@@ -366,9 +392,14 @@ void slot_close_unused(struct slots *s, struct uuid topic, int32_t partition)
     struct slot *slot = NULL;
 
     pthread_mutex_lock(&s->lock);
-    tp = partition_of(metadata_topic_by_id(s->metadata, topic), partition);
+    struct topic *t = metadata_topic_by_id(s->metadata, topic);
+    tp = partition_of(t, partition);
     if (tp != NULL && tp->slot != NULL && atomic_load(&tp->slot->refs) == 1 &&
         !partition_has_grown(tp->slot->partition)) {
+        struct partition_tally tally = partition_tally(tp->slot->partition);
+
+        tp->closed_bytes = tally.bytes;
+        t->closed_removed += tally.removed_records;
         slot = tp->slot;
         tp->slot = NULL;
         tp->in_transit = true;

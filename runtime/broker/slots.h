@@ -41,6 +41,11 @@ struct slots {
     pthread_cond_t settled;
     struct link open, in_transit;
     int n_open;
+    struct {
+        struct uuid topic;
+        int32_t partition;
+        struct err why; // the code is 0 while no partition is known to be unopened
+    } unopened; // the last opening that failed
     // The wall time at the start, and the wall clock's lead over the monotonic clock: by them
     // retention notices that the clock was set.
     int64_t wall_start, wall_ahead;
@@ -75,6 +80,8 @@ void slots_sweep(struct slots *s);
 // Applies retention and forgets producers that have been silent for too long. Any thread; ends
 // early when `stop` is set. Returns how many partitions it looked at.
 int slots_retain(struct slots *s, int64_t producer_expire_ms, const atomic_bool *stop);
+// How many partitions failed to open when that was last tried, and the reason for one of them.
+int slots_unopened(struct slots *s, struct err *why);
 
 // The path of the partition's folder, which the caller frees.
 char *slot_dir(const struct slots *s, struct uuid topic, int32_t partition);

@@ -146,6 +146,7 @@ static int ask_about_gap(struct inputs *in, const struct input_part *p, struct e
     char why[128] = "records that the job has not read are gone (retention)";
     int64_t start, stable;
 
+    in->met_gap = true;
     in->skips_gap = in->sources[p->source].plan->skip_gaps;
     if (p->log->ops->remote != NULL && p->log->ops->bounds(p->log, &start, &stable, e) == 0)
         snprintf(why, sizeof why,
@@ -607,7 +608,7 @@ int inputs_advance(struct inputs *in, struct input_part *p, int64_t now, struct 
     rc = get_head(in, p, now, e);
     if (rc < 0 && (p->log->ops->past_damage != NULL || p->log->ops->remote != NULL)) {
         input_drop_fetched(p);
-        in->skips_gap = false;
+        in->met_gap = in->skips_gap = false;
         rc = 0;
     }
     if (rc >= 0 && p->has_head)

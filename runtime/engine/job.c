@@ -74,6 +74,7 @@ int job_open(struct job **out, const struct job_config *c, struct err *e)
     suspect_open(&j->suspect, c->flight, c->gate, c->store);
     relay_init(&j->relay, c->store, c->publisher, &j->run.out);
     find_ticks(j);
+    job_tally_init(j);
     for (int i = 0; i < c->plan->n_tables; i++)
         if (c->plan->tables[i].aggregate >= 0 && c->plan->tables[i].constrained)
             j->constrained = true;
@@ -108,6 +109,7 @@ void job_close(struct job *j)
     inputs_deinit(&j->in);
     arena_deinit(&j->arena);
     buf_deinit(&j->born_key);
+    job_tally_deinit(j);
     heap_free(j->ticks);
     heap_free(j->offsets);
     pthread_mutex_destroy(&j->lock);
@@ -338,6 +340,10 @@ static void publish_status(struct job *j)
                            .records_out = j->records_out,
                            .commits = j->commits,
                            .parked = j->parking.count,
+.parked_final = j->parking.in_state[PARKED_FINAL],
+.parked_retry = j->parking.in_state[PARKED_RETRY],
+.gap = j->state == JOB_STOPPED && j->in.met_gap,
+.unread_ms = job_tally_inputs(j),
                            .late = number(j, j->run.late),
                            .skipped = number(j, j->run.skipped),
                            .passed_over = j->passed_over,

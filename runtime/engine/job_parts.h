@@ -78,6 +78,8 @@ struct job {
     int64_t records_in, records_out, commits;
     int64_t passed_over;            // the stored number PASSED_OVER
     int64_t micros[COMMIT_SAMPLES]; // how long the last commits took; a ring
+    struct job_tally tally;
+    int64_t *step_expired; // rows that have expired in this step, by table
 
     enum job_state state;
     struct err why;

@@ -31,6 +31,7 @@ int job_abort(struct job *j, struct err *e)
 
     j->store->ops->abort(j->store);
     run_aborted(&j->run);
+    job_tally_aborted(j);
     inputs_rewind(&j->in);
     for (int i = 0; i < j->n_ticks; i++)
         j->ticks[i].known = false;
@@ -278,6 +279,7 @@ static void committed(struct job *j, int64_t commit_ns)
     run_time_committed(j->time);
     relay_marked(&j->relay);
     relay_committed(&j->relay);
+    job_tally_committed(j);
     j->records_in += j->step_records;
     j->micros[j->commits++ % COMMIT_SAMPLES] = commit_ns / 1000;
     j->last_commit = j->ran;

@@ -75,10 +75,10 @@ static void wait_for_row(const struct parking *p, const struct parked_row *row, 
     v->state = left > 0 ? PARKED_RETRY : PARKED_FINAL;
 }
 
-// Every key that is held has a parked row.
+// Every key that is held has a parked row, and every parked row is counted in one state.
 static bool parking_is_sound(const struct parking *p)
 {
-    return (int64_t)p->held.n <= p->count;
+    return (int64_t)p->held.n <= p->count && p->in_state[PARKED_RETRY] + p->in_state[PARKED_FINAL] + p->in_state[PARKED_SEQUENCE] == p->count;
 }
 
 void parking_init(struct parking *p, const struct plan *plan, struct store *s, struct run *r)
@@ -120,6 +120,7 @@ static int load_row(void *arg, const struct parked_row *row)
 {
     struct parking *p = arg;
 
+    p->in_state[row->state]++;
     if (!bytes_is_null(row->key) && (row->state == PARKED_SEQUENCE || heads(p, row)))
         hold(p, row->entry, row->key);
     else if (!bytes_is_null(row->key))
@@ -137,6 +138,7 @@ int parking_load(struct parking *p, struct err *e)
     hashmap_deinit(&p->alone);
     hashmap_init(&p->alone, seed);
     p->dirty = true;
+    memset(p->in_state, 0, sizeof p->in_state);
     p->count = p->store->ops->park_count(p->store);
     if (p->count == 0)
         return 0;
@@ -194,7 +196,7 @@ int parking_add(struct parking *p, const struct parking_record *rec, int class, 
     struct blame b;
     int rc;
 
-    ASSERT(!v.stop);
+    ASSERT(!v.stop && class != 0 && class_of(class) == class);
     fill_record(&row, rec, now);
     wait_for_row(p, &row, class, now, &v);
     blame_row(p, &row, &b, class, message);
@@ -205,6 +207,8 @@ int parking_add(struct parking *p, const struct parking_record *rec, int class, 
     if (rc != 0)
         return rc;
     p->count++;
+    p->in_state[row.state]++;
+    p->added[LEAT_EDECODE - class]++;
     p->dirty = true;
     if (v.holds)
         hold(p, row.entry, row.key);
@@ -222,8 +226,10 @@ int parking_follow(struct parking *p, const struct parking_record *rec, int64_t 
     fill_record(&row, rec, now);
     row.state = PARKED_SEQUENCE;
     rc = p->store->ops->park_add(p->store, &row, e);
-    if (rc == 0)
+    if (rc == 0) {
         p->count++;
+        p->in_state[row.state]++;
+    }
     DEBUG_ASSERT(parking_is_sound(p));
     return rc;
 }
@@ -292,6 +298,8 @@ static int failed_again(struct parking *p, struct parked_row *row, int class, in
         return err_set(e, LEAT_ESTOPPED, "%s", why->text);
     wait_for_row(p, row, class, now, &v);
     blame_row(p, row, &b, class, why->text);
+    p->in_state[row->state]--;
+    p->in_state[v.state]++;
     row->state = v.state;
     row->next_at = v.state == PARKED_RETRY ? now + v.wait_ms : 0;
     p->dirty = true;
@@ -321,6 +329,7 @@ static int try_row(struct parking *p, struct parked_row *row, const struct parki
     }
     rc = p->store->ops->park_remove(p->store, row->id, e);
     p->count--;
+    p->in_state[row->state]--;
     p->dirty = true;
     return rc != 0 ? rc : 1;
 }
@@ -439,6 +448,7 @@ int parking_overtake(struct parking *p, const struct parking_record *rec, struct
     for (int i = 0; i < o.found.n && rc >= 0; i++) {
         struct parked_row *row = &o.found.rows[i];
 
+        p->in_state[row->state]--;
         row->state = PARKED_SKIPPED;
         row->reason = bytes_str(arena_printf(
             &a, "overtaken: %.*s:%d@%lld is a newer version of its row", BYTES_FMT(rec->topic),

@@ -94,6 +94,7 @@ struct tables {
     // Set by the engine, for jobs whose tables keep time: the event time of what is going on, and
     // the smallest watermark of the sources.
     int64_t time, watermark;
+    int64_t *expired; // `expire` adds the rows that it deletes, by table; may be NULL; not owned
     void *attachment; // the prepared actions of the job's script; NULL at first; not owned
 };
 

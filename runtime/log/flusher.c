@@ -36,6 +36,8 @@ struct flusher {
     struct crew crew;
     _Atomic unsigned next_number;
     int dirty_max;
+    struct histogram syncs;
+    _Atomic int64_t failed_syncs;
 
     pthread_mutex_t lock;
     pthread_cond_t sync_over;
@@ -75,6 +77,19 @@ void flusher_limit(struct flusher *f, int dirty_max)
 bool flusher_is_crowded(const struct flusher *f)
 {
     return f->n_dirty > f->dirty_max;
+}
+
+void flusher_count_sync(struct flusher *f, int64_t ns, bool failed)
+{
+    histogram_add(&f->syncs, ns / 1000);
+    if (failed)
+        f->failed_syncs++;
+}
+
+struct histogram_counts flusher_syncs(const struct flusher *f, int64_t *failed)
+{
+    *failed = f->failed_syncs;
+    return histogram_read(&f->syncs);
 }
 
 void flusher_tell(struct flusher *f, const struct partition *p)

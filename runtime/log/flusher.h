@@ -7,6 +7,7 @@
 #define LEAT_LOG_FLUSHER_H
 
 #include "runtime/base/err.h"
+#include "runtime/base/histogram.h"
 #include "runtime/base/list.h"
 
 struct flusher;
@@ -30,6 +31,11 @@ bool flusher_is_crowded(const struct flusher *f);
 // waits if it is being synced. Any thread may call them.
 void flusher_mark(struct flusher *f, struct partition *p);
 void flusher_forget(struct flusher *f, struct partition *p);
+
+// Counts a sync of records, on whichever thread it was done.
+void flusher_count_sync(struct flusher *f, int64_t ns, bool failed);
+// How long the syncs took, and how many of them failed.
+struct histogram_counts flusher_syncs(const struct flusher *f, int64_t *failed);
 
 // `moved` is called on any thread, when the positions or the state of `p` may have changed, or when
 // it is no longer busy; NULL stands for all partitions. It must not block: send a message, signal a

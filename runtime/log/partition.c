@@ -226,6 +226,17 @@ bool partition_has_grown(const struct partition *p)
     return grown;
 }
 
+struct partition_tally partition_tally(const struct partition *p)
+{
+    struct partition_tally t = {.bytes = partition_bytes(p), .removed_records = p->records_removed};
+
+    pthread_mutex_lock(&mutable(p)->lock);
+    t.appended_bytes = p->bytes_appended;
+    t.appended_records = p->records_appended;
+    pthread_mutex_unlock(&mutable(p)->lock);
+    return t;
+}
+
 // --- syncing ---
 
 void partition_degrade(struct partition *p, enum partition_state state, const struct err *why)
@@ -351,11 +362,14 @@ static int partition_sync_locked(struct partition *p, struct err *e)
     pthread_mutex_unlock(&p->lock);
     if (end == p->flushed)
         goto done;
+    int64_t began_ns = clock_mono_ns(clock_system());
     rc = failpoint("before_log_fsync");
     if (rc != 0)
         err_set(&local, rc, "sync of %s: injected", s->path);
     else
         rc = partition_sync_file(p, s->file, &local);
+    if (p->config.flusher != NULL)
+        flusher_count_sync(p->config.flusher, clock_mono_ns(clock_system()) - began_ns, rc != 0);
     if (rc == 0)
         rc = segment_in_place(s, &local);
     if (rc != 0)
@@ -614,6 +628,7 @@ static void count_in(struct partition *p, const uint8_t *batch, const struct bat
     s->appended_ms = now;
     segment_note(s, h, end);
     p->bytes_appended += (int64_t)batch_size(h);
+    p->records_appended += end - p->end;
     p->end = end;
     if (!p->config.durable && !p->config.replicated)
         p->hw = end;

@@ -94,6 +94,14 @@ int64_t partition_bytes(const struct partition *p);
 // Whether anything was appended since the partition was opened.
 bool partition_has_grown(const struct partition *p);
 
+// The size, and what has been appended and removed since the opening. Records are counted by their
+// offsets, so markers of transactions count too.
+struct partition_tally {
+    int64_t bytes, appended_bytes, appended_records, removed_records;
+};
+
+struct partition_tally partition_tally(const struct partition *p);
+
 struct append_result {
     int64_t base_offset; // offset of the batch's first record; for a duplicate, of the original's
     int64_t end_offset;  // ack when hw >= this

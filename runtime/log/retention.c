@@ -62,6 +62,7 @@ static int store_start(struct partition *p, int64_t start, struct err *e)
     rc = partition_store_checkpoint(p, e);
     if (rc == 0) {
         DEBUG_ASSERT(p->start <= start && start <= p->flushed);
+        p->records_removed += start - p->start;
         p->start = start;
     } else if (partition_passing(rc)) {
         pthread_mutex_lock(&p->sync_lock);
