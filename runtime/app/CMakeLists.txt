@@ -41,6 +41,8 @@ leat_layer(app
         api/groups.c
         api/queries.c
         api/records.c
+        api/events.c
+        api/history.c
         api/routes.c
         api/status.c
         api/topics.c
@@ -111,6 +113,12 @@ leat_layer(app
         manual/man_pages.c
         manual/manual.c
         metrics.c
+        monitor/history.c
+        monitor/monitor.c
+        monitor/problems.c
+        monitor/process.c
+        monitor/sample.c
+        monitor/status.c
         place.c
         plan_cluster.c
         produce_input.c

@@ -10,6 +10,7 @@
 #include "runtime/app/job_path.h"
 #include "runtime/app/job_versions.h"
 #include "runtime/app/rehearsal.h"
+#include "runtime/app/watch.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
@@ -103,6 +104,7 @@ int hosted_job_load(struct hosted_job *j, const struct script_options *o, struct
     int rc;
 
     ASSERT(j->plan == NULL);
+    j->loaded = watch_state(j->file);
     options.file = j->file;
     options.language = &job_language;
     rc = script_load(&j->plan, &options, e);
@@ -124,6 +126,7 @@ void hosted_job_adopt(struct hosted_job *j, const struct hosted_job *old)
 {
     ASSERT(j->plan == NULL && old->store == NULL);
     j->plan = old->plan;
+    j->loaded = old->loaded;
     use_plan(j, old->plan_users);
     DEBUG_ASSERT(hosted_job_is_sound(j));
 }
@@ -443,23 +446,29 @@ static void write_figures(const struct job_status *s, struct buf *out)
     write_hold(&s->hold, out);
 }
 
-void hosted_job_status(struct hosted_job *j, struct buf *out)
+void hosted_job_members(struct hosted_job *j, const struct job_status *s, struct buf *out)
 {
     static const char *const states[] = {"running", "waiting", "stopped"};
-    struct job_status s;
 
-    hosted_job_read(j, &s);
     buf_append_str(out, "{\"job\":");
     json_write_text(bytes_str(hosted_job_name(j)), out);
     number(out, "version", j->plan != NULL ? j->plan->version : 0);
     if (j->standin != NULL)
         number(out, "answers", j->standin->version);
     text(out, "file", j->file);
-    text(out, "state", states[s.state]);
-    text(out, "why", s.why);
+    text(out, "state", states[s->state]);
+    text(out, "why", s->why);
     text(out, "note", j->note);
-    write_figures(&s, out);
+    write_figures(s, out);
     if (j->plan != NULL)
         write_queries(j->plan, out);
+}
+
+void hosted_job_status(struct hosted_job *j, struct buf *out)
+{
+    struct job_status s;
+
+    hosted_job_read(j, &s);
+    hosted_job_members(j, &s, out);
     buf_append_str(out, "}");
 }

@@ -26,6 +26,7 @@ struct hosted_job {
     char *db;               // path of the job's database
     struct plan *plan;      // NULL while the job is not loaded
     atomic_int *plan_users; // how many hosted jobs share `plan`
+    uint64_t loaded;        // watch_state of the file when it was loaded
     struct store *store;
     struct ports *ports; // NULL unless the job is started
     struct source *sources;
@@ -82,7 +83,8 @@ const char *hosted_job_name(const struct hosted_job *j);
 void hosted_job_read(struct hosted_job *j, struct job_status *out);
 // Whether the job runs while a topic refuses its output; `why` names the topic.
 bool hosted_job_cannot_publish(const struct job_status *s);
-// Appends the job's object for /status.
+// Appends the job's object for /status. hosted_job_members leaves it open for more members.
+void hosted_job_members(struct hosted_job *j, const struct job_status *s, struct buf *json);
 void hosted_job_status(struct hosted_job *j, struct buf *json);
 
 #endif

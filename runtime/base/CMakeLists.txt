@@ -17,6 +17,7 @@ leat_layer(base
         hashmap.c
         heap.c
         heap_trim.c
+        histogram.c
         letters.c
         lock.c
         lookalikes.c

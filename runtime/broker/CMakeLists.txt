@@ -84,6 +84,7 @@ leat_layer(broker
         topic_config.c
         topic_list.c
         topics.c
+        traffic.c
         txn/markers.c
         txn/producer_ids.c
         txn/txn.c

@@ -133,7 +133,7 @@ struct broker_storage {
     int64_t refused; // appends refused since the start
     int stopped;     // partitions that take no appends, after an I/O error or damage
     struct err why;  // why the disk is full, or else why the first of those partitions stopped
-    int unopened; // partitions whose last opening failed
+    int unopened;    // partitions whose last opening failed
     struct err unopened_why;
 };
 void broker_storage(struct broker *b, struct broker_storage *out);

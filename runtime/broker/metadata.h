@@ -38,12 +38,12 @@ struct slot; // slots.h
 
 struct topic_partition {
     int32_t leader_epoch;
-    int64_t start;      // first offset that may be read, as last written down
-    struct slot *slot;  // NULL until the partition is opened; under the slots' lock
-    bool in_transit;    // the partition is being opened or closed; under the slots' lock
-    int failure;        // the code of a failed opening, until slot_try_get has returned it
-    bool said;          // a failure to open the partition has been logged
-    bool unopened; // the last opening failed, and not for want of space; under the slots' lock
+    int64_t start;     // first offset that may be read, as last written down
+    struct slot *slot; // NULL until the partition is opened; under the slots' lock
+    bool in_transit;   // the partition is being opened or closed; under the slots' lock
+    int failure;       // the code of a failed opening, until slot_try_get has returned it
+    bool said;         // a failure to open the partition has been logged
+    bool unopened;     // the last opening failed, and not for want of space; under the slots' lock
     int64_t closed_bytes; // the size when it was last closed; under the slots' lock
     int64_t retain_at;  // when retention must next open the closed partition; under the slots' lock
     int64_t compact_at; // when compaction must next open it; under the slots' lock
@@ -58,7 +58,7 @@ struct topic {
     bool internal; // the name is one of the server's own, whoever made the topic
     int32_t n_partitions;
     struct topic_partition *partitions;
-    int64_t closed_removed; // records that partitions removed before they were closed
+    int64_t closed_removed;         // records that partitions removed before they were closed
     struct topic_setting *settings; // the settings that were given explicitly
     int n_settings;
     struct topic_config config; // the values in force, with defaults filled in

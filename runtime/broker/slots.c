@@ -249,7 +249,8 @@ static int not_opened(struct slots *s, const struct topic *t, int32_t index, con
     tp->unopened = e->code != LEAT_ENOSPC;
     s->unopened.topic = t->id;
     s->unopened.partition = index;
-    return err_set(&s->unopened.why, e->code != 0 ? e->code : LEAT_EIO, "%s/%d: %s", t->name, index, e->text);
+    return err_set(&s->unopened.why, e->code != 0 ? e->code : LEAT_EIO, "%s/%d: %s", t->name, index,
+                   e->text);
 }
 
 int slots_unopened(struct slots *s, struct err *why)

@@ -45,7 +45,7 @@ struct slots {
         struct uuid topic;
         int32_t partition;
         struct err why; // the code is 0 while no partition is known to be unopened
-    } unopened; // the last opening that failed
+    } unopened;         // the last opening that failed
     // The wall time at the start, and the wall clock's lead over the monotonic clock: by them
     // retention notices that the clock was set.
     int64_t wall_start, wall_ahead;

@@ -14,6 +14,7 @@ leat_layer(engine
         job_park.c
         job_record.c
         job_step.c
+        job_tally.c
         merge.c
         outputs.c
         overrun.c

@@ -85,7 +85,7 @@ struct inputs {
     const struct input_drained *drained; // idle clocks taken over from a crashed job, or NULL
     int n_drained;
     bool damaged;   // reading stopped at records that cannot be read, or at another log
-    bool met_gap; // reading stopped where records were removed before they were read
+    bool met_gap;   // reading stopped where records were removed before they were read
     bool skips_gap; // reading stopped at a gap in the log that on_gap = "skip" passes over
 };
 

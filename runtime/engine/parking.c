@@ -78,7 +78,9 @@ static void wait_for_row(const struct parking *p, const struct parked_row *row, 
 // Every key that is held has a parked row, and every parked row is counted in one state.
 static bool parking_is_sound(const struct parking *p)
 {
-    return (int64_t)p->held.n <= p->count && p->in_state[PARKED_RETRY] + p->in_state[PARKED_FINAL] + p->in_state[PARKED_SEQUENCE] == p->count;
+    return (int64_t)p->held.n <= p->count &&
+           p->in_state[PARKED_RETRY] + p->in_state[PARKED_FINAL] + p->in_state[PARKED_SEQUENCE] ==
+               p->count;
 }
 
 void parking_init(struct parking *p, const struct plan *plan, struct store *s, struct run *r)

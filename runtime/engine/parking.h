@@ -20,7 +20,7 @@ struct parking {
     int64_t next_at; // when the earliest retry is due; INT64_MAX: there is none
     bool dirty;      // next_at has to be asked again
     int64_t in_state[PARKED_SKIPPED]; // how many records are parked in each state
-    int64_t added[JOB_CLASSES]; // records that failed in this step, as in job_tally.parked
+    int64_t added[JOB_CLASSES];       // records that failed in this step, as in job_tally.parked
 };
 
 // A record that is to be parked.

@@ -68,7 +68,7 @@ struct partition {
     struct segment **segments; // in offset order, the active one last; empty only when READ_ONLY
     size_t n_segments, segments_cap;
     int64_t bytes_appended, bytes_flushed; // both are counted from the opening
-    int64_t records_appended; // counted from the opening
+    int64_t records_appended;              // counted from the opening
     bool cutting;                          // hw must not move
     struct epochs epochs;                  // a change needs append_lock too
     struct err why;                        // the reason for the state READ_ONLY or FAILED

@@ -13,6 +13,7 @@ leat_layer(wire
     SOURCES
         decode.c
         encode.c
+        first_error.c
         refusal.c
         wire.c
         ${generated}

@@ -3,29 +3,15 @@
 // Status, metrics and health.
 #include "runtime/app/api/api.h"
 #include "runtime/app/metrics.h"
-#include "runtime/base/address.h"
+#include "runtime/app/monitor/status.h"
 
 static void status_show(struct http_call *c)
 {
-    struct server *s = api_server(c);
-    struct buf *out = &c->answer.body;
-    struct hosted_job **jobs;
-    size_t n;
+    struct monitor *m = monitor_look(api_server(c));
 
-    buf_printf(out, "{\"version\":\"%s\",\"kafka\":", LEAT_VERSION);
-    json_write_text(bytes_str(server_home(s)->address), out);
-    buf_printf(out, ",\"http\":\"%s\",\"uptime_ms\":%lld",
-               address_text(server_settings(s)->http_host, server_http_port(s)).text,
-               (long long)server_uptime_ms(s));
-    server_home(s)->ops->status(server_home(s), out);
-    buf_append_str(out, ",\"jobs\":[");
-    n = server_jobs_lock(s, &jobs);
-    for (size_t i = 0; i < n; i++) {
-        buf_append_str(out, i ? ",\n " : "\n ");
-        hosted_job_status(jobs[i], out);
-    }
-    server_jobs_unlock(s);
-    buf_append_str(out, "]}\n");
+    status_write(m, "\n ", &c->answer.body);
+    monitor_unlock(m);
+    buf_append_byte(&c->answer.body, '\n');
 }
 
 static void metrics(struct http_call *c)
@@ -81,12 +67,40 @@ static void health_of_jobs(struct http_call *c)
         c->answer.status = 503;
 }
 
+// HTTP is the last to listen and the first to stop.
+static void readiness(struct http_call *c)
+{
+    c->answer.status = http_abandoned(c) ? 503 : 200;
+    buf_append_str(&c->answer.body, c->answer.status == 200 ? "ok\n" : "stopping\n");
+}
+
+const struct http_route route_status = {
+    .verb = "GET",
+    .path = "/v1/status",
+    .name = "get_status",
+    .scope = SCOPE_READ,
+    .summary = "The server, its jobs, and the problems that need a person, worst first.",
+    .prompt = true,
+    .handle = status_show,
+};
+
+const struct http_route route_readiness = {
+    .verb = "GET",
+    .path = "/readyz",
+    .name = "get_readiness",
+    .scope = SCOPE_NONE,
+    .summary = "Answers 200 from when everything listens until the server begins to stop.",
+    .type = "text/plain",
+    .prompt = true,
+    .handle = readiness,
+};
+
 const struct http_route route_status_unversioned = {
     .verb = "GET",
     .path = "/status",
     .name = "get_status_unversioned",
     .scope = SCOPE_READ,
-    .summary = "The server and its jobs, as `leat status --json` prints them.",
+    .summary = "The older name of /v1/status.",
     .prompt = true,
     .unversioned = true,
     .handle = status_show,

@@ -13,7 +13,8 @@ enum { RATE_MS_MIN = 750, DISK_DAYS_MAX = 3650 };
 
 // What is remembered of a job between looks.
 struct trail {
-    int64_t rated_ms, rated_in, rated_out; // when the rates were last renewed, and the counters then
+    int64_t rated_ms, rated_in,
+        rated_out; // when the rates were last renewed, and the counters then
     double in_per_s, out_per_s;
     int64_t records_in, late; // the counters at the last look
     int64_t read_ms, level_ms, late_ms;

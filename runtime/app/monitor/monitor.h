@@ -6,7 +6,8 @@
 //   whenever somebody asks         look: facts from memory and from the last sample → problems
 //
 // So jobs are always shown as they are now, and groups and the ages of outboxes as they were up to
-// 5 s ago. The monitor's lock is taken before the lock of the jobs, and is not held during a sample.
+// 5 s ago. The monitor's lock is taken before the lock of the jobs, and is not held during a
+// sample.
 #ifndef LEAT_APP_MONITOR_MONITOR_H
 #define LEAT_APP_MONITOR_MONITOR_H
 
@@ -40,7 +41,8 @@ struct monitor {
 struct monitor *monitor_lock(struct server *s);
 struct monitor *monitor_look(struct server *s);
 void monitor_unlock(struct monitor *m);
-// Adds what the jobs did before the server's start to the history. The first call reads their files.
+// Adds what the jobs did before the server's start to the history. The first call reads their
+// files.
 void monitor_recall(struct server *s);
 
 #endif

@@ -9,7 +9,7 @@
 #include "runtime/app/server.h"
 
 struct job_sample {
-    const char *file, *db; // `db` is NULL unless records wait to be published
+    const char *file, *db;  // `db` is NULL unless records wait to be published
     uint64_t loaded, saved; // watch_state when the job was loaded, and now
     bool outdated;          // those two differ, and did in the sample before
     int64_t outbox_ms, outbox_age_ms;

@@ -31,8 +31,12 @@ static void given_all_well(struct fixture *x)
     x->job = (struct job_facts){.name = "shop", .file = "shop.lua", .version = 1, .note = ""};
     x->reading = (struct reading_facts){.topic = "t"};
     x->group = (struct group_facts){.name = "g", .topics = &x->reading, .n_topics = 1};
-    x->facts = (struct facts){.now = 1767225600000, .data_dir = "data", .jobs = &x->job,
-                              .n_jobs = 1, .groups = &x->group, .n_groups = 1};
+    x->facts = (struct facts){.now = 1767225600000,
+                              .data_dir = "data",
+                              .jobs = &x->job,
+                              .n_jobs = 1,
+                              .groups = &x->group,
+                              .n_groups = 1};
 }
 
 static int set_up(void **state)
@@ -72,20 +76,51 @@ static void plant(struct fixture *x, enum problem_kind kind)
     struct job_status *s = &x->job.status;
 
     switch (kind) {
-    case PROBLEM_PARTITION_DAMAGED: x->facts.storage.stopped = 1; break;
-    case PROBLEM_PARTITION_UNOPENED: x->facts.storage.unopened = 1; break;
-    case PROBLEM_CLUSTER_UNREACHABLE: SAY(x->facts.news.trouble, "away"); break;
-    case PROBLEM_JOB_STOPPED: s->state = JOB_STOPPED; break;
-    case PROBLEM_DISK_FULL: x->facts.disk_lasts_ms = 24 * HOUR - 1; break;
-    case PROBLEM_RECORDS_REMOVED: x->reading.removed = 3; break;
-    case PROBLEM_JOB_WAITING: SAY(s->hold.why, "held"); s->hold.oldest.age_ms = MINUTE + 1; break;
-    case PROBLEM_PARKED: s->parked = s->parked_final = 1; break;
-    case PROBLEM_OUTBOX_OLD: s->outbox_waiting = 1; x->job.outbox_age_ms = 10001; break;
-    case PROBLEM_LAG_GROWING: s->lag = 9; x->job.lag_grows = true; break;
-    case PROBLEM_LATE_RECORDS: SAY(s->late_why, "late"); x->job.late_ms = x->facts.now; break;
-    case PROBLEM_NOT_RELOADED: x->job.outdated = true; break;
-    case PROBLEM_INSECURE: x->facts.open_host = "0.0.0.0"; break;
-    case PROBLEM_KINDS: fail();
+    case PROBLEM_PARTITION_DAMAGED:
+        x->facts.storage.stopped = 1;
+        break;
+    case PROBLEM_PARTITION_UNOPENED:
+        x->facts.storage.unopened = 1;
+        break;
+    case PROBLEM_CLUSTER_UNREACHABLE:
+        SAY(x->facts.news.trouble, "away");
+        break;
+    case PROBLEM_JOB_STOPPED:
+        s->state = JOB_STOPPED;
+        break;
+    case PROBLEM_DISK_FULL:
+        x->facts.disk_lasts_ms = 24 * HOUR - 1;
+        break;
+    case PROBLEM_RECORDS_REMOVED:
+        x->reading.removed = 3;
+        break;
+    case PROBLEM_JOB_WAITING:
+        SAY(s->hold.why, "held");
+        s->hold.oldest.age_ms = MINUTE + 1;
+        break;
+    case PROBLEM_PARKED:
+        s->parked = s->parked_final = 1;
+        break;
+    case PROBLEM_OUTBOX_OLD:
+        s->outbox_waiting = 1;
+        x->job.outbox_age_ms = 10001;
+        break;
+    case PROBLEM_LAG_GROWING:
+        s->lag = 9;
+        x->job.lag_grows = true;
+        break;
+    case PROBLEM_LATE_RECORDS:
+        SAY(s->late_why, "late");
+        x->job.late_ms = x->facts.now;
+        break;
+    case PROBLEM_NOT_RELOADED:
+        x->job.outdated = true;
+        break;
+    case PROBLEM_INSECURE:
+        x->facts.open_host = "0.0.0.0";
+        break;
+    case PROBLEM_KINDS:
+        fail();
     }
 }
 
@@ -184,7 +219,10 @@ static void a_steady_loss_of_space_is_told_and_one_drop_is_not(void **state)
 
     for (int i = 1; i < 1000 * HISTORY_PER_MINUTE; i++) {
         history_advance(h, h->slot + 1);
-        history_add(h, HISTORY_DISK_FREE, "", i < 60 ? 2e6 : i < 6000 ? 1e6 : 1e6 - (i - 6000) * 50);
+        history_add(h, HISTORY_DISK_FREE, "",
+                    i < 60     ? 2e6
+                    : i < 6000 ? 1e6
+                               : 1e6 - (i - 6000) * 50);
         assert_true(i >= 6000 || history_disk_loss(h) == 0);
     }
     assert_true(history_disk_loss(h) == 10);
