@@ -44,11 +44,12 @@ static void tell_letters(const struct plan *p)
     for (int i = 0; i < p->n_nodes; i++) {
         if (plan_node_exprs(&p->nodes[i], changes_case, NULL) == 0)
             continue;
-        trace(TRACE_WARN, p->job,
-              "lower and upper now change all letters, not only a to z: rows and groups that were "
-              "kept under others, such as \xc3\x86r\xc3\x98, begin anew; version = %d builds them "
-              "from the start",
-              p->version + 1);
+        trace_job(
+            TRACE_WARN, p->job,
+            "lower and upper now change all letters, not only a to z: rows and groups that were "
+            "kept under others, such as \xc3\x86r\xc3\x98, begin anew; version = %d builds them "
+            "from the start",
+            p->version + 1);
         return;
     }
 }

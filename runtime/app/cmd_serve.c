@@ -191,6 +191,21 @@ static void end_without_data(struct args *a, const struct server_config *c, cons
     _exit(code);
 }
 
+static int choose_log(const struct args *a, struct err *e)
+{
+    const char *form = args_get(a, "--log", NULL);
+
+    if (form == NULL)
+        trace_form_set(args_has(a, "--json") ? TRACE_JSON_WHERE : TRACE_TEXT);
+    else if (strcmp(form, "json") == 0)
+        trace_form_set(TRACE_JSON);
+    else if (strcmp(form, "text") == 0)
+        trace_form_set(TRACE_TEXT);
+    else
+        return err_set(e, LEAT_EUSAGE, "--log wants \"text\" or \"json\", not \"%s\"", form);
+    return 0;
+}
+
 static int serve(struct args *a, bool development)
 {
     bool until_end = development && args_has(a, "--until");
@@ -200,7 +215,8 @@ static int serve(struct args *a, bool development)
     struct err e = {0};
     int rc = signals_catch(&e);
 
-    trace_json_set(args_has(a, "--json"));
+    if (rc == 0)
+        rc = choose_log(a, &e);
     heap_keep_large_blocks();
     fs_raise_limit();
     prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
@@ -270,6 +286,7 @@ static int run_run(struct args *a)
         {"--accept-cluster", 0, "ID",                                                              \
          "let jobs go on with this cluster, which has replaced theirs"},                           \
         {"--ready-file", 0, "FILE", "write the addresses to this file once the server is ready"},  \
+        {"--log", 0, "FORM", "text or json: the form of the lines on stderr (text)"},              \
         {"--verbose", 'v', NULL, "say more on stderr"}
 
 const struct command command_serve = {

@@ -97,9 +97,9 @@ static int ports_join_cluster(struct external_ports *p, const char *id, struct e
     if (rc == 0)
         rc = jobfile_origin_put(p->store, id, prefix, e);
     if (rc == 0 && p->origin.used)
-        trace(TRACE_WARN, p->job.name,
-              "has moved from cluster %s, prefix %s to cluster %s, prefix %s", p->origin.cluster_id,
-              p->origin.prefix, id, prefix);
+        trace_job(TRACE_WARN, p->job.name,
+                  "has moved from cluster %s, prefix %s to cluster %s, prefix %s",
+                  p->origin.cluster_id, p->origin.prefix, id, prefix);
     return rc == 0 ? jobfile_origin_get(p->store, &p->origin, e) : rc;
 }
 

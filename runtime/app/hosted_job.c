@@ -135,14 +135,14 @@ static void tell_version(const struct plan *p, const struct job_versions *v, con
 {
     struct inputs_left left;
 
-    trace(TRACE_WARN, p->job,
-          "version %d begins at the start of its inputs; the file of version %d stays", p->version,
-          v->other);
+    trace_job(TRACE_WARN, p->job,
+              "version %d begins at the start of its inputs; the file of version %d stays",
+              p->version, v->other);
     inputs_left_look(&left, data_dir, p, v->other, NULL);
     if (left.gone > 0)
-        trace(TRACE_WARN, p->job,
-              "version %d will lack what was made of records that have been deleted: %s",
-              p->version, buf_cstr(&left.where));
+        trace_job(TRACE_WARN, p->job,
+                  "version %d will lack what was made of records that have been deleted: %s",
+                  p->version, buf_cstr(&left.where));
     inputs_left_deinit(&left);
 }
 
@@ -153,10 +153,10 @@ static void tell_compacted(const struct plan *p, struct home *h)
         const struct plan_source *s = &p->nodes[i].source;
         if (p->nodes[i].kind == NODE_SOURCE && !s->changelog && s->outbox.table == NULL &&
             h->ops->is_compacted(h, s->topic))
-            trace(TRACE_WARN, p->job,
-                  "version %d reads the compacted topic %s as events, and will lack those that "
-                  "compaction has removed",
-                  p->version, s->topic);
+            trace_job(TRACE_WARN, p->job,
+                      "version %d reads the compacted topic %s as events, and will lack those that "
+                      "compaction has removed",
+                      p->version, s->topic);
     }
 }
 
@@ -207,8 +207,8 @@ static void write_roles(const struct hosted_job *j, const char *data_dir)
     struct err e;
 
     if (job_roles_write(data_dir, j->plan->job, roles, &e) != 0)
-        trace(TRACE_WARN, j->plan->job, "commands may look into another version's file: %s",
-              e.text);
+        trace_job(TRACE_WARN, j->plan->job, "commands may look into another version's file: %s",
+                  e.text);
 }
 
 // An older version whose file cannot be read answers nobody: then this one does, as far as it is.
@@ -220,7 +220,8 @@ static void cast_roles(struct hosted_job *j, const struct job_versions *v, const
     if (version != j->plan->version &&
         standin_new(&j->standin, version, job_version_path(data_dir, j->plan->job, version), &e) !=
             0)
-        trace(TRACE_WARN, j->plan->job, "version %d does not answer any more: %s", version, e.text);
+        trace_job(TRACE_WARN, j->plan->job, "version %d does not answer any more: %s", version,
+                  e.text);
     write_roles(j, data_dir);
 }
 
@@ -230,8 +231,8 @@ static struct flight *map_flight(struct hosted_job *j)
     struct err e;
 
     if (flight_file_map(j->db, &j->flight, &e) != 0)
-        trace(TRACE_WARN, j->plan->job, "a record that ends the process will not be found: %s",
-              e.text);
+        trace_job(TRACE_WARN, j->plan->job, "a record that ends the process will not be found: %s",
+                  e.text);
     return j->flight;
 }
 
@@ -296,8 +297,8 @@ bool hosted_job_caught_up(struct hosted_job *j)
 
 void hosted_job_answers(struct hosted_job *j, const char *data_dir)
 {
-    trace(TRACE_INFO, j->plan->job, "version %d has caught up and answers, not version %d",
-          j->plan->version, j->standin->version);
+    trace_job(TRACE_INFO, j->plan->job, "version %d has caught up and answers, not version %d",
+              j->plan->version, j->standin->version);
     http_job_release(&j->standin->http);
     j->standin = NULL;
     write_roles(j, data_dir);
@@ -315,7 +316,7 @@ void hosted_job_failed(struct hosted_job *j, const struct err *e)
     snprintf(j->why, sizeof j->why, "%s", e->text);
     hosted_job_face(j)->halted = true;
     j->passing = j->plan != NULL && hosted_job_passing(e->code);
-    trace(TRACE_ERROR, hosted_job_name(j), "the job is not running: %s", e->text);
+    trace_job(TRACE_ERROR, hosted_job_name(j), "the job is not running: %s", e->text);
     DEBUG_ASSERT(hosted_job_is_sound(j));
 }
 

@@ -30,7 +30,7 @@ static void reload(struct reloading *r, size_t i)
     if (rc != 0 && hosted_job_passing(rc))
         watch_again(&r->watches[i]);
     if (rc != 0 && !live_draws(r->live))
-        trace(TRACE_ERROR, hosted_job_name(jobs[i]), "not reloaded: %s", e.text);
+        trace_job(TRACE_ERROR, hosted_job_name(jobs[i]), "not reloaded: %s", e.text);
 }
 
 void reloading_look(struct reloading *r)

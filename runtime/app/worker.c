@@ -58,7 +58,7 @@ static bool worker_admit(struct worker *w)
         return w->refusal.code == 0;
     e.code = w->ports->ops->admit(w->ports, &e);
     if (is_final(e.code))
-        trace(TRACE_ERROR, w->config.plan->job, "the job stopped: %s", e.text);
+        trace_job(TRACE_ERROR, w->config.plan->job, "the job stopped: %s", e.text);
     pthread_mutex_lock(&w->lock);
     w->refusal = e;
     pthread_mutex_unlock(&w->lock);
@@ -76,7 +76,7 @@ static int64_t worker_turn(struct worker *w)
         return is_final(w->refusal.code) ? JOB_WAIT_MS_MAX : ADMIT_AGAIN_MS;
     if (job_turn(w->job, clock_wall_ms(w->config.clock), &turn, &e) != 0) {
         if (!w->said)
-            trace(TRACE_ERROR, w->config.plan->job, "the job stopped: %s", e.text);
+            trace_job(TRACE_ERROR, w->config.plan->job, "the job stopped: %s", e.text);
         w->said = true;
         return JOB_WAIT_MS_MAX;
     }

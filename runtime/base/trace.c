@@ -4,12 +4,26 @@
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
+
+#include "runtime/base/bytes.h"
+
+enum { MESSAGE_SIZE = 1024, NAME_SIZE = 256 };
+
+// A line has room for a message and three names in which every byte is escaped.
+struct line {
+    char text[2 * MESSAGE_SIZE + 8 * NAME_SIZE];
+    size_t n;
+};
 
 static atomic_int trace_level_now = TRACE_WARN;
 static struct trace_sink *_Atomic trace_sink;
-static atomic_bool trace_json;
+static atomic_int trace_form;
+static atomic_bool trace_journal;
 
 void trace_level_set(enum trace_level level)
 {
@@ -21,9 +35,19 @@ void trace_to(struct trace_sink *s)
     atomic_store(&trace_sink, s);
 }
 
-void trace_json_set(bool on)
+// JOURNAL_STREAM names the journal's device and inode, since children inherit the variable.
+void trace_form_set(enum trace_form form)
 {
-    atomic_store(&trace_json, on);
+    const char *journal = getenv("JOURNAL_STREAM");
+    char own[48];
+    struct stat st;
+
+    trace_form = (int)form;
+    if (journal == NULL || fstat(STDERR_FILENO, &st) != 0)
+        return;
+    snprintf(own, sizeof own, "%llu:%llu", (unsigned long long)st.st_dev,
+             (unsigned long long)st.st_ino);
+    trace_journal = strcmp(own, journal) == 0;
 }
 
 // How many bytes a character has that a terminal obeys, in UTF-8; 0: it is another. Beside the
@@ -54,29 +78,44 @@ static void escape_controls(char *s)
             memset(s, '?', n);
 }
 
-// Control characters are gone by now.
-static void quote(char *out, size_t size, const char *s)
+LEAT_PRINTF(2, 3) static void put(struct line *l, const char *fmt, ...)
 {
-    size_t n = 0;
+    va_list ap;
 
-    for (; *s && n + 3 < size; s++) {
-        if (*s == '"' || *s == '\\')
-            out[n++] = '\\';
-        out[n++] = *s;
-    }
-    out[n] = 0;
+    va_start(ap, fmt);
+    vsnprintf(l->text + l->n, sizeof l->text - l->n, fmt, ap);
+    va_end(ap);
+    l->n += strlen(l->text + l->n);
 }
 
-static void write_json(char *out, size_t size, const char *stamp, enum trace_level level,
-                       const char *where, const char *text)
+// Puts a member with at most `max` bytes of the text, or nothing for NULL.
+static void put_member(struct line *l, const char *name, const char *text, size_t max)
 {
-    static const char *const levels[] = {"error", "warn", "info", "debug"};
-    char quoted_where[256], quoted_text[2048];
+    if (text == NULL)
+        return;
+    struct bytes all = bytes_of(text, strnlen(text, max));
+    put(l, ",\"%s\":\"", name);
+    for (size_t from = 0, to = 0; to < all.n; from = to) {
+        uint32_t c = bytes_utf8_next(all, &to);
 
-    quote(quoted_where, sizeof quoted_where, where);
-    quote(quoted_text, sizeof quoted_text, text);
-    snprintf(out, size, "{\"time\":\"%s\",\"level\":\"%s\",\"where\":\"%s\",\"text\":\"%s\"}\n",
-             stamp, levels[level], quoted_where, quoted_text);
+        if (c == BYTES_NO_CHARACTER || obeyed(text + from) > 0)
+            put(l, "?");
+        else
+            put(l, "%s%.*s", c == '"' || c == '\\' ? "\\" : "", (int)(to - from), text + from);
+    }
+    put(l, "\"");
+}
+
+static void put_subject(struct line *l, const struct trace_subject *about, const char *text)
+{
+    put_member(l, "area", about->area != NULL ? about->area : "job", NAME_SIZE);
+    put_member(l, "message", text, MESSAGE_SIZE);
+    put_member(l, "job", about->job, NAME_SIZE);
+    put_member(l, "topic", about->topic, NAME_SIZE);
+    if (about->topic != NULL)
+        put(l, ",\"partition\":%d", about->partition);
+    if (about->offset != NULL)
+        put(l, ",\"offset\":%lld", (long long)*about->offset);
 }
 
 static void write_stamp(char *out, size_t size)
@@ -91,26 +130,65 @@ static void write_stamp(char *out, size_t size)
     snprintf(out + n, size - n, ".%03ldZ", ts.tv_nsec / 1000000);
 }
 
-void trace(enum trace_level level, const char *where, const char *fmt, ...)
+static void put_event(struct line *l, enum trace_level level, const struct trace_subject *about,
+                      const char *text)
 {
-    static const char *const names[] = {"error", "warn ", "info ", "debug"};
+    static const char *const levels[] = {"error", "warn", "info", "debug"};
+    static const int priorities[] = {3, 4, 6, 7}; // syslog's
+    const char *where = about->area != NULL ? about->area : about->job;
+    char stamp[40];
+
+    write_stamp(stamp, sizeof stamp);
+    if (trace_journal)
+        put(l, "<%d>", priorities[level]);
+    if (trace_form == TRACE_TEXT) {
+        put(l, "%s %-5s %.*s: %s\n", stamp, levels[level], MESSAGE_SIZE, where, text);
+        return;
+    }
+    put(l, "{\"time\":\"%s\",\"level\":\"%s\"", stamp, levels[level]);
+    if (trace_form == TRACE_JSON) {
+        put_subject(l, about, text);
+    } else {
+        put_member(l, "where", where, NAME_SIZE);
+        put_member(l, "text", text, MESSAGE_SIZE);
+    }
+    put(l, "}\n");
+}
+
+LEAT_PRINTF(3, 0)
+static void emit(enum trace_level level, const struct trace_subject *about, const char *fmt,
+                 va_list ap)
+{
     struct trace_sink *to = atomic_load(&trace_sink);
-    char text[1024], stamp[40], line[2400];
-    va_list ap;
+    char text[MESSAGE_SIZE];
+    struct line line;
 
     if ((int)level > atomic_load_explicit(&trace_level_now, memory_order_relaxed))
         return;
-    va_start(ap, fmt);
     vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
     escape_controls(text);
-    write_stamp(stamp, sizeof stamp);
-    if (atomic_load_explicit(&trace_json, memory_order_relaxed))
-        write_json(line, sizeof line, stamp, level, where, text);
-    else
-        snprintf(line, sizeof line, "%s %s %s: %s\n", stamp, names[level], where, text);
+    line.n = 0;
+    put_event(&line, level, about, text);
     if (to != NULL)
-        to->line(to, line);
+        to->line(to, line.text);
     else
-        fputs(line, stderr);
+        fputs(line.text, stderr);
+}
+
+void trace(enum trace_level level, const char *where, const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    emit(level, &(struct trace_subject){.area = where}, fmt, ap);
+    va_end(ap);
+}
+
+void trace_about(enum trace_level level, struct trace_subject about, const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    emit(level, &about, fmt, ap);
+    va_end(ap);
 }

@@ -7,6 +7,7 @@
 #define LEAT_BASE_TRACE_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "runtime/base/assert.h"
 
@@ -14,8 +15,16 @@ enum trace_level { TRACE_ERROR, TRACE_WARN, TRACE_INFO, TRACE_DEBUG };
 
 // Lines above this level are dropped; the default is TRACE_WARN.
 void trace_level_set(enum trace_level level);
-// Lines are JSON objects, for a log collector: {"time":...,"level":...,"where":...,"text":...}.
-void trace_json_set(bool on);
+
+enum trace_form {
+    TRACE_TEXT,
+    TRACE_JSON,       // objects with time, level, area, message and what is known of the subject
+    TRACE_JSON_WHERE, // objects with time, level, where and text
+};
+
+// Sets the form of lines. If stderr is systemd's journal, they begin with their priority from now
+// on.
+void trace_form_set(enum trace_form form);
 
 // A sink takes the lines instead of stderr, and is called from any thread. Code that draws on the
 // terminal installs one, because it would draw over a line that was printed meanwhile.
@@ -25,5 +34,26 @@ struct trace_sink {
 
 void trace_to(struct trace_sink *s); // NULL: to stderr again
 void trace(enum trace_level level, const char *where, const char *fmt, ...) LEAT_PRINTF(3, 4);
+
+// What a line is about. Only TRACE_JSON shows all of it, so the message names a partition too.
+struct trace_subject {
+    const char *area; // NULL: the line is the job's own
+    const char *job;
+    const char *topic; // NULL: there is no partition either
+    int32_t partition;
+    const int64_t *offset; // may be NULL
+};
+
+void trace_about(enum trace_level level, struct trace_subject about, const char *fmt, ...)
+    LEAT_PRINTF(3, 4);
+
+#define trace_job(level, name, ...)                                                                \
+    trace_about(level, (struct trace_subject){.job = (name)}, __VA_ARGS__)
+
+static inline struct trace_subject trace_partition(const char *area, const char *topic,
+                                                   int32_t partition)
+{
+    return (struct trace_subject){.area = area, .topic = topic, .partition = partition};
+}
 
 #endif

@@ -205,8 +205,9 @@ static char *make_dirs(struct slots *s, const struct partition_config *c, struct
 static void say_recovery(const struct partition_config *c, const struct partition_recovery *r)
 {
     if (r->cut_bytes > 0)
-        trace(TRACE_WARN, "broker", "topic %s/%d: torn tail cut, %lld bytes", c->topic,
-              c->partition, (long long)r->cut_bytes);
+        trace_about(TRACE_WARN, trace_partition("broker", c->topic, c->partition),
+                    "topic %s/%d: torn tail cut, %lld bytes", c->topic, c->partition,
+                    (long long)r->cut_bytes);
 }
 
 // Copies the settings that the log acts on.
@@ -244,7 +245,8 @@ static int not_opened(struct slots *s, const struct topic *t, int32_t index, con
     if (e->code == LEAT_ENOSPC && s->storage != NULL)
         storage_refused(s->storage, 0, OPENING_BYTES, e);
     else if (!tp->said)
-        trace(TRACE_ERROR, "broker", "topic %s/%d cannot be opened: %s", t->name, index, e->text);
+        trace_about(TRACE_ERROR, trace_partition("broker", t->name, index),
+                    "topic %s/%d cannot be opened: %s", t->name, index, e->text);
     tp->said = true;
     tp->unopened = e->code != LEAT_ENOSPC;
     s->unopened.topic = t->id;

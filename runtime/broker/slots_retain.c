@@ -20,8 +20,9 @@ static void retain(struct slots *s, struct partition *p)
     if (rc == LEAT_ENOSPC && s->storage != NULL && storage_let_go(s->storage))
         rc = partition_retain(p, &freed, &e);
     if (rc < 0)
-        trace(TRACE_WARN, "broker", "topic %s/%d: retention failed: %s", partition_topic(p),
-              partition_index(p), e.text);
+        trace_about(TRACE_WARN, trace_partition("broker", partition_topic(p), partition_index(p)),
+                    "topic %s/%d: retention failed: %s", partition_topic(p), partition_index(p),
+                    e.text);
 }
 
 static int64_t visit_to_retain(void *arg, struct slot *slot, const struct topic_config *config)

@@ -55,7 +55,7 @@ void compacted_stored(struct compacted *c, const char *job)
     c->changed = false;
     if (c->logged || !compacted_tell(c, job, text, sizeof text))
         return;
-    trace(TRACE_WARN, "engine", "%s: %s", job, text);
+    trace_about(TRACE_WARN, (struct trace_subject){"engine", .job = job}, "%s: %s", job, text);
     c->logged = true;
 }
 

@@ -425,8 +425,8 @@ static void follow_rulings(struct job *j, int64_t now)
 
     start_over(j);
     if (ruling_inputs(&about, &e) != 0 && e.code != LEAT_EAGAIN)
-        trace(TRACE_INFO, "engine", "%s: a ruling is left to the next turn: %s", j->plan->job,
-              e.text);
+        trace_about(TRACE_INFO, (struct trace_subject){"engine", .job = j->plan->job},
+                    "%s: a ruling is left to the next turn: %s", j->plan->job, e.text);
 }
 
 int job_decide(struct job *j, const struct decision *d, size_t n, int64_t now, struct err *e)
@@ -472,7 +472,8 @@ static int stop(struct job *j, int rc, const struct err *e)
     struct err second;
 
     if (job_abort(j, &second) != 0)
-        trace(TRACE_WARN, "engine", "%s: after it stopped: %s", j->plan->job, second.text);
+        trace_about(TRACE_WARN, (struct trace_subject){"engine", .job = j->plan->job},
+                    "%s: after it stopped: %s", j->plan->job, second.text);
     j->state = JOB_STOPPED;
     j->why = *e;
     j->why.code = rc;

@@ -150,8 +150,8 @@ void partition_close(struct partition *p)
         flusher_forget(p->config.flusher, p);
     DEBUG_ASSERT(partition_is_sound(p));
     if (p->state == PARTITION_READY && partition_finish(p, &e) != 0)
-        trace(TRACE_WARN, "log", "partition %s/%d: closing: %s", p->config.topic,
-              p->config.partition, e.text);
+        trace_about(TRACE_WARN, trace_partition("log", p->config.topic, p->config.partition),
+                    "partition %s/%d: closing: %s", p->config.topic, p->config.partition, e.text);
     partition_free(p);
 }
 
@@ -245,8 +245,9 @@ void partition_degrade(struct partition *p, enum partition_state state, const st
     if ((int)state > p->state) {
         p->state = (int)state;
         p->why = *why;
-        trace(TRACE_ERROR, "log", "partition %s/%d is %s: %s", p->config.topic, p->config.partition,
-              state == PARTITION_FAILED ? "stopped until restart" : "read-only", why->text);
+        trace_about(TRACE_ERROR, trace_partition("log", p->config.topic, p->config.partition),
+                    "partition %s/%d is %s: %s", p->config.topic, p->config.partition,
+                    state == PARTITION_FAILED ? "stopped until restart" : "read-only", why->text);
     }
     pthread_mutex_unlock(&p->lock);
 }

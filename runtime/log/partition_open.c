@@ -275,8 +275,9 @@ static int cut_tail(struct partition *p, struct segment *s, int64_t size,
 {
     int rc = step_failpoint(p, e);
 
-    trace(TRACE_WARN, "log", "partition %s/%d: torn tail of %lld bytes cut: %s", p->config.topic,
-          p->config.partition, (long long)(size - s->size), damage->text);
+    trace_about(TRACE_WARN, trace_partition("log", p->config.topic, p->config.partition),
+                "partition %s/%d: torn tail of %lld bytes cut: %s", p->config.topic,
+                p->config.partition, (long long)(size - s->size), damage->text);
     r->torn = true;
     r->cut_bytes += size - s->size;
     return rc != 0 ? rc : p->fs->truncate(p->fs, s->file, s->size, e);

@@ -46,8 +46,9 @@ static void load_snapshot(struct replay *r, const struct offsets *snapshots)
             r->snapshot_at = r->from = offset;
             return;
         }
-        trace(TRACE_WARN, "log", "partition %s/%d: %s; an older one and the segments serve instead",
-              p->config.topic, p->config.partition, e.text);
+        trace_about(TRACE_WARN, trace_partition("log", p->config.topic, p->config.partition),
+                    "partition %s/%d: %s; an older one and the segments serve instead",
+                    p->config.topic, p->config.partition, e.text);
     }
     r->roster = roster_new();
 }
@@ -189,8 +190,9 @@ int partition_replay(struct partition *p, const struct folder *f, struct err *e)
     load_snapshot(&r, &f->snapshots);
     partition_trim_aborted(p, r.roster);
     if (!transactions_are_credible(&r)) {
-        trace(TRACE_INFO, "log", "partition %s/%d: reading its transactions from the segments",
-              p->config.topic, p->config.partition);
+        trace_about(TRACE_INFO, trace_partition("log", p->config.topic, p->config.partition),
+                    "partition %s/%d: reading its transactions from the segments", p->config.topic,
+                    p->config.partition);
         roster_clear_transactions(r.roster);
         r.from = -1;
     }

@@ -44,8 +44,11 @@ static void fail_unreadable(struct gather *g, struct fetch_part *part, int rc, c
 
     if (now >= s->quiet_until_ms) {
         s->quiet_until_ms = now + UNREADABLE_SAY_MS;
-        trace(TRACE_WARN, "broker", "%s/%d: %s", partition_topic(s->partition),
-              partition_index(s->partition), e->text);
+        struct trace_subject about =
+            trace_partition("broker", partition_topic(s->partition), partition_index(s->partition));
+        about.offset = &part->in->fetch_offset;
+        trace_about(TRACE_WARN, about, "%s/%d: %s", partition_topic(s->partition),
+                    partition_index(s->partition), e->text);
     }
     gather_fail(g, part, rc == LEAT_ECORRUPT ? KAFKA_CORRUPT_MESSAGE : KAFKA_STORAGE_ERROR);
 }
