@@ -56,6 +56,7 @@ struct settings {
     bool has_sql, sql;            // whether the file sets `sql`, and to what
     bool auto_create;
     bool no_console;
+    bool all_metrics;
     struct settings_named broker;
     struct settings_kafka kafka;
 };

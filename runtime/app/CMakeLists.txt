@@ -42,7 +42,9 @@ leat_layer(app
         api/queries.c
         api/records.c
         api/events.c
+        api/groups.c
         api/history.c
+        api/records.c
         api/routes.c
         api/status.c
         api/topics.c
@@ -112,12 +114,15 @@ leat_layer(app
         manual/cmd_docs.c
         manual/man_pages.c
         manual/manual.c
-        metrics.c
         monitor/history.c
+        monitor/metric_table.c
+        monitor/metrics.c
+        monitor/metrics_broker.c
         monitor/monitor.c
         monitor/problems.c
         monitor/process.c
         monitor/sample.c
+        monitor/scrape.c
         monitor/status.c
         place.c
         plan_cluster.c

@@ -15,6 +15,7 @@
 struct broker;
 struct home;
 struct ports;
+struct scrape;
 struct server_config;
 
 // The job that asks for ports. All that it points to outlives them.
@@ -61,7 +62,7 @@ struct home_ops {
     // These append the home's members of /status, each after a comma, and its metrics. Any thread
     // may call them.
     void (*status)(struct home *h, struct buf *json);
-    void (*metrics)(struct home *h, struct buf *text);
+    void (*metrics)(struct home *h, struct scrape *s);
     void (*news)(struct home *h, struct home_news *out); // may be NULL
 };
 

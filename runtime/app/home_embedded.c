@@ -6,12 +6,11 @@
 
 #include "projections/jobfile.h"
 #include "runtime/app/job_positions.h"
-#include "runtime/app/metrics.h"
+#include "runtime/app/monitor/metrics.h"
 #include "runtime/app/server.h"
 #include "runtime/app/storage_report.h"
 #include "runtime/base/address.h"
 #include "runtime/base/heap.h"
-#include "runtime/broker/compaction.h"
 #include "runtime/connect/embedded.h"
 #include "runtime/log/flusher.h"
 
@@ -105,41 +104,10 @@ static void home_status(struct home *h, struct buf *json)
     compaction_status(h->broker, json);
 }
 
-static void compaction_metrics(struct broker *b, struct buf *out)
+static void home_metrics(struct home *h, struct scrape *s)
 {
-    struct compaction_figures f;
-
-    broker_compaction(b, &f, NULL, NULL);
-    metrics_put(out, "compaction_passes_total", "counter", "Passes over a partition.", f.passes);
-    metrics_put(out, "compaction_removed_records_total", "counter", "Records removed.",
-                f.removed_records);
-    metrics_put(out, "compaction_freed_bytes_total", "counter", "Bytes freed.", f.freed_bytes);
-    metrics_put(out, "compaction_unread_records_total", "counter",
-                "Older versions removed before a job or group read them.", f.unread_records);
-    metrics_put(out, "compaction_unread_deletions_total", "counter",
-                "Tombstones removed before a job or group read them.", f.unread_deletions);
-    metrics_put(out, "compaction_held_partitions", "gauge",
-                "Partitions whose compaction waits for a job.", f.held);
-    metrics_put(out, "compaction_failed_partitions", "gauge", "Partitions whose last pass failed.",
-                f.failed);
-}
-
-static void home_metrics(struct home *h, struct buf *text)
-{
-    struct broker *b = h->broker;
-    struct broker_stats s;
-
-    broker_stats(b, &s);
-    metrics_put(text, "connections", "gauge", "Kafka connections.", s.connections);
-    metrics_put(text, "requests_total", "counter", "Kafka requests.", s.requests);
-    metrics_put(text, "throttled_requests_total", "counter", "Requests beyond a client's quota.",
-                s.throttled);
-    metrics_put(text, "produced_bytes_total", "counter", "Batch bytes appended by clients.",
-                s.produced_bytes);
-    metrics_put(text, "topics", "gauge", "Topics.", s.topics);
-    metrics_put(text, "groups", "gauge", "Consumer groups.", s.groups);
-    storage_metrics(b, text);
-    compaction_metrics(b, text);
+    metrics_of_broker(s, h->broker,
+                      container_of(h, struct embedded_home, home)->config->all_metrics);
 }
 
 // --- life ---

@@ -24,7 +24,7 @@
 #include <unistd.h>
 
 #include "projections/jobfile.h"
-#include "runtime/app/metrics.h"
+#include "runtime/app/monitor/scrape.h"
 #include "runtime/app/server.h"
 #include "runtime/base/address.h"
 #include "runtime/base/heap.h"
@@ -199,17 +199,14 @@ static void home_status(struct home *h, struct buf *json)
     buf_append_byte(json, '}');
 }
 
-static void home_metrics(struct home *h, struct buf *text)
+static void home_metrics(struct home *h, struct scrape *out)
 {
     struct external_status s;
 
     external_status(own_of(h)->external, &s);
-    metrics_put(text, "cluster_reachable", "gauge", "1 while the Kafka cluster answers.",
-                is_reachable(&s));
-    metrics_put(text, "cluster_brokers", "gauge", "Brokers that the cluster named last.",
-                s.n_brokers);
-    metrics_put(text, "cluster_library_lacks", "gauge",
-                "1 if /status has a warning about the version of librdkafka.", s.lacks[0] != 0);
+    scrape_put(out, "leat_cluster_reachable", is_reachable(&s));
+    scrape_put(out, "leat_cluster_brokers", s.n_brokers);
+    scrape_put(out, "leat_cluster_library_lacks", s.lacks[0] != 0);
 }
 
 // --- life ---

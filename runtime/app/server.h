@@ -40,7 +40,8 @@ struct server_config {
     bool no_console; // the web page is turned off
     bool auto_create;
     bool durable;
-    bool sql; // HTTP answers any `select`, besides named queries
+    bool sql;         // HTTP answers any `select`, besides named queries
+    bool all_metrics; // /metrics has series for each topic and group, however many there are
     int32_t default_partitions;
     int32_t rebalance_delay_ms;
     int64_t offsets_retention_ms;      // how long groups' offsets are kept; 0: the default

@@ -360,6 +360,7 @@ int settings_merge(const struct args *a, bool development, struct serve_settings
     if (!development)
         mention_unread_file(a);
     s->config.data_dir = args_get(a, "--data", s->file.data != NULL ? s->file.data : "data");
+    s->config.all_metrics = s->file.all_metrics;
     s->config.auto_create = development || args_has(a, "--auto-create") || s->file.auto_create;
     s->config.no_console = s->file.no_console;
     s->config.durable = !args_has(a, "--page-cache-acks");

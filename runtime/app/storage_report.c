@@ -40,28 +40,3 @@ void storage_status(struct broker *b, struct buf *json)
     }
     buf_append_byte(json, '}');
 }
-
-void storage_metrics(struct broker *b, struct buf *text)
-{
-    struct broker_storage s;
-    struct scrub_status scrub;
-
-    broker_storage(b, &s);
-    scrubber_status(b, &scrub);
-    buf_printf(text,
-               "# HELP leat_storage_full 1 while records are refused for want of space.\n"
-               "# TYPE leat_storage_full gauge\nleat_storage_full %d\n"
-               "# HELP leat_storage_refused_total Appends refused for want of space.\n"
-               "# TYPE leat_storage_refused_total counter\nleat_storage_refused_total %lld\n"
-               "# HELP leat_partitions_stopped Partitions that take no records until a restart.\n"
-               "# TYPE leat_partitions_stopped gauge\nleat_partitions_stopped %d\n",
-               s.full, (long long)s.refused, s.stopped);
-    buf_printf(text,
-               "# HELP leat_scrub_bytes_total Bytes that the scrubber has read.\n"
-               "# TYPE leat_scrub_bytes_total counter\nleat_scrub_bytes_total %lld\n"
-               "# HELP leat_scrub_passes_total Passes of the scrubber over all partitions.\n"
-               "# TYPE leat_scrub_passes_total counter\nleat_scrub_passes_total %lld\n"
-               "# HELP leat_scrub_damaged_files Files in which the scrubber has found damage.\n"
-               "# TYPE leat_scrub_damaged_files gauge\nleat_scrub_damaged_files %lld\n",
-               (long long)scrub.bytes, (long long)scrub.passes, (long long)scrub.damaged_files);
-}

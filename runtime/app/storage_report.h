@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What /status and /metrics say of the disk under the topics.
+// What /status says of the disk under the topics.
 #ifndef LEAT_APP_STORAGE_REPORT_H
 #define LEAT_APP_STORAGE_REPORT_H
 
@@ -11,7 +11,6 @@
 // (partitions that take none until a restart) or "damaged" (the scrubber has found damage), with
 // "why".
 void storage_status(struct broker *b, struct buf *json);
-void storage_metrics(struct broker *b, struct buf *text);
 // Appends the object `compaction` of /status.
 void compaction_status(struct broker *b, struct buf *json);
 

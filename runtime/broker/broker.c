@@ -227,6 +227,7 @@ void broker_free(struct broker *b)
     heap_free(b->host);
     heap_free(b->advertised_host);
     heap_free(b->data_path);
+    heap_free(b->traffic);
     heap_free(b);
 }
 

@@ -12,6 +12,7 @@
 
 #include "operators/language.h"
 #include "projections/own_tables.h"
+#include "runtime/app/monitor/metric_table.h"
 #include "runtime/base/datetime.h"
 #include "runtime/engine/class.h"
 #include "runtime/expr/expr.h"
@@ -269,6 +270,23 @@ static int put_own_table(struct buf *out, const struct own_table *t, struct err 
     return 0;
 }
 
+static void put_metrics(struct buf *out)
+{
+    begin_list(out, "metrics");
+    for (const struct metric_section *in = metric_sections; in->title != NULL; in++)
+        for (const struct metric *m = in->metrics; m < in->metrics + in->n; m++) {
+            begin_entry(out, m->name, m->help, NULL);
+            put_text(out, "section", in->title);
+            put_flag(out, "of_broker", in->scope == METRICS_OF_BROKER);
+            put_text(out, "type", m->type);
+            put_text(out, "label", m->labels[0]);
+            put_text(out, "second_label", m->labels[1]);
+            put_text(out, "newer", m->newer);
+            end(out, '}');
+        }
+    end(out, ']');
+}
+
 static int put_all(struct buf *out, struct err *e)
 {
     int rc;
@@ -279,6 +297,7 @@ static int put_all(struct buf *out, struct err *e)
         rc = put_terms(out, &term_lists[i], e);
     if (rc == 0)
         rc = put_classes(out, e);
+    put_metrics(out);
     begin_list(out, "own_tables");
     for (size_t i = 0; own_table_at(i) != NULL && rc == 0; i++)
         rc = put_own_table(out, own_table_at(i), e);

@@ -148,6 +148,24 @@ def classes(tables: Tables) -> Blocks:
                  for c in tables["classes"]))
 
 
+def metrics(tables: Tables) -> Blocks:
+    def cells(m: Entry) -> list[str]:
+        labels = ", ".join(filter(None, [m["label"], m["second_label"]]))
+        return [f"`{m['name']}`", m["type"], labels, m["about"]]
+
+    head = ["metric", "type", "labels", "meaning"]
+    yield ("`GET /metrics` answers in Prometheus' text format. [What to watch](../monitoring.md) "
+           "says how to use it. A figure that is not known has no sample.")
+    for title, of_broker in {m["section"]: m["of_broker"] for m in tables["metrics"]}.items():
+        yield f"## {title}" + (" (leat's own broker)" if of_broker else "")
+        yield table(head, (cells(m) for m in tables["metrics"]
+                           if m["section"] == title and not m["newer"]))
+    yield "## Older names"
+    yield "These stay for the dashboards that read them. `/metrics?names=new` leaves them out."
+    yield table([*head, "prefer"],
+                ([*cells(m), f"`{m['newer']}`"] for m in tables["metrics"] if m["newer"]))
+
+
 def own_tables(tables: Tables) -> Blocks:
     yield "leat keeps these tables in every job's SQLite file. Read them, but do not write them."
     for own in tables["own_tables"]:
@@ -185,6 +203,7 @@ PAGES = [
     ("lua.md", "ctx and the helpers of Lua functions", lua),
     ("tests.md", "The words of tests", tests),
     ("settings.md", "The settings of leat.lua", server),
+    ("metrics.md", "Metrics", metrics),
     ("errors.md", "The classes of errors", classes),
     ("tables.md", "The `_leat_*` tables", own_tables),
 ]

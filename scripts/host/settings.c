@@ -123,6 +123,18 @@ static int read_advertise(struct loading *x, void *into, const struct value *v)
     return read_members(x, v, "advertise.", into);
 }
 
+static int read_metrics(struct loading *x, void *into, const struct value *v)
+{
+    return read_members(x, v, "metrics.", into);
+}
+
+static int read_metrics_topics(struct loading *x, void *into, const struct value *v)
+{
+    (void)into;
+    x->out->all_metrics = v->type == VALUE_TEXT && bytes_eq_str(v->s, "all");
+    return x->out->all_metrics ? 0 : refuse(x, "must be \"all\"");
+}
+
 static int add_jobs(struct loading *x, const char *pattern)
 {
     struct settings *s = x->out;
@@ -488,6 +500,14 @@ static const struct server_setting known[] = {
                            .about = "Any settings of the broker, under Kafka's names. They "
                                     "override the three above and `--auto-create`.",
                            .example = "broker = { [\"log.retention.hours\"] = 24 }"}},
+    {read_metrics, .term = {"metrics", "table", .about = "What `/metrics` shows.",
+                            .example = "metrics = { topics = \"all\" }"}},
+    {read_metrics_topics,
+     .term =
+         {"metrics.topics", "string",
+          .about =
+              "`\"all\"` keeps the series of each topic and group when there are more than 1,000.",
+          .example = "metrics = { topics = \"all\" }"}},
     {read_kafka,
      .term = {"kafka", "table",
               .about = "An existing Kafka cluster for the jobs to run on: its addresses, then the "

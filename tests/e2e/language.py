@@ -89,7 +89,7 @@ class Editors(InFolder):
 
     def test_it_has_every_description(self) -> None:
         text = self.words.replace("\n---", " ")
-        for kind in TABLES.keys() - {"names", "server", "classes", "own_tables"}:
+        for kind in TABLES.keys() - {"names", "server", "classes", "metrics", "own_tables"}:
             for entry in TABLES[kind]:
                 self.assertTrue(entry["about"] in text, entry["name"])
                 for name, setting in pages.all_settings(entry):

@@ -2,7 +2,7 @@
 //
 // Status, metrics and health.
 #include "runtime/app/api/api.h"
-#include "runtime/app/metrics.h"
+#include "runtime/app/monitor/metrics.h"
 #include "runtime/app/monitor/status.h"
 
 static void status_show(struct http_call *c)
@@ -16,15 +16,9 @@ static void status_show(struct http_call *c)
 
 static void metrics(struct http_call *c)
 {
-    struct server *s = api_server(c);
-    struct buf *out = &c->answer.body;
-    struct hosted_job **jobs;
-    size_t n;
+    const char *names = http_text(c, "names");
 
-    server_home(s)->ops->metrics(server_home(s), out);
-    n = server_jobs_lock(s, &jobs);
-    metrics_write(jobs, n, out);
-    server_jobs_unlock(s);
+    metrics_write(api_server(c), names == NULL || strcmp(names, "new") != 0, &c->answer.body);
 }
 
 // Lists what has stopped. The server itself is well when it can answer: ending it would take the
@@ -112,6 +106,7 @@ const struct http_route route_metrics = {
     .name = "get_metrics",
     .scope = SCOPE_METRICS,
     .summary = "Metrics for Prometheus.",
+    .params = {{"names", HTTP_TEXT, "`new` leaves out the older names", HTTP_OPTIONAL}},
     .type = "text/plain; version=0.0.4",
     .prompt = true,
     .unversioned = true,
