@@ -1,0 +1,103 @@
+# One alert for each problem that leat finds, and one for a server that does not answer. The server
+# applies the thresholds, so an alert fires for what the console and `leat status` show.
+groups:
+  - name: leat
+    rules:
+      - alert: LeatDown
+        expr: up{job="leat"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The server does not answer"
+          runbook: leat docs monitoring
+      - alert: LeatPartitionDamaged
+        expr: leat_problem_start_timestamp_seconds{code="partition-damaged"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A partition is read-only or damaged ({{ $labels.subject }})"
+          runbook: leat docs partition-damaged
+      - alert: LeatPartitionUnopened
+        expr: leat_problem_start_timestamp_seconds{code="partition-unopened"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A partition cannot be opened ({{ $labels.subject }})"
+          runbook: leat docs partition-unopened
+      - alert: LeatClusterUnreachable
+        expr: leat_problem_start_timestamp_seconds{code="cluster-unreachable"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The Kafka cluster cannot be reached ({{ $labels.subject }})"
+          runbook: leat docs cluster-unreachable
+      - alert: LeatJobStopped
+        expr: leat_problem_start_timestamp_seconds{code="job-stopped"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A job has stopped ({{ $labels.subject }})"
+          runbook: leat docs job-stopped
+      - alert: LeatDiskFull
+        expr: leat_problem_start_timestamp_seconds{code="disk-full"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk is full, or will be within a day ({{ $labels.subject }})"
+          runbook: leat docs disk-full
+      - alert: LeatRecordsRemoved
+        expr: leat_problem_start_timestamp_seconds{code="records-removed"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Records were removed before a reader had them ({{ $labels.subject }})"
+          runbook: leat docs records-removed
+      - alert: LeatJobWaiting
+        expr: leat_problem_start_timestamp_seconds{code="job-waiting"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A job has waited for more than a minute ({{ $labels.subject }})"
+          runbook: leat docs job-waiting
+      - alert: LeatParked
+        expr: leat_problem_start_timestamp_seconds{code="parked"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records are parked for good ({{ $labels.subject }})"
+          runbook: leat docs parked
+      - alert: LeatOutboxOld
+        expr: leat_problem_start_timestamp_seconds{code="outbox-old"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A job's output is not being published ({{ $labels.subject }})"
+          runbook: leat docs outbox-old
+      - alert: LeatLagGrowing
+        expr: leat_problem_start_timestamp_seconds{code="lag-growing"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A reader falls further behind ({{ $labels.subject }})"
+          runbook: leat docs lag-growing
+      - alert: LeatLateRecords
+        expr: leat_problem_start_timestamp_seconds{code="late-records"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records came too late ({{ $labels.subject }})"
+          runbook: leat docs late-records
+      - alert: LeatNotReloaded
+        expr: leat_problem_start_timestamp_seconds{code="not-reloaded"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A saved job is not the one that runs ({{ $labels.subject }})"
+          runbook: leat docs not-reloaded
+      - alert: LeatInsecure
+        expr: leat_problem_start_timestamp_seconds{code="insecure"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The server listens without authentication ({{ $labels.subject }})"
+          runbook: leat docs insecure

@@ -1,0 +1,130 @@
+# promtool test rules alerts_test.yml
+# Each problem lasts three minutes. Its alert, and no other, fires until it is over.
+rule_files: [alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - series: 'up{job="leat"}'
+        values: 0 0 0 1
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatDown", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="partition-damaged"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatPartitionDamaged", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="partition-unopened"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatPartitionUnopened", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="cluster-unreachable"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatClusterUnreachable", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="job-stopped"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatJobStopped", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="disk-full"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatDiskFull", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="records-removed"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatRecordsRemoved", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="job-waiting"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatJobWaiting", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="parked"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatParked", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="outbox-old"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatOutboxOld", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="lag-growing"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatLagGrowing", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="late-records"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatLateRecords", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="not-reloaded"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatNotReloaded", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="insecure"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatInsecure", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
