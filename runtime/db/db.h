@@ -47,7 +47,7 @@ struct db_image {
 };
 
 #define DB_CACHE_BYTES (INT64_C(64) * 1024 * 1024)
-#define DB_READER_CACHE_BYTES (INT64_C(8) * 1024 * 1024)
+#define DB_READER_CACHE_BYTES (INT64_C(2) * 1024 * 1024)
 #define DB_BUSY_MS 250
 
 // Fails with LEAT_ENOTFOUND, LEAT_ECORRUPT (no database), LEAT_EINVAL (durability was lowered: the

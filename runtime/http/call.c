@@ -286,6 +286,11 @@ static enum MHD_Result collect_arg(void *cls, enum MHD_ValueKind kind, const cha
     return MHD_YES;
 }
 
+static bool is_lenient(const struct http_route *r)
+{
+    return r->unversioned || r->asset;
+}
+
 bool call_prepare(struct http_call *c, const struct route_match *m)
 {
     c->min_position = bytes_str(http_header(c, "Leat-Min-Position"));
@@ -295,8 +300,9 @@ bool call_prepare(struct http_call *c, const struct route_match *m)
         c->names[c->n_args] = m->params[c->n_args].name;
         c->texts[c->n_args] = arena_copy(&c->arena, m->params[c->n_args].text);
     }
-    if (c->route != NULL && (c->route->unversioned || c->route->asset))
+    if (c->route != NULL && is_lenient(c->route) && c->route->params[0].name == NULL)
         return true;
     MHD_get_connection_values_n(request_of(c)->connection, MHD_GET_ARGUMENT_KIND, collect_arg, c);
-    return !c->answer.problem && (c->route == NULL || (check_params(c, m->n) && check_body(c)));
+    return !c->answer.problem &&
+           (c->route == NULL || is_lenient(c->route) || (check_params(c, m->n) && check_body(c)));
 }

@@ -14,11 +14,12 @@
 //   - more than STREAM_BEHIND_BYTES have been waiting for STREAM_PATIENCE_MS, or
 //   - it has taken nothing for STREAM_PATIENCE_MS, or
 //   - the queue is longer than QUEUE_BYTES_MAX, or than its share while all streams together hold
-//     more than ALL_BYTES_MAX.
+//     more than ALL_BYTES_TIGHT, or
+//   - a new event would exceed its share while all streams hold more than ALL_BYTES_MAX.
 //
-// A feed only pauses while its client is behind, so a download is ended by the library's timeout
-// alone. The request, the server's list and the owner each hold the stream. One that is over never
-// touches the server on its owner's behalf.
+// A feed pauses while its client is behind, so a download that is not read lasts until the
+// library's timeout. The request, the server's list and the owner each hold the stream. One that is
+// over never touches the server on its owner's behalf.
 #include "runtime/http/stream.h"
 
 #include <inttypes.h>
@@ -35,7 +36,8 @@ enum {
     STREAM_PATIENCE_MS = 10000,
     QUEUE_BYTES_MAX = 4 * 1024 * 1024,
     QUEUE_SHARE_BYTES = 16 * 1024,
-    ALL_BYTES_MAX = 32 * 1024 * 1024,
+    ALL_BYTES_TIGHT = 32 * 1024 * 1024,
+    ALL_BYTES_MAX = 128 * 1024 * 1024,
     FEED_AHEAD_BYTES = 16 * 1024, // a feed pauses while more than this waits
     SOCKET_BYTES = 128 * 1024,    // the kernel would otherwise buffer megabytes for each stream
     PIECE_BYTES = 16 * 1024,      // how much of the connection's memory a stream writes to
@@ -43,6 +45,9 @@ enum {
     PROBE_MS = 1000,
     LINGER_S = 120, // how long a client that does not read can still fetch the reason
 };
+
+static const char too_slow[] =
+    "the client does not read as fast as events come; connect again to go on";
 
 enum feed_state { FEED_NONE, FEED_RESTING, FEED_RUNNING };
 
@@ -86,8 +91,8 @@ static void settle(struct http_stream *s)
         s->sent = 0;
         s->moved_ms = http_now_ms(s->server);
     }
-    s->server->stream_bytes += (int64_t)backlog(s) - s->counted;
-    s->counted = (int64_t)backlog(s);
+    s->server->stream_bytes += (int64_t)(s->sending.n + s->queued.n) - s->counted;
+    s->counted = (int64_t)(s->sending.n + s->queued.n);
     if (s->asleep && (s->over || backlog(s) > 0)) {
         s->asleep = false;
         MHD_resume_connection(s->request->connection);
@@ -129,19 +134,26 @@ static void finish(struct http_stream *s, const char *code, const char *reason)
     settle(s);
 }
 
-static void cut_off(struct http_stream *s)
+static void cut_off(struct http_stream *s, const char *reason)
 {
     s->server->streams_cut++;
     buf_deinit(&s->queued);
-    finish(s, "slow", "the client does not read as fast as events come; connect again to go on");
+    finish(s, "slow", reason);
 }
 
-static bool has_room(struct http_stream *s)
+static bool has_room(struct http_stream *s, size_t n)
 {
-    if (!s->over && s->feed.step == NULL &&
-        s->queued.n >
-            (s->server->stream_bytes > ALL_BYTES_MAX ? QUEUE_SHARE_BYTES : QUEUE_BYTES_MAX))
-        cut_off(s);
+    int64_t all;
+
+    if (s->over)
+        return false;
+    all = s->server->stream_bytes;
+    if (all > ALL_BYTES_MAX && backlog(s) + n > QUEUE_SHARE_BYTES)
+        cut_off(s,
+                "the server holds too much that clients have not read yet; connect again to go on");
+    else if (s->feed.step == NULL &&
+             s->queued.n > (all > ALL_BYTES_TIGHT ? QUEUE_SHARE_BYTES : QUEUE_BYTES_MAX))
+        cut_off(s, too_slow);
     return !s->over;
 }
 
@@ -152,7 +164,7 @@ bool http_stream_send(struct http_stream *s, const char *event, const char *id, 
     bool open;
 
     pthread_mutex_lock(&s->lock);
-    open = has_room(s);
+    open = has_room(s, data.n);
     if (open) {
         if (id != NULL)
             buf_printf(&s->queued, "event: %s\nid: %.*s\n", event, (int)strcspn(id, "\r\n"), id);
@@ -170,7 +182,7 @@ bool http_stream_write(struct http_stream *s, struct bytes data)
     bool open;
 
     pthread_mutex_lock(&s->lock);
-    open = has_room(s);
+    open = has_room(s, data.n);
     if (open) {
         buf_append_bytes(&s->queued, data);
         settle(s);
@@ -356,7 +368,7 @@ static void look_at_events(struct http_stream *s, int64_t now)
         settle(s);
     } else if (backlog(s) > 0 && (now - s->moved_ms >= STREAM_PATIENCE_MS ||
                                   now - s->caught_up_ms >= STREAM_PATIENCE_MS)) {
-        cut_off(s);
+        cut_off(s, too_slow);
     }
 }
 

@@ -404,6 +404,26 @@ static void a_client_that_falls_far_behind_is_told_so_at_once(void **state)
     expect_cut_off(*state, 200, 0);
 }
 
+static void all_streams_together_hold_a_bounded_amount(void **state)
+{
+    enum { LARGE = 33 * 1024 * 1024, FIT = 4 };
+    struct fixture *fx = *state;
+    void *large = heap_zalloc(LARGE);
+    int fds[FIT + 1];
+
+    for (int i = 0; i <= FIT; i++) {
+        fds[i] = given_a_stream(fx);
+        assert_true(http_stream_send(fx->stream, "small", NULL, BYTES_LIT("1")));
+        assert_int_equal(http_stream_write(fx->stream, bytes_of(large, LARGE)), i < FIT);
+        http_stream_release(fx->stream);
+        fx->stream = NULL;
+    }
+    expect_text(fx, fds[FIT], "the server holds too much that clients have not read yet");
+    for (int i = 0; i <= FIT; i++)
+        close(fds[i]);
+    heap_free(large);
+}
+
 static bool note_event(void *arg, const struct http_event *event)
 {
     buf_printf(arg, "%s %s %.*s;", event->name, event->id, BYTES_FMT(event->data));
@@ -486,6 +506,7 @@ int main(void)
         TEST(a_quiet_stream_gets_comments_until_its_client_goes),
         TEST(a_client_that_does_not_read_in_time_is_told_so),
         TEST(a_client_that_falls_far_behind_is_told_so_at_once),
+        TEST(all_streams_together_hold_a_bounded_amount),
         TEST(a_feed_is_stepped_until_it_ends),
         TEST(a_download_goes_at_the_pace_of_its_client),
         TEST(stopping_ends_streams_waits_and_handlers),
