@@ -54,6 +54,7 @@ leat_layer(app
         ask/trail.c
         cell.c
         cli/cmd_completion.c
+        cli/cmd_console.c
         cli/finding.c
         cli/locate.c
         cli/offers.c

@@ -16,6 +16,7 @@ foreach(area
         expr
         full_disk
         golden
+        http_api
         init
         language
         lifecycle
