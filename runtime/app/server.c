@@ -178,7 +178,7 @@ static int load_jobs(struct server *s, struct err *e)
         if (rc == 0)
             rc = check_others(s, j, i, &why);
         s->n_jobs++;
-        if (rc == LEAT_ENOTFOUND) {
+        if (rc == LEAT_ENOTFOUND || (rc != 0 && s->config.all_or_none)) {
             *e = why;
             return rc;
         }
@@ -205,7 +205,6 @@ static int start_jobs(struct server *s, struct err *e)
 {
     struct job_host host = host_of(s);
 
-    (void)e;
     for (size_t i = 0; i < s->n_jobs; i++) {
         struct hosted_job *j = s->jobs[i];
         struct err why = {0};
@@ -213,6 +212,8 @@ static int start_jobs(struct server *s, struct err *e)
             continue;
         hosted_job_end(j);
         hosted_job_failed(j, &why);
+        if (why.code != 0 && s->config.all_or_none)
+            return err_set(e, LEAT_ESTOPPED, "a job has not started; the line above says why");
     }
     return 0;
 }

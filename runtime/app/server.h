@@ -53,6 +53,7 @@ struct server_config {
     size_t n_jobs;
     struct script_options script; // parameters and limits of all jobs
     bool from_now, drop;          // for jobs that have changed: see struct jobfile_options
+    bool all_or_none;             // the server does not start without one of its jobs
     const char *ready_file;       // written when everything listens; NULL: none
 };
 

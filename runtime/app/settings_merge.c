@@ -374,6 +374,7 @@ int settings_merge(const struct args *a, bool development, struct serve_settings
     s->config.script.asked = &s->asked;
     s->config.from_now = args_has(a, "--from-now");
     s->config.drop = args_has(a, "--drop-removed") || args_has(a, "--yes");
+    s->config.all_or_none = args_has(a, "--exec");
     s->config.ready_file = args_get(a, "--ready-file", NULL);
     return 0;
 }
