@@ -212,7 +212,7 @@ static int start_jobs(struct server *s, struct err *e)
             continue;
         hosted_job_end(j);
         hosted_job_failed(j, &why);
-        if (why.code != 0 && s->config.all_or_none)
+        if (s->config.all_or_none)
             return err_set(e, LEAT_ESTOPPED, "a job has not started; the line above says why");
     }
     return 0;

@@ -8,6 +8,7 @@ foreach(area
         commands
         committed
         compaction
+        conventions
         damage
         demo
         dlq
@@ -31,6 +32,7 @@ foreach(area
         poison
         produce_wait
         queries
+        query_shell
         records
         records_interrupted
         rulings

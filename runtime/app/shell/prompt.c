@@ -18,7 +18,7 @@ enum { HISTORY_ENTRIES = 1000, OFFERS_SHOWN = 60 };
 
 // clang-format off
 #define LIBEDIT_FUNCTIONS(X) \
-    X(el_init) X(el_end) X(el_set) X(el_source) X(el_gets) X(el_line) X(el_insertstr) \
+    X(el_init) X(el_end) X(el_set) X(el_wset) X(el_source) X(el_gets) X(el_line) X(el_insertstr) \
     X(history_init) X(history_end) X(history)
 // clang-format on
 
@@ -54,7 +54,7 @@ static const char *on_prompt(EditLine *editor)
     return prompt_of(editor)->text;
 }
 
-static unsigned char on_cancel(EditLine *editor, int key)
+static unsigned char on_cancel(EditLine *editor, wint_t key)
 {
     (void)key;
     prompt_of(editor)->canceled = true;
@@ -94,7 +94,7 @@ static void list_offers(const struct offers *o)
     buf_deinit(&lines);
 }
 
-static unsigned char on_tab(EditLine *editor, int key)
+static unsigned char on_tab(EditLine *editor, wint_t key)
 {
     struct prompt *p = prompt_of(editor);
     const LineInfo *line = p->el_line(editor);
@@ -227,8 +227,9 @@ static void bind_keys(struct prompt *p)
     };
 
     p->el_set(p->editor, EL_EDITOR, "emacs");
-    p->el_set(p->editor, EL_ADDFN, "leat-complete", "Complete a name", on_tab);
-    p->el_set(p->editor, EL_ADDFN, "leat-cancel", "Drop the statement", on_cancel);
+    // el_set would copy these texts and never free them.
+    p->el_wset(p->editor, EL_ADDFN, L"leat-complete", L"Complete a name", on_tab);
+    p->el_wset(p->editor, EL_ADDFN, L"leat-cancel", L"Drop the statement", on_cancel);
     p->el_set(p->editor, EL_SETTY, "-d", "intr=", NULL);
     p->el_source(p->editor, NULL);
     for (size_t i = 0; i < ARRAY_LEN(keys); i++)
@@ -280,6 +281,8 @@ enum prompt_result prompt_read(struct prompt *p, const char *text, struct buf *o
         return read_plain(text, out);
     p->text = text;
     p->canceled = false;
+    // By itself libedit shows the prompt first, and the terminal would act on an early key.
+    p->el_set(p->editor, EL_PREP_TERM, 1);
     line = p->el_gets(p->editor, &n);
     if (p->canceled || (n < 0 && errno == EINTR))
         return PROMPT_CANCELED;
