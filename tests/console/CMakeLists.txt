@@ -1,6 +1,7 @@
 # The web console in a browser. Each file starts one.
 foreach(area
         assets
+        shell
     )
     leat_outside_test(console_${area} ${CMAKE_CURRENT_SOURCE_DIR}/${area}.py)
 endforeach()

@@ -35,8 +35,9 @@ __all__ = ["Browser", "ConsoleTest", "Keys"]
 
 FLAGS = ["--headless=new", "--no-sandbox", "--no-zygote", "--disable-dev-shm-usage",
          "--disable-gpu", "--disable-extensions", "--disable-component-update",
-         "--disable-smooth-scrolling", "--no-proxy-server", "--lang=en-US",
-         "--disable-features=BackForwardCache,SpareRendererForSitePerProcess",
+         "--disable-smooth-scrolling", "--no-proxy-server", "--lang=en-US", "--in-process-gpu",
+         "--disable-features=BackForwardCache,SpareRendererForSitePerProcess,InitialWebUI,"
+         "WebUIReloadButton,WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI",
          "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"]
 REDRAWN = (exceptions.StaleElementReferenceException, exceptions.NoSuchElementException,
            exceptions.ElementClickInterceptedException, exceptions.ElementNotInteractableException)

@@ -184,6 +184,7 @@ class Shell(ConsoleTest):
     def test_every_page_is_readable_fits_400_pixels_and_outlives_the_server(self) -> None:
         b = self.browser
         b.open(self.server)
+        b.expect_status(503)  # a job that is starting
         # The two seconds between attempts to reach the server are made short.
         b.run("const wait = setTimeout; setTimeout = (f, ms) => wait(f, Math.min(ms, 100))")
         for address in addresses(b):
@@ -200,6 +201,8 @@ class Shell(ConsoleTest):
             b.see("No answer since")
             self.assertLessEqual(headings, {"", *b.text(".stale :is(h2, th)").split("\n")}, address)
             self.server.start()
+            self.server.settled("weather")
+            self.server.settled("repairs")
             b.gone("No answer since")
             b.gone("The server does not answer")
 
