@@ -58,6 +58,9 @@ check-long: crash
 	@LEAT=build/crash/runtime/app/leat tests/clients/run
 	@LEAT=build/crash/runtime/app/leat tests/e2e/live_crowd.py --subscribers 1000 --waves 20
 	@LEAT=build/crash/runtime/app/leat tests/interop/own_writes.py --rounds 10000
+	@LEAT=build/crash/runtime/app/leat tests/bench/watching.py streams
+	@tests/tools/promtool --version >/dev/null
+	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 PROMTOOL=tests/tools/promtool tests/e2e/monitoring.py
 	@tests/crash/long
 	@tests/cluster/long
 

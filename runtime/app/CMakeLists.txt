@@ -38,12 +38,10 @@ leat_layer(app
         api/append.c
         api/console.c
         api/decide.c
-        api/groups.c
-        api/queries.c
-        api/records.c
         api/events.c
         api/groups.c
         api/history.c
+        api/queries.c
         api/records.c
         api/routes.c
         api/status.c
@@ -115,15 +113,19 @@ leat_layer(app
         manual/cmd_docs.c
         manual/man_pages.c
         manual/manual.c
+        monitor/cmd_top.c
         monitor/history.c
         monitor/metric_table.c
         monitor/metrics.c
         monitor/metrics_broker.c
         monitor/monitor.c
+        monitor/overview.c
+        monitor/overview_screen.c
         monitor/problems.c
         monitor/process.c
         monitor/sample.c
         monitor/scrape.c
+        monitor/screen.c
         monitor/status.c
         place.c
         plan_cluster.c

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "runtime/app/cli/scratch.h"
+#include "runtime/app/cli/output.h"
 #include "runtime/app/client_options.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/place.h"
@@ -161,6 +162,7 @@ static int look_on(struct args *a, struct server *s, const struct server_config 
     struct live live;
 
     live_init(&live, s, args_has(a, "--json"));
+    live.overview.color = output_color(a, stdout);
     reloading_attach(reloading, s, &live);
     service_notify("READY=1");
     place_init(&place, c->data_dir);

@@ -1,17 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/app/live.h"
 
-#include <math.h>
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "runtime/app/monitor/status.h"
 #include "runtime/app/signals.h"
 #include "runtime/app/terminal.h"
-#include "runtime/base/datetime.h"
 #include "runtime/base/heap.h"
 
-enum { LINE_EVERY_S = 10, SAID_S = 5, WIDE_COLUMNS = 100, QUIET_MS = 30000 };
+enum { LINE_EVERY_S = 10, SAID_S = 5 };
 
 static void on_trace(struct trace_sink *sink, const char *text)
 {
@@ -27,7 +25,6 @@ void live_init(struct live *l, struct server *s, bool json)
     struct hosted_job **jobs;
 
     *l = (struct live){.server = s, .json = json, .terminal = !json && isatty(STDOUT_FILENO) != 0};
-    l->looked_ns = clock_mono_ns(clock_system());
     l->jobs = heap_zalloc((server_jobs(s, &jobs) + 1) * sizeof *l->jobs);
     l->sink.line = on_trace;
     pthread_mutex_init(&l->lock, NULL);
@@ -56,180 +53,34 @@ static void print_traced(struct live *l)
     pthread_mutex_unlock(&l->lock);
 }
 
-static void measure(struct live_job *j, const struct job_status *s, double seconds)
-{
-    j->in_rate = (double)(s->records_in - j->records_in) / seconds;
-    j->out_rate = (double)(s->records_out - j->records_out) / seconds;
-    if (s->records_in != j->records_in)
-        j->moved_ms = clock_wall_ms(clock_system());
-    j->records_in = s->records_in;
-    j->records_out = s->records_out;
-    memmove(j->history, j->history + 1, sizeof j->history - sizeof j->history[0]);
-    j->history[LIVE_HISTORY - 1] = j->in_rate;
-}
-
-static void rate_text(double rate, char out[16])
-{
-    if (rate >= 1e6)
-        snprintf(out, 16, "%.1fM", rate / 1e6);
-    else if (rate >= 1e3)
-        snprintf(out, 16, "%.1fk", rate / 1e3);
-    else
-        snprintf(out, 16, "%.0f", rate);
-}
-
-static void sparkline(const double *v, struct buf *out)
-{
-    static const char *const bars[] = {"▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"};
-    double top = 1;
-
-    for (int i = 0; i < LIVE_HISTORY; i++)
-        top = fmax(top, v[i]);
-    for (int i = 0; i < LIVE_HISTORY; i++)
-        buf_append_str(out, bars[(int)(v[i] / top * 7)]);
-}
-
-static void number_cell(struct table_print *t, int64_t v)
-{
-    char text[32];
-
-    snprintf(text, sizeof text, "%lld", (long long)v);
-    table_print_cell(t, bytes_str(text), true);
-}
-
-static void clock_text(int64_t ms, const char *form, char *out, size_t n)
-{
-    time_t seconds = (time_t)(ms / 1000);
-    struct tm tm;
-
-    localtime_r(&seconds, &tm);
-    strftime(out, n, form, &tm);
-}
-
-// How far event time is behind the clock; of what lies long ago, the day. A job that nothing comes
-// to is not behind.
-static void watermark_text(const struct live_job *j, const struct job_status *s, char out[24])
-{
-    int64_t now = clock_wall_ms(clock_system());
-    double behind = ((double)now - (double)s->watermark) / 1000;
-
-    if (s->watermark == INT64_MIN)
-        snprintf(out, 24, "none yet");
-    else if (behind >= 86400 && s->watermark >= DATETIME_MIN && s->watermark <= DATETIME_MAX)
-        clock_text(s->watermark, "%Y-%m-%d", out, 24);
-    else if (s->done && j->moved_ms != 0 && now - j->moved_ms >= QUIET_MS)
-        clock_text(j->moved_ms, "quiet since %H:%M", out, 24);
-    else if (behind < 1)
-        snprintf(out, 24, "live");
-    else
-        snprintf(out, 24, "-%.1fs", behind);
-}
-
-// A terminal of 80 columns has no room for the curve and the times of commits.
-static bool is_wide(void)
-{
-    return terminal_width(stdout) >= WIDE_COLUMNS;
-}
-
-static void job_row(struct table_print *t, const char *name, const struct live_job *j,
-                    const struct job_status *s, bool wide)
-{
-    struct buf spark = BUF_EMPTY;
-    char text[64], in[16], out[16];
-
-    rate_text(j->in_rate, in);
-    rate_text(j->out_rate, out);
-    sparkline(j->history, &spark);
-    table_print_cell(t, bytes_str(name), false);
-    table_print_cell(t, bytes_str(in), true);
-    table_print_cell(t, bytes_str(out), true);
-    if (s->looked)
-        number_cell(t, s->lag);
-    else
-        table_print_cell(t, BYTES_LIT("?"), true);
-    number_cell(t, s->parked);
-    number_cell(t, s->late);
-    watermark_text(j, s, text);
-    table_print_cell(t, bytes_str(text), true);
-    if (wide) {
-        snprintf(text, sizeof text, "%.1f / %.1f ms", (double)s->commit_p50_us / 1000,
-                 (double)s->commit_p99_us / 1000);
-        table_print_cell(t, bytes_str(text), true);
-        table_print_cell(t, buf_bytes(&spark), false);
-    }
-    buf_deinit(&spark);
-}
-
-static int job_remarks(struct buf *out, const struct hosted_job *j, const struct job_status *s)
-{
-    const char *name = hosted_job_name(j);
-    int lines = 0;
-
-    if (s->why[0] != 0 && !s->absent)
-        lines += wrap_append(out, stdout, 2, "! %s: %s", name, s->why);
-    if (s->hold.why[0] != 0)
-        lines += wrap_append(out, stdout, 2, "- held: %s: %s", name, s->hold.why);
-    if (s->late_why[0] != 0)
-        lines += wrap_append(out, stdout, 2, "- late: %s: %s", name, s->late_why);
-    if (s->time_why[0] != 0)
-        lines += wrap_append(out, stdout, 2, "- time: %s: %s", name, s->time_why);
-    if (s->compacted_why[0] != 0)
-        lines += wrap_append(out, stdout, 2, "! %s: %s", name, s->compacted_why);
-    if (j->note[0] != 0)
-        lines += wrap_append(out, stdout, 2, "! not reloaded: %s: %s", name, j->note);
-    if (j->standin != NULL)
-        lines += wrap_append(out, stdout, 2,
-                             "- %s: version %d answers until version %d has read as much", name,
-                             j->standin->version, j->plan->version);
-    return lines;
-}
-
-// The text below the table; returns its number of lines. Jobs that only wait for their input come
-// last, because the end is left out when the terminal is too short.
-static int remarks(struct buf *out, const struct live *l, struct hosted_job **jobs, size_t n,
-                   const struct job_status *s)
-{
-    int lines = 0;
-
-    if (l->said_ns != 0 && l->looked_ns - l->said_ns < (int64_t)SAID_S * 1000000000)
-        lines += wrap_append(out, stdout, 2, "%s", l->said);
-    if (l->news.trouble[0] != 0)
-        lines += wrap_append(out, stdout, 2, "! cluster: %s", l->news.trouble);
-    for (size_t i = 0; i < n; i++)
-        lines += job_remarks(out, jobs[i], &s[i]);
-    for (size_t i = 0; i < n; i++)
-        if (s[i].absent)
-            lines += wrap_append(out, stdout, 2, "! %s: %s", hosted_job_name(jobs[i]), s[i].why);
-    if (l->news.about[0] != 0)
-        lines += wrap_append(out, stdout, 2, "%s", l->news.about);
-    if (l->news.lacks[0] != 0)
-        lines += wrap_append(out, stdout, 2, "- cluster: %s", l->news.lacks);
-    return lines;
-}
-
-static int draw_table(const struct live *l, struct hosted_job **jobs, size_t n,
-                      const struct job_status *s)
-{
-    static const char *const columns[] = {
-        "job", "in/s", "out/s", "lag", "parked", "late", "watermark", "commit p50 / p99", ""};
-    bool wide = is_wide();
-    struct table_print *t = table_print_new(columns, ARRAY_LEN(columns) - (wide ? 0 : 2));
-
-    for (size_t i = 0; i < n; i++)
-        job_row(t, hosted_job_name(jobs[i]), &l->jobs[i], &s[i], wide);
-    return table_print_end(t, stdout);
-}
-
 // The view is never taller than the terminal: lines that have scrolled out cannot be drawn over.
-// Where table and remarks do not both fit, each may take half.
-static void draw(struct live *l, struct hosted_job **jobs, size_t n, const struct job_status *s)
+static int write_view(struct live *l, struct buf *out)
 {
-    struct buf below = BUF_EMPTY;
-    // Three lines stay free: the cursor's, the one that says "more", and the top one, since tmux
-    // copies the screen into its history whenever it is erased from there.
-    int room = terminal_height(stdout) - 3;
-    int left = room - 2 - remarks(&below, l, jobs, n, s); // less the table's first and last line
-    size_t rows = (size_t)(left > room / 2 ? left : room / 2), at = 0;
+    // The cursor's line stays free, and so does the top one, since tmux copies the screen into its
+    // history whenever it is erased from there.
+    int room = terminal_height(stdout) - 2, lines = 0;
+    struct monitor *m = monitor_look(l->server);
+    struct buf status = BUF_EMPTY, said = BUF_EMPTY;
+    struct err e = {0};
+
+    status_write(m, "", &status);
+    monitor_unlock(m);
+    if (overview_take(&l->overview, buf_bytes(&status), &e) != 0)
+        lines += wrap_append(&said, stdout, 1, "! %s", e.text);
+    if (l->said_ns != 0 &&
+        clock_mono_ns(clock_system()) - l->said_ns < (int64_t)SAID_S * 1000000000)
+        lines += wrap_append(&said, stdout, 1, "%s", l->said);
+    lines += overview_screen(&l->overview, room - lines, out);
+    buf_append_str(out, buf_cstr(&said));
+    buf_deinit(&status);
+    buf_deinit(&said);
+    return lines;
+}
+
+static void draw(struct live *l)
+{
+    struct buf view = BUF_EMPTY;
+    int lines = write_view(l, &view);
 
     if (signals_continued())
         l->lines = 0; // the shell has written since Ctrl-Z
@@ -237,16 +88,10 @@ static void draw(struct live *l, struct hosted_job **jobs, size_t n, const struc
         printf("\x1b[%dA\x1b[J", l->lines);
     fflush(stdout);
     print_traced(l);
-    l->lines = draw_table(l, jobs, rows < n ? rows : n, s);
-    while (at < below.n && l->lines < room)
-        l->lines += below.p[at++] == '\n';
-    fwrite(buf_cstr(&below), 1, at, stdout);
-    if (rows < n || at < below.n) {
-        puts("  … more: `leat status`");
-        l->lines++;
-    }
+    fputs(buf_cstr(&view), stdout);
     fflush(stdout);
-    buf_deinit(&below);
+    l->lines = lines;
+    buf_deinit(&view);
 }
 
 // Once when records begin to be late, then now and then.
@@ -349,20 +194,15 @@ static void look_at_home(struct live *l)
 
 void live_look(struct live *l)
 {
-    int64_t now = clock_mono_ns(clock_system());
-    double seconds = (double)(now - l->looked_ns) / 1e9;
     struct hosted_job **jobs;
     size_t n = server_jobs(l->server, &jobs);
     struct job_status *status = heap_alloc((n + 1) * sizeof *status);
 
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < n; i++)
         hosted_job_read(jobs[i], &status[i]);
-        measure(&l->jobs[i], &status[i], seconds > 0 ? seconds : 1);
-    }
-    l->looked_ns = now;
     look_at_home(l);
     if (live_draws(l)) {
-        draw(l, jobs, n, status);
+        draw(l);
     } else {
         print_traced(l);
         print_lines(l, jobs, n, status, !l->terminal);
@@ -394,6 +234,7 @@ void live_end(struct live *l)
     print_traced(l);
     buf_deinit(&l->traced);
     heap_free(l->jobs);
+    overview_deinit(&l->overview);
     pthread_mutex_destroy(&l->lock);
     if (live_draws(l))
         printf("\n");

@@ -2,7 +2,7 @@
 //
 // What `leat run` shows while it runs.
 //
-//   on a terminal      a table that redraws itself, with what is wrong below it; what is traced
+//   on a terminal      the overview of `leat top`, which redraws itself; what is traced
 //                      meanwhile is printed above it
 //   in the background  a line when something happens (leat run job.lua &), because the user
 //                      types and reads answers on the same terminal
@@ -12,16 +12,11 @@
 
 #include <pthread.h>
 
+#include "runtime/app/monitor/overview.h"
 #include "runtime/app/server.h"
 #include "runtime/base/trace.h"
 
-enum { LIVE_HISTORY = 12 };
-
 struct live_job {
-    int64_t records_in, records_out; // the job's counters at the last look
-    int64_t moved_ms;                // wall clock when records came last; 0: none has
-    double in_rate, out_rate;
-    double history[LIVE_HISTORY];
     enum job_state state;
     bool told_hold;        // the transaction that holds it up has been printed
     bool told_time;        // the warning about its timestamps has been printed
@@ -33,11 +28,12 @@ struct live {
     struct server *server;
     bool json; // lines are JSON: each job as /status has it
     bool terminal;
+    struct overview overview;
     int lines; // lines that were drawn last time
     struct trace_sink sink;
     pthread_mutex_t lock;
     struct buf traced; // under lock: lines that wait for their place above the table
-    int64_t looked_ns, printed_ns;
+    int64_t printed_ns;
     char said[200]; // the last thing that was said, and when
     int64_t said_ns;
     struct home_news news; // as at the last look

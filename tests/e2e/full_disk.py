@@ -71,6 +71,7 @@ class FullDisk(unittest.TestCase):
             self.assertEqual(storage["state"], "full")
             self.assertIn("No space", storage["why"])
             self.assertIn("\nleat_storage_full 1\n", self.server.get("/metrics").body)
+            self.assertIn("The disk is full", self.server.leat("status", "--check", code=4).out)
             self.assertIn("! storage full:", self.server.leat("status").out)
             with open(f"{self.disk.mount}/rest", "wb", buffering=0) as rest:
                 with self.assertRaises(OSError):

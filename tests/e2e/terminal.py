@@ -31,7 +31,8 @@ class Shown(unittest.TestCase):
             server.wait_job("dd", lambda job: job["state"] == "stopped")
             for form in ((), ("--json",)):
                 with self.subTest(form=form):
-                    self.check(on_terminal(binary(), "status", "--http", server.http, *form))
+                    self.check(on_terminal(binary(), "status", "--http", server.http, *form,
+                                           env={"NO_COLOR": "1"}))
             self.assertFalse(set(server.trace()) & set("\x1b\u009b\u202e"), server.trace())
             # A program gets the text itself.
             self.assertIn("\u009b", leat("status", "--http", server.http, "--json").out)

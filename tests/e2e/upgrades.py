@@ -361,7 +361,7 @@ class Reload(Changing):
 
 
 class OnATerminal(unittest.TestCase):
-    """The live view: a table that redraws itself, and below it what is wrong, as long as it is."""
+    """The live view: a table that redraws itself, and above it what is wrong, as long as it is."""
 
     def setUp(self):
         self.server = Server(command="run")
@@ -378,7 +378,7 @@ class OnATerminal(unittest.TestCase):
         self.ours, theirs = pty.openpty()
         fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("HHHH", 24, columns, 0, 0))
         self.server.process = subprocess.Popen(self.server.command(), stdin=theirs, stdout=theirs,
-                                               stderr=theirs)
+                                               stderr=theirs, env={**os.environ, "NO_COLOR": "1"})
         os.close(theirs)
 
     def screen(self):
@@ -393,9 +393,10 @@ class OnATerminal(unittest.TestCase):
 
     def test_an_error_stands_there_until_it_is_mended(self):
         self.start()
-        self.wait(lambda s: re.search(r"shop +0 .*none yet", s))
+        self.wait(lambda s: re.search(r"shop +\w+ +0 .*none yet", s))
         Path(self.path).write_text(JOB.replace("events:by", "event:by"))
-        self.wait(lambda s: "! not reloaded: shop: " in s and ":11: unknown name 'event'" in s)
+        self.wait(lambda s: "! Job shop was not reloaded: " in s and
+                  ":11: unknown name 'event'" in " ".join(s.split()))
         Path(self.path).write_text(JOB)
         self.wait(lambda s: "shop: reloaded" in s and "not reloaded" not in s)
         for line in self.screen().splitlines():
@@ -404,11 +405,11 @@ class OnATerminal(unittest.TestCase):
     def test_it_fits_into_80_columns(self):
         """A line that wraps is two, and the next drawing would leave one of them there."""
         self.start(80)
-        self.wait(lambda s: re.search(r"shop +0 .*none yet", s))
+        self.wait(lambda s: re.search(r"shop +\w+ +0 .*none yet", s))
         self.server.produce("events", {"id": "a", "price": 1, "qty": 2})
         self.server.wait_job("shop", lambda j: j["records_in"] == 1)
         Path(self.path).write_text(JOB.replace("price * qty", "price * (qty + 1)"))
-        self.wait(lambda s: "! not reloaded: shop: " in s and "`leat" in s)
+        self.wait(lambda s: "! Job shop was not reloaded: " in s and "`leat" in s)
         screen = self.screen()
         for line in screen.splitlines():
             self.assertLess(len(line), 80)
