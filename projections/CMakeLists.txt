@@ -35,6 +35,7 @@ leat_layer(projections
         query_policy.c
         query_tables.c
         readahead.c
+        report.c
         rows.c
         rows_sql.c
         rulings.c

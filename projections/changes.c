@@ -137,17 +137,22 @@ static void note_update(struct changes *ch, const struct jobtable *t, const stru
     }
 }
 
+static int read_change(const struct jobfile *jf, sqlite3 *h, int op, struct change *c)
+{
+    int rc = op != SQLITE_INSERT ? read_row(jf, c->table, h, OLD_ROW, &c->old) : 0;
+
+    if (rc == 0 && op != SQLITE_DELETE)
+        rc = read_row(jf, c->table, h, op == SQLITE_UPDATE ? UPDATED_ROW : NEW_ROW, &c->row);
+    return rc;
+}
+
 static void changes_note(struct jobfile *jf, sqlite3 *h, int op, int table)
 {
     struct changes *ch = jf->changes;
     const struct jobtable *t = &jf->ddl.tables[table];
     struct change c = {.table = table};
-    int rc = 0;
+    int rc = read_change(jf, h, op, &c);
 
-    if (op != SQLITE_INSERT)
-        rc = read_row(jf, table, h, OLD_ROW, &c.old);
-    if (rc == 0 && op != SQLITE_DELETE)
-        rc = read_row(jf, table, h, op == SQLITE_UPDATE ? UPDATED_ROW : NEW_ROW, &c.row);
     if (rc < 0)
         ch->failed = rc;
     else if (op == SQLITE_UPDATE)
@@ -157,9 +162,9 @@ static void changes_note(struct jobfile *jf, sqlite3 *h, int op, int table)
     DEBUG_ASSERT(changes_are_sound(jf->changes));
 }
 
-int changes_watch(struct tables *tables, int table, struct err *e)
+static int watch_as(struct jobfile *jf, int table, enum hook_reader reader, hook_note_cb note,
+                    struct err *e)
 {
-    struct jobfile *jf = container_of(tables, struct jobfile, tables);
     int rc = computed_open(jf, table, e);
 
     if (rc < 0)
@@ -168,8 +173,14 @@ int changes_watch(struct tables *tables, int table, struct err *e)
         jf->changes = heap_zalloc(sizeof *jf->changes);
         arena_init(&jf->changes->arena);
     }
-    hook_watch(jf, table, HOOK_CHANGES, changes_note);
+    hook_watch(jf, table, reader, note);
     return 0;
+}
+
+int changes_watch(struct tables *tables, int table, struct err *e)
+{
+    return watch_as(container_of(tables, struct jobfile, tables), table, HOOK_CHANGES, changes_note,
+                    e);
 }
 
 static struct value key_of(const struct jobtable *t, const struct value *row, struct arena *a)
@@ -212,6 +223,51 @@ int changes_next(struct tables *tables, struct arena *a, struct table_change *ou
         key_of(&jf->ddl.tables[c->table], value_is_nil(&out->row) ? &out->old : &out->row, a);
     DEBUG_ASSERT(changes_are_sound(jf->changes));
     return 1;
+}
+
+static void show_row(const struct jobtable *t, const struct value *row, struct arena *a)
+{
+    for (int i = 0; row->type == VALUE_OBJECT && i < t->n_columns; i++) {
+        struct value *v = &row->object->values[i];
+        if (t->columns[i].generated || cell_show(v, &t->columns[i], a, NULL) != 0)
+            *v = VALUE_OF_MISSING;
+    }
+}
+
+static void tap_note(struct jobfile *jf, sqlite3 *h, int op, int table)
+{
+    const struct jobtable *t = &jf->ddl.tables[table];
+    struct arena *a = &jf->changes->arena;
+    struct change c = {.table = table};
+    int64_t due = INT64_MAX;
+
+    if (read_change(jf, h, op, &c) != 0)
+        return;
+    if (t->ttl_column != NULL && op != SQLITE_DELETE) {
+        const struct value *at = &c.row.object->values[t->ttl_column - t->columns];
+        if (at->type != VALUE_INT || __builtin_add_overflow(at->i, t->ttl_ms, &due))
+            due = INT64_MAX;
+    }
+    show_row(t, &c.old, a);
+    show_row(t, &c.row, a);
+    struct table_change told = {.table = table,
+                                .old = c.old,
+                                .row = c.row,
+                                .key = key_of(t, op == SQLITE_DELETE ? &c.old : &c.row, a)};
+    jf->tables.tap->row(jf->tables.tap, &told, due);
+}
+
+int changes_tap(struct tables *tables, struct table_tap *tap, struct err *e)
+{
+    struct jobfile *jf = container_of(tables, struct jobfile, tables);
+    int rc = 0;
+
+    tables->tap = tap;
+    if (tap == NULL)
+        hook_unwatch(jf, HOOK_TAP);
+    for (int i = 0; tap != NULL && i < jf->ddl.n_tables && rc == 0; i++)
+        rc = watch_as(jf, i, HOOK_TAP, tap_note, e);
+    return rc;
 }
 
 size_t changes_mark(const struct jobfile *jf)

@@ -7,6 +7,7 @@
 #include "projections/jobfile_internal.h"
 
 int changes_watch(struct tables *tables, int table, struct err *e) LEAT_CHECKED;
+int changes_tap(struct tables *tables, struct table_tap *tap, struct err *e);
 int changes_next(struct tables *tables, struct arena *a, struct table_change *out,
                  struct err *e) LEAT_CHECKED;
 // changes_mark gives the end of the queue. changes_undo cuts the queue back to that mark when the

@@ -124,6 +124,19 @@ void hook_watch(struct jobfile *jf, int table, enum hook_reader reader, hook_not
     jf->hooked[table].notes[reader] = note;
 }
 
+void hook_unwatch(struct jobfile *jf, enum hook_reader reader)
+{
+    bool watched = false;
+
+    for (int t = 0; jf->hooked != NULL && t < jf->ddl.n_tables; t++) {
+        jf->hooked[t].notes[reader] = NULL;
+        for (int k = 0; k < HOOK_READERS; k++)
+            watched = watched || jf->hooked[t].notes[k] != NULL;
+    }
+    if (!watched)
+        hook_unload(jf);
+}
+
 void hook_unload(struct jobfile *jf)
 {
     if (jf->hooked != NULL)

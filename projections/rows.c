@@ -457,6 +457,14 @@ static int run_variant(struct table_action *a, struct variant *v, const struct v
     return exec(a, v, v->insert, key, cells, e);
 }
 
+// A row that is not there is no error, but a dry run wants to know.
+static int no_row(struct tables *t, int table, const struct value *key, int n_key)
+{
+    if (t->tap != NULL)
+        t->tap->no_row(t->tap, table, key, n_key);
+    return 0;
+}
+
 // One verb with what it is given.
 struct running {
     struct table_action *a;
@@ -468,8 +476,12 @@ struct running {
 static int run_it(void *arg, struct err *e)
 {
     struct running *r = arg;
+    struct jobfile *jf = r->a->jf;
+    int rc = run_variant(r->a, r->v, r->key, r->cells, r->changed, e);
 
-    return run_variant(r->a, r->v, r->key, r->cells, r->changed, e);
+    if (rc == 0 && r->a->verb == VERB_DELETE && !*r->changed)
+        return no_row(&jf->tables, (int)(r->a->t - jf->ddl.tables), r->key, r->a->n_key);
+    return rc;
 }
 
 // The value of a part of the primary key, or NULL.
@@ -602,16 +614,26 @@ static int rows_get(struct tables *tables, int table, const struct value *key, i
         rc = get_prepare(jf, t, s, e);
     for (int i = 0; i < n_key && rc == 0; i++) {
         if (value_is_nil(&key[i]))
-            return 0;
+            return no_row(tables, table, key, n_key);
         rc = cell_bind(*s, i + 1, &t->columns[t->pk[i]], &key[i], &jf->scratch, e);
     }
     if (rc == 0)
         rc = db_next(*s, e);
+    if (rc == 0)
+        return no_row(tables, table, key, n_key);
     if (rc == 1)
         rc = jobtable_read_row(*s, t, a, row, e);
     if (*s != NULL)
         db_reset(*s);
     return rc < 0 ? err_wrap(e, jf_error(jf, rc, e), "table %s", t->name) : 0;
+}
+
+static int rows_get_at(struct tables *t, const struct table_moment *m, struct arena *a,
+                       struct value *row, struct err *e)
+{
+    int rc = history_get_at(t, m, a, row, e);
+
+    return rc == 0 && value_is_nil(row) ? no_row(t, m->table, m->key, m->n_key) : rc;
 }
 
 static int rows_columns(struct tables *tables, int table, const char *const **names,
@@ -661,7 +683,7 @@ const struct tables_ops jobfile_tables_ops = {
     .prepare = rows_prepare,
     .run = rows_run,
     .get = rows_get,
-    .get_at = history_get_at,
+    .get_at = rows_get_at,
     .sql = rows_sql,
     .columns = rows_columns,
     .primary_key = rows_primary_key,
@@ -670,4 +692,5 @@ const struct tables_ops jobfile_tables_ops = {
     .due = expire_due,
     .expire = expire_rows,
     .expires = expire_may,
+    .tap = changes_tap,
 };

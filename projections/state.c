@@ -25,7 +25,7 @@ struct opstates {
 
 // --- opening ---
 
-static const char *own_name(struct arena *a, const struct state_spec *spec)
+const char *state_table_name(struct arena *a, const struct state_spec *spec)
 {
     char *name = arena_printf(a, "_leat_%s_%s_%04x", spec->windowed ? "windows" : "state", spec->id,
                               (unsigned)(bytes_hash(bytes_str(spec->id), 1) & 0xffff));
@@ -82,7 +82,7 @@ static int make_own(struct state *st, const struct state_spec *spec, struct err 
     struct buf sql = BUF_EMPTY;
     int rc;
 
-    st->table = own_name(a, spec);
+    st->table = state_table_name(a, spec);
     st->win = "win";
     st->win_end = "win_end";
     st->blob = "state";

@@ -35,6 +35,8 @@ struct state {
     struct state *next;
 };
 
+// The name of the table for a state that is not fused.
+const char *state_table_name(struct arena *a, const struct state_spec *spec);
 // How many parameters one inserted row has.
 int state_n_inserted(const struct state *st);
 int state_prepare_get(struct state *st, struct err *e) LEAT_CHECKED; // prepares get, del and touch

@@ -11,7 +11,8 @@
 //   rebuild     refused, or with `from_now` where it can be: new tables begin empty, and what is
 //               kept goes on under the new meaning
 //
-// What was taken up stands in _leat_upgrades, with the commit after which it holds. The rows of
+// What was taken up stands in _leat_upgrades, with the commit after which it holds, and its time
+// in _leat_meta as upgrade:ID. The rows of
 // process with another shape of state stay as they are; a number in the file tells the operator
 // which of them `upgrade` has not seen (operators/process.c).
 #include <stdio.h>
@@ -105,10 +106,15 @@ static int put_difference(struct jobfile *jf, const struct difference *d, struct
         d->class == UPGRADE_REBUILD ? "rebuild, taken from now on" : upgrade_class_name(d->class);
     const char *texts[] = {class, d->what, d->name, sign, d->text, d->why, NULL};
 
-    return run_with(jf,
-                    "INSERT OR ABORT INTO _leat_upgrades (commit_id, class, what, name, sign, text,"
-                    " why) SELECT coalesce(max(id), 0), ?1, ?2, ?3, ?4, ?5, ?6 FROM _leat_commits",
-                    texts, e);
+    int rc =
+        run_with(jf,
+                 "INSERT OR ABORT INTO _leat_upgrades (commit_id, class, what, name, sign, text,"
+                 " why) SELECT coalesce(max(id), 0), ?1, ?2, ?3, ?4, ?5, ?6 FROM _leat_commits",
+                 texts, e);
+    if (rc != 0 || jf->path == NULL)
+        return rc;
+    const char *name = arena_printf(&jf->arena, "upgrade:%lld", (long long)db_last_rowid(jf->db));
+    return jf_meta_put_int(jf, name, clock_wall_ms(clock_system()), e);
 }
 
 // --- tables ---

@@ -28,5 +28,7 @@ struct script_options {
 // plan.owner: its functions run on whichever one thread runs the job. Errors: LEAT_ELOAD
 // ("jobs/a.lua:3: ..."), LEAT_EBUDGET (time, memory), LEAT_ENOTFOUND or LEAT_EIO (the file).
 int script_load(struct plan **out, const struct script_options *o, struct err *e) LEAT_CHECKED;
+// The text from which script_load made the plan.
+struct bytes script_source(const struct plan *p);
 
 #endif

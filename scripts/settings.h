@@ -49,6 +49,8 @@ struct settings {
     const char *kafka_advertise; // the address that clients are told, "host:port" or "host"
     const char **jobs;           // the job files; the matches of each pattern are sorted
     size_t n_jobs;
+    const char **patterns; // the patterns that those files match
+    size_t n_patterns;
     struct settings_topic *topics; // the topics, sorted by name
     size_t n_topics;
     int64_t offsets_retention_ms; // how long an empty group keeps its offsets; -1: forever

@@ -36,16 +36,19 @@ leat_layer(app
         answer_print.c
         api/api.c
         api/append.c
+        api/changes.c
         api/console.c
         api/decide.c
         api/events.c
         api/groups.c
         api/history.c
+        api/jobs.c
         api/queries.c
         api/records.c
         api/routes.c
         api/status.c
         api/topics.c
+        api/try.c
         ask/audience.c
         ask/live_hub.c
         ask/rowset.c
@@ -106,6 +109,10 @@ leat_layer(app
         job_path.c
         job_positions.c
         job_versions.c
+        jobs/cmd_job.c
+        jobs/outlook.c
+        jobs/stored_record.c
+        jobs/verdict.c
         json_lines.c
         json_text.c
         lines.c

@@ -11,9 +11,7 @@
 #include "runtime/app/commands.h"
 #include "runtime/app/inputs_left.h"
 #include "runtime/app/job_params.h"
-#include "runtime/app/job_path.h"
-#include "runtime/app/job_versions.h"
-#include "runtime/app/plan_cluster.h"
+#include "runtime/app/jobs/outlook.h"
 #include "runtime/app/terminal.h"
 #include "runtime/app/tool_access.h"
 #include "runtime/base/datetime.h"
@@ -30,61 +28,6 @@ struct site {
     bool external;
     struct external_config cluster;
 };
-
-// One job on its way through.
-struct outlook {
-    const char *file;
-    struct plan *plan;
-    struct arena arena;
-    struct job_versions versions;
-    enum version_start start;
-    struct err refused; // the reason, if the start is VERSION_REFUSED
-    int against;        // the version that it is compared with; 0: none has run
-    struct jobfile_comparison c;
-    struct inputs_left left;               // the input that a rebuild would find
-    const struct external_config *cluster; // NULL unless the job would run on a cluster
-    struct inspection found;               // what it would find there
-};
-
-static int look(struct outlook *o, const char *data_dir, struct err *e)
-{
-    char *path;
-    int rc = job_versions_look(data_dir, o->plan, &o->versions, e);
-
-    if (rc != 0)
-        return rc;
-    o->start = job_versions_decide(o->plan, &o->versions, &o->refused);
-    o->against = o->versions.there ? o->plan->version : o->versions.other;
-    if (o->against == 0)
-        return 0;
-    path = job_version_path(data_dir, o->plan->job, o->against);
-    rc = jobfile_compare(o->plan, path, &o->arena, &o->c, e);
-    heap_free(path);
-    if (rc != LEAT_ENOTFOUND)
-        return rc;
-    o->against = 0;
-    return 0;
-}
-
-static bool same_version(const struct outlook *o)
-{
-    return o->against == o->plan->version;
-}
-
-// Starting the job as it is would read its inputs again, or is refused until it says that it may.
-static bool is_rebuild(const struct outlook *o)
-{
-    return o->start == VERSION_REFUSED || o->start == VERSION_ANEW ||
-           (same_version(o) && o->c.differences.class == UPGRADE_REBUILD);
-}
-
-static bool has_class(const struct outlook *o, enum upgrade_class class)
-{
-    for (int i = 0; i < o->c.differences.n; i++)
-        if (o->c.differences.items[i].class == class)
-            return true;
-    return false;
-}
 
 // --- text ---
 
@@ -150,15 +93,10 @@ static void print_sources(const struct plan *p)
     }
 }
 
-static int64_t rebuild_ms(const struct outlook *o)
-{
-    return o->c.per_second > 0 ? o->left.there * 1000 / o->c.per_second : -1;
-}
-
 static void print_cost(const struct outlook *o)
 {
     char text[32];
-    int64_t ms = rebuild_ms(o);
+    int64_t ms = outlook_rebuild_ms(o);
 
     if (o->c.records < 0)
         return;
@@ -193,14 +131,14 @@ static void print_what_to_do(const struct outlook *o)
     } else if (o->start == VERSION_ANEW) {
         printf(" Version %d begins at the start of its inputs; the file of version %d stays.\n",
                version, o->versions.other);
-    } else if (is_rebuild(o)) {
+    } else if (outlook_is_rebuild(o)) {
         printf(" Set version = %d to build it anew beside version %d%s", version + 1, version,
                plan_again(o->plan));
         printf(o->c.differences.from_now
                    ? ", or start it with --from-now: what is there keeps the old meaning.\n"
                    : ".\n");
     }
-    if (same_version(o) && has_class(o, UPGRADE_REMOVED))
+    if (outlook_same_version(o) && outlook_has_class(o, UPGRADE_REMOVED))
         printf(" Start it with --drop-removed to delete the data of what was removed.\n");
 }
 
@@ -214,75 +152,28 @@ static void print_text(const struct outlook *o)
         printf("\n");
         return;
     }
-    if (same_version(o) && o->c.differences.n == 0 && !is_rebuild(o)) {
+    if (outlook_same_version(o) && o->c.differences.n == 0 && !outlook_is_rebuild(o)) {
         printf(" %s %d: nothing has changed\n", p->job, p->version);
         return;
     }
-    if (same_version(o))
+    if (outlook_same_version(o))
         printf(" %s %d\n", p->job, p->version);
     else
         printf(" %s %d → %d\n", p->job, o->against, p->version);
     print_differences(&o->c.differences);
-    if (is_rebuild(o)) {
+    if (outlook_is_rebuild(o)) {
         print_cost(o);
         print_gone(o);
     }
     print_what_to_do(o);
 }
 
-// --- JSON ---
-
-static void member(struct buf *out, const char *name, const char *value)
-{
-    buf_printf(out, ",\"%s\":", name);
-    json_write_text(bytes_str(value), out);
-}
-
-static void difference_json(const struct difference *d, struct buf *out)
-{
-    char sign[] = {d->sign, 0};
-
-    buf_append_str(out, "{\"class\":");
-    json_write_text(bytes_str(upgrade_class_name(d->class)), out);
-    member(out, "what", d->what);
-    member(out, "name", d->name);
-    member(out, "sign", sign);
-    member(out, "text", d->text);
-    member(out, "why", d->why);
-    buf_printf(out, ",\"from_now\":%s,\"line\":%d}",
-               d->class < UPGRADE_REBUILD || d->from_now ? "true" : "false", d->line);
-}
-
 static void print_json(const struct outlook *o)
 {
-    static const char *const starts[] = {"new", "goes on", "anew", "refused"};
     struct buf out = BUF_EMPTY;
 
-    buf_append_str(&out, "{\"job\":");
-    json_write_text(bytes_str(o->plan->job), &out);
-    member(&out, "file", o->file);
-    buf_printf(&out, ",\"version\":%d,\"against\":%d", o->plan->version, o->against);
-    member(&out, "start", starts[o->start]);
-    member(&out, "refused", o->start == VERSION_REFUSED ? o->refused.text : "");
-    member(&out, "class", upgrade_class_name(o->c.differences.class));
-    buf_printf(&out, ",\"rebuild\":%s", is_rebuild(o) ? "true" : "false");
-    if (is_rebuild(o))
-        buf_printf(&out, ",\"records_gone\":%lld", (long long)o->left.gone);
-    if (o->against != 0)
-        buf_printf(&out, ",\"records\":%lld,\"rebuild_ms\":%lld",
-                   (long long)(is_rebuild(o) ? o->left.there : o->c.records),
-                   (long long)rebuild_ms(o));
-    buf_append_str(&out, ",\"differences\":[");
-    for (int i = 0; i < o->c.differences.n; i++) {
-        buf_append_str(&out, i ? ",\n " : "\n ");
-        difference_json(&o->c.differences.items[i], &out);
-    }
-    buf_append_byte(&out, ']');
-    if (o->cluster != NULL) {
-        buf_append_str(&out, ",\"cluster\":");
-        plan_cluster_json(&o->found, o->cluster, &out);
-    }
-    buf_append_str(&out, "}\n");
+    outlook_json(o, &out);
+    buf_append_byte(&out, '\n');
     terminal_write(stdout, buf_bytes(&out));
     buf_deinit(&out);
 }
@@ -318,12 +209,10 @@ static int plan_file(struct args *a, const struct site *site, struct script_opti
     if (rc != 0)
         return rc;
     arena_init(&o.arena);
-    rc = jobfile_check(o.plan, NULL, e);
-    if (rc == 0)
-        rc = look(&o, site->data_dir, e);
+    rc = outlook_look(&o, site->data_dir, e);
     if (rc == 0 && site->external)
         rc = plan_cluster_inspect(o.plan, o.cluster, &o.arena, &o.found, e);
-    if (rc == 0 && is_rebuild(&o))
+    if (rc == 0 && outlook_is_rebuild(&o))
         inputs_left_look(&o.left, site->data_dir, o.plan, o.against,
                          site->external ? &o.found : NULL);
     if (rc == 0 && args_has(a, "--json"))
@@ -332,10 +221,8 @@ static int plan_file(struct args *a, const struct site *site, struct script_opti
         print_text(&o);
     if (rc == 0 && site->external && !args_has(a, "--json"))
         plan_cluster_print(&o.found, o.cluster);
-    *rebuild = *rebuild || (rc == 0 && is_rebuild(&o));
-    arena_deinit(&o.arena);
-    inputs_left_deinit(&o.left);
-    plan_free(o.plan);
+    *rebuild = *rebuild || (rc == 0 && outlook_is_rebuild(&o));
+    outlook_deinit(&o);
     return rc;
 }
 

@@ -226,7 +226,7 @@ static int serve(struct args *a, bool development)
         rc = settings_merge(a, development, &settings, &e);
     if (rc != 0)
         return command_failed(a, &e);
-    reloading_init(&reloading, &settings.config);
+    reloading_init(&reloading, &settings);
     rc = server_start(&server, &settings.config, &e);
     if (rc == 0) {
         greet(server, &settings.config, args_has(a, "--json"));
@@ -303,7 +303,8 @@ const struct command command_serve = {
         "  return { topics = {\n"
         "    [\"shop.orders\"] = { partitions = 6, retention = \"forever\" } } }\n"
         "With --json each line of output is a JSON object, for a log collector. SIGHUP reloads "
-        "the jobs that have changed. The server tells systemd when it is ready (Type=notify).",
+        "the jobs that have changed, and starts new files that the patterns of `jobs` match. The "
+        "server tells systemd when it is ready (Type=notify).",
     .examples = "  leat serve\n"
                 "  leat serve leat.lua\n"
                 "  leat serve jobs/shop.lua --data /var/lib/leat --topic shop.events=6",

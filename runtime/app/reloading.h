@@ -6,21 +6,24 @@
 #define LEAT_APP_RELOADING_H
 
 #include "runtime/app/live.h"
+#include "runtime/app/settings_merge.h"
 #include "runtime/app/watch.h"
 
 struct reloading {
     struct server *server;
     struct live *live;
-    struct watch *watches; // one per job
+    struct settings *settings; // what leat.lua said at the start
+    struct watch *watches;     // one per job
     size_t n;
 };
 
 // Must be called before the server reads the jobs, so that a save during its start is noticed.
-void reloading_init(struct reloading *r, const struct server_config *c);
+void reloading_init(struct reloading *r, struct serve_settings *s);
 void reloading_attach(struct reloading *r, struct server *s, struct live *live);
 // Reloads the jobs that have been saved, once nobody writes to their files any more.
 void reloading_look(struct reloading *r);
-// Reloads at once the jobs whose files have changed, and those that have stopped.
+// Reloads at once the jobs whose files have changed, and those that have stopped. Then starts
+// the files that the patterns of leat.lua match for the first time.
 void reloading_all(struct reloading *r);
 void reloading_deinit(struct reloading *r);
 

@@ -52,12 +52,12 @@ static bool server_is_sound(const struct server *s)
 {
     for (size_t i = 0; i < s->n_jobs; i++) {
         const struct hosted_job *j = s->jobs[i];
-        if (strcmp(j->file, s->config.job_files[i]) != 0)
+        if (i < s->config.n_jobs && strcmp(j->file, s->config.job_files[i]) != 0)
             return false;
         if (j->store != NULL && (!j->routed || j->passing || j->why[0] != 0))
             return false;
     }
-    return s->n_jobs == s->config.n_jobs;
+    return s->n_jobs >= s->config.n_jobs;
 }
 
 // --- parts and errands ---
@@ -367,16 +367,16 @@ void server_stop(struct server *s)
 // --- reloading ---
 
 // Everything that can be found wrong while the old one runs.
-static int load_again(struct server *s, size_t i, struct hosted_job *j, struct err *e)
+static int load_again(struct server *s, size_t i, struct hosted_job *j, const struct job_host *host,
+                      struct err *e)
 {
-    struct job_host host = host_of(s);
     int rc = s->following ? err_set(e, LEAT_ESTOPPED, "another node leads")
                           : hosted_job_load(j, &s->config.script, e);
 
     if (rc == 0)
         rc = check_others(s, j, i, e);
     if (rc == 0)
-        rc = hosted_job_check(j, &host, e);
+        rc = hosted_job_check(j, host, e);
     if (rc == 0)
         rc = http_check_job(s->http, &j->http, hosted_job_face(s->jobs[i]), e);
     return rc;
@@ -413,31 +413,44 @@ static void run_again(struct server *s, size_t i, const struct job_host *host)
     take_place(s, i, again);
 }
 
-static int change_over(struct server *s, size_t i, struct hosted_job *j, struct err *e)
+static int change_over(struct server *s, size_t i, struct hosted_job *j,
+                       const struct job_host *host, struct err *e)
 {
-    struct job_host host = host_of(s);
     struct hosted_job *old = s->jobs[i];
     int rc;
 
     hosted_job_end(old);
-    rc = hosted_job_start(j, &host, e);
+    rc = hosted_job_start(j, host, e);
     if (rc != 0) {
         discard(j);
-        run_again(s, i, &host);
+        run_again(s, i, host);
         return rc;
     }
     take_place(s, i, j);
     return 0;
 }
 
-int server_reload(struct server *s, size_t i, struct err *e)
+void server_add(struct server *s, const char *file)
 {
-    struct hosted_job *j = hosted_job_new(s->config.job_files[i]);
-    int rc = load_again(s, i, j, e);
+    struct hosted_job *j = hosted_job_new(file);
 
+    snprintf(j->why, sizeof j->why, "its file is being loaded");
+    pthread_rwlock_wrlock(&s->lock);
+    s->jobs = heap_realloc(s->jobs, (s->n_jobs + 1) * sizeof *s->jobs);
+    s->jobs[s->n_jobs++] = j;
+    pthread_rwlock_unlock(&s->lock);
+}
+
+int server_reload(struct server *s, size_t i, bool from_now, struct err *e)
+{
+    struct hosted_job *j = hosted_job_new(s->jobs[i]->file);
+    struct job_host host = host_of(s);
+
+    host.from_now = host.from_now || from_now;
+    int rc = load_again(s, i, j, &host, e);
     if (rc == 0) {
         pthread_rwlock_wrlock(&s->lock);
-        rc = change_over(s, i, j, e);
+        rc = change_over(s, i, j, &host, e);
         pthread_rwlock_unlock(&s->lock);
     } else {
         discard(j);
@@ -445,6 +458,8 @@ int server_reload(struct server *s, size_t i, struct err *e)
     if (rc != 0) {
         pthread_rwlock_wrlock(&s->lock);
         snprintf(s->jobs[i]->note, sizeof s->jobs[i]->note, "%s", e->text);
+        if (s->jobs[i]->plan == NULL)
+            snprintf(s->jobs[i]->why, sizeof s->jobs[i]->why, "%s", e->text);
         pthread_rwlock_unlock(&s->lock);
     }
     DEBUG_ASSERT(server_is_sound(s));

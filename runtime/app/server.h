@@ -69,8 +69,10 @@ size_t server_jobs(const struct server *s, struct hosted_job ***jobs);
 
 // Loads the i-th job's file again and lets it take the place of the one that runs, on the thread
 // that started the server. When it cannot, the old one goes on, the error says why, and the job's
-// note does.
-int server_reload(struct server *s, size_t i, struct err *e) LEAT_CHECKED;
+// note does. `from_now` allows for this once what server_config.from_now allows always.
+int server_reload(struct server *s, size_t i, bool from_now, struct err *e) LEAT_CHECKED;
+// Appends a job that is not loaded yet, for server_reload to start.
+void server_add(struct server *s, const char *file);
 
 // broker_follow and broker_lead, with the jobs: while the server follows they are ended and shown
 // as waiting, and queries are answered from their files. For the thread that started the server,

@@ -4,16 +4,21 @@ set(files
     console.css
     index.html
     leat.svg
+    pages/changes.js
     pages/help.js
+    pages/job.js
+    pages/jobs.js
     pages/overview.js
     parts/dialog.js
     parts/editor.js
     parts/format.js
+    parts/graph.js
     parts/html.js
     parts/json.js
     parts/page.js
     parts/plot.js
     parts/table.js
+    parts/trial.js
     parts/ui.js
     parts/value.js
     places.js

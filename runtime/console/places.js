@@ -3,6 +3,9 @@
 // The addresses below /console/, each with the module of pages/ that shows it.
 export const places = [
     ["", "overview"],
+    ["jobs", "jobs"],
+    ["jobs/:job", "job"],
+    ["jobs/:job/changes", "changes"],
     ["help", "help"],
 ];
 

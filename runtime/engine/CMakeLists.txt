@@ -4,6 +4,7 @@ leat_layer(engine
         compacted.c
         dead_letter.c
         decision.c
+        dry_run.c
         event_time.c
         input.c
         input_batches.c
@@ -16,6 +17,7 @@ leat_layer(engine
         job_step.c
         job_tally.c
         merge.c
+        meter.c
         outputs.c
         overrun.c
         parking.c

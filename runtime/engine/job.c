@@ -75,6 +75,7 @@ int job_open(struct job **out, const struct job_config *c, struct err *e)
     relay_init(&j->relay, c->store, c->publisher, &j->run.out);
     find_ticks(j);
     job_tally_init(j);
+    j->meters = heap_zalloc((size_t)c->plan->n_nodes * sizeof *j->meters);
     for (int i = 0; i < c->plan->n_tables; i++)
         if (c->plan->tables[i].aggregate >= 0 && c->plan->tables[i].constrained)
             j->constrained = true;
@@ -111,6 +112,7 @@ void job_close(struct job *j)
     buf_deinit(&j->born_key);
     job_tally_deinit(j);
     heap_free(j->ticks);
+    heap_free(j->meters);
     heap_free(j->offsets);
     pthread_mutex_destroy(&j->lock);
     heap_free(j);
@@ -382,6 +384,15 @@ void job_status(struct job *j, struct job_status *out)
     pthread_mutex_lock(&j->lock);
     *out = j->status;
     pthread_mutex_unlock(&j->lock);
+}
+
+int64_t job_meters(struct job *j, struct meter *out)
+{
+    pthread_mutex_lock(&j->lock);
+    int64_t busy_ns = j->busy_ns;
+    memcpy(out, j->meters, (size_t)j->plan->n_nodes * sizeof *out);
+    pthread_mutex_unlock(&j->lock);
+    return busy_ns;
 }
 
 struct input_drained *job_drained(const struct job *j, bool at_commit, int *n)

@@ -14,6 +14,7 @@
 #include "runtime/base/clock.h"
 #include "runtime/engine/decision.h"
 #include "runtime/engine/flight.h"
+#include "runtime/engine/meter.h"
 #include "runtime/engine/operator.h"
 #include "runtime/engine/publisher.h"
 #include "runtime/engine/source.h"
@@ -116,5 +117,8 @@ struct input_drained *job_drained(const struct job *j, bool at_commit, int *n);
 
 // Copies the status as the last turn left it. Any thread may call this.
 void job_status(struct job *j, struct job_status *out);
+// Copies the figures of each node since the job was opened, and returns the nanoseconds that all
+// its steps have taken. Any thread may call this.
+int64_t job_meters(struct job *j, struct meter *out);
 
 #endif

@@ -83,8 +83,10 @@ struct job {
 
     enum job_state state;
     struct err why;
-    pthread_mutex_t lock; // guards `status`
+    pthread_mutex_t lock; // guards the fields below
     struct job_status status;
+    struct meter *meters; // by node
+    int64_t busy_ns;      // the time of all committed steps
 };
 
 // --- job_step.c ---

@@ -288,6 +288,14 @@ static void committed(struct job *j, int64_t commit_ns)
     j->state = JOB_RUNNING;
 }
 
+static void publish_meters(struct job *j)
+{
+    pthread_mutex_lock(&j->lock);
+    meter_end_step(&j->run, j->meters);
+    j->busy_ns += clock_mono_ns(j->config.clock) - j->step_started;
+    pthread_mutex_unlock(&j->lock);
+}
+
 static int transaction(struct job *j, bool *worked, struct err *e)
 {
     int64_t write_started, commit_started;
@@ -318,6 +326,7 @@ static int transaction(struct job *j, bool *worked, struct err *e)
         return fail(j, STEP_COMMIT, rc, e);
     committed(j, clock_mono_ns(j->config.clock) - commit_started);
     j->write_ms = elapsed_ms(j, write_started);
+    publish_meters(j);
     *worked = true;
     return 0;
 }

@@ -72,6 +72,7 @@ static void make_routes(struct run *r, int node, enum plan_port port)
         for (int k = 0; k < i; k++)
             nth += n->outs[port][k].node == reader;
         to->routes[i] = (struct run_route){.op = r->ops[reader],
+                                           .process = r->ops[reader]->type->process,
                                            .fields = m->fields,
                                            .input = input_of(m, node, port, nth),
                                            .writes = m->writes_rows};
@@ -124,6 +125,7 @@ int run_open(struct run *r, const struct plan *p, const struct operator_type *co
     r->late_of = heap_zalloc(n * sizeof *r->late_of);
     outputs_init(&r->out, p);
     make_counters(r);
+    meter_open(r);
     for (int i = 0; i < p->n_nodes && rc == 0; i++)
         rc = open_operator(r, i, types, e);
     if (rc != 0)
@@ -151,6 +153,7 @@ void run_close(struct run *r)
         heap_free(r->numbers[i]);
     }
     outputs_deinit(&r->out);
+    meter_close(r);
     buf_deinit(&r->undo_bytes);
     buf_deinit(&r->taken);
     heap_free(r->followers);
@@ -246,7 +249,7 @@ static void look_again(struct event *copy, const struct event *ev, const struct 
     copy->view.format = ev->view.format;
 }
 
-static int deliver(struct run *r, const struct run_route *to, struct event *ev, struct err *e)
+static int deliver(struct run *r, struct run_route *to, struct event *ev, struct err *e)
 {
     struct event copy;
     int rc;
@@ -262,7 +265,8 @@ static int deliver(struct run *r, const struct run_route *to, struct event *ev, 
         look_again(&copy, ev, to->fields);
         ev = &copy;
     }
-    rc = to->op->type->process(to->op, ev, to->input, e);
+    to->records++;
+    rc = to->process(to->op, ev, to->input, e);
     if (rc != 0 && r->guilty == NULL)
         r->guilty = to->op->node;
     return rc;
@@ -275,6 +279,7 @@ static int deliver_all(struct run *r, int node, enum plan_port port, struct even
 
     if (port == OUT_SELF) {
         struct run_route self = {.op = r->ops[node],
+                                 .process = r->ops[node]->type->process,
                                  .fields = ev->view.plan,
                                  .input = INPUT_SELF,
                                  .writes = r->plan->nodes[node].writes_rows};
@@ -338,9 +343,15 @@ int run_enter(struct run *r, int node, enum plan_port port, struct event *ev, st
     r->out_start = m.out;
     if (r->store->tables != NULL)
         r->store->tables->time = ev->time;
+    if (--r->meters.records.untimed < 0)
+        meter_record_begin(r);
     rc = r->overrun.known ? overrun_meet(&r->overrun, node, port, ev, e) : 0;
     if (rc == 0)
         rc = attempt(r, node, port, ev, e);
+    if (r->meters.records.untimed < 0)
+        meter_record_end(r, node);
+    if (rc != 0 && r->guilty != NULL)
+        r->meters.step[r->guilty - r->plan->nodes].failed++;
     if (rc != 0)
         take_back(r, &m);
     if (rc == LEAT_EOVERRUN) { // no savepoint is left to go back to
@@ -425,7 +436,13 @@ void run_begin(struct run *r, int64_t now)
 int run_flush(struct run *r, struct err *e)
 {
     for (int i = 0; i < r->plan->n_nodes; i++) {
-        int rc = r->ops[i]->type->flush != NULL ? r->ops[i]->type->flush(r->ops[i], e) : 0;
+        struct operator *o = r->ops[i];
+
+        if (o->type->flush == NULL)
+            continue;
+        struct sampler *s = meter_work_begin(o, METER_FLUSH);
+        int rc = o->type->flush(o, e);
+        meter_work_end(o, s);
         if (rc != 0) {
             r->guilty = &r->plan->nodes[i];
             return rc;
@@ -475,6 +492,7 @@ void run_committed(struct run *r)
 void run_aborted(struct run *r)
 {
     outputs_aborted(&r->out);
+    meter_end_step(r, NULL);
     for (size_t i = 0; i < r->n_numbers; i++)
         r->numbers[i]->known = r->numbers[i]->dirty = false;
     for (int i = 0; i < r->plan->n_nodes; i++) {
@@ -630,6 +648,6 @@ void run_count(struct run *r, struct run_number *x)
 
 void run_skipped(struct run *r, struct operator *o)
 {
-    (void)o;
+    r->meters.step[o->node - r->plan->nodes].skipped++;
     run_count(r, r->skipped);
 }

@@ -5,6 +5,7 @@
 #ifndef LEAT_ENGINE_RUN_H
 #define LEAT_ENGINE_RUN_H
 
+#include "runtime/engine/meter.h"
 #include "runtime/engine/operator.h"
 #include "runtime/engine/outputs.h"
 #include "runtime/engine/overrun.h"
@@ -14,6 +15,8 @@ struct run_time;
 
 struct run_route {
     struct operator *op;
+    process_cb process;             // the operator's own, unless the route is diverted
+    int64_t records;                // how many have gone this way in the open step
     const struct fieldplan *fields; // what the reader's expressions were compiled against
     int input;
     bool writes; // the reader writes rows at once, so a savepoint must be open
@@ -84,6 +87,7 @@ struct run {
     struct run_time *time;    // the run's event time, which the job owns (run_time.h)
     struct operator **ops;    // the operators, by node
     struct run_routes *ports; // the readers of each port, by node * OUT_PORTS + port
+    struct meters meters;
     struct run_follower *followers;
     int n_followers;
     struct buf taken;        // the uint64_t hashes that run_taken has noted for this record

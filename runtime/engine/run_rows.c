@@ -84,8 +84,10 @@ int run_rows(struct run *r, int source, struct event *row, struct err *e)
             continue;
         if (!r->sp)
             rc = run_savepoint(r, e);
+        struct sampler *s = meter_work_begin(o, METER_ROW);
         if (rc == 0)
             rc = o->type->row(o, row, e);
+        meter_work_end(o, s);
         if (rc != 0 && r->guilty == NULL)
             r->guilty = o->node;
     }

@@ -218,6 +218,11 @@ bool run_time_is_held(const struct run_time *rt)
     return rt->held;
 }
 
+bool run_time_was_held(const struct run_time *rt)
+{
+    return rt->was_held;
+}
+
 void run_time_committed(struct run_time *rt)
 {
     rt->was_paused = rt->paused;

@@ -41,6 +41,8 @@ int run_time_tick(struct run_time *rt, int node, struct err *e) LEAT_CHECKED;
 int run_time_catch_up(struct run_time *rt, struct err *e) LEAT_CHECKED;
 // Whether more is due than this step can take. The step must then end before the next record.
 bool run_time_is_held(const struct run_time *rt);
+// Whether the last committed step ended that way.
+bool run_time_was_held(const struct run_time *rt);
 // Adds to the step's numbers what run_time_restore cannot derive from the sources.
 int run_time_keep(struct run_time *rt, struct err *e) LEAT_CHECKED;
 void run_time_committed(struct run_time *rt);

@@ -36,6 +36,15 @@ struct table_moment {
     int64_t at;
 };
 
+// Listens to what a dry run does to the tables. Its functions must not use them.
+struct table_tap {
+    // A row is written, perhaps as it was. `due` is the watermark after which its ttl removes it,
+    // or INT64_MAX. Computed columns are left out, and values are as a query shows them.
+    void (*row)(struct table_tap *tap, const struct table_change *c, int64_t due);
+    // A row was to be read or deleted, and there is none with that key.
+    void (*no_row)(struct table_tap *tap, int table, const struct value *key, int n_key);
+};
+
 struct tables_ops {
     // `columns` are the cells' columns; `key_columns` those of the key (n_key 0: the primary key,
     // in its order; insert and put take the key from the cells). The action lives as long as the
@@ -77,6 +86,8 @@ struct tables_ops {
     int (*expire)(struct tables *t, int64_t at, int max, int *n, struct err *e);
     // Whether rows of the table may go by time: by its own ttl, or with those of another table.
     bool (*expires)(const struct tables *t, int table);
+    // Sets tables.tap. With NULL it cannot fail, and must be called after a failure too.
+    int (*tap)(struct tables *t, struct table_tap *tap, struct err *e);
 };
 
 struct table_shape {
@@ -95,7 +106,8 @@ struct tables {
     // the smallest watermark of the sources.
     int64_t time, watermark;
     int64_t *expired; // `expire` adds the rows that it deletes, by table; may be NULL; not owned
-    void *attachment; // the prepared actions of the job's script; NULL at first; not owned
+    struct table_tap *tap; // NULL unless a dry run listens
+    void *attachment;      // the prepared actions of the job's script; NULL at first; not owned
 };
 
 #endif

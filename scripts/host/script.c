@@ -138,6 +138,12 @@ void script_free(void *script)
     heap_free(s);
 }
 
+struct bytes script_source(const struct plan *p)
+{
+    ASSERT(p->owner_free == script_free);
+    return ((const struct script *)p->owner)->source;
+}
+
 int script_load(struct plan **out, const struct script_options *o, struct err *e)
 {
     struct script *s;

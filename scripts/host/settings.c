@@ -8,6 +8,7 @@
 #include "scripts/settings.h"
 
 #include <glob.h>
+#include <unistd.h>
 #include <stdio.h>
 
 #include "runtime/base/datetime.h"
@@ -135,6 +136,15 @@ static int read_metrics_topics(struct loading *x, void *into, const struct value
     return x->out->all_metrics ? 0 : refuse(x, "must be \"all\"");
 }
 
+// A folder that is there but has no job yet is no slip: files may be added while the server runs.
+static bool is_of_empty_folder(struct loading *x, const char *pattern)
+{
+    const char *name = strrchr(pattern, '/');
+
+    return name != NULL && strcmp(name, "/*.lua") == 0 &&
+           access(arena_printf(&x->out->arena, "%.*s/", (int)(name - pattern), pattern), R_OK) == 0;
+}
+
 static int add_jobs(struct loading *x, const char *pattern)
 {
     struct settings *s = x->out;
@@ -142,6 +152,9 @@ static int add_jobs(struct loading *x, const char *pattern)
     glob_t found;
     int rc = glob(pattern, 0, NULL, &found); // sorted
 
+    s->patterns[s->n_patterns++] = arena_strdup(&s->arena, pattern);
+    if (rc == GLOB_NOMATCH && is_of_empty_folder(x, pattern))
+        return 0;
     if (rc == GLOB_NOMATCH && check_path(x, pattern) != 0)
         return LEAT_ELOAD;
     if (rc == GLOB_NOMATCH)
@@ -168,6 +181,8 @@ static int read_jobs(struct loading *x, void *into, const struct value *v)
         return 0;
     if (v->type != VALUE_ARRAY)
         return refuse(x, "must be a list of files, as in { \"jobs/*.lua\" }");
+    x->out->patterns = arena_alloc(&x->out->arena, (v->array->n + 1) * sizeof *x->out->patterns);
+    x->out->n_patterns = 0;
     for (size_t i = 0; i < v->array->n && rc == 0; i++) {
         const char *pattern = text_of(x, &v->array->items[i]);
         rc = pattern != NULL ? add_jobs(x, path_of(x, pattern))

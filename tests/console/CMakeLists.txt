@@ -2,6 +2,7 @@
 foreach(area
         assets
         shell
+        jobs
     )
     leat_outside_test(console_${area} ${CMAKE_CURRENT_SOURCE_DIR}/${area}.py)
 endforeach()

@@ -19,6 +19,7 @@ foreach(area
         golden
         http_api
         init
+        job_routes
         language
         lifecycle
         live_crowd

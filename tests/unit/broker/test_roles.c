@@ -238,7 +238,7 @@ static void jobs_rest_while_the_server_follows(void **state)
 
     assert_int_equal(server_follow(s, 2, &e), 0);
     server_look(s);
-    assert_int_equal(server_reload(s, 0, &e), LEAT_ESTOPPED);
+    assert_int_equal(server_reload(s, 0, false, &e), LEAT_ESTOPPED);
     hosted_job_read(jobs[0], &status);
     assert_int_equal(status.state, JOB_WAITING);
     assert_null(jobs[0]->store);

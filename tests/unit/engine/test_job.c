@@ -35,6 +35,39 @@ static int decide(struct rig *r, int64_t id, enum decision_kind kind)
     return job_decide(driver_job(r->d), &d, 1, driver_now(r->d), &r->err);
 }
 
+// The records of a step that was taken back are not counted.
+static void test_meters_count_committed_steps(void **state)
+{
+    struct rig *r = *state;
+    struct meter m[3];
+
+    rig_start(r, 1);
+    rig_send(r, "in", 0, "a", "{\"n\":1}");
+    rig_send(r, "in", 0, "b", "{\"do\":\"lua\"}");
+    rig_run(r);
+    rig_send(r, "in", 0, "c", "{\"do\":\"enospc\"}");
+    (void)rig_try(r);
+    (void)job_meters(driver_job(r->d), m);
+    assert_int_equal(m[0].records, 2);
+    assert_int_equal(m[1].failed, 1);
+    assert_int_equal(m[1].passed, 1);
+    assert_int_equal(m[2].records, 1);
+}
+
+// Cheap calls are timed seldom, and long ones always.
+static void test_sampler_gap(void **state)
+{
+    int64_t gap = 0;
+
+    (void)state;
+    assert_int_equal(sampler_gap(0, 0), 1);
+    for (int i = 0; i < 60; i++)
+        gap = sampler_gap(gap, 200);
+    assert_int_equal(gap, 1020);
+    assert_int_equal(sampler_gap(gap, 9999), 100);
+    assert_int_equal(sampler_gap(gap, 5000000), 0);
+}
+
 // A plan of native operators turns records into records.
 static void test_where_select_to(void **state)
 {
@@ -680,6 +713,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_where_select_to),
+        cmocka_unit_test(test_sampler_gap),
+        cmocka_unit_test_setup_teardown(test_meters_count_committed_steps, given_user, after),
         cmocka_unit_test_setup_teardown(test_all_or_nothing, given_user, after),
         cmocka_unit_test_setup_teardown(test_sequence, given_user, after),
         cmocka_unit_test_setup_teardown(test_retry, given_user, after),

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Operators as boxes on a grid, from the top down. A box is one row below its lowest input, in the
+// first free column from that of its first input. A line that skips rows takes cells of its own.
+import { h } from "./html.js";
+
+const WIDTH = 232, HEIGHT = 66, ACROSS = 252, DOWN = 96;
+
+// Each node comes after its inputs. A cell is [row, column].
+export function layout(nodes) {
+    const taken = new Set(), boxes = [], lines = [];
+    function take(row, column) {
+        while (taken.has(`${row} ${column}`)) column++;
+        taken.add(`${row} ${column}`);
+        return [row, column];
+    }
+    for (const { inputs } of nodes) {
+        const row = Math.max(0, ...inputs.map(([from]) => boxes[from][0] + 1));
+        const ways = inputs.map(([from]) => {
+            const cells = [boxes[from]];
+            for (let r = cells[0][0] + 1; r < row; r++) cells.push(take(r, cells.at(-1)[1]));
+            return cells;
+        });
+        boxes.push(take(row, ways[0]?.at(-1)[1] ?? Math.max(0, ...boxes.map((b) => b[1] + 1))));
+        lines.push(...ways.map((cells, i) => ({ cells: [...cells, boxes.at(-1)],
+            port: inputs[i][1], part: (i + 1) / (ways.length + 1) })));
+    }
+    return { boxes, lines };
+}
+
+function line({ cells, port, part }) {
+    const x = (i) => cells[i][1] * ACROSS + WIDTH * (cells[i + 1] ? 0.5 : part);
+    const d = cells.map(([row], i) => {
+        const y = row * DOWN;
+        return (i ? `C${x(i - 1)} ${y - 8} ${x(i)} ${y - 26} ${x(i)} ${y - 1}` : "") +
+            (cells[i + 1] ? `${i ? "L" : "M"}${x(i)} ${y + HEIGHT + 1}` : "");
+    }).join("");
+    return [h("path", { d }), port !== "main" &&
+        h("text.dim", { x: x(cells.length - 1) + 8, y: cells.at(-1)[0] * DOWN - 5 }, port)];
+}
+
+const cut = (text, n) => (text[n] ? text.slice(0, n - 1) + "…" : text);
+
+// `describe(i)` gives the three `texts` of a box, and its `tone`.
+export function graph(nodes, describe, open, current) {
+    const { boxes, lines } = layout(nodes);
+    const most = (k) => Math.max(...[...boxes, ...lines.flatMap((l) => l.cells)].map((c) => c[k]));
+    return h("div.graph", h("svg", {
+        width: most(1) * ACROSS + WIDTH, height: most(0) * DOWN + HEIGHT,
+    }, lines.map(line), boxes.map(([row, column], i) => {
+        const { texts, tone } = describe(i);
+        return h("g.opens", {
+            class: tone, role: "button", tabindex: 0, "aria-current": i === current,
+            transform: `translate(${column * ACROSS} ${row * DOWN})`,
+            onclick: () => open(i),
+            onkeyup: ({ key }) => key === " " && open(i),
+            onkeydown: ({ key }) => key === "Enter" && open(i),
+        }, h("rect", { width: WIDTH, height: HEIGHT, rx: 8 }), texts.map((text, k) =>
+            h(["text.mono", "text.dim", "text"][k], { x: 10, y: 20 + k * 18 },
+                cut(text, k ? 34 : 28))));
+    })));
+}

@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Instructions per record that the jobs of tests/bench/jobs take, in two release builds.
+
+    /usr/bin/python3 tests/bench/instructions.py OLD NEW [--records N] [--within PERCENT]
+
+Valgrind counts what runs inside job_turn, so the figures hold on a busy machine, and show changes
+that are too small for a stopwatch. It fails if NEW takes more than OLD by the given percentage.
+"""
+
+import argparse
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+
+from tests.support.server import ROOT, Server
+
+# Steps end by their number of records, and not by valgrind's pace.
+SETTINGS = 'version = 1, commit = { records = 10000, every = "1m" }'
+
+
+def instructions(binary: str, job: Path, data: str) -> int:
+    with tempfile.TemporaryDirectory() as folder:
+        shutil.copytree(data, f"{folder}/data")
+        Path(folder, "job.lua").write_text(job.read_text().replace("version = 1", SETTINGS))
+        subprocess.run(["valgrind", "-q", "--tool=callgrind", "--toggle-collect=job_turn",
+                        "--callgrind-out-file=counts", os.path.abspath(binary), "run", "job.lua",
+                        "--until", "end", "--data", "data", "--kafka-listen", "127.0.0.1:0",
+                        "--http-listen", "127.0.0.1:0"],
+                       cwd=folder, check=True, stdout=subprocess.DEVNULL)
+        return int(Path(folder, "counts").read_text().rpartition("totals:")[2])
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("old")
+    parser.add_argument("new")
+    parser.add_argument("--records", type=int, default=50_000)
+    parser.add_argument("--within", type=float, default=1)
+    args = parser.parse_args()
+    os.environ["LEAT"] = args.old
+    worst = 0.0
+    with Server("--topic", "bench.readings=1") as server:
+        server.produce("bench.readings", *(
+            {"device": f"d{i % 100}", "status": "ok" if i % 20 else "fault", "temp": i % 400 / 10}
+            for i in range(args.records)), key="device")
+        server.terminate()
+        for job in sorted(ROOT.glob("tests/bench/jobs/*.lua")):
+            old, new = (instructions(b, job, server.data) / args.records
+                        for b in (args.old, args.new))
+            more = 100 * (new / old - 1)
+            worst = max(worst, more)
+            print(f"{job.stem:8} {old:9.1f} {new:9.1f} {more:+6.2f} %", flush=True)
+    return int(worst > args.within)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
