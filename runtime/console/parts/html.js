@@ -4,6 +4,7 @@
 // that focus and typed text survive it. A string is always a text node. A child is known by its
 // `key`, or else by its place among its siblings, where null and false keep their places.
 const SVG = "http://www.w3.org/2000/svg";
+const KEY = Symbol(); // the field "key" of a form would hide a property of that name
 
 class Description {}
 
@@ -66,12 +67,12 @@ function create(parent, { tag, attributes }) {
 }
 
 export function patch(parent, children) {
-    const old = new Map([...parent.childNodes].map((node) => [node.key, node]));
+    const old = new Map([...parent.childNodes].map((node) => [node[KEY], node]));
     const nodes = new Set(flatten(children, "").map(([key, child]) => {
         if (child instanceof Node) return child;
         const isElement = child instanceof Description;
         const node = old.get(key) ?? (isElement ? create(parent, child) : new Text());
-        old.delete((node.key = key));
+        old.delete((node[KEY] = key));
         if (isElement && node.described !== child) update(node, child);
         if (!isElement && node.data !== String(child)) node.data = child;
         return node;
