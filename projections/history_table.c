@@ -141,8 +141,12 @@ static void describe(struct jobtable *h, const struct jobtable *t, struct arena 
     }
     h->n_pk = t->n_pk + 1;
     h->pk_names = arena_zalloc(a, (size_t)h->n_pk * sizeof *h->pk_names);
-    for (int i = 0; i < t->n_pk; i++)
+    h->pk = arena_zalloc(a, (size_t)h->n_pk * sizeof *h->pk);
+    for (int i = 0; i < t->n_pk; i++) {
+        h->pk[i] = t->pk[i];
         h->pk_names[i] = t->pk_names[i];
+    }
+    h->pk[t->n_pk] = t->n_columns;
     h->pk_names[t->n_pk] = own_columns[0];
     for (int i = 0; i < 2; i++)
         h->columns[t->n_columns + i] = (struct column){

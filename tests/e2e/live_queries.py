@@ -14,7 +14,7 @@ from tests.support.subscriber import Subscriber
 
 JOB = """
 job "game" { version = 1, errors = { retry = {} } }
-local teams = table "teams" [[ id text primary key ]]
+local teams = table "teams" [[ id text primary key ]] { history = "1d" }
 local players = table "players" [[
   id text primary key, score integer, team text references teams, doc json ]]
 local offers = table "offers" [[ id text primary key, at time ]] { ttl = "1s after at" }
@@ -86,6 +86,7 @@ class Live(unittest.TestCase):
     def test_every_kind_of_statement_ends_with_its_plain_answer(self) -> None:
         keys = {"select * from players order by score, id limit 5 offset 1": ["id"],
                 "select id as name from players order by score desc, id": ["name"],
+                "select * from teams__history": ["id", "valid_from"],
                 "select score from players order by id": [],
                 "select score, count(*) from players group by score": [],
                 "select id, rank() over (order by score) as id from players": ["id_1"],
