@@ -6,6 +6,7 @@
 
 #include "runtime/app/monitor/status.h"
 #include "runtime/app/signals.h"
+#include "runtime/app/settings_merge.h"
 #include "runtime/app/terminal.h"
 #include "runtime/base/heap.h"
 
@@ -22,10 +23,8 @@ static void on_trace(struct trace_sink *sink, const char *text)
 
 void live_init(struct live *l, struct server *s, bool json)
 {
-    struct hosted_job **jobs;
-
     *l = (struct live){.server = s, .json = json, .terminal = !json && isatty(STDOUT_FILENO) != 0};
-    l->jobs = heap_zalloc((server_jobs(s, &jobs) + 1) * sizeof *l->jobs);
+    l->jobs = heap_zalloc(SERVE_JOBS_MAX * sizeof *l->jobs);
     l->sink.line = on_trace;
     pthread_mutex_init(&l->lock, NULL);
     if (l->terminal && isatty(STDERR_FILENO))
