@@ -9,9 +9,17 @@
 //
 // So a query at /v1/orders or /console answers there, whichever routes later releases add, and one
 // at /:kind/:id does not hide /v1/status.
+//
+// Handing a request to a worker and back costs more than a lookup by key. So a named query earns
+// credit with each quick run, and while it has enough the polling thread runs it itself. A run
+// there is given up after HURRY_MS and repeated by a worker. A slow run loses credit, so queries
+// that read from the disk stay with the workers; only the read that shows this holds up the port.
 #include "runtime/http/internal.h"
 #include "runtime/http/query_route.h"
 #include "runtime/http/rows.h"
+
+// Builds for tests are much slower, and their queries are asked only a few times.
+enum { QUICK_US = LEAT_TESTING ? 1000 : 100, CREDIT_NEEDED = LEAT_TESTING ? 2 : 32, HURRY_MS = 1 };
 
 static void refuse_verb(struct http_call *c)
 {
@@ -36,6 +44,7 @@ void dispatch_find(struct http_call *c)
     bool read = call_is_read(c);
     struct route_match m;
 
+    c->format = http_format_accepted(http_header(c, "Accept"));
     while (*r != NULL && (!route_matches((*r)->path, c->path, &m) ||
                           strcmp((*r)->verb, read ? "GET" : c->verb) != 0))
         r++;
@@ -65,6 +74,32 @@ static void refuse_path(struct http_call *c)
                         "nothing is at %s; /status lists the jobs and their queries", c->path);
 }
 
+// Threads may overwrite each other's credit, which is only an estimate.
+static void answer_timed(struct http_call *c, const struct http_path *p,
+                         const struct query_request *q)
+{
+    struct clock *clock = c->server->config.clock;
+    int64_t began = clock_mono_ns(clock), us;
+    int credit;
+
+    query_route_answer(c, p->job, q);
+    us = (clock_mono_ns(clock) - began) / 1000;
+    credit = *figures_credit(p->figures);
+    if (us / 1000 >= HURRY_MS)
+        credit = 0;
+    else if (us > QUICK_US)
+        credit /= 2;
+    else if (credit < 2 * CREDIT_NEEDED)
+        credit++;
+    *figures_credit(p->figures) = credit;
+}
+
+static struct query_request query_of(const struct http_call *c, const struct http_path *p)
+{
+    return (struct query_request){
+        .named = p->query, .names = c->names, .texts = c->texts, .n_params = c->n_args};
+}
+
 static void run_query(struct request *r)
 {
     struct http_call *c = &r->call;
@@ -77,14 +112,34 @@ static void run_query(struct request *r)
     }
     r->figures = p.figures;
     if (call_prepare(c, &m) && query_route_reached(c, p.job)) {
-        struct query_request q = {
-            .named = p.query, .names = c->names, .texts = c->texts, .n_params = c->n_args};
+        struct query_request q = query_of(c, &p);
         if (c->format == HTTP_EVENTS && c->server->config.live != NULL)
             c->server->config.live(c, p.job, &q);
         else
-            query_route_answer(c, p.job, &q);
+            answer_timed(c, &p, &q);
     }
     http_job_release(p.job);
+}
+
+bool dispatch_quickly(struct request *r)
+{
+    struct http_call *c = &r->call;
+    bool answered = false;
+    struct route_match m;
+    struct http_path p;
+
+    if (c->route != NULL || c->format == HTTP_EVENTS || !paths_find(c, &p, &m))
+        return false;
+    if (*figures_credit(p.figures) >= CREDIT_NEEDED && call_prepare(c, &m) &&
+        c->min_position.n == 0 && query_route_reached(c, p.job)) {
+        struct query_request q = query_of(c, &p);
+        q.deadline_ms = HURRY_MS;
+        r->figures = p.figures;
+        answer_timed(c, &p, &q);
+        answered = c->answer.status != MHD_HTTP_REQUEST_TIMEOUT;
+    }
+    http_job_release(p.job);
+    return answered;
 }
 
 void dispatch_run(struct request *r)
@@ -92,7 +147,6 @@ void dispatch_run(struct request *r)
     struct http_call *c = &r->call;
     struct route_match m;
 
-    c->format = http_format_accepted(http_header(c, "Accept"));
     if (c->route == NULL) {
         run_query(r);
         return;

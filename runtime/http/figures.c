@@ -13,6 +13,7 @@ struct tally {
     const struct http_route *route;
     char *job, *query;
     struct http_figures figures;
+    atomic_int credit;
 };
 
 static struct http_figures *tally_of(struct http_server *s, const struct http_route *route,
@@ -49,6 +50,11 @@ struct http_figures *figures_of_query(struct http_server *s, const char *job, co
     f = tally_of(s, NULL, job, query);
     pthread_mutex_unlock(&s->figures_lock);
     return f;
+}
+
+atomic_int *figures_credit(struct http_figures *of_query)
+{
+    return &container_of(of_query, struct tally, figures)->credit;
 }
 
 void figures_count(struct request *r)

@@ -107,10 +107,13 @@ bool socket_is_closed(int fd);
 // dispatch.c
 // Finds the route from verb and path, or answers with a problem.
 void dispatch_find(struct http_call *c);
+// Tries to answer on the polling thread. False: a worker must begin anew.
+bool dispatch_quickly(struct request *r);
 void dispatch_run(struct request *r);
 
 // figures.c
 struct http_figures *figures_of_query(struct http_server *s, const char *job, const char *query);
+atomic_int *figures_credit(struct http_figures *of_query); // see dispatch.c
 void figures_count(struct request *r);
 void figures_deinit(struct http_server *s);
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// libmicrohttpd reads and writes all connections on one polling thread, which never waits for a job
-// or a disk. When a request is complete, its connection is suspended and a worker takes it.
+// libmicrohttpd reads and writes all connections on one polling thread. When a request is complete,
+// its connection is suspended and a worker takes it, unless it is a quick query (dispatch.c).
 //
 //   NEW ──headers──► READING ──body──► SUSPENDED ──handler has answered──► ANSWERED
 //                       │               │     ▲                               ▲
 //                       │               └─────┘ waits for a commit (waits.c)  │
-//                       └──────────refused; the body is discarded─────────────┘
+//                       └──────────refused, or answered at once───────────────┘
 //
 // The library does not touch a suspended connection, so the worker has the request to itself until
 // it resumes it. Workers are started when work finds none idle.
@@ -31,6 +31,15 @@ enum {
     FAREWELL_MS = 1000,                    // how long a stopping server writes its last answers
 };
 
+static void call_begin(struct http_call *c)
+{
+    http_answer_deinit(&c->answer);
+    c->answer = (struct http_answer){.status = 200, .type = "application/json"};
+    if (c->route != NULL && c->route->type != NULL)
+        c->answer.type = c->route->type;
+    arena_init(&c->arena);
+}
+
 // --- on a worker ---
 
 static void request_run(struct crew_task *t)
@@ -43,11 +52,7 @@ static void request_run(struct crew_task *t)
     heap_free(r->awaited);
     r->awaited = NULL;
     r->moves = s->moves;
-    http_answer_deinit(&c->answer);
-    c->answer = (struct http_answer){.status = 200, .type = "application/json"};
-    if (c->route != NULL && c->route->type != NULL)
-        c->answer.type = c->route->type;
-    arena_init(&c->arena);
+    call_begin(c);
     if (s->stopping)
         http_answer_problem(&c->answer, 503, NULL, "the server is stopping: ask again");
     else
@@ -130,6 +135,16 @@ static void request_body(struct request *r, const char *body, size_t n)
         buf_append(&r->body, body, n);
 }
 
+static bool request_answer_quickly(struct request *r)
+{
+    bool answered;
+
+    call_begin(&r->call);
+    answered = dispatch_quickly(r);
+    arena_deinit(&r->call.arena);
+    return answered;
+}
+
 // Hands the request to a worker. False: it has been answered instead.
 static bool request_suspend(struct request *r)
 {
@@ -167,7 +182,7 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *c, const cha
         return MHD_YES;
     }
     if (r->state == REQUEST_READING) {
-        if (!r->call.answer.problem && request_suspend(r))
+        if (!r->call.answer.problem && !request_answer_quickly(r) && request_suspend(r))
             return MHD_YES;
         reply_make(r);
     }

@@ -33,7 +33,8 @@ enum { HUNG_MS = 120 * 1000, PIECE = 64 * 1024 }; // only a test that fails wait
 struct fake_job {
     struct http_job http;
     struct query_reader reader;
-    atomic_bool reached, destroyed;
+    atomic_bool reached, destroyed, slow;
+    atomic_int hurried; // runs with a deadline of their own
 };
 
 struct fixture {
@@ -65,9 +66,12 @@ static int reached(struct query_reader *r, struct bytes position, struct err *e)
 static int no_rows(struct query_reader *r, const struct query_request *q, struct arena *a,
                    struct query_answer *out, struct err *e)
 {
-    (void)r, (void)q, (void)a, (void)e;
+    struct fake_job *j = container_of(r, struct fake_job, reader);
+
+    (void)a;
     *out = (struct query_answer){0};
-    return 0;
+    j->hurried += q->deadline_ms != 0;
+    return j->slow && q->deadline_ms != 0 ? err_set(e, LEAT_ETIMEDOUT, "too slow") : 0;
 }
 
 static struct query_reader *borrow(struct http_job *j, struct err *e)
@@ -322,6 +326,21 @@ static void busy_workers_hold_up_neither_queries_nor_a_reload(void **state)
     AWAIT(fx->jobs[0].destroyed);
 }
 
+static void a_quick_query_that_turns_slow_goes_back_to_the_workers(void **state)
+{
+    struct fixture *fx = *state;
+
+    for (int i = 0; fx->jobs[0].hurried == 0; i++) {
+        assert_true(i < 100);
+        expect_last(fx, when_asked(fx, "GET /q/j/one", "*/*"), "Leat-Job: j@1");
+    }
+    fx->jobs[0].slow = true;
+    fx->ms_per_reading = 1;
+    for (int i = 0; i < 3; i++)
+        expect_last(fx, when_asked(fx, "GET /q/j/one", "*/*"), "200 OK");
+    assert_int_equal(fx->jobs[0].hurried, 2);
+}
+
 // --- waits ---
 
 static void waits_take_no_worker_and_are_limited(void **state)
@@ -501,6 +520,7 @@ int main(void)
         TEST(a_handler_sees_only_checked_fields),
         TEST(lists_come_in_the_format_that_is_asked_for),
         TEST(busy_workers_hold_up_neither_queries_nor_a_reload),
+        TEST(a_quick_query_that_turns_slow_goes_back_to_the_workers),
         TEST(waits_take_no_worker_and_are_limited),
         TEST(a_wait_ends_at_its_deadline_but_not_at_a_reload),
         TEST(a_quiet_stream_gets_comments_until_its_client_goes),
