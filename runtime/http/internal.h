@@ -127,6 +127,7 @@ struct http_job **paths_hold_jobs(struct http_call *c);
 
 // reply.c. Makes r->response, which stays NULL without memory.
 void reply_make(struct request *r);
+bool reply_wants_problem(const struct http_call *c); // whether Accept names that type
 
 // stream.c
 struct MHD_Response *stream_response(struct http_stream *s);

@@ -328,7 +328,7 @@ static void openapi(struct http_call *c)
              "'Page':{'type':'object','required':['items'],'properties':{"
              "'items':{'type':'array','items':{'$ref':'#/components/schemas/Answer'}},"
              "'next':{'type':['string','null']}}},"
-             "'Problem':{'type':'object','required':['type','title','status','code','detail'],"
+             "'Problem':{'type':'object','required':['error'],"
              "'properties':{'type':{'type':'string'},'title':{'type':'string'},"
              "'status':{'type':'integer'},'code':{'type':'string'},'detail':{'type':'string'},"
              "'error':{'type':'string'},'job':{'type':'string'},'file':{'type':'string'},"

@@ -112,6 +112,20 @@ static int write_rows(struct http_call *c, struct query_answer *rows, bool one, 
     return rc;
 }
 
+// This is an everyday answer, which programs may compare as a whole. So it has only the member
+// `error`, unless the client asks for a problem.
+static void answer_no_row(struct http_call *c, const struct plan_query *q)
+{
+    const char *text = arena_printf(&c->arena, "%s: no row", q->name);
+
+    http_answer_problem(&c->answer, 404, "no-row", "%s", text);
+    if (reply_wants_problem(c))
+        return;
+    buf_clear(&c->answer.body);
+    json_put_open(&c->answer.body, NULL, '{');
+    json_put_text(&c->answer.body, "error", text);
+}
+
 void query_route_answer(struct http_call *c, struct http_job *j, const struct query_request *q)
 {
     struct query_reader *r = borrow(c, j);
@@ -127,7 +141,7 @@ void query_route_answer(struct http_call *c, struct http_job *j, const struct qu
         query_route_headers(c, &rows);
         c->answer.tagged = true;
         if (one && rows.n_rows == 0)
-            http_answer_problem(&c->answer, 404, "no-row", "%s: no row", q->named->name);
+            answer_no_row(c, q->named);
         else
             rc = write_rows(c, &rows, one, &e);
     }

@@ -28,17 +28,23 @@ static bool has_it(struct MHD_Connection *c, const char *tag)
     return list != NULL && (strcmp(list, "*") == 0 || strstr(list, tag) != NULL);
 }
 
+static const char problem[] = "application/problem+json";
+
+bool reply_wants_problem(const struct http_call *c)
+{
+    const char *accept = http_header(c, "Accept");
+
+    return accept != NULL && strstr(accept, problem) != NULL;
+}
+
 // Named queries and the routes that are older than /v1 keep the type that their clients expect.
 static const char *problem_type(const struct request *r)
 {
-    static const char problem[] = "application/problem+json";
     const struct http_call *c = &r->call;
-    const char *accept = http_header(c, "Accept");
     bool versioned = c->route != NULL ? !c->route->unversioned
                                       : r->figures == NULL && strncmp(c->path, "/v1/", 4) == 0;
 
-    return versioned || (accept != NULL && strstr(accept, problem) != NULL) ? problem
-                                                                            : "application/json";
+    return versioned || reply_wants_problem(c) ? problem : "application/json";
 }
 
 static void add_headers(struct MHD_Response *to, const struct request *r)

@@ -176,7 +176,10 @@ class Http(Shop):
 
     def test_one_row_or_404(self):
         self.assertEqual(self.server.get("/q/shop/one?id=a").json, {"id": "a", "n": 6})
-        self.error(404, "one: no row", "/q/shop/one?id=zz")
+        none = self.server.get("/q/shop/one?id=zz")
+        self.assertEqual((none.status, none.body), (404, '{"error":"one: no row"}\n'))
+        none = self.server.get("/q/shop/one?id=zz", {"Accept": "application/problem+json"})
+        self.assertEqual(none.json["code"], "no-row")
         self.assertTrue(self.server.get("/q/shop/one?id=zz").headers["ETag"])
 
     def test_unknown_parameter(self):
