@@ -145,6 +145,10 @@ void meter_end_step(struct run *r, struct meter *totals)
         r->meters.step[i] = (struct meter){.ns = owed_ns};
         if (totals == NULL)
             continue;
+        // An aggregate that keeps its state in a table writes the rows of that `into` itself.
+        int fused = n->kind == NODE_INTO ? r->plan->tables[n->into.table].aggregate : -1;
+        if (fused >= 0)
+            step.records = totals[fused].records - totals[i].records;
         totals[i].records +=
             n->n_inputs == 0 || n->kind == NODE_CHANGES ? step.passed : step.records;
         totals[i].passed += step.passed;

@@ -63,7 +63,10 @@ bool route_matches(const char *pattern, const char *path, struct route_match *m)
         bool rest = want.n > 0 && want.p[0] == '*';
         if (rest) {
             got = bytes_str((const char *)got.p);
-            path += strlen(path);
+            if (got.n < strlen(pattern))
+                return false;
+            got.n -= strlen(pattern); // no parameter follows, so the pattern's end has this length
+            path = (const char *)got.p + got.n;
         }
         if (rest || (want.n > 0 && want.p[0] == ':')) {
             if ((got.n == 0 && !rest) || m->n == ROUTE_PARAMS_MAX)

@@ -159,7 +159,7 @@ static void reload_job(struct http_call *c)
 
 const struct http_route route_job_changes = {
     .verb = "GET",
-    .path = "/v1/jobs/:job/changes",
+    .path = "/v1/jobs/*job/changes",
     .name = "get_job_changes",
     .scope = SCOPE_READ,
     .summary = "What the saved file would change, as `leat plan --json` says, or its mistake; and "
@@ -169,7 +169,7 @@ const struct http_route route_job_changes = {
 
 const struct http_route route_job_reload = {
     .verb = "POST",
-    .path = "/v1/jobs/:job/reload",
+    .path = "/v1/jobs/*job/reload",
     .name = "reload_job",
     .scope = SCOPE_ADMIN,
     .summary = "Takes up the job's saved file. If that cannot be done, the answer is 409 with the "

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The routes that describe jobs. None waits for a job's thread: they read its plan, the figures
-// that it has published, and its file.
+// that it has published, and its file. A job that did not load is named by the path of its file,
+// so the routes that serve such a job take a name with slashes.
 #include "projections/report.h"
 #include "runtime/app/api/api.h"
 #include "runtime/plan/setting_text.h"
@@ -185,7 +186,7 @@ const struct http_route route_jobs = {
 
 const struct http_route route_job = {
     .verb = "GET",
-    .path = "/v1/jobs/:job",
+    .path = "/v1/jobs/*job",
     .name = "get_job",
     .scope = SCOPE_READ,
     .summary =

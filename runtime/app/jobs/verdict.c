@@ -179,7 +179,7 @@ static struct finding find_now(const struct evidence *ev)
 
     if (ev->untried.code != 0)
         return found(ev, "untried", -1, "It cannot be tried: %s.", ev->untried.text);
-    if (ev->run.held_by != 0 && !was_read(ev)) {
+    if (ev->run.held_by != 0 && (!was_read(ev) || ev->run.held_by == ev->trace.head_id)) {
         f = found(ev, "behind-parked", -1,
                   "It would wait behind parked record %lld, which has the same key.",
                   (long long)ev->run.held_by);

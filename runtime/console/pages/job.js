@@ -29,7 +29,7 @@ function details(page, node, o, tried) {
     const { job } = page.params, base = at`/v1/jobs/${job}`;
     return panel(visible(o.what), () => page.set({ open: null }),
         loaded(page.get(base + "/source"), ({ text }) => source(text, { line: node.line })),
-        facts([o.window && ["Window", o.window], o.details && ["Settings", o.details],
+        facts([o.window && ["Per", o.window], o.details && ["Settings", o.details],
             ["Since the start", `${count(o.records)} in, ${count(o.passed)} out`],
             o.ns > 0 && o.records > 0 && ["Per record", `${rate(o.ns / o.records / 1000)} µs`],
             o.parked > 0 && ["Parked", link(at`parked?job=${job}`, count(o.parked))],
@@ -63,25 +63,26 @@ export default function (page) {
         const share = (ns) => Math.round(100 * ns / Math.max(busy_ns, sum, 1)) + " %";
         const sources = nodes.filter((n) => !n.inputs.length && n.topic)
             .sort((a, b) => !!a.changelog - !!b.changelog).map((n) => n.topic);
-        const absent = sources.find((topic) => status.why.split(/[ ,:;]/).includes(topic));
+        const absent = /^waits for topic (\S+) to exist/.exec(status.why)?.[1];
         function describe(i) {
             const o = operators[i], more = o.records - before?.operators[i]?.records;
             const speed =
                 more >= 0 ? 1e3 * more / (new Date(now.now) - new Date(before.now)) : null;
-            return { tone: tried(i) ? toneOf(tried(i).code) : !trying.data && o.parked && "bad",
+            const usual = o.parked ? "bad" : o.late ? "warn" : !leaving(o) && "dim";
+            return { tone: tried(i) ? toneOf(tried(i).code) : trying.data ? "dim" : usual,
                 texts: [o.what, `${rate(speed)}/s · ${share(o.ns)} · ` +
                     (nodes[i].native ? "native" : "lua") +
                     (o.rows === null ? "" : ` · rows: ${rate(o.rows)}${o.rows < 1e4 ? "" : "+"}`),
                 trying.data ? tried(i)?.does ?? "not reached"
                     : leaving(o) || o.window || `line ${nodes[i].line}`].map(visible) };
         }
-        return [status.state === "waiting" && absent && !now.inputs.length &&
-            empty(`Waits for ${absent}. Make the topic, then type a record:`,
+        return [absent && empty(`Waits for ${absent}. Make the topic, then type a record:`,
                 command("topics", "create", absent), command("produce", absent)),
         h("div", { class: nodes[open] ? "split" : "beside" },
             h("section.stack", h("h2", "Operators"),
                 graph(nodes, describe, (i) => page.set({ open: i }), open),
-                busy_ns > sum && h("p.dim.small", `Reading, committing: ${share(busy_ns - sum)}`)),
+                busy_ns > sum && h("p.dim.small",
+                    `Reading, committing: ${share(busy_ns - sum)} of its time`)),
             nodes[open] ? details(page, nodes[open], operators[open], tried(open))
                 : sources.length > 0 && trying.view(sources)),
         plots(page), command("job", job)];
