@@ -38,6 +38,7 @@ async function send(address, options) {
 
 export async function request(method, address, body, options) {
     const headers = method === "GET" ? {} : { "Content-Type": "application/json" };
+    headers.Accept = "application/json, application/problem+json";
     if (sessionStorage.token) headers["Leat-Token"] = sessionStorage.token;
     const response = await send(address,
         { method, headers, body: body && stringify(body), ...options });
