@@ -148,6 +148,7 @@ class Http(Shop):
         here = f"127.0.0.1:{self.server.http_port}"
         for request, status in (
                 ("GET /status HTTP/1.0\r\n\r\n", 200),
+                ("GET /readyz HTTP/1.0\r\n\r\n", 200),
                 ("GET /status HTTP/1.0\r\nHost: evil.example\r\n\r\n", 421),
                 ("GET /status HTTP/1.1\r\nHost: LOCALHOST\r\nConnection: close\r\n\r\n", 200),
                 (f"GET http://{here}/healthz HTTP/1.1\r\nHost: {here}\r\n"

@@ -62,10 +62,10 @@ static void health_of_jobs(struct http_call *c)
 }
 
 // HTTP is the last to listen and the first to stop.
+// A server that is stopping answers 503 without calling a handler.
 static void readiness(struct http_call *c)
 {
-    c->answer.status = http_abandoned(c) ? 503 : 200;
-    buf_append_str(&c->answer.body, c->answer.status == 200 ? "ok\n" : "stopping\n");
+    buf_append_str(&c->answer.body, "ok\n");
 }
 
 const struct http_route route_status = {
