@@ -61,6 +61,7 @@ check-long: crash
 	@LEAT=build/crash/runtime/app/leat tests/bench/watching.py streams
 	@tests/tools/promtool --version >/dev/null
 	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 PROMTOOL=tests/tools/promtool tests/e2e/monitoring.py
+	@LEAT=build/crash/runtime/app/leat LEAT_COMMITS=10000 tests/console/data.py -k no_gap
 	@tests/crash/long
 	@tests/cluster/long
 

@@ -5,10 +5,12 @@ set(files
     index.html
     leat.svg
     pages/changes.js
+    pages/data.js
     pages/help.js
     pages/job.js
     pages/jobs.js
     pages/overview.js
+    parts/answer.js
     parts/dialog.js
     parts/editor.js
     parts/format.js
@@ -17,6 +19,7 @@ set(files
     parts/json.js
     parts/page.js
     parts/plot.js
+    parts/sql.js
     parts/table.js
     parts/trial.js
     parts/ui.js

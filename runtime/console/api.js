@@ -78,9 +78,11 @@ async function* events(response) {
 
 // Calls on[event](data, id) for Server-Sent Events, and returns a function that stops. Unless it
 // is `once`, a stream goes on after a break, and gives up its connection while the tab is hidden.
-export function stream(address, on, { signal, once } = {}) {
+export function stream(address, on, { signal, once, body } = {}) {
     const headers = { Accept: "text/event-stream" }, life = new AbortController();
+    const options = { headers, ...(body && { method: "POST", body: stringify(body) }) };
     let attempt, timer;
+    if (body) headers["Content-Type"] = "application/json";
     async function connect() {
         attempt?.abort();
         clearTimeout(timer);
@@ -88,7 +90,7 @@ export function stream(address, on, { signal, once } = {}) {
         attempt = new AbortController();
         const ended = AbortSignal.any([attempt, life].map((c) => c.signal).concat(signal ?? []));
         try {
-            for await (const some of events(await send(address, { headers, signal: ended }))) {
+            for await (const some of events(await send(address, { ...options, signal: ended }))) {
                 for (const { event, data, id } of some) {
                     if (id) headers["Last-Event-ID"] = id;
                     if (!ended.aborted) on[event]?.(parse(data), id);

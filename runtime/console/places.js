@@ -7,6 +7,7 @@ export const places = [
     ["jobs/:job", "job"],
     ["jobs/:job/changes", "changes"],
     ["help", "help"],
+    ["jobs/:job/data", "data"],
 ];
 
 export const exists = (address) => places.some((place) => place[0] === address);

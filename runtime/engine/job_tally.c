@@ -14,6 +14,7 @@ void job_tally_init(struct job *j)
     size_t n_tables = (size_t)j->plan->n_tables + 1;
 
     j->tally.expired = heap_zalloc(n_tables * sizeof *j->tally.expired);
+    j->tally.expired_ms = heap_zalloc(n_tables * sizeof *j->tally.expired_ms);
     j->tally.lag = heap_zalloc(((size_t)j->plan->n_nodes + 1) * sizeof *j->tally.lag);
     j->step_expired = heap_zalloc(n_tables * sizeof *j->step_expired);
     if (j->store->tables != NULL)
@@ -26,6 +27,7 @@ void job_tally_deinit(struct job *j)
         j->store->tables->expired = NULL;
     heap_free(j->step_expired);
     heap_free((void *)j->tally.expired);
+    heap_free((void *)j->tally.expired_ms);
     heap_free((void *)j->tally.lag);
 }
 
@@ -40,6 +42,9 @@ static void move_counts(_Atomic int64_t *to, int64_t *from, int n)
 
 void job_tally_committed(struct job *j)
 {
+    for (int i = 0; i < j->plan->n_tables; i++)
+        if (j->step_expired[i] > 0)
+            j->tally.expired_ms[i] = j->wall;
     move_counts(j->tally.expired, j->step_expired, j->plan->n_tables);
     move_counts(j->tally.parked, j->parking.added, JOB_CLASSES);
     histogram_add(&j->tally.steps, (clock_mono_ns(j->config.clock) - j->step_started) / 1000);

@@ -16,6 +16,7 @@ struct job_tally {
     struct histogram steps;              // from a step's beginning to the end of its commit
     _Atomic int64_t parked[JOB_CLASSES]; // records that failed, by LEAT_EDECODE less their class
     _Atomic int64_t *expired;            // rows deleted by ttl, for each table of the plan
+    _Atomic int64_t *expired_ms;         // when the last of them went, by the wall clock
     _Atomic int64_t *lag;                // for each node of the plan that is a source
 };
 

@@ -1,5 +1,6 @@
 # The web console in a browser. Each file starts one.
 foreach(area
+        data
         assets
         shell
         jobs

@@ -5,6 +5,7 @@
 // so the routes that serve such a job take a name with slashes.
 #include "projections/report.h"
 #include "runtime/app/api/api.h"
+#include "runtime/engine/job_tally.h"
 #include "runtime/plan/setting_text.h"
 #include "runtime/plan/word.h"
 
@@ -88,6 +89,18 @@ static void put_operators(struct report *r, const struct plan *p, const struct m
     buf_append_byte(out, ']');
 }
 
+// For each table that has lost rows to its ttl since the job started: when the last one went.
+static void put_last_expired(const struct hosted_job *j, struct buf *out)
+{
+    const struct job_tally *tally = j->worker.job != NULL ? job_tally(j->worker.job) : NULL;
+
+    json_put_open(out, "last_expired", '{');
+    for (int i = 0; tally != NULL && i < j->plan->n_tables; i++)
+        if (tally->expired[i] > 0)
+            json_put_time(out, j->plan->tables[i].name, tally->expired_ms[i]);
+    buf_append_byte(out, '}');
+}
+
 // A job that is not loaded is described as an empty one.
 static void put_job(struct http_call *c, struct hosted_job *j, struct report *r)
 {
@@ -106,6 +119,7 @@ static void put_job(struct http_call *c, struct hosted_job *j, struct report *r)
     json_put_int(out, "busy_ns", j->worker.job != NULL ? job_meters(j->worker.job, meters) : 0);
     json_put_name(out, "status");
     hosted_job_status(j, out);
+    put_last_expired(j, out);
     server_jobs_unlock(api_server(c));
     put_operators(r, p, meters, out);
     report_inputs(r, out);
