@@ -30,7 +30,7 @@ JOB = """
 job "bank" { commit = { records = 7 } }
 from "entries" :into(table "entries" [[ n integer primary key, account integer ]]
   { index = { "account" } })
-query "newest" { sql = "select n from entries order by n desc limit 20" }
+query "newest" { sql = "select n from entries order by n desc limit 10" }
 query "account" { params = { id = "integer" },
   sql = "select n from entries where account = :id order by n desc limit 5" }
 """
@@ -99,7 +99,7 @@ class Bank:
 def crowd(bank: Bank, waves: int) -> None:
     n, server = bank.accounts, bank.server
     print(f"before: {bank.memory()}")
-    people = [(Subscriber(server, "/q/bank/newest"), functools.partial(entries, 1, 0, 20))
+    people = [(Subscriber(server, "/q/bank/newest"), functools.partial(entries, 1, 0, 10))
               for _ in range(n)]
     people += [(Subscriber(server, f"/q/bank/account?id={i}"), functools.partial(entries, n, i, 5))
                for i in range(n)]
@@ -135,7 +135,7 @@ def reader_that_stops(bank: Bank) -> None:
 
     def is_ended() -> bool:
         bank.send(9)
-        reads.reach(entries(1, 0, 20, bank.sent - 1))
+        reads.reach(entries(1, 0, 10, bank.sent - 1))
         return bank.figure("subscribers") == 1
 
     until("the reader that stopped is ended", is_ended, 120)

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A client of a live query that believes nothing."""
 
-import json
 from collections import Counter
+from operator import itemgetter
 from typing import Any
 
 from tests.support.events import Event
@@ -48,7 +48,7 @@ class Replica:
         assert rows != self.rows, "a difference that changes nothing"
 
         def keys(some: list[Row]) -> Counter[str]:
-            return Counter(json.dumps([row[name] for name in key or row]) for row in some)
+            return Counter(map(repr, map(itemgetter(*key), some) if key else some))
 
         had, gone = keys(self.rows), keys(diff["removed"] + diff["changed"])
         assert gone <= had, "a row goes that is not there"
