@@ -161,7 +161,11 @@ leat_layer(app
         text_source.c
         tool_access.c
         topics/bound.c
+        topics/cmd_groups.c
+        topics/consume_print.c
         topics/desk.c
+        topics/lookup.c
+        topics/produce_envelope.c
         topics/record_json.c
         topics/search.c
         topics_made.c

@@ -3,40 +3,26 @@
 // leat consume: records of a topic on standard output, filtered by the job language's expressions,
 // plotted if asked. Reads by assignment: it joins no group and commits nothing.
 //
-// On a terminal control characters are escaped (shown.h); a file or pipe gets the bytes. A record
-// on which an expression fails is left out, and reported at the end.
+// With --key it reads first where producers usually put that key, and then all other partitions.
 #include <stdio.h>
 #include <time.h>
 
+#include "runtime/app/cli/locate.h"
+#include "runtime/app/cli/output.h"
 #include "runtime/app/commands.h"
-#include "runtime/app/fields_wanted.h"
 #include "runtime/app/interrupt.h"
-#include "runtime/app/json_text.h"
-#include "runtime/app/shown.h"
 #include "runtime/app/tail.h"
-#include "runtime/app/terminal.h"
 #include "runtime/app/tool_access.h"
-#include "runtime/base/clock.h"
-#include "runtime/base/datetime.h"
+#include "runtime/app/topics/bound.h"
+#include "runtime/app/topics/consume_print.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/number.h"
-#include "runtime/kafka/client.h"
+#include "runtime/record/partitioner.h"
 
 enum {
-    OFFSET_BEGINNING = -2,
-    OFFSET_END = -1,
-    OFFSET_TAIL = -2000,
-    SELECTS_MAX = 32,
-    PLOT_MAX = 60,
     POLL_MS = 100,
     SILENT_SAY_MS = 30000,
     INTERRUPTED_S = 3,  // time after Ctrl-C to print the closing remarks
     GONE_MS_MAX = 10000 // how long to wait for a lost server, without -f
-};
-
-struct selected {
-    struct bytes name;
-    struct expr *expr;
 };
 
 struct consume {
@@ -45,23 +31,17 @@ struct consume {
     struct kafka_access access;
     struct kafka_client *client;
     const atomic_bool *stop;
-    struct fieldplan *fields;
-    struct fields_wanted wanted;
-    struct expr *where, *plot;
-    struct selected selects[SELECTS_MAX];
-    size_t n_selects;
+    struct printer *printer;
+    struct bound from, until;
+    int64_t only;  // the one partition to read; -1: all
     int64_t *ends; // the end offset of each partition; reading without -f stops there
     int64_t *next;
     int32_t n_partitions;
     bool follow;
     int64_t limit, printed, wait_ms;
-    int64_t gone_ns;   // since when no broker answers; 0: one does
-    int64_t silent_ms; // how long a server that is there has sent nothing
-    struct err first_bad;
-    int64_t n_bad; // records that could not be read
-    double points[PLOT_MAX];
-    size_t n_points;
-    struct arena names; // holds the texts of --select and of `access`
+    int64_t gone_ns;    // since when no broker answers; 0: one does
+    int64_t silent_ms;  // how long a server that is there has sent nothing
+    struct arena names; // holds the texts of `access`, and the offsets
     struct arena arena; // reset for each record
 };
 
@@ -142,25 +122,36 @@ static void mention_open_transaction(const struct consume *c, int64_t only, stru
 
 // --- where to begin ---
 
-// "earliest", "latest", an offset, or -n for the last n records.
-static bool parse_from(const char *text, int64_t *offset)
+static int read_range(struct consume *c, struct err *e)
 {
-    if (strcmp(text, "earliest") == 0)
-        *offset = OFFSET_BEGINNING;
-    else if (strcmp(text, "latest") == 0)
-        *offset = OFFSET_END;
-    else if (number_parse_int(bytes_str(text), offset) != 0)
-        return false;
-    else if (*offset < 0)
-        *offset = OFFSET_TAIL + *offset;
-    return true;
+    const char *from = args_get(c->args, "--from", c->follow ? "latest" : "earliest");
+    int64_t now = clock_wall_ms(clock_system());
+
+    if (!bound_parse(from, now, &c->from) || from[0] == '+')
+        return err_set(e, LEAT_EUSAGE,
+                       "--from wants earliest, latest, an offset, -N or " BOUND_TIMES);
+    if (c->from.kind == BOUND_SHIFT && (c->from.n == 0 || c->from.n == INT64_MIN))
+        c->from.kind = BOUND_OLDEST;
+    if (!bound_parse(args_get(c->args, "--until", "latest"), now, &c->until) ||
+        c->until.kind == BOUND_SHIFT)
+        return err_set(e, LEAT_EUSAGE, "--until wants an offset or " BOUND_TIMES);
+    if (c->follow && c->until.kind != BOUND_NEWEST)
+        return err_set(e, LEAT_EUSAGE, "--follow has no end, so it excludes --until");
+    return args_int(c->args, "--partition", 0, INT32_MAX, &c->only, e);
 }
 
-static int64_t first_offset(int64_t from, int64_t start, int64_t end)
+// The offset of a bound in each partition. For a shift, narrow_to_last has moved the starts.
+static int find_offsets(struct consume *c, const struct kafka_topic *t, struct bound b,
+                        int64_t *offsets, struct err *e)
 {
-    int64_t first = from >= 0 ? from : from == OFFSET_END ? end : start;
+    if (b.kind == BOUND_TIME)
+        return kafka_offsets_at(c->client, t, b.n, offsets, e);
+    for (int32_t p = 0; p < t->n_partitions; p++) {
+        int64_t at = b.kind == BOUND_OFFSET ? b.n : b.kind == BOUND_NEWEST ? INT64_MAX : 0;
 
-    return first < start ? start : first > end ? end : first;
+        offsets[p] = at < t->start[p] ? t->start[p] : at > t->end[p] ? t->end[p] : at;
+    }
+    return 0;
 }
 
 // A leader that does not answer is no empty partition.
@@ -225,22 +216,16 @@ static int narrow_to_last(struct consume *c, struct kafka_topic *t, int64_t n, i
     return rc;
 }
 
-static void begin_at(struct consume *c, const struct kafka_topic *t, int64_t from, int64_t only)
+static void mention_past_end(const struct consume *c)
 {
     int64_t end_max = 0;
 
-    for (int32_t p = 0; p < c->n_partitions; p++) {
-        c->ends[p] = c->next[p] = t->end[p];
-        if (only >= 0 && only != p)
-            continue;
-        c->next[p] = first_offset(from, t->start[p], t->end[p]);
-        kafka_add(c->client, c->topic, p, c->next[p]);
-        if (t->end[p] > end_max)
-            end_max = t->end[p];
-    }
-    if (from > end_max)
+    for (int32_t p = 0; p < c->n_partitions; p++)
+        if ((c->only < 0 || c->only == p) && c->ends[p] > end_max)
+            end_max = c->ends[p];
+    if (c->from.kind == BOUND_OFFSET && c->from.n > end_max)
         fprintf(stderr, "leat consume: --from %lld is past the end, which is %lld\n",
-                (long long)from, (long long)end_max);
+                (long long)c->from.n, (long long)end_max);
 }
 
 // With -f, --timeout waits for a topic as it does for a server: a job makes those that it writes a
@@ -262,363 +247,90 @@ static int find_topic(struct consume *c, struct arena *a, struct kafka_topic **t
     return rc;
 }
 
-static int assign(struct consume *c, struct err *e)
+// Sets `next` and `ends`.
+static int find_range(struct consume *c, struct err *e)
 {
-    struct kafka_topic *topics;
-    struct arena a;
-    int64_t from, only = -1;
+    struct kafka_topic *t;
     bool waited;
-    int rc;
+    int rc = find_topic(c, &c->names, &t, &waited, e);
 
-    if (!parse_from(args_get(c->args, "--from", c->follow ? "latest" : "earliest"), &from))
-        return err_set(e, LEAT_EUSAGE, "--from wants earliest, latest, an offset or -N");
-    rc = args_int(c->args, "--partition", 0, INT32_MAX, &only, e);
     if (rc != 0)
         return rc;
-    arena_init(&a);
-    rc = find_topic(c, &a, &topics, &waited, e);
-    if (rc == 0 && waited && !args_has(c->args, "--from"))
-        from = OFFSET_BEGINNING;
-    if (rc == 0) {
-        c->n_partitions = topics[0].n_partitions;
-        c->ends = heap_alloc((size_t)c->n_partitions * sizeof *c->ends);
-        c->next = heap_alloc((size_t)c->n_partitions * sizeof *c->next);
-        rc = check_partition(c, only, e);
-    }
-    if (rc == 0)
-        rc = check_ends(c, &topics[0], only, e);
-    if (rc == 0)
-        mention_open_transaction(c, only, &a);
-    if (rc == 0 && from <= OFFSET_TAIL)
-        rc = narrow_to_last(c, &topics[0], OFFSET_TAIL - from, only, e);
-    if (rc == 0) {
-        begin_at(c, &topics[0], from, only);
-        rc = kafka_assign(c->client, e);
-    }
-    arena_deinit(&a);
-    return rc;
+    if (waited && !args_has(c->args, "--from"))
+        c->from.kind = BOUND_OLDEST;
+    c->n_partitions = t->n_partitions;
+    c->ends = t->end;
+    c->next = arena_alloc(&c->names, (size_t)c->n_partitions * sizeof *c->next);
+    if (check_partition(c, c->only, e) != 0 || check_ends(c, t, c->only, e) != 0)
+        return e->code;
+    mention_open_transaction(c, c->only, &c->names);
+    mention_past_end(c);
+    rc = find_offsets(c, t, c->until, c->ends, e);
+    if (rc == 0 && c->from.kind == BOUND_SHIFT)
+        rc = narrow_to_last(c, t, -c->from.n, c->only, e);
+    return rc != 0 ? rc : find_offsets(c, t, c->from, c->next, e);
 }
 
-static bool at_end(const struct consume *c)
+// --- reading ---
+
+// Assigns the partitions that have records left, and returns their number. Those where `key` is
+// likely to be come before the others.
+static int assign(struct consume *c, struct bytes key, struct err *e)
 {
-    for (int32_t p = 0; p < c->n_partitions; p++)
-        if (c->next[p] < c->ends[p])
-            return false;
-    return true;
-}
+    int n = 0;
 
-// --- one record ---
-
-static void event_of(const struct consume *c, const struct kafka_message *m, struct event *ev)
-{
-    *ev = (struct event){.topic = bytes_str(c->topic),
-                         .partition = m->partition,
-                         .offset = m->offset,
-                         .timestamp = m->timestamp,
-                         .time = m->timestamp,
-                         .key = value_of_key(m->key),
-                         .key_raw = m->key,
-                         .headers = m->headers,
-                         .n_headers = m->n_headers};
-}
-
-static int select_value(struct consume *c, const struct expr_env *env, struct buf *out,
-                        struct err *e)
-{
-    struct value v;
-    int rc = 0;
-
-    buf_append_byte(out, '{');
-    for (size_t i = 0; i < c->n_selects && rc == 0; i++) {
-        rc = expr_eval(c->selects[i].expr, env, &v, e);
-        if (rc != 0 || v.type == VALUE_MISSING)
-            continue;
-        if (out->p[out->n - 1] != '{')
-            buf_append_byte(out, ',');
-        json_write_text(c->selects[i].name, out);
-        buf_append_byte(out, ':');
-        rc = value_write_json(&v, out, e);
+    for (int any = bytes_is_null(key); any <= 1 && n == 0; any++) {
+        for (int32_t p = 0; p < c->n_partitions; p++) {
+            if ((c->only >= 0 && c->only != p) || (!c->follow && c->next[p] >= c->ends[p]) ||
+                (!any && !partitioner_is_likely(key, p, c->n_partitions)))
+                continue;
+            kafka_add(c->client, c->topic, p, c->next[p]);
+            n++;
+        }
     }
-    buf_append_byte(out, '}');
-    return rc;
+    int rc = kafka_assign(c->client, e);
+
+    return rc != 0 ? rc : n;
 }
 
-// As the value that it is where it is JSON, on one line; else as text.
-static void append_value(struct consume *c, struct bytes value, struct buf *out)
+// Takes a record or the end of a partition. Returns whether that finishes the partition.
+static bool take(struct consume *c, int kind, const struct kafka_message *m)
 {
-    struct value v;
+    int64_t *next = &c->next[m->partition], end = c->ends[m->partition];
+    bool was_open = *next < end;
 
-    if (bytes_is_null(value))
-        buf_append_str(out, "null");
-    else if (value_decode(FORMAT_JSON, value, &c->arena, &v, NULL) != 0)
-        json_write_text(value, out);
-    else if (memchr(value.p, '\n', value.n) != NULL)
-        json_compact(value, out);
-    else
-        buf_append_bytes(out, value);
+    if (kind == KAFKA_MESSAGE && (c->until.kind == BOUND_NEWEST || m->offset < end))
+        c->printed += printer_take(c->printer, m);
+    // After the last record may stand marks of transactions, which are no records.
+    *next = kind == KAFKA_MESSAGE ? m->offset + 1 : end;
+    return !c->follow && was_open && *next >= end;
 }
-
-// Appends `"name":"..."` with the bytes in base64.
-static void append_base64(struct bytes name, struct bytes b, struct buf *out)
-{
-    int rc;
-
-    json_write_text(name, out);
-    buf_append_byte(out, ':');
-    rc = value_write_json(&(struct value){.type = VALUE_BYTES, .s = b}, out, NULL);
-    ASSERT(rc == 0);
-}
-
-// JSON text cannot hold bytes that are not UTF-8, and shows them as U+FFFD. So each part of the
-// record that has such bytes is given a second time, exactly, under a name that ends in _base64.
-static void append_binary_parts(const struct kafka_message *m, struct bytes value, struct buf *out)
-{
-    size_t n_binary = 0;
-
-    if (!bytes_is_utf8(m->key)) {
-        buf_append_byte(out, ',');
-        append_base64(BYTES_LIT("key_base64"), m->key, out);
-    }
-    for (size_t i = 0; i < m->n_headers; i++) {
-        if (bytes_is_utf8(m->headers[i].value))
-            continue;
-        buf_append_str(out, n_binary++ == 0 ? ",\"headers_base64\":{" : ",");
-        append_base64(m->headers[i].name, m->headers[i].value, out);
-    }
-    if (n_binary > 0)
-        buf_append_byte(out, '}');
-    if (!bytes_is_utf8(value)) {
-        buf_append_byte(out, ',');
-        append_base64(BYTES_LIT("value_base64"), value, out);
-    }
-}
-
-static void print_json(struct consume *c, const struct kafka_message *m, struct bytes value,
-                       struct buf *out)
-{
-    buf_printf(out,
-               "{\"topic\":\"%s\",\"partition\":%d,\"offset\":%lld,\"timestamp\":%lld,\"key\":",
-               c->topic, m->partition, (long long)m->offset, (long long)m->timestamp);
-    if (bytes_is_null(m->key))
-        buf_append_str(out, "null");
-    else
-        json_write_text(m->key, out);
-    buf_append_str(out, ",\"headers\":{");
-    for (size_t i = 0; i < m->n_headers; i++) {
-        if (i > 0)
-            buf_append_byte(out, ',');
-        json_write_text(m->headers[i].name, out);
-        buf_append_byte(out, ':');
-        json_write_text(m->headers[i].value, out);
-    }
-    buf_append_str(out, "},\"value\":");
-    append_value(c, value, out);
-    append_binary_parts(m, value, out);
-    buf_append_str(out, "}");
-}
-
-static void add_point(struct consume *c, double v)
-{
-    if (c->n_points == PLOT_MAX)
-        memmove(c->points, c->points + 1, (--c->n_points) * sizeof *c->points);
-    c->points[c->n_points++] = v;
-}
-
-static int plot_record(struct consume *c, const struct expr_env *env, struct err *e)
-{
-    struct value v;
-    int rc = expr_eval(c->plot, env, &v, e);
-
-    if (rc == 0 && v.type == VALUE_INT)
-        add_point(c, (double)v.i);
-    else if (rc == 0 && v.type == VALUE_FLOAT)
-        add_point(c, v.f);
-    return rc;
-}
-
-static bool needs_view(const struct consume *c)
-{
-    return c->where != NULL || c->plot != NULL || c->n_selects > 0;
-}
-
-static void put_line(struct bytes line)
-{
-    terminal_write(stdout, line);
-    fputc('\n', stdout);
-}
-
-static int print_record(struct consume *c, const struct kafka_message *m, struct err *e)
-{
-    struct buf selected = BUF_EMPTY, out = BUF_EMPTY;
-    struct bytes value = m->value;
-    struct value keep = value_bool(true);
-    struct event ev;
-    struct expr_env env = {.event = &ev, .now = m->timestamp, .arena = &c->arena};
-    int rc = 0;
-
-    event_of(c, m, &ev);
-    if (needs_view(c)) {
-        rc = view_scan(&ev.view, c->fields, FORMAT_JSON, m->value, &c->arena, e);
-        if (rc == 0)
-            fields_look(&c->wanted, &ev.view.root, &c->arena);
-    }
-    if (rc == 0 && c->where != NULL)
-        rc = expr_eval(c->where, &env, &keep, e);
-    if (rc != 0 || !value_truthy(&keep))
-        return rc;
-    if (c->plot != NULL) {
-        c->printed++;
-        return plot_record(c, &env, e);
-    }
-    if (c->n_selects > 0) {
-        rc = select_value(c, &env, &selected, e);
-        value = buf_bytes(&selected);
-    }
-    if (rc == 0 && args_has(c->args, "--json")) {
-        print_json(c, m, value, &out);
-        value = buf_bytes(&out);
-    }
-    if (rc == 0) {
-        c->printed++;
-        put_line(value);
-    }
-    buf_deinit(&selected);
-    buf_deinit(&out);
-    return rc;
-}
-
-// Told at the end; who follows a topic waits for no end.
-static void leave_out(struct consume *c, const struct kafka_message *m, struct err *e)
-{
-    err_wrap(e, e->code, "%s/%d@%lld", c->topic, m->partition, (long long)m->offset);
-    if (c->n_bad++ == 0) {
-        c->first_bad = *e;
-        if (c->follow)
-            command_failed(c->args, e);
-    }
-}
-
-// --- all of it ---
 
 static int consume_loop(struct consume *c, struct err *e)
 {
+    struct bytes key = c->follow ? BYTES_NULL : bytes_str(args_get(c->args, "--key", NULL));
     struct kafka_message m;
-    int rc = 0;
+    int n_reading = 0, rc = 0;
 
-    while (!atomic_load(c->stop) && (c->follow || !at_end(c)) &&
-           (c->limit < 0 || c->printed < c->limit) && !ferror(stdout) && rc >= 0) {
+    while (!atomic_load(c->stop) && (c->limit < 0 || c->printed < c->limit) && !ferror(stdout) &&
+           rc >= 0) {
+        if (n_reading == 0 && (n_reading = assign(c, key, e)) <= 0)
+            return n_reading;
         arena_reset(&c->arena);
         rc = next_message(c, &m, e);
-        if (rc == KAFKA_NOTHING) {
-            fflush(stdout);
-        } else if (rc == KAFKA_END && c->next[m.partition] < c->ends[m.partition]) {
-            // Behind the last record may stand marks of transactions, which are no records.
-            c->next[m.partition] = c->ends[m.partition];
-        } else if (rc == KAFKA_MESSAGE) {
-            c->next[m.partition] = m.offset + 1;
-            if (print_record(c, &m, e) != 0)
-                leave_out(c, &m, e);
-        }
+        if (rc == KAFKA_NOTHING)
+            printer_pause(c->printer);
+        else if (rc > 0)
+            n_reading -= take(c, rc, &m);
     }
     return rc < 0 ? rc : 0;
-}
-
-static int compile(struct consume *c, const char *text, struct expr **out, struct err *e)
-{
-    static const struct expr_binds none;
-
-    return expr_compile(out, bytes_str(text), &none, c->fields, e);
-}
-
-static int add_select(struct consume *c, struct bytes text, struct err *e)
-{
-    struct selected *s = &c->selects[c->n_selects];
-    const char *copy = (const char *)arena_copy(&c->names, text).p;
-    int rc;
-
-    if (c->n_selects == SELECTS_MAX)
-        return err_set(e, LEAT_EUSAGE, "more than %d --select", SELECTS_MAX);
-    rc = compile(c, copy, &s->expr, e);
-    if (rc == 0) {
-        c->n_selects++;
-        if (!expr_is_path(s->expr, &s->name))
-            s->name = bytes_str(copy);
-    }
-    return rc;
-}
-
-// "id, round(x, 2)": the commas within parentheses and texts belong to the expressions.
-static int add_selects(struct consume *c, const char *text, struct err *e)
-{
-    int depth = 0, rc = 0;
-    char quote = 0;
-
-    while (rc == 0 && *text != 0) {
-        const char *p = text += strspn(text, " ");
-        for (; *p != 0 && (*p != ',' || depth > 0 || quote != 0); p++) {
-            if (quote != 0)
-                quote = *p == quote ? 0 : quote;
-            else if (*p == '"' || *p == '\'')
-                quote = *p;
-            else
-                depth += (strchr("([{", *p) != NULL) - (strchr(")]}", *p) != NULL);
-        }
-        size_t n = (size_t)(p - text);
-        while (n > 0 && text[n - 1] == ' ')
-            n--;
-        rc = add_select(c, bytes_of(text, n), e);
-        text = *p == ',' ? p + 1 : p;
-    }
-    return rc;
-}
-
-static int compile_all(struct consume *c, struct err *e)
-{
-    const char *text;
-    int rc = 0;
-
-    if ((text = args_get(c->args, "--where", NULL)) != NULL)
-        rc = compile(c, text, &c->where, e);
-    if (rc == 0 && (text = args_get(c->args, "--plot", NULL)) != NULL)
-        rc = compile(c, text, &c->plot, e);
-    for (size_t i = 0; rc == 0 && (text = args_nth(c->args, "--select", i)) != NULL; i++)
-        rc = add_selects(c, text, e);
-    if (rc != 0)
-        return e->code = LEAT_EUSAGE;
-    fields_want(&c->wanted, c->where);
-    fields_want(&c->wanted, c->plot);
-    for (size_t i = 0; i < c->n_selects; i++)
-        fields_want(&c->wanted, c->selects[i].expr);
-    return 0;
-}
-
-// What the records did not have, or what they had and could not be read.
-static int conclude(struct consume *c, int rc, struct err *e)
-{
-    if (c->n_points > 0)
-        plot_print(c->points, c->n_points, 8, "older", "newer", stdout);
-    else if (c->plot != NULL && c->printed > 0)
-        fprintf(stderr, "leat consume: --plot: none of %lld records has a number there\n",
-                (long long)c->printed);
-    fields_name_missing(&c->wanted, "consume");
-    if (rc != 0 || c->n_bad == 0)
-        return rc;
-    return err_set(e, c->first_bad.code, "%.400s; %lld record%s left out", c->first_bad.text,
-                   (long long)c->n_bad, c->n_bad == 1 ? " was" : "s were");
 }
 
 static void finish(struct consume *c)
 {
     kafka_close(c->client);
-    expr_free(c->where);
-    expr_free(c->plot);
-    for (size_t i = 0; i < c->n_selects; i++)
-        expr_free(c->selects[i].expr);
-    fieldplan_free(c->fields);
     arena_deinit(&c->arena);
     arena_deinit(&c->names);
-    heap_free(c->ends);
-    heap_free(c->next);
 }
 
 static int open_client(struct consume *c, struct err *e)
@@ -634,7 +346,7 @@ static int open_client(struct consume *c, struct err *e)
 
 static int consume_run(struct args *a)
 {
-    struct consume c = {.args = a, .topic = a->positional[0], .limit = -1};
+    struct consume c = {.args = a, .topic = a->positional[0], .limit = -1, .only = -1};
     struct err e = {0};
     int rc;
 
@@ -642,18 +354,18 @@ static int consume_run(struct args *a)
         return command_failed(a, &e);
     arena_init(&c.arena);
     arena_init(&c.names);
-    c.fields = fieldplan_new();
     c.follow = args_has(a, "--follow");
     c.stop = interrupt_catch(INTERRUPTED_S);
-    rc = compile_all(&c, &e);
+    rc = printer_open(&c.printer, a, &e);
+    if (rc == 0)
+        rc = read_range(&c, &e);
     if (rc == 0)
         rc = open_client(&c, &e);
     if (rc == 0)
-        rc = assign(&c, &e);
+        rc = find_range(&c, &e);
     if (rc == 0)
         rc = consume_loop(&c, &e);
-    fflush(stdout);
-    rc = conclude(&c, rc, &e);
+    rc = printer_end(c.printer, rc, &e);
     finish(&c);
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
 }
@@ -669,11 +381,17 @@ const struct command command_consume = {
         "and counted at the end. The command joins no group, commits nothing, and works on any "
         "Kafka cluster.\n"
         "\n"
+        "A time is 2026-01-01T12:00Z, 12:00 for today in UTC, or -1h for an hour ago. It stands "
+        "for "
+        "the first record of each partition that is not older. --key reads first the partitions "
+        "that Java's client and librdkafka choose for the key, and then the others.\n"
+        "\n"
         "With --json, parts of a record that are not UTF-8 are also given as key_base64, "
         "headers_base64 and value_base64.",
     .examples = "  leat consume telemetry --where \"temperature > 90\"\n"
                 "  leat consume telemetry -f --select assetId --select temperature\n"
                 "  leat consume telemetry --from -500 --plot temperature\n"
+                "  leat consume orders --key o1 --from -1h --format table\n"
                 "  leat consume alerts -n 1 --json",
     .min_positional = 1,
     .max_positional = 1,
@@ -683,13 +401,21 @@ const struct command command_consume = {
          TOOL_ACCESS_OPTIONS,
          {"--follow", 'f', NULL, "begin at the end and wait for new records"},
          {"--from", 'o', "WHERE",
-          "begin at earliest, latest, an offset, or -N: the last N records of each partition"},
+          "begin at earliest, latest, an offset, a time, or -N: the last N of each partition"},
+         {"--until", 0, "WHERE", "stop before this offset or time"},
+         {"--key", 'k', "KEY", "print only records with this key"},
+         {"--as", 0, "ENCODING",
+          "how expressions read values: json, msgpack, text or bytes (json)"},
          {"--max", 'n', "N", "stop after N records"},
          {"--partition", 'p', "N", "read only this partition"},
          {"--where", 'w', "EXPR", "print only records for which this is true"},
          {"--select", 's', "EXPR",
           "print an object of these expressions instead of the value: a, b"},
-         {"--plot", 0, "EXPR", "draw this number at the end instead of printing"},
+         {"--plot", 0, "EXPR", "draw this number instead of printing; with -f the plot moves"},
+         {"--by", 0, "EXPR", "with --plot: draw a line for each value of this"},
+         FORMAT_OPTIONS,
+         DATA_OPTION,
+         WAIT_OPTION,
          {"--timeout", 0, "SECONDS",
           "how long to wait for a server that is not there or, without -f, sends nothing"}},
     .run = consume_run,

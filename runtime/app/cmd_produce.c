@@ -8,7 +8,9 @@
 // broken line of standard input), it says how many records are in the topic, and --skip goes on
 // after them.
 #include <stdio.h>
+#include <unistd.h>
 
+#include "runtime/app/cli/locate.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/interrupt.h"
 #include "runtime/app/produce_input.h"
@@ -16,6 +18,8 @@
 #include "runtime/app/shown.h"
 #include "runtime/app/terminal.h"
 #include "runtime/app/tool_access.h"
+#include "runtime/app/topics/bound.h"
+#include "runtime/app/topics/produce_envelope.h"
 #include "runtime/base/clock.h"
 #include "runtime/kafka/client.h"
 #include "runtime/record/value.h"
@@ -29,6 +33,7 @@ struct produce {
     const struct args *args;
     const char *topic;
     struct input in;
+    struct envelope envelope;
     struct kafka_options kafka;
     struct arena arena; // holds what kafka.access points to
     struct kafka_client *client;
@@ -58,6 +63,15 @@ static void pace(struct produce *p)
         kafka_poll(p->client, (int)((due_ns - now) / 1000000) + 1);
 }
 
+static int send_one(struct produce *p, struct kafka_record *r, struct err *e)
+{
+    int rc = envelope_apply(&p->envelope, r, e);
+
+    p->sent_keyless |= bytes_is_null(r->key);
+    p->n_sent++;
+    return rc != 0 ? rc : kafka_produce(p->client, p->topic, r, e);
+}
+
 static int send_record(struct produce *p, const struct input_record *r, struct err *e)
 {
     struct kafka_record out = {.key = r->r.key,
@@ -68,10 +82,8 @@ static int send_record(struct produce *p, const struct input_record *r, struct e
     if (p->n_read++ < p->skip)
         return 0;
     pace(p);
-    p->sent_keyless |= bytes_is_null(out.key);
-    p->n_sent++;
-    progress_step(&p->progress, input_position(&p->in), p->n_sent);
-    return kafka_produce(p->client, p->topic, &out, e);
+    progress_step(&p->progress, input_position(&p->in), p->n_sent + 1);
+    return send_one(p, &out, e);
 }
 
 // A record without a value: what deletes the row of its key behind a changelog source.
@@ -82,25 +94,60 @@ static int send_deletions(struct produce *p, struct err *e)
 
     for (size_t i = 0; rc == 0 && (key = args_nth(p->args, "--delete", i)) != NULL; i++) {
         struct kafka_record out = {.key = bytes_str(key), .partition = (int32_t)p->partition};
-        p->n_sent++;
-        rc = kafka_produce(p->client, p->topic, &out, e);
+        rc = send_one(p, &out, e);
     }
     return rc;
 }
 
-// Without a file there is nothing else to send then, and nobody waits for standard input.
-static bool only_deletes(const struct args *a)
+// Sends a copy of a record of the topic, by default to its own partition.
+static int send_again(struct produce *p, const char *position, struct err *e)
 {
-    return args_has(a, "--delete") && a->n_positional == 1;
+    struct kafka_options o = p->kafka;
+    struct kafka_client *reader = NULL;
+    struct kafka_message m;
+
+    if (!bound_parse_position(bytes_str(position), &m.partition, &m.offset))
+        return err_set(e, LEAT_EUSAGE, "--again wants PARTITION@OFFSET, not \"%s\"", position);
+    o.role = KAFKA_CONSUMER;
+    int rc = kafka_open(&reader, &o, e);
+
+    if (rc == 0)
+        rc = kafka_consume_at(reader, p->topic, &p->arena, &m, e);
+    if (rc == 0) {
+        struct kafka_record out = {m.key, m.value, m.headers, m.n_headers,
+                                   .partition =
+                                       p->partition >= 0 ? (int32_t)p->partition : m.partition};
+
+        rc = send_one(p, &out, e);
+    }
+    kafka_close(reader);
+    return rc;
+}
+
+// With --delete or --again and no file, nobody waits for standard input.
+static bool has_input(const struct args *a)
+{
+    return a->n_positional > 1 || !(args_has(a, "--delete") || args_has(a, "--again"));
+}
+
+static void mention_terminal(const struct input *in)
+{
+    for (size_t i = 0; i < in->n_files; i++)
+        if (isatty(in->files[i].text.fd) && isatty(STDERR_FILENO))
+            fputs("reading from the terminal, Ctrl-D ends\n", stderr);
 }
 
 static int send_all(struct produce *p, struct err *e)
 {
     struct input_record r;
+    const char *again;
+    bool reads = has_input(p->args);
     int rc = send_deletions(p, e), flushed;
 
+    for (size_t i = 0; rc == 0 && (again = args_nth(p->args, "--again", i)) != NULL; i++)
+        rc = send_again(p, again, e);
     progress_start(&p->progress, p->topic, p->in.bytes);
-    while (rc == 0 && !only_deletes(p->args) && (rc = input_next(&p->in, &r, e)) == 1) {
+    while (rc == 0 && reads && (rc = input_next(&p->in, &r, e)) == 1) {
         rc = atomic_load(p->kafka.stop) ? err_set(e, LEAT_ECANCELED, "stopped")
                                         : input_check_size(&r, p->topic, p->bytes_max, e);
         if (rc == 0)
@@ -209,21 +256,6 @@ static void print_notes(struct produce *p)
     buf_deinit(&out);
 }
 
-static void append_notes(const struct produce *p, struct buf *out)
-{
-    struct bytes left = buf_bytes(&p->in.columns.notes);
-
-    buf_append_str(out, ",\"notes\":[");
-    while (left.n > 0) {
-        size_t n = (size_t)((const uint8_t *)memchr(left.p, '\n', left.n) - left.p);
-        json_write_text(bytes_of(left.p, n), out);
-        left = bytes_of(left.p + n + 1, left.n - n - 1);
-        if (left.n > 0)
-            buf_append_byte(out, ',');
-    }
-    buf_append_byte(out, ']');
-}
-
 // With --wait the jobs that read the topic have their say, before a JSON object ends or below a
 // line.
 static int report(struct produce *p, int64_t started_ns, struct err *e)
@@ -238,8 +270,7 @@ static int report(struct produce *p, int64_t started_ns, struct err *e)
         rc = waits ? produce_wait_end(&p->wait, buf_bytes(&position), e) : 0;
         buf_printf(&out, "{\"topic\":\"%s\",\"records\":%lld,\"seconds\":%.3f,\"position\":\"%s\"",
                    p->topic, (long long)p->n_sent, seconds, buf_cstr(&position));
-        if (p->in.columns.notes.n > 0)
-            append_notes(p, &out);
+        input_put_notes(&p->in, &out);
         if (waits && rc == 0)
             produce_wait_json(&p->wait, &out);
         buf_append_str(&out, "}\n");
@@ -344,13 +375,13 @@ static int parse_options(struct produce *p, struct err *e)
     if (args_int(p->args, "--partition", 0, INT32_MAX, &p->partition, e) != 0 ||
         args_int(p->args, "--rate", 1, 100000000, &p->rate, e) != 0 ||
         args_int(p->args, "--skip", 0, INT64_MAX, &p->skip, e) != 0 ||
-        args_int(p->args, "--timeout", 1, 86400, &seconds, e) != 0)
+        args_int(p->args, "--timeout", 1, 86400, &seconds, e) != 0 ||
+        envelope_read(&p->envelope, p->args, e) != 0)
         return e->code;
     p->kafka = (struct kafka_options){
         .role = KAFKA_PRODUCER, .wait_ms = seconds * 1000, .stop = p->kafka.stop};
-    p->wait = (struct produce_wait){.data_dir = args_get(p->args, "--data", "data"),
-                                    .standstill_ms = seconds * 1000,
-                                    .stop = p->kafka.stop};
+    p->wait = (struct produce_wait){
+        .data_dir = locate_data(p->args), .standstill_ms = seconds * 1000, .stop = p->kafka.stop};
     return tool_access(p->args, &p->arena, &p->kafka.access, e);
 }
 
@@ -373,11 +404,14 @@ static int produce_run(struct args *a)
         goto out;
     p.kafka.stop = interrupt_catch(INTERRUPTED_S);
     arena_init(&p.arena);
+    envelope_init(&p.envelope);
     rc = parse_options(&p, &e);
     if (rc == 0)
         rc = connect_to_topic(&p, &e);
-    if (rc == 0 && !only_deletes(a))
+    if (rc == 0 && has_input(a)) {
+        mention_terminal(&p.in);
         rc = input_look(&p.in, p.topic, p.bytes_max, &e);
+    }
     if (rc == 0)
         rc = check_skip(&p, &e);
     if (rc == 0)
@@ -403,6 +437,7 @@ static int produce_run(struct args *a)
         rc = command_failed(a, &e);
     kafka_close(p.client);
     arena_deinit(&p.arena);
+    envelope_deinit(&p.envelope);
     produce_wait_deinit(&p.wait);
 out:
     input_deinit(&p.in);
@@ -428,6 +463,13 @@ const struct command command_produce = {
                  "where to send (127.0.0.1:9092, or the cluster of this folder's server)"},
                 TOOL_ACCESS_OPTIONS,
                 {"--key", 'k', "FIELD", "take the record's key from this field"},
+                {"--header-field", 0, "[NAME=]FIELD",
+                 "add a header from this field, where a record has it; repeatable"},
+                {"--with-key", 0, "TEXT", "give every record this key"},
+                {"--with-header", 0, "NAME=TEXT", "give every record this header; repeatable"},
+                {"--time", 0, "TIME", "give every record this timestamp: 2026-01-01T12:00Z, -1h"},
+                {"--again", 0, "POSITION",
+                 "send a copy of the topic's record at PARTITION@OFFSET; repeatable"},
                 {"--delete", 0, "KEY", "send a record without a value for this key; repeatable"},
                 {"--set", 's', "NAME=VALUE", "add a field to every record; repeatable"},
                 {"--csv", 0, NULL, "the input is CSV"},
@@ -450,6 +492,6 @@ const struct command command_produce = {
                  "how long to wait for a server or a job that makes no progress"},
                 {"--wait", 0, NULL,
                  "wait until the jobs have read the records, and say how many were late or parked"},
-                {"--data", 'd', "DIR", "the server's data folder, for --wait (data)"}},
+                DATA_OPTION},
     .run = produce_run,
 };

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// leat topics: list, create, change settings, delete; on any Kafka cluster.
+// leat topics: list, create, change settings, delete; on any Kafka cluster. Who reads a topic is
+// known only to a server with its own broker, which is asked over HTTP.
 #include <stdio.h>
+#include <unistd.h>
 
+#include "runtime/app/cli/output.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/terminal.h"
 #include "runtime/app/tool_access.h"
+#include "runtime/app/topics/lookup.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/number.h"
 #include "runtime/base/suggest.h"
@@ -15,15 +19,17 @@
 enum { CONFIGS_MAX = 64 };
 
 // Of a partition whose leader does not answer nothing is known.
-static void offset_cell(struct table_print *t, int64_t offset)
+static void offset_cell(const struct args *a, struct table_print *t, int64_t offset)
 {
-    if (offset < 0)
+    if (offset < 0 && output_format(a) != TABLE_ALIGNED)
+        table_print_null(t);
+    else if (offset < 0)
         table_print_cell(t, BYTES_LIT("?"), true);
     else
         table_print_number(t, offset);
 }
 
-static void print_summary(const struct kafka_topic *topics, size_t n)
+static void print_summary(const struct args *a, const struct kafka_topic *topics, size_t n)
 {
     static const char *const columns[] = {"topic", "partitions", "records"};
     struct table_print *t = table_print_new(columns, ARRAY_LEN(columns));
@@ -31,9 +37,9 @@ static void print_summary(const struct kafka_topic *topics, size_t n)
     for (size_t i = 0; i < n; i++) {
         table_print_cell(t, bytes_str(topics[i].name), false);
         table_print_number(t, topics[i].n_partitions);
-        offset_cell(t, kafka_topic_records(&topics[i]));
+        offset_cell(a, t, kafka_topic_records(&topics[i]));
     }
-    table_print_end(t, stdout);
+    output_table(a, t);
 }
 
 // What is set for it, if anything is.
@@ -51,17 +57,17 @@ static void print_settings(struct kafka_client *c, const char *name)
     arena_deinit(&arena);
 }
 
-static void print_one(const struct kafka_topic *topic)
+static void print_one(const struct args *a, const struct kafka_topic *topic)
 {
     static const char *const columns[] = {"partition", "start", "end"};
     struct table_print *t = table_print_new(columns, ARRAY_LEN(columns));
 
     for (int32_t p = 0; p < topic->n_partitions; p++) {
         table_print_number(t, p);
-        offset_cell(t, topic->start[p]);
-        offset_cell(t, topic->end[p]);
+        offset_cell(a, t, topic->start[p]);
+        offset_cell(a, t, topic->end[p]);
     }
-    table_print_end(t, stdout);
+    output_table(a, t);
 }
 
 static void print_json(const struct kafka_topic *topics, size_t n)
@@ -83,6 +89,78 @@ static void print_json(const struct kafka_topic *topics, size_t n)
     buf_deinit(&out);
 }
 
+// Asks for the topic's readers. With `same` the server must be known to be the broker that the
+// command talks to. The lookup's arena is to be freed in any case.
+static int ask_readers(struct lookup *q, const struct args *a, const char *name, bool same,
+                       struct value *readers, struct err *e)
+{
+    struct located brokers = {0};
+    struct value topic = VALUE_OF_MISSING;
+    int rc = lookup_open(q, a, e);
+
+    if (rc == 0 && same && !args_has(a, "--settings") && !args_has(a, "--client-file") &&
+        !args_has(a, "--client"))
+        rc = locate_brokers(a, &q->arena, &brokers, e);
+    if (rc == 0 && same &&
+        (brokers.token == NULL || q->at.token == NULL || strcmp(brokers.token, q->at.token) != 0))
+        rc = err_set(e, LEAT_EUSAGE,
+                     "only a leat server knows who reads; name it with --http or --data");
+    if (rc == 0)
+        rc = lookup_ask(q, lookup_path(q, "/v1/topics/", bytes_str(name), ""), BYTES_NULL, &topic,
+                        e);
+    *readers = lookup_member(q, &topic, "readers");
+    return rc;
+}
+
+static int list_readers(const struct args *a, const char *name, bool same, struct err *e)
+{
+    static const char *const columns[] = {"kind", "name", "lag", "lag_ms"};
+    struct value readers;
+    struct lookup q;
+    int rc = ask_readers(&q, a, name, same, &readers, e);
+
+    if (rc == 0 && value_count(&readers) == 0 && output_format(a) == TABLE_ALIGNED)
+        printf("no job or group reads %s\n", name);
+    else if (rc == 0)
+        lookup_print(&q, readers, readers, columns, ARRAY_LEN(columns));
+    arena_deinit(&q.arena);
+    return rc;
+}
+
+// Appends "job shop (lag 0), group billing (lag 12)" after `first`, if that is known.
+static void append_readers(const struct args *a, const char *name, const char *first,
+                           struct buf *out)
+{
+    struct err e = {0};
+    struct value readers;
+    struct lookup q;
+    bool known = ask_readers(&q, a, name, true, &readers, &e) == 0;
+    struct value_array all = lookup_array(&q, readers);
+
+    for (size_t i = 0; known && i < all.n; i++) {
+        struct bytes kind = lookup_text(&q, &all.items[i], "kind");
+        struct bytes reader = lookup_text(&q, &all.items[i], "name");
+        struct value lag = lookup_member(&q, &all.items[i], "lag");
+
+        buf_printf(out, "%s%.*s %.*s", i > 0 ? ", " : first, BYTES_FMT(kind), BYTES_FMT(reader));
+        if (lag.type == VALUE_INT)
+            buf_printf(out, " (lag %lld)", (long long)lag.i);
+    }
+    arena_deinit(&q.arena);
+}
+
+static void print_remarks(const struct args *a, struct kafka_client *c, const char *name)
+{
+    struct buf readers = BUF_EMPTY;
+
+    print_settings(c, name);
+    if (terminal_width(stdout) > 0)
+        append_readers(a, name, "readers: ", &readers);
+    if (readers.n > 0)
+        terminal_printf(stdout, "%s\n", buf_cstr(&readers));
+    buf_deinit(&readers);
+}
+
 static int list(struct args *a, struct kafka_client *c, const char *name, struct err *e)
 {
     struct kafka_topic *topics;
@@ -95,15 +173,16 @@ static int list(struct args *a, struct kafka_client *c, const char *name, struct
     if (rc == 0 && args_has(a, "--json"))
         print_json(topics, n);
     else if (rc == 0 && name != NULL) {
-        print_one(&topics[0]);
-        print_settings(c, name);
+        print_one(a, &topics[0]);
+        if (output_format(a) == TABLE_ALIGNED)
+            print_remarks(a, c, name);
     } else if (rc == 0)
-        print_summary(topics, n);
+        print_summary(a, topics, n);
     arena_deinit(&arena);
     return rc;
 }
 
-static void print_all_settings(const struct kafka_setting *all, size_t n)
+static void print_all_settings(const struct args *a, const struct kafka_setting *all, size_t n)
 {
     static const char *const columns[] = {"setting", "value", "source"};
     struct table_print *t = table_print_new(columns, ARRAY_LEN(columns));
@@ -113,7 +192,7 @@ static void print_all_settings(const struct kafka_setting *all, size_t n)
         table_print_cell(t, bytes_str(all[i].value), false);
         table_print_cell(t, bytes_str(all[i].source), false);
     }
-    table_print_end(t, stdout);
+    output_table(a, t);
 }
 
 static void print_all_settings_json(const struct kafka_setting *all, size_t n)
@@ -145,7 +224,7 @@ static int list_settings(struct args *a, struct kafka_client *c, const char *nam
     if (rc == 0 && args_has(a, "--json"))
         print_all_settings_json(all, n);
     else if (rc == 0)
-        print_all_settings(all, n);
+        print_all_settings(a, all, n);
     arena_deinit(&arena);
     return rc;
 }
@@ -310,10 +389,38 @@ static int create(struct args *a, struct kafka_client *c, const char *name, stru
     return rc;
 }
 
+// A script that runs in a terminal must not be held up by a question. Only a command that was typed
+// at a shell's prompt leads its own process group.
+static int confirm_drop(struct args *a, struct kafka_client *c, const char *name, struct err *e)
+{
+    struct buf what = BUF_EMPTY;
+    struct kafka_topic *topic;
+    struct arena arena;
+    size_t n;
+
+    if (args_has(a, "--yes") || !output_has_person() || getpgrp() != getpid())
+        return 0;
+    arena_init(&arena);
+    int rc = kafka_topics(c, name, &arena, &topic, &n, e);
+    int64_t records = rc == 0 ? kafka_topic_records(topic) : -1;
+
+    if (records >= 0)
+        buf_printf(&what, ": %lld record%s", (long long)records, records == 1 ? "" : "s");
+    if (rc == 0) {
+        append_readers(a, name, ", read by ", &what);
+        rc = output_confirm(a, e, "deletes %s%s", name, buf_cstr(&what));
+    }
+    buf_deinit(&what);
+    arena_deinit(&arena);
+    return rc;
+}
+
 static int drop(struct args *a, struct kafka_client *c, const char *name, struct err *e)
 {
-    int rc = kafka_delete_topic(c, name, e);
+    int rc = confirm_drop(a, c, name, e);
 
+    if (rc == 0)
+        rc = kafka_delete_topic(c, name, e);
     if (rc == 0)
         printf(args_has(a, "--json") ? "{\"deleted\":\"%s\"}\n" : "deleted %s\n", name);
     return rc;
@@ -328,7 +435,8 @@ static int show(struct args *a, struct kafka_client *c, const char *word, struct
         return rc;
     if (strcmp(word, "list") == 0)
         return list(a, c, NULL, e);
-    if (strcmp(word, "describe") == 0 || strcmp(word, "set") == 0 || strcmp(word, "settings") == 0)
+    if (strcmp(word, "describe") == 0 || strcmp(word, "set") == 0 ||
+        strcmp(word, "settings") == 0 || strcmp(word, "readers") == 0)
         return err_set(e, rc, "%s wants the name of a topic", word);
     return rc;
 }
@@ -342,7 +450,7 @@ static void note_ignored_options(const struct args *a)
             fprintf(stderr, "note: %s is ignored; it is for create and set\n", options[i]);
 }
 
-static int topics_run(struct args *a)
+static int run_on_cluster(struct args *a)
 {
     const char *verb = a->n_positional > 0 ? a->positional[0] : NULL;
     bool is_create = verb != NULL && strcmp(verb, "create") == 0;
@@ -360,10 +468,11 @@ static int topics_run(struct args *a)
     if ((is_create || is_delete) && a->n_positional < 2)
         return usage_error(a, "%s wants the name of a topic", verb);
     if (!is_create && !is_delete && !is_set && !is_settings && !is_describe && a->n_positional > 1)
-        return usage_error(a,
-                           "unexpected argument \"%s\": only create, describe, settings, set and "
-                           "delete take a topic",
-                           a->positional[1]);
+        return usage_error(
+            a,
+            "unexpected argument \"%s\": only create, describe, readers, settings, set "
+            "and delete take a topic",
+            a->positional[1]);
     arena_init(&arena);
     rc = args_int(a, "--timeout", 1, 86400, &seconds, &e);
     if (rc == 0)
@@ -389,24 +498,52 @@ static int topics_run(struct args *a)
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
 }
 
+static int topics_run(struct args *a)
+{
+    const char *verb = a->n_positional > 1 ? a->positional[0] : "";
+    bool takes_settings = strcmp(verb, "set") == 0 || strcmp(verb, "create") == 0;
+    bool names_cluster = args_has(a, "--brokers") || args_has(a, "--settings");
+    struct err e = {0};
+
+    for (size_t i = 2; i < a->n_positional; i++) {
+        if (!takes_settings || strchr(a->positional[i], '=') == NULL)
+            return usage_error(a, "unexpected argument \"%s\"", a->positional[i]);
+        if (args_add(a, "--config", a->positional[i], &e) != 0)
+            return command_failed(a, &e);
+    }
+    if (a->n_positional > 2)
+        a->n_positional = 2;
+    if (strcmp(verb, "readers") != 0)
+        return run_on_cluster(a);
+    if (list_readers(a, a->positional[1], names_cluster && !args_has(a, "--http"), &e) != 0)
+        return command_failed(a, &e);
+    return EXIT_OK;
+}
+
 const struct command command_topics = {
     .name = "topics",
-    .arguments = "[[create | settings | set | delete] TOPIC]",
+    .arguments = "[[create | readers | settings | set | delete] TOPIC] [NAME=VALUE...]",
     .summary = "list, create, change and delete topics",
     .details =
         "By default a topic keeps records for 7 days: in leat after they arrived, in Apache Kafka "
         "after their own time. Records are counted by offsets, so the markers of transactions "
         "count too. --config NAME= with an "
         "empty value restores the default of a setting. The cluster decides how many replicas a "
-        "new topic has.",
+        "new topic has.\n"
+        "\n"
+        "create and set take NAME=VALUE also without --config. readers lists the jobs and groups "
+        "that read a topic of a server's own broker, with their lag. delete asks first when it is "
+        "typed at a terminal, and does not ask in a script.",
     .examples = "  leat topics\n"
                 "  leat topics telemetry\n"
                 "  leat topics create telemetry --partitions 6 --retention 30d\n"
                 "  leat topics create prices --compact\n"
                 "  leat topics settings telemetry\n"
                 "  leat topics set telemetry --retention forever\n"
+                "  leat topics set telemetry max.message.bytes=4000000\n"
+                "  leat topics readers telemetry\n"
                 "  leat topics delete telemetry",
-    .max_positional = 2,
+    .max_positional = -1,
     .options = {{"--brokers", 'b', "HOST:PORT",
                  "the cluster (127.0.0.1:9092, or the cluster of this folder's server)"},
                 TOOL_ACCESS_OPTIONS,
@@ -415,6 +552,9 @@ const struct command command_topics = {
                 {"--compact", 0, NULL, "create, set: keep the newest record of each key"},
                 {"--config", 'c', "NAME=VALUE",
                  "create, set: a setting by Kafka's name; repeatable"},
+                YES_OPTION,
+                SERVER_OPTIONS,
+                FORMAT_OPTIONS,
                 {"--timeout", 0, "SECONDS", "how long to wait for a server that is not there"}},
     .run = topics_run,
 };

@@ -10,8 +10,8 @@ extern const struct command command_job, command_try, command_reload;
 extern const struct command command_docs, command_completion;
 
 extern const struct command command_run, command_serve, command_test, command_check,
-    command_explain, command_produce, command_consume, command_topics, command_transactions,
-    command_query, command_status, command_top, command_expr, command_plan, command_outbox,
-    command_inputs, command_dlq, command_init, command_console, command_verify;
+    command_explain, command_produce, command_consume, command_topics, command_groups,
+    command_transactions, command_query, command_status, command_top, command_expr, command_plan,
+    command_outbox, command_inputs, command_dlq, command_init, command_console, command_verify;
 
 #endif

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/app/terminal.h"
 
-#include <math.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -145,79 +144,4 @@ void progress_end(struct progress *p)
 {
     if (p->shown && p->drawn_ns != 0)
         fputs("\n", stderr);
-}
-
-// --- plot ---
-
-enum { PLOT_WIDTH_MAX = 80, PLOT_AXIS_WIDTH = 12 };
-
-static void bounds_of(const double *v, size_t n, double *low, double *high)
-{
-    *low = *high = v[0];
-    for (size_t i = 1; i < n; i++) {
-        *low = fmin(*low, v[i]);
-        *high = fmax(*high, v[i]);
-    }
-    if (*high - *low < 1e-9) {
-        *low -= 1;
-        *high += 1;
-    }
-}
-
-static int row_of(double v, double low, double high, int height)
-{
-    return (int)lround((high - v) / (high - low) * (height - 1));
-}
-
-// What stands in column i of `row`: the line runs from the value before to this one.
-static const char *plot_glyph(int row, int at, int before)
-{
-    if (row == at && row == before)
-        return "─";
-    if (row == at)
-        return at < before ? "╭" : "╰";
-    if (row == before)
-        return at < before ? "╯" : "╮";
-    return (row > at && row < before) || (row < at && row > before) ? "│" : " ";
-}
-
-// At most `width` points: means of equal runs where there are more.
-static size_t condense(const double *values, size_t n, double *out, size_t width)
-{
-    size_t n_out = n < width ? n : width;
-
-    for (size_t i = 0; i < n_out; i++) {
-        size_t from = i * n / n_out, to = (i + 1) * n / n_out;
-        double sum = 0;
-        for (size_t k = from; k < to; k++)
-            sum += values[k];
-        out[i] = sum / (double)(to - from);
-    }
-    return n_out;
-}
-
-void plot_print(const double *all, size_t n_all, int height, const char *left, const char *right,
-                FILE *f)
-{
-    double values[PLOT_WIDTH_MAX], low, high;
-    int room = terminal_width(f) - PLOT_AXIS_WIDTH;
-    size_t width = room < 20 || room > PLOT_WIDTH_MAX ? PLOT_WIDTH_MAX : (size_t)room;
-    size_t n;
-
-    if (n_all == 0)
-        return;
-    n = condense(all, n_all, values, width);
-    bounds_of(values, n, &low, &high);
-    for (int row = 0; row < height; row++) {
-        fprintf(f, " %9.2f ┤", high - (high - low) * row / (height - 1));
-        int before = row_of(values[0], low, high, height);
-        for (size_t i = 0; i < n; i++) {
-            int at = row_of(values[i], low, high, height);
-            fputs(plot_glyph(row, at, before), f);
-            before = at;
-        }
-        fputs("\n", f);
-    }
-    int gap = (int)n - (int)strlen(left) - (int)strlen(right);
-    fprintf(f, " %9s  %s%*s%s\n", "", left, gap > 1 ? gap : 1, "", right);
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What a person sees: aligned tables, a progress bar, a small plot. Plain text on a pipe, never a
+// What a person sees: aligned tables, a progress bar. Plain text on a pipe, never a
 // prompt.
 #ifndef LEAT_APP_TERMINAL_H
 #define LEAT_APP_TERMINAL_H
@@ -38,11 +38,5 @@ void progress_start(struct progress *p, const char *what, int64_t total);
 // Reports that `count` records and `done` of the total are finished.
 void progress_step(struct progress *p, int64_t done, int64_t count);
 void progress_end(struct progress *p);
-
-// --- plot: a line of `n` values, `height` rows of text, with an axis; more values than columns are
-// averaged ---
-
-void plot_print(const double *all, size_t n_all, int height, const char *left, const char *right,
-                FILE *f);
 
 #endif

@@ -51,6 +51,9 @@ struct kafka_topic {
 // arena.
 int kafka_topics(struct kafka_client *c, const char *name, struct arena *a,
                  struct kafka_topic **topics, size_t *n, struct err *e) LEAT_CHECKED;
+// Gives for each partition the offset of the first record that is not older than `ms`, or the end.
+int kafka_offsets_at(struct kafka_client *c, const struct kafka_topic *t, int64_t ms,
+                     int64_t *offsets, struct err *e) LEAT_CHECKED;
 // The offsets between the starts and the ends, or -1 if a leader did not answer.
 int64_t kafka_topic_records(const struct kafka_topic *t);
 // The cluster decides how many replicas the topic gets. configs: name, value, name, value...
@@ -135,6 +138,10 @@ enum { KAFKA_NOTHING = 0, KAFKA_MESSAGE = 1, KAFKA_END = 2 };
 // client connects again by itself.
 int kafka_consume(struct kafka_client *c, int timeout_ms, struct arena *a, struct kafka_message *m,
                   struct err *e) LEAT_CHECKED;
+// Reads the record at m->partition and m->offset, and replaces the assignment. LEAT_ERANGE: there
+// is no such record.
+int kafka_consume_at(struct kafka_client *c, const char *topic, struct arena *a,
+                     struct kafka_message *m, struct err *e) LEAT_CHECKED;
 // LEAT_ECONNECT with the reason while no broker can be reached, else 0.
 int kafka_gone(struct kafka_client *c, struct err *e) LEAT_CHECKED;
 

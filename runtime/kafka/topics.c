@@ -71,6 +71,32 @@ static void describe(struct kafka_client *c, const struct rd_kafka_metadata_topi
         ask_each(c, t, out);
 }
 
+int kafka_offsets_at(struct kafka_client *c, const struct kafka_topic *t, int64_t ms,
+                     int64_t *offsets, struct err *e)
+{
+    rd_kafka_topic_partition_list_t *list =
+        c->rdk.rd_kafka_topic_partition_list_new(t->n_partitions);
+
+    for (int32_t p = 0; p < t->n_partitions; p++) {
+        offsets[p] = t->end[p];
+        if (t->end[p] >= 0)
+            c->rdk.rd_kafka_topic_partition_list_add(list, t->name, p)->offset = ms;
+    }
+    rd_kafka_resp_err_t code = c->rdk.rd_kafka_offsets_for_times(c->rk, list, KAFKA_STALL_MS);
+
+    for (int i = 0; i < list->cnt && code == RD_KAFKA_RESP_ERR_NO_ERROR; i++) {
+        const rd_kafka_topic_partition_t *p = &list->elems[i];
+
+        code = p->err;
+        if (p->offset >= 0 && p->offset < offsets[p->partition])
+            offsets[p->partition] = p->offset;
+    }
+    c->rdk.rd_kafka_topic_partition_list_destroy(list);
+    if (code != RD_KAFKA_RESP_ERR_NO_ERROR)
+        return kafka_error(c, code, c->rdk.rd_kafka_err2str(code), e);
+    return 0;
+}
+
 int64_t kafka_topic_records(const struct kafka_topic *t)
 {
     int64_t n = 0;

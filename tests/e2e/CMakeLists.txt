@@ -18,6 +18,7 @@ foreach(area
         full_disk
         golden
         http_api
+        group_routes
         init
         job_routes
         language
@@ -44,6 +45,7 @@ foreach(area
         terminal
         testing
         times
+        topic_routes
         topics
         tour
         topics_command
@@ -55,4 +57,5 @@ foreach(area
     )
     leat_outside_test(e2e_${area} ${CMAKE_CURRENT_SOURCE_DIR}/${area}.py)
 endforeach()
+leat_outside_test(e2e_search_speed ${CMAKE_SOURCE_DIR}/tests/bench/search.py)
 set_property(TEST e2e_language APPEND PROPERTY ENVIRONMENT LEAT_BUILD=${CMAKE_BINARY_DIR})

@@ -20,6 +20,7 @@ struct drawn_line {
 struct drawing {
     struct drawn_line lines[PLOT_LINES_MAX];
     size_t n_lines, width;
+    int height;
     double low, high;
     size_t labels[HEIGHT]; // 1 + the line that is named in each row; 0: none
     bool color;
@@ -91,7 +92,7 @@ static int row_of(const struct drawing *d, double v)
 {
     double range = d->high / 2 - d->low / 2;
 
-    return range > 0 ? (int)lround((d->high / 2 - v / 2) / range * (HEIGHT - 1)) : HEIGHT / 2;
+    return range > 0 ? (int)lround((d->high / 2 - v / 2) / range * (d->height - 1)) : d->height / 2;
 }
 
 // Gives each line the free row that is nearest to its end.
@@ -102,7 +103,7 @@ static void place_labels(struct drawing *d)
         if (l->end == 0)
             continue;
         int row = row_of(d, l->values[l->end - 1]);
-        for (int hop = 1; row < 0 || row >= HEIGHT || d->labels[row] != 0; hop++)
+        for (int hop = 1; row < 0 || row >= d->height || d->labels[row] != 0; hop++)
             row += hop % 2 == 1 ? hop : -hop;
         d->labels[row] = i + 1;
     }
@@ -150,7 +151,7 @@ static void put_label(const struct plot *p, const struct drawing *d, size_t line
 
 static void put_row(const struct drawing *d, int row, struct buf *out)
 {
-    double share = (double)row / (HEIGHT - 1), value = d->high * (1 - share) + d->low * share;
+    double share = (double)row / (d->height - 1), value = d->high * (1 - share) + d->low * share;
 
     buf_printf(out, d->low > -1e5 && d->high < 1e6 ? " %9.2f ┤" : "%10.3g ┤", value);
     for (size_t k = 0; k < d->width; k++) {
@@ -176,11 +177,12 @@ void plot_append(const struct plot *p, const struct table_style *style, const ch
         return;
     if (style->width > 0 && room < WIDTH_MAX)
         d.width = room > 10 ? (size_t)room : 10;
+    d.height = p->flat ? PLOT_LINES_MAX : HEIGHT;
     condense(p, style->width > 0, &d);
     span(&d);
     if (named)
         place_labels(&d);
-    for (int row = 0; row < HEIGHT; row++) {
+    for (int row = 0; row < d.height; row++) {
         put_row(&d, row, out);
         if (d.labels[row] != 0)
             put_label(p, &d, d.labels[row] - 1, out);

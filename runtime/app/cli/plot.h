@@ -18,6 +18,7 @@ struct plot_point {
 struct plot {
     struct buf names[PLOT_LINES_MAX];
     size_t n_lines;
+    bool flat;    // the plot has only PLOT_LINES_MAX rows
     bool crowded; // lines were left out
     struct plot_point *points;
     size_t n_points, cap;

@@ -68,7 +68,7 @@ void record_put_base64(const char *name, struct bytes b, struct buf *out)
     append_base64(b, out);
 }
 
-static void record_put_key_and_headers(const struct event *ev, struct buf *out)
+void record_put_key_and_headers(const struct event *ev, struct buf *out)
 {
     json_put_bytes(out, "key", ev->key_raw);
     json_put_open(out, "headers", '{');
@@ -79,7 +79,7 @@ static void record_put_key_and_headers(const struct event *ev, struct buf *out)
     buf_append_byte(out, '}');
 }
 
-static void record_put_binary_parts(const struct event *ev, struct buf *out)
+void record_put_binary_parts(const struct event *ev, struct buf *out)
 {
     size_t n_binary = 0;
 

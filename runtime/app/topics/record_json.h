@@ -21,6 +21,10 @@ int record_decode(struct view *v, const struct fieldplan *plan, int format, stru
                   struct arena *a, struct err *e) LEAT_CHECKED;
 
 // Each of these appends members to an object that is open.
+void record_put_key_and_headers(const struct event *ev, struct buf *out);
+// JSON text shows bytes that are not UTF-8 as U+FFFD. So a key or header that has such bytes is
+// given a second time, exactly, in key_base64 or headers_base64.
+void record_put_binary_parts(const struct event *ev, struct buf *out);
 void record_put_base64(const char *name, struct bytes b, struct buf *out);
 // All that the HTTP API says of a record whose view record_decode has made of `raw`. Unless it is
 // wanted `whole`, a long value is cut. `problem` may be NULL.
