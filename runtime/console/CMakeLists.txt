@@ -6,11 +6,14 @@ set(files
     leat.svg
     pages/changes.js
     pages/data.js
+    pages/groups.js
     pages/help.js
     pages/job.js
     pages/jobs.js
     pages/overview.js
     parts/answer.js
+    pages/topic.js
+    pages/topics.js
     parts/dialog.js
     parts/editor.js
     parts/format.js
@@ -20,6 +23,8 @@ set(files
     parts/page.js
     parts/plot.js
     parts/sql.js
+    parts/readers.js
+    parts/records.js
     parts/table.js
     parts/trial.js
     parts/ui.js

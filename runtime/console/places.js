@@ -6,6 +6,10 @@ export const places = [
     ["jobs", "jobs"],
     ["jobs/:job", "job"],
     ["jobs/:job/changes", "changes"],
+    ["topics", "topics"],
+    ["topics/:topic", "topic"],
+    ["groups", "groups"],
+    ["groups/:group", "groups"],
     ["help", "help"],
     ["jobs/:job/data", "data"],
 ];

@@ -60,7 +60,7 @@ def main() -> None:
     parser.add_argument("--records", type=int, default=80_000)
     parser.add_argument("--check", action="store_true")
     args = parser.parse_args()
-    with Server(command="run") as server:
+    with Server() as server:
         n = fill(server, args.records)
         by_key = [measure(server, f"key placed by {key}", key=key, limit=1, scan=n)
                   for key in ("murmur2", "crc32")]

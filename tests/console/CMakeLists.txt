@@ -4,6 +4,7 @@ foreach(area
         assets
         shell
         jobs
+        topics
     )
     leat_outside_test(console_${area} ${CMAKE_CURRENT_SOURCE_DIR}/${area}.py)
 endforeach()

@@ -134,7 +134,7 @@ export function copyable(text) {
 }
 
 // A word for a shell. Control characters are written out, as a terminal would obey them.
-function quote(word) {
+export function quote(word) {
     if (/^[\w@%+=:,./-]+$/.test(word)) return word;
     if (visible(word) !== word) return `$'${visible(word.replace(/['\\]/g, "\\$&"))}'`;
     if (word.includes("'") && !/["$`\\!]/.test(word)) return `"${word}"`;

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// One topic: Records (parts/records.js), Send, Readers and Settings.
+import { at, change, request, url } from "../api.js";
+import { ask } from "../parts/dialog.js";
+import { bytes, plural, readTime, zone } from "../parts/format.js";
+import { h } from "../parts/html.js";
+import { parse } from "../parts/json.js";
+import { figure, keeps, lagColumns, reader } from "../parts/readers.js";
+import { partitionField, records, sent } from "../parts/records.js";
+import { table } from "../parts/table.js";
+import { button, command, copyable, empty, field, form, head, loaded, problem, quote, section,
+    tabs, valuesOf } from "../parts/ui.js";
+
+const when = (text) => (text ? readTime(text) ?? text : null);
+const lines = (text) => text.split(/\r?\n/).filter(Boolean);
+
+function send(path) {
+    let typed = {}, result, failure;
+    const attempt = (post) => async (values) => {
+        result = failure = null;
+        result = await post(values).catch((error) => void (failure = error));
+    };
+    const one = attempt(async ({ value, as, key, headers, partition, time }) => {
+        if (as === "json") parse(value); // only a check: the text is sent as it was typed
+        return change("POST", path, { value: as === "none" ? null : value, as: "text",
+            key: key || null, partition: partition ? +partition : null, timestamp: when(time),
+            headers: Object.fromEntries(lines(headers).map((l) => [...l.split(/=(.*)/), ""])) });
+    });
+    const many = attempt(async ({ file, key_field }) =>
+        (await request("POST", url(path, { key_field }), null, { body: file, headers: {
+            "Content-Type": /\.[ct]sv$/i.test(file.name) ? "text/csv" : "application/x-ndjson",
+            "Leat-Token": sessionStorage.token } })).data);
+    function typedCommand(topic, { value, as, key, headers = "", partition, time }) {
+        const more = [partition && ["--partition", partition], time && ["--time", when(time)],
+            lines(headers).map((l) => ["--with-header", l])];
+        if (as === "none") return key && command("produce", topic, "--delete", key, more);
+        const isLine = /^.+$/.test(value ?? "");
+        if (!isLine && (as !== "json" || value[0] !== "{")) return null;
+        return copyable(`printf %s ${quote(value)} | leat ` + ["produce", topic,
+            isLine && "--lines", key && ["--with-key", key], more]
+            .flat(3).filter(Boolean).map(quote).join(" "));
+    }
+    return (t) => h("div.stack", { oninput: (e) => (typed = valuesOf(e.target.form)) },
+        problem(failure), result && sent(t, result),
+        form(one, field("Value", "value", { rows: 6, mono: true, placeholder: '{"id": "o1"}' }),
+            field("Headers", "headers", { rows: 2, mono: true, placeholder: "name=text" }),
+            field("Key", "key", { mono: true, grow: true }),
+            field("Format", "as", { options: ["json", "text", ["none", "no value"]] }),
+            partitionField(t, "by key"), field(`Time (${zone()})`, "time", { placeholder: "now" }),
+            button("Send record", null, { primary: true, changes: true })),
+        typedCommand(t.topic, typed),
+        section("From a file", form(many,
+            field("NDJSON or CSV", "file", { type: "file", required: true, grow: true }),
+            field("Key field", "key_field"), button("Send file", null, { changes: true }))),
+        typed.file?.name && command("produce", t.topic, typed.file.name,
+            typed.key_field && ["--key", typed.key_field]));
+}
+
+const readers = (page) => (t) => [
+    table({ label: "Readers", rows: t.readers, page,
+        empty: empty("No job or group reads this topic."),
+        columns: [{ name: "Reader", cell: reader }, { name: "Kind", cell: (r) => r.kind },
+            ...lagColumns] }),
+    command("topics", "readers", t.topic)];
+
+const settings = (page, path) => (t) => {
+    const edit = ({ setting, value }) => ask({
+        title: setting, verb: "Save",
+        body: (v) => [field("Value", "value", { value, hint: "Empty restores the default." }),
+            /^(retention|cleanup)/.test(setting) && h("p", "Keeping less deletes records."),
+            command("topics", "set", t.topic, `${setting}=${v.value ?? value}`)],
+        run: (v) => change("PATCH", path, { settings: { [setting]: v.value || null } }),
+    });
+    const grow = () => ask({
+        title: "Add partitions", verb: "Add", name: t.topic,
+        body: ({ n = t.partitions + 1 }) => [
+            h("p", "Partitions cannot be removed, and new records of a key may go to another one."),
+            field("Partitions in all", "n", { type: "number", value: t.partitions + 1 }),
+            command("topics", "set", t.topic, "--partitions", n)],
+        run: ({ n }) => change("PATCH", path, { partitions: +n }),
+    });
+    const many = (kind) => plural(t.readers.filter((r) => r.kind === kind).length, kind);
+    const drop = () => ask({
+        title: "Delete topic", verb: "Delete", danger: true, name: t.topic,
+        body: [h("p", `This deletes ${t.topic}: ${plural(t.records, "record")}, read by ` +
+            `${many("job")} and ${many("group")}.`), command("topics", "delete", t.topic)],
+        run: () => request("DELETE", path).then(() => page.go("topics")),
+    });
+    return [h("div.row", button("Add partitions", grow, { changes: true }),
+        button("Delete topic", drop, { danger: true, changes: true })),
+    table({ label: "Partitions", rows: t.offsets, columns: [
+        { name: "Partition", cell: (p) => [p.partition, p.stopped && " (takes no records)"] },
+        figure("Start", (p) => p.start), figure("End", (p) => p.end),
+        figure("Size", (p) => p.bytes, bytes)] }),
+    table({ label: "Settings", rows: t.settings, columns: [
+        { name: "Setting", cell: (s) =>
+            button(s.setting, () => edit(s), { class: "link", changes: true }) },
+        { name: "Value", mono: true, cell: (s) => s.value },
+        { name: "Source", cell: (s) => h(s.source === "default" ? "span.dim" : "b", s.source) }] }),
+    command("topics", "settings", t.topic)];
+};
+
+export default function (page) {
+    const path = at`/v1/topics/${page.params.topic}`;
+    const parts = new Map([["Records", records(page, path + "/records")],
+        ["Send", send(path + "/records")], ["Readers", readers(page)],
+        ["Settings", settings(page, path)]]);
+    return () => {
+        const answer = page.get(path, {}, 5), t = answer.data, names = [...parts.keys()];
+        const tab = names.find((name) => name.toLowerCase() === page.query.tab) ?? names[0];
+        return [head(page.params.topic, { up: ["topics", "Topics"],
+            says: t && `${plural(t.records, "record")} in ${plural(t.partitions, "partition")} · ` +
+                `${bytes(t.bytes)} · keeps ${keeps(t)}` }),
+        loaded(answer, () => [tabs(names.map((name) =>
+            [url("", { ...page.query, tab: name.toLowerCase() }), name, name === tab])),
+        h("div.stack", { key: tab }, parts.get(tab)(t))])];
+    };
+}

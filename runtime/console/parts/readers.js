@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What the pages of topics and of groups share.
+import { at } from "../api.js";
+import { bytes, count, duration, visible } from "./format.js";
+import { h } from "./html.js";
+import { table } from "./table.js";
+import { button, empty, link, loaded } from "./ui.js";
+
+export const figure = (name, sort, format = count, minor) =>
+    ({ name, number: true, minor, sort, cell: (row) => format(sort(row)) });
+
+export const lagColumns =
+    [figure("Lag", (r) => r.lag), figure("Behind", (r) => r.lag_ms || null, duration)];
+
+export const reader = (r) => link(at`${r.kind}s/${r.name}`, visible(r.name));
+
+export const keeps = (t) => [t.compacted && "last per key",
+    t.retention_ms !== null && duration(t.retention_ms),
+    t.retention_bytes !== null && bytes(t.retention_bytes)].filter(Boolean).join(", ") || "all";
+
+export function listed(page, label, nothing, columns) {
+    const { after } = page.query;
+    if (!page.status.broker) return empty(`${label} are on the Kafka cluster that this server ` +
+        "uses. Only those of its own broker are shown here.");
+    return loaded(page.get("/v1/" + label.toLowerCase(), { after }, 5), ({ items, next }) => [
+        table({ label, rows: items, key: columns[0].sort, page, columns, empty: nothing }),
+        (after || next) && h("div.row", after && button("First", () => page.set({ after: null })),
+            next && button("Next", () => page.set({ after: next })))]);
+}
