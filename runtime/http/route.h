@@ -22,7 +22,7 @@ struct route_match {
 // ROUTE_PARAMS_MAX parameters. LEAT_EINVAL says what is wrong; reserved first segments (q, status,
 // metrics, healthz, sql, openapi.json, topics) too.
 int route_check(const char *pattern, struct err *e) LEAT_CHECKED;
-// The server's own patterns may also end in "*name", which takes the rest of the path.
+// The server's own patterns may have "*name" as their last parameter, which takes slashes too.
 bool route_matches(const char *pattern, const char *path, struct route_match *m);
 // Whether some path matches both.
 bool route_collides(const char *a, const char *b);

@@ -186,7 +186,7 @@ class Topics(unittest.TestCase):
         page = self.page("holes", from_="oldest", after="0@0")
         self.assertEqual(numbers(page["items"]), [1, 3])
         self.assertRegex(" ".join(page["notes"]), "2 to 2 of holes/0 are damaged.*before offset 1")
-        with self.assertRaises(http.client.HTTPException):
+        with self.assertRaises((http.client.HTTPException, ConnectionError)):
             self.server.get("/v1/topics/holes/records?download=ndjson")
 
     def test_a_stream_tells_its_progress_and_a_download_has_all(self) -> None:

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// /v1/groups: consumer groups with their lag, and the reset of their offsets.
+// /v1/groups: consumer groups with their lag, and the reset of their offsets. The name of a group may have slashes.
 //
 // A reset works out all new offsets first, and a dry run ends there. Then it commits them in one
 // request from outside of the group, which the coordinator refuses if the group has members.
@@ -367,7 +367,7 @@ static void on_show(struct http_call *c)
 
 const struct http_route route_group = {
     .verb = "GET",
-    .path = "/v1/groups/:group",
+    .path = "/v1/groups/*group",
     .name = "get_group",
     .scope = SCOPE_READ,
     .summary = "Shows a group with the offset, lag and owner of each partition.",
@@ -380,7 +380,7 @@ static void on_reset(struct http_call *c)
 
 const struct http_route route_group_reset = {
     .verb = "POST",
-    .path = "/v1/groups/:group/offsets",
+    .path = "/v1/groups/*group/offsets",
     .name = "reset_group",
     .scope = SCOPE_ADMIN,
     .summary = "Moves the offsets of a group that has no members.",

@@ -148,14 +148,15 @@ export function records(page, path) {
         return [h("div.search", fields(t, filter, s.error, submit)),
             !s.error?.column && problem(s.error), result && sent(t, result),
             s.notes.map((text) => note("warn", text)),
-            h("div.row", h("span.dim", `Read ${count(s.searched)} of ${count(s.of)}, ` +
-                `${follow ? "showing" : "found"} ${count(s.rows.length)}`),
+            h("div.row", h("span.dim", s.of >= 0 && `Read ${count(s.searched)} of ${count(s.of)}` +
+                `, ${follow ? "showing" : "found"} ${count(s.rows.length)}`),
             (s.stop || s.next) && button(s.stop ? "Stop" : "Go on",
                 () => (s.stop ? stop() : run(s, path, page.signal)), { small: true }),
             h("div.row.actions", field("Follow", "follow", { type: "checkbox", checked: !!follow,
                 onchange: () => page.set({ follow: follow ? null : true, until: null }) }),
             ["NDJSON", "CSV"].map((type) => link(url(path,
-                { ...filter, follow: null, download: type.toLowerCase() }), `All as ${type}`)))),
+                { ...filter, follow: null, download: type.toLowerCase() }), { class: "button" },
+            `All as ${type}`)))),
             h("div.split", found(page, t, s),
                 /^\d+@\d+$/.test(open) && panel(`Record ${open}`, () => page.set({ open: null }),
                     loaded(page.get(`${path}/${open.replace("@", "/")}`, { as: filter.as }),
