@@ -51,7 +51,9 @@ test: release dev crash
 	@LEAT=build/leat /usr/bin/python3 tests/e2e/demo.py
 
 bench: release
-	@tests/bench/run; broker=$$?; tests/bench/peers && exit $$broker
+	@tests/bench/run; broker=$$?; \
+	LEAT=build/leat tests/bench/search.py --records 10000000 --check || broker=1; \
+	tests/bench/peers && exit $$broker
 
 check-long: crash
 	@tests/tools/lint analyze

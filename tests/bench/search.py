@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """How fast a search over HTTP finds the oldest record of a topic with 8 partitions.
 
-    LEAT=build/release/leat tests/bench/search.py [--records 10000000] [--check]
+    LEAT=build/leat tests/bench/search.py [--records 10000000] [--check]
 
 A record has about 100 bytes, is not compressed, and is in the page cache. --check fails unless a
 key takes 2 s at most and an expression reads 500,000 records a second.
@@ -39,6 +39,7 @@ def fill(server: Server, records: int) -> int:
 
 
 def cpu_seconds(server: Server) -> float:
+    assert server.process is not None
     fields = Path(f"/proc/{server.process.pid}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 

@@ -11,8 +11,16 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from tests.console.browser import ConsoleTest, Keys
 from tests.support.raw_kafka import Connection
 from tests.support.server import Server, binary, main
-from tests.support.topic_samples import (HOSTILE_GROUP, HOSTILE_TOPIC, SCRIPT, create, hostile,
-                                         hours, join, put)
+from tests.support.topic_samples import (
+    HOSTILE_GROUP,
+    HOSTILE_TOPIC,
+    SCRIPT,
+    create,
+    hostile,
+    hours,
+    join,
+    put,
+)
 
 
 class Topics(ConsoleTest):

@@ -8,19 +8,22 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from tests.support.server import Answer, Result, ServerTest, leat, main, until
+from tests.support.server import Answer, Result, Server, ServerTest, leat, main, until
 from tests.support.topic_samples import HOSTILE_GROUP, commit, hours, join
 from tests.support.wire_schema import Codec
 
 
 class Groups(ServerTest):
+    server: Server
+
     def given(self, name: str) -> None:
         """A topic and a group of this name."""
         self.name, self.kafka = name, self.enterContext(self.server.connect(120))
         hours(self.kafka, name, name)
 
     def groups(self, *words: str, code: int = 0) -> Result:
-        return leat("groups", *words, "--data", self.server.data, code=code)
+        done: Result = leat("groups", *words, "--data", self.server.data, code=code)
+        return done
 
     def reset(self, **body: Any) -> Answer:
         return self.server.request("POST", f"/v1/groups/{self.name}/offsets", body)

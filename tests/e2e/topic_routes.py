@@ -22,8 +22,16 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from tests.support.pseudo import on_terminal
 from tests.support.raw_kafka import TRANSACTIONAL, Connection, batch, i32, i64, string
 from tests.support.server import Answer, Server, binary, main, until
-from tests.support.topic_samples import (HOSTILE_RECORDS, HOSTILE_TOPIC, SCRIPT, commit, create,
-                                         hostile, hours, put)
+from tests.support.topic_samples import (
+    HOSTILE_RECORDS,
+    HOSTILE_TOPIC,
+    SCRIPT,
+    commit,
+    create,
+    hostile,
+    hours,
+    put,
+)
 
 JOB = """job "count" { version = 1 }
 from "read" :by "k" :aggregate { n = count() } :into "counts"

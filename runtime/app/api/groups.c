@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// /v1/groups: consumer groups with their lag, and the reset of their offsets. The name of a group may have slashes.
+// /v1/groups: consumer groups with their lag, and the reset of their offsets.
+// The name of a group may have slashes, so its parameter in a path takes them too.
 //
 // A reset works out all new offsets first, and a dry run ends there. Then it commits them in one
 // request from outside of the group, which the coordinator refuses if the group has members.
