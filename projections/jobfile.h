@@ -78,6 +78,9 @@ struct jobfile_waiting {
 // Calls `each` in the order of topic and partition. It only reads, like jobfile_compare.
 int jobfile_outbox(const char *path, int (*each)(void *arg, const struct jobfile_waiting *w),
                    void *arg, struct err *e) LEAT_CHECKED;
+// Gives what came of the last ruling about an output, or NULL until it has been carried out.
+int jobfile_ruled(const char *path, const char *topic, struct arena *a, const char **result,
+                  struct err *e) LEAT_CHECKED;
 // How far a job has read, and what was last ruled about that. Read-only, as jobfile_compare.
 struct jobfile_input {
     const char *topic;

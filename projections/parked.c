@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "projections/jobfile_internal.h"
+#include "projections/parked_file.h"
 
 static const char *const state_names[] = {
     [PARKED_RETRY] = "retry",
@@ -12,6 +13,11 @@ static const char *const state_names[] = {
     [PARKED_SEQUENCE] = "sequence",
     [PARKED_SKIPPED] = "skipped",
 };
+
+const char *parked_state_name(enum parked_state state)
+{
+    return state_names[state];
+}
 
 static enum parked_state state_of(struct bytes name)
 {

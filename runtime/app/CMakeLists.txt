@@ -40,13 +40,17 @@ leat_layer(app
         api/console.c
         api/decide.c
         api/events.c
+        api/filed_jobs.c
         api/groups.c
         api/history.c
         api/jobs.c
+        api/outbox.c
+        api/parked.c
         api/queries.c
         api/records.c
         api/routes.c
         api/status.c
+        api/tasks.c
         api/topics.c
         api/try.c
         ask/audience.c
@@ -68,12 +72,10 @@ leat_layer(app
         cluster_settings.c
         cmd_check.c
         cmd_consume.c
-        cmd_dlq.c
         cmd_explain.c
         cmd_expr.c
         cmd_init.c
         cmd_inputs.c
-        cmd_outbox.c
         cmd_plan.c
         cmd_produce.c
         cmd_query.c
@@ -92,11 +94,6 @@ leat_layer(app
         csv_lines.c
         decisions.c
         dial.c
-        dlq_decide.c
-        dlq_edit.c
-        dlq_outcome.c
-        dlq_print.c
-        dlq_rows.c
         fields_wanted.c
         flight_file.c
         home_embedded.c
@@ -134,6 +131,22 @@ leat_layer(app
         monitor/scrape.c
         monitor/screen.c
         monitor/status.c
+        parked/backlog.c
+        parked/cause.c
+        parked/cause_group.c
+        parked/cmd_dlq.c
+        parked/cmd_outbox.c
+        parked/dlq_decide.c
+        parked/dlq_edit.c
+        parked/dlq_outcome.c
+        parked/dlq_print.c
+        parked/dlq_rows.c
+        parked/job_sweep.c
+        parked/letters.c
+        parked/mend.c
+        parked/pace.c
+        parked/sweep.c
+        parked/task.c
         place.c
         plan_cluster.c
         produce_input.c

@@ -7,9 +7,12 @@
 
 #include "projections/jobfile.h"
 #include "runtime/app/cli/locate.h"
-#include "runtime/app/dlq.h"
 #include "runtime/app/job_path.h"
+#include "runtime/app/parked/backlog.h"
+#include "runtime/app/parked/dlq.h"
+#include "runtime/app/terminal.h"
 #include "runtime/base/clock.h"
+#include "runtime/base/limits.h"
 #include "runtime/record/value.h"
 
 static const char *const words[] = {RULING_WORDS};
@@ -30,12 +33,14 @@ static const char *reason_of(const struct rule *r)
     return args_get(r->args, "--reason", r->kind == RULING_ACCEPT ? "none was given" : "");
 }
 
-static struct bytes who(struct arena *a)
+const char *rule_user(struct arena *a)
 {
-    const struct passwd *p = getpwuid(geteuid());
+    struct passwd entry, *found = NULL;
+    char room[4096];
 
-    return bytes_str(p != NULL ? arena_strdup(a, p->pw_name)
-                               : arena_printf(a, "user %d", (int)geteuid()));
+    if (getpwuid_r(geteuid(), &entry, room, sizeof room, &found) == 0 && found != NULL)
+        return arena_strdup(a, found->pw_name);
+    return arena_printf(a, "user %d", (int)geteuid());
 }
 
 // What resuming one input has done or will do.
@@ -99,6 +104,17 @@ static void print_json(const struct rule *r, struct dlq *d)
     buf_deinit(&out);
 }
 
+// Waits a moment for what comes of a ruling about an output. False: the job has not got to it.
+static bool print_result(const struct rule *r, struct dlq *d, size_t i)
+{
+    const char *topic = r->kind == RULING_ACCEPT ? RULING_ALL_OUTPUTS : r->topics[i];
+    const char *result = backlog_outcome(d->path, topic, MIN_POSITION_WAIT_MS, &d->arena);
+
+    if (result != NULL)
+        terminal_printf(stdout, "  %s\n", result);
+    return result != NULL;
+}
+
 static void print_text(const struct rule *r, struct dlq *d)
 {
     static const char *const what[] = {
@@ -112,25 +128,35 @@ static void print_text(const struct rule *r, struct dlq *d)
         printf("%s\n", d->by_server ? "" : ", when the job runs again");
         if (r->kind == RULING_RESUME)
             printf("  %s\n", outcome_of(r, d, i));
+        else if (d->by_server && terminal_width(stdout) > 0 && print_result(r, d, i))
+            continue;
         if (r->kind == RULING_ACCEPT)
             puts("  `leat status` shows the outcome. A job that was published from another data "
                  "folder stops again.");
     }
 }
 
-static int rule(const struct rule *r, struct dlq *d, struct err *e)
+struct decision *rule_decisions(const struct rule *r, const char *reason, const char *who,
+                                struct arena *a)
 {
-    struct decision *decisions = arena_zalloc(&d->arena, (r->n + 1) * sizeof *decisions);
-    struct bytes name = who(&d->arena);
-    int rc = job_path(d->data, d->job, JOB_RUNS, &d->arena, &d->path, e);
+    struct decision *decisions = arena_zalloc(a, (r->n + 1) * sizeof *decisions);
 
     for (size_t i = 0; i < r->n; i++)
         decisions[i] = (struct decision){.kind = DECISION_RULING,
                                          .ruling = {.kind = r->kind,
                                                     .topic = bytes_str(r->topics[i]),
-                                                    .reason = bytes_str(reason_of(r)),
-                                                    .who = name,
+                                                    .reason = bytes_str(reason),
+                                                    .who = bytes_str(who),
                                                     .from = r->from}};
+    return decisions;
+}
+
+static int rule(const struct rule *r, struct dlq *d, struct err *e)
+{
+    const struct decision *decisions =
+        rule_decisions(r, reason_of(r), rule_user(&d->arena), &d->arena);
+    int rc = job_path(d->data, d->job, JOB_RUNS, &d->arena, &d->path, e);
+
     return rc == 0 ? dlq_decide(d, decisions, r->n, e) : rc;
 }
 

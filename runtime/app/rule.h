@@ -7,7 +7,7 @@
 
 #include "runtime/app/command.h"
 #include "runtime/base/arena.h"
-#include "runtime/engine/store.h"
+#include "runtime/engine/decision.h"
 
 enum { RULINGS_MAX = 100 };
 
@@ -22,6 +22,11 @@ struct rule {
 
 // Adds a topic to the ruling. Returns false if it is there already, or there is no room.
 bool rule_add(struct rule *r, struct arena *a, const char *topic);
+// Returns a decision for each of the topics.
+struct decision *rule_decisions(const struct rule *r, const char *reason, const char *who,
+                                struct arena *a);
+// The name of the user that this process runs as.
+const char *rule_user(struct arena *a);
 // Checks that there is a reason, applies the ruling, and prints what that means.
 int rule_run(struct rule *r, struct err *e) LEAT_CHECKED;
 

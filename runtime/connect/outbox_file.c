@@ -146,6 +146,9 @@ static const char *sql_of(const struct outbox_file *f, enum outbox_statement whi
                                       : "SELECT max(rowid) + 1 FROM @ WHERE ?1 IS NOT NULL";
     case OUTBOX_LEAST:
         return "SELECT min(rowid) FROM @";
+    case OUTBOX_LEFT:
+        return "SELECT count(*), min(rowid) FROM (SELECT rowid FROM @ WHERE rowid >= ?1"
+               " ORDER BY rowid LIMIT ?2)";
     case OUTBOX_ONE:
         return "SELECT id, aggregatetype, aggregateid, type, payload FROM @ WHERE rowid = ?1";
     case OUTBOX_ROWS:

@@ -24,6 +24,7 @@ enum outbox_statement {
     OUTBOX_SPAN,
     OUTBOX_MARKED,
     OUTBOX_CLEAN,
+    OUTBOX_LEFT,
     OUTBOX_STATEMENTS
 };
 
@@ -91,7 +92,7 @@ void outbox_file_committed(struct outbox_file *f, int64_t next);
 // or this is not the moment.
 int outbox_file_clean(struct outbox_file *f, struct err *e) LEAT_CHECKED;
 
-// --- for outbox_clean.c ---
+// --- for outbox_clean.c and outbox_source.c ---
 // Reads, as often as it takes to see what is committed; `what` may be called several times.
 int outbox_look_for(struct outbox_file *f, int (*what)(struct outbox_file *f, void *, struct err *),
                     void *arg, struct err *e) LEAT_CHECKED;

@@ -197,6 +197,38 @@ struct source_link *outbox_source_new(const struct plan *p, struct clock *clock)
     return NULL;
 }
 
+// --- what is left ---
+
+static int count_left(struct outbox_file *f, void *arg, struct err *e)
+{
+    struct outbox_left *left = arg;
+    struct db_stmt *s;
+    int rc = outbox_own(f, OUTBOX_LEFT, &s, e);
+
+    if (rc != 0)
+        return rc;
+    db_bind_int(s, 1, left->next);
+    db_bind_int(s, 2, OUTBOX_COUNTED_MAX);
+    rc = db_next(s, e);
+    if (rc == 1) {
+        left->rows = db_column_int(s, 0);
+        left->oldest = db_column_int(s, 1);
+    }
+    db_reset(s);
+    return rc < 0 ? rc : 0;
+}
+
+int outbox_source_left(struct source *sources, struct outbox_left *left, struct err *e)
+{
+    while (sources->ops != &outbox_source_ops)
+        sources = container_of(sources, struct source_link, source)->next;
+    struct outbox_file *f = find(of(sources), left->name);
+    ASSERT(f != NULL);
+    if (f->db == NULL)
+        return err_set(e, LEAT_ENOTFOUND, "the job has not opened %s", f->plan->path);
+    return outbox_look_for(f, count_left, left, e);
+}
+
 // --- two jobs ---
 
 static bool same_file(const char *a, const char *b)

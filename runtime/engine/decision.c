@@ -63,13 +63,13 @@ static int skip(struct store *s, struct parked_row *row, const struct decision *
     return s->ops->park_update(s, row, e);
 }
 
-static int retry(struct store *s, struct parked_row *row, int64_t now, struct err *e)
+int decision_may_retry(const struct parked_row *row, struct err *e)
 {
-    if (row->state == PARKED_SEQUENCE)
-        return err_set(e, LEAT_EINVAL,
-                       "record %lld waits behind another of its key: decide about that one first",
-                       (long long)row->id);
-    return make_due(s, row, now, e);
+    if (row->state != PARKED_SEQUENCE)
+        return 0;
+    return err_set(e, LEAT_EINVAL,
+                   "record %lld waits behind another of its key: decide about that one first",
+                   (long long)row->id);
 }
 
 static int apply(struct store *s, const struct decision *d, int64_t now, struct arena *a,
@@ -85,7 +85,8 @@ static int apply(struct store *s, const struct decision *d, int64_t now, struct 
         return rc;
     switch (d->kind) {
     case DECISION_RETRY:
-        return retry(s, &row, now, e);
+        rc = decision_may_retry(&row, e);
+        return rc == 0 ? make_due(s, &row, now, e) : rc;
     case DECISION_EDIT:
         row.edited = d->value;
         return s->ops->park_update(s, &row, e);

@@ -26,5 +26,7 @@ struct decision {
 // step should be aborted then.
 int decision_apply(struct store *s, const struct decision *d, int64_t now,
                    struct err *e) LEAT_CHECKED;
+// LEAT_EINVAL: the record waits for another one, and is not tried out of its turn.
+int decision_may_retry(const struct parked_row *row, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -188,6 +188,9 @@ class Publishing(unittest.TestCase):
         self.send([2], pad=3000)
         server.wait_job("copy", lambda j: "max.message.bytes" in j["why"])
         leat("outbox", "drop", "copy", "--reason", "too large", "--data", server.data, code=2)
+        counted = server.request("POST", "/v1/outbox/decisions", {
+            "do": "drop", "job": "copy", "topic": self.output, "dry_run": True})
+        self.assertGreaterEqual(counted.json["records"], 1)
         leat("outbox", "drop", "copy", self.output, "--reason", "too large", "--data", server.data)
         server.settled("copy")
         server.kill()

@@ -155,7 +155,10 @@ class Serving(unittest.TestCase):
 
         server = self.on(new.address, *advice, data=data).start()
         self.stopped(server, "leat outbox accept sums")
-        leat("outbox", "accept", "sums", "--data", data)
+        self.assertEqual([j["job"] for j in server.get("/v1/outbox").json["unsure"]], ["sums"])
+        accepted = server.request("POST", "/v1/outbox/decisions",
+                                  {"do": "accept", "job": "sums", "reason": "replaced"})
+        self.assertIn("goes on", accepted.json["results"][0]["message"])
         self.stopped(server, "leat inputs resume")
         self.assertEqual(self.total(server), 5)
         leat("inputs", "resume", "sums", f"{self.tag}.in", "--from", "0", "--reason", "replaced",

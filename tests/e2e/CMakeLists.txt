@@ -30,6 +30,7 @@ foreach(area
         outbox
         output_ends
         params
+        parked
         place
         poison
         produce_wait

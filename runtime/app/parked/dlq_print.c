@@ -1,20 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/app/dlq.h"
+#include "runtime/app/parked/dlq.h"
 
 #include <stdio.h>
 
+#include "runtime/app/cli/output.h"
+#include "runtime/app/parked/cause_group.h"
 #include "runtime/app/shown.h"
-#include "runtime/app/terminal.h"
 #include "runtime/base/datetime.h"
 #include "runtime/record/batch.h"
 #include "runtime/record/value.h"
 
-enum { BEHIND_SHOWN = 5 };
-
-static const char *const states[] = {[PARKED_RETRY] = "retry",
-                                     [PARKED_FINAL] = "final",
-                                     [PARKED_SEQUENCE] = "sequence",
-                                     [PARKED_SKIPPED] = "skipped"};
+enum { BEHIND_SHOWN = 5, TYPES_SHOWN = 5 };
 
 // --- pieces ---
 
@@ -25,23 +21,6 @@ static const char *origin(struct dlq *d, const struct parked_row *r)
         return arena_printf(&d->arena, "%.*s", BYTES_FMT(r->entry));
     return arena_printf(&d->arena, "%.*s/%d@%lld", BYTES_FMT(r->topic), r->partition,
                         (long long)r->offset);
-}
-
-static struct bytes shown_key(struct dlq *d, const struct parked_row *r)
-{
-    struct value key = value_of_key(r->key);
-    struct buf b = BUF_EMPTY;
-    struct bytes out;
-
-    if (bytes_is_null(r->key))
-        return BYTES_LIT("");
-    if (key.type == VALUE_TEXT)
-        return key.s;
-    if (value_write_json(&key, &b, NULL) != 0)
-        buf_append_str(&b, "?");
-    out = arena_copy(&d->arena, buf_bytes(&b));
-    buf_deinit(&b);
-    return out;
 }
 
 static const char *waits(struct dlq *d, const struct parked_row *r)
@@ -65,13 +44,30 @@ static const char *waits(struct dlq *d, const struct parked_row *r)
 
 // --- list ---
 
-static const char *behind(struct dlq *d, const struct dlq_row *r)
+// "Opened, Closed", or NULL if none of the waiting records has a type.
+static const char *types_behind(struct dlq *d, const struct letter *head)
+{
+    const char *types = "";
+    int n = 0;
+
+    for (const struct letter *r = head->next; r != NULL; r = r->next) {
+        if (r->type.n == 0 || memmem(types, strlen(types), r->type.p, r->type.n) != NULL)
+            continue;
+        if (n == TYPES_SHOWN)
+            return arena_printf(&d->arena, "%s, ...", types);
+        types = arena_printf(&d->arena, "%s%s%.*s", types, n++ > 0 ? ", " : "", BYTES_FMT(r->type));
+    }
+    return n > 0 ? types : NULL;
+}
+
+static const char *behind(struct dlq *d, const struct letter *r)
 {
     if (r->n_behind == 0)
         return "";
-    if (r->types == NULL)
+    const char *types = types_behind(d, r);
+    if (types == NULL)
         return arena_printf(&d->arena, "%zu behind", r->n_behind);
-    return arena_printf(&d->arena, "%zu behind, types: %s", r->n_behind, r->types);
+    return arena_printf(&d->arena, "%zu behind, types: %s", r->n_behind, types);
 }
 
 // "jobs/a.lua:4: no such account" as "no such account  (a.lua:4)": what it is comes first, where a
@@ -97,19 +93,19 @@ static void text_cell(struct table_print *t, const char *text)
     table_print_cell(t, bytes_str(text), false);
 }
 
-static struct bytes why_of(const struct dlq_row *r)
+static struct bytes why_of(const struct letter *r)
 {
     return r->row.state == PARKED_SKIPPED ? r->row.reason : r->row.message;
 }
 
-static void list_row(struct dlq *d, struct table_print *t, const struct dlq_row *r)
+static void list_row(struct dlq *d, struct table_print *t, const struct letter *r)
 {
     char id[32];
 
     snprintf(id, sizeof id, "%lld", (long long)r->row.id);
     table_print_cell(t, bytes_str(id), true);
     text_cell(t, origin(d, &r->row));
-    table_print_cell(t, shown_key(d, &r->row), false);
+    table_print_cell(t, letter_key(&r->row, &d->arena), false);
     table_print_cell(t, bytes_is_null(r->type) ? BYTES_LIT("") : r->type, false);
     text_cell(t, r->row.class != 0 ? err_name(r->row.class) : "");
     text_cell(t, waits(d, &r->row));
@@ -122,15 +118,16 @@ static void print_reasons(struct dlq *d)
 {
     struct buf lines = BUF_EMPTY;
 
-    for (size_t i = 0; i < d->n; i++) {
-        const struct dlq_row *first = &d->rows[i];
+    for (size_t i = 0; i < d->all.n; i++) {
+        const struct letter *first = &d->all.rows[i];
         struct bytes why = why_of(first);
         size_t same = 0;
 
         if (!first->chosen || why.n == 0)
             continue;
-        while (i + 1 < d->n && (!d->rows[i + 1].chosen || bytes_eq(why_of(&d->rows[i + 1]), why)))
-            same += d->rows[++i].chosen;
+        while (i + 1 < d->all.n &&
+               (!d->all.rows[i + 1].chosen || bytes_eq(why_of(&d->all.rows[i + 1]), why)))
+            same += d->all.rows[++i].chosen;
         why = message_first(d, why);
         wrap_append(&lines, stdout, 1, "%lld%s: %.*s", (long long)first->row.id,
                     same > 0 ? arena_printf(&d->arena, " and %zu more", same) : "", BYTES_FMT(why));
@@ -144,23 +141,26 @@ void dlq_print_list(struct dlq *d)
 {
     static const char *const columns[] = {"id",    "record", "key",    "type",
                                           "class", "state",  "behind", "why"};
-    bool terminal = terminal_width(stdout) > 0;
+    bool prose = output_format(d->args) == TABLE_ALIGNED;
+    bool terminal = prose && terminal_width(stdout) > 0;
     struct table_print *t = table_print_new(columns, ARRAY_LEN(columns) - (terminal ? 1 : 0));
     size_t n = 0, followers = 0;
 
-    for (size_t i = 0; i < d->n; i++) {
-        followers += d->rows[i].row.state == PARKED_SEQUENCE;
-        if (!d->rows[i].chosen)
+    for (size_t i = 0; i < d->all.n; i++) {
+        followers += d->all.rows[i].row.state == PARKED_SEQUENCE;
+        if (!d->all.rows[i].chosen)
             continue;
-        list_row(d, t, &d->rows[i]);
+        list_row(d, t, &d->all.rows[i]);
         if (!terminal)
-            table_print_cell(t, message_first(d, why_of(&d->rows[i])), false);
+            table_print_cell(t, message_first(d, why_of(&d->all.rows[i])), false);
         n++;
     }
-    if (n > 0)
-        table_print_end(t, stdout);
+    if (n > 0 || !prose)
+        output_table(d->args, t);
     else
         table_print_free(t);
+    if (!prose)
+        return;
     if (terminal)
         print_reasons(d);
     if (n == 0)
@@ -168,6 +168,47 @@ void dlq_print_list(struct dlq *d)
                args_has(d->args, "--skipped") ? "has been skipped" : "is parked");
     else if (followers > 0)
         printf("\n%zu %s behind these\n", followers, followers == 1 ? "waits" : "wait");
+}
+
+// --- causes ---
+
+static void cause_row(struct table_print *t, const struct cause_group *g)
+{
+    text_cell(t, g->id.text);
+    table_print_whole(t);
+    table_print_number(t, g->records);
+    table_print_number(t, g->keys);
+    table_print_number(t, g->behind);
+    text_cell(t, g->example->class != 0 ? err_name(g->example->class) : "");
+    table_print_number(t, cause_line(g->example));
+    table_print_cell(t, g->message, false);
+}
+
+void dlq_print_causes(struct dlq *d)
+{
+    static const char *const columns[] = {"cause", "records", "keys", "behind",
+                                          "class", "line",    "why"};
+    struct cause_group **groups;
+    size_t n = cause_groups(&d->all, &groups);
+
+    if (args_has(d->args, "--json")) {
+        struct buf out = BUF_EMPTY;
+
+        buf_append_byte(&out, '[');
+        for (size_t i = 0; i < n; i++)
+            cause_group_json(groups[i], d->job, &out);
+        buf_append_str(&out, "]\n");
+        terminal_write(stdout, buf_bytes(&out));
+        buf_deinit(&out);
+    } else if (n == 0 && output_format(d->args) == TABLE_ALIGNED) {
+        printf("%s: nothing is parked\n", d->job);
+    } else {
+        struct table_print *t = table_print_new(columns, ARRAY_LEN(columns));
+
+        for (size_t i = 0; i < n; i++)
+            cause_row(t, groups[i]);
+        output_table(d->args, t);
+    }
 }
 
 // --- show ---
@@ -207,21 +248,12 @@ static void append_headers(struct dlq *d, const struct parked_row *row, struct b
     }
 }
 
-static bool is_behind(const struct dlq_row *r, const struct dlq_row *head)
-{
-    return r->row.state == PARKED_SEQUENCE && bytes_eq(r->row.entry, head->row.entry) &&
-           bytes_eq(r->row.key, head->row.key);
-}
-
 // A few are listed; of many the first and the last are told.
-static void append_behind(struct dlq *d, const struct dlq_row *head, struct buf *out)
+static void append_behind(struct dlq *d, const struct letter *head, struct buf *out)
 {
     int64_t first = 0, last = 0;
 
-    for (size_t i = 0; i < d->n && head->n_behind > 0; i++) {
-        const struct dlq_row *r = &d->rows[i];
-        if (!is_behind(r, head))
-            continue;
+    for (const struct letter *r = head->next; r != NULL && head->n_behind > 0; r = r->next) {
         first = first == 0 ? r->row.id : first;
         last = r->row.id;
         if (head->n_behind > BEHIND_SHOWN)
@@ -235,7 +267,7 @@ static void append_behind(struct dlq *d, const struct dlq_row *head, struct buf 
                    (long long)last);
 }
 
-static void append_head(struct dlq *d, const struct dlq_row *r, struct buf *out)
+static void append_head(struct dlq *d, const struct letter *r, struct buf *out)
 {
     const struct parked_row *row = &r->row;
     char at[DATETIME_TEXT_SIZE] = "";
@@ -244,7 +276,7 @@ static void append_head(struct dlq *d, const struct dlq_row *r, struct buf *out)
         datetime_format(row->parked_at, at);
     buf_printf(out, "%lld  %s", (long long)row->id, origin(d, row));
     if (!bytes_is_null(row->key))
-        append_text(out, "  key ", shown_key(d, row));
+        append_text(out, "  key ", letter_key(row, &d->arena));
     if (!bytes_is_null(r->type))
         append_text(out, "  ", r->type);
     buf_printf(out, "  parked %s, %s", at, waits(d, row));
@@ -253,7 +285,7 @@ static void append_head(struct dlq *d, const struct dlq_row *r, struct buf *out)
     buf_append_byte(out, '\n');
 }
 
-void dlq_print_one(struct dlq *d, const struct dlq_row *r)
+void dlq_print_one(struct dlq *d, const struct letter *r)
 {
     const struct parked_row *row = &r->row;
     struct buf out = BUF_EMPTY;
@@ -343,7 +375,7 @@ static void headers_member(struct dlq *d, const struct parked_row *row, struct b
 static void fate_members(const struct parked_row *row, struct buf *out)
 {
     member(out, "state");
-    buf_printf(out, "\"%s\"", states[row->state]);
+    buf_printf(out, "\"%s\"", parked_state_name(row->state));
     if (row->class != 0) {
         member(out, "class");
         buf_printf(out, "\"%s\"", err_name(row->class));
@@ -358,7 +390,7 @@ static void fate_members(const struct parked_row *row, struct buf *out)
         bytes_member(out, "reason", row->reason);
 }
 
-void dlq_row_json(struct dlq *d, const struct dlq_row *r, struct buf *out)
+void dlq_row_json(struct dlq *d, const struct letter *r, struct buf *out)
 {
     const struct parked_row *row = &r->row;
 

@@ -2,9 +2,7 @@
 //
 // Only one process at a time may write a job's file. So decisions go to the server that has it
 // open, and are written into the file only when no server does.
-#include "runtime/app/dlq.h"
-
-#include <stdio.h>
+#include "runtime/app/parked/dlq.h"
 
 #include "projections/jobfile.h"
 #include "runtime/app/admin.h"
@@ -62,7 +60,7 @@ int dlq_decide(struct dlq *d, const struct decision *decisions, size_t n, struct
 
     for (size_t at = 0; at < n && rc == 0; at += DECISIONS_MAX) {
         size_t some = n - at < DECISIONS_MAX ? n - at : DECISIONS_MAX;
-        rc = in_file(d, decisions + at, some, e);
+        rc = d->by_server ? LEAT_ELOCKED : in_file(d, decisions + at, some, e);
         d->by_server = rc == LEAT_ELOCKED;
         if (rc == LEAT_ELOCKED)
             rc = in_server(d, decisions + at, some, e);
@@ -70,19 +68,20 @@ int dlq_decide(struct dlq *d, const struct decision *decisions, size_t n, struct
     return rc;
 }
 
-void dlq_say_json(struct dlq *d, const char *word, const struct decision *decisions, size_t n,
-                  bool outcomes)
+int dlq_reach_server(const struct dlq *d, struct err *e)
 {
-    struct buf out = BUF_EMPTY;
+    struct buf body = BUF_EMPTY;
+    struct admin admin;
+    struct arena a;
+    int status;
 
-    buf_printf(&out, "{\"%s\":[", word);
-    for (size_t i = 0; i < n; i++)
-        if (decisions[i].kind == decisions[0].kind)
-            buf_printf(&out, "%s%lld", i ? "," : "", (long long)decisions[i].id);
-    buf_printf(&out, "],\"by\":\"%s\"", d->by_server ? "server" : "file");
-    if (outcomes)
-        dlq_outcomes_json(d, &out);
-    buf_append_str(&out, "}\n");
-    fwrite(out.p, 1, out.n, stdout);
-    buf_deinit(&out);
+    arena_init(&a);
+    int rc = admin_read(d->data, &a, &admin, e);
+    if (rc == 0)
+        rc = http_get(admin.http, "/healthz", SERVER_MS, &status, &body, e);
+    else if (rc == LEAT_ENOTFOUND)
+        rc = err_set(e, LEAT_ECONNECT, "no server has %s open", d->data);
+    buf_deinit(&body);
+    arena_deinit(&a);
+    return rc;
 }

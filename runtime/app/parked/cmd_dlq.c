@@ -3,15 +3,11 @@
 // leat dlq: a job's parked records, and what a person decides about them.
 #include <errno.h>
 #include <stdio.h>
-#include <time.h>
 
+#include "runtime/app/cli/locate.h"
+#include "runtime/app/cli/output.h"
 #include "runtime/app/commands.h"
-#include "runtime/app/dlq.h"
-#include "runtime/app/terminal.h"
-#include "runtime/base/clock.h"
-#include "runtime/base/heap.h"
-#include "runtime/base/limits.h"
-#include "runtime/record/value.h"
+#include "runtime/app/parked/dlq.h"
 
 // --- list, show, export ---
 
@@ -26,15 +22,22 @@ static int list(struct dlq *d, struct err *e)
         return 0;
     }
     buf_append_byte(&out, '[');
-    for (size_t i = 0; i < d->n; i++) {
-        if (!d->rows[i].chosen)
+    for (size_t i = 0; i < d->all.n; i++) {
+        if (!d->all.rows[i].chosen)
             continue;
         buf_append_str(&out, n++ > 0 ? ",\n " : "");
-        dlq_row_json(d, &d->rows[i], &out);
+        dlq_row_json(d, &d->all.rows[i], &out);
     }
     buf_append_str(&out, "]\n");
     terminal_write(stdout, buf_bytes(&out));
     buf_deinit(&out);
+    return 0;
+}
+
+static int causes(struct dlq *d, struct err *e)
+{
+    (void)e;
+    dlq_print_causes(d);
     return 0;
 }
 
@@ -44,15 +47,15 @@ static int show(struct dlq *d, struct err *e)
 
     if (!dlq_narrowed(d))
         return err_set(e, LEAT_EUSAGE, "show wants ids: leat dlq list %s shows them", d->job);
-    for (size_t i = 0; i < d->n; i++) {
-        if (!d->rows[i].chosen)
+    for (size_t i = 0; i < d->all.n; i++) {
+        if (!d->all.rows[i].chosen)
             continue;
         if (!args_has(d->args, "--json")) {
-            dlq_print_one(d, &d->rows[i]);
+            dlq_print_one(d, &d->all.rows[i]);
             continue;
         }
         buf_clear(&out);
-        dlq_row_json(d, &d->rows[i], &out);
+        dlq_row_json(d, &d->all.rows[i], &out);
         buf_append_byte(&out, '\n');
         terminal_write(stdout, buf_bytes(&out));
     }
@@ -71,12 +74,12 @@ static int export_rows(struct dlq *d, struct err *e)
 
     if (f == NULL)
         return err_errno(e, errno, "%s", path);
-    for (size_t i = 0; i < d->n; i++) {
-        bool follower = d->rows[i].row.state == PARKED_SEQUENCE;
-        if (!d->rows[i].chosen && (!follower || dlq_narrowed(d)))
+    for (size_t i = 0; i < d->all.n; i++) {
+        bool follower = d->all.rows[i].row.state == PARKED_SEQUENCE;
+        if (!d->all.rows[i].chosen && (!follower || dlq_narrowed(d)))
             continue;
         buf_clear(&out);
-        dlq_row_json(d, &d->rows[i], &out);
+        dlq_row_json(d, &d->all.rows[i], &out);
         buf_append_byte(&out, '\n');
         terminal_write(f, buf_bytes(&out));
         n++;
@@ -94,86 +97,22 @@ static int export_rows(struct dlq *d, struct err *e)
 
 // --- retry, skip ---
 
-static size_t decisions_for(struct dlq *d, enum decision_kind kind, struct decision *out)
-{
-    const char *reason = args_get(d->args, "--reason", NULL);
-    size_t n = 0;
-
-    for (size_t i = 0; i < d->n; i++)
-        if (d->rows[i].chosen)
-            out[n++] = (struct decision){
-                .kind = kind, .id = d->rows[i].row.id, .reason = bytes_str(reason)};
-    return n;
-}
-
-static void say(struct dlq *d, enum decision_kind kind, size_t n, bool outcomes)
-{
-    if (n == 0)
-        printf("%s: no parked record is chosen\n", d->job);
-    else if (kind == DECISION_SKIP)
-        printf("skipped %zu record%s; those behind %s go on%s\n", n, n == 1 ? "" : "s",
-               n == 1 ? "it" : "them", d->by_server ? "" : " when the job runs again");
-    else
-        printf("%zu record%s %s tried again %s\n", n, n == 1 ? "" : "s", n == 1 ? "is" : "are",
-               d->by_server ? "by the running job" : "when the job runs again");
-    if (outcomes)
-        dlq_print_outcomes(d);
-}
-
-static int decide_chosen(struct dlq *d, enum decision_kind kind, struct err *e)
-{
-    static const char *const words[] = {[DECISION_RETRY] = "retried", [DECISION_SKIP] = "skipped"};
-    struct decision *decisions = heap_alloc((d->n + 1) * sizeof *decisions);
-    size_t n = decisions_for(d, kind, decisions);
-    int rc = n > 0 ? dlq_decide(d, decisions, n, e) : 0;
-    bool outcomes = rc == 0 && d->by_server && kind == DECISION_RETRY;
-
-    if (outcomes)
-        rc = dlq_wait_outcomes(d, e);
-    if (rc == 0 && args_has(d->args, "--json"))
-        dlq_say_json(d, words[kind], decisions, n, outcomes);
-    else if (rc == 0)
-        say(d, kind, n, outcomes);
-    heap_free(decisions);
-    return rc;
-}
-
-static int everything_meant(struct dlq *d, const char *verb, struct err *e)
-{
-    if (dlq_narrowed(d) || args_has(d->args, "--all"))
-        return 0;
-    return err_set(e, LEAT_EUSAGE, "%s wants ids, --key, --class, or --all", verb);
-}
-
-// By its id a skipped record can be named too.
-static int none_skipped(struct dlq *d, struct err *e)
-{
-    for (size_t i = 0; i < d->n; i++) {
-        const struct parked_row *row = &d->rows[i].row;
-
-        if (d->rows[i].chosen && row->state == PARKED_SKIPPED)
-            return err_set(e, LEAT_ENOTFOUND, "record %lld is not tried again: skipped, %.*s",
-                           (long long)row->id, BYTES_FMT(row->reason));
-    }
-    return 0;
-}
-
 static int retry(struct dlq *d, struct err *e)
 {
-    int rc = everything_meant(d, "retry", e);
+    int rc = dlq_check_meant(d, e);
 
     if (rc == 0)
-        rc = none_skipped(d, e);
-    return rc == 0 ? decide_chosen(d, DECISION_RETRY, e) : rc;
+        rc = letters_check_turn(&d->all, e);
+    return rc == 0 ? dlq_carry_out(d, DLQ_RETRY, e) : rc;
 }
 
 static int skip(struct dlq *d, struct err *e)
 {
-    int rc = everything_meant(d, "skip", e);
+    int rc = dlq_check_meant(d, e);
 
-    if (rc == 0 && args_get(d->args, "--reason", "")[0] == 0)
+    if (rc == 0 && args_get(d->args, "--reason", "")[0] == 0 && !args_has(d->args, "--dry-run"))
         rc = err_set(e, LEAT_EUSAGE, "skip wants --reason TEXT: it is kept with the record");
-    return rc == 0 ? decide_chosen(d, DECISION_SKIP, e) : rc;
+    return rc == 0 ? dlq_carry_out(d, DLQ_SKIP, e) : rc;
 }
 
 // --- all of it ---
@@ -184,9 +123,10 @@ static const struct verb {
     size_t ids_max, positional_max; // of the arguments behind the job; those behind the ids
     size_t ids_min;
 } verbs[] = {
-    {"list", list, SIZE_MAX, 0, 0},   {"show", show, SIZE_MAX, 0, 0},
-    {"retry", retry, SIZE_MAX, 0, 0}, {"edit", dlq_edit, 1, 1, 1},
-    {"skip", skip, SIZE_MAX, 0, 0},   {"export", export_rows, 0, 1, 0},
+    {"list", list, SIZE_MAX, 0, 0},     {"show", show, SIZE_MAX, 0, 0},
+    {"retry", retry, SIZE_MAX, 0, 0},   {"edit", dlq_edit, 1, 1, 1},
+    {"skip", skip, SIZE_MAX, 0, 0},     {"export", export_rows, 0, 1, 0},
+    {"undo", dlq_undo, SIZE_MAX, 0, 0}, {"causes", causes, 0, 0, 0},
 };
 
 static bool is_id(const char *text)
@@ -206,7 +146,8 @@ static int dlq_run(struct args *a)
         if (strcmp(a->positional[0], verbs[i].name) == 0)
             v = &verbs[i];
     if (v == NULL)
-        return usage_error(a, "\"%s\" is none of list, show, retry, edit, skip, export",
+        return usage_error(a,
+                           "\"%s\" is none of list, show, causes, retry, edit, undo, skip, export",
                            a->positional[0]);
     ids = behind < v->ids_max ? behind : v->ids_max;
     if (v->run == dlq_edit && behind == 1 && !is_id(a->positional[2]))
@@ -214,7 +155,7 @@ static int dlq_run(struct args *a)
     if (behind - ids > v->positional_max)
         return usage_error(a, "unexpected argument \"%s\"",
                            a->positional[2 + ids + v->positional_max]);
-    if (behind < v->ids_min)
+    if (behind < v->ids_min && !args_has(a, "--find"))
         return usage_error(a, "%s wants an id: leat dlq list %s shows them", v->name,
                            a->positional[1]);
     rc = dlq_load(&d, a, 2 + ids, &e);
@@ -226,7 +167,7 @@ static int dlq_run(struct args *a)
 
 const struct command command_dlq = {
     .name = "dlq",
-    .arguments = "list|show|retry|edit|skip|export JOB [ID...] [FILE]",
+    .arguments = "list|show|causes|retry|edit|undo|skip|export JOB [ID...] [FILE]",
     .summary = "list, retry, mend or skip records that failed",
     .details =
         "A record that fails is parked in the job's file with its reason, and later records "
@@ -235,32 +176,46 @@ const struct command command_dlq = {
         "  list     lists the records that failed themselves, and counts those that wait behind "
         "them\n"
         "  show     prints everything that is known about the chosen records\n"
+        "  causes   counts the records by class, line of the job and message\n"
         "  retry    tries records again now; when one succeeds, those that waited for it run in "
         "order\n"
         "  edit     stores a new value, from FILE or standard input, to be tried instead of the "
         "original; without an ID, FILE is an export with changed values\n"
+        "  undo     goes back to the original values\n"
         "  skip     gives records up and stores the reason; those that waited for them go on\n"
-        "  export   writes one JSON object per record to FILE or standard output",
+        "  export   writes one JSON object per record to FILE or standard output\n"
+        "Ctrl-C stops a decision about many records, and the same command goes on with the rest.",
     .examples = "  leat dlq list bookings\n"
                 "  leat dlq list bookings --class missing --json\n"
                 "  leat dlq show bookings 118\n"
                 "  leat dlq retry bookings --key m1\n"
+                "  leat dlq causes bookings\n"
+                "  leat dlq retry bookings --class missing --rate 500\n"
+                "  leat dlq edit bookings --all --find EURO --replace EUR --dry-run\n"
                 "  leat dlq edit bookings 118 amended.json --retry\n"
                 "  leat dlq edit bookings parked.ndjson --retry\n"
                 "  leat dlq skip bookings 118 --reason \"a test order\"\n"
                 "  leat dlq export bookings parked.ndjson",
     .min_positional = 2,
     .max_positional = -1,
-    .options = {{"--data", 'd', "DIR", "the server's data folder (data)"},
+    .options = {DATA_OPTION,
                 {"--id", 'i', "ID", "choose the record with this id; repeatable"},
                 {"--key", 'k', "KEY", "choose the records with this key"},
                 {"--class", 'c', "CLASS", "choose by class of error: lua, missing, decode ..."},
-                {"--all", 'a', NULL, "retry, skip: choose all records that failed themselves"},
+                {"--cause", 0, "CAUSE", "choose by a cause that `causes` lists"},
+                {"--state", 0, "STATE", "choose by state: retry, final, sequence or skipped"},
+                {"--all", 'a', NULL, "choose all records that failed themselves"},
                 {"--skipped", 0, NULL, "list, export: choose the records that were skipped"},
                 {"--reason", 'r', "TEXT", "skip: the reason, which is stored"},
-                {"--retry", 0, NULL, "edit: also try the record again"},
+                {"--dry-run", 0, NULL, "only count the records that would be decided"},
+                {"--rate", 0, "N", "decide at most N records a second"},
+                {"--find", 0, "TEXT", "edit: a text in the original values"},
+                {"--replace", 0, "TEXT", "edit: what takes the place of that text"},
+                {"--retry", 0, NULL, "edit, undo: also try the record again"},
                 {"--force", 0, NULL, "edit: allow another type or key than the original's"},
                 {"--undo", 0, NULL, "edit: go back to the original value"},
-                {"--bytes", 0, NULL, "edit: allow a value that is not JSON"}},
+                {"--bytes", 0, NULL, "edit: allow a value that is not JSON"},
+                YES_OPTION,
+                FORMAT_OPTIONS},
     .run = dlq_run,
 };
