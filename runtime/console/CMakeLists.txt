@@ -10,10 +10,13 @@ set(files
     pages/help.js
     pages/job.js
     pages/jobs.js
+    pages/outbox.js
     pages/overview.js
     parts/answer.js
     pages/topic.js
     pages/topics.js
+    pages/parked.js
+    parts/decide.js
     parts/dialog.js
     parts/editor.js
     parts/format.js

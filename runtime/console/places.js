@@ -10,6 +10,8 @@ export const places = [
     ["topics/:topic", "topic"],
     ["groups", "groups"],
     ["groups/:group", "groups"],
+    ["parked", "parked"],
+    ["outbox", "outbox"],
     ["help", "help"],
     ["jobs/:job/data", "data"],
 ];

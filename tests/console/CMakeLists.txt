@@ -5,6 +5,7 @@ foreach(area
         shell
         jobs
         topics
+        parked
     )
     leat_outside_test(console_${area} ${CMAKE_CURRENT_SOURCE_DIR}/${area}.py)
 endforeach()

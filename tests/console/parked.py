@@ -1,0 +1,163 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""The pages Parked and Outbox: what failed is mended in the browser, and only from leat's own page.
+
+    LEAT_PARKED=10000 tests/console/parked.py Parked.test_retry_many_by_keyboard
+"""
+import http.server
+import sys
+import threading
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+
+from tests.console.browser import ConsoleTest, Keys
+from tests.support.failing import KEYS, MANY, Payments, payment
+from tests.support.server import main
+
+# The ways in which a page can send a decision to the test's server. The last is a form, whose name
+# and value are JSON together.
+FROM_ELSEWHERE = """
+const [address, body] = arguments, base = { method: "POST", credentials: "include", body };
+const ways = [{ headers: { "Content-Type": "application/json" } }, { mode: "no-cors" },
+    { mode: "no-cors", referrerPolicy: "no-referrer", body: new Blob([body]) }];
+return Promise.allSettled(ways.map((way) => fetch(address, { ...base, ...way }))).then((all) => {
+    const [name, value] = body.split("=");
+    Object.assign(document.querySelector("input"), { name, value });
+    document.forms[0].action = address;
+    return all.map((one) => one.status);
+});
+"""
+
+
+class OtherSite(http.server.BaseHTTPRequestHandler):
+    def do_GET(self) -> None:
+        self.send_response(200)
+        self.send_header("Content-Type", "text/html")
+        self.end_headers()
+        self.wfile.write(b"<form method=post enctype=text/plain><input><button>Go</button></form>")
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+class Parked(ConsoleTest):
+    def enter(self, name: str) -> None:
+        self.browser.tab_to(name)
+        self.browser.press(Keys.ENTER)
+
+    def test_mend_one_by_keyboard(self) -> None:
+        server, b = self.enterContext(Payments()), self.browser
+        server.know_euros()
+        server.pay({"n": 1, "account": "ann", "cents": 2 ** 63 - 1, "currency": "EURO"},
+                   payment(2, "ann"))
+        b.open(server, login=True)
+        b.press("g", "p")
+        self.enter("ann")
+        b.see("9223372036854775807", ".panel")
+        b.see("ctx.db.currencies:get", ".panel mark")
+        b.see("record 2 (Paid)", ".panel")
+        self.enter("Mend")
+        b.tab_to("New value")
+        b.chord(Keys.CONTROL, Keys.END)
+        b.press(Keys.LEFT, Keys.LEFT, Keys.BACKSPACE)
+        b.see('"currency": "EUR"', "ins")
+        self.assertEqual((b.text("del"), b.unnamed()), ('"currency": "EURO"', []))
+        self.enter("Mend and try again")
+        b.see("record 1: cured; 1 behind it ran")
+        b.see("Nothing is parked.")
+        self.assertEqual([p["n"] for p in server.paid()], [1, 2])
+
+    def test_retry_many_by_keyboard(self) -> None:
+        def at_rate(rate: int) -> None:
+            b.tab_to("Records per second")
+            b.chord(Keys.CONTROL, "a")
+            b.press(str(rate))
+            b.see(f"leat dlq retry pay --all --rate {rate}", "dialog")
+            b.press(Keys.ENTER)
+
+        server, b = self.enterContext(Payments()), self.browser
+        server.park_many()
+        b.open(server, "parked", login=True)
+        self.enter("Try all again")
+        b.see(f"{KEYS:,} records of {KEYS:,} keys, {MANY - KEYS:,} behind them.")
+        at_rate(1)
+        self.enter("Stop")
+        b.see("stopped", ".task")
+        self.enter("Go on")
+        at_rate(500)
+        b.see("done", ".task")
+        b.see("Nothing is parked.")
+        server.expect_many_ran_once_in_order()
+
+    def test_another_event_taking_back_and_groups(self) -> None:
+        server, b = self.enterContext(Payments()), self.browser
+        server.park_some()
+        b.open(server, "parked?job=pay&open=6", login=True)
+        b.see("<script>dee", ".panel")
+        b.expect_status(409)
+        b.click("Mend")
+        b.fill("New value", '{"type": "Refunded", "n": 6, "cents": -1}')
+        b.click("Mend and try again")
+        b.click("Replace it all the same")
+        b.see("record 6: failed again: payment 6 is negative")
+        b.click("Take back")
+        b.see("record 6: restored")
+        b.click("Mend all")
+        b.fill("Find", "EURO")
+        b.fill("Replace with", "EUR")
+        b.click("Count")
+        b.see("leat dlq edit pay --all --find EURO --replace EUR --rate 500 --retry")
+        b.click("Mend")
+        b.see("done", ".task")
+        b.click("Skip all")
+        b.fill("Reason", "tests")
+        b.fill("Type pay to go on", "pay")
+        b.click("Skip")
+        b.see("2 skipped; 1 behind them ran; 1 behind them failed")
+        self.assertEqual([p["n"] for p in server.paid()], [4, 5, 2])
+
+    def test_a_page_of_another_origin_changes_nothing(self) -> None:
+        """The other page is on the same host, so the browser sends the session's cookie along."""
+        server, b = self.enterContext(Payments(limit=1)), self.browser
+        server.pay(payment(1, "ann"))
+        site = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), OtherSite))
+        threading.Thread(target=site.serve_forever, args=(0.02,)).start()
+        self.addCleanup(site.shutdown)
+        b.open(server, "parked", login=True)
+        b.see("pay has stopped at its limit")
+        self.assertEqual(b.complaints(), [])
+        for path, body in (("v1/parked/decisions", '{"do":"skip","job":"pay","id":1,"reason":"="}'),
+                           ("jobs/pay/parked", '{"decisions":[{"skip":1,"reason":"="}]}')):
+            b.driver.get(f"http://127.0.0.1:{site.server_port}/")
+            self.assertEqual(b.run(FROM_ELSEWHERE, f"http://{server.http}/{path}", body)[0],
+                             "rejected")
+            self.enter("Go")
+            b.see('"status":403')
+        self.assertEqual(server.n_parked(), 1)
+        b.open(server, "parked?job=pay&open=1")
+        self.assertTrue(b.complaints())
+        b.see("Tries", ".panel")
+        b.gone("Read-only", "header")
+        b.click("Skip")
+        b.fill("Reason", "the session was good all along")
+        b.press(Keys.ENTER)
+        b.see("record 1: skipped")
+
+    def test_an_outbox_behind_a_deleted_topic_goes_on(self) -> None:
+        server, b = self.enterContext(Payments()), self.browser
+        server.know_euros()
+        server.strand(1, 2)
+        b.open(server, "outbox", login=True)
+        b.see("the topic has been deleted")
+        b.click("Send")
+        b.see("Publishes 2 records of job pay")
+        b.fill("Reason", "deleted by mistake")
+        b.press(Keys.ENTER)
+        b.see("paid: 2 records sent")
+        b.see("All that was made is published.")
+        self.assertEqual([p["n"] for p in server.paid()], [1, 2])
+
+
+if __name__ == "__main__":
+    main()
