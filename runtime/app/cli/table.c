@@ -346,13 +346,3 @@ int table_print_append(struct table_print *t, const struct table_style *style, s
         lines += out->p[i] == '\n';
     return lines;
 }
-
-int table_print_end(struct table_print *t, FILE *f)
-{
-    struct buf out = BUF_EMPTY;
-    int lines = table_print_append(t, &(struct table_style){.width = terminal_width(f)}, &out);
-
-    fputs(buf_cstr(&out), f);
-    buf_deinit(&out);
-    return lines;
-}

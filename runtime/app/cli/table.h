@@ -44,8 +44,6 @@ void table_print_null(struct table_print *t);
 void table_print_whole(struct table_print *t);
 // Appends the table with its header, and frees it. Returns the number of lines.
 int table_print_append(struct table_print *t, const struct table_style *style, struct buf *out);
-// Prints the table aligned, and frees it. Returns the number of lines.
-int table_print_end(struct table_print *t, FILE *f);
 void table_print_free(struct table_print *t); // NULL is fine
 
 #endif
