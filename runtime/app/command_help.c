@@ -100,7 +100,9 @@ void help_command(const struct command *c)
 
     snprintf(head, sizeof head, "leat %s - %s", c->name, c->summary);
     set_text(head);
-    printf("\nUsage: leat %s [options] %s\n", c->name, c->arguments);
+    putchar('\n');
+    int indent = printf("Usage: leat %s [options] ", c->name);
+    set_words(c->arguments, strlen(c->arguments), indent, indent);
     if (c->details != NULL) {
         putchar('\n');
         set_text(c->details);

@@ -56,7 +56,8 @@ class Tables(unittest.TestCase):
         server.args.append(server.file("job.lua", JOB))
         with server:
             server.leat("query", "--min-position", server.produce("in", {"id": "a"}))
-            for command, n in {"inputs shop": 1, "transactions": 0}.items():
+            for command, n in {"inputs shop": 1, "transactions": 0, "status": 1, "topics": 1,
+                               "groups": 0}.items():
                 ndjson, tsv = (leat(*command.split(), "--format", name, cwd=server.folder)
                                .out.splitlines() for name in ("ndjson", "tsv"))
                 self.assertEqual(len([json.loads(line) for line in ndjson]), n, command)

@@ -194,6 +194,7 @@ class Completion(unittest.TestCase):
             "query weather warmest -p ": "n= station=", "query --pl": "--plot",
             "query --format t": "table tsv", "query --color=n": "--color=never",
             "docs dedu": "dedupe", "consume -d /nowhere ": "", "nothing ": "",
+            "groups show ": "billing",
         }.items():
             r = leat("completion", "--words", "--", *line.split(" "), cwd=server.folder)
             self.assertEqual((r.out.split(), r.err), (offers.split(), ""), line)
