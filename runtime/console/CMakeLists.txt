@@ -39,6 +39,8 @@ set(files
 set(help console-help reference/declarations reference/words reference/aggregates
     reference/expressions reference/tables reference/lua reference/errors reference/tests)
 list(TRANSFORM help REPLACE "(.+)" "${CMAKE_SOURCE_DIR}/docs/\\1.md")
+file(GLOB problems CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/docs/problems/*.md)
+list(APPEND help ${problems})
 
 find_path(LEAT_CODEMIRROR lib/codemirror.js PATHS /usr/share/javascript/codemirror NO_DEFAULT_PATH
           DOC "The folder of CodeMirror 5, or an empty text to do without it")

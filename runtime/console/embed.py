@@ -8,7 +8,7 @@ of some pages of the documentation, so that the browser need not read Markdown:
     {"page": "words", "ids": ["words-where", "where"], "body": [["h2", "where"], ["p", "Keeps…"]]}
 
 A node is a text, or a tag and its children; a link has the id that it leads to before them. The
-first entry of a page also has its `title`.
+first entry of a page also has its `title` for the menu; that is false for the page of a problem.
 """
 
 import argparse
@@ -20,7 +20,7 @@ from typing import Any
 
 Node = str | list[Any]
 INLINE = re.compile(r"(\[(?:`[^`]*`|[^]`])+\]\([^)]+\)|`[^`]+`|\*\*.+?\*\*)")
-BLOCK = re.compile(r"^```.*?^```|\S.*?(?=\n\n|\n?\Z)", re.M | re.S)
+BLOCK = re.compile(r"^```.*?^```|^<!--.*?-->|\S.*?(?=\n\n|\n?\Z)", re.M | re.S)
 
 
 class Page:
@@ -72,8 +72,9 @@ class Page:
                 entries.append({"page": name, "ids": [f"{name}-{anchor}", anchor],
                                 "body": [["h2", title]]})
                 if len(entries) == 1:
-                    entries[0].update(ids=[name], title=title)
-            elif entries:
+                    listed = self.path.parent.name != "problems"
+                    entries[0].update(ids=[name], title=listed and title)
+            elif entries and not text.startswith("<!--"):
                 entries[-1]["body"].append(self.block(text))
                 if text.startswith(("| code |", "| class |")):
                     entries[-1]["ids"] += re.findall(r"^\| `([\w-]+)` \|", text, re.M)

@@ -70,6 +70,10 @@ class Assets(unittest.TestCase):
         text = self.server.get("/console/help.json").body
         wanted = re.findall(r'\["a","([^"]+)"', text)
         wanted += re.findall(r'helpLink\("([\w-]+)"', b"".join(OWN.values()).decode())
+        wanted += [page.stem for page in ROOT.glob("docs/problems/*.md")]
+        for source in ROOT.glob("runtime/**/*.c"):
+            wanted += re.findall(r'http_answer_problem\([^,]+,[^,]+,\s*"([\w-]+)"',
+                                 source.read_text())
         self.assertIn("words-from", wanted)
         self.assertEqual(set(wanted) - {i for e in json.loads(text) for i in e["ids"]}, set())
 

@@ -27,7 +27,7 @@ function view(page, state) {
         const has = (node) => String(node).toLowerCase().includes(search.toLowerCase());
         const shown = search
             ? entries.filter((e) => has(e.body)).sort((a, b) => has(b.ids) - has(a.ids))
-            : entries.filter((e) => (asked.title ? e.page === asked.page : e === asked));
+            : entries.filter((e) => ("title" in asked ? e.page === asked.page : e === asked));
         return h("div.help.sidebar",
             h("div.stack",
                 field("Search the help", "search", { value: search, search: true,

@@ -30,7 +30,7 @@ export function ask({ title, body, verb, danger, name, run = (values) => values 
     patch(dialog, [view()]);
     dialog.ariaLabel = title;
     dialog.showModal();
-    dialog.querySelector("input, select, textarea")?.focus();
+    dialog.querySelector("input, select, textarea, footer button")?.focus();
     return new Promise((resolve) => (dialog.onclose = async () => {
         views.delete(dialog);
         dialog.remove();

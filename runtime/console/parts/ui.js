@@ -70,7 +70,8 @@ export const problem = (error) =>
 export const problems = (list) => list.length > 0 && h("ul.problems.card", list.map((p) => h("li",
     p.severity === "error" ? badge("urgent", "bad") : badge("warning", "warn"),
     h("div.stack", h("p", visible(p.sentence)),
-        p.next?.startsWith("/") ? link(p.next, "What to do") : p.next && copyable(p.next)),
+        /^(\/|leat docs )/.test(p.next) ? link(p.next.replace("leat docs ", "help#"), "What to do")
+            : p.next && copyable(p.next)),
     h("div.row", h("span.dim.small", ago(p.since)),
         p.page && p.page !== location.pathname && link(p.page, { class: "button" }, "Open")))));
 
