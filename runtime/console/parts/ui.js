@@ -35,12 +35,13 @@ export const head = (title, { up, badge, says, actions } = {}) => h("div.head",
 export const tabs = (list) => h("nav.tabs", { "aria-label": "Parts" }, list.filter(Boolean)
     .map(([address, text, current]) => link(address, { "aria-current": current && "page" }, text)));
 
-export function jobHead(page, options) {
+export function jobHead(page, { says, actions } = {}) {
     const name = page.params.job, job = page.status.jobs.find((j) => j.job === name);
     const base = at`jobs/${name}`;
-    return [head(name, { up: ["jobs", "Jobs"], badge: job && jobState(job), ...options }),
+    return [head(name, { up: ["jobs", "Jobs"], badge: job && jobState(job), actions }),
         tabs([["", "Job"], ["/data", "Data"], ["/changes", "Changes"]].map(([end, text]) =>
-            exists("jobs/:job" + end) && [base + end, text, page.path === base + end]))];
+            exists("jobs/:job" + end) && [base + end, text, page.path === base + end])),
+        says && h("p", says)];
 }
 
 // A panel takes the focus, and gives it back to the current row or to what had it before.
