@@ -522,7 +522,7 @@ static int topics_run(struct args *a)
 
 const struct command command_topics = {
     .name = "topics",
-    .arguments = "[[create | readers | settings | set | delete] TOPIC] [NAME=VALUE...]",
+    .arguments = "[[create|readers|settings|set|delete] TOPIC]",
     .summary = "list, create, change and delete topics",
     .details =
         "By default a topic keeps records for 7 days: in leat after they arrived, in Apache Kafka "
