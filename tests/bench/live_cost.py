@@ -28,6 +28,7 @@ query "account" { params = { id = "integer" }, sql = "select * from accounts whe
 
 
 def cpu_of_threads(server: Server) -> dict[str, float]:
+    assert server.process is not None
     return {stat.parent.name: sum(map(int, stat.read_text().rpartition(")")[2].split()[11:13]))
             / os.sysconf("SC_CLK_TCK")
             for stat in Path(f"/proc/{server.process.pid}/task").glob("*/stat")}

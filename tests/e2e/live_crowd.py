@@ -91,6 +91,7 @@ class Bank:
         return int(self.server.get("/v1/live").json[name])
 
     def memory(self) -> str:
+        assert self.server.process is not None
         status = Path(f"/proc/{self.server.process.pid}/status").read_text()
         resident = int(re.findall(r"VmRSS:\s+(\d+)", status)[0]) / 1024
         return f"live queries hold {self.figure('bytes') / MIB:.1f} of {resident:.0f} MiB resident"
