@@ -11,3 +11,7 @@ endforeach()
 leat_outside_test(interop_same_answers ${CMAKE_CURRENT_SOURCE_DIR}/same_answers.py)
 # leat's own client reads what only other brokers write.
 leat_outside_test(interop_markers ${CMAKE_CURRENT_SOURCE_DIR}/markers.py)
+# Applications that use the HTTP port.
+leat_outside_test(interop_own_writes ${CMAKE_CURRENT_SOURCE_DIR}/own_writes.py)
+leat_outside_test(interop_openapi ${CMAKE_CURRENT_SOURCE_DIR}/with_newest_clients.py
+                  --from openapi.txt ${CMAKE_CURRENT_SOURCE_DIR}/openapi.py)
