@@ -5,10 +5,15 @@ import json
 import os
 import pty
 import re
+import socket
+import struct
 import subprocess
 import sys
+import threading
 import unittest
 from collections.abc import Iterator
+from contextlib import suppress
+from itertools import cycle, product
 from pathlib import Path
 from typing import Any
 
@@ -166,6 +171,38 @@ class Port(unittest.TestCase):
         with Server(settings="return { console = false }") as server:
             self.assertIn("console = false", leat("console", "--data", server.data, code=1).err)
             self.assertNotIn("/v1/session", server.get("/openapi.json").json["paths"])
+
+
+class ComingAndGoing(unittest.TestCase):
+    JOB = 'job "j" { version = 1 } from "in" :to "out" query "q" { sql = "select 1 as n%d" }'
+
+    def leave_early(self, server: Server, done: threading.Event) -> None:
+        """Sends two requests at once, and closes or resets before or within the first answer."""
+        kinds = cycle(product(("/q/j/q", "/q/j/q?min_position=in:0@9", "/v1/topics/in/records"),
+                              ("*/*", "text/event-stream"), (0, 1), (False, True)))
+        while not done.is_set():
+            path, accept, reset, reads = next(kinds)
+            request = f"GET {path} HTTP/1.1\r\nHost: localhost\r\nAccept: {accept}\r\n\r\n"
+            with suppress(OSError), socket.create_connection(("127.0.0.1", server.http_port)) as s:
+                s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", reset, 0))
+                s.sendall(2 * request.encode())
+                if reads and "min_position" not in path:
+                    s.recv(1)
+
+    def test_reloads_and_the_end_with_streams_open_and_clients_leaving(self) -> None:
+        server, done = Server("--topic", "in=1", command="run"), threading.Event()
+        server.args.append(server.file("j.lua", self.JOB % 1))
+        self.enterContext(server)
+        streams = [self.enterContext(server.events("/q/j/q")) for _ in range(20)]
+        others = threading.Thread(target=self.leave_early, args=(server, done))
+        others.start()
+        self.addCleanup(others.join)
+        self.addCleanup(done.set)
+        for n in (1, 10, 100):
+            for stream in streams:
+                self.assertEqual(stream.until("rows").json, [{f"n{n}": 1}])
+            os.replace(server.file("new", self.JOB % (10 * n)), server.args[-1])
+        server.terminate()
 
 
 if __name__ == "__main__":
