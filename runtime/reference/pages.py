@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from runtime.reference import examples
+from runtime.reference import examples, routes
 from runtime.reference.editors import Entry, Tables, parameters, split_function, type_of
 
 NOTICE = "<!-- Written by `make docs` from tables in the code: see runtime/reference. -->"
@@ -176,6 +176,16 @@ def own_tables(tables: Tables) -> Blocks:
                      for c in own["columns"]))
 
 
+def http_routes(tables: Tables) -> Blocks:
+    yield "[The HTTP API](../http.md) has the rules for rights, lists, errors and streams."
+    for route in tables["routes"]:
+        yield f"## `{route['name']}`"
+        yield route["summary"]
+        yield routes.facts(route)
+        if fields := routes.fields(route):
+            yield table(["name", "in", "type", "meaning"], fields)
+
+
 def overview(_: Tables) -> Blocks:
     yield "[The language of jobs](../language.md) has the rules that hold for all words."
     yield "\n".join(f"- [{title}]({name})" for name, title, _ in PAGES[1:])
@@ -206,6 +216,7 @@ PAGES = [
     ("metrics.md", "Metrics", metrics),
     ("errors.md", "The classes of errors", classes),
     ("tables.md", "The `_leat_*` tables", own_tables),
+    ("routes.md", "The routes of the HTTP port", http_routes),
 ]
 
 
@@ -239,6 +250,7 @@ def with_results(example: Example, results: dict[str, dict[str, list[str]]]) -> 
 
 def make(leat: str, tables: Tables) -> dict[str, str]:
     """The text of each page, by the name of its file. Raises ExampleError."""
+    tables = tables | {"routes": routes.read(leat)}
     pages = {name: [NOTICE, f"# {title}", *blocks(tables)] for name, title, blocks in PAGES}
     results = examples.run(leat, [b.job for blocks in pages.values() for b in blocks
                                   if isinstance(b, Example)])

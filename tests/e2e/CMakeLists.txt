@@ -38,6 +38,7 @@ foreach(area
         query_shell
         records
         records_interrupted
+        routes
         rulings
         saved_files
         service
