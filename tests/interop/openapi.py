@@ -66,7 +66,7 @@ class Document(unittest.TestCase):
         self.server.settled("shop")
         row, = self.call("queries.shop_by_n_at_path", n=1, leat_min_position=position)
         self.assertEqual((row.id, row.n, row.at.year), ("a", 2**63 - 1, 2023))
-        self.assertEqual(self.call("queries.shop_one", id="b").code, "no-row")
+        self.assertEqual(self.call("queries.shop_one", id="b").error, "one: no row")
         self.assertEqual(self.call("server.get_health"), "ok\n")
         models = import_module("generated.models")
         code = self.call("server.create_session_code", body=models.CreateSessionCodeBody())["code"]
