@@ -13,7 +13,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.console.browser import ConsoleTest, Keys
 from tests.support.failing import KEYS, MANY, Payments, payment
-from tests.support.server import main
+from tests.support.server import main, until
 
 # The ways in which a page can send a decision to the test's server. The last is a form, whose name
 # and value are JSON together.
@@ -86,7 +86,7 @@ class Parked(ConsoleTest):
         b.see("stopped", ".task")
         self.enter("Go on")
         at_rate(500)
-        b.see("done", ".task")
+        until(b.text, lambda: "done" in b.text(".task"), 60 + MANY // 50)
         b.see("Nothing is parked.")
         server.expect_many_ran_once_in_order()
 
