@@ -75,7 +75,7 @@ def open_tab(server: Server) -> Iterator[None]:
             thread.join()
 
 
-def throughput(server: Server, records: int, watched: bool) -> float:
+def throughput(server: Server, records: int, watched: bool, clock: str) -> float:
     server.terminate()
     shutil.rmtree(Path(server.data, "jobs"))
     server.start()
@@ -83,7 +83,7 @@ def throughput(server: Server, records: int, watched: bool) -> float:
         position = {"Leat-Min-Position": f"in:0@{records - 1}"}
         until("all is read", lambda: server.get("/q/totals/n", position).status == 200, 600)
         server.settled("totals")
-        return records / metric(server, "leat_job_step_duration_seconds_sum")
+        return records / metric(server, clock)
 
 
 def share_of_a_core(server: Server, seconds: int = 5) -> float:
@@ -92,7 +92,7 @@ def share_of_a_core(server: Server, seconds: int = 5) -> float:
     return (metric(server, "process_cpu_seconds_total") - before) / seconds
 
 
-def tab(server: Server, records: int, pairs: int) -> bool:
+def tab(server: Server, records: int, pairs: int, clock: str) -> bool:
     alone = share_of_a_core(server)
     with open_tab(server):
         print(f"idle: {alone:.3%} of a core without a tab, {share_of_a_core(server):.3%} with one")
@@ -102,7 +102,7 @@ def tab(server: Server, records: int, pairs: int) -> bool:
             assert c.produce("in", 0, data)[0] == 0
     ratios = []
     for pair in range(pairs):
-        rates = {watched: throughput(server, records, watched)
+        rates = {watched: throughput(server, records, watched, clock)
                  for watched in (pair % 2 == 0, pair % 2 == 1)}
         ratios.append(rates[True] / rates[False])
         print(f"{rates[False]:,.0f} records/s without a tab, {rates[True]:,.0f} with one")
@@ -115,8 +115,11 @@ def main() -> int:
     p = argparse.ArgumentParser(description="what it costs to watch a server")
     p.add_argument("what", choices=["streams", "tab"])
     p.add_argument("--streams", type=int, default=1000)
-    p.add_argument("--records", type=int, default=8_000_000)
+    p.add_argument("--records", type=int, default=5_000_000)
     p.add_argument("--pairs", type=int, default=8)
+    p.add_argument("--cpu", dest="clock", action="store_const", const="process_cpu_seconds_total",
+                   default="leat_job_step_duration_seconds_sum",
+                   help="go by the server's CPU time, for a busy machine")
     args = p.parse_args()
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
@@ -125,7 +128,7 @@ def main() -> int:
     with server:
         if args.what == "streams":
             return int(not streams(server, args.streams))
-        return int(not tab(server, max(args.records // BATCH, 1) * BATCH, args.pairs))
+        return int(not tab(server, max(args.records // BATCH, 1) * BATCH, args.pairs, args.clock))
 
 
 if __name__ == "__main__":

@@ -27,6 +27,7 @@ foreach(area
         live_queries
         malformed_frames
         mistakes
+        monitoring
         outbox
         output_ends
         params
@@ -48,6 +49,7 @@ foreach(area
         testing
         times
         topic_routes
+        top
         topics
         tour
         topics_command

@@ -10,6 +10,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/number.h"
 #include "runtime/engine/job_tally.h"
+#include "runtime/engine/meter.h"
 #include "runtime/http/figures.h"
 
 enum { TIMES_FOR_MS = 15 * 60 * 1000, HTTP_STATUS_END = 600 };
@@ -142,14 +143,19 @@ static int64_t file_bytes(const char *db, const char *suffix)
 
 static void put_nodes(struct scrape *s, const struct plan *p, struct job *job)
 {
+    struct meter *meters = heap_zalloc(((size_t)p->n_nodes + 1) * sizeof *meters);
     struct job_status status;
 
     job_status(job, &status);
+    job_meters(job, meters);
     for (int i = 0; i < p->n_nodes; i++) {
+        put_for(s, "leat_operator_records_total", p->nodes[i].id, meters[i].records);
+        scrape_us(s, "leat_operator_duration_seconds_total", meters[i].ns / 1000);
         if (p->nodes[i].kind == NODE_SOURCE && status.looked)
             put_for(s, "leat_job_input_lag_records", p->nodes[i].source.topic,
                     job_tally(job)->lag[i]);
     }
+    heap_free(meters);
 }
 
 static void put_open_job(struct scrape *s, struct hosted_job *j)
