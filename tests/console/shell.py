@@ -191,6 +191,7 @@ class Shell(ConsoleTest):
             b.run("history.pushState(null, '', arguments[0]); dispatchEvent(new Event('popstate'))",
                   "/console/" + address)
             b.settle()
+            b.gone("Stop", "main button")  # a search that is cut off does not go on by itself
             self.assertEqual(b.text("main [role=alert]"), "", address)
             for width, dark in ((1280, False), (400, True)):
                 b.look(width, dark)

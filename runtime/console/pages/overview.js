@@ -35,7 +35,7 @@ export function jobsTable(page) {
                 ? h("span.dim", "quiet since ", clock(job.quiet_since)) : ago(job.event_time)) },
             figure("Parked", "parked", count, true),
             figure("Late", "late", count, true),
-            figure("Step", "commit_p50_us", (us) => duration(us / 1000 || null), true),
+            figure("Commit", "commit_p50_us", (us) => duration(us / 1000 || null), true),
         ],
         empty: empty("No job runs here. To make one and run it, stop this server and type:",
             command("init", "shop"), command("run", "shop/leat.lua")),

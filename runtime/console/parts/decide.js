@@ -15,7 +15,8 @@ const reasonField = () => field("Reason", "reason", { required: true });
 
 export const VERBS = { retry: "Try again", edit: "Mend", undo: "Take back", skip: "Skip" };
 export const other = (job, id) => link(url("parked", { job, open: id }), "record " + id);
-export const why = (r) => visible(r.reason ?? r.message?.replace(/^.*?\.lua:\d+: /, "") ?? "");
+export const why = (r) =>
+    visible(r.reason ?? r.message?.replace(/^.*?\.lua:\d+( \(.*?\))?: /, "") ?? "");
 export const flags = (options) => Object.entries(options).flatMap(([name, text]) =>
     (text ? ["--" + name, text] : name === "replace" && text === "" ? "--replace=" : []));
 
