@@ -25,6 +25,7 @@
 // at the start only, and recognised when it is born. Of the machine's own part (flush, commit)
 // nobody can be blamed: the second time the step is run with a flush after each record, so that
 // the next crash has a name. If it still has none, the job stops and leaves the others alone.
+// Those crashes count only in a row: the first commit of every process forgets them.
 #include "runtime/engine/suspect.h"
 
 #include <inttypes.h>
@@ -188,22 +189,29 @@ void suspect_passed(struct suspect *s)
     s->cleared = true;
 }
 
-int suspect_write(struct suspect *s, struct store *st, struct err *e)
+static int drop_count(const struct suspect *s, struct store *st, struct err *e)
 {
     char name[64];
 
-    if (s->phase == FLIGHT_IDLE)
-        return 0;
-    if (s->phase == FLIGHT_STEP || s->commits >= COMMITS_WITHOUT)
-        s->cleared = true;
-    if (!s->cleared)
-        return 0;
     name_of(s, name);
     return st->ops->number_drop(st, name, e);
 }
 
+int suspect_write(struct suspect *s, struct store *st, struct err *e)
+{
+    static const struct suspect machine = {.phase = FLIGHT_STEP};
+    int rc = s->has_committed ? 0 : drop_count(&machine, st, e);
+
+    if (rc != 0 || s->phase == FLIGHT_IDLE)
+        return rc;
+    if (s->phase == FLIGHT_STEP || s->commits >= COMMITS_WITHOUT)
+        s->cleared = true;
+    return s->cleared ? drop_count(s, st, e) : 0;
+}
+
 void suspect_end(struct suspect *s, bool committed, bool drained)
 {
+    s->has_committed = s->has_committed || committed;
     if (s->phase == FLIGHT_IDLE)
         return;
     s->alone = false;

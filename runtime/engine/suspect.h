@@ -13,6 +13,7 @@ struct suspect {
     struct flight *flight; // the job's page; never NULL
     struct flight own;     // serves as the page when the job was given none
     pthread_mutex_t *gate; // shared by all jobs of the process; NULL for a job that is alone
+    bool has_committed;    // a step of this process has come through
 
     enum flight_phase phase; // FLIGHT_IDLE: nobody is suspected
     struct flight_id id;

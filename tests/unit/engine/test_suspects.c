@@ -23,6 +23,7 @@
 #include "tests/support/plan_build.h"
 
 #define START INT64_C(1767225600000)
+#define COUNTS "select count(*) from _leat_numbers where name like 'crash:%'"
 enum { LIVES_MAX = 12, RECORDS = 40 };
 
 // In memory that the lives share.
@@ -150,24 +151,30 @@ static void live(struct rig *r)
     _exit(rc != 0 ? 3 : 0);
 }
 
+// One life: whether it was killed.
+static bool dies(struct rig *r)
+{
+    int status;
+    pid_t pid = fork();
+
+    assert_true(pid >= 0);
+    if (pid == 0)
+        live(r);
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    if (WIFEXITED(status) && WEXITSTATUS(status) != 4)
+        return false;
+    if (!WIFSIGNALED(status) || WTERMSIG(status) != SIGKILL)
+        fail_msg("a life ended with status %x", status);
+    return true;
+}
+
 // Lives until one comes through or the job stops. How many did not.
 static int deaths(struct rig *r)
 {
     int n = 0;
 
-    for (; n < LIVES_MAX; n++) {
-        int status;
-        pid_t pid = fork();
-
-        assert_true(pid >= 0);
-        if (pid == 0)
-            live(r);
-        assert_int_equal(waitpid(pid, &status, 0), pid);
-        if (WIFEXITED(status) && WEXITSTATUS(status) != 4)
-            break;
-        if (!WIFSIGNALED(status) || WTERMSIG(status) != SIGKILL)
-            fail_msg("a life ended with status %x", status);
-    }
+    while (n < LIVES_MAX && dies(r))
+        n++;
     return n;
 }
 
@@ -244,7 +251,7 @@ static void expect_rest_once(struct rig *r, int64_t n)
 {
     assert_int_equal(ask(r, "select count(*) from counts where n = 1"), n);
     assert_int_equal(ask(r, "select count(*) from counts"), n);
-    assert_int_equal(ask(r, "select count(*) from _leat_numbers where name like 'crash:%'"), 0);
+    assert_int_equal(ask(r, COUNTS), 0);
 }
 
 static const char *rows[RECORDS + 1];
@@ -379,6 +386,23 @@ static void test_nobody_to_blame(void **state)
     expect_rest_once(r, RECORDS);
 }
 
+// Lives that were ended between counting a crash and their first commit have left a count and a
+// clean page. The count must not wait in the file for the next kill, days later.
+static void test_only_crashes_in_a_row_count(void **state)
+{
+    struct rig *r = *state;
+
+    given_rows("fine", -1, -1);
+    r->fail = "after_lua=kill@5";
+    assert_true(dies(r));
+    assert_true(dies(r));
+    assert_int_equal(ask(r, COUNTS), 1);
+    r->shared->flight.phase = FLIGHT_IDLE;
+    r->fail = NULL;
+    assert_false(dies(r));
+    assert_int_equal(ask(r, COUNTS), 0);
+}
+
 // Control: without the page nobody knows what ran, and it never ends.
 static void test_control_without_the_page(void **state)
 {
@@ -415,6 +439,7 @@ int main(void)
         TEST(test_poison_tick),
         TEST(test_poison_retry),
         TEST(test_nobody_to_blame),
+        TEST(test_only_crashes_in_a_row_count),
         TEST(test_control_without_the_page),
         TEST(test_page_of_another),
     };
