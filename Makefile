@@ -3,20 +3,32 @@
 # A thin face for people; the build is CMake's. On Debian missing packages are installed (as root) or named.
 #
 #   make             build/leat, optimised
-#   make install     copies it to $(PREFIX)/bin, by default /usr/local/bin
+#   make install     the binary, its manual and its unit, below PREFIX (/usr/local); also uninstall
+#   make package     build/leat_VERSION_ARCH.deb
 #   make demo        the example on recorded data, from a Kafka record to a queried table
 #   make test        everything that CI runs
 #   make docs        docs/reference, from the tables in the code
 #   make bench       figures of this machine, beside their limits and (with Java) beside Kafka
 #   make check-long  the long campaigns: all clients, power cuts, kills, models, fuzzing, Apache Kafka
-.PHONY: all install release dev crash demo docs test bench check-long clean packages-build packages-test
+.PHONY: all install uninstall package release dev crash demo docs test bench check-long clean packages-build packages-test
 
 PREFIX ?= /usr/local
 
 all: release
 
 install: release
-	install -D -m 755 build/leat "$(DESTDIR)$(PREFIX)/bin/leat"
+	@cmake --install build/release --prefix "$(PREFIX)" >/dev/null
+	@cp build/release/install_manifest.txt build/
+	@echo "installed $(DESTDIR)$(PREFIX)/bin/leat"
+
+uninstall:
+	@cmake/uninstall build
+
+# With the commit's time for all files, the same sources give the same package.
+package: release
+	@cmake/install-packages package
+	@SOURCE_DATE_EPOCH=$${SOURCE_DATE_EPOCH:-$$(git log -1 --format=%ct 2>/dev/null || date +%s)} \
+	    cpack --config build/release/CPackConfig.cmake -B "$$PWD/build"
 
 packages-build:
 	@cmake/install-packages build
@@ -44,11 +56,12 @@ demo: release
 	@examples/demo
 
 # Everything from units to real clients under sanitizers, the campaigns on the optimised build, the
-# demo on the released one. What cannot run here (power cuts without root) says so.
+# demo and the manual on the released one. What cannot run here (power cuts without root) says so.
 test: release dev crash
 	@ctest --test-dir build/dev -LE crash --output-on-failure --no-tests=error -j 2
 	@ctest --test-dir build/crash -L crash --output-on-failure --no-tests=error
 	@LEAT=build/leat /usr/bin/python3 tests/e2e/demo.py
+	@/usr/bin/python3 tests/e2e/docs.py || [ $$? = 77 ]
 
 bench: release
 	@tests/bench/run; broker=$$?; \

@@ -20,6 +20,8 @@ if(LEAT_TESTING)
     target_compile_definitions(leat_flags INTERFACE LEAT_TESTING=1)
 else()
     target_compile_definitions(leat_flags INTERFACE LEAT_TESTING=0)
+    # A release does not depend on where it was built.
+    target_compile_options(leat_flags INTERFACE -ffile-prefix-map=${CMAKE_SOURCE_DIR}/=)
 endif()
 if(LEAT_SANITIZE)
     target_compile_options(leat_flags INTERFACE

@@ -30,6 +30,13 @@ add_custom_command(OUTPUT ${manual}
     VERBATIM)
 embed(manual_gzipped ${manual})
 
+set(revision_c ${CMAKE_CURRENT_BINARY_DIR}/revision.c)
+add_custom_target(revision BYPRODUCTS ${revision_c}
+    COMMAND ${CMAKE_COMMAND} -DOUT=${revision_c} -P cmake/revision.cmake
+    WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
+    COMMENT "Looking up the revision"
+    VERBATIM)
+
 leat_layer(app
     SOURCES
         admin.c
@@ -183,10 +190,12 @@ leat_layer(app
         topics/search.c
         topics_made.c
         txn_survey.c
+        version.c
         watch.c
         wire_client.c
         worker.c
         ${embedded_c}
+        ${revision_c}
     USES base record expr wire db log plan engine trial broker connect kafka http operators projections scripts
          console editor_words)
 target_include_directories(leat_app SYSTEM PRIVATE ${EDIT_INCLUDE_DIRS})

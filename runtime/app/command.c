@@ -16,6 +16,7 @@
 #include "runtime/base/number.h"
 #include "runtime/base/suggest.h"
 #include "runtime/record/value.h"
+#include "runtime/app/version.h"
 
 // --- help ---
 
@@ -249,7 +250,8 @@ static int introduce(int argc, char **argv, const char *name)
         return argc > 1 ? EXIT_OK : EXIT_USAGE;
     }
     if (strcmp(name, "--version") == 0 || strcmp(name, "version") == 0) {
-        printf("leat %s\n", LEAT_VERSION);
+        version_print(argc > 2 &&
+                      (strcmp(argv[2], "-v") == 0 || strcmp(argv[2], "--verbose") == 0));
         return EXIT_OK;
     }
     return -1;

@@ -297,7 +297,8 @@ static int check_rights(struct outbox_file *f, struct err *e)
     if (f->plan->after == OUTBOX_KEEP || !db_guest_readonly(f->db))
         return 0;
     return outbox_stop(f, e,
-                       "rows are to be %s, but the file cannot be written by this user; or say "
+                       "rows are to be %s, but the file cannot be written by this user (a service "
+                       "needs ReadWritePaths= for its folder); or say "
                        "after = \"keep\"",
                        f->plan->after == OUTBOX_MARK ? "marked" : "deleted");
 }

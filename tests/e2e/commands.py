@@ -36,7 +36,8 @@ class Help(unittest.TestCase):
             self.assertEqual(leat(name, "-h").out, out)
 
     def test_version(self):
-        self.assertRegex(leat("--version").out, r"^leat \d+\.\d+\.\d+\n$")
+        self.assertRegex(leat("--version").out, r"^leat \d+\.\d+\.\d+ \(\w+, [\w-]+\)\n$")
+        self.assertRegex(leat("--version", "-v").out, r"(?s)libsqlite3.*librdkafka \d")
 
 
 class WrongUsage(unittest.TestCase):

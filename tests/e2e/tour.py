@@ -26,10 +26,10 @@ PAUSE_S = 0
 
 
 def blocks(text: str) -> list[list[str]]:
-    """The commands of each fenced block without a language; what stands behind # is for people."""
+    """The commands of each fenced block of shell; what stands behind # is for people."""
     found = re.findall(r"^```(\w*)\n(.*?)^```$", text, re.M | re.S)
     return [[re.sub(r"\s+#.*", "", line) for line in b.splitlines()]
-            for kind, b in found if not kind]
+            for kind, b in found if kind in ("", "sh")]
 
 
 class Terminal:

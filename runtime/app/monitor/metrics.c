@@ -12,6 +12,7 @@
 #include "runtime/engine/job_tally.h"
 #include "runtime/engine/meter.h"
 #include "runtime/http/figures.h"
+#include "runtime/app/version.h"
 
 enum { TIMES_FOR_MS = 15 * 60 * 1000, HTTP_STATUS_END = 600 };
 
@@ -27,7 +28,7 @@ static void put_process(struct scrape *s, const struct monitor *m)
     scrape_ms(s, "process_start_time_seconds", m->started_wall_ms);
     if (m->facts.disk_total > 0)
         scrape_put(s, "leat_disk_free_bytes", m->facts.disk_free);
-    scrape_labels(s, LEAT_VERSION, "");
+    scrape_labels(s, LEAT_VERSION, version_revision());
     scrape_put(s, "leat_build_info", 1);
 }
 
