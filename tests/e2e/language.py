@@ -53,9 +53,13 @@ class Reference(InFolder):
 
     def test_a_server_starts_with_each_example_of_leat_lua(self) -> None:
         leat("init", self.folder)
+        (self.folder / "kafka.password").write_text("secret")
+        cluster = self.enterContext(Server())
         for setting in TABLES["server"]:
+            # The option overrides the addresses of an example.
+            home = ["--kafka", cluster.address] if setting["name"].startswith("kafka") else []
             (self.folder / "leat.lua").write_text(f"return {{ {setting['example']} }}")
-            with self.subTest(setting["name"]), Server(str(self.folder / "leat.lua")) as server:
+            with self.subTest(setting["name"]), Server(f"{self.folder}/leat.lua", *home) as server:
                 self.assertEqual(server.get("/healthz").status, 200)
 
     def test_help_of_expr_has_all_functions_and_names(self) -> None:
