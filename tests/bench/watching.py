@@ -7,10 +7,14 @@
 
 A tab is the requests of the console's Overview, without a browser: the events, and the history
 every 5 s. The exit code is 1 above 64 MiB, or below 0.99 of the throughput.
+
+Two runs in turn differ by a fifth on a shared machine. So two servers, one with a tab, read the
+same records at the same time on one core, and each is charged with all the CPU time that it took.
 """
 import argparse
 import contextlib
 import json
+import os
 import re
 import resource
 import shutil
@@ -19,6 +23,7 @@ import sys
 import threading
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
@@ -31,6 +36,12 @@ JOB = """job "totals" { version = 1 }
 from "in" :by "id" :aggregate { n = count(), total = sum "n" } :into "totals"
 query "n" { sql = "select sum(n) as n from totals" }
 """
+
+
+def with_job() -> Server:
+    server = Server("--topic", "in=1")
+    server.args.append(server.file("totals.lua", JOB))
+    return server
 
 
 def metric(server: Server, name: str) -> float:
@@ -75,7 +86,8 @@ def open_tab(server: Server) -> Iterator[None]:
             thread.join()
 
 
-def throughput(server: Server, records: int, watched: bool, clock: str) -> float:
+def throughput(server: Server, records: int, watched: bool) -> float:
+    os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})  # of this thread, and so of the server
     server.terminate()
     shutil.rmtree(Path(server.data, "jobs"))
     server.start()
@@ -83,7 +95,7 @@ def throughput(server: Server, records: int, watched: bool, clock: str) -> float
         position = {"Leat-Min-Position": f"in:0@{records - 1}"}
         until("all is read", lambda: server.get("/q/totals/n", position).status == 200, 600)
         server.settled("totals")
-        return records / metric(server, clock)
+        return records / metric(server, "process_cpu_seconds_total")
 
 
 def share_of_a_core(server: Server, seconds: int = 5) -> float:
@@ -92,20 +104,21 @@ def share_of_a_core(server: Server, seconds: int = 5) -> float:
     return (metric(server, "process_cpu_seconds_total") - before) / seconds
 
 
-def tab(server: Server, records: int, pairs: int, clock: str) -> bool:
+def tab(server: Server, twin: Server, records: int, pairs: int) -> bool:
     alone = share_of_a_core(server)
     with open_tab(server):
         print(f"idle: {alone:.3%} of a core without a tab, {share_of_a_core(server):.3%} with one")
     data = batch([(None, json.dumps({"id": i % 500, "n": i}).encode()) for i in range(BATCH)])
-    with server.connect() as c:
+    with server.connect() as a, twin.connect() as b:
         for _ in range(records // BATCH):
-            assert c.produce("in", 0, data)[0] == 0
+            assert a.produce("in", 0, data)[0] == b.produce("in", 0, data)[0] == 0
     ratios = []
-    for pair in range(pairs):
-        rates = {watched: throughput(server, records, watched, clock)
-                 for watched in (pair % 2 == 0, pair % 2 == 1)}
-        ratios.append(rates[True] / rates[False])
-        print(f"{rates[False]:,.0f} records/s without a tab, {rates[True]:,.0f} with one")
+    for _ in range(pairs):
+        with ThreadPoolExecutor() as both:
+            plain, watched = both.map(throughput, (server, twin), (records, records), (False, True))
+        ratios.append(watched / plain)
+        print(f"{plain:,.0f} records/s without a tab, {watched:,.0f} with one")
+        server, twin = twin, server
     median = statistics.median(ratios)
     print(f"with / without: {median:.3f} (from {min(ratios):.3f} to {max(ratios):.3f})")
     return median >= 0.99
@@ -117,18 +130,14 @@ def main() -> int:
     p.add_argument("--streams", type=int, default=1000)
     p.add_argument("--records", type=int, default=5_000_000)
     p.add_argument("--pairs", type=int, default=8)
-    p.add_argument("--cpu", dest="clock", action="store_const", const="process_cpu_seconds_total",
-                   default="leat_job_step_duration_seconds_sum",
-                   help="go by the server's CPU time, for a busy machine")
     args = p.parse_args()
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
-    server = Server("--topic", "in=1")
-    server.args.append(server.file("totals.lua", JOB))
-    with server:
+    with with_job() as server:
         if args.what == "streams":
             return int(not streams(server, args.streams))
-        return int(not tab(server, max(args.records // BATCH, 1) * BATCH, args.pairs, args.clock))
+        with with_job() as twin:
+            return int(not tab(server, twin, max(args.records // BATCH, 1) * BATCH, args.pairs))
 
 
 if __name__ == "__main__":
