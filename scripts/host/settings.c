@@ -537,8 +537,7 @@ static const struct server_setting known[] = {
               .about =
                   "Properties of librdkafka, as for TLS and SASL. `{ file = PATH }` takes a value "
                   "from a file. `--client-file` and `--client` override them one by one.",
-              .example =
-                  "kafka = { client = { [\"sasl.password\"] = { file = \"kafka.password\" } } }"}},
+              .example = "kafka = { client = { [\"client.rack\"] = \"eu-west-1a\" } }"}},
     {read_prefix, .term = {"kafka.prefix", "string",
                            .about = "What the names of leat's own topics, groups and transactional "
                                     "ids begin with; without it, `leat`. `--prefix` overrides it.",

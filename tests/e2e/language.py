@@ -53,7 +53,6 @@ class Reference(InFolder):
 
     def test_a_server_starts_with_each_example_of_leat_lua(self) -> None:
         leat("init", self.folder)
-        (self.folder / "kafka.password").write_text("secret")
         cluster = self.enterContext(Server())
         for setting in TABLES["server"]:
             # The option overrides the addresses of an example.
