@@ -95,6 +95,17 @@ class AtATerminal(unittest.TestCase):
             s.type("q")
             s.shows("40 rows.*weather>$")
 
+    def test_pasted_tabs_complete_nothing_and_a_pager_takes_no_pasted_text(self) -> None:
+        with Shell() as s:
+            s.shows(">$")
+            s.tmux("set-buffer", "select * from daily;\nselect\n\thex('ø\t')\tsta\tfrom ")
+            s.tmux("paste-buffer", "-p")
+            s.shows("\n:$")
+            s.type("q")
+            s.shows(r"sta\s+from$")
+            s.type("d\t limit 1;\r")
+            s.shows("\n sta\n C3B809\n")
+
     def test_plot_and_live(self) -> None:
         with Shell(PAGER="") as s:
             s.ask("select * from daily;", "40 rows")
@@ -146,6 +157,10 @@ class OnAPipe(unittest.TestCase):
         lines = server.leat("query", "--format", "csv", "-p", "n=1", stdin=script).out.splitlines()
         self.assertEqual(lines[:4] + lines[5:], ["a", ";", "b", "1", '{"c":"it\'s"}'])
         self.assertEqual(json.loads(lines[4])["day"], "2026-01-18T00:00:00.000Z")
+
+    def test_a_script_as_windows_saves_it(self) -> None:
+        r = server.leat("query", stdin="\ufeff.mode csv\r\nselect 1\r\nas a;\r\n")
+        self.assertEqual((r.out.split(), r.err), (["a", "1"], ""))
 
     def test_commands(self) -> None:
         script = ".schema gauges\n.explain warmest station=x\n.mode\n.quit\nwrong\n"

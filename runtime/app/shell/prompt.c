@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <histedit.h>
+#include <limits.h>
 #include <locale.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -15,11 +16,12 @@
 #include "runtime/base/heap.h"
 
 enum { HISTORY_ENTRIES = 1000, OFFERS_SHOWN = 60 };
+enum { KEY_CANCEL = 0x03, KEY_LITERAL = 0x16 }; // Ctrl-C and Ctrl-V
 
 // clang-format off
 #define LIBEDIT_FUNCTIONS(X) \
     X(el_init) X(el_end) X(el_set) X(el_wset) X(el_source) X(el_gets) X(el_line) X(el_insertstr) \
-    X(history_init) X(history_end) X(history)
+    X(el_wgetc) X(el_push) X(history_init) X(history_end) X(history)
 // clang-format on
 
 struct prompt {
@@ -117,6 +119,34 @@ static unsigned char on_tab(EditLine *editor, wint_t key)
     }
     offers_deinit(&o);
     return result;
+}
+
+// Reads pasted text up to its closing mark, and has it typed with tabs that complete nothing. All
+// is read at once, or the pager of its first statement would take the rest.
+static unsigned char on_paste(EditLine *editor, wint_t key)
+{
+    const struct bytes mark = BYTES_LIT("\033[201~");
+    struct prompt *p = prompt_of(editor);
+    struct buf keys = BUF_EMPTY;
+    bool closed = false;
+    wchar_t c;
+
+    while (!closed && p->el_wgetc(editor, &c) == 1 && c != KEY_CANCEL) {
+        char encoded[MB_LEN_MAX];
+        size_t n = wcrtomb(encoded, c, &(mbstate_t){0});
+
+        if (c == L'\t')
+            buf_append_byte(&keys, KEY_LITERAL);
+        if (n != (size_t)-1)
+            buf_append(&keys, encoded, n);
+        closed = keys.n >= mark.n && bytes_eq(bytes_of(keys.p + keys.n - mark.n, mark.n), mark);
+    }
+    if (closed) {
+        keys.n -= mark.n;
+        p->el_push(editor, buf_cstr(&keys));
+    }
+    buf_deinit(&keys);
+    return closed ? CC_NORM : on_cancel(editor, key);
 }
 
 // --- history ---
@@ -223,13 +253,15 @@ static void bind_keys(struct prompt *p)
     static const char *const keys[][2] = {
         {"^I", "leat-complete"},           {"^C", "leat-cancel"},
         {"^R", "em-inc-search-prev"},      {"^W", "ed-delete-prev-word"},
-        {"\\e[3~", "ed-delete-next-char"},
+        {"\\e[3~", "ed-delete-next-char"}, {"\\e[200~", "leat-paste"},
+        {"^V", "ed-quoted-insert"},
     };
 
     p->el_set(p->editor, EL_EDITOR, "emacs");
     // el_set would copy these texts and never free them.
     p->el_wset(p->editor, EL_ADDFN, L"leat-complete", L"Complete a name", on_tab);
     p->el_wset(p->editor, EL_ADDFN, L"leat-cancel", L"Drop the statement", on_cancel);
+    p->el_wset(p->editor, EL_ADDFN, L"leat-paste", L"Take pasted text", on_paste);
     p->el_set(p->editor, EL_SETTY, "-d", "intr=", NULL);
     p->el_source(p->editor, NULL);
     for (size_t i = 0; i < ARRAY_LEN(keys); i++)
@@ -272,6 +304,17 @@ static enum prompt_result read_plain(const char *text, struct buf *out)
     return PROMPT_LINE;
 }
 
+// Tells the terminal whether to put marks around pasted text.
+static void mark_pastes(bool on)
+{
+    const char *term = getenv("TERM");
+
+    if (term == NULL || strcmp(term, "dumb") == 0 || !isatty(STDOUT_FILENO))
+        return;
+    fputs(on ? "\033[?2004h" : "\033[?2004l", stdout);
+    fflush(stdout);
+}
+
 enum prompt_result prompt_read(struct prompt *p, const char *text, struct buf *out)
 {
     const char *line;
@@ -283,8 +326,11 @@ enum prompt_result prompt_read(struct prompt *p, const char *text, struct buf *o
     p->canceled = false;
     // By itself libedit shows the prompt first, and the terminal would act on an early key.
     p->el_set(p->editor, EL_PREP_TERM, 1);
+    mark_pastes(true);
     line = p->el_gets(p->editor, &n);
-    if (p->canceled || (n < 0 && errno == EINTR))
+    p->canceled |= n < 0 && errno == EINTR;
+    mark_pastes(false);
+    if (p->canceled)
         return PROMPT_CANCELED;
     if (line == NULL)
         return PROMPT_END;

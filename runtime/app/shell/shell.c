@@ -422,12 +422,15 @@ static int run_pending(struct shell *s, bool ended, struct err *e)
 static int read_line(struct shell *s, struct err *e)
 {
     const char *job = s->in->job, *text = "";
+    const struct bytes byte_order_mark = BYTES_LIT("\xef\xbb\xbf");
     bool person = s->in->in_shell;
     int rc = 0;
 
     if (person)
         text = arena_printf(&s->arena, "%*s> ", (int)strlen(job), s->pending.n > 0 ? "..." : job);
     enum prompt_result got = prompt_read(s->prompt, text, &s->pending);
+    if (bytes_starts(buf_bytes(&s->pending), byte_order_mark))
+        buf_consume(&s->pending, byte_order_mark.n);
     s->line += got == PROMPT_LINE;
     if (person && got != PROMPT_LINE) {
         puts(got == PROMPT_CANCELED ? "^C" : "");
