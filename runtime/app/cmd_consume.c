@@ -405,7 +405,7 @@ const struct command command_consume = {
          {"--until", 0, "WHERE", "stop before this offset or time"},
          {"--key", 'k', "KEY", "print only records with this key"},
          {"--as", 0, "ENCODING",
-          "how expressions read values: json, msgpack, text or bytes (json)"},
+          "how expressions read values: json, msgpack, text, bytes or guess (json)"},
          {"--max", 'n', "N", "stop after N records"},
          {"--partition", 'p', "N", "read only this partition"},
          {"--where", 'w', "EXPR", "print only records for which this is true"},

@@ -22,6 +22,7 @@
 #include "runtime/app/topics/produce_envelope.h"
 #include "runtime/base/clock.h"
 #include "runtime/kafka/client.h"
+#include "runtime/record/partitioner.h"
 #include "runtime/record/value.h"
 
 enum { MARK_LINE_BITS = 44 }; // a record's mark has its line in these bits, its file above
@@ -84,6 +85,31 @@ static int send_record(struct produce *p, const struct input_record *r, struct e
     pace(p);
     progress_step(&p->progress, input_position(&p->in), p->n_sent + 1);
     return send_one(p, &out, e);
+}
+
+// Compaction applies a deletion only within its partition. The note names the first key for which
+// the usual producers choose different ones.
+static void note_other_partitioner(struct produce *p)
+{
+    struct kafka_topic *t;
+    const char *key;
+    size_t n;
+
+    if (!args_has(p->args, "--delete") || p->partition >= 0 || p->was_missing ||
+        kafka_topics(p->client, p->topic, &p->arena, &t, &n, NULL) != 0 || t->n_partitions < 2)
+        return;
+    for (size_t i = 0; (key = args_nth(p->args, "--delete", i)) != NULL; i++) {
+        int32_t ours = partitioner_murmur2(bytes_str(key), t->n_partitions);
+        int32_t theirs = partitioner_crc32(bytes_str(key), t->n_partitions);
+
+        if (ours == theirs)
+            continue;
+        buf_printf(&p->in.columns.notes,
+                   "the deletion of %s goes to partition %d, where leat and Java's client put that "
+                   "key; if librdkafka wrote it, say --partition %d\n",
+                   key, ours, theirs);
+        return;
+    }
 }
 
 // A record without a value: what deletes the row of its key behind a changelog source.
@@ -417,6 +443,7 @@ static int produce_run(struct args *a)
     if (rc == 0)
         rc = ensure_topic(&p, &e);
     if (rc == 0) {
+        note_other_partitioner(&p);
         print_notes(&p);
         if (args_has(a, "--wait"))
             rc = produce_wait_begin(&p.wait, &e);

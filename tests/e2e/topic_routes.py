@@ -8,6 +8,7 @@ import io
 import json
 import os
 import pty
+import resource
 import subprocess
 import sys
 import unittest
@@ -128,6 +129,32 @@ class Topics(unittest.TestCase):
         expected = ["usual"] * 2 + ["chosen"] * 6
         self.assertEqual([r["value"] for r in self.find("keys", key="o1", scan=3)], expected)
         self.assertEqual(self.server.consume("keys", "--key", "o1"), expected)
+        said = self.server.leat("produce", "keys", "--delete", "o1").err
+        ours, = [r["partition"] for r in self.find("keys") if r["as"] is None]
+        theirs, = usual - {ours}
+        self.assertRegex(said, f"goes to partition {ours}, .* --partition {theirs}\n")
+        self.assertEqual(
+            self.server.leat("produce", "keys", "--delete", "o1", "--partition", "0").err, "")
+
+    def test_offsets_that_compaction_has_emptied_do_not_end_a_search(self) -> None:
+        server = Server()
+        server.args.append(
+            server.file("leat.lua", 'return { broker = { ["log.cleaner.backoff.ms"] = 20 } }'))
+        with server, server.connect(120) as kafka:
+            kafka.create_topics({"t": 1}, {"cleanup.policy": "compact",
+                                           "max.compaction.lag.ms": "1"})
+            put(kafka, "t", 0, (b"a", b"1"), *[(b"b", b"2")] * 1000)
+            until("compaction", lambda: len(kafka.records("t", 0)) == 2)
+            for start, offsets in (("oldest", [0, 1000]), ("newest", [1000, 0])):
+                page = server.get(f"/v1/topics/t/records?scan=100&from={start}").json
+                self.assertEqual(([r["offset"] for r in page["items"]], page["next"]),
+                                 (offsets, None))
+
+    def test_a_header_without_a_value_is_null(self) -> None:
+        create(self.kafka, "bare")
+        put(self.kafka, "bare", 0, (None, b"1", [(b"none", None), (b"empty", b"")]))
+        self.assertEqual(self.find("bare")[0]["headers"], {"none": None, "empty": ""})
+        self.assertIn('{"none":"","empty":""}', self.server.leat("consume", "bare", "--json").out)
 
     def test_mistakes_are_named(self) -> None:
         path = "/v1/topics/numbers/records"
@@ -157,6 +184,10 @@ class Topics(unittest.TestCase):
         self.assertEqual(self.ok("GET", "/mixed/records/0/3?as=msgpack")["value"], 65)
         self.assertEqual(self.server.consume("mixed", "--as", "msgpack", "-o", "2", "--until", "3",
                                              "-s", "n"), [{"n": 3}])
+        self.assertIn("--as guess", self.server.leat("consume", "mixed", "-s", "n", code=1).err)
+        guessed = self.server.leat("consume", "mixed", "--as", "guess", "-s", "n", code=1)
+        self.assertEqual([json.loads(line)["n"] for line in guessed.out.split()], [1, 2, 3, "x"])
+        self.assertEqual(len(self.server.consume("mixed", "--as", "guess", "-s", "$offset")), 6)
 
     def test_only_committed_records_are_found(self) -> None:
         create(self.kafka, "txn")
@@ -277,12 +308,22 @@ class Topics(unittest.TestCase):
         self.assertEqual(self.server.request("POST", path, {"records": [good] * 10}).json,
                          {"positions": "strict:0@9", "records": 10})
 
+    def test_a_failed_append_says_how_many_records_may_be_in_the_topic(self) -> None:
+        with Server("--topic", "t=1") as server:
+            resource.prlimit(server.process.pid, resource.RLIMIT_FSIZE, (500_000, 500_000))
+            answer = server.request("POST", "/v1/topics/t/records", {"records": [
+                {"value": "x" * 400_000}] * 3})
+            self.assertIn("0 of 3 records were acknowledged, and up to 2 more may be",
+                          answer.json["detail"])
+            self.assertEqual((answer.json["records"], answer.json["unknown"]), (0, 2))
+
     def test_files_and_encodings_are_appended(self) -> None:
         def upload(text: str, kind: str) -> Answer:
             return self.server.request("POST", "/v1/topics/files/records?key_field=id", text,
                                        {"Content-Type": kind})
         create(self.kafka, "files")
         self.refused(upload('{"id":"x"}\n{"id"}\n', "application/x-ndjson"), 400, "body:2")
+        self.refused(upload("Title\nid,n\na,1\nb,2\n", "text/csv"), 400, "with `leat produce`")
         upload('{"id":"a"}\n', "application/x-ndjson")
         upload("\ufeffid;n\nb;9223372036854775807\n", "text/csv")
         self.ok("POST", "/files/records", {"records": [

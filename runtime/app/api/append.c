@@ -2,7 +2,8 @@
 //
 // POST /v1/topics/T/records. All records are read and checked first, so a mistake in one appends
 // none. Then they go to the broker in rounds, each with one batch for every partition that has
-// records left. If a round fails, the problem says how many records are in the topic, and where.
+// records left. If a round fails, the problem says how many records are in the topic, and where,
+// and how many more may be: a batch can outlast a time-out or an error of the disk.
 #include "runtime/app/produce_input.h"
 #include "runtime/app/topics/desk.h"
 #include "runtime/app/topics/record_json.h"
@@ -41,6 +42,7 @@ struct append {
     int64_t now_ms;
     int32_t keyless; // the one partition for all records without a key, which keeps their order
     int64_t n_drafts, n_appended;
+    int64_t n_unknown; // records that were sent, and are neither acknowledged nor surely refused
     size_t n_bytes;
     struct batch_builder batch;
     struct buf notes;
@@ -245,6 +247,8 @@ static int read_file(struct append *a, struct err *e)
     }
     input_put_notes(&in, &a->notes);
     input_deinit(&in);
+    if (rc != 0 && strstr(e->text, " --") != NULL)
+        return err_wrap(e, rc, "change the file, or send it with `leat produce` and an option");
     return rc;
 }
 
@@ -290,6 +294,7 @@ static int send_round(struct append *a, struct produce_request_partition *parts,
             continue;
         parts[topic.partition_data.n].index = p;
         rc = take_batch(a, &a->queues[p], &parts[topic.partition_data.n++].records, e);
+        a->n_unknown += a->queues[p].n_sent;
     }
     if (rc != 0 || (rc = desk_ask(d, WIRE_PRODUCE, 9, &request, &res, e)) != 0)
         return rc;
@@ -298,8 +303,11 @@ static int send_round(struct append *a, struct produce_request_partition *parts,
         const struct produce_response_partition *p =
             &res.responses.items->partition_responses.items[i];
         struct queue *q = &a->queues[p->index];
+        int refused = desk_refusal(p->error_code, p->error_message, e);
 
-        if (desk_refusal(p->error_code, p->error_message, e) != 0) {
+        if (refused != LEAT_EIO)
+            a->n_unknown -= q->n_sent;
+        if (refused != 0) {
             rc = err_wrap(e, e->code, "%s/%d", d->topic.name, p->index);
             continue;
         }
@@ -333,10 +341,14 @@ static int send_all(struct append *a, struct err *e)
     while (rc == 0 && a->n_appended < a->n_drafts)
         rc = send_round(a, parts, e);
     if (rc != 0) {
-        err_wrap(e, rc, "%lld of %lld records were appended", (long long)a->n_appended,
-                 (long long)a->n_drafts);
+        const char *more = arena_printf(d->arena, ", and up to %lld more may be in the topic",
+                                        (long long)a->n_unknown);
+
+        err_wrap(e, rc, "%lld of %lld records were acknowledged%s", (long long)a->n_appended,
+                 (long long)a->n_drafts, a->n_unknown > 0 ? more : "");
         http_answer_failed(&d->call->answer, e);
         put_positions(a);
+        json_put_int(d->out, "unknown", a->n_unknown);
         return rc;
     }
     buf_append_byte(d->out, '{');

@@ -281,7 +281,7 @@ static int show_anew(struct desk *d, struct err *e)
 {
     int rc = desk_find_topic(d, http_text(d->call, "topic"), &d->topic, e);
 
-    return rc != 0 ? rc : show(d, e);
+    return err_wrap(e, rc != 0 ? rc : show(d, e), "the change was made, but cannot be shown");
 }
 
 static int create(struct desk *d, struct err *e)

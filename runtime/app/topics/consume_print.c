@@ -33,6 +33,7 @@ struct printer {
     struct bytes key; // BYTES_NULL: any key passes
     int format;
     bool follow, json;
+    bool reads_fields; // an expression names a field of the value
     struct fieldplan *fields;
     struct fields_wanted wanted;
     struct expr *where, *plot, *by;
@@ -55,8 +56,10 @@ struct printer {
 static int compile(struct printer *p, const char *text, struct expr **out, struct err *e)
 {
     static const struct expr_binds none;
+    int rc = expr_compile(out, bytes_str(text), &none, p->fields, e);
 
-    return expr_compile(out, bytes_str(text), &none, p->fields, e);
+    p->reads_fields |= rc == 0 && expr_paths(*out) > 0;
+    return rc;
 }
 
 static int add_select(struct printer *p, struct bytes text, struct err *e)
@@ -218,7 +221,7 @@ static void append_json(struct printer *p, const struct event *ev, struct bytes 
 {
     buf_printf(out, "{\"topic\":\"%s\",\"partition\":%d,\"offset\":%lld,\"timestamp\":%lld",
                p->topic, ev->partition, (long long)ev->offset, (long long)ev->timestamp);
-    record_put_key_and_headers(ev, out);
+    record_put_key_and_headers(ev, BYTES_LIT(""), out);
     buf_append_str(out, ",\"value\":");
     append_value(p, value, out);
     record_put_binary_parts(ev, out);
@@ -378,6 +381,28 @@ static void leave_out(struct printer *p, const struct kafka_message *m, struct e
     }
 }
 
+// As in a search over HTTP, a guess may fail unless an expression needs a field of the value.
+static int guess(struct printer *p, struct bytes value, struct view *v, struct err *e)
+{
+    int rc = record_decode(v, p->fields, RECORD_GUESS, value, &p->arena, e);
+
+    return p->reads_fields ? rc : 0;
+}
+
+static int decode(struct printer *p, struct bytes value, struct view *v, struct err *e)
+{
+    struct err why;
+
+    if (p->format == RECORD_GUESS)
+        return guess(p, value, v, e);
+    int rc = view_scan(v, p->fields, (enum format)p->format, value, &p->arena, e);
+
+    if (rc == 0 || guess(p, value, v, NULL) != 0)
+        return rc;
+    why = *e;
+    return err_set(e, rc, "%.300s (--as guess reads it)", why.text);
+}
+
 bool printer_take(struct printer *p, const struct kafka_message *m)
 {
     struct value keep = value_bool(true);
@@ -391,7 +416,7 @@ bool printer_take(struct printer *p, const struct kafka_message *m)
     arena_reset(&p->arena);
     event_of(p, m, &ev);
     if (p->where != NULL || p->plot != NULL || p->n_selects > 0) {
-        rc = view_scan(&ev.view, p->fields, (enum format)p->format, m->value, &p->arena, &e);
+        rc = decode(p, m->value, &ev.view, &e);
         if (rc == 0)
             fields_look(&p->wanted, &ev.view.root, &p->arena);
     }

@@ -4,6 +4,7 @@
 #include "runtime/app/home.h"
 #include "runtime/base/suggest.h"
 #include "runtime/wire/errors.h"
+#include "runtime/wire/messages.h"
 
 void desk_serve(struct http_call *c, int (*work)(struct desk *d, struct err *e))
 {
@@ -59,9 +60,10 @@ int desk_ask(struct desk *d, int key, int version, const void *request, void *re
         rc = wire_client_open(&d->client, server_home(api_server(d->call))->address, e);
     if (rc == 0)
         rc = wire_client_call(&d->client, key, version, request, response, e);
+    if (rc == LEAT_ECONNECT && key == WIRE_DESCRIBE_CONFIGS)
+        return err_set(e, rc, "the broker has not answered");
     if (rc == LEAT_ECONNECT)
-        return err_set(e, rc,
-                       "the broker has not answered, so a change may or may not have been made");
+        return err_set(e, rc, "the broker has not answered, and the change may still be made");
     return rc;
 }
 

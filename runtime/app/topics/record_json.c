@@ -13,10 +13,10 @@ int record_format(const char *name, const char *option, int *format, struct err 
     for (int i = 0; name != NULL && format_names[i] != NULL; i++)
         if (strcmp(name, format_names[i]) == 0)
             *format = i;
-    if (name == NULL || *format != RECORD_GUESS)
+    if (name == NULL || *format != RECORD_GUESS || strcmp(name, "guess") == 0)
         return 0;
-    return err_set(e, LEAT_EUSAGE, "%s wants json, msgpack, text or bytes, not \"%s\"", option,
-                   name);
+    return err_set(e, LEAT_EUSAGE, "%s wants json, msgpack, text, bytes or guess, not \"%s\"",
+                   option, name);
 }
 
 static bool scan_document(struct view *v, const struct fieldplan *plan, enum format f,
@@ -68,13 +68,18 @@ void record_put_base64(const char *name, struct bytes b, struct buf *out)
     append_base64(b, out);
 }
 
-void record_put_key_and_headers(const struct event *ev, struct buf *out)
+void record_put_key_and_headers(const struct event *ev, struct bytes absent, struct buf *out)
 {
     json_put_bytes(out, "key", ev->key_raw);
     json_put_open(out, "headers", '{');
     for (size_t i = 0; i < ev->n_headers; i++) {
+        struct bytes value = bytes_is_null(ev->headers[i].value) ? absent : ev->headers[i].value;
+
         put_header_name(ev->headers[i].name, out);
-        json_write_text(ev->headers[i].value, out);
+        if (bytes_is_null(value))
+            buf_append_str(out, "null");
+        else
+            json_write_text(value, out);
     }
     buf_append_byte(out, '}');
 }
@@ -145,7 +150,7 @@ void record_put(const struct event *ev, struct bytes raw, const char *problem, b
     json_put_int(out, "partition", ev->partition);
     json_put_int(out, "offset", ev->offset);
     json_put_time(out, "timestamp", ev->timestamp == -1 ? INT64_MIN : ev->timestamp);
-    record_put_key_and_headers(ev, out);
+    record_put_key_and_headers(ev, BYTES_NULL, out);
     json_put_int(out, "size", (int64_t)raw.n);
     if (bytes_is_null(raw))
         buf_append_str(out, ",\"as\":null,\"value\":null");

@@ -12,7 +12,7 @@ enum { RECORD_GUESS = -1 };
 
 enum { RECORD_SHOWN_BYTES = 64 * 1024 };
 
-// Reads the name of a format; NULL gives RECORD_GUESS. LEAT_EUSAGE names `option`.
+// Reads the name of a format; NULL and "guess" give RECORD_GUESS. LEAT_EUSAGE names `option`.
 int record_format(const char *name, const char *option, int *format, struct err *e) LEAT_CHECKED;
 
 // Makes a view of the value in any case. LEAT_EDECODE says why it is one of text or bytes, unless
@@ -21,7 +21,8 @@ int record_decode(struct view *v, const struct fieldplan *plan, int format, stru
                   struct arena *a, struct err *e) LEAT_CHECKED;
 
 // Each of these appends members to an object that is open.
-void record_put_key_and_headers(const struct event *ev, struct buf *out);
+// A header without a value is written as `absent`, which may be BYTES_NULL.
+void record_put_key_and_headers(const struct event *ev, struct bytes absent, struct buf *out);
 // JSON text shows bytes that are not UTF-8 as U+FFFD. So a key or header that has such bytes is
 // given a second time, exactly, in key_base64 or headers_base64.
 void record_put_binary_parts(const struct event *ev, struct buf *out);

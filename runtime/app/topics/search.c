@@ -28,6 +28,7 @@ enum {
     WINDOW_MAX = 128 * 1024,
     WINDOW_BYTES = 8 << 20, // a window that had more is followed by a smaller one
     HITS_MAX = 256 * 1024,  // about how many hits may wait in all lanes together
+    RECORD_BYTES = 1024,    // batches without committed records count as records of this size
     STEP_HITS = 2000,
     STEP_BYTES = 512 * 1024,
     STEP_MS = 50,
@@ -371,10 +372,19 @@ static void pass_removed(struct search *s, struct lane *l, int64_t from, int64_t
         l->low = least(start, l->high);
 }
 
+// How much of `scan` a window uses up. Offsets that compaction has emptied are almost free, while
+// aborted batches count by their bytes, so that the work of a search stays bounded.
+static int64_t window_cost(int64_t width, int64_t n_records, size_t n_bytes)
+{
+    int64_t by_bytes = (int64_t)(n_bytes / RECORD_BYTES) + 1;
+
+    return least(width, n_records > by_bytes ? n_records : by_bytes);
+}
+
 static int read_window(struct search *s, struct lane *l, struct err *e)
 {
     int64_t width = least(least(l->window, s->q.scan), l->high - l->low);
-    int64_t from = s->backwards ? l->high - width : l->low;
+    int64_t from = s->backwards ? l->high - width : l->low, n_records = 0;
     struct batch_record r;
     struct slot *slot;
     int rc = begin_scan(s, l->partition, from, from + width, &slot, e);
@@ -383,8 +393,8 @@ static int read_window(struct search *s, struct lane *l, struct err *e)
     if (rc != 0)
         return rc;
     l->first = l->n = 0;
-    for (bool first = true; (rc = next_record(s, &r, e)) == 1; first = false) {
-        if (first || !s->backwards)
+    for (; (rc = next_record(s, &r, e)) == 1; n_records++) {
+        if (n_records == 0 || !s->backwards)
             l->reached_ms = r.timestamp;
         if (is_hit(s, l->partition, &r))
             ARRAY_PUSH(l->hits, l->n, l->cap,
@@ -396,7 +406,7 @@ static int read_window(struct search *s, struct lane *l, struct err *e)
         l->low += width;
     pass_removed(s, l, from, partition_start(broker_slot_partition(slot)));
     broker_slot_release(slot);
-    s->q.scan -= width;
+    s->q.scan -= window_cost(width, n_records, s->scan.bytes_read);
     bool heavy = s->scan.bytes_read > WINDOW_BYTES || l->n * s->n_lanes > HITS_MAX;
     l->window = heavy ? width / 2 + 1 : least(width * 4, WINDOW_MAX);
     return rc;

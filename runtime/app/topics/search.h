@@ -18,7 +18,7 @@ struct search_query {
     struct bound from, until;
     const char *after; // the cursor of an earlier search with the same query, or NULL
     int64_t limit;     // how many records to find at most
-    int64_t scan;      // how many offsets to read at most
+    int64_t scan;      // how many records to read at most
     bool follow;       // the search takes in new records and partitions
     bool whole;        // values are not cut
 };
