@@ -24,6 +24,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from tests.console.browser import Browser
 from tests.support.raw_kafka import batch
 from tests.support.server import ROOT, Server
+from tests.support.topic_samples import commit
 
 JOBS = ["examples/repairs/job.lua", "examples/weather/job.lua",
         "runtime/app/project/jobs/pageviews.lua"]
@@ -67,7 +68,7 @@ def workshop() -> Iterator[Server]:
         measure(server, [*range(480, 0, -6), 200])
         with server.connect() as c:
             for partition in range(3):
-                c.offset_commit("billing", "workshop.orders", partition, 3)
+                commit(c, "billing", "workshop.orders", partition, 3)
         server.settled("repairs")
         server.settled("weather")
         yield server

@@ -43,7 +43,7 @@ class Port(unittest.TestCase):
         cls.server = Server("--topic", "in=1")
         cls.addClassCleanup(cls.server.close)
         cls.server.args.append(cls.server.file("j.lua", JOB))
-        cls.server.start()
+        cls.server.start().settled("j")
 
     def as_page(self, verb: str, path: str, headers: dict[str, str], body: Any = None) -> Answer:
         return self.server.request(verb, path, body, headers, token=False)

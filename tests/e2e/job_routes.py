@@ -169,9 +169,10 @@ class Changing(unittest.TestCase):
                 tried(server, "tried", "visits", record)
                 send(server, "visits", record)
                 tried(server, "tried", "visits", visit("never", "09T00:00", "a"))
+                for job in ("tried", "spared"):  # what an aggregate passes on depends on the steps
+                    server.settled(job)
             results = []
             for job in ("tried", "spared"):
-                server.settled(job)
                 rows = {k: v for k, v in contents(server, job).items()
                         if not k.startswith(("_leat_state", "_leat_windows"))}
                 counts = [o["records"] for o in server.get(f"/v1/jobs/{job}").json["operators"]]

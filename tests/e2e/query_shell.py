@@ -16,6 +16,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from tests.support.pseudo import on_terminal
 from tests.support.screen import Screen
 from tests.support.server import Server, binary, leat, main
+from tests.support.topic_samples import commit
 
 JOB = """
 job "weather" { version = 1 }
@@ -200,7 +201,7 @@ class OnAPipe(unittest.TestCase):
 class Completion(unittest.TestCase):
     def test_offers(self) -> None:
         with server.connect() as c:
-            c.offset_commit("billing", "levels", 0, 0)
+            commit(c, "billing", "levels", 0, 0)
         for line, offers in {
             "tra": "transactions", "consume ": "levels readings", "produce levels ": ":files",
             "transactions ": "abort describe list", "topics delete r": "readings",

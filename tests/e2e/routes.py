@@ -20,6 +20,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.server import ROOT, Server, main, until
+from tests.support.topic_samples import commit
 
 GOLDEN = ROOT / "tests/golden/v1"
 RECORD = "--record" in sys.argv
@@ -121,7 +122,7 @@ class Routes(unittest.TestCase):
             server.produce("clicks", {"id": "a", "at": at}, key="id")
             server.settled("shop")
         with server.connect() as c:
-            c.offset_commit("billing", "in", 0, 1)
+            commit(c, "billing", "in", 0, 1)
         if RECORD:
             until("there are samples", lambda: server.get("/v1/history").json["series"])
         return server

@@ -289,6 +289,7 @@ class Topics(unittest.TestCase):
         self.assertEqual(self.server.leat("query", "count", "select n from counts", "--csv",
                                           "--min-position", second).out.split(), ["n", "2"])
         commit(self.kafka, "slow", "read", int(first[5]), 1)
+        self.server.settled("count")
         self.assertRegex(self.server.leat("topics", "readers", "read", "-d", self.server.data).out,
                          r"job +count +0 .*\n group +slow +1 ")
 

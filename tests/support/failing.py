@@ -70,8 +70,8 @@ class Payments(Server):
         return list(self.consume("paid"))
 
     def expect_many_ran_once_in_order(self) -> None:
+        until("nothing is parked", lambda: self.n_parked() == 0)
         paid = self.paid()
-        assert self.n_parked() == 0
         assert sorted(p["n"] for p in paid) == list(range(MANY)), "not each is published once"
         assert self.rows("select n, count(*) c from runs group by n") == [{"n": 1, "c": MANY}]
         last: dict[str, int] = {}

@@ -15,7 +15,7 @@ from tests.support.server import until
 
 class Screen:
     def __init__(self, *command: str, env: dict[str, str] | None = None) -> None:
-        self.folder = tempfile.TemporaryDirectory(prefix="leat-test-")
+        self.folder = tempfile.TemporaryDirectory(prefix="leat-test-", ignore_cleanup_errors=True)
         self.env = {name: value for name, value in os.environ.items()
                     if not re.match("TMUX|PAGER|LESS|NO_COLOR|EDITRC|XDG_", name)}
         self.env |= {"HOME": self.folder.name, "LC_ALL": "C.UTF-8", **(env or {})}
