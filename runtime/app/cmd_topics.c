@@ -389,8 +389,6 @@ static int create(struct args *a, struct kafka_client *c, const char *name, stru
     return rc;
 }
 
-// A script that runs in a terminal must not be held up by a question. Only a command that was typed
-// at a shell's prompt leads its own process group.
 static int confirm_drop(struct args *a, struct kafka_client *c, const char *name, struct err *e)
 {
     struct buf what = BUF_EMPTY;
@@ -398,7 +396,7 @@ static int confirm_drop(struct args *a, struct kafka_client *c, const char *name
     struct arena arena;
     size_t n;
 
-    if (args_has(a, "--yes") || !output_has_person() || getpgrp() != getpid())
+    if (args_has(a, "--yes") || !output_has_person())
         return 0;
     arena_init(&arena);
     int rc = kafka_topics(c, name, &arena, &topic, &n, e);

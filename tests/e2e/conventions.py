@@ -13,6 +13,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+from tests.support.failing import Payments
+from tests.support.screen import Screen
 from tests.support.server import ROOT, Server, binary, free_port, leat, main
 
 JOB = """job "shop" { version = 1 }
@@ -48,6 +50,25 @@ class FindingTheServer(unittest.TestCase):
         with subprocess.Popen([binary(), "status", "--data", server.data, "--wait", "2m"],
                               stdout=subprocess.DEVNULL) as waiting, server:
             self.assertEqual(waiting.wait(), 0)
+
+    def test_the_timeout_covers_a_folder_whose_server_is_starting(self) -> None:
+        server = Server("--topic", "in=1")
+        words = ["produce", "in", server.file("in.ndjson", "{}\n"), "--data", server.data]
+        with subprocess.Popen([binary(), *words, "--timeout", "120"],
+                              stdout=subprocess.DEVNULL) as waiting:
+            leat(*words, "--timeout", "1", code=3)
+            with server:
+                self.assertEqual(waiting.wait(), 0)
+
+
+class Scripts(unittest.TestCase):
+    def test_a_script_in_a_terminal_is_asked_nothing(self) -> None:
+        server = self.enterContext(Payments())
+        server.park_some()
+        server.strand(7)
+        for line in ("dlq skip pay --all", "outbox drop pay"):
+            with Screen(binary(), *line.split(), "--reason", "a test", "-d", server.data) as script:
+                self.assertRegex(script.shows(r"Go on\?|exit \d"), "exit 0$")
 
 
 class Tables(unittest.TestCase):

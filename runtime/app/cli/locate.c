@@ -130,6 +130,19 @@ static int wait_for(const struct args *a, const struct port *p, const char *dura
     }
 }
 
+// --timeout covers a server that is starting, also one that has not written admin.json yet.
+static int wait_for_folder(const struct args *a, const struct port *p, struct arena *arena,
+                           struct err *e)
+{
+    struct located at;
+    int64_t seconds = 0;
+
+    if (args_int(a, "--timeout", 1, INT32_MAX, &seconds, NULL) != 0 || seconds == 0 ||
+        find(a, p, arena, &at, NULL) == 0)
+        return 0;
+    return wait_for(a, p, arena_printf(arena, "%llds", (long long)seconds), e);
+}
+
 static int locate(const struct args *a, const struct port *p, struct arena *arena,
                   struct located *out, struct err *e)
 {
@@ -146,5 +159,7 @@ int locate_http(const struct args *a, struct arena *arena, struct located *out, 
 
 int locate_brokers(const struct args *a, struct arena *arena, struct located *out, struct err *e)
 {
-    return locate(a, &kafka, arena, out, e);
+    int rc = args_get(a, "--wait", "")[0] == 0 ? wait_for_folder(a, &kafka, arena, e) : 0;
+
+    return rc != 0 ? rc : locate(a, &kafka, arena, out, e);
 }

@@ -142,9 +142,15 @@ void output_page(const struct args *a, struct bytes text)
 
 // --- questions ---
 
-bool output_has_person(void)
+static bool can_ask(void)
 {
     return isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
+}
+
+// Only a command that was typed at a shell's prompt leads its own process group.
+bool output_has_person(void)
+{
+    return can_ask() && getpgrp() == getpid();
 }
 
 static bool person_agrees(const char *what)
@@ -168,7 +174,7 @@ int output_confirm(const struct args *a, struct err *e, const char *fmt, ...)
     va_start(ap, fmt);
     buf_vprintf(&what, fmt, ap);
     va_end(ap);
-    if (!output_has_person())
+    if (!can_ask())
         rc = err_set(e, LEAT_EUSAGE, "this %s; say --yes to do it", buf_cstr(&what));
     else if (!person_agrees(buf_cstr(&what)))
         rc = err_set(e, LEAT_ECANCELED, "nothing was changed");

@@ -42,7 +42,8 @@ void output_redraw(int *lines, struct bytes text, const char *footer);
 // yes; LEAT_ECANCELED for another answer; LEAT_EUSAGE if nobody is there to ask.
 int output_confirm(const struct args *a, struct err *e, const char *fmt, ...)
     LEAT_PRINTF(3, 4) LEAT_CHECKED;
-// Whether standard input and standard error are terminals, so that a question can be answered.
+// Whether a person has typed the command and can answer a question. A script that runs in a
+// terminal must not be held up by one.
 bool output_has_person(void);
 
 #endif
