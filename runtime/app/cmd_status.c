@@ -8,6 +8,7 @@
 #include "runtime/app/http_get.h"
 #include "runtime/app/monitor/overview.h"
 #include "runtime/app/monitor/problems.h"
+#include "runtime/base/suggest.h"
 
 static struct table_print *job_table(struct overview *o)
 {
@@ -57,15 +58,16 @@ static int check_ignored(const struct args *a, struct err *e)
     const char *code;
 
     for (size_t i = 0; (code = args_nth(a, "--ignore", i)) != NULL; i++) {
+        struct suggestion near = {.name = code};
         int k = 0;
 
         while (k < PROBLEM_KINDS && strcmp(code, problem_codes[k]) != 0)
-            k++;
+            suggest(&near, problem_codes[k++]);
         if (k == PROBLEM_KINDS)
             return err_set(e, LEAT_EUSAGE,
-                           "--ignore: no problem has the code \"%s\"; `leat docs "
+                           "--ignore: no problem has the code \"%s\"%s; `leat docs "
                            "monitoring` lists them",
-                           code);
+                           code, suggest_text(&near));
         if (!args_has(a, "--check"))
             return err_set(e, LEAT_EUSAGE, "--ignore needs --check");
     }

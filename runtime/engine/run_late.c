@@ -47,12 +47,12 @@ void run_tell_late(const struct run *r, char *out, size_t n)
         snprintf(
             out, n,
             "%s:%d@%lld of %s came too late: without records the clock had moved event time to "
-            "%s, at %s. idle = false keeps it where it is",
+            "%s, at %s. To prevent that, give the source `idle = false`",
             l->topic, (int)l->partition, (long long)l->offset, time, w, clock);
     else
         snprintf(out, n,
                  "%s:%d@%lld of %s came too late: records before it had moved event time to %s. "
-                 "disorder, or grace of the window, waits for it",
+                 "To wait for such records, raise the source's `disorder` or the window's `grace`",
                  l->topic, (int)l->partition, (long long)l->offset, time, w);
 }
 

@@ -86,6 +86,7 @@ class Tables(unittest.TestCase):
 
     def test_did_you_mean(self) -> None:
         for line, meant in (("query --format cvs", "csv"), ("query --color nevr", "never"),
+                            ("status --check --ignore parkd", "parked"),
                             ("transactions descibe x", "describe"), ("completion bsh", "bash")):
             self.assertIn(f"(did you mean '{meant}'?)", leat(*line.split(), code=2).err)
 
