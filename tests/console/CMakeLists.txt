@@ -3,6 +3,7 @@ foreach(area
         data
         assets
         shell
+        states
         jobs
         topics
         parked

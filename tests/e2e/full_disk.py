@@ -10,6 +10,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+from tests.e2e.monitoring import expect
 from tests.support.disk import Disk, no_disk_here
 from tests.support.raw_kafka import batch
 from tests.support.server import Server, main, until
@@ -72,6 +73,7 @@ class FullDisk(unittest.TestCase):
             self.assertIn("No space", storage["why"])
             self.assertIn("\nleat_storage_full 1\n", self.server.get("/metrics").body)
             self.assertIn("The disk is full", self.server.leat("status", "--check", code=4).out)
+            expect(self.server, "disk-full")
             self.assertIn("! storage full:", self.server.leat("status").out)
             with open(f"{self.disk.mount}/rest", "wb", buffering=0) as rest:
                 with self.assertRaises(OSError):

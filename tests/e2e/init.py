@@ -45,6 +45,28 @@ class Init(unittest.TestCase):
             self.assertEqual(json.loads(out)[0]["n"], 1)
             self.assertEqual(len(server.get("/q/pageviews/page?page=/").json), 1)
 
+    def test_a_pause_costs_neither_the_row_nor_the_next_event(self) -> None:
+        leat("init", self.project)
+        job = Path(self.project, "jobs/pageviews.lua")
+        job.write_text(job.read_text().replace('time = "at",', 'time = "at", idle = "1s",'))
+        with Server(str(job), command="run") as server:
+            view = {"page": "/", "visitor": "ann"}
+            server.produce("pageviews", view | {"at": "2010-01-01T12:00:10Z"})
+            server.wait_job("pageviews", lambda j: (j["watermark"] or "") > "2010-01-01T12:00:06")
+            server.produce("pageviews", view | {"at": "2010-01-01T13:00:10Z"})
+            self.assertEqual(server.settled("pageviews")["late"], 0)
+            self.assertEqual(len(server.get("/q/pageviews/page?page=/").json), 2)
+
+    def test_serve_takes_over_from_a_run_without_the_settings(self) -> None:
+        leat("init", self.project)
+        data = f"{self.project}/data"
+        with Server(f"{self.project}/jobs/pageviews.lua", command="run", data=data) as server:
+            server.produce("pageviews", {"page": "/", "visitor": "ann", "at": "2010-01-01"})
+        with Server(f"{self.project}/leat.lua", data=data) as server:
+            server.settled("pageviews")
+            self.assertIn("topic pageviews has 1 partition", server.trace())
+            self.assertEqual(len(server.get("/q/pageviews/page?page=/").json), 1)
+
     def test_nothing_is_written_over(self):
         """Either all is made or nothing; what a folder may have already is kept."""
         os.makedirs(self.project)

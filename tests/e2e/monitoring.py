@@ -174,6 +174,22 @@ class Problems(unittest.TestCase):
             self.assertRegex(server.trace(), r"(?m)^<3>\S+ error ")
 
 
+class Traces(unittest.TestCase):
+    def test_the_context_goes_with_one_record_and_not_with_a_result_of_several(self) -> None:
+        context = [(b"traceparent", b"00-%032x-%016x-01" % (1, 2)), (b"tracestate", b"shop=1")]
+        server = Server("--topic", "in=1")
+        server.args.append(server.file("j.lua", """job "j"
+            local all = from "in" { time = "at", idle = false }
+            all:where "n > 0" :select { n = "n" } :map(function(v) return v end) :to "each"
+            all:by "n" :window { size = "1h" } :aggregate { c = count() } :final() :to "hours" """))
+        with server, server.connect() as c:
+            c.produce("in", 0, batch([(b"k", b'{"n":1,"at":"2020-01-0%d"}' % day, context)
+                                      for day in (1, 1, 2)]))
+            server.settled("j")
+            self.assertEqual([r.headers for r in c.records("each", 0)], [context] * 3)
+            self.assertEqual([r.headers for r in c.records("hours", 0)], [[]])
+
+
 @unittest.skipUnless(LONG, "they take minutes")
 class SlowProblems(unittest.TestCase):
     def test_a_listener_beyond_loopback(self) -> None:

@@ -63,6 +63,19 @@ class Top(unittest.TestCase):
             screen.press("C-c")
             screen.shows("^exit 0$")
 
+    def test_run_shows_a_long_reason_whole(self) -> None:
+        words = [f"word{n}" for n in range(30)]
+        server = Server("--topic", "in=1", command="run")
+        server.args.append(server.file("j.lua", f"""job "j" {{ errors = {{ park = "stop" }} }}
+            from "in" :map(function() error "{' '.join(words)}" end) :to "out" """))
+        self.addCleanup(server.close)
+        with Screen(*server.command()) as screen:
+            screen.shows("1 of 1 job runs")
+            order(server, "a", 1)
+            screen.shows("! Job j has stopped.*" + r"\s+".join(words) + r".* j +stopped")
+            screen.press("C-c")
+            screen.shows(r"exit \d")
+
     def test_run_status_and_pipes(self) -> None:
         server = shop()
         server.verb = "run"
