@@ -28,10 +28,10 @@
 enum { MARK_LINE_BITS = 44 }; // a record's mark has its line in these bits, its file above
 
 enum { INTERRUPTED_S = 15 }; // time after Ctrl-C to find out and say what has arrived
-enum { WAIT_S = 10 };        // the default of --timeout with --wait
+#define WAIT_S "10"          // the default of --timeout with --wait
 
 struct produce {
-    const struct args *args;
+    struct args *args;
     const char *topic;
     struct input in;
     struct envelope envelope;
@@ -395,20 +395,25 @@ static int connect_to_topic(struct produce *p, struct err *e)
 
 static int parse_options(struct produce *p, struct err *e)
 {
-    // Who waits for jobs has often started them a moment ago.
-    int64_t seconds = args_has(p->args, "--wait") ? WAIT_S : 0;
+    int64_t seconds = 0;
 
+    // Who waits for jobs has often started them a moment ago.
+    if (args_has(p->args, "--wait") && !args_has(p->args, "--timeout") &&
+        args_add(p->args, "--timeout", WAIT_S, e) != 0)
+        return e->code;
     if (args_int(p->args, "--partition", 0, INT32_MAX, &p->partition, e) != 0 ||
         args_int(p->args, "--rate", 1, 100000000, &p->rate, e) != 0 ||
         args_int(p->args, "--skip", 0, INT64_MAX, &p->skip, e) != 0 ||
         args_int(p->args, "--timeout", 1, 86400, &seconds, e) != 0 ||
-        envelope_read(&p->envelope, p->args, e) != 0)
+        envelope_read(&p->envelope, p->args, e) != 0 ||
+        tool_access(p->args, &p->arena, &p->kafka.access, e) != 0)
         return e->code;
-    p->kafka = (struct kafka_options){
-        .role = KAFKA_PRODUCER, .wait_ms = seconds * 1000, .stop = p->kafka.stop};
+    p->kafka.role = KAFKA_PRODUCER;
+    p->kafka.wait_ms = seconds * 1000;
+    p->kafka.stop = interrupt_catch(INTERRUPTED_S);
     p->wait = (struct produce_wait){
         .data_dir = locate_data(p->args), .standstill_ms = seconds * 1000, .stop = p->kafka.stop};
-    return tool_access(p->args, &p->arena, &p->kafka.access, e);
+    return 0;
 }
 
 static int check_skip(const struct produce *p, struct err *e)
@@ -428,7 +433,6 @@ static int produce_run(struct args *a)
 
     if (rc != EXIT_OK)
         goto out;
-    p.kafka.stop = interrupt_catch(INTERRUPTED_S);
     arena_init(&p.arena);
     envelope_init(&p.envelope);
     rc = parse_options(&p, &e);
