@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from runtime.reference import examples, routes
+from runtime.reference import commands, examples, routes
 from runtime.reference.editors import Entry, Tables, parameters, split_function, type_of
 
 NOTICE = "<!-- Written by `make docs` from tables in the code: see runtime/reference. -->"
@@ -186,6 +186,19 @@ def http_routes(tables: Tables) -> Blocks:
             yield table(["name", "in", "type", "meaning"], fields)
 
 
+def command_list(tables: Tables) -> Blocks:
+    yield ("[Working in a terminal](../terminal.md) says what all commands have in common. "
+           "`leat COMMAND --help` and `man leat-COMMAND` have the same text as a command's page.")
+    yield table(["command", "use it to"],
+                ([f"[`leat {c.name}`](leat-{c.name}.md)", c.summary] for c in tables["commands"]))
+
+
+def command_page(c: commands.Command) -> list[str | Example]:
+    return [NOTICE, f"# leat {c.name}", f"{c.summary[0].upper()}{c.summary[1:]}.",
+            code(c.usage, "text"), *c.details, table(["option", "meaning"], c.options), "Examples:",
+            code(c.examples, "console"), c.exits]
+
+
 def overview(_: Tables) -> Blocks:
     yield "[The language of jobs](../language.md) has the rules that hold for all words."
     yield "\n".join(f"- [{title}]({name})" for name, title, _ in PAGES[1:])
@@ -217,6 +230,7 @@ PAGES = [
     ("errors.md", "The classes of errors", classes),
     ("tables.md", "The `_leat_*` tables", own_tables),
     ("routes.md", "The routes of the HTTP port", http_routes),
+    ("commands.md", "Commands", command_list),
 ]
 
 
@@ -250,8 +264,9 @@ def with_results(example: Example, results: dict[str, dict[str, list[str]]]) -> 
 
 def make(leat: str, tables: Tables) -> dict[str, str]:
     """The text of each page, by the name of its file. Raises ExampleError."""
-    tables = tables | {"routes": routes.read(leat)}
+    tables = tables | {"routes": routes.read(leat), "commands": commands.read(leat)}
     pages = {name: [NOTICE, f"# {title}", *blocks(tables)] for name, title, blocks in PAGES}
+    pages |= {f"leat-{c.name}.md": command_page(c) for c in tables["commands"]}
     results = examples.run(leat, [b.job for blocks in pages.values() for b in blocks
                                   if isinstance(b, Example)])
     return {name: "\n\n".join(with_results(b, results) if isinstance(b, Example) else b

@@ -143,6 +143,8 @@ class Manual(unittest.TestCase):
             with self.subTest(page.name):
                 self.assertLessEqual(len(page.read_text().splitlines()), LINES_MAX)
                 self.assertTrue(f"({page.name})" in index, "docs/README.md does not list it")
+        for page in [*ROOT.glob("docs/problems/*.md"), *ROOT.glob("docs/reference/leat-*.md")]:
+            self.assertLessEqual(len(page.read_text().splitlines()), LINES_MAX, page.name)
 
 
 def test_of(page: Path) -> Callable[[Manual], None]:

@@ -197,8 +197,7 @@ static void find_in_records(struct search *s, const struct job_facts *j)
         show_at(s, p, "outbox", "", "");
     }
     if (j->late_ms != 0 && s->facts->now - j->late_ms < LATE_MS && is->late_why[0] != 0)
-        add(s, PROBLEM_LATE_RECORDS, "In job %s, record %s", j->name,
-            is->late_why);
+        add(s, PROBLEM_LATE_RECORDS, "In job %s, record %s", j->name, is->late_why);
 }
 
 static void find_in_file(struct search *s, const struct job_facts *j)

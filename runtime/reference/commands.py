@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The table of commands, as the binary prints it with --help."""
+
+import re
+import subprocess
+import textwrap
+from dataclasses import dataclass
+
+HELP = re.compile(r"leat \w+ - (.*?)\n\nUsage: (.*?)\n\n(.*?)Options:\n(.*?)\n\n"
+                  r"Examples:\n(.*?)\n\n(Exit codes: .*)", re.S)
+OPTION = re.compile(r"^  (-\w, |    )(--\S+(?: \S+)?)  +(.*(?:\n {7}.*)*)", re.M)
+
+
+@dataclass
+class Command:
+    """All texts but the usage and the examples are Markdown."""
+    name: str
+    summary: str
+    usage: str
+    details: list[str]
+    options: list[list[str]]
+    examples: str
+    exits: str
+
+
+def prose(text: str) -> str:
+    """One line, with options and what Markdown would take for its own set as code."""
+    return re.sub(r"(`.*?`)|--\w[\w-]*|[^\s(`]*[*<\\][^\s),;`]*", lambda m: m[1] or f"`{m[0]}`",
+                  " ".join(text.split()))
+
+
+def paragraphs(text: str) -> list[str]:
+    """Indented lines are a small table, and stay as they are."""
+    return [f"```text\n{textwrap.dedent(p)}```" if p[0] == " "
+            else textwrap.fill(prose(p), 120, break_on_hyphens=False)
+            for p in re.findall(r"(?m)(?:^ .*\n)+|(?:^\S.*\n)+", text)]
+
+
+def help_of(*words: str) -> str:
+    return subprocess.check_output([*words, "--help"], encoding="utf-8")
+
+
+def read_one(leat: str, name: str) -> Command:
+    (summary, usage, details, options, examples, exits), = HELP.findall(help_of(leat, name))
+    if rest := OPTION.sub("", options).strip():
+        raise ValueError(f"leat {name} --help has an option of an unknown form: {rest}")
+    rows = [[f"`{letter.lstrip()}{option}`", prose(meaning)]
+            for letter, option, meaning in OPTION.findall(options)]
+    return Command(name, prose(summary), " ".join(usage.split()), paragraphs(details), rows,
+                   textwrap.dedent(examples), prose(exits))
+
+
+def read(leat: str) -> list[Command]:
+    return [read_one(leat, name) for name in re.findall(r"(?m)^  (\w+)", help_of(leat))]
