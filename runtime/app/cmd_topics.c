@@ -29,6 +29,12 @@ static void offset_cell(const struct args *a, struct table_print *t, int64_t off
         table_print_number(t, offset);
 }
 
+// A broker whose answer is lost, or late because of its disk, carries the request out all the same.
+static int change_result(int rc, struct err *e)
+{
+    return rc == LEAT_ECONNECT ? err_wrap(e, rc, "the change may still be made") : rc;
+}
+
 static void print_summary(const struct args *a, const struct kafka_topic *topics, size_t n)
 {
     static const char *const columns[] = {"topic", "partitions", "records"};
@@ -337,7 +343,7 @@ static int grow(struct args *a, struct kafka_client *c, const char *name, struct
         rc =
             err_set(e, LEAT_EUSAGE,
                     "set wants --retention TIME, --compact, --config NAME=VALUE or --partitions N");
-    return rc != 0 ? rc : kafka_grow_topic(c, name, (int32_t)partitions, e);
+    return rc != 0 ? rc : change_result(kafka_grow_topic(c, name, (int32_t)partitions, e), e);
 }
 
 // Adding partitions cannot be undone and moves keys, so it never comes along with other changes.
@@ -352,7 +358,8 @@ static int change(struct args *a, struct kafka_client *c, const char *name, stru
     rc = read_configs(a, args_has(a, "--compact") && compacts_and_deletes(c, name, &arena), &arena,
                       configs, &n, e);
     if (rc == 0)
-        rc = n == 0 ? grow(a, c, name, e) : kafka_set_topic(c, name, configs, n, e);
+        rc = n == 0 ? grow(a, c, name, e)
+                    : change_result(kafka_set_topic(c, name, configs, n, e), e);
     if (rc == 0 && n > 0 && args_has(a, "--partitions"))
         fputs("note: --partitions is ignored; give it alone to add partitions\n", stderr);
     if (rc == 0)
@@ -377,7 +384,7 @@ static int create(struct args *a, struct kafka_client *c, const char *name, stru
     arena_init(&arena);
     rc = read_configs(a, false, &arena, configs, &n, e);
     if (rc == 0)
-        rc = kafka_create_topic(c, name, (int32_t)partitions, configs, n, e);
+        rc = change_result(kafka_create_topic(c, name, (int32_t)partitions, configs, n, e), e);
     if (rc == 0)
         note_idle_settings(c, name, &arena, configs, n);
     if (rc == 0 && args_has(a, "--json"))
@@ -418,7 +425,7 @@ static int drop(struct args *a, struct kafka_client *c, const char *name, struct
     int rc = confirm_drop(a, c, name, e);
 
     if (rc == 0)
-        rc = kafka_delete_topic(c, name, e);
+        rc = change_result(kafka_delete_topic(c, name, e), e);
     if (rc == 0)
         printf(args_has(a, "--json") ? "{\"deleted\":\"%s\"}\n" : "deleted %s\n", name);
     return rc;

@@ -137,9 +137,7 @@ class Topics(unittest.TestCase):
             self.server.leat("produce", "keys", "--delete", "o1", "--partition", "0").err, "")
 
     def test_offsets_that_compaction_has_emptied_do_not_end_a_search(self) -> None:
-        server = Server()
-        server.args.append(
-            server.file("leat.lua", 'return { broker = { ["log.cleaner.backoff.ms"] = 20 } }'))
+        server = Server(settings='return { broker = { ["log.cleaner.backoff.ms"] = 20 } }')
         with server, server.connect(120) as kafka:
             kafka.create_topics({"t": 1}, {"cleanup.policy": "compact",
                                            "max.compaction.lag.ms": "1"})

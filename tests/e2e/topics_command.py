@@ -8,7 +8,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from tests.support.server import Result, Server, main, until
+from tests.support.proxy import Proxy
+from tests.support.server import Result, Server, leat, main, until
 
 SETTINGS = "return { broker = { ['num.partitions'] = 3 }, topics = { t = { partitions = 2 } } }"
 
@@ -33,6 +34,14 @@ class Command(unittest.TestCase):
                 "set t -c retension.ms=1": "did you mean 'retention.ms'?",
                 "set t -c log.retention.ms=1": "a topic's is retention.ms"}.items():
             self.assertIn(why, self.topics(line, 1).err)
+
+    def test_a_change_without_an_answer_may_still_be_made(self) -> None:
+        for api, line in (("CreateTopics", "create u"), ("CreatePartitions", "set t -p 3"),
+                          ("DeleteTopics", "delete t")):
+            with Proxy(self.server.address) as proxy:
+                proxy.on(api, lambda call: call.cut())
+                done = leat("topics", *line.split(), "-b", proxy.address, "--timeout", 60, code=3)
+            self.assertIn("the change may still be made", done.err)
 
     def test_a_missing_topic_is_not_a_silent_broker(self) -> None:
         def reaches_the_server() -> Result | None:  # a busy machine may need more than the second
