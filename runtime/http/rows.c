@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "runtime/record/csv_put.h"
+
 enum { COLUMNS_MAX = 128 };
 
 const char *http_format_type(enum http_format f)
@@ -39,19 +41,10 @@ enum http_format http_format_accepted(const char *accept)
     return best;
 }
 
+// Quotes tell empty text from null, and keep the blanks that a reader would trim.
 static void write_cell(struct bytes text, struct buf *out)
 {
-    bool quoted = text.n == 0 || text.p[0] == ' ' || text.p[text.n - 1] == ' ';
-
-    for (size_t i = 0; i < text.n && !quoted; i++)
-        quoted = strchr(",\"\r\n", text.p[i]) != NULL;
-    buf_append_str(out, quoted ? "\"" : "");
-    for (size_t i = 0; i < text.n; i++) {
-        if (text.p[i] == '"')
-            buf_append_byte(out, '"');
-        buf_append_byte(out, text.p[i]);
-    }
-    buf_append_str(out, quoted ? "\"" : "");
+    csv_put_cell(out, text, text.n == 0 || text.p[0] == ' ' || text.p[text.n - 1] == ' ');
 }
 
 void http_rows_heading(const struct bytes *columns, size_t n, struct buf *out)

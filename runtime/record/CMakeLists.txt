@@ -3,6 +3,7 @@ leat_layer(record
         batch.c
         batch_build.c
         codec.c
+        csv_put.c
         json.c
         json_doc.c
         json_index.c

@@ -5,6 +5,7 @@
 #include "runtime/app/terminal.h"
 #include "runtime/base/array.h"
 #include "runtime/base/number.h"
+#include "runtime/record/csv_put.h"
 #include "runtime/record/value.h"
 
 enum { TEXT_WIDTH_MIN = 12 };
@@ -246,22 +247,6 @@ static void write_markdown(struct table_print *t, struct buf *out)
 
 // --- for programs ---
 
-static void put_csv(struct bytes text, struct buf *out)
-{
-    const char *quote = "";
-
-    for (size_t i = 0; i < text.n; i++)
-        if (text.p[i] != 0 && strchr(",\"\r\n", text.p[i]) != NULL)
-            quote = "\"";
-    buf_append_str(out, quote);
-    for (size_t i = 0; i < text.n; i++) {
-        if (text.p[i] == '"')
-            buf_append_byte(out, '"');
-        buf_append_byte(out, text.p[i]);
-    }
-    buf_append_str(out, quote);
-}
-
 static void write_separated(struct table_print *t, struct buf *out)
 {
     bool csv = t->style.format == TABLE_CSV;
@@ -269,7 +254,7 @@ static void write_separated(struct table_print *t, struct buf *out)
     for (size_t i = 0; i < t->n_cells; i++) {
         struct bytes text = t->cells[i].null ? BYTES_NULL : t->cells[i].text;
         if (csv)
-            put_csv(text, out);
+            csv_put_cell(out, text, false);
         else
             put_escaped(text, "\\\t\r\n", "\\trn", out);
         buf_append_byte(out, (i + 1) % t->n_columns == 0 ? '\n' : csv ? ',' : '\t');
