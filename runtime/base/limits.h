@@ -116,9 +116,9 @@
 #define WAL_BYTES_MAX (64 * 1024 * 1024)
 
 // --- HTTP ---
-#define HTTP_CONN_MAX 256           // connections that streams always leave for other requests
-#define HTTP_WAITS_MAX 192          // connections that wait for a position
-#define HTTP_CONN_BYTES (48 * 1024) // headers of a request and its answer: a position may be long
+#define HTTP_CONN_MAX 256            // connections that streams always leave for other requests
+#define HTTP_WAITS_MAX 192           // connections that wait for a position
+#define HTTP_CONN_BYTES (128 * 1024) // headers of a request and its answer: a position may be long
 #define HTTP_REQUEST_MS_MAX 10000
 #define HTTP_BODY_BYTES_MAX (32 * 1024 * 1024) // a larger request body is answered with 413
 #define QUERY_ROWS_MAX 1000

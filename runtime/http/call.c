@@ -156,6 +156,12 @@ static const struct http_field *field_named(const struct http_field *fields, str
     return NULL;
 }
 
+bool route_has_field(const struct http_route *r, const char *name)
+{
+    return field_named(r->params, bytes_str(name)) != NULL ||
+           field_named(r->members, bytes_str(name)) != NULL;
+}
+
 static bool check_name(struct http_call *c, const struct field_place *place,
                        const struct http_field *fields, struct bytes name)
 {

@@ -142,6 +142,24 @@ bool dispatch_quickly(struct request *r)
     return answered;
 }
 
+// A route that is about a job waits for the minimum position as that job's queries do. It is left
+// to the handler to say that there is no such job. False: the call is answered or waits.
+static bool position_is_reached(struct http_call *c)
+{
+    if (c->min_position.n == 0 || c->route->unversioned)
+        return true;
+    const char *name = http_text(c, "job");
+    if (name == NULL && route_has_field(c->route, "job")) {
+        http_answer_problem(&c->answer, 400, "parameter",
+                            "a minimum position needs the parameter job");
+        return false;
+    }
+    struct http_job *j = name != NULL ? http_job_find(c->server, name) : NULL;
+    bool reached = j == NULL || query_route_await(c, j);
+    http_job_release(j);
+    return reached;
+}
+
 void dispatch_run(struct request *r)
 {
     struct http_call *c = &r->call;
@@ -151,7 +169,8 @@ void dispatch_run(struct request *r)
         run_query(r);
         return;
     }
-    if (!route_matches(c->route->path, c->path, &m) || !call_prepare(c, &m))
+    if (!route_matches(c->route->path, c->path, &m) || !call_prepare(c, &m) ||
+        !position_is_reached(c))
         return;
     c->route->handle(c);
     if (c->route->list && !c->answer.problem && r->awaited == NULL &&

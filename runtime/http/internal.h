@@ -38,6 +38,7 @@ struct http_server {
     atomic_int port;
     struct crew lanes[LANES];
     atomic_int n_connections, n_requests;
+    atomic_size_t open_body_bytes; // what requests that need no token hold in their bodies
 
     pthread_mutex_t lock; // guards this paragraph; the atomics may be read without it
     pthread_cond_t tick, answered;
@@ -102,6 +103,7 @@ bool call_is_read(const struct http_call *c);                 // GET or HEAD
 bool call_has_type(const struct http_call *c, const char *t); // compares the Content-Type
 // Reads and checks parameters and body. False: the call has been answered.
 bool call_prepare(struct http_call *c, const struct route_match *m);
+bool route_has_field(const struct http_route *r, const char *name); // as a parameter or a member
 bool socket_is_closed(int fd);
 
 // dispatch.c

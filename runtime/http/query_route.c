@@ -31,14 +31,12 @@ static struct query_reader *borrow(struct http_call *c, struct http_job *j)
     return r;
 }
 
-bool query_route_reached(struct http_call *c, struct http_job *j)
+bool query_route_await(struct http_call *c, struct http_job *j)
 {
     struct query_reader *r;
     struct err e;
     int rc;
 
-    if (j->version > 0)
-        http_answer_header(&c->answer, "Leat-Job", "%s@%d", j->name, j->version);
     if (c->min_position.n == 0)
         return true;
     r = borrow(c, j);
@@ -53,6 +51,13 @@ bool query_route_reached(struct http_call *c, struct http_job *j)
     if (rc == 0)
         waits_ask(c, j->name);
     return rc == 1;
+}
+
+bool query_route_reached(struct http_call *c, struct http_job *j)
+{
+    if (j->version > 0)
+        http_answer_header(&c->answer, "Leat-Job", "%s@%d", j->name, j->version);
+    return query_route_await(c, j);
 }
 
 enum { TYPES_COLUMNS_MAX = 200 }; // the types of more columns would be too long for some proxies

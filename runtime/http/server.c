@@ -27,8 +27,9 @@
 
 enum {
     STREAMS_MAX = 8192,
-    OPEN_BODY_BYTES_MAX = 2 * 1024 * 1024, // for routes that need no token
-    FAREWELL_MS = 1000,                    // how long a stopping server writes its last answers
+    OPEN_BODY_BYTES_MAX = 2 * 1024 * 1024,    // for routes that need no token
+    OPEN_BODIES_BYTES_MAX = 32 * 1024 * 1024, // all such bodies together
+    FAREWELL_MS = 1000,                       // how long a stopping server writes its last answers
 };
 
 static void call_begin(struct http_call *c)
@@ -38,6 +39,13 @@ static void call_begin(struct http_call *c)
     if (c->route != NULL && c->route->type != NULL)
         c->answer.type = c->route->type;
     arena_init(&c->arena);
+}
+
+static void body_drop(struct request *r)
+{
+    if (r->body.n > 0 && !http_scope_is_guarded(r->call.route->scope))
+        r->call.server->open_body_bytes -= r->body.n;
+    buf_deinit(&r->body);
 }
 
 // --- on a worker ---
@@ -64,6 +72,7 @@ static void request_run(struct crew_task *t)
         waits_park(r);
         return;
     }
+    body_drop(r); // a stream would keep it for as long as it lasts
     s->n_waits -= r->has_place;
     MHD_resume_connection(r->connection); // `r` may be gone after this line
     pthread_mutex_lock(&s->lock);
@@ -124,15 +133,21 @@ static void request_begin(struct request *r, const char *url, const char *verb, 
 static void request_body(struct request *r, const char *body, size_t n)
 {
     struct http_call *c = &r->call;
-    size_t max;
 
     if (c->answer.problem || call_is_read(c))
         return;
-    max = http_scope_is_guarded(c->route->scope) ? HTTP_BODY_BYTES_MAX : OPEN_BODY_BYTES_MAX;
+    bool open = !http_scope_is_guarded(c->route->scope);
+    size_t max = open ? OPEN_BODY_BYTES_MAX : HTTP_BODY_BYTES_MAX;
     if (n > max - r->body.n)
         http_answer_problem(&c->answer, 413, NULL, "the body is larger than %zu bytes", max);
-    else
-        buf_append(&r->body, body, n);
+    else if (open && c->server->open_body_bytes + n > OPEN_BODIES_BYTES_MAX)
+        http_answer_problem(&c->answer, 503, NULL, "too much is being sent at once: ask again");
+    if (c->answer.problem) {
+        body_drop(r);
+        return;
+    }
+    buf_append(&r->body, body, n);
+    c->server->open_body_bytes += open ? n : 0;
 }
 
 static bool request_answer_quickly(struct request *r)
@@ -208,7 +223,7 @@ static void on_completed(void *cls, struct MHD_Connection *c, void **state,
         stream_detach(r->stream);
     if (r->response != NULL)
         MHD_destroy_response(r->response);
-    buf_deinit(&r->body);
+    body_drop(r);
     http_answer_deinit(&r->call.answer);
     heap_free(r);
     *state = NULL;
@@ -341,7 +356,7 @@ void http_stop(struct http_server *s)
     s->daemon = NULL;
     streams_tick(s); // they are all detached by now
     crew_drain(&s->lanes[LANE_FEEDS]);
-    ASSERT(s->n_streams == 0 && s->n_waits == 0 && s->stream_bytes == 0);
+    ASSERT(s->n_streams == 0 && s->n_waits == 0 && s->stream_bytes == 0 && s->open_body_bytes == 0);
 }
 
 void http_free(struct http_server *s)

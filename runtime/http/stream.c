@@ -23,7 +23,9 @@
 #include "runtime/http/stream.h"
 
 #include <inttypes.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "runtime/base/heap.h"
 #include "runtime/base/lock.h"
@@ -297,6 +299,16 @@ void http_stream_feed(struct http_call *c, const struct http_feed *feed)
 
 // --- the polling thread's side ---
 
+// The library has filled the connection's memory with zeros, and now offers most of it as the
+// buffer to write to. A stream needs little of that, so the kernel gets the pages back.
+static void give_pages_back(char *buffer, size_t size)
+{
+    size_t page = (size_t)sysconf(_SC_PAGESIZE), before = (page - (uintptr_t)buffer % page) % page;
+
+    if (size >= before + page)
+        (void)madvise(buffer + before, (size - before) / page * page, MADV_DONTNEED);
+}
+
 static ssize_t on_read(void *cls, uint64_t position, char *to, size_t max)
 {
     struct http_stream *s = cls;
@@ -304,7 +316,8 @@ static ssize_t on_read(void *cls, uint64_t position, char *to, size_t max)
     size_t n;
     ssize_t result = 0;
 
-    (void)position;
+    if (position == 0)
+        give_pages_back(to, max);
     pthread_mutex_lock(&s->lock);
     n = s->sending.n - s->sent;
     n = n < max ? n : max;

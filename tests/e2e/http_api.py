@@ -12,7 +12,7 @@ import sys
 import threading
 import unittest
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from itertools import cycle, product
 from pathlib import Path
 from typing import Any
@@ -146,8 +146,29 @@ class Port(unittest.TestCase):
                              [400, "parameter", "j", 3])
 
     def test_a_position_of_thousands_of_partitions_fits_into_a_request(self) -> None:
-        position = "in:" + ",".join(f"{p}@-1" for p in range(5000))
+        position = "in:" + ",".join(f"{p}@-1" for p in range(15000))
+        self.assertGreater(len(position), 120 * 1024)
         self.assertEqual(self.server.get("/q/j/rows", {"Leat-Min-Position": position}).status, 200)
+        self.assertEqual(self.server.get(f"/q/j/rows?min_position={position}").status, 200)
+
+    def test_bodies_that_need_no_token_share_a_limit(self) -> None:
+        size = 2**21
+        head = ("POST /v1/session HTTP/1.1\r\nHost: localhost\r\n"
+                f"Content-Type: application/json\r\nContent-Length: {size}\r\n\r\n")
+
+        def status(path: str = "/v1/session") -> int:
+            return int(self.server.request("POST", path, " " * size).status)
+
+        def is_full_after_another_upload() -> bool:
+            s = uploads.enter_context(socket.create_connection(address))
+            s.sendall(head.encode() + b" " * (size - 1))
+            return status() == 503
+
+        address = ("127.0.0.1", self.server.http_port)
+        with ExitStack() as uploads:
+            self.assertTrue(any(is_full_after_another_upload() for _ in range(200)))
+            self.assertEqual(status("/v1/parked/decisions"), 400)
+        until("there is room again", lambda: status() == 400)
 
     def test_the_command_prints_a_link(self) -> None:
         self.log_in(leat("console", cwd=self.server.folder).out)
