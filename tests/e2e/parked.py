@@ -13,6 +13,7 @@ import subprocess
 import sys
 import unittest
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -70,6 +71,16 @@ class Looking(unittest.TestCase):
         self.assertEqual([(f["id"], f["waits_for"], f["type"]) for f in one["followers"]],
                          [(2, 1, "Paid"), (3, 1, "Paid")])
 
+    def test_routes_of_a_job_wait_for_a_position(self) -> None:
+        def statuses(offset: int) -> list[int]:
+            header = {"Leat-Min-Position": f"payments:0@{offset}"}
+            with ThreadPoolExecutor() as pool:
+                return list(pool.map(lambda path: self.server.get(path, header).status, paths))
+
+        paths = ["/v1/parked?job=pay", "/v1/jobs/pay/late", "/v1/parked", "/v1/jobs/x", "/status"]
+        self.assertEqual(statuses(5), [200, 200, 400, 404, 200])
+        self.assertEqual(statuses(6), [504, 504, 400, 404, 200])
+
     def test_mistakes_and_dry_runs_change_nothing(self) -> None:
         before = self.server.get("/v1/parked").json
         cases: list[tuple[str, dict[str, Any], int, str]] = [
@@ -79,6 +90,7 @@ class Looking(unittest.TestCase):
             ("retry", {"id": 2}, 400, "waits behind"), ("skip", {"id": 1}, 400, "reason"),
             ("retry", {"where": {"clas": "lua"}}, 400, "clas"),
             ("retry", {"where": {"key": "ann\0"}}, 400, "NUL"),
+            ("skip", {"where": {"key": None}, "dry_run": True}, 400, "key is null"),
             ("retry", {"where": {}, "rate": 0}, 400, "rate"),
             ("edit", {"id": 4}, 400, "value"), ("edit", {"id": 4, "value": "{"}, 400, "JSON"),
             ("edit", {"id": 4, "value": json.dumps(payment(4, "cy"))}, 409, "other-event"),
@@ -123,6 +135,14 @@ class Deciding(unittest.TestCase):
         self.assertEqual((task["skipped"], task["behind_ran"], task["behind_failed"]), (4, 1, 1))
         self.assertEqual(self.server.decide("skip", **skip).status, 409)
         self.assertEqual(ids(self.server), [3, 7])
+
+    def test_a_record_is_mended_before_its_key_goes_on(self) -> None:
+        """At this rate each record is in a slice of its own."""
+        lines = (json.dumps({"id": n, "value": payment(10 + n, "ann")}) for n in (1, 2, 3))
+        mended = self.server.file("mended.ndjson", "\n".join(lines))
+        said = json.loads(self.server.dlq("edit", mended, "--retry", "--rate", 5, "--json").out)
+        self.assertEqual([p["n"] for p in self.server.paid()], [11, 12, 13])
+        self.assertEqual([o["outcome"] for o in said["outcomes"]], ["cured"] * 3)
 
     def test_many_are_mended_and_restored(self) -> None:
         said = self.server.dlq("edit", "--all", "--find", "EURO", "--replace=").out
@@ -201,6 +221,14 @@ class Many(unittest.TestCase):
         self.assertRegex(on_terminal(*command, "1000"),
                          r"(?s)█ 100%.* cured, 0 failed again.*behind them, \d+ ran and 0 failed")
         server.expect_many_ran_once_in_order()
+
+    def test_no_record_runs_that_a_later_slice_skips(self) -> None:
+        server = self.enterContext(Payments(limit=2000))
+        server.pay(*(payment(n, "ann") for n in range(1, 1004)))
+        server.know_euros()
+        self.assertIn("skipped 1002 records", server.dlq("skip", *range(1, 1003), "-r", "x").out)
+        until("the last one has run", lambda: server.n_parked() == 0)
+        self.assertEqual([p["n"] for p in server.paid()], [1003])
 
     def test_a_job_at_its_limit_tries_them_all(self) -> None:
         server = self.enterContext(Payments(limit=3))

@@ -119,7 +119,15 @@ static int choose_where(struct http_call *c, struct letters *l, struct err *e)
 
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         struct bytes text = text_in(&where, where_fields[i].name, &c->arena);
+        struct value given;
 
+        // A record without a key is listed with null. Copied into a filter, that must not mean all.
+        if (value_member(&where, bytes_str(where_fields[i].name), &c->arena, &given, NULL) == 0 &&
+            given.type == VALUE_NULL)
+            return err_set(
+                e, LEAT_EUSAGE,
+                "the filter's %s is null: leave it out to take all, or choose the records by id",
+                where_fields[i].name);
         *texts[i] = (const char *)text.p;
         if (text.n > 0 && strlen(*texts[i]) != text.n)
             return err_set(e, LEAT_EUSAGE, "a filter cannot hold a NUL; choose the records by id");

@@ -17,6 +17,10 @@
 //   a repeat   chooses among what is parked then, and so goes on. Records that failed again are
 //              tried once more, which has no effect if they fail, and makes no second dead letter
 //
+// A decision about a record sets those free that wait behind it. If they are chosen too, their
+// decisions are stored first, whichever slice they belong to. Otherwise they would run unmended, or
+// run although they were to be skipped.
+//
 // The records are chosen once. Those that are parked later, or that fail when their turn comes, are
 // not added, so every sweep ends.
 #include "runtime/app/parked/sweep.h"
@@ -34,7 +38,7 @@ static const char *const outcome_names[LETTER_OUTCOMES] = {
 
 typedef int visit_cb(struct sweep *s, struct letter *r, struct parked_file *f, struct err *e);
 
-// Visits the records of the slice, and returns for how many of them `visit` returned 1.
+// Visits the records of the slice, and returns the sum of what `visit` returned.
 static int visit_slice(struct sweep *s, visit_cb *visit, struct err *e)
 {
     struct parked_file *f;
@@ -44,7 +48,7 @@ static int visit_slice(struct sweep *s, visit_cb *visit, struct err *e)
         struct letter *r = &s->letters->rows[i];
 
         rc = r->chosen && r->outcome != LETTER_GONE ? visit(s, r, f, e) : 0;
-        n += rc == 1;
+        n += rc;
     }
     parked_file_close(f);
     return rc < 0 ? rc : n;
@@ -52,13 +56,17 @@ static int visit_slice(struct sweep *s, visit_cb *visit, struct err *e)
 
 // --- deciding ---
 
+static struct letter *first_behind(const struct letter *head)
+{
+    return head->n_behind > 0 ? head->next : NULL;
+}
+
 // Returns 1 if the record is still parked.
-static int renew(struct sweep *s, struct letter *r, struct parked_file *f, struct err *e)
+static int renew_one(struct letter *r, struct parked_file *f, struct err *e)
 {
     struct parked_row now;
     int rc = parked_file_get(f, r->row.id, &now, e);
 
-    (void)s;
     if (rc < 0)
         return rc;
     if (rc == 0 || now.state == PARKED_SKIPPED) {
@@ -75,15 +83,53 @@ static bool is_undecided(const struct letter *r)
     return r->chosen && r->outcome == LETTER_LEFT;
 }
 
-static int decide(struct sweep *s, size_t n_records, struct err *e)
+// Whether the record is to be decided now, and not together with the one that it waits for.
+static bool leads(const struct letter *r)
 {
-    struct decision *d = heap_alloc(2 * n_records * sizeof *d);
+    return is_undecided(r) && (r->head == NULL || !is_undecided(r->head));
+}
+
+// Returns how many records are to be decided with this one, itself included.
+static int renew(struct sweep *s, struct letter *head, struct parked_file *f, struct err *e)
+{
+    int n = leads(head) ? renew_one(head, f, e) : 0;
+
+    (void)s;
+    for (struct letter *r = first_behind(head); r != NULL && n > 0; r = r->next) {
+        int rc = is_undecided(r) ? renew_one(r, f, e) : 0;
+
+        n = rc < 0 ? rc : n + rc;
+    }
+    return n;
+}
+
+// Lists the records that `renew` has counted, in the order of their decisions.
+static size_t line_up(const struct sweep *s, struct letter **out)
+{
     struct letter *rows = s->letters->rows;
     size_t n = 0;
 
-    for (const struct letter *r = rows + s->settled; r < rows + s->sent; r++) {
-        if (!is_undecided(r))
+    for (struct letter *head = rows + s->settled; head < rows + s->sent; head++) {
+        if (!leads(head))
             continue;
+        for (struct letter *r = first_behind(head); r != NULL; r = r->next)
+            if (is_undecided(r))
+                out[n++] = r;
+        out[n++] = head;
+    }
+    return n;
+}
+
+static int decide(struct sweep *s, size_t n_records, struct err *e)
+{
+    struct decision *d = heap_alloc(2 * n_records * sizeof *d);
+    struct letter **line = heap_alloc(n_records * sizeof(struct letter *));
+    size_t n = 0, n_lined = line_up(s, line);
+
+    ASSERT(n_lined == n_records);
+    for (size_t i = 0; i < n_records; i++) {
+        const struct letter *r = line[i];
+
         if (s->reason != NULL)
             d[n++] = (struct decision){
                 .kind = DECISION_SKIP, .id = r->row.id, .reason = bytes_str(s->reason)};
@@ -93,9 +139,9 @@ static int decide(struct sweep *s, size_t n_records, struct err *e)
             d[n++] = (struct decision){.kind = DECISION_RETRY, .id = r->row.id};
     }
     int rc = s->decide(s, d, n, e);
-    for (size_t i = s->settled; i < s->sent && rc >= 0; i++)
-        if (is_undecided(&rows[i]))
-            rows[i].outcome = s->retry ? LETTER_WAITING : s->edit ? LETTER_EDITED : LETTER_SKIPPED;
+    for (size_t i = 0; i < n_records && rc >= 0; i++)
+        line[i]->outcome = s->retry ? LETTER_WAITING : s->edit ? LETTER_EDITED : LETTER_SKIPPED;
+    heap_free(line);
     heap_free(d);
     return rc;
 }
@@ -104,7 +150,7 @@ static int decide(struct sweep *s, size_t n_records, struct err *e)
 // So a refusal counts only if the slice has not become smaller.
 static int send_slice(struct sweep *s, int64_t n, struct err *e)
 {
-    int before = PACE_SLICE_MAX + 1, rc = LEAT_ENOTFOUND;
+    int before = 0, rc = LEAT_ENOTFOUND;
 
     for (; n > 0; s->sent++) {
         ASSERT(s->sent < s->letters->n);
@@ -133,7 +179,7 @@ static int look_behind(struct letter *head, struct parked_file *f, struct err *e
     struct parked_row now;
 
     head->ran = head->held_by = 0;
-    for (const struct letter *r = head->n_behind > 0 ? head->next : NULL; r != NULL; r = r->next) {
+    for (const struct letter *r = first_behind(head); r != NULL; r = r->next) {
         int rc = parked_file_get(f, r->row.id, &now, e);
 
         if (rc < 0)
