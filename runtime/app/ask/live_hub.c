@@ -407,7 +407,7 @@ static size_t lane_gather(struct lane *l, struct live_query ***out)
         struct live_job *j = found;
         for (struct link *k = j->queries.next; k != &j->queries; k = k->next) {
             struct live_query *q = container_of(k, struct live_query, link);
-            if (&h->lanes[q->lane] != l)
+            if (&h->lanes[atomic_load(&q->lane)] != l) // GCC reads a bare index without atomicity
                 continue;
             q->holds++;
             ARRAY_PUSH(*out, n, cap, q);
