@@ -39,6 +39,7 @@ struct hosted_job {
     char note[ERR_TEXT_MAX]; // why the last reload failed; empty if none did
     struct http_job http;    // its count of holds is the count for the whole job
     struct readers readers;
+    int64_t next_try_ms;     // when a job that is far behind takes the next dry run; for its thread
     struct standin *standin; // answers until this version has caught up; NULL: nobody does
 };
 

@@ -181,6 +181,17 @@ class Changing(unittest.TestCase):
             # Two records are duplicates, and three are older than their rows.
             self.assertEqual(len(results[0][2]), 19)
 
+    def test_a_job_that_is_far_behind_is_not_tried_after_every_step(self) -> None:
+        """The job would take many minutes for its records."""
+        server = Server("--topic", "heat=1")
+        server.args.append(server.file("slow.lua", """job "slow" { commit = { records = 1 } }
+            from "heat" :map(function() for _ = 1, 5000000 do end end) :to "out" """))
+        with server:
+            server.produce("heat", *[{}] * 50000)
+            for spared in (True, False):
+                until(f"the job is spared: {spared}", lambda spared=spared: spared == (
+                    "catching up" in str(tried(server, "slow", "heat", {"id": "x"}))))
+
     def test_overwritten_samples_leave_lateness_open(self) -> None:
         server = Server("--topic", "visits=1", "--auto-create")
         server.args.append(server.file("visits.lua", VISITS))

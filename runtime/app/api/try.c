@@ -9,6 +9,8 @@
 #include "runtime/base/datetime.h"
 #include "runtime/plan/setting_text.h"
 
+enum { FAR_BEHIND_RECORDS = 10000, TRIES_APART_S = 5 };
+
 // --- the record ---
 
 static struct bytes member_bytes(struct http_call *c, const char *name)
@@ -89,9 +91,26 @@ static int read_stored(struct server *s, struct hosted_job *j, struct evidence *
 
 // --- the evidence ---
 
+struct attempt {
+    struct hosted_job *hosted;
+    struct dry_run *run;
+};
+
+// A dry run empties the job's caches, and every reader may ask for one. So a job that needs its
+// time to catch up takes only a few.
 static int run_on_worker(struct job *job, void *arg, struct err *e)
 {
-    return dry_run(job, arg, e);
+    const struct attempt *a = arg;
+    struct job_status status;
+
+    job_status(job, &status);
+    if (status.state == JOB_RUNNING && status.lag > FAR_BEHIND_RECORDS &&
+        clock_mono_ms(clock_system()) < a->hosted->next_try_ms)
+        return err_set(e, LEAT_EBUSY, "it is catching up, and tries one record in %d seconds",
+                       TRIES_APART_S);
+    int rc = dry_run(job, a->run, e);
+    a->hosted->next_try_ms = clock_mono_ms(clock_system()) + (int64_t)TRIES_APART_S * 1000;
+    return rc;
 }
 
 static int gather(struct http_call *c, struct hosted_job *j, struct evidence *ev, struct err *e)
@@ -118,7 +137,8 @@ static int gather(struct http_call *c, struct hosted_job *j, struct evidence *ev
     int rc =
         typed ? read_typed(c, &ev->run, source->format, e) : read_stored(api_server(c), j, ev, e);
     if (rc == 0 && ev->untried.code == 0)
-        ev->untried.code = hosted_job_ask(j, run_on_worker, &ev->run, &ev->untried);
+        ev->untried.code =
+            hosted_job_ask(j, run_on_worker, &(struct attempt){j, &ev->run}, &ev->untried);
     (void)server_jobs_lock(api_server(c), &jobs);
     hosted_job_read(j, &ev->status);
     server_jobs_unlock(api_server(c));
