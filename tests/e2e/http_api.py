@@ -157,7 +157,7 @@ class Port(unittest.TestCase):
                 f"Content-Type: application/json\r\nContent-Length: {size}\r\n\r\n")
 
         def status(path: str = "/v1/session") -> int:
-            return int(self.server.request("POST", path, " " * size).status)
+            return int(self.server.request("POST", path + "?nonesuch=1", " " * size).status)
 
         def is_full_after_another_upload() -> bool:
             s = uploads.enter_context(socket.create_connection(address))
