@@ -196,6 +196,10 @@ class Topics(unittest.TestCase):
                 self.server.wait_for_markers("txn")
                 commit(self.kafka, "done", "txn", 0, 3)
                 self.assertEqual(self.ok("GET", "/txn")["readers"][0]["lag"], 0)
+                past, = until("the group is sampled", lambda: [
+                    s for s in self.server.get("/v1/history?of=group_lag").json["series"]
+                    if s["name"] == "done"])
+                self.assertEqual(set(past["values"]) - {None}, {0})
             until("the partition is added", lambda: self.kafka.add_partitions_to_txn(
                 "tx", pid, epoch, "txn", [0]) == {0: 0})
             data = batch([(None, b'{"n":%d}' % n)], attributes=TRANSACTIONAL, producer_id=pid,

@@ -109,9 +109,10 @@ static void draw(struct top *t)
         overview_job_screen(o, height, &lines);
     else
         overview_move_lines(&parked, height, &lines);
-    screen_draw(buf_bytes(&lines), t->view == VIEW_JOBS
-                                       ? "↑↓ choose   Enter job   p parked   q quit"
-                                       : "↑↓ choose   Enter job   p parked   Esc back   q quit");
+    screen_draw(buf_bytes(&lines),
+                t->view == VIEW_JOBS
+                    ? "↑↓ choose   Enter job   p parked   q quit"
+                    : "↑↓ other job   Enter figures   p parked   Esc back   q quit");
     buf_deinit(&lines);
     buf_deinit(&parked);
     arena_deinit(&o->arena);

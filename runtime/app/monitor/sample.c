@@ -9,7 +9,7 @@
 #include "runtime/broker/census.h"
 #include "runtime/db/db.h"
 
-enum { CACHE_BYTES = 256 * 1024, PAST_COMMITS_MAX = 200000 };
+enum { CACHE_BYTES = 256 * 1024, PAST_COMMITS_MAX = 200000, SMALL_LAG = 1000 };
 
 static struct db *open_file(const char *path)
 {
@@ -82,6 +82,10 @@ static void read_group(struct broker *b, const struct census_group *from, int ef
             continue;
         struct census_partition p =
             census_partition(b, o->topic_id, o->partition, o->committed, effort);
+        // A small lag may be only markers and aborted records, and the end of a log is cheap to
+        // read.
+        if (!(effort & CENSUS_TIMES) && p.lag > 0 && p.lag <= SMALL_LAG)
+            p = census_partition(b, o->topic_id, o->partition, o->committed, effort | CENSUS_TIMES);
         if (p.lag < 0)
             continue;
         if (r == NULL || strcmp(r->topic, o->topic) != 0) {
