@@ -4,23 +4,12 @@
 import re
 import subprocess
 import textwrap
-from dataclasses import dataclass
+
+from runtime.reference.editors import Entry
 
 HELP = re.compile(r"leat \w+ - (.*?)\n\nUsage: (.*?)\n\n(.*?)Options:\n(.*?)\n\n"
                   r"Examples:\n(.*?)\n\n(Exit codes: .*)", re.S)
 OPTION = re.compile(r"^  (-\w, |    )(--\S+(?: \S+)?)  +(.*(?:\n {7}.*)*)", re.M)
-
-
-@dataclass
-class Command:
-    """All texts but the usage and the examples are Markdown."""
-    name: str
-    summary: str
-    usage: str
-    details: list[str]
-    options: list[list[str]]
-    examples: str
-    exits: str
 
 
 def prose(text: str) -> str:
@@ -40,15 +29,17 @@ def help_of(*words: str) -> str:
     return subprocess.check_output([*words, "--help"], encoding="utf-8")
 
 
-def read_one(leat: str, name: str) -> Command:
+def read_one(leat: str, name: str) -> Entry:
+    """All texts but the usage and the examples are Markdown."""
     (summary, usage, details, options, examples, exits), = HELP.findall(help_of(leat, name))
     if rest := OPTION.sub("", options).strip():
         raise ValueError(f"leat {name} --help has an option of an unknown form: {rest}")
     rows = [[f"`{letter.lstrip()}{option}`", prose(meaning)]
             for letter, option, meaning in OPTION.findall(options)]
-    return Command(name, prose(summary), " ".join(usage.split()), paragraphs(details), rows,
-                   textwrap.dedent(examples), prose(exits))
+    return {"name": name, "summary": prose(summary), "usage": " ".join(usage.split()),
+            "details": paragraphs(details), "options": rows,
+            "examples": textwrap.dedent(examples), "exits": prose(exits)}
 
 
-def read(leat: str) -> list[Command]:
+def read(leat: str) -> list[Entry]:
     return [read_one(leat, name) for name in re.findall(r"(?m)^  (\w+)", help_of(leat))]

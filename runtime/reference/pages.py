@@ -190,13 +190,14 @@ def command_list(tables: Tables) -> Blocks:
     yield ("[Working in a terminal](../terminal.md) says what all commands have in common. "
            "`leat COMMAND --help` and `man leat-COMMAND` have the same text as a command's page.")
     yield table(["command", "use it to"],
-                ([f"[`leat {c.name}`](leat-{c.name}.md)", c.summary] for c in tables["commands"]))
+                ([f"[`leat {c['name']}`](leat-{c['name']}.md)", c["summary"]]
+                 for c in tables["commands"]))
 
 
-def command_page(c: commands.Command) -> list[str | Example]:
-    return [NOTICE, f"# leat {c.name}", f"{c.summary[0].upper()}{c.summary[1:]}.",
-            code(c.usage, "text"), *c.details, table(["option", "meaning"], c.options), "Examples:",
-            code(c.examples, "console"), c.exits]
+def command_page(c: Entry) -> list[str | Example]:
+    return [NOTICE, f"# leat {c['name']}", f"{c['summary'][0].upper()}{c['summary'][1:]}.",
+            code(c["usage"], "text"), *c["details"], table(["option", "meaning"], c["options"]),
+            "Examples:", code(c["examples"], "console"), c["exits"]]
 
 
 def overview(_: Tables) -> Blocks:
@@ -266,7 +267,7 @@ def make(leat: str, tables: Tables) -> dict[str, str]:
     """The text of each page, by the name of its file. Raises ExampleError."""
     tables = tables | {"routes": routes.read(leat), "commands": commands.read(leat)}
     pages = {name: [NOTICE, f"# {title}", *blocks(tables)] for name, title, blocks in PAGES}
-    pages |= {f"leat-{c.name}.md": command_page(c) for c in tables["commands"]}
+    pages |= {f"leat-{c['name']}.md": command_page(c) for c in tables["commands"]}
     results = examples.run(leat, [b.job for blocks in pages.values() for b in blocks
                                   if isinstance(b, Example)])
     return {name: "\n\n".join(with_results(b, results) if isinstance(b, Example) else b
