@@ -9,6 +9,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.e2e.monitoring import order, shop
+from tests.support.failing import Payments, payment
 from tests.support.screen import Screen
 from tests.support.server import Server, binary, leat, main
 
@@ -51,6 +52,13 @@ class Top(unittest.TestCase):
             screen.shows("^exit 0$")
             screen.type("echoed")
             screen.shows("echoed")
+
+    def test_a_reason_is_not_crowded_out_by_its_place(self) -> None:
+        with Payments() as server, Screen(binary(), "top", "--http", server.http) as screen:
+            server.pay(payment(1, "ann", cents=-1))
+            screen.shows("> pay")
+            screen.press("p")
+            screen.shows("lua +payment 1 is negative")
 
     def test_a_small_terminal_keeps_the_chosen_job_in_sight(self) -> None:
         with with_more_jobs(shop(), 5) as server, \

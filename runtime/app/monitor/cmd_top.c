@@ -12,18 +12,19 @@
 #include "runtime/app/http_get.h"
 #include "runtime/app/monitor/overview.h"
 #include "runtime/app/monitor/screen.h"
+#include "runtime/app/parked/cause.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/datetime.h"
 
 enum { EVERY_MS = 1000, FIRST_ANSWER_MS = 5000 };
 
-enum view { VIEW_JOBS, VIEW_JOB, VIEW_PARKED };
+enum top_view { VIEW_JOBS, VIEW_JOB, VIEW_PARKED };
 
 struct top {
     struct http_ask ask;
     struct overview overview;
     struct buf answer, parked; // the last answer, and the lines of VIEW_PARKED
-    enum view view;
+    enum top_view view;
     int64_t left;                          // how many more times the status is shown
     char silent_since[DATETIME_TEXT_SIZE]; // "" while the server answers
 };
@@ -58,8 +59,12 @@ static void list_parked(struct top *t, const char *job, const struct value *item
                 overview_text(o, &o->jobs[o->chosen].status, "parked"), job);
     buf_append_byte(&t->parked, '\n');
     for (value_iter_init(&it, items, &o->arena); value_iter_next(&it, &name, &record, NULL) == 1;)
-        for (size_t k = 0; k < ARRAY_LEN(members); k++)
-            table_print_cell(table, bytes_str(overview_text(o, &record, members[k])), k == 0);
+        for (size_t k = 0; k < ARRAY_LEN(members); k++) {
+            const char *text = overview_text(o, &record, members[k]);
+            if (strcmp(members[k], "message") == 0)
+                text += cause_place_length(bytes_str(text));
+            table_print_cell(table, bytes_str(text), k == 0);
+        }
     table_print_append(table, &style, &t->parked);
 }
 
