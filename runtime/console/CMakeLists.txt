@@ -46,8 +46,8 @@ find_path(LEAT_CODEMIRROR lib/codemirror.js PATHS /usr/share/javascript/codemirr
           DOC "The folder of CodeMirror 5, or an empty text to do without it")
 set(editor)
 if(LEAT_CODEMIRROR)
-    set(editor lib/codemirror.js mode/sql/sql.js mode/javascript/javascript.js
-        addon/hint/show-hint.js lib/codemirror.css addon/hint/show-hint.css)
+    set(editor lib/codemirror.js mode/sql/sql.js addon/hint/show-hint.js
+        lib/codemirror.css addon/hint/show-hint.css)
     list(TRANSFORM editor PREPEND "${LEAT_CODEMIRROR}/")
 else()
     message(STATUS "No CodeMirror 5 (-DLEAT_CODEMIRROR=DIR): the console has plain text fields")

@@ -6,13 +6,13 @@ import { clock, zone } from "./parts/format.js";
 import { h, notice, noticed, redraw, views } from "./parts/html.js";
 import { Page } from "./parts/page.js";
 import { button, closer, empty, explainLogin, head, href, link, note } from "./parts/ui.js";
-import { exists, places } from "./places.js";
+import { places } from "./places.js";
 
 // The places of the menu, each with the letter that leads there after `g`.
 const MENU = [
     ["", "Overview", "o"], ["topics", "Topics", "t"], ["groups", "Groups", "g"],
     ["jobs", "Jobs", "j"], ["parked", "Parked", "p"], ["outbox", "Outbox", "x"],
-].filter(([address]) => exists(address));
+];
 const SILENCE_MS = 5000;
 
 const find = (selector) => document.querySelector(selector);

@@ -15,5 +15,3 @@ export const places = [
     ["help", "help"],
     ["jobs/:job/data", "data"],
 ];
-
-export const exists = (address) => places.some((place) => place[0] === address);

@@ -69,7 +69,7 @@ class Assets(unittest.TestCase):
     def test_all_that_points_into_the_help_finds_an_entry(self) -> None:
         text = self.server.get("/console/help.json").body
         wanted = re.findall(r'\["a","([^"]+)"', text)
-        wanted += re.findall(r'helpLink\("([\w-]+)"', b"".join(OWN.values()).decode())
+        wanted += re.findall(r'help#([\w-]+)', b"".join(OWN.values()).decode())
         wanted += [page.stem for page in ROOT.glob("docs/problems/*.md")]
         for source in ROOT.glob("runtime/**/*.c"):
             wanted += re.findall(r'http_answer_problem\([^,]+,[^,]+,\s*"([\w-]+)"',

@@ -171,7 +171,7 @@ class Shell(ConsoleTest):
         for setting in ("off", "on"):
             b.run(f"localStorage.editor = {json.dumps(setting)}")
             self.part("editor", """void (window.sql = m.editor(
-                { label: "SQL", mode: "sql", run: (text) => (window.ran = text) }))""")
+                { label: "SQL", run: (text) => (window.ran = text) }))""")
             self.part("dialog", "void m.ask({ title: 'Try', body: sql.view })")
             b.fill("SQL", "select")
             b.keyboard().send_keys(f" '{setting}'").key_down(Keys.CONTROL).send_keys(

@@ -181,7 +181,7 @@ export default function (page) {
     const words = () =>
         described().data.schema.flatMap((t) => [t, ...t.columns]).map(({ name }) => name);
     const visit = { page, runs: 0, ask: asker(page),
-        sql: editor({ label: "SQL", mode: "sql", words }),
+        sql: editor({ label: "SQL", words }),
         run(values) {
             visit.runs++;
             page.set({ ...values, after: null });

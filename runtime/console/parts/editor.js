@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A field for SQL or JSON. It is a plain text field until it gets the focus, and then becomes
+// A field for SQL. It is a plain text field until it gets the focus, and then becomes
 // CodeMirror, unless the build has none or the reader has switched that off. Tab always leaves it.
 import { h, redraw } from "./html.js";
 
@@ -19,15 +19,11 @@ function completions(rich, words) {
     return { list, from: { line: to.line, ch: to.ch - typed.length }, to };
 }
 
-export function editor({ label, mode, text = "", run, changed, words }) {
+export function editor({ label, run, words }) {
     const box = document.createElement("div");
     const plain = box.appendChild(document.createElement("textarea"));
     const read = () => rich?.getValue() ?? plain.value;
     let rich;
-    function oninput() {
-        changed?.(read());
-        redraw();
-    }
     async function onfocus() {
         if (localStorage.editor === "off") return;
         box.className = "loading";
@@ -37,7 +33,7 @@ export function editor({ label, mode, text = "", run, changed, words }) {
         const ends = [plain.selectionStart, plain.selectionEnd];
         const hint = () => completions(rich, words?.() ?? []);
         rich = window.CodeMirror(box, {
-            value: plain.value, mode: mode === "sql" ? "text/x-sqlite" : "application/json",
+            value: plain.value, mode: "text/x-sqlite",
             inputStyle: "contenteditable", screenReaderLabel: label, theme: "leat",
             lineWrapping: true, smartIndent: false,
             extraKeys: { Tab: false, "Shift-Tab": false, "Ctrl-Space": "autocomplete" },
@@ -46,7 +42,7 @@ export function editor({ label, mode, text = "", run, changed, words }) {
         // Left to itself, CodeMirror reads pasted or dictated text 80 ms later.
         Object.assign(rich.getInputField(), { role: "textbox",
             oninput: (event) => event.isComposing || rich.display.input.updateFromDOM() });
-        rich.on("change", (_, { origin }) => origin !== "setValue" && oninput());
+        rich.on("change", (_, { origin }) => origin !== "setValue" && redraw());
         rich.setSelection(...ends.map((end) => rich.posFromIndex(end)));
         rich.focus();
         plain.remove();
@@ -56,11 +52,10 @@ export function editor({ label, mode, text = "", run, changed, words }) {
         event.preventDefault();
         return run(read());
     }
-    Object.assign(plain, { value: text, ariaLabel: label, spellcheck: false, oninput, onfocus });
+    Object.assign(plain, { ariaLabel: label, spellcheck: false, oninput: redraw, onfocus });
     return {
         view: () => h("div.editor.field", { onkeydown, oncreate: () => rich?.refresh() },
             h("span", label), box),
-        focus: () => (rich ?? plain).focus(),
         get text() { return read(); },
         set text(value) {
             plain.value = value;

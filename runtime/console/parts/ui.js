@@ -2,7 +2,6 @@
 //
 // The small parts that pages are made of. A tone is "good", "warn", "bad" or nothing.
 import { at, server } from "../api.js";
-import { exists } from "../places.js";
 import { ask } from "./dialog.js";
 import { ago, visible } from "./format.js";
 import { h, notice } from "./html.js";
@@ -18,7 +17,6 @@ export function link(address, ...children) {
     return a;
 }
 
-export const helpLink = (word, text) => link("help#" + word, text);
 export const badge = (word, tone) => h("span.badge", { class: tone }, word);
 export const jobState = ({ state }) => badge(state, { running: "good", stopped: "bad" }[state]);
 export const note = (tone, ...children) => h("div.note", { class: tone }, children);
@@ -32,7 +30,7 @@ export const head = (title, { up, badge, says, actions } = {}) => h("div.head",
         h("div.row.actions", actions)),
     says && h("p.dim", says));
 
-export const tabs = (list) => h("nav.tabs", { "aria-label": "Parts" }, list.filter(Boolean)
+export const tabs = (list) => h("nav.tabs", { "aria-label": "Parts" }, list
     .map(([address, text, current]) => link(address, { "aria-current": current && "page" }, text)));
 
 export function jobHead(page, { says, actions } = {}) {
@@ -40,7 +38,7 @@ export function jobHead(page, { says, actions } = {}) {
     const base = at`jobs/${name}`;
     return [head(name, { up: ["jobs", "Jobs"], badge: job && jobState(job), actions }),
         tabs([["", "Job"], ["/data", "Data"], ["/changes", "Changes"]].map(([end, text]) =>
-            exists("jobs/:job" + end) && [base + end, text, page.path === base + end])),
+            [base + end, text, page.path === base + end])),
         says && h("p", says)];
 }
 
