@@ -12,13 +12,18 @@ struct place {
     size_t length;
 };
 
+// A place is "shop.lua:15: ", or with the verb of a table "shop.lua:15 (sales:insert): ".
 static struct place place_of(struct bytes text)
 {
     const uint8_t *end = text.n > 0 ? memmem(text.p, text.n, ": ", 2) : NULL;
     const uint8_t *dot = end != NULL ? memmem(text.p, (size_t)(end - text.p), ".lua:", 5) : NULL;
     struct place p;
 
-    if (dot == NULL || number_parse_int(bytes_of(dot + 5, (size_t)(end - dot - 5)), &p.line) != 0)
+    if (dot == NULL)
+        return (struct place){0};
+    const uint8_t *verb = memmem(dot, (size_t)(end - dot), " (", 2);
+    struct bytes digits = bytes_of(dot + 5, (size_t)((verb != NULL ? verb : end) - dot - 5));
+    if (number_parse_int(digits, &p.line) != 0)
         return (struct place){0};
     const uint8_t *name = memrchr(text.p, '/', (size_t)(dot - text.p));
     name = name != NULL ? name + 1 : text.p;
@@ -32,7 +37,7 @@ size_t cause_place_length(struct bytes text)
     return place_of(text).length;
 }
 
-// `where` has the line of the operator. A message of Lua has the exact one, but maybe of a module.
+// `where` has the line of the operator. A message has the exact one, but maybe of a module.
 int64_t cause_line(const struct parked_row *row)
 {
     struct place rough = place_of(row->where), exact = place_of(row->message);

@@ -74,6 +74,7 @@ static void values_are_left_out_of_causes(void **state)
         int line;
     } cases[] = {{"", "", 4},
                  {"...obs/a.lua:7: no account ann, anna", "no account …, anna", 7},
+                 {"jobs/a.lua:6 (sales:insert): too much", "too much", 6},
                  {"lib/b.lua:9: -1.5 is below 0.", "… is below ….", 4},
                  {"it isn't \"a b\" or 'c'", "it isn't … or …", 4},
                  {"at 2026-01-01T10:00:00Z: ab-c1-de", "at …: …", 4},
