@@ -54,11 +54,25 @@ export async function change(method, address, body) {
     }
 }
 
-// Begins a session with the code of `leat console`, or without one asks whether the tab has one.
+// Tabs of this origin hand each other the token of the session; null asks for it.
+const tabs = new BroadcastChannel("session");
+
+const isValid = async (token) => Boolean(token) && (await request("GET", "/v1/session", null,
+    { headers: { "Leat-Token": token } })).data.may_change;
+
+tabs.onmessage = async ({ data: token }) => {
+    if (!token && server.mayChange) tabs.postMessage(sessionStorage.token);
+    if (!await isValid(token).catch(() => false)) return;
+    sessionStorage.token = token;
+    server.mayChange = true;
+    redraw();
+};
+
+// Begins a session with the code of `leat console`, or without one asks whether there is one.
 export async function login(code) {
     if (code) sessionStorage.token = (await request("POST", "/v1/session", { code })).data.token;
-    if (sessionStorage.token)
-        server.mayChange = (await request("GET", "/v1/session")).data.may_change;
+    server.mayChange = await isValid(sessionStorage.token);
+    tabs.postMessage(server.mayChange ? sessionStorage.token : null);
     redraw();
 }
 

@@ -2,7 +2,7 @@
 //
 // The frame around all pages: addresses, menu, switches, keys, and the stream of the status.
 import { login, server, stream } from "./api.js";
-import { clock, zone } from "./parts/format.js";
+import { clock, rate, zone } from "./parts/format.js";
 import { h, notice, noticed, redraw, views } from "./parts/html.js";
 import { Page } from "./parts/page.js";
 import { button, closer, empty, explainLogin, head, href, link, note } from "./parts/ui.js";
@@ -74,8 +74,10 @@ function choice(name, current, options, chosen) {
 
 function menuItem([address, name]) {
     const n = server.status?.problems.filter((p) => !address || p.place === address).length;
+    const figure = n > 0 && address === "parked" &&
+        server.status.jobs.reduce((sum, job) => sum + job.parked, 0) || n;
     return link(address, { "aria-current": page.path.split("/")[0] === address && "page" },
-        name, n > 0 && h("span.count", n, h("span.unseen", " to look at")));
+        name, n > 0 && h("span.count", rate(figure), h("span.unseen", " to look at")));
 }
 
 function frame() {

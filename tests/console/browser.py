@@ -19,7 +19,8 @@ import os
 import re
 import shutil
 import unittest
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -106,6 +107,16 @@ class Browser:
             self.driver.get("about:blank")
         self.driver.get(f"http://{server.http}/console/{address}")
         self.settle()
+
+    @contextmanager
+    def other_tab(self) -> Iterator[None]:
+        first = self.driver.current_window_handle
+        self.driver.switch_to.new_window("tab")
+        try:
+            yield
+        finally:
+            self.driver.close()
+            self.driver.switch_to.window(first)
 
     def settle(self) -> None:
         self.wait("the page is drawn", lambda: self.run(

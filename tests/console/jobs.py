@@ -84,6 +84,7 @@ class Jobs(ConsoleTest):
         b.see("Try a record")
         b.press("/", "o1", Keys.ENTER)
         b.see("where in line 12 drops it", ANSWER)
+        b.see("where cents > 0", ".trial .facts")
         b.tab_to("where cents > 0")
         b.press(Keys.ENTER)
         b.see(':where "cents > 0"', ".panel mark")

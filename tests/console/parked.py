@@ -29,6 +29,16 @@ return Promise.allSettled(ways.map((way) => fetch(address, { ...base, ...way }))
 });
 """
 
+# Keeps the page from asking for its lists every few seconds, so that only an event renews them.
+LISTS_DO_NOT_AGE = """
+return import("/console/parts/page.js").then(({ Page: { prototype } }) => {
+    const { get } = prototype;
+    prototype.get = function (path, query, every) {
+        return get.call(this, path, query, path.startsWith("/v1/parked") ? Infinity : every);
+    };
+});
+"""
+
 
 class OtherSite(http.server.BaseHTTPRequestHandler):
     def do_GET(self) -> None:
@@ -79,6 +89,7 @@ class Parked(ConsoleTest):
         server, b = self.enterContext(Payments()), self.browser
         server.park_many()
         b.open(server, "parked", login=True)
+        b.run(LISTS_DO_NOT_AGE)
         self.enter("Try all again")
         b.see(f"{KEYS:,} records of {KEYS:,} keys, {MANY - KEYS:,} behind them.")
         at_rate(1)
@@ -93,7 +104,10 @@ class Parked(ConsoleTest):
     def test_another_event_taking_back_and_groups(self) -> None:
         server, b = self.enterContext(Payments()), self.browser
         server.park_some()
-        b.open(server, "parked?job=pay&open=6", login=True)
+        b.open(server, "parked?job=pay&cause=000000000000", login=True)
+        b.see("No record of this cause is left.")
+        b.see(str(server.n_parked()), ".menu [aria-current=page] .count")
+        b.open(server, "parked?job=pay&open=6")
         b.see("<script>dee", ".panel")
         b.expect_status(409)
         b.click("Mend")

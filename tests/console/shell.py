@@ -56,6 +56,7 @@ CASES: dict[str, dict[str, Any]] = {
         "visible('a\\x1b\\u202e\\n')": "a\\u001b\\u202e\n",
     },
     "ui": {
+        "prose('a `b` c`').map((part) => part.tag ?? part)": ["a ", "code", " c`"],
         "href('javascript:1')": "/console/javascript:1",
         "href('//elsewhere')": "/console///elsewhere",
     },
@@ -144,6 +145,52 @@ class Shell(ConsoleTest):
         b.see("No answer since")
         server.start()
         b.see("Read-only")
+
+    def test_a_session_reaches_earlier_and_later_tabs(self) -> None:
+        b = self.browser
+        b.open(self.server, "groups/billing")
+        b.click("All partitions")
+        b.fill("Time (UTC)", "-1h")
+        b.click("Preview")
+        b.see("This page can only read", "dialog")
+        with b.other_tab():
+            b.open(self.server, login=True)
+        b.gone("This page can only read")
+        b.click("Preview")
+        b.see("Reset billing", "dialog")
+        with b.other_tab():
+            b.open(self.server)
+            b.gone("Read-only", "header")
+            self.assertEqual(b.run("return localStorage.length"), 0)
+
+    def test_a_row_of_the_overview_has_the_time_per_step_and_leads_to_sql(self) -> None:
+        b = self.browser
+        b.open(self.server, "?sort=-Job")
+        history = {"series": [{"of": "step", "name": "weather", "values": [7, 42, None]}]}
+        self.part("page", """{
+            const { get } = m.Page.prototype, [data] = arguments;
+            m.Page.prototype.get = function (path, query, every) {
+                return query?.of?.includes("step") ? { data }
+                    : get.call(this, path, query, every);
+            };
+        }""", history)
+        b.wait("the last step is shown", lambda: b.rows("Jobs")[0][8] == "42 ms")
+        b.click("Query")
+        b.fill("SQL", "select 1")
+        self.assertEqual(b.run("""return [...document.querySelectorAll(".editor *")]
+            .filter((e) => getComputedStyle(e).outlineStyle !== "none").length"""), 1)
+        b.click("Save as a named query")
+        b.see("examples/weather/job.lua. leat run takes it up", "dialog")
+
+    def test_a_server_without_a_broker_says_where_topics_and_groups_are(self) -> None:
+        b = self.browser
+        job = self.server.file("far.lua", 'job "far" { version = 1 } from "far" :to "near"')
+        server = self.enterContext(Server(job, "--kafka", self.server.address))
+        b.expect_status(501)
+        for address in ("topics", "topics/workshop.orders", "groups", "groups/billing"):
+            b.open(server, address)
+            b.see(f"on the Kafka cluster {self.server.address}.", "main")
+            self.assertNotIn("`", b.text("main"))
 
     def test_help_and_switches(self) -> None:
         b = self.browser

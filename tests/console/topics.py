@@ -63,6 +63,16 @@ class Topics(ConsoleTest):
         b.see("found 2")
         self.assertEqual([r[2:] for r in self.kafka.records("orders", 2, 151)], [order])
 
+    def test_an_id_typed_as_the_expression_leads_to_its_records(self) -> None:
+        b = self.browser
+        create(self.kafka, "carts")
+        put(self.kafka, "carts", 0, (b"c-7", b"{}"), (b"x", b'{"of":["c-7"]}'), (b"y", b"{}"))
+        for way, position in (("as a key", "0@0"), ("in the values", "0@1")):
+            b.open(self.server, "topics/carts?where=c-7")
+            b.click(way)
+            b.see("Read 3 of 3, found 1\n")
+            self.assertEqual(b.rows("Records")[0][1], position)
+
     def test_a_group_is_reset_by_an_hour_by_keyboard(self) -> None:
         b = self.browser
         hours(self.kafka, "payments", "billing")
@@ -155,8 +165,13 @@ class Topics(ConsoleTest):
         b.fill("Value", "172800000")
         b.click("Save")
         b.see("keeps 2 d")
+        b.see("\n4 records in", ".head")
+        b.click("cleanup.policy")
+        b.fill("Value", "compact")
+        b.click("Save")
+        b.see("up to 4 records in", ".head")
         b.click("Delete topic")
-        b.see("deletes brief: 4 records, read by 0 jobs and 0 groups")
+        b.see("deletes brief: up to 4 records, read by 0 jobs and 0 groups")
         b.fill("Type brief to go on", "brief")
         b.expect_status(404)
         b.click("Delete")

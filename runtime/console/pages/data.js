@@ -11,7 +11,7 @@ import { h } from "../parts/html.js";
 import { parse, stringify } from "../parts/json.js";
 import { PAGE_ROWS, browse, declaration, forEditing, guessType, parameters } from "../parts/sql.js";
 import { button, command, copyable, download, empty, field, form, jobHead, link, loaded, note,
-    notice, problem } from "../parts/ui.js";
+    notice, problem, prose } from "../parts/ui.js";
 import { line, value } from "../parts/value.js";
 
 const KEPT_STATEMENTS = 50;
@@ -82,15 +82,16 @@ function tableRows({ page, run }, t, job) {
             ["> 5", "!= x", "ab*", "null"].map((text) => [h("code", text), " "]))] };
 }
 
-function saveAs(sql, values) {
+function saveAs({ status, params }, sql, values) {
+    const { file } = status.jobs.find((j) => j.job === params.job);
     const guessed = parameters(sql).map((p) => [p, guessType(values["p." + p]?.value)]);
     return ask({ title: "Save as a named query", body: (typed) => [
         h("div.fields", field("Name", "name", { placeholder: "answer" }),
             guessed.map(([p, type]) => field(`Type of ${p}`, "p." + p, { value: type }))),
         h("div.declaration", copyable(declaration(typed.name || "answer", sql,
             guessed.map(([p, type]) => [p, typed["p." + p] ?? type])))),
-        h("p", "Add this to the job's file. ", h("code", "leat run"), " takes it up when the " +
-            "file is saved, and otherwise ", h("code", "leat reload"), " does.")] });
+        h("p", "Add this to ", h("code", file), prose(". `leat run` takes it up when the " +
+            "file is saved, and otherwise `leat reload` does."))] });
 }
 
 function statement(visit) {
@@ -109,7 +110,8 @@ function statement(visit) {
         fields: form(submit, sql.view(),
             parameters(sql.text).map((p) => field(p, "p." + p, { value: given(p) })),
             h("div.row.whole", button("Run", null, { primary }),
-                button("Save as a named query", (e) => saveAs(sql.text, e.target.form.elements),
+                button("Save as a named query",
+                    (e) => saveAs(page, sql.text, e.target.form.elements),
                     { disabled: !sql.text.trim() }),
                 h("span.dim.small.minor", "Ctrl+Enter runs, Ctrl+Space completes"))),
         below: kept[0] && h("details.list", h("summary", "Earlier statements"),

@@ -16,7 +16,8 @@ function standing({ jobs, problems: { length } }) {
 }
 
 export function jobsTable(page) {
-    const history = page.get("/v1/history", { of: "in,out,lag", range: page.range }, 5).data;
+    const history = page.get("/v1/history", { of: "in,out,lag,step", range: page.range }, 5).data;
+    const step = ({ job }) => samples(history, "step", job).y.findLast((ms) => ms > 0) ?? null;
     const figure = (name, member, format, minor, of) => ({
         name, minor, number: true, sort: (job) => job[member],
         cell: (job) => [of && spark(samples(history, of, job.job).y, name),
@@ -35,7 +36,9 @@ export function jobsTable(page) {
                 ? h("span.dim", "quiet since ", clock(job.quiet_since)) : ago(job.event_time)) },
             figure("Parked", "parked", count, true),
             figure("Late", "late", count, true),
-            figure("Commit", "commit_p50_us", (us) => duration(us / 1000 || null), true),
+            { name: "Per step", minor: true, number: true, sort: step,
+                cell: (job) => duration(step(job)) },
+            { name: "Data", minor: true, cell: ({ job }) => link(at`jobs/${job}/data`, "Query") },
         ],
         empty: empty("No job runs here. To make one and run it, stop this server and type:",
             command("init", "shop"), command("run", "shop/leat.lua")),

@@ -68,7 +68,8 @@ const records = (page, { items, next }) => [table({
     columns: [{ name: "Id", number: true, cell: (r) => String(r.id) },
         { name: "Job", minor: true, cell: (r) => r.job },
         { name: "Key", mono: true, cell: (r) => visible(r.key ?? "").slice(0, 40) },
-        { name: "Type", minor: true, cell: (r) => visible(r.type ?? "").slice(0, 40) },
+        items.some((r) => r.type) &&
+            { name: "Type", minor: true, cell: (r) => visible(r.type ?? "").slice(0, 40) },
         { name: "State", cell: state }, { name: "Why", wide: true, cell: why },
         number("Behind", true)],
 }), h("div.row", page.query.after && button("First page", () => page.set({ after: null })),
@@ -101,12 +102,13 @@ function lists(page, where, { items, others }) {
                 list.data?.items.some((r) => r.edited) && bulk("undo", "Take all back")),
         loaded(list, (data) => records(page, data)),
         only && command("dlq", "list", only, flags(where)))
+        : cause && items.length ? empty("No record of this cause is left. Choose another.")
         : empty(flags(where).length ? "No parked record fits the filter." : "Nothing is parked. " +
             "A record that fails waits here with its reason, and those of its key behind it.")];
 }
 
 export default function (page) {
-    let told, deciding;
+    let told, deciding, ended = "";
     async function decide(r, what) {
         deciding = { data: r }; // the record is not asked for while it may be cured
         const answer = await decideOne(r, what).finally(() => (deciding = null));
@@ -121,6 +123,9 @@ export default function (page) {
         const where = Object.fromEntries(["class", "key", "cause", "state"]
             .map((name) => [name, page.query[name]]).filter((pair) => pair[1]));
         const tasks = server.mayChange && page.get("/v1/tasks", {}, 0.5).data?.items || [];
+        const before = ended;
+        ended = tasks.map((t) => t.ended).join("");
+        if (ended !== before) server.epoch++;
         return [head("Parked", { says: "What failed, why, and what to do about it." }),
             page.status.jobs.map((j) => j.why?.includes("parked, the limit") && note("bad",
                 `${j.job} has stopped at its limit of parked records (${count(j.parked)}). ` +

@@ -6,13 +6,14 @@ import { ask } from "../parts/dialog.js";
 import { bytes, plural, readTime, zone } from "../parts/format.js";
 import { h } from "../parts/html.js";
 import { parse } from "../parts/json.js";
-import { figure, keeps, lagColumns, reader } from "../parts/readers.js";
+import { figure, keeps, lagColumns, reader, upTo } from "../parts/readers.js";
 import { partitionField, records, sent } from "../parts/records.js";
 import { table } from "../parts/table.js";
 import { button, command, copyable, empty, field, form, head, loaded, problem, quote, section,
     tabs, valuesOf } from "../parts/ui.js";
 
 const when = (text) => (text ? readTime(text) ?? text : null);
+const held = (t) => upTo(t) + plural(t.records, "record");
 const lines = (text) => text.split(/\r?\n/).filter(Boolean);
 
 function send(path) {
@@ -83,7 +84,7 @@ const settings = (page, path) => (t) => {
     const many = (kind) => plural(t.readers.filter((r) => r.kind === kind).length, kind);
     const drop = () => ask({
         title: "Delete topic", verb: "Delete", danger: true, name: t.topic,
-        body: [h("p", `This deletes ${t.topic}: ${plural(t.records, "record")}, read by ` +
+        body: [h("p", `This deletes ${t.topic}: ${held(t)}, read by ` +
             `${many("job")} and ${many("group")}.`), command("topics", "delete", t.topic)],
         run: () => request("DELETE", path).then(() => page.go("topics")),
     });
@@ -110,7 +111,7 @@ export default function (page) {
         const answer = page.get(path, {}, 5), t = answer.data, names = [...parts.keys()];
         const tab = names.find((name) => name.toLowerCase() === page.query.tab) ?? names[0];
         return [head(page.params.topic, { up: ["topics", "Topics"],
-            says: t && `${plural(t.records, "record")} in ${plural(t.partitions, "partition")} · ` +
+            says: t && `${held(t)} in ${plural(t.partitions, "partition")} · ` +
                 `${bytes(t.bytes)} · keeps ${keeps(t)}` }),
         loaded(answer, () => [tabs(names.map((name) =>
             [url("", { ...page.query, tab: name.toLowerCase() }), name, name === tab])),

@@ -6,7 +6,7 @@ import { ask } from "../parts/dialog.js";
 import { ago, bytes, count, rate } from "../parts/format.js";
 import { h } from "../parts/html.js";
 import { samples } from "../parts/plot.js";
-import { figure, keeps, listed, reader } from "../parts/readers.js";
+import { figure, keeps, listed, reader, upTo } from "../parts/readers.js";
 import { button, command, empty, field, head, link } from "../parts/ui.js";
 
 export default function (page) {
@@ -29,7 +29,7 @@ export default function (page) {
             { name: "Topic", wrap: true, sort: (t) => t.topic,
                 cell: (t) => link(at`topics/${t.topic}`, t.topic) },
             figure("Partitions", (t) => t.partitions, count, true),
-            figure("Records", (t) => t.records),
+            { ...figure("Records", (t) => t.records), cell: (t) => upTo(t) + count(t.records) },
             figure("Size", (t) => t.bytes, bytes, true),
             figure("In/s", inflow, rate, true),
             figure("Oldest", (t) => t.oldest, ago, true),

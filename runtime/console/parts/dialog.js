@@ -2,10 +2,11 @@
 //
 // A question in front of the page. It resolves to what `run` makes of the values of its fields, or
 // to null when it is closed. With `name`, that has to be typed first; without `verb` it only tells.
+// It closes by itself when `until` returns true.
 import { h, patch, views } from "./html.js";
 import { button, closer, field, problem, valuesOf } from "./ui.js";
 
-export function ask({ title, body, verb, danger, name, run = (values) => values }) {
+export function ask({ title, body, verb, danger, name, until, run = (values) => values }) {
     const dialog = document.body.appendChild(document.createElement("dialog"));
     const close = () => dialog.close();
     let values = {}, result = null, failure, work;
@@ -26,7 +27,7 @@ export function ask({ title, body, verb, danger, name, run = (values) => values 
         verb ? h("footer.row", button("Cancel", close), button(verb, null,
             { primary: true, danger, disabled: Boolean(name) && values.confirmed !== name }))
             : closer(close));
-    views.set(dialog, view);
+    views.set(dialog, () => (until?.() ? close() : view()));
     patch(dialog, [view()]);
     dialog.ariaLabel = title;
     dialog.showModal();

@@ -15,14 +15,17 @@ export const lagColumns =
 
 export const reader = (r) => link(at`${r.kind}s/${r.name}`, visible(r.name));
 
+// Records are counted by their offsets, between which compaction leaves gaps.
+export const upTo = (t) => (t.compacted && t.records ? "up to " : "");
+
 export const keeps = (t) => [t.compacted && "last per key",
     t.retention_ms !== null && duration(t.retention_ms),
     t.retention_bytes !== null && bytes(t.retention_bytes)].filter(Boolean).join(", ") || "all";
 
 export function listed(page, label, nothing, columns) {
     const { after } = page.query;
-    if (!page.status.broker) return empty(`${label} are on the Kafka cluster that this server ` +
-        "uses. Only those of its own broker are shown here.");
+    if (!page.status.broker) return empty(`${label} are on the Kafka cluster ` +
+        `${page.status.kafka}. This page shows them only when leat is the broker.`);
     return loaded(page.get("/v1/" + label.toLowerCase(), { after }, 5), ({ items, next }) => [
         table({ label, rows: items, key: columns[0].sort, page, columns, empty: nothing }),
         (after || next) && h("div.row", after && button("First", () => page.set({ after: null })),

@@ -71,6 +71,13 @@ function fields(t, q, error, submit) {
         button("Search", null, { primary: true }));
 }
 
+// An id that is typed alone is an expression too, but hardly the one that was meant.
+const instead = ({ where = "", ...filter }) => /^[\p{L}\d_@.:-]+$/u.test(where) &&
+    note(null, `To find ${where}, search for it `,
+        link(url("", { ...filter, key: where }), "as a key"), " or ",
+        link(url("", { ...filter, where: `contains(text($value), '${where}')` }), "in the values"),
+        ".");
+
 function details(page, t, r, path, done) {
     const again = async () => done(await ask({
         title: "Send again", verb: "Send",
@@ -147,7 +154,7 @@ export function records(page, path) {
         const { follow, key_base64, ...options } = filter;
         return [h("div.search", fields(t, filter, s.error, submit)),
             !s.error?.column && problem(s.error), result && sent(t, result),
-            s.notes.map((text) => note("warn", text)),
+            s.notes.map((text) => note("warn", text)), instead(filter),
             h("div.row", h("span.dim", s.of >= 0 && `Read ${count(s.searched)} of ${count(s.of)}` +
                 `, ${follow ? "showing" : "found"} ${count(s.rows.length)}`),
             (s.stop || s.next) && button(s.stop ? "Stop" : "Go on",

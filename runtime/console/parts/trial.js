@@ -5,28 +5,29 @@ import { at, request, url } from "../api.js";
 import { visible } from "./format.js";
 import { h, redraw } from "./html.js";
 import { table } from "./table.js";
-import { badge, button, command, facts, field, form, link, note, problem } from "./ui.js";
+import { badge, button, command, facts, field, form, link, note, problem, prose } from "./ui.js";
 import { line } from "./value.js";
 
 export const toneOf = (code) =>
     ({ effect: "good", kept: "good", passed: "c0", read: "c0", parked: "bad" })[code] ?? "warn";
 
 const POSITION = /^\s*(\d+)@(\d+)\s*$/, place = (r) => `${r.partition}@${r.offset}`;
-const words = (text) => visible(text).split("`").map((s, i) => (i % 2 ? h("code", s) : s));
 
 export const results = (operator) => operator.results.map((r) => h("p.mono.dim",
     r.key !== null && [line(r.key), ": "], r.old && [line(r.old), " → "], line(r.value)));
 
 function verdict(job, { answer, known, past, now, remark, operators }) {
     const other = (name, x) => x && !answer.sentence.includes(x.sentence) &&
-        [name, words(x.sentence)];
+        [name, prose(x.sentence)];
+    const deciding = operators.find((o) => o.node === answer.node);
     return [note(toneOf(answer.code),
         h("div.row", badge(answer.code.replace("-", " "), toneOf(answer.code)),
             h("span.dim", known ? "on record" : "as the job stands now")),
-        h("p", words(answer.sentence), " ",
+        h("p", prose(answer.sentence), " ",
             answer.parked && link(at`parked?job=${job}&open=${answer.parked}`, "Open it"),
             answer.code === "not-reloaded" && link(at`jobs/${job}/changes`, "See the changes"))),
-    facts([other("On record", past), other("If it came now", now), remark && ["Note", remark],
+    facts([deciding && [`Line ${deciding.line}`, h("code", visible(deciding.what))],
+        other("On record", past), other("If it came now", now), remark && ["Note", remark],
         ...operators.map((o, i) => (!i || o.code !== "passed") && o.results.length > 0 &&
             [i ? `Line ${o.line} now` : "Record", results(o)])])];
 }
@@ -86,7 +87,8 @@ export function trial(page) {
             input("Key", "key", { search: true }),
             input("Expected row", "expect", { placeholder: "its key (optional)" }),
             input("Value, or partition@offset", "value", { grow: true, mono: true,
-                placeholder: "empty: the newest record of the key",
+                required: !page.status.broker,
+                placeholder: page.status.broker && "empty: the newest record of the key",
                 hint: "Tables and topics are not touched." }),
             button("Try", null, { primary: true })),
         problem(state.error),

@@ -63,12 +63,16 @@ const terms = (selector) => (list) => h(selector, list.map((term) => term &&
 export const facts = terms("dl.facts");
 export const figures = terms("dl.figures.card");
 
+// A sentence, with what stands in backticks as code.
+export const prose = (text) =>
+    visible(text).split(/`(.+?)`/).map((part, i) => (i % 2 ? h("code", part) : part));
+
 export const problem = (error) =>
-    error && h("div.note.bad", { role: "alert" }, visible(error.detail ?? error.message ?? error));
+    error && h("div.note.bad", { role: "alert" }, prose(error.detail ?? error.message ?? error));
 
 export const problems = (list) => list.length > 0 && h("ul.problems.card", list.map((p) => h("li",
     p.severity === "error" ? badge("urgent", "bad") : badge("warning", "warn"),
-    h("div.stack", h("p", visible(p.sentence)),
+    h("div.stack", h("p", prose(p.sentence)),
         /^(\/|leat docs )/.test(p.next) ? link(p.next.replace("leat docs ", "help#"), "What to do")
             : p.next && copyable(p.next)),
     h("div.row", h("span.dim.small", ago(p.since)),
@@ -79,10 +83,9 @@ export const loaded = ({ data, error }, view) => [
     data !== undefined ? view(data) : !error && h("p.loading.dim", "Loading…")];
 
 export const explainLogin = () => ask({
-    title: "This page can only read",
-    body: [h("p", h("code", "leat console"),
-        " in the server's folder opens this page with the right to change things."),
-    command("console")],
+    title: "This page can only read", until: () => server.mayChange,
+    body: [h("p", prose("`leat console` in the server's folder opens this page with the right to " +
+        "change things. Then you can go on in this tab.")), command("console")],
 });
 
 // Without `onclick` a button submits its form. One that `changes` something needs a session.
