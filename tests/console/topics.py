@@ -66,12 +66,15 @@ class Topics(ConsoleTest):
     def test_an_id_typed_as_the_expression_leads_to_its_records(self) -> None:
         b = self.browser
         create(self.kafka, "carts")
-        put(self.kafka, "carts", 0, (b"c-7", b"{}"), (b"x", b'{"of":["c-7"]}'), (b"y", b"{}"))
+        put(self.kafka, "carts", 0,
+            (b"c-7", b"{}"), (b"x", b'{"of":["c-7"]}'), (b"y", b"\x81\xa1n\x01"))
         for way, position in (("as a key", "0@0"), ("in the values", "0@1")):
             b.open(self.server, "topics/carts?where=c-7")
             b.click(way)
             b.see("Read 3 of 3, found 1\n")
             self.assertEqual(b.rows("Records")[0][1], position)
+        b.see("--as guess", ".command")
+        self.assertEqual(self.run_shown(), '{"of":["c-7"]}\n')
 
     def test_a_group_is_reset_by_an_hour_by_keyboard(self) -> None:
         b = self.browser

@@ -152,6 +152,7 @@ export function records(page, path) {
             run(s = { address, filter, rows: [], notes: [], searched: 0 }, path, page.signal);
         }
         const { follow, key_base64, ...options } = filter;
+        if (options.where) options.as ??= "guess";
         return [h("div.search", fields(t, filter, s.error, submit)),
             !s.error?.column && problem(s.error), result && sent(t, result),
             s.notes.map((text) => note("warn", text)), instead(filter),
