@@ -201,7 +201,7 @@ struct group *group_find(const struct group_window *w, struct bytes key, uint64_
 
         if (s->group == NULL)
             return NULL;
-        if (s->hash == hash && bytes_eq(group_key(s->group), key))
+        if (s->hash == hash && bytes_eq_short(group_key(s->group), key))
             return s->group;
     }
 }

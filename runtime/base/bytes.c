@@ -11,12 +11,17 @@ static uint64_t mix(uint64_t a, uint64_t b)
     return (uint64_t)r ^ (uint64_t)(r >> 64);
 }
 
+// The `n` bytes at `p`, 1 to 8, as a little-endian number. Loads of a fixed size overlap, because a
+// copy of a variable size stalls the processor when its result is read at once.
 static uint64_t load_tail(const uint8_t *p, size_t n)
 {
-    uint64_t v = 0;
+    uint32_t low, high;
 
-    memcpy(&v, p, n);
-    return v;
+    if (n < 4)
+        return p[0] | (uint64_t)p[n / 2] << n / 2 * 8 | (uint64_t)p[n - 1] << (n - 1) * 8;
+    memcpy(&low, p, 4);
+    memcpy(&high, p + n - 4, 4);
+    return low | (uint64_t)high << (n - 4) * 8;
 }
 
 uint64_t bytes_hash(struct bytes b, uint64_t seed)

@@ -40,6 +40,21 @@ static inline bool bytes_eq(struct bytes a, struct bytes b)
     return a.n == b.n && (a.n == 0 || memcmp(a.p, b.p, a.n) == 0);
 }
 
+// As bytes_eq, for the names and keys that are compared for each record. Most have at most 16
+// bytes, which two overlapping loads cover in less time than a call of memcmp takes.
+static inline bool bytes_eq_short(struct bytes a, struct bytes b)
+{
+    size_t n = a.n;
+
+    if (n != b.n || n > 16)
+        return bytes_eq(a, b);
+    if (n >= 8)
+        return memcmp(a.p, b.p, 8) == 0 && memcmp(a.p + n - 8, b.p + n - 8, 8) == 0;
+    if (n >= 4)
+        return memcmp(a.p, b.p, 4) == 0 && memcmp(a.p + n - 4, b.p + n - 4, 4) == 0;
+    return n == 0 || (a.p[0] == b.p[0] && a.p[n / 2] == b.p[n / 2] && a.p[n - 1] == b.p[n - 1]);
+}
+
 static inline bool bytes_eq_str(struct bytes a, const char *s)
 {
     return bytes_eq(a, bytes_str(s));

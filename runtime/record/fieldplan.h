@@ -66,8 +66,7 @@ static inline void token_set(struct value *out, enum value_type type, enum forma
 static inline const struct field_node *plan_member(const struct field_node *node, struct bytes name)
 {
     for (const struct field_node *c = node->child; c != NULL; c = c->sibling)
-        if (c->step.name.n == name.n && c->step.name.p != NULL &&
-            memcmp(c->step.name.p, name.p, name.n) == 0)
+        if (bytes_eq_short(c->step.name, name) && c->step.name.p != NULL)
             return c;
     return NULL;
 }

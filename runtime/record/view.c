@@ -266,12 +266,6 @@ static int members_index(struct view *v, struct err *e)
     return 0;
 }
 
-// Names of equal length mostly differ in their first byte; a call of memcmp costs more than that.
-static inline bool name_is(struct bytes a, struct bytes b)
-{
-    return a.n == b.n && (a.n == 0 || (a.p[0] == b.p[0] && memcmp(a.p, b.p, a.n) == 0));
-}
-
 // The last member of that name, from 1; 0 for none. Few are looked through, many have an index.
 static size_t member_number(struct view *v, struct bytes name)
 {
@@ -286,7 +280,7 @@ static size_t member_number(struct view *v, struct bytes name)
     if (v->names != NULL)
         return *names_place(v->names, o->names, name);
     for (size_t i = o->n; i > 0; i--)
-        if (name_is(o->names[i - 1], name))
+        if (bytes_eq_short(o->names[i - 1], name))
             return i;
     return 0;
 }

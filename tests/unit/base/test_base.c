@@ -297,15 +297,43 @@ static void addresses(void **state)
                  address_is_loopback("::ffff:10.0.0.1"));
 }
 
+// Hashes are stored, so their values must stay.
+static void test_bytes_of_every_short_length(void **state)
+{
+    uint8_t a[40], b[40];
+    uint64_t hash = 0;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof a; i++)
+        a[i] = b[i] = (uint8_t)(255 - i * 7);
+    for (size_t n = 0; n <= sizeof a; n++) {
+        hash = bytes_hash(bytes_of(a, n), hash);
+        for (size_t i = 0; i < sizeof b; i++) {
+            assert_int_equal(bytes_eq_short(bytes_of(a, n), bytes_of(b, i)), i == n);
+            b[i] ^= 1;
+            assert_int_equal(bytes_eq_short(bytes_of(a, n), bytes_of(b, n)), i >= n);
+            b[i] ^= 1;
+        }
+    }
+    assert_int_equal(hash, 0xd03bc816c6d57c74u);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(errors_wrap),       cmocka_unit_test(errno_is_translated),
-        cmocka_unit_test(texts_are_cut),     cmocka_unit_test(buffers_grow),
-        cmocka_unit_test(arenas_bound),      cmocka_unit_test(maps_equal_model),
-        cmocka_unit_test(varints),           cmocka_unit_test(utf8),
-        cmocka_unit_test(murmur2_is_kafkas), cmocka_unit_test(uuids),
-        cmocka_unit_test(failpoints),        cmocka_unit_test(addresses),
+        cmocka_unit_test(test_bytes_of_every_short_length),
+        cmocka_unit_test(errors_wrap),
+        cmocka_unit_test(errno_is_translated),
+        cmocka_unit_test(texts_are_cut),
+        cmocka_unit_test(buffers_grow),
+        cmocka_unit_test(arenas_bound),
+        cmocka_unit_test(maps_equal_model),
+        cmocka_unit_test(varints),
+        cmocka_unit_test(utf8),
+        cmocka_unit_test(murmur2_is_kafkas),
+        cmocka_unit_test(uuids),
+        cmocka_unit_test(failpoints),
+        cmocka_unit_test(addresses),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
