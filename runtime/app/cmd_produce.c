@@ -411,8 +411,7 @@ static int parse_options(struct produce *p, struct err *e)
     p->kafka.role = KAFKA_PRODUCER;
     p->kafka.wait_ms = seconds * 1000;
     p->kafka.stop = interrupt_catch(INTERRUPTED_S);
-    p->wait = (struct produce_wait){
-        .data_dir = locate_data(p->args), .standstill_ms = seconds * 1000, .stop = p->kafka.stop};
+    p->wait = (struct produce_wait){.standstill_ms = seconds * 1000, .stop = p->kafka.stop};
     return 0;
 }
 
@@ -438,6 +437,7 @@ static int produce_run(struct args *a)
     rc = parse_options(&p, &e);
     if (rc == 0)
         rc = connect_to_topic(&p, &e);
+    p.wait.data_dir = locate_data(a); // a server that was starting has made its folder by now
     if (rc == 0 && has_input(a)) {
         mention_terminal(&p.in);
         rc = input_look(&p.in, p.topic, p.bytes_max, &e);
