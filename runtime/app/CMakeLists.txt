@@ -165,6 +165,7 @@ leat_layer(app
         server.c
         settings_merge.c
         shell/inquiry.c
+        shell/piped.c
         shell/prompt.c
         shell/shell.c
         shell/statement.c

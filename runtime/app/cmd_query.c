@@ -9,6 +9,7 @@
 #include "runtime/app/commands.h"
 #include "runtime/app/job_path.h"
 #include "runtime/app/shell/shell.h"
+#include "runtime/app/shell/piped.h"
 
 // "select", "with", "explain"...: SQL rather than a name.
 static bool is_sql(const char *text)
@@ -60,7 +61,7 @@ static int read_arguments(struct inquiry *in, struct inquiry_question *q, struct
 
     if (is_sql(last))
         q->sql = last;
-    else if (a->n_positional == 2)
+    else if (a->n_positional == 2 && strcmp(last, "-") != 0)
         q->name = last;
     else if (args_has(a, "--live"))
         return err_set(e, LEAT_EUSAGE, "--live needs the name of a query, or SQL");
@@ -94,6 +95,18 @@ static int list(struct inquiry *in, struct err *e)
     return rc;
 }
 
+static bool has_statements(const struct inquiry *in)
+{
+    if (in->args->n_positional != 1)
+        return !isatty(STDIN_FILENO);
+    enum piped input = piped_look(in->plan);
+    if (input == PIPED_OTHER)
+        fprintf(stderr,
+                "note: no statement came on standard input; `leat query %s -` reads it anyway\n",
+                in->job);
+    return input == PIPED_STATEMENTS;
+}
+
 static int ask(struct inquiry *in, const struct inquiry_question *q, struct err *e)
 {
     int rc = SHELL_NO_INPUT;
@@ -101,7 +114,7 @@ static int ask(struct inquiry *in, const struct inquiry_question *q, struct err 
     if (q->name != NULL || q->sql != NULL)
         return args_has(in->args, "--live") ? inquiry_follow(in, q, e) : inquiry_print(in, q, e);
     in->in_shell = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO);
-    if (in->in_shell || !isatty(STDIN_FILENO))
+    if (in->in_shell || has_statements(in))
         rc = shell_run(in, q, e);
     return rc == SHELL_NO_INPUT ? list(in, e) : rc;
 }
@@ -135,7 +148,9 @@ const struct command command_query = {
     .details =
         "Without QUERY or SQL, opens a shell on a terminal, and otherwise runs the statements on "
         "standard input. If there are none, it lists the job's queries, tables and views. The only "
-        "job of a data folder need not be named.\n\n"
+        "job of a data folder need not be named. With - as SQL it waits for statements however "
+        "long they "
+        "take.\n\n"
         "A query reads the "
         "job's SQLite file in one transaction, whether or not the server runs. Times are shown "
         "as ISO text. With --min-position the query waits until the job has committed that far; "

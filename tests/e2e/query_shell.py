@@ -159,6 +159,25 @@ class OnAPipe(unittest.TestCase):
         self.assertEqual(lines[:4] + lines[5:], ["a", ";", "b", "1", '{"c":"it\'s"}'])
         self.assertEqual(json.loads(lines[4])["day"], "2026-01-18T00:00:00.000Z")
 
+    def test_input_that_is_no_statement_is_left_to_the_script(self) -> None:
+        def given(text: str, *more: str) -> tuple[str, bytes]:
+            """What is printed, and what is left in the pipe. Without a text it stays open."""
+            r, w = os.pipe()
+            with open(r, "rb") as reader, open(w, "w") as writer:
+                if writer.write(text):
+                    writer.close()
+                done = subprocess.run([binary(), "query", "weather", *more, "-d", server.data],
+                                      stdin=reader, capture_output=True, text=True, check=False)
+                writer.close()
+                return done.stdout, reader.read()
+
+        listed = server.leat("query", "weather", stdin="").out
+        for text in ("", "shop\nbank\n", "./shop\n"):
+            self.assertEqual(given(text), (listed, text.encode()))
+        for text in ("\nSELECT\n1", "-- a\nselect 1", ".tables", "warmest station=x", "selct 1;"):
+            self.assertEqual(given(text), (given(text, "-")[0], b""))
+        self.assertEqual(given("shop\n", "-"), ("", b""))
+
     def test_a_script_as_windows_saves_it(self) -> None:
         r = server.leat("query", stdin="\ufeff.mode csv\r\nselect 1\r\nas a;\r\n")
         self.assertEqual((r.out.split(), r.err), (["a", "1"], ""))
