@@ -6,6 +6,7 @@
 set(doc share/doc/leat)
 install(TARGETS leat DESTINATION bin)
 install(FILES README.md ARCHITECTURE.md DESTINATION ${doc})
+install(FILES tests/CASES.md DESTINATION ${doc}/tests)
 install(DIRECTORY docs examples DESTINATION ${doc} PATTERN data EXCLUDE PATTERN demo EXCLUDE)
 install(DIRECTORY examples/monitoring DESTINATION share/leat)
 install(CODE "set(leat \"$<TARGET_FILE:leat>\")
