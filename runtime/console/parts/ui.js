@@ -2,7 +2,6 @@
 //
 // The small parts that pages are made of. A tone is "good", "warn", "bad" or nothing.
 import { at, server } from "../api.js";
-import { exists } from "../places.js";
 import { ask } from "./dialog.js";
 import { ago, visible } from "./format.js";
 import { h, notice } from "./html.js";
@@ -18,7 +17,6 @@ export function link(address, ...children) {
     return a;
 }
 
-export const helpLink = (word, text) => link("help#" + word, text);
 export const badge = (word, tone) => h("span.badge", { class: tone }, word);
 export const jobState = ({ state }) => badge(state, { running: "good", stopped: "bad" }[state]);
 export const note = (tone, ...children) => h("div.note", { class: tone }, children);
@@ -32,7 +30,7 @@ export const head = (title, { up, badge, says, actions } = {}) => h("div.head",
         h("div.row.actions", actions)),
     says && h("p.dim", says));
 
-export const tabs = (list) => h("nav.tabs", { "aria-label": "Parts" }, list.filter(Boolean)
+export const tabs = (list) => h("nav.tabs", { "aria-label": "Parts" }, list
     .map(([address, text, current]) => link(address, { "aria-current": current && "page" }, text)));
 
 export function jobHead(page, { says, actions } = {}) {
@@ -40,7 +38,7 @@ export function jobHead(page, { says, actions } = {}) {
     const base = at`jobs/${name}`;
     return [head(name, { up: ["jobs", "Jobs"], badge: job && jobState(job), actions }),
         tabs([["", "Job"], ["/data", "Data"], ["/changes", "Changes"]].map(([end, text]) =>
-            exists("jobs/:job" + end) && [base + end, text, page.path === base + end])),
+            [base + end, text, page.path === base + end])),
         says && h("p", says)];
 }
 
@@ -65,12 +63,16 @@ const terms = (selector) => (list) => h(selector, list.map((term) => term &&
 export const facts = terms("dl.facts");
 export const figures = terms("dl.figures.card");
 
+// A sentence, with what stands in backticks as code.
+export const prose = (text) =>
+    visible(text).split(/`(.+?)`/).map((part, i) => (i % 2 ? h("code", part) : part));
+
 export const problem = (error) =>
-    error && h("div.note.bad", { role: "alert" }, visible(error.detail ?? error.message ?? error));
+    error && h("div.note.bad", { role: "alert" }, prose(error.detail ?? error.message ?? error));
 
 export const problems = (list) => list.length > 0 && h("ul.problems.card", list.map((p) => h("li",
     p.severity === "error" ? badge("urgent", "bad") : badge("warning", "warn"),
-    h("div.stack", h("p", visible(p.sentence)),
+    h("div.stack", h("p", prose(p.sentence)),
         /^(\/|leat docs )/.test(p.next) ? link(p.next.replace("leat docs ", "help#"), "What to do")
             : p.next && copyable(p.next)),
     h("div.row", h("span.dim.small", ago(p.since)),
@@ -81,10 +83,9 @@ export const loaded = ({ data, error }, view) => [
     data !== undefined ? view(data) : !error && h("p.loading.dim", "Loading…")];
 
 export const explainLogin = () => ask({
-    title: "This page can only read",
-    body: [h("p", h("code", "leat console"),
-        " in the server's folder opens this page with the right to change things."),
-    command("console")],
+    title: "This page can only read", until: () => server.mayChange,
+    body: [h("p", prose("`leat console` in the server's folder opens this page with the right to " +
+        "change things. Then you can go on in this tab.")), command("console")],
 });
 
 // Without `onclick` a button submits its form. One that `changes` something needs a session.
