@@ -21,6 +21,7 @@ leat_layer(projections
         jobfile_errors.c
         jobfile_statements.c
         jobtable.c
+        journal.c
         late_samples.c
         numbers.c
         offsets.c

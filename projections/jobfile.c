@@ -199,8 +199,12 @@ static int set_up(struct jobfile *jf, const struct jobfile_options *o, bool copy
                     : formats_take_up(jf, e);
     else if (!copy)
         rc = n == 0 ? create(jf, e) : take_up(jf, o, e);
+    if (rc == 0 && jf->plan == NULL)
+        rc = own_tables_complete(jf->db, e);
     if (rc == 0)
         rc = take_over(jf, e);
+    if (rc == 0)
+        rc = journal_open(jf, e);
     if (rc == 0)
         return db_commit(jf->db, e);
     db_rollback(jf->db);

@@ -10,6 +10,7 @@
 
 #include "projections/ddl.h"
 #include "projections/jobfile.h"
+#include "projections/journal.h"
 #include "runtime/base/hashmap.h"
 
 // The file's own statements, prepared when first used: X(name, sql).
@@ -148,6 +149,7 @@ struct jobfile {
     int64_t now;              // the clock of the open step
     int64_t commit_id;        // the id of the last commit
     uint32_t foreign_commits; // db_foreign_commits when the file was opened
+    struct journal journal;
     struct hashmap positions;
     struct hashmap marks;
     struct jf_mark **mark_list;

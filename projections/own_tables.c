@@ -165,6 +165,22 @@ static const struct own_column upgrades[] = {
     {"why", "TEXT", "", "Why the change has its class. It is empty where that is obvious."},
 };
 
+static const struct own_column journal[] = {
+    {"id", "INTEGER", "PRIMARY KEY", "The number of the row, in the order of writing."},
+    {"kind", "TEXT", "NOT NULL",
+     "`code` (the job was started with other code), `position` (how far it had read), `silence` "
+     "(partitions turned idle or woke), `retry`, `skip` or `edit` (a person decided about a parked "
+     "record), `crash` or `budget` (a record was parked with that class)."},
+    {"commit_id", "INTEGER", "NOT NULL", "The last commit before it happened."},
+    {"at", "INTEGER", "NOT NULL", "When it happened, in milliseconds since 1970."},
+    {"number", "INTEGER", "",
+     "The `id` of the parked record. For a position, the records processed since the first row."},
+    {"subject", "TEXT", "", "Where the parked record entered the job, and its position."},
+    {"content", "ANY", "",
+     "The code with its parameters, the offsets, or the edited value. Queries cannot read this "
+     "column."},
+};
+
 static const struct own_column rulings[] = {
     {"id", "INTEGER", "PRIMARY KEY", "The number of the decision."},
     {"at", "INTEGER", "NOT NULL", "When the decision was recorded, in milliseconds since 1970."},
@@ -254,6 +270,10 @@ static const struct own_table tables[] = {
            "were written with.")},
     {TABLE("_leat_upgrades", upgrades,
            "The changes to the job that this file has taken up, one in each row."),
+     .made = OWN_WHEN_MISSING},
+    {TABLE("_leat_journal", journal,
+           "What `leat why`, `leat replay` and `leat query --at` need to run the job again."),
+     .indexes = "CREATE INDEX IF NOT EXISTS _leat_journal_kind ON _leat_journal (kind, commit_id);",
      .made = OWN_WHEN_MISSING},
     {TABLE("_leat_rulings", rulings,
            "What people have decided about inputs and outputs at which the job could not go on.")},

@@ -81,7 +81,7 @@ int park_add(struct store *store, struct parked_row *r, struct err *e)
         return jf_error(jf, rc, e);
     r->id = db_last_rowid(jf->db);
     jf->counts.parked++;
-    return 0;
+    return journal_parked(jf, r, e);
 }
 
 int park_update(struct store *store, const struct parked_row *r, struct err *e)

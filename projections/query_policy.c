@@ -12,6 +12,8 @@ bool query_may(void *ctx, const struct db_access *a)
 
     if (a->kind != DB_ACCESS_READ)
         return false;
+    if (strcmp(a->table, "_leat_journal") == 0) // the job's code and parameters may hold secrets
+        return strcmp(a->column, "content") != 0;
     if (strncmp(a->table, "_leat_", 6) == 0)
         return true;
     if (ddl_readable(d, a->table) != NULL)

@@ -238,10 +238,14 @@ static int write_all(struct jobfile *jf, const struct store_commit *c, int64_t i
         rc = outbox_flush(jf, e);
     if (rc == 0)
         rc = check_owner(jf, e);
+    if (rc == 0)
+        rc = journal_before(jf, c, e);
     if (rc == 0 && !fail_switch("offsets_outside"))
         rc = offsets_write(jf, c, e);
     if (rc == 0)
         rc = add_commit_row(jf, c, id, e);
+    if (rc == 0)
+        rc = journal_after(jf, c, e);
     if (rc == 0) {
         rc = failpoint("before_commit");
         if (rc < 0)
@@ -286,6 +290,7 @@ static int step_commit(struct store *s, const struct store_commit *c, int64_t *c
     rc = failpoint("after_commit");
     outbox_committed(jf);
     offsets_committed(jf, c);
+    journal_committed(jf, c);
     jf->commit_id = id;
     jf->unused_state = false;
     jf->committed = jf->counts;
@@ -343,6 +348,7 @@ const struct store_ops jobfile_store_ops = {
     .park_keys = park_keys,
     .park_due = park_due,
     .park_count = parked,
+    .decided = journal_decided,
     .late_add = late_add,
     .number_get = number_get,
     .number_put = number_put,

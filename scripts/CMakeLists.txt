@@ -31,6 +31,7 @@ leat_layer(scripts
         host/lib_string.c
         host/lib_table.c
         host/modules.c
+        host/packed.c
         host/pattern.c
         host/read_settings.c
         host/reader.c

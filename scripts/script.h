@@ -17,6 +17,7 @@ struct script_asked {
 struct script_options {
     const char *file;  // as shown in messages; read from disk unless text is given
     struct bytes text; // the source, or BYTES_NULL
+    struct bytes code; // plan.code of an earlier load; it replaces `file`, `text` and `params`
     const char *const
         *params; // "name=value", NULL-terminated; NULL for none (-p on the command line)
     struct script_asked *asked; // what the file asks for is added; NULL: not wanted

@@ -3,8 +3,7 @@
 
 #include "runtime/record/value.h"
 
-static const char *const kinds[] = {
-    [DECISION_RETRY] = "retry", [DECISION_SKIP] = "skip", [DECISION_EDIT] = "edit"};
+static const char *const kinds[] = {DECISION_WORDS};
 
 static const char *const rulings[] = {RULING_WORDS};
 

@@ -114,6 +114,7 @@ static int rule(struct store *s, const struct ruling *ruling, struct err *e)
 
 int decision_apply(struct store *s, const struct decision *d, int64_t now, struct err *e)
 {
+    static const char *const verbs[] = {DECISION_WORDS};
     struct arena a;
     int rc;
 
@@ -122,5 +123,7 @@ int decision_apply(struct store *s, const struct decision *d, int64_t now, struc
     arena_init(&a);
     rc = apply(s, d, now, &a, e);
     arena_deinit(&a);
-    return rc;
+    if (rc != 0 || s->ops->decided == NULL)
+        return rc;
+    return s->ops->decided(s, verbs[d->kind], d->id, d->kind == DECISION_EDIT ? d->value : d->reason, e);
 }

@@ -14,6 +14,8 @@ enum decision_kind {
     DECISION_RULING,
 };
 
+#define DECISION_WORDS "retry", "skip", "edit" // the names of the first kinds, in their order
+
 struct decision {
     enum decision_kind kind;
     int64_t id;          // the record's row in _leat_parked

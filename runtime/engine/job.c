@@ -110,6 +110,7 @@ void job_close(struct job *j)
     inputs_deinit(&j->in);
     arena_deinit(&j->arena);
     buf_deinit(&j->born_key);
+    buf_deinit(&j->silence);
     job_tally_deinit(j);
     heap_free(j->ticks);
     heap_free(j->meters);

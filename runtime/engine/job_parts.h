@@ -47,6 +47,9 @@ struct job {
     int n_ticks;
     struct store_offset *offsets; // room for the offsets of a commit
     int cap_offsets;
+    struct buf silence; // inputs_silence of the open step
+    // Set while the job repeats its past (retrace.c). Each turn calls it, and then takes a step.
+    void (*steer)(struct job *j);
 
     bool ready;           // topics known, positions loaded
     bool constrained;     // a table of an aggregate has constraints: always careful

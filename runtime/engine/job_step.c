@@ -267,6 +267,7 @@ static int commit(struct job *j, struct err *e)
         c.offsets = j->offsets;
     }
     c.n_offsets = inputs_offsets(&j->in, j->offsets);
+    c.silence = buf_bytes(&j->silence);
     c.micros = (clock_mono_ns(j->config.clock) - j->step_started) / 1000;
     return j->store->ops->commit(j->store, &c, &id, e);
 }
@@ -383,6 +384,7 @@ static int stop_at_damage(struct job *j, struct err *e)
         return LEAT_ESTOPPED;
     j->step_started = clock_mono_ns(j->config.clock);
     j->step_records = 0;
+    buf_clear(&j->silence);
     int rc = j->store->ops->begin(j->store, j->now, e);
     if (rc == 0)
         rc = commit(j, e);
@@ -425,7 +427,7 @@ int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
     rc = wishes(j, &w, e);
     if (rc != 0)
         return rc;
-    switch (step_wanted(&w)) {
+    switch (j->steer != NULL ? STEP_YES : step_wanted(&w)) {
     case STEP_NO:
         j->nothing_left = true;
         return 0;
@@ -442,6 +444,9 @@ int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
     }
     j->step_started = clock_mono_ns(j->config.clock);
     j->step_records = 0;
+    if (j->steer != NULL)
+        j->steer(j);
+    inputs_silence(&j->in, j->now, &j->silence);
     inputs_clock(&j->in, j->now);
     rc = in_flight(j, worked, e);
     return rc != 0 ? rc : check_limits(j, e);

@@ -337,6 +337,8 @@ int run_enter(struct run *r, int node, enum plan_port port, struct event *ev, st
     struct run_mark m = mark(r);
     int rc;
 
+    if (r->witness != NULL)
+        return r->witness(r, node, port, ev, e);
     ASSERT(!r->sp);
     r->guilty = NULL;
     r->wait_ms = -1;

@@ -102,6 +102,8 @@ struct run {
     bool watches;            // some changes() reads the changes of a table's rows
     struct arena born_arena; // memory of one event of operator_self
     struct run_born born;
+    // Set while the job repeats its past (retrace.c). run_enter calls it instead of doing its work.
+    int (*witness)(struct run *r, int node, enum plan_port port, struct event *ev, struct err *e);
     struct overrun overrun;
     int64_t wait_ms; // how long the last record waits for a missing row; -1: the job's retries
     const struct plan_node *guilty; // where the last error came from

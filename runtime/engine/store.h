@@ -37,7 +37,8 @@ struct store_commit {
     size_t n_offsets;
     int64_t now; // the step's clock
     int64_t records;
-    int64_t micros; // how long the step has taken so far
+    int64_t micros; // how long the step has taken so far; 0 for a commit outside of a step
+    struct bytes silence; // what inputs_silence said when the step began
 };
 
 struct outbox_row {
@@ -168,6 +169,8 @@ struct store_ops {
     // The head with the smallest next_at among PARKED_RETRY. 1 or 0.
     int (*park_due)(struct store *s, struct arena *a, struct parked_row *out, struct err *e);
     int64_t (*park_count)(struct store *s);
+    // Keeps what a person has decided about a parked row, for running the job again. May be NULL.
+    int (*decided)(struct store *s, const char *verb, int64_t id, struct bytes text, struct err *e);
 
     // A sample of late records, the newest LATE_SAMPLE_ROWS per operator. Inside a step.
     int (*late_add)(struct store *s, const struct late_row *r, struct err *e);

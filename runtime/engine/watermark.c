@@ -214,6 +214,33 @@ void watermark_look(struct watermark *m, const bool *drained, int64_t now)
     DEBUG_ASSERT(watermark_is_sound(m));
 }
 
+enum { IS_SILENT = 1, IS_WAITING = 2, IS_HELD = 4 };
+
+char watermark_silence(const struct watermark *m, int i, int64_t now)
+{
+    const struct watermark_part *p = &m->parts[i];
+
+    return (char)('0' + IS_SILENT * silent(m, p, now) + IS_WAITING * p->waits + IS_HELD * p->held);
+}
+
+bool watermark_turns(const struct watermark *m, int64_t now)
+{
+    for (int i = 0; i < m->n; i++)
+        if (is_out(m, &m->parts[i], now) != m->parts[i].idle)
+            return true;
+    return watermark_quiet(m, now) && watermark_waits(m);
+}
+
+void watermark_impose(struct watermark *m, int i, char silence)
+{
+    struct watermark_part *p = &m->parts[i];
+
+    m->woke_at = m->wakes = WATERMARK_NONE;
+    p->drained_since = (silence & IS_SILENT) != 0 ? 0 : DRAINED_NOT;
+    p->waits = (silence & IS_WAITING) != 0;
+    p->held = (silence & IS_HELD) != 0;
+}
+
 // --- the clock ---
 
 // The newest record, of equally new ones the one that was read last.

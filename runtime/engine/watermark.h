@@ -52,6 +52,13 @@ bool watermark_quiet(const struct watermark *m, int64_t now);
 bool watermark_waits(const struct watermark *m);
 // Since when partition i is silent; DRAINED_NOT when it is not, or when that is not known.
 int64_t watermark_silent_since(const struct watermark *m, int i);
+// All that watermark_clock needs to know of a partition's silence, as a digit.
+char watermark_silence(const struct watermark *m, int i, int64_t now);
+// Whether a partition turns idle or ceases to be, or the source wakes. If not, the digits tell
+// watermark_clock nothing new.
+bool watermark_turns(const struct watermark *m, int64_t now);
+// Makes partition i as silent as the digit says. '0' leaves it idle if it is.
+void watermark_impose(struct watermark *m, int i, char silence);
 // A step begins, and its clock, which was looked at, reads `now`: partitions turn idle, the clock
 // moves the source's watermark. `wakes`: a quiet time is over. True when it moved.
 bool watermark_clock(struct watermark *m, int64_t now, bool wakes);

@@ -359,6 +359,7 @@ struct plan {
     int n_queries;
     const char **warnings; // each warning reads "jobs/a.lua:7: ..."
     int n_warnings;
+    struct bytes code; // sources and parameters, from which script_load can make the plan again
     uint64_t fingerprint;
     // What keeps the functions alive (the Lua state); freed last. May be NULL.
     void *owner;

@@ -78,14 +78,20 @@ int script_run_file(struct script *s, struct err *e)
 
 // --- the script ---
 
-static const char *const *copy_params(struct arena *a, const char *const *params)
+static size_t count_params(const char *const *params)
 {
-    const char **copy;
     size_t n = 0;
 
     while (params != NULL && params[n] != NULL)
         n++;
-    copy = arena_zalloc(a, (n + 1) * sizeof(*copy));
+    return n;
+}
+
+static const char *const *copy_params(struct arena *a, const char *const *params)
+{
+    size_t n = count_params(params);
+    const char **copy = arena_zalloc(a, (n + 1) * sizeof(*copy));
+
     for (size_t i = 0; i < n; i++)
         copy[i] = arena_strdup(a, params[i]);
     return copy;
@@ -108,20 +114,23 @@ int script_new(struct script **out, const struct script_options *o, struct err *
     arena_init(&s->arena);
     s->language = o->language;
     s->time_ms = LUA_TIME_MS_MAX;
-    s->host.file = arena_strdup(&s->arena, o->file);
+    s->host.file = o->code.n > 0 ? NULL : arena_strdup(&s->arena, o->file);
     s->host.params = copy_params(&s->arena, o->params);
     s->host.asked = o->asked;
     s->tests_of = o->tests_of != NULL ? arena_strdup(&s->arena, o->tests_of) : NULL;
-    if (!bytes_is_null(o->text))
+    if (o->code.n > 0)
+        rc = packed_read(s, o->code, e);
+    else if (!bytes_is_null(o->text))
         s->source = arena_copy(&s->arena, o->text);
     else
         rc = read_source(s, o->file, e);
     if (rc == 0 && s->source.n > JOB_SOURCE_BYTES_MAX)
-        rc = source_too_large(o->file, JOB_SOURCE_BYTES_MAX, e);
+        rc = source_too_large(s->host.file, JOB_SOURCE_BYTES_MAX, e);
     if (rc != 0) {
         script_free(s);
         return rc;
     }
+    s->host.params_used = arena_zalloc(&s->arena, count_params(s->host.params) + 1);
     *out = s;
     return 0;
 }
@@ -166,6 +175,7 @@ int script_load(struct plan **out, const struct script_options *o, struct err *e
         plan_free(p);
         return rc;
     }
+    p->code = packed_write(s);
     *out = p;
     return 0;
 }

@@ -39,6 +39,9 @@ void script_free(void *script);
 int script_run_file(struct script *s, struct err *e) LEAT_CHECKED;
 // Compiles text, never bytecode, against the job's environment; pushes the function.
 void script_load_text(lua_State *L, struct bytes source, const char *file);
+// Makes plan.code in the script's arena, and fills a new script from it. In packed.c.
+struct bytes packed_write(struct script *s);
+int packed_read(struct script *s, struct bytes code, struct err *e) LEAT_CHECKED;
 // Adds the word require. In modules.c.
 void modules_open(lua_State *L);
 // Fills the plan from the description at KEY_PLAN. In reader.c.

@@ -60,6 +60,7 @@ static int words_param(lua_State *L)
         note_param(host_of(L)->asked, name);
     for (int i = 0; params != NULL && params[i] != NULL; i++) {
         if (strncmp(params[i], name, n) == 0 && params[i][n] == '=') {
+            host_of(L)->params_used[i] = true;
             lua_pushstring(L, params[i] + n + 1);
             return 1;
         }
