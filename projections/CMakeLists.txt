@@ -31,6 +31,8 @@ leat_layer(projections
         own_tables.c
         parked.c
         parked_file.c
+        past/past_rows.c
+        past/pastfile.c
         query.c
         query_params.c
         query_policy.c

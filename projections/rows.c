@@ -460,7 +460,7 @@ static int run_variant(struct table_action *a, struct variant *v, const struct v
 // A row that is not there is no error, but a dry run wants to know.
 static int no_row(struct tables *t, int table, const struct value *key, int n_key)
 {
-    if (t->tap != NULL)
+    if (t->tap != NULL && t->tap->no_row != NULL)
         t->tap->no_row(t->tap, table, key, n_key);
     return 0;
 }

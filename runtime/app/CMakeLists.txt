@@ -75,6 +75,7 @@ leat_layer(app
         cli/scratch.c
         cli/synopsis.c
         cli/table.c
+        cli/temporary.c
         client_options.c
         cluster_settings.c
         cmd_check.c
@@ -154,6 +155,17 @@ leat_layer(app
         parked/pace.c
         parked/sweep.c
         parked/task.c
+        past/account.c
+        past/cmd_replay.c
+        past/cmd_why.c
+        past/feeds.c
+        past/moment.c
+        past/past.c
+        past/query_at.c
+        past/rerun.c
+        past/rerun_check.c
+        past/tape.c
+        past/tape_cluster.c
         place.c
         plan_cluster.c
         produce_input.c

@@ -8,6 +8,7 @@
 #include "runtime/app/cli/output.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/job_path.h"
+#include "runtime/app/past/query_at.h"
 #include "runtime/app/shell/shell.h"
 #include "runtime/app/shell/piped.h"
 
@@ -134,11 +135,13 @@ static int query_run(struct args *a)
         rc = inquiry_open(&in, &e);
     if (rc == 0)
         rc = inquiry_wait(&in, &e);
-    if (rc == 0)
+    int code = rc == 0 ? query_at(&in, &q, &e) : rc;
+    rc = code < 0 ? code : 0;
+    if (code == EXIT_OK || (code == EXIT_DECIDE && args_has(a, "--anyway")))
         rc = ask(&in, &q, &e);
     inquiry_deinit(&in);
     arena_deinit(&arena);
-    return rc == 0 ? EXIT_OK : command_failed(a, &e);
+    return rc == 0 ? code : command_failed(a, &e);
 }
 
 const struct command command_query = {
@@ -154,11 +157,15 @@ const struct command command_query = {
         "A query reads the "
         "job's SQLite file in one transaction, whether or not the server runs. Times are shown "
         "as ISO text. With --min-position the query waits until the job has committed that far; "
-        "`leat produce` prints positions.",
+        "`leat produce` prints positions.\n\n"
+        "With --at the answer is from the past: from the tables' history, or else from running the "
+        "job again in a scratch file. Standard error says which. A MOMENT is " MOMENT_FORMS ".",
+    .exits = COMMAND_EXITS ", 4 the answer of --at is in doubt",
     .examples = "  leat query weather\n"
                 "  leat query weather warmest -p station=seattle\n"
                 "  leat query weather \"select station, count(*) from daily group by station\"\n"
                 "  leat query weather \"select * from daily\" --plot high --by station --live\n"
+                "  leat query weather warmest -p station=seattle --at 2010-06-01\n"
                 "  leat query weather warmest -p n=3 --min-position weather.readings:0@17517",
     .max_positional = 2,
     .options = {DATA_OPTION,
@@ -174,6 +181,9 @@ const struct command command_query = {
                 {"--min-position", 0, "POSITION",
                  "wait until the job has reached this position: topic:0@12,1@7"},
                 {"--wait", 0, "MS",
-                 "how long to wait for --min-position (5000); also written as 30s"}},
+                 "how long to wait for --min-position (5000); also written as 30s"},
+                {"--at", 0, "MOMENT", "answer as of this time or position"},
+                {"--anyway", 0, NULL, "print the answer of --at even if it is in doubt"},
+                PAST_OPTIONS},
     .run = query_run,
 };

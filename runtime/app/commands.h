@@ -7,6 +7,7 @@
 #include "runtime/app/command.h"
 
 extern const struct command command_job, command_try, command_reload;
+extern const struct command command_why, command_replay;
 extern const struct command command_docs, command_completion;
 
 extern const struct command command_run, command_serve, command_test, command_check,

@@ -35,3 +35,9 @@ const atomic_bool *interrupt_catch(int seconds)
     sigaction(SIGTERM, &once, NULL);
     return &interrupted;
 }
+
+void interrupt_release(void)
+{
+    signal(SIGINT, SIG_DFL);
+    signal(SIGTERM, SIG_DFL);
+}

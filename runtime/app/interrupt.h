@@ -12,5 +12,7 @@
 // Catches the signals. The returned flag becomes true with the first signal. The command has
 // `seconds` from then on.
 const atomic_bool *interrupt_catch(int seconds);
+// From now on the signals end the command at once again.
+void interrupt_release(void);
 
 #endif

@@ -125,5 +125,6 @@ int decision_apply(struct store *s, const struct decision *d, int64_t now, struc
     arena_deinit(&a);
     if (rc != 0 || s->ops->decided == NULL)
         return rc;
-    return s->ops->decided(s, verbs[d->kind], d->id, d->kind == DECISION_EDIT ? d->value : d->reason, e);
+    return s->ops->decided(s, verbs[d->kind], d->id,
+                           d->kind == DECISION_EDIT ? d->value : d->reason, e);
 }

@@ -37,7 +37,7 @@ struct store_commit {
     size_t n_offsets;
     int64_t now; // the step's clock
     int64_t records;
-    int64_t micros; // how long the step has taken so far; 0 for a commit outside of a step
+    int64_t micros;       // how long the step has taken so far; 0 for a commit outside of a step
     struct bytes silence; // what inputs_silence said when the step began
 };
 

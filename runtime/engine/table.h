@@ -41,7 +41,7 @@ struct table_tap {
     // A row is written, perhaps as it was. `due` is the watermark after which its ttl removes it,
     // or INT64_MAX. Computed columns are left out, and values are as a query shows them.
     void (*row)(struct table_tap *tap, const struct table_change *c, int64_t due);
-    // A row was to be read or deleted, and there is none with that key.
+    // A row was to be read or deleted, and there is none with that key. May be NULL.
     void (*no_row)(struct table_tap *tap, int table, const struct value *key, int n_key);
 };
 

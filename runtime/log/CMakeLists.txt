@@ -13,6 +13,7 @@ leat_layer(log
         partition.c
         partition_open.c
         partition_set.c
+        playback.c
         producers.c
         read.c
         recovery.c

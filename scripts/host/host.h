@@ -55,7 +55,7 @@ struct host {
     size_t memory_used, memory_max;
     const char *file;           // the job's file as the user gave it: the chunk name without '@'
     const char *const *params;  // "name=value", NULL-terminated; may be NULL
-    bool *params_used; // by parameter: the file has asked for it
+    bool *params_used;          // by parameter: the file has asked for it
     struct script_asked *asked; // collects the names given to param in the first run; may be NULL
     bool loading;               // the file itself is running, so that require is allowed
     bool decimals;              // the job's functions may meet decimals (decimal_code.h)

@@ -13,7 +13,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,9 +20,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "runtime/app/cli/temporary.h"
 #include "runtime/app/admin.h"
 
-enum { LOOK_NS = 10000000, BY_SIGNAL = 128, NOT_RUN = 127, OPEN_FOLDERS_MAX = 16 };
+enum { LOOK_NS = 10000000, BY_SIGNAL = 128, NOT_RUN = 127 };
 
 struct child {
     pid_t pid; // 0 unless it runs
@@ -67,12 +67,11 @@ static int spawn(struct scratch *s, struct child *c, struct err *e)
 
 static int make_folder(struct scratch *s, struct err *e)
 {
-    const char *tmp = getenv("TMPDIR");
-    char *folder = arena_printf(&s->arena, "%s/leat-XXXXXX", tmp && tmp[0] == '/' ? tmp : "/tmp");
+    int rc = temporary_make(&s->arena, &s->folder, e);
+    const char *folder = s->folder;
 
-    s->folder = mkdtemp(folder);
-    if (s->folder == NULL)
-        return err_errno(e, errno, "cannot make %s", folder);
+    if (rc != 0)
+        return rc;
     s->data = arena_printf(&s->arena, "%s/data", folder);
     s->ready = arena_printf(&s->arena, "%s/ready", folder);
     s->log = arena_printf(&s->arena, "%s/log", folder);
@@ -170,12 +169,6 @@ static void show_log(const struct scratch *s)
         (void)fclose(f);
 }
 
-static int remove_entry(const char *path, const struct stat *is, int kind, struct FTW *place)
-{
-    (void)is, (void)kind, (void)place;
-    return remove(path);
-}
-
 static int run_in_folder(struct scratch *s, int (*serve)(struct args *a))
 {
     struct err e = {0};
@@ -192,8 +185,7 @@ static int run_in_folder(struct scratch *s, int (*serve)(struct args *a))
                     s->server.code);
         show_log(s);
     }
-    if (nftw(s->folder, remove_entry, OPEN_FOLDERS_MAX, FTW_DEPTH | FTW_PHYS) != 0)
-        fprintf(stderr, "leat run: cannot remove %s: %s\n", s->folder, strerror(errno));
+    temporary_remove(s->folder);
     return code == EXIT_OK && s->server.code != EXIT_OK ? EXIT_FAILED : code;
 }
 

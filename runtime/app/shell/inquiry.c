@@ -27,25 +27,39 @@ void inquiry_deinit(struct inquiry *in)
     heap_free(in->path);
 }
 
-int inquiry_open(struct inquiry *in, struct err *e)
+static int open_path(struct inquiry *in, const char *path, struct err *e)
 {
     struct query_reader *reader;
+    int rc = jobfile_reader(&reader, NULL, path, e);
+
+    if (rc != 0)
+        return rc;
+    inquiry_deinit(in);
+    in->reader = reader;
+    in->plan = reader->ops->plan(reader);
+    in->path = heap_strdup(path);
+    return 0;
+}
+
+int inquiry_open(struct inquiry *in, struct err *e)
+{
     const char *path;
     struct arena a;
-    int rc;
 
+    if (in->fixed)
+        return 0;
     arena_init(&a);
-    rc = job_path(locate_data(in->args), in->job, JOB_ANSWERS, &a, &path, e);
+    int rc = job_path(locate_data(in->args), in->job, JOB_ANSWERS, &a, &path, e);
     if (rc == 0)
-        rc = jobfile_reader(&reader, NULL, path, e);
-    if (rc == 0) {
-        inquiry_deinit(in);
-        in->reader = reader;
-        in->plan = reader->ops->plan(reader);
-        in->path = heap_strdup(path);
-    }
+        rc = open_path(in, path, e);
     arena_deinit(&a);
     return rc;
+}
+
+int inquiry_fix(struct inquiry *in, const char *path, struct err *e)
+{
+    in->fixed = true;
+    return open_path(in, path, e);
 }
 
 // Whether the server answers from another version's file by now: this one stands still then.
@@ -159,8 +173,9 @@ static void reply_deinit(struct reply *r)
 static void comment(const struct inquiry *in, const struct query_answer *a, struct reply *r)
 {
     buf_printf(&r->footer, "%zu row%s%s", a->n_rows, a->n_rows == 1 ? "" : "s",
-               a->position.n > 0 ? " as of " : "; the job has read nothing yet");
-    buf_append_cut(&r->footer, a->position, 48);
+               in->fixed || a->position.n > 0 ? " as of " : "; the job has read nothing yet");
+    buf_append_cut(&r->footer, in->fixed ? bytes_str(args_get(in->args, "--at", "")) : a->position,
+                   48);
     if (a->truncated)
         buf_printf(&r->remarks, "leat query: cut at %zu rows; %s has them all\n", a->n_rows,
                    in->in_shell ? ".last" : "--all");

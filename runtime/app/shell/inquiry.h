@@ -17,6 +17,7 @@ struct inquiry {
     struct query_reader *reader; // NULL until the file is open
     const struct plan *plan;     // the reader's plan
     char *path;                  // the reader's file
+    bool fixed;                  // the file shows the past, and no other is opened
     bool in_shell;               // a person reads, who is told how many rows an answer has
 };
 
@@ -32,6 +33,8 @@ struct inquiry_question {
 // Opens the file that answers now, with the tables that it has now. After a failure the file that
 // was open before stays open.
 int inquiry_open(struct inquiry *in, struct err *e) LEAT_CHECKED;
+// Opens the file that was made for --at, and stays with it.
+int inquiry_fix(struct inquiry *in, const char *path, struct err *e) LEAT_CHECKED;
 void inquiry_deinit(struct inquiry *in);
 // Waits as --min-position and --wait say.
 int inquiry_wait(struct inquiry *in, struct err *e) LEAT_CHECKED;

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/app/cli/temporary.h"
+
+#include <errno.h>
+#include <ftw.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { OPEN_FOLDERS_MAX = 16 };
+
+int temporary_make(struct arena *a, const char **folder, struct err *e)
+{
+    const char *tmp = getenv("TMPDIR");
+    char *name = arena_printf(a, "%s/leat-XXXXXX", tmp && tmp[0] == '/' ? tmp : "/tmp");
+
+    *folder = mkdtemp(name);
+    return *folder == NULL ? err_errno(e, errno, "cannot make %s", name) : 0;
+}
+
+static int remove_entry(const char *path, const struct stat *is, int kind, struct FTW *place)
+{
+    (void)is, (void)kind, (void)place;
+    return remove(path);
+}
+
+void temporary_remove(const char *folder)
+{
+    if (nftw(folder, remove_entry, OPEN_FOLDERS_MAX, FTW_DEPTH | FTW_PHYS) != 0)
+        fprintf(stderr, "leat: cannot remove %s: %s\n", folder, strerror(errno));
+}

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A private folder in $TMPDIR that lives as long as one command.
+#ifndef LEAT_APP_CLI_TEMPORARY_H
+#define LEAT_APP_CLI_TEMPORARY_H
+
+#include "runtime/base/arena.h"
+#include "runtime/base/err.h"
+
+int temporary_make(struct arena *a, const char **folder, struct err *e) LEAT_CHECKED;
+// Removes the folder with all that is in it. A failure is printed.
+void temporary_remove(const char *folder);
+
+#endif
