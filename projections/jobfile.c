@@ -204,7 +204,7 @@ static int set_up(struct jobfile *jf, const struct jobfile_options *o, bool copy
     if (rc == 0)
         rc = take_over(jf, e);
     if (rc == 0)
-        rc = journal_open(jf, e);
+        rc = journal_start(jf, e);
     if (rc == 0)
         return db_commit(jf->db, e);
     db_rollback(jf->db);

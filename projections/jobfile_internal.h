@@ -149,7 +149,7 @@ struct jobfile {
     int64_t now;              // the clock of the open step
     int64_t commit_id;        // the id of the last commit
     uint32_t foreign_commits; // db_foreign_commits when the file was opened
-    struct journal journal;
+    struct job_journal journal;
     struct hashmap positions;
     struct hashmap marks;
     struct jf_mark **mark_list;

@@ -58,7 +58,7 @@ int64_t journal_period_start(int64_t wall, size_t n_partitions)
     return wall - wall % (n_partitions <= HOURLY_PARTITIONS_MAX ? HOUR_MS : 24 * HOUR_MS);
 }
 
-int journal_open(struct jobfile *jf, struct err *e)
+int journal_start(struct jobfile *jf, struct err *e)
 {
     static const char sql[] =
         ADD "SELECT ?1, " LAST_COMMIT ", ?2, NULL, ?4, NULL WHERE ?4 IS NOT (SELECT content"

@@ -25,7 +25,7 @@ struct jobfile;
 #define JOURNAL_PARKED_NAME                                                                        \
     "entry || ' ' || partition || '@' || offset || ' ' || timestamp || ' ' || hex(key)"
 
-struct journal {
+struct job_journal {
     int64_t records; // how many the job has processed since the journal began
     int64_t wall;    // the clock of the last commit
     bool placed;     // a commit has moved offsets since the file was opened
@@ -35,7 +35,7 @@ struct journal {
 int64_t journal_period_start(int64_t wall, size_t n_partitions);
 
 // In the transaction that opens the file.
-int journal_open(struct jobfile *jf, struct err *e) LEAT_CHECKED;
+int journal_start(struct jobfile *jf, struct err *e) LEAT_CHECKED;
 // Before the offsets and the row of a commit are written, after that, and when it has succeeded.
 int journal_before(struct jobfile *jf, const struct store_commit *c, struct err *e) LEAT_CHECKED;
 int journal_after(struct jobfile *jf, const struct store_commit *c, struct err *e) LEAT_CHECKED;

@@ -79,7 +79,8 @@ class Life:
 
     def __init__(self, seed: int) -> None:
         self.random = random.Random(seed)
-        self.server = Server("--topic", "events=3", "--topic", "names=1", "--topic", "out=1")
+        self.server = Server("--topic", "events=3", "--topic", "names=1", "--topic", "out=1",
+                             "--from-now")
         self.factor, self.id, self.time = 1, 0, BEGIN
         self.server.args.append(self.save())
         self.copies: dict[int, str] = {}
