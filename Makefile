@@ -77,6 +77,7 @@ check-long: crash
 	@tests/tools/promtool --version >/dev/null
 	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 PROMTOOL=tests/tools/promtool tests/e2e/monitoring.py
 	@LEAT=build/crash/runtime/app/leat LEAT_COMMITS=10000 tests/console/data.py -k no_gap
+	@LEAT=build/crash/runtime/app/leat tests/e2e/past_model.py --seeds 20 --acts 100
 	@tests/crash/long
 	@tests/cluster/long
 

@@ -32,6 +32,7 @@ foreach(area
         output_ends
         params
         parked
+        past_model
         place
         poison
         produce_wait
