@@ -32,6 +32,7 @@ foreach(area
         output_ends
         params
         parked
+        past
         past_model
         place
         poison

@@ -23,7 +23,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from tests.support.raw_kafka import batch
 from tests.support.server import Server, leat, main, until
 
-JOB = """job "model" { version = 1, errors = { retry = { "30ms", "60ms" } }, commit = { records = 7 } }
+JOB = """job "model" { version = 1, errors = { retry = { "30ms", "60ms" } },
+  commit = { records = 7 } }
 local trails = table "trails" [[ k text primary key, ids text, total integer, seen integer ]]
 local names = table "names" [[ k text primary key, name integer ]]
 local recent = table "recent" [[ id integer primary key, at time, luck integer default (random()) ]]
@@ -129,7 +130,8 @@ class Life:
             f"select 1 from windows where k = '{k}' and _leat_state is not null"))
 
     def decide(self, verb: str = "") -> None:
-        for number, value in self.select("select id, value from _leat_parked where state = 'final'"):
+        parked = self.select("select id, value from _leat_parked where state = 'final'")
+        for number, value in parked:
             choice = verb or self.random.choice(("edit", "edit", "skip", "retry"))
             good = self.server.file("good.json", json.dumps(json.loads(value) | {"mood": "good"}))
             more = {"edit": (good, "--retry"), "skip": ("--reason", "bad"), "retry": ()}[choice]
@@ -178,8 +180,9 @@ class Model(unittest.TestCase):
         for commit, path in life.copies.items():
             life.leat("replay", "model", "--exact", "--to", f"commit:{commit}", "--into",
                       f"{path}.made", *life.random.choice(((), life.random.choice(earlier))))
-            with closing(sqlite3.connect(path)) as copy, closing(sqlite3.connect(f"{path}.made")) as made:
+            with closing(sqlite3.connect(f"{path}.made")) as made:
                 again = contents(made)
+            with closing(sqlite3.connect(path)) as copy:
                 for sql, rows in contents(copy).items():
                     if "_leat_upgrades" not in sql:  # a change of the code follows its commit
                         self.assertEqual(again[sql], rows, f"commit {commit}: {sql}")
@@ -190,15 +193,16 @@ class Model(unittest.TestCase):
         commit, path = life.random.choice(list(life.copies.items()))
         sql = "select k, ids, total, seen from trails order by k"
         with closing(sqlite3.connect(path)) as copy:
-            rows = [dict(zip(("k", "ids", "total", "seen"), row)) for row in copy.execute(sql)]
+            rows = copy.execute(sql).fetchall()
             position = ";".join(f"{t}:{p}@{n - 1}" for t, p, n, *_ in copy.execute(OWN[0]) if n)
         (wall, records, same), = life.select(
             "select strftime('%Y-%m-%dT%H:%M:%fZ', wall / 1000.0, 'unixepoch'), records, (select"
-            f" max(id) from _leat_commits where wall = c.wall) from _leat_commits c where id = {commit}")
+            " max(id) from _leat_commits where wall = c.wall)"
+            f" from _leat_commits c where id = {commit}")
         moments = [position] * (records > 0) + [f"clock:{wall}"] * (same == commit)
         for moment in moments or [f"commit:{commit}"]:
             said = life.leat("query", "model", sql, "--at", moment, "--json")
-            self.assertEqual(json.loads(said.out), rows, moment)
+            self.assertEqual([tuple(x.values()) for x in json.loads(said.out)], rows, moment)
 
     def ids(self, life: Life, *row: Any) -> list[int]:
         said = json.loads(life.leat("why", "model", *row, "--json", "--limit", 10 ** 6).out)
@@ -242,7 +246,7 @@ class Model(unittest.TestCase):
                 if seed == self.options.seed:
                     self.expect_controls(life)
                 counts, = life.select("select sum(records), count(*) from _leat_commits")
-                totals = [a + b for a, b in zip(totals, (*counts, len(life.copies)))]
+                totals = [a + b for a, b in zip(totals, (*counts, len(life.copies)), strict=True)]
         print("{} records, {} commits, {} copies".format(*totals))
 
 
