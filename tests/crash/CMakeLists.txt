@@ -32,3 +32,13 @@ endfunction()
 leat_state(keys keys 300000 --limit 64)
 # How soon it goes on depends on the disk, so only tests/crash/long holds it to a time.
 leat_state(restart restart 0.2 --within inf)
+
+function(leat_invoices mode what)
+    set(name crash_invoices_${mode}_${what})
+    leat_outside_test(${name} ${CMAKE_CURRENT_SOURCE_DIR}/invoices.py ${mode} ${what} --seed 7)
+    set_tests_properties(${name} PROPERTIES LABELS crash)
+endfunction()
+
+leat_invoices(kill 8)
+leat_invoices(power 2)
+leat_invoices(control dedupe)
