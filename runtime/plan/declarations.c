@@ -38,6 +38,7 @@ static const struct setting errors_settings[] = {
      .fallback = PARKED_MAX_DEFAULT,
      .about = "The number of parked records at which the job stops.",
      .example = "job \"shop\" { errors = { limit = 100 } }"},
+    SETTING_LINE(struct plan_errors),
     {0},
 };
 
@@ -197,6 +198,8 @@ static const struct setting table_settings[] = {
      .example = "local seen = table \"seen\" [[ id integer primary key, customer text, at time ]]\n"
                 "  { without_rowid = true }\n"
                 "orders:into(seen)"},
+    {SETTING("dropped", TEXT, struct plan_table, dropped),
+     .flags = SETTING_DERIVED | SETTING_WHEN | SETTING_UNSTORED},
     SETTING_LINE(struct plan_table),
     {0},
 };

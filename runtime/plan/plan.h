@@ -287,7 +287,8 @@ struct plan_table {
     const char *ttl; // when rows are deleted, such as "90d after placed_at"; NULL: never
     // How long old versions of rows are kept, such as "30d"; NULL: not at all.
     const char *history;
-    bool generated; // made by plan_finish for an aggregate: nobody declared it
+    const char *dropped; // an option that a second table of options has undone; NULL: none
+    bool generated;      // made by plan_finish for an aggregate: nobody declared it
     // The node whose state lives in this table's rows, set by plan_finish; -1: none. Such a table,
     // declared or generated, gets a hidden column `_leat_state blob` that `body` does not name.
     int aggregate;
@@ -329,6 +330,7 @@ struct plan_errors {
     bool park_all;    // park = "key" was written: a key is held whatever the class
     const char *dead; // the topic for records that have failed for good; may be NULL
     int64_t limit;
+    int line;
 };
 
 struct plan_commit {

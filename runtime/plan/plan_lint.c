@@ -147,6 +147,29 @@ static void lint_stale(struct plan *p, const struct plan_node *into)
                   plan_node_word(filter), p->tables[into->into.table].name);
 }
 
+// --- what cannot work as it is written ---
+
+static void lint_dropped(struct plan *p, const struct plan_table *t)
+{
+    if (t->dropped != NULL)
+        plan_warn(p, t->line,
+                  "table %s: its second table of options undoes `%s` of the first: write all "
+                  "options in one",
+                  t->name, t->dropped);
+}
+
+static void lint_dead(struct plan *p)
+{
+    const char *dead = p->errors.dead;
+    struct err e = {0};
+
+    if (dead != NULL && (dead[0] == 0 || plan_check_topic(p, &p->nodes[0], dead, &e) != 0))
+        plan_warn(p, p->errors.line,
+                  "errors.dead: \"%s\" is no name of a topic, so the job cannot run on a server: "
+                  "give a name, or leave it out",
+                  dead);
+}
+
 void plan_pass_lint(struct plan *p)
 {
     for (int i = 0; i < p->n_nodes; i++) {
@@ -156,8 +179,11 @@ void plan_pass_lint(struct plan *p)
         lint_idle(p, i);
         lint_stale(p, &p->nodes[i]);
     }
-    for (int i = 0; i < p->n_tables; i++)
+    for (int i = 0; i < p->n_tables; i++) {
         lint_unwritten(p, i);
+        lint_dropped(p, &p->tables[i]);
+    }
+    lint_dead(p);
     lint_counted(p);
     lint_circles(p);
 }

@@ -73,6 +73,14 @@ static void name_sources(struct driver *d)
             (void)driver_log_topic(&d->log, p->nodes[i].source.topic, 0);
 }
 
+static bool begins_at_an_end(const struct plan *p)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (p->nodes[i].kind == NODE_SOURCE && p->nodes[i].source.from_latest)
+            return true;
+    return false;
+}
+
 int driver_open(struct driver **out, const struct driver_config *c, struct err *e)
 {
     struct driver *d = heap_zalloc(sizeof *d);
@@ -92,6 +100,8 @@ int driver_open(struct driver **out, const struct driver_config *c, struct err *
         crash_points_publisher(&d->points, &d->log.publisher);
         rc = open_job(d, e);
     }
+    if (rc == 0 && begins_at_an_end(c->plan)) // it takes its place before anything is sent
+        rc = driver_run(d, e);
     if (rc != 0) {
         driver_close(d);
         d = NULL;

@@ -134,6 +134,9 @@ stored.__call = function(h, written)
   local line = before.line
   local t, o = settings_of(line, declarations.table, before.name, before.columns, written)
   t.line, t.index, t.history = line, before.index, before.history
+  t.dropped = before.dropped or before.ttl and not t.ttl and "ttl"
+      or before.without_rowid and o.without_rowid == nil and "without_rowid"
+      or before.index[1] and o.index and "index" or nil
   if o.history ~= nil then
     local ms = duration(line, "table", o.history)
     t.history = type(o.history) == "number" and ms .. "ms" or o.history
@@ -280,6 +283,7 @@ function convert.part(line, _, s, written)
 end
 
 local function complete_errors(line, errors, o)
+  errors.line = line
   errors.dead = own_option(line, "errors", o, "dead", "string")
   if own_option(line, "errors", o, "retry", "table") then
     errors.retry = {}

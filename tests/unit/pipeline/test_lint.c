@@ -120,6 +120,30 @@ static void unused(void **state)
     check_all(list, ARRAY_LEN(list));
 }
 
+#define TIMED JOB "local t = table 't' [[ id text primary key, at time ]] "
+#define UNDOES(option)                                                                             \
+    "j:2: table t: its second table of options undoes `" option                                    \
+    "` of the first: write all options in one\n"
+#define NO_TOPIC(name)                                                                             \
+    "j:1: errors.dead: \"" name                                                                    \
+    "\" is no name of a topic, so the job cannot run on a server: give a name, or leave it out\n"
+
+// Settings that load, and do not do what they say.
+static void settings_without_effect(void **state)
+{
+    static const struct lint list[] = {
+        {TIMED "{ ttl = '1d after at' } { index = { 'at' } } from 'a' :into(t)", UNDOES("ttl")},
+        {TIMED "{ without_rowid = true } {} {} from 'a' :into(t)", UNDOES("without_rowid")},
+        {TIMED "{ index = { 'at' } } { index = { 'at, id' } } from 'a' :into(t)", UNDOES("index")},
+        {TIMED "{ index = { 'at' } } { ttl = '1d after at' } from 'a' :into(t)", ""},
+        {"job 'x' { errors = { dead = '' } }\nfrom 'a' :to 'b'", NO_TOPIC("")},
+        {"job 'x' { errors = { dead = 'a b' } }\nfrom 'a' :to 'b'", NO_TOPIC("a b")},
+    };
+
+    (void)state;
+    check_all(list, ARRAY_LEN(list));
+}
+
 // What a job writes and reads, or where its dead records would fail again.
 static void circles(void **state)
 {
@@ -240,11 +264,11 @@ static void late_results(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(growing_state),   cmocka_unit_test(stale_rows),
-        cmocka_unit_test(counted_changes), cmocka_unit_test(unused),
-        cmocka_unit_test(circles),         cmocka_unit_test(waiting_for_ever),
-        cmocka_unit_test(scans),           cmocka_unit_test(costly_indexes),
-        cmocka_unit_test(late_results),
+        cmocka_unit_test(growing_state),    cmocka_unit_test(stale_rows),
+        cmocka_unit_test(counted_changes),  cmocka_unit_test(unused),
+        cmocka_unit_test(circles),          cmocka_unit_test(settings_without_effect),
+        cmocka_unit_test(waiting_for_ever), cmocka_unit_test(scans),
+        cmocka_unit_test(costly_indexes),   cmocka_unit_test(late_results),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

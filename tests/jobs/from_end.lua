@@ -1,0 +1,15 @@
+-- A job that begins at the end of its topic is running before a test sends anything.
+job "from_end" { version = 1 }
+
+from "news" { from = "latest" } :to "told"
+
+test("the first record is read", function(t)
+  t:send("news", { n = 1 })
+  t:send("news", { n = 2 }, { partition = 1 })
+  t:expect("told", { { n = 1 }, { n = 2 } })
+end)
+
+test("so is the first batch", function(t)
+  t:batch(function() t:send("news", { n = 1 }) t:send("news", { n = 2 }) end)
+  t:expect("told", { { n = 1 }, { n = 2 } })
+end)
