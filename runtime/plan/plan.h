@@ -340,6 +340,7 @@ struct plan_commit {
 // How a new version is built beside the old one.
 struct plan_rebuild {
     bool mute;       // the new version publishes nothing until it takes over
+    bool carry;      // unchanged tables and state are taken from the old version
     int64_t keep_ms; // how long the old version's file is kept
 };
 
