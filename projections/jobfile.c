@@ -30,6 +30,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/random.h"
+#include "runtime/db/db_disk.h"
 
 static int meta_is_text(struct jobfile *jf, const char *name, const char *want, bool *is,
                         struct err *e)
@@ -174,6 +175,7 @@ static int take_up(struct jobfile *jf, const struct jobfile_options *o, struct e
 // whose checked tables are reused. A `copy` has no changes of the plan to take up.
 struct origin {
     struct db_image image;
+    struct db_disk *disk; // a simulated disk in the place of the image
     const struct jobfile *like;
     bool copy;
 };
@@ -303,6 +305,8 @@ static int open_file(struct jobfile *jf, const struct jobfile_options *o, struct
 
     if (rc < 0)
         return rc;
+    if (from != NULL && from->disk != NULL)
+        d = (struct db_options){.mode = DB_WRITER, .create = true, .disk = from->disk};
     if (o->path != NULL) {
         rc = make_folder(o->path, e);
         if (rc == 0)
@@ -398,6 +402,14 @@ int jobfile_copy(struct store **out, struct store *of, struct err *e)
     struct origin from = {.like = jf, .copy = true};
 
     return open_from(out, jf, jf->plan, &in_memory, &from, e);
+}
+
+int jobfile_open_simulated(struct store **out, struct store *like, struct db_disk *disk,
+                           struct err *e)
+{
+    struct origin from = {.disk = disk, .like = jobfile_of(like), .copy = !db_disk_is_empty(disk)};
+
+    return open_new(out, from.like->plan, &(struct jobfile_options){0}, &from, e);
 }
 
 void jobfile_close(struct store *s)

@@ -10,6 +10,8 @@
 #include "runtime/engine/query.h"
 #include "runtime/engine/store.h"
 
+struct db_disk;
+
 struct jobfile_options {
     const char *path; // jobs/<job>/<version>.db; NULL: in memory
     bool throwaway;   // a rebuild: not synced, thrown away after a crash
@@ -43,6 +45,9 @@ int jobfile_reopen(struct store **s, const struct plan *p, const struct jobfile_
 // Another store in memory that holds what is committed in `of`, for the same plan: much cheaper
 // than opening a new one. `of` is in memory and outlives the copy and what is reopened from it.
 int jobfile_copy(struct store **out, struct store *of, struct err *e) LEAT_CHECKED;
+// Opens or creates the file on a simulated disk, always for the plan of `like`, which outlives it.
+int jobfile_open_simulated(struct store **out, struct store *like, struct db_disk *disk,
+                           struct err *e) LEAT_CHECKED;
 
 // Whether jobfile_open would take the changes of the plan, and if not the error that it would give;
 // LEAT_EINVAL. Read-only, as jobfile_compare; a file that is not there can be opened.

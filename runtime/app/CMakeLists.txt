@@ -202,6 +202,13 @@ leat_layer(app
         topics/record_json.c
         topics/search.c
         topics_made.c
+        torture/cmd_torture.c
+        torture/consumed.c
+        torture/invariant.c
+        torture/rack.c
+        torture/sample.c
+        torture/torture.c
+        torture/torture_report.c
         txn_survey.c
         version.c
         watch.c

@@ -8,7 +8,7 @@
 
 extern const struct command command_job, command_try, command_reload;
 extern const struct command command_why, command_replay;
-extern const struct command command_docs, command_completion;
+extern const struct command command_docs, command_completion, command_torture;
 
 extern const struct command command_run, command_serve, command_test, command_check,
     command_explain, command_produce, command_consume, command_topics, command_groups,

@@ -12,6 +12,28 @@
 
 enum { INPUT_SETS_MAX = 32, INPUT_TEXTS_MAX = 32 };
 
+// Rows for the table of options of a command that reads records from files.
+// clang-format off
+#define INPUT_FIELD_OPTIONS \
+    {"--key", 'k', "FIELD", "take the record's key from this field"}, \
+    {"--header-field", 0, "[NAME=]FIELD", \
+     "add a header from this field, where a record has it; repeatable"}
+#define INPUT_OPTIONS \
+    {"--set", 's', "NAME=VALUE", "add a field to every record; repeatable"}, \
+    {"--csv", 0, NULL, "the input is CSV"}, \
+    {"--lines", 0, NULL, "send each line as it is"}, \
+    {"--encoding", 0, "NAME", "the input's encoding, if not UTF-8: windows-1252"}, \
+    {"--separator", 0, "SIGN", "CSV: the character between cells, or tab"}, \
+    {"--decimal", 0, "SIGN", "CSV: the decimal sign, a comma or a point"}, \
+    {"--text", 0, "COLUMN", "send this CSV column or --set field as text; repeatable"}, \
+    {"--type", 0, "COLUMN=TYPE", \
+     "CSV: a column's type: text, number or bool; repeatable"}, \
+    {"--null", 0, "TEXT", "CSV: treat cells with this text as empty; repeatable"}, \
+    {"--header", 0, "LINE", "CSV: the line that has the names of the columns"}, \
+    {"--columns", 0, "NAMES", "CSV: use these names for the columns: a,b,c"}, \
+    {"--last", 0, "LINE", "stop reading after this line"}
+// clang-format on
+
 struct input_file {
     struct text_source text;
     enum lines_format format;

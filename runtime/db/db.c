@@ -343,9 +343,9 @@ static int open_once(struct db **out, const char *path, const struct db_options 
     struct err cause = {0};
     int rc = 0;
 
-    ASSERT(path != NULL || o->mode == DB_MEMORY);
+    ASSERT(path != NULL || o->mode == DB_MEMORY || o->disk != NULL);
     *out = NULL;
-    path = path != NULL ? path : ":memory:";
+    path = path != NULL ? path : o->disk != NULL ? "the simulated disk" : ":memory:";
     if (o->mode != DB_READER)
         rc = db_vfs_new(&db->vfs, o, e);
     if (rc == 0)

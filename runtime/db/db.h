@@ -22,6 +22,7 @@
 #include "runtime/base/err.h"
 
 struct db;
+struct db_disk;
 struct db_stmt;
 struct sqlite3;
 
@@ -38,6 +39,7 @@ struct db_options {
     int busy_ms;              // how long to wait for a lock; 0 = DB_BUSY_MS
     struct clock *clock;      // the clock for deadlines; NULL = the machine's
     struct db_image *image;   // memory: what the database holds; the connection takes the bytes
+    struct db_disk *disk;     // writer: the simulated disk that has the file; no path is needed
 };
 
 // A database as bytes, as a file would hold them.

@@ -60,6 +60,7 @@ struct db_guest {
 // member: SQLite hands it back to us.
 struct db_vfs {
     sqlite3_vfs vfs;
+    sqlite3_vfs below; // the layer that has the files: the system's, or a simulated disk
     char name[48];
     bool fixed; // time comes from now_ms
     int64_t now_ms;
@@ -96,6 +97,8 @@ struct db_stmt {
 
 int db_vfs_new(struct db_vfs **out, const struct db_options *o, struct err *e) LEAT_CHECKED;
 void db_vfs_free(struct db_vfs *v);
+// Turns a copy of the system's VFS into one whose files are on the simulated disk.
+void db_disk_mount(struct db_disk *d, sqlite3_vfs *v);
 // db_guest.c
 int db_guest_configure(struct db *db, const struct db_options *o, struct err *e) LEAT_CHECKED;
 // db_guest_lock.c

@@ -282,7 +282,7 @@ static const sqlite3_io_methods file_methods = {
 
 static int vfs_open(sqlite3_vfs *v, const char *path, sqlite3_file *file, int flags, int *out)
 {
-    sqlite3_vfs *base = sqlite3_vfs_find(NULL);
+    sqlite3_vfs *base = &vfs_self(v)->below;
     struct db_file *f = self(file);
     int rc;
 
@@ -316,7 +316,7 @@ bool db_fault_fired(struct db *db)
 // While a guest looks without a lock, nothing is left over for certain.
 static int vfs_delete(sqlite3_vfs *v, const char *path, int sync)
 {
-    sqlite3_vfs *base = sqlite3_vfs_find(NULL);
+    sqlite3_vfs *base = &vfs_self(v)->below;
     const struct db_guest *g = vfs_self(v)->guest;
 
     return g != NULL && g->looking ? SQLITE_BUSY : base->xDelete(base, path, sync);
@@ -326,7 +326,10 @@ int db_vfs_new(struct db_vfs **out, const struct db_options *o, struct err *e)
 {
     struct db_vfs *v = heap_zalloc(sizeof *v);
 
-    v->vfs = *sqlite3_vfs_find(NULL);
+    v->below = *sqlite3_vfs_find(NULL);
+    if (o->disk != NULL)
+        db_disk_mount(o->disk, &v->below);
+    v->vfs = v->below;
     snprintf(v->name, sizeof v->name, "leat-%p", (void *)v);
     v->vfs.zName = v->name;
     v->vfs.pNext = NULL;

@@ -9,4 +9,6 @@ leat_layer(trial
         crash_points.c
         driver.c
         driver_log.c
+        schedule.c
+        shrink.c
     USES base record plan engine)

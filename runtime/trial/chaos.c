@@ -171,30 +171,6 @@ static int play_against(struct chaos *c, struct take *t, struct err *e)
 
 // --- telling ---
 
-static const char *subject(struct chaos *c, const struct picture_difference *d)
-{
-    const struct picture_part *p = d->part;
-    bool field = !bytes_is_null(d->field);
-
-    switch (p->kind) {
-    case PICTURE_TABLE:
-        return field ? arena_printf(c->texts, "\"%.*s\" of table \"%s\"", BYTES_FMT(d->field),
-                                    p->name)
-                     : arena_printf(c->texts, "which rows table \"%s\" has", p->name);
-    case PICTURE_TOPIC:
-        return field ? arena_printf(c->texts, "\"%.*s\" of records of \"%s\"", BYTES_FMT(d->field),
-                                    p->name)
-                     : arena_printf(c->texts, "what is published to \"%s\"", p->name);
-    case PICTURE_PARKED:
-        return "which records are parked";
-    case PICTURE_COUNTER:
-        return p->name;
-    case PICTURE_JOB:
-        return "whether the job runs";
-    }
-    UNREACHABLE("a kind");
-}
-
 static const char *job_place(struct chaos *c, const struct picture_difference *d)
 {
     const char *file = c->config->driver.plan->file;
@@ -261,7 +237,8 @@ static int vary(struct chaos *c, enum chaos_kind kind, int64_t number, struct ta
     if (kind == CHAOS_CRASH)
         how = arena_printf(c->texts, "crash %s", t->died);
     tell(c, kind, number, t,
-         arena_printf(c->texts, "%s: %s is different", how, subject(c, &t->difference)));
+         arena_printf(c->texts, "%s: %s is different", how,
+                      picture_subject(&t->difference, c->texts)));
     return 0;
 }
 
@@ -471,7 +448,8 @@ static int tell_failed_order(struct chaos *c, const struct chaos_topic *topic, i
     tell(c, CHAOS_ORDER, number, &t,
          arena_printf(c->texts,
                       "partition order: %s depends on the arrival order of %s/%d and %s/%d (%s)",
-                      subject(c, &t.difference), topic->name, pair[0], topic->name, pair[1], what));
+                      picture_subject(&t.difference, c->texts), topic->name, pair[0], topic->name,
+                      pair[1], what));
     return 0;
 }
 

@@ -169,3 +169,26 @@ bool picture_differs(const struct picture *was, const struct picture *is,
             return true;
     return false;
 }
+
+const char *picture_subject(const struct picture_difference *d, struct arena *a)
+{
+    const struct picture_part *p = d->part;
+    bool field = !bytes_is_null(d->field);
+
+    switch (p->kind) {
+    case PICTURE_TABLE:
+        return field ? arena_printf(a, "\"%.*s\" of table \"%s\"", BYTES_FMT(d->field), p->name)
+                     : arena_printf(a, "which rows table \"%s\" has", p->name);
+    case PICTURE_TOPIC:
+        return field
+                   ? arena_printf(a, "\"%.*s\" of records of \"%s\"", BYTES_FMT(d->field), p->name)
+                   : arena_printf(a, "what is published to \"%s\"", p->name);
+    case PICTURE_PARKED:
+        return "which records are parked";
+    case PICTURE_COUNTER:
+        return p->name;
+    case PICTURE_JOB:
+        return "whether the job runs";
+    }
+    UNREACHABLE("a kind");
+}

@@ -89,16 +89,36 @@ static bool goes_behind(const struct picture_line *a, const struct picture_line 
     return bytes_cmp(a->key, b->key) > 0;
 }
 
-// By insertion: what a test publishes between two looks at it is little.
-static void sort_lines(struct picture_line *lines, size_t n)
+// A merge sort, which keeps the order of each key's lines.
+static void sort_lines(struct picture_line *lines, size_t n, struct arena *a)
 {
-    for (size_t i = 1; i < n; i++) {
-        struct picture_line x = lines[i];
-        size_t k = i;
-        for (; k > 0 && goes_behind(&lines[k - 1], &x); k--)
-            lines[k] = lines[k - 1];
-        lines[k] = x;
+    struct picture_line *was = arena_alloc(a, (n + 1) * sizeof *was);
+
+    for (size_t width = 1; width < n; width *= 2) {
+        memcpy(was, lines, n * sizeof *was);
+        for (size_t from = 0; from + width < n; from += 2 * width) {
+            size_t middle = from + width, to = middle + width < n ? middle + width : n;
+
+            for (size_t i = from, left = from, right = middle; i < to; i++)
+                if (left == middle || (right < to && goes_behind(&was[left], &was[right])))
+                    lines[i] = was[right++];
+                else
+                    lines[i] = was[left++];
+        }
     }
+}
+
+struct picture picture_by_key(const struct picture_part *part, struct arena *a)
+{
+    struct picture_part *copy = arena_alloc(a, sizeof *copy);
+
+    *copy = *part;
+    if (part->kind == PICTURE_TOPIC && part->n > 0) {
+        copy->lines = arena_alloc(a, part->n * sizeof *copy->lines);
+        memcpy(copy->lines, part->lines, part->n * sizeof *copy->lines);
+        sort_lines(copy->lines, copy->n, a);
+    }
+    return (struct picture){copy, 1};
 }
 
 // --- tables ---
@@ -286,8 +306,8 @@ static void draw_topic(struct drawing *d, const char *topic, int job_line)
     const struct batch_record *records;
     bool latest = only_latest(d->plan, topic);
     size_t first = 0;
-    size_t n = latest ? driver_log_read(log, topic, &first, &records)
-                      : driver_log_take(log, topic, &records);
+    size_t n = latest || d->rules->whole ? driver_log_read(log, topic, &first, &records)
+                                         : driver_log_take(log, topic, &records);
 
     begin_part(d, PICTURE_TOPIC, topic, job_line);
     for (size_t i = 0; i < n; i++) {
@@ -301,7 +321,7 @@ static void draw_topic(struct drawing *d, const char *topic, int job_line)
     if (latest)
         drop_gone(d);
     if (latest || d->rules->any_order)
-        sort_lines(d->part.lines, d->part.n);
+        sort_lines(d->part.lines, d->part.n, d->arena);
     end_part(d);
 }
 
@@ -354,7 +374,7 @@ static int draw_parked(struct drawing *d, struct err *e)
     begin_part(d, PICTURE_PARKED, "parked records", 0);
     rc = s->ops->park_scan(s, NULL, NULL, parked_line, d, e);
     if (d->rules->any_order)
-        sort_lines(d->part.lines, d->part.n);
+        sort_lines(d->part.lines, d->part.n, d->arena);
     end_part(d);
     return rc;
 }

@@ -33,12 +33,15 @@ struct picture_rules {
     // Records count per key, not per partition, those without a key in any order; reals that differ
     // by rounding are equal.
     bool any_order;
+    bool whole;          // topics show all that was ever published
     const char *stopped; // why the job has stopped; NULL: it runs
 };
 
 // Everything lies in the arena. Takes what was published off the driver.
 int picture_draw(struct picture *p, struct driver *d, const struct picture_rules *rules,
                  struct arena *a, struct err *e) LEAT_CHECKED;
+// A picture of this part alone, with its records in the order that `any_order` draws them in.
+struct picture picture_by_key(const struct picture_part *part, struct arena *a);
 
 struct picture_difference {
     const struct picture_part *part; // the part that differs, in the first picture
@@ -50,5 +53,7 @@ struct picture_difference {
 bool picture_differs(const struct picture *was, const struct picture *is,
                      const struct picture_rules *rules, struct arena *a,
                      struct picture_difference *out);
+// What differs, in words: "n" of table "stock".
+const char *picture_subject(const struct picture_difference *d, struct arena *a);
 
 #endif

@@ -27,7 +27,7 @@ void crash_points_deinit(struct crash_points *c)
 void crash_points_revive(struct crash_points *c)
 {
     ASSERT(c->dead);
-    c->dead = false;
+    c->dead = c->committed = false;
     c->at = 0;
 }
 
@@ -47,6 +47,11 @@ static bool point(struct crash_points *c, const char *fmt, const char *topic, in
     else
         (void)snprintf(c->where, sizeof c->where, fmt, (int)c->n_steps + 1);
     return true;
+}
+
+bool crash_points_pass(struct crash_points *c, const char *where)
+{
+    return c->dead || point(c, "%s", where, 0);
 }
 
 static struct crash_points *of_store(struct store *s)

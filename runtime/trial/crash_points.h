@@ -33,7 +33,9 @@ void crash_points_deinit(struct crash_points *c);
 void crash_points_store(struct crash_points *c, struct store *s);
 void crash_points_leave(struct crash_points *c, struct store *s);
 void crash_points_publisher(struct crash_points *c, struct publisher *p);
-// The process is up again; it will not die a second time.
+// A point of the caller's own. Returns whether the job is dead, since now or earlier.
+bool crash_points_pass(struct crash_points *c, const char *where);
+// The process is up again; it will not die a second time unless `at` is set again.
 void crash_points_revive(struct crash_points *c);
 
 #endif

@@ -27,7 +27,8 @@ struct driver {
     struct clock_fake clock;
     struct store *store;
     struct job *job;
-    int64_t wait_ms; // what the last turn said
+    int64_t wait_ms;   // what the last turn said
+    int64_t cut_every; // the most records of a step; 0: any number
     bool batching;
     struct driver_open_batch *open; // the batches being collected while `batching` is set
     size_t n_open;
@@ -40,7 +41,7 @@ static bool ends_step(void *arg, int64_t records)
 {
     const struct driver *d = arg;
 
-    return d->config.cut_each || d->points.records + records == d->config.cut_at;
+    return records == d->cut_every || d->points.records + records == d->config.cut_at;
 }
 
 static int open_job(struct driver *d, struct err *e)
@@ -89,6 +90,7 @@ int driver_open(struct driver **out, const struct driver_config *c, struct err *
     d->config = *c;
     driver_log_init(&d->log, c->n_partitions);
     clock_fake_init(&d->clock, c->start_ms);
+    d->cut_every = c->cut_each ? 1 : 0;
     d->points.at = c->crash_at;
     name_sources(d);
     if (c->pristine != NULL)
@@ -119,15 +121,22 @@ static void forget_open(struct driver *d)
     d->n_open = 0;
 }
 
-void driver_close(struct driver *d)
+static void close_job_and_store(struct driver *d)
 {
-    if (d == NULL)
-        return;
     job_close(d->job);
     if (d->store != NULL) {
         crash_points_leave(&d->points, d->store);
         d->config.stores.close(d->config.stores.arg, d->store);
     }
+    d->job = NULL;
+    d->store = NULL;
+}
+
+void driver_close(struct driver *d)
+{
+    if (d == NULL)
+        return;
+    close_job_and_store(d);
     forget_open(d);
     driver_log_deinit(&d->log);
     crash_points_deinit(&d->points);
@@ -182,8 +191,9 @@ int driver_send(struct driver *d, const char *topic, const struct driver_record 
 {
     struct driver_topic *t;
 
-    if (r->partition < 0 || r->partition > 1000)
-        return err_set(e, LEAT_EINVAL, "partition %d: a test may use 0 to 1000", r->partition);
+    if (r->partition < 0 || r->partition > DRIVER_PARTITION_MAX)
+        return err_set(e, LEAT_EINVAL, "partition %d: a test may use 0 to %d", r->partition,
+                       DRIVER_PARTITION_MAX);
     t = driver_log_topic(&d->log, topic, r->partition);
     batch_builder_add(builder_for(d, t, r->partition),
                       r->timestamp < 0 ? driver_now(d) : r->timestamp, r->key, r->value, r->headers,
@@ -215,10 +225,48 @@ static int reopen(struct driver *d, struct err *e)
     return rc == 0 ? open_job(d, e) : rc;
 }
 
-static int resurrect(struct driver *d, struct err *e)
+static void keep_idle_clocks(struct driver *d)
 {
     heap_free(d->drained);
     d->drained = job_drained(d->job, d->points.committed, &d->n_drained);
+}
+
+void driver_down(struct driver *d)
+{
+    if (d->job != NULL)
+        keep_idle_clocks(d);
+    close_job_and_store(d);
+}
+
+int driver_up(struct driver *d, struct err *e)
+{
+    ASSERT(d->store == NULL);
+    int rc = d->config.stores.open(d->config.stores.arg, d->config.plan, &d->store, e);
+
+    if (rc != 0)
+        return rc;
+    crash_points_store(&d->points, d->store);
+    return open_job(d, e);
+}
+
+void driver_cut_every(struct driver *d, int64_t records)
+{
+    d->cut_every = records;
+}
+
+int driver_turn(struct driver *d, bool *worked, struct err *e)
+{
+    struct job_turn t;
+    int rc = job_turn(d->job, driver_now(d), &t, e);
+
+    *worked = t.worked;
+    d->wait_ms = t.wait_ms;
+    return rc;
+}
+
+static int resurrect(struct driver *d, struct err *e)
+{
+    keep_idle_clocks(d);
     crash_points_revive(&d->points);
     return reopen(d, e);
 }
@@ -228,18 +276,15 @@ int driver_run(struct driver *d, struct err *e)
     if (d->job == NULL)
         return err_set(e, LEAT_ESTOPPED, "the job is not open: it could not be started again");
     for (int i = 0; i < TURNS_MAX; i++) {
-        struct job_turn t;
-        int rc = job_turn(d->job, driver_now(d), &t, e);
+        bool worked;
+        int rc = driver_turn(d, &worked, e);
 
         if (d->points.dead) {
             rc = resurrect(d, e);
-            t.worked = true;
+            worked = true;
         }
-        if (rc != 0)
+        if (rc != 0 || !worked)
             return rc;
-        d->wait_ms = t.wait_ms;
-        if (!t.worked)
-            return 0;
     }
     return err_set(e, LEAT_ELIMIT, "the job does not come to rest: does it read what it writes?");
 }
@@ -291,7 +336,7 @@ const struct plan *driver_plan(const struct driver *d)
     return d->config.plan;
 }
 
-const struct crash_points *driver_points(const struct driver *d)
+struct crash_points *driver_points(struct driver *d)
 {
     return &d->points;
 }

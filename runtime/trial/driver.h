@@ -8,6 +8,9 @@
 
 #include "runtime/engine/job.h"
 
+#define DRIVER_START_MS INT64_C(1767225600000) // 2026-01-01T00:00:00Z
+#define DRIVER_PARTITION_MAX 1000
+
 // A version of the job, and what may be done to take over what another has stored.
 struct driver_version {
     const struct plan *plan;
@@ -36,7 +39,7 @@ struct driver_config {
     // An operator for each node, to run in the place of its word's. NULL: the words' own.
     const struct operator_type *const *operators;
     struct driver_store_factory stores;
-    int64_t start_ms;               // the clock; tests of users start at 2026-01-01T00:00Z
+    int64_t start_ms;               // the clock; tests of users start at DRIVER_START_MS
     int32_t n_partitions;           // partitions of every topic, at least 1; a send may add more
     size_t cache_bytes, step_bytes; // as in job_config
     int64_t gap_ms;                 // as in job_config; 0: no gap
@@ -76,6 +79,15 @@ int driver_restart(struct driver *d, struct err *e) LEAT_CHECKED;
 // over what is stored, the error is returned and the job goes on as it was.
 int driver_upgrade(struct driver *d, const struct driver_version *v, struct err *e) LEAT_CHECKED;
 
+// For callers that handle crashes themselves: one turn, after which the job may be dead.
+int driver_turn(struct driver *d, bool *worked, struct err *e) LEAT_CHECKED;
+// Closes job and store, as far as they are open. driver_up opens both again, with the factory's
+// `open`, which must find what was committed. The idle clocks go on.
+void driver_down(struct driver *d);
+int driver_up(struct driver *d, struct err *e) LEAT_CHECKED;
+// From now on a step ends after this many records.
+void driver_cut_every(struct driver *d, int64_t records);
+
 // Between these, everything sent to one topic partition is one batch.
 void driver_batch_begin(struct driver *d);
 int driver_batch_end(struct driver *d, struct err *e) LEAT_CHECKED;
@@ -88,6 +100,6 @@ struct store *driver_store(struct driver *d);
 struct job *driver_job(struct driver *d);
 const struct plan *driver_plan(const struct driver *d);
 // What has been counted so far: for choosing where to crash and where to cut.
-const struct crash_points *driver_points(const struct driver *d);
+struct crash_points *driver_points(struct driver *d);
 
 #endif

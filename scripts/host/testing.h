@@ -8,8 +8,6 @@
 #include "scripts/test.h"
 #include "runtime/trial/acts.h"
 
-#define TEST_START_MS INT64_C(1767225600000) // 2026-01-01T00:00:00Z
-
 struct testing {
     struct driver *driver;
     const struct script_test_options *options;

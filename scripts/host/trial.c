@@ -159,7 +159,7 @@ static void run_one(const struct script_test_options *o, const struct plan *plan
     const char *message;
     struct driver_config c = {.plan = plan,
                               .stores = o->stores,
-                              .start_ms = TEST_START_MS,
+                              .start_ms = DRIVER_START_MS,
                               .n_partitions = o->n_partitions > 0 ? o->n_partitions : 1};
     int64_t started = clock_mono_ns(clock_system());
     int rc = load_tests(&s, o, &e);

@@ -17,6 +17,8 @@ leat_outside_test(crash_determinism ${CMAKE_CURRENT_SOURCE_DIR}/determinism.py
                   --brief charts greenhouse lostproperty parcels)
 leat_outside_test(crash_determinism_control ${CMAKE_CURRENT_SOURCE_DIR}/determinism.py --control)
 set_tests_properties(crash_determinism crash_determinism_control PROPERTIES LABELS crash)
+leat_outside_test(crash_tortured_examples ${CMAKE_CURRENT_SOURCE_DIR}/tortured_examples.py)
+set_tests_properties(crash_tortured_examples PROPERTIES LABELS crash)
 
 leat_campaign(kill kill 10)
 leat_campaign(kill_control kill 1 --control)

@@ -53,6 +53,7 @@ foreach(area
         topic_routes
         top
         topics
+        torture
         tour
         topics_command
         topics_of_jobs
