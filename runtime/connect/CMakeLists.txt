@@ -5,5 +5,7 @@ leat_layer(connect
         outbox_file.c
         outbox_rhythm.c
         outbox_source.c
+        postgres/pgoutput.c
+        postgres/values.c
         sources.c
     USES base record db log plan engine broker)

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Decodes the messages of pgoutput, PostgreSQL's plugin for logical replication, in protocol
+// version 1 with values as text. The decoder keeps no state and does no I/O. The layout of the
+// messages is drawn in pgoutput.c.
+#ifndef LEAT_CONNECT_POSTGRES_PGOUTPUT_H
+#define LEAT_CONNECT_POSTGRES_PGOUTPUT_H
+
+#include "runtime/base/arena.h"
+#include "runtime/base/err.h"
+
+#define PG_EPOCH_MS INT64_C(946684800000) // PostgreSQL counts time from the year 2000
+
+enum pgoutput_kind {
+    PGOUTPUT_BEGIN = 'B',
+    PGOUTPUT_COMMIT = 'C',
+    PGOUTPUT_RELATION = 'R',
+    PGOUTPUT_INSERT = 'I',
+    PGOUTPUT_UPDATE = 'U',
+    PGOUTPUT_DELETE = 'D',
+    PGOUTPUT_TRUNCATE = 'T',
+    // The bodies of these three are not decoded.
+    PGOUTPUT_TYPE = 'Y',
+    PGOUTPUT_ORIGIN = 'O',
+    PGOUTPUT_MESSAGE = 'M',
+};
+
+struct pgoutput_column {
+    const char *name;
+    uint32_t type;    // the OID of its type
+    int32_t modifier; // such as the scale of a numeric; -1 for none
+    bool is_key;      // it is part of the table's replica identity
+};
+
+struct pgoutput_relation {
+    const char *schema, *name;
+    struct pgoutput_column *columns;
+    size_t n_columns;
+};
+
+struct pgoutput_tuple {
+    struct bytes *cells; // NULL when the message has no such tuple; SQL's NULL is BYTES_NULL
+    bool *unsent; // for each cell, whether it is a large (TOASTed) value that an update has kept
+    size_t n_cells;
+};
+
+struct pgoutput_message {
+    enum pgoutput_kind kind;
+    uint64_t commit_lsn; // BEGIN, COMMIT: where the commit record begins
+    uint64_t end_lsn;    // COMMIT: where it ends, which is the position to confirm
+    int64_t time_ms;     // BEGIN, COMMIT: the time of the commit, since 1970
+    uint32_t xid;        // BEGIN: the number of the transaction
+    uint32_t oid;        // RELATION, INSERT, UPDATE, DELETE: the table
+    struct pgoutput_relation relation;
+    struct pgoutput_tuple old; // DELETE, and some UPDATEs: the replica identity of the row before
+    struct pgoutput_tuple row; // INSERT, UPDATE: the new row
+    uint32_t *truncated;       // TRUNCATE: the OIDs of the tables
+    size_t n_truncated;
+};
+
+// Decodes the payload of one XLogData frame. The message points into `in` and into the arena.
+// Fails with LEAT_EPROTO or LEAT_ENOMEM.
+int pgoutput_decode(struct bytes in, struct arena *a, struct pgoutput_message *out,
+                    struct err *e) LEAT_CHECKED;
+
+#endif
