@@ -27,6 +27,7 @@ pkg_check_modules(SNAPPY REQUIRED IMPORTED_TARGET snappy)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
 pkg_check_modules(MHD REQUIRED IMPORTED_TARGET libmicrohttpd)
+find_path(PQ_INCLUDE_DIR libpq-fe.h PATH_SUFFIXES postgresql REQUIRED)   # loaded at run time
 pkg_check_modules(RDKAFKA REQUIRED IMPORTED_TARGET rdkafka)   # headers only: loaded at run time
 pkg_check_modules(EDIT REQUIRED libedit)   # headers only: loaded at run time
 pkg_search_module(MSGPACK REQUIRED IMPORTED_TARGET msgpack msgpack-c)

@@ -4,6 +4,8 @@
 // read like a topic with one partition. The reading is the engine's (runtime/engine/input.c).
 #include "operators/operators.h"
 
+#include "runtime/plan/plan_postgres.h"
+
 static bool is_outbox(const void *node)
 {
     return ((const struct plan_node *)node)->source.outbox.table != NULL;
@@ -15,6 +17,24 @@ static bool is_written(const struct plan *p, const char *topic)
         if (p->nodes[i].kind == NODE_TO && strcmp(p->nodes[i].to.topic, topic) == 0)
             return true;
     return p->errors.dead != NULL && strcmp(p->errors.dead, topic) == 0;
+}
+
+static int check_database(struct plan *p, struct plan_node *n, struct err *e)
+{
+    struct plan_postgres *pg = &n->source.postgres;
+
+    if ((n->source.outbox.path == NULL) == (pg->address == NULL))
+        return plan_refuse(p, n->line, e,
+                           "in from.outbox: name one database, with sqlite = \"app.db\" or with "
+                           "postgres = \"env:DATABASE_URL\"");
+    if (pg->address != NULL) {
+        pg->table = n->source.outbox.table;
+        return plan_postgres_check(p, n, "from.outbox", e);
+    }
+    if (pg->slot != NULL || pg->polls || pg->columns.type != VALUE_MISSING)
+        return plan_refuse(p, n->line, e,
+                           "in from.outbox: `by`, `slot` and `columns` are for PostgreSQL");
+    return 0;
 }
 
 // Offsets and positions go by the source's name. Two readers of one name would move each other's
@@ -34,7 +54,7 @@ static int from_check(struct plan *p, struct plan_node *n, struct err *e)
                            "in from.outbox: \"%s\" is a topic that this job writes; give the "
                            "outbox a name of its own",
                            n->source.topic);
-    return 0;
+    return check_database(p, n, e);
 }
 
 static const struct type *text_or_bytes(struct plan *p, enum format f)
@@ -75,7 +95,10 @@ static void from_details(const struct plan *p, const struct plan_node *n, struct
 
     (void)p;
     if (s->outbox.table != NULL)
-        buf_printf(out, "  outbox %s in %s", s->outbox.table, s->outbox.path);
+        buf_printf(out, "  outbox %s in %s", s->outbox.table,
+                   s->outbox.path != NULL ? s->outbox.path : s->postgres.address);
+    if (s->postgres.polls)
+        buf_append_str(out, "  by=polling");
     if (s->has_time) {
         buf_append_str(out, "  time=");
         say_expr(&s->time, out);
@@ -98,7 +121,10 @@ static void from_details(const struct plan *p, const struct plan_node *n, struct
 
 static const char *const after_names[] = {"delete", "mark", "keep", NULL}; // enum outbox_after
 static const char *const start_names[] = {"earliest", "latest", NULL};
+static const char *const by_names[] = {"replication", "polling", NULL};
 static const char *const gap_names[] = {"stop", "skip", NULL};
+
+#define POSTGRES_OUTBOX "from.outbox { name = \"shop\", postgres = \"env:SHOP\", table = \"outbox\""
 
 static const struct setting settings[] = {
     {SETTING("topic", TEXT, struct plan_node, source.topic),
@@ -111,9 +137,14 @@ static const struct setting settings[] = {
      .type = "string",
      .about = "The name of the source in positions and in `leat status`."},
     {SETTING("sqlite", TEXT, struct plan_node, source.outbox.path),
-     .flags = SETTING_NEEDED | SETTING_WHEN | SETTING_QUIET, .only = "from.outbox",
-     .about = "The path of the application's database."},
-    {.name = "postgres", .kind = SETTING_SPELLING, .flags = SETTING_LATER, .only = "from.outbox"},
+     .flags = SETTING_WHEN | SETTING_QUIET, .only = "from.outbox",
+     .about = "The path of the application's SQLite database.",
+     .example = "from.outbox { name = \"shop\", sqlite = \"app.db\", table = \"outbox\" }"},
+    {SETTING("postgres", TEXT, struct plan_node, source.postgres.address),
+     .flags = SETTING_WHEN | SETTING_QUIET, .only = "from.outbox",
+     .about = "The address of the application's PostgreSQL database: a URL without a password, or "
+              "`env:NAME` or `file:PATH` for one that is kept there.",
+     .example = POSTGRES_OUTBOX " }"},
     {SETTING("table", TEXT, struct plan_node, source.outbox.table),
      .flags = SETTING_NEEDED | SETTING_BY_MEANS | SETTING_QUIET, .only = "from.outbox",
      .about = "The table that the application writes its events to."},
@@ -166,6 +197,21 @@ static const struct setting settings[] = {
      .flags = SETTING_WHEN | SETTING_UNSTORED | SETTING_QUIET, .choices = gap_names, .only = "from",
      .about = "What the job does when records are gone before it has read them.",
      .example = "from \"orders\" { on_gap = \"skip\" }"},
+    {SETTING("by", CHOICE, struct plan_node, source.postgres.polls),
+     .flags = SETTING_WHEN | SETTING_QUIET, .choices = by_names, .only = "from.outbox",
+     .about = "How PostgreSQL is read.", .example = POSTGRES_OUTBOX ", by = \"polling\" }"},
+    {SETTING("slot", TEXT, struct plan_node, source.postgres.slot),
+     .flags = SETTING_WHEN | SETTING_QUIET, .only = "from.outbox",
+     .about = "The name of the replication slot and of the publication; without it, `leat_` and "
+              "the job's name.",
+     .example = POSTGRES_OUTBOX ", slot = \"staging\" }"},
+    {SETTING("columns", VALUE, struct plan_node, source.postgres.columns),
+     .flags = SETTING_WHEN | SETTING_QUIET, .only = "from.outbox",
+     .type = "table<string, string|false>",
+     .about =
+         "The names that a table in PostgreSQL has for the usual columns; `false` for one that "
+         "it lacks.",
+     .example = POSTGRES_OUTBOX ", columns = { type = \"kind\" } }"},
     {0},
 };
 
@@ -188,8 +234,8 @@ const struct word word_from = {
 
 const struct word word_from_outbox = {
     .name = "from.outbox",
-    .about = "Reads a table of an application's own SQLite database, one record for each row, in "
-             "the order of commits.",
+    .about = "Reads a table of an application's own SQLite or PostgreSQL database, one record for "
+             "each row, in the order of commits.",
     .example = "from.outbox { name = \"shop\", sqlite = \"app.db\", table = \"outbox\" }",
     .after = PLACE_FILE,
     .no_node = true,

@@ -129,9 +129,9 @@ const struct command command_inputs = {
     .summary = "show how far jobs have read; resume a job whose input is gone",
     .details =
         "A job never skips input by itself. It stops when records were deleted before it read "
-        "them or are damaged, when its topic was deleted and created again, or when an outbox has "
-        "used its "
-        "numbers a second time. `resume` lets the job go on with the records that are there, "
+        "them or are damaged, when its topic was deleted and created again, when an outbox has "
+        "used its numbers a second time, or when PostgreSQL no longer has all changes. "
+        "`resume` lets the job go on with the records that are there, "
         "and keeps its results. The reason and what was skipped are stored in the job's file. "
         "With on_gap = \"skip\" in its `from`, a job skips deleted records without stopping.",
     .examples = "  leat inputs totals\n"

@@ -259,7 +259,9 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
     j->ports = host->home->ops->attach(
         host->home, &(struct ports_job){j->plan, j->store, worker_wake, &j->worker});
     c.store = j->store;
-    c.source = j->sources = sources_new(j->plan, j->ports->source, clock_system());
+    c.source = j->sources =
+        sources_new(j->plan, j->ports->source,
+                    &(struct sources_host){clock_system(), j->db, worker_wake, &j->worker});
     c.publisher = j->ports->publisher;
     c.gate = host->gate;
     c.flight = map_flight(j);

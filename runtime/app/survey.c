@@ -14,6 +14,7 @@
 #include "runtime/broker/datadir.h"
 #include "runtime/broker/metadata_peek.h"
 #include "runtime/db/db_inspect.h"
+#include "runtime/connect/postgres/spool.h"
 #include "runtime/log/segment.h"
 
 // A partition's folder.
@@ -129,7 +130,7 @@ static void check_job_file(struct surveyor *s, const char *path, const char *nam
 {
     size_t digits = strspn(name, "0123456789");
 
-    if (digits > 0 && strcmp(name + digits, ".db") == 0)
+    if ((digits > 0 && strcmp(name + digits, ".db") == 0) || strcmp(name, SPOOL_FILE) == 0)
         db_close(check_database(s, path, SURVEY_JOB));
 }
 

@@ -182,8 +182,9 @@ static void destroy(struct source_link *link)
 
 source_kind outbox_source_new;
 
-struct source_link *outbox_source_new(const struct plan *p, struct clock *clock)
+struct source_link *outbox_source_new(const struct plan *p, const struct sources_host *host)
 {
+    struct clock *clock = host->clock;
     struct outbox_source *s = heap_alloc(sizeof *s);
 
     *s = (struct outbox_source){.link = {{&outbox_source_ops}, .destroy = destroy}, .clock = clock};

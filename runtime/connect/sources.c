@@ -2,16 +2,17 @@
 #include "runtime/connect/sources.h"
 
 // The kinds of source besides topics. Each is defined by a file of this folder.
-extern source_kind outbox_source_new;
+extern source_kind outbox_source_new, postgres_source_new;
 
-static source_kind *const kinds[] = {outbox_source_new};
+static source_kind *const kinds[] = {outbox_source_new, postgres_source_new};
 
-struct source *sources_new(const struct plan *p, struct source *topics, struct clock *clock)
+struct source *sources_new(const struct plan *p, struct source *topics,
+                           const struct sources_host *host)
 {
     struct source *first = topics;
 
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
-        struct source_link *link = kinds[i](p, clock);
+        struct source_link *link = kinds[i](p, host);
 
         if (link == NULL)
             continue;

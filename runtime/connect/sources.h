@@ -15,11 +15,20 @@ struct source_link {
     void (*destroy)(struct source_link *link);
 };
 
+// What the sources get from whoever runs the job.
+struct sources_host {
+    struct clock *clock;
+    const char *job_file;      // the path of the job's database; a source keeps its files beside it
+    void (*wake)(void *waker); // makes the job look at its inputs; any thread may call it
+    void *waker;
+};
+
 // A kind of source: makes its link for a plan, or returns NULL when the plan has no use for it.
-typedef struct source_link *source_kind(const struct plan *p, struct clock *clock);
+typedef struct source_link *source_kind(const struct plan *p, const struct sources_host *host);
 
 // The source to hand to the job. It is `topics` itself when the job reads nothing else.
-struct source *sources_new(const struct plan *p, struct source *topics, struct clock *clock);
+struct source *sources_new(const struct plan *p, struct source *topics,
+                           const struct sources_host *host);
 // Frees the links before `topics`.
 void sources_free(struct source *first, struct source *topics);
 

@@ -13,6 +13,7 @@ leat_layer(plan
         plan_names.c
         plan_order.c
         plan_outbox.c
+        plan_postgres.c
         plan_read.c
         plan_tables.c
         plan_types.c

@@ -82,9 +82,19 @@ struct plan_outbox {
     int n_wanted;
 };
 
+// The settings of a source in PostgreSQL (plan_postgres.h).
+struct plan_postgres {
+    const char *address; // without a password; NULL when the source is not in PostgreSQL
+    const char *table;
+    const char *slot;     // the name of the replication slot and of the publication
+    bool polls;           // the table is read by queries, not by replication
+    struct value columns; // an outbox's own names for the usual columns; MISSING: it has none
+};
+
 struct plan_source {
     const char *topic;
     struct plan_outbox outbox;
+    struct plan_postgres postgres;
     struct plan_expr time; // the event time; without has_time it is the record's timestamp
     bool has_time;
     int64_t disorder_ms; // how far the watermark stays below the newest event time

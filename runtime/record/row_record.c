@@ -137,6 +137,13 @@ static void write_column(struct row_record *r, struct bytes name, const struct v
         buf_append_bytes(out, v->s);
 }
 
+#define TOO_LARGE "<too large> "
+
+void row_record_too_large(struct row_record *r, struct arena *a)
+{
+    r->value = bytes_str(arena_printf(a, TOO_LARGE "%zu bytes", r->value.n));
+}
+
 int row_record_explain(struct bytes value, struct err *e)
 {
     static const struct {
@@ -145,6 +152,10 @@ int row_record_explain(struct bytes value, struct err *e)
                   {"\":<not UTF-8> ", "holds a text that is no UTF-8"},
                   {"\":<no headers: want an object> ", "holds no JSON object"}};
 
+    if (bytes_starts(value, BYTES_LIT(TOO_LARGE)))
+        return err_set(e, LEAT_EDECODE,
+                       "this outbox row has more than %d bytes, and is left in its table",
+                       TEXT_BYTES_MAX);
     for (size_t i = 0; i < ARRAY_LEN(wrongs); i++) {
         const uint8_t *end = memmem(value.p, value.n, wrongs[i].mark, strlen(wrongs[i].mark));
         const uint8_t *name = end;

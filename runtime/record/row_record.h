@@ -19,6 +19,8 @@ const char *row_record_column(const char *name);
 // `row`: an object, columns by name, in any case. What is handed out lives in the arena and in the
 // row.
 void row_record_make(const struct value *row, struct arena *a, struct row_record *out);
+// Replaces the value by one that cannot be decoded and says how large it was.
+void row_record_too_large(struct row_record *r, struct arena *a);
 // Why the value of such a record cannot be decoded: LEAT_EDECODE, with the column.
 int row_record_explain(struct bytes value, struct err *e);
 

@@ -62,7 +62,7 @@ CURRIED = {"job", "schema", "view", "query", "match"}
 RESULTS = {"param": "any", "schema": "leat.Schema", "split": "leat.Stream ..."}
 # Released files had these fields, which leat refuses. They stay with a type that no value has, so
 # that an editor marks their use.
-WITHDRAWN = {"leat.OutboxOptions": "postgres", "leat.ToOptions": "delivery"}
+WITHDRAWN = {"leat.ToOptions": "delivery"}
 
 
 def arguments(word: Entry) -> list[Entry]:

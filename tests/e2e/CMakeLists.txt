@@ -36,6 +36,7 @@ foreach(area
         past_model
         place
         poison
+        postgres_outbox
         produce_wait
         queries
         query_shell

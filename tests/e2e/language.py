@@ -105,8 +105,7 @@ class Editors(InFolder):
     def test_what_is_refused_takes_no_value(self) -> None:
         refusal = self.check('job "j" from "a" :to("b", { delivery = "x" })', code=1)
         self.assertIn("not supported", refusal.err)
-        self.assertEqual(re.findall(r"@field (?:delivery|postgres)\? (\w+)", self.words),
-                         ["nil", "nil"])
+        self.assertEqual(re.findall(r"@field delivery\? (\w+)", self.words), ["nil"])
 
 
 class Build(InFolder):

@@ -9,6 +9,7 @@
 #include "runtime/app/api/api.h"
 #include "runtime/app/jobs/outlook.h"
 #include "runtime/base/trace.h"
+#include "runtime/plan/plan_postgres.h"
 
 enum { LINES_AROUND = 3, EXCERPT_BYTES_MAX = 4096 };
 
@@ -36,7 +37,10 @@ static void put_excerpt(const char *file, long line, struct buf *out)
     fclose(f);
     json_put_int(out, "line", line);
     json_put_int(out, "first", first);
-    json_put_text(out, "excerpt", buf_cstr(&text));
+    json_put_text(out, "excerpt",
+                  plan_postgres_has_password(buf_cstr(&text))
+                      ? "-- not shown, since it may have a password\n"
+                      : buf_cstr(&text));
     buf_deinit(&text);
 }
 

@@ -11,6 +11,7 @@
 #include "runtime/app/parked/job_sweep.h"
 #include "runtime/app/rule.h"
 #include "runtime/base/limits.h"
+#include "runtime/connect/postgres/source.h"
 
 enum { OUTCOME_LOOK_MS = 200 };
 
@@ -49,7 +50,9 @@ static bool wants_accept(const struct job_status *s)
 
 struct intake {
     struct hosted_job *job;
+    const struct plan_source *source;
     struct outbox_left left;
+    struct postgres_report postgres;
     int64_t taken_at;
 };
 
@@ -71,14 +74,18 @@ static int count_here(struct job *j, void *arg, struct err *e)
     int rc = in->job->store->ops->offsets(in->job->store, take_position, in, e);
 
     (void)j;
-    return rc == 0 ? outbox_source_left(in->job->sources, &in->left, e) : rc;
+    if (rc == 0 && in->source->outbox.path != NULL)
+        return outbox_source_left(in->job->sources, &in->left, e);
+    if (rc == 0)
+        postgres_source_left(in->job->sources, &in->left, &in->postgres);
+    return rc;
 }
 
 static const char *missing_right(const struct plan_outbox *o, struct arena *a)
 {
     bool writes = o->after != OUTBOX_KEEP;
 
-    if (access(o->path, writes ? R_OK | W_OK : R_OK) == 0 || errno != EACCES)
+    if (o->path == NULL || access(o->path, writes ? R_OK | W_OK : R_OK) == 0 || errno != EACCES)
         return NULL;
     return arena_printf(a, "the server runs as %s, who needs the right to read%s %s", rule_user(a),
                         writes ? " and write" : "", o->path);
@@ -87,18 +94,28 @@ static const char *missing_right(const struct plan_outbox *o, struct arena *a)
 static void put_intake(struct http_call *c, struct hosted_job *j, const struct plan_source *s,
                        const struct job_status *status, struct buf *out)
 {
-    struct intake in = {.job = j, .left = {.name = s->topic, .next = 1}, .taken_at = INT64_MIN};
+    struct intake in = {.job = j,
+                        .source = s,
+                        .postgres = {.wal_bytes = -1},
+                        .left = {.name = s->topic, .next = 1},
+                        .taken_at = INT64_MIN};
     const char *why = missing_right(&s->outbox, &c->arena);
     struct err e = {0};
     bool counted = hosted_job_ask(j, count_here, &in, &e) == 0;
 
     if (why == NULL && status->state != JOB_RUNNING)
         why = status->why;
+    if (why == NULL && in.postgres.why[0] != 0)
+        why = in.postgres.why;
     json_put_open(out, NULL, '{');
     json_put_text(out, "job", hosted_job_name(j));
     json_put_text(out, "outbox", s->topic);
-    json_put_text(out, "file", s->outbox.path);
-    json_put_text(out, "table", s->outbox.table);
+    json_put_text(out, "file", s->outbox.path != NULL ? s->outbox.path : s->postgres.address);
+    json_put_text(out, "table", s->outbox.path != NULL ? s->outbox.table : s->postgres.table);
+    if (s->postgres.address != NULL && !s->postgres.polls)
+        json_put_text(out, "slot", s->postgres.slot);
+    if (in.postgres.wal_bytes >= 0)
+        json_put_int(out, "wal_bytes", in.postgres.wal_bytes);
     if (counted && in.left.rows > 0) {
         json_put_int(out, "rows", in.left.rows);
         json_put_int(out, "oldest", in.left.oldest);
@@ -135,7 +152,9 @@ static int list_job(struct http_call *c, struct hosted_job *j, void *arg, struct
         buf_append_byte(&l->out, '}');
     }
     for (int i = 0; j->plan != NULL && i < j->plan->n_nodes; i++)
-        if (j->plan->nodes[i].kind == NODE_SOURCE && j->plan->nodes[i].source.outbox.path != NULL)
+        if (j->plan->nodes[i].kind == NODE_SOURCE &&
+            (j->plan->nodes[i].source.outbox.path != NULL ||
+             j->plan->nodes[i].source.postgres.address != NULL))
             put_intake(c, j, &j->plan->nodes[i].source, &v.status, &l->in);
     if (wants_accept(&v.status)) {
         json_put_open(&l->unsure, NULL, '{');

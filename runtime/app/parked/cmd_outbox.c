@@ -164,12 +164,27 @@ static int list(struct args *a)
 
 // --- the outboxes of applications, which only the running jobs look into ---
 
-static const char *const in_columns[] = {"job",      "outbox", "rows",  "oldest",
-                                         "taken_at", "file",   "table", "why"};
+// The last two are shown only if some job has a slot in PostgreSQL.
+static const char *const in_columns[] = {"job",  "outbox", "rows", "oldest", "taken_at",
+                                         "file", "table",  "why",  "slot",   "wal_bytes"};
 
-static void add_in_row(struct table_print *t, const struct value *row, struct arena *a)
+static size_t count_in_columns(const struct value *rows, struct arena *a)
 {
-    for (size_t i = 0; i < ARRAY_LEN(in_columns); i++) {
+    struct value row, slot;
+    struct value_iter it;
+    struct bytes name;
+
+    value_iter_init(&it, rows, a);
+    while (value_iter_next(&it, &name, &row, NULL) == 1)
+        if (value_member(&row, BYTES_LIT("slot"), a, &slot, NULL) == 0 && slot.type == VALUE_TEXT)
+            return ARRAY_LEN(in_columns);
+    return ARRAY_LEN(in_columns) - 2;
+}
+
+static void add_in_row(struct table_print *t, size_t n_columns, const struct value *row,
+                       struct arena *a)
+{
+    for (size_t i = 0; i < n_columns; i++) {
         struct value v;
 
         if (value_member(row, bytes_str(in_columns[i]), a, &v, NULL) != 0)
@@ -196,10 +211,11 @@ static int print_in(const struct args *a, struct bytes json, struct arena *arena
         puts("no job reads the outbox of an application");
         return 0;
     }
-    struct table_print *t = table_print_new(in_columns, ARRAY_LEN(in_columns));
+    size_t n_columns = count_in_columns(&rows, arena);
+    struct table_print *t = table_print_new(in_columns, n_columns);
     value_iter_init(&it, &rows, arena);
     while (value_iter_next(&it, &name, &row, NULL) == 1)
-        add_in_row(t, &row, arena);
+        add_in_row(t, n_columns, &row, arena);
     output_table(a, t);
     return 0;
 }

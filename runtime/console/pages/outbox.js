@@ -51,7 +51,8 @@ export default function (page) {
             section("In: from applications to jobs",
                 data.in.map((r) => r.why && note("warn", `${r.job}: ${visible(r.why)}`)), table({
                     label: "In", rows: data.in,
-                    columns: [job, { name: "File", wide: true, mono: true, cell: (r) => r.file },
+                    columns: [job, { name: "Database", wide: true, mono: true,
+                        cell: (r) => r.file },
                         { name: "Table", cell: (r) => r.table },
                         { name: "Rows left", number: true,
                             cell: (r) => [count(r.rows), r.or_more && " or more"] },

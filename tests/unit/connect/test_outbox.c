@@ -542,7 +542,8 @@ static void one_life(struct trial *t)
 
     if (jobfile_open(&t->store, t->plan, &o, &t->f->e) == 0) {
         c.store = t->store;
-        c.source = t->sources = sources_new(t->plan, &t->log.source, &t->f->clock.base);
+        c.source = t->sources = sources_new(t->plan, &t->log.source,
+                                            &(struct sources_host){.clock = &t->f->clock.base});
         assert_int_equal(job_open(&t->job, &c, &t->f->e), 0);
         while (rest < 8 && job_turn(t->job, t->f->clock.wall, &turn, &t->f->e) == 0) {
             rest = turn.worked || turn.wait_ms == 0 ? 0 : rest + 1;
@@ -605,7 +606,7 @@ static void test_how_often_it_is_asked(void **state)
     given_trial(&t, f, "delete");
     app_runs(f, TABLE);
     clock_fake_advance(&f->clock, 60000);
-    s = sources_new(t.plan, &t.log.source, &f->clock.base);
+    s = sources_new(t.plan, &t.log.source, &(struct sources_host){.clock = &f->clock.base});
     assert_int_equal(s->ops->topic(s, "shop", &topic, &f->e), 0);
     assert_int_equal(s->ops->poll_ms(s), 100);
     app_inserts(f, 1, OUTBOX_SLICE_ROWS + 1);

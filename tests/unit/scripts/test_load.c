@@ -120,13 +120,23 @@ static const struct refused refusals[] = {
      "jobs/t.lua:2: in from.outbox: name is missing, as in from.outbox { name = \"shop\", sqlite = "
      "\"app.db\", table = \"outbox\" }"},
     {JOB "from.outbox { name = 'a', table = 'b' }",
-     "jobs/t.lua:2: in from.outbox: sqlite is missing, as in from.outbox { name = \"shop\", sqlite "
-     "= \"app.db\", table = \"outbox\" }"},
+     "jobs/t.lua:2: in from.outbox: name one database, ..."},
     {JOB "from.outbox { name = 'a', sqlite = 'x' }",
      "jobs/t.lua:2: in from.outbox: table is missing, as in from.outbox { name = \"shop\", sqlite "
      "= \"app.db\", table = \"outbox\" }"},
-    {JOB "from.outbox { name = 'a', postgres = 'host=db', table = 'b' }",
-     "jobs/t.lua:2: option 'postgres' of from.outbox is not supported by this version"},
+    {JOB "from.outbox { name = 'a', postgres = 'host=db password = x', table = 'b' }",
+     "jobs/t.lua:2: in from.outbox: the address has a password, ..."},
+    {JOB "from.outbox { name = 'a', postgres = 'postgres://me:x/y@db', table = 'b' }",
+     "jobs/t.lua:2: in from.outbox: the address has a password, ..."},
+    {JOB "from.outbox { name = 'a', postgres = 'env:A', table = 'b', slot = 'A-1' }",
+     "jobs/t.lua:2: in from.outbox: the name of a slot has ..."},
+    {JOB "from.outbox { name = 'a', postgres = 'env:A', table = 'b', columns = { key = 'k' } }",
+     "jobs/t.lua:2: in from.outbox: columns gives the table's names ..."},
+    {JOB "from.outbox { name = 'a', postgres = 'env:A', table = 'b' } :to 'x'\n"
+         "from.outbox { name = 'b', postgres = 'env:B', table = 'b' } :to 'x'",
+     "jobs/t.lua:3: in from.outbox: a job reads one PostgreSQL database ..."},
+    {JOB "from.outbox { name = 'a', sqlite = 'x', table = 'b', by = 'polling' }",
+     "jobs/t.lua:2: in from.outbox: `by`, `slot` and `columns` are for PostgreSQL"},
     {JOB "from.outbox { name = 'a', sqlite = 'x', table = 'b' } :where \"AggregateType == 'a'\"",
      "jobs/t.lua:2: in where: an outbox has no column 'AggregateType' (did you mean "
      "'aggregatetype'?)"},

@@ -1,0 +1,265 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The job's tables and its publication, as PostgreSQL's catalog has them.
+//
+// A publication that fits is never touched, so an administrator can make it for a role that may
+// not. One that publishes updates makes PostgreSQL refuse the application's updates of a table
+// without a replica identity. Hence outboxes alone get a publication of insertions only, and no
+// such table is put or left in any other.
+#include "runtime/connect/postgres/visit.h"
+
+#include <stdlib.h>
+
+#include "runtime/connect/postgres/values.h"
+
+static void add_to_hash(struct visit *v, const char **cells, int n)
+{
+    for (int i = 0; i < n; i++)
+        v->catalog = bytes_hash(bytes_str(cells[i]), v->catalog + 1);
+}
+
+static const char *publication_name(const struct visit *v)
+{
+    return v->plan->polls ? "" : v->plan->slot;
+}
+
+// --- tables ---
+
+struct listing {
+    struct visit *visit;
+    struct pg_table *table;
+    int n_columns_max;
+};
+
+static int add_column(void *arg, const struct bytes *cells, int n, struct err *e)
+{
+    struct listing *l = arg;
+    const char *texts[3];
+
+    if (n != ARRAY_LEN(texts) || l->table->n_columns == l->n_columns_max)
+        return err_set(e, LEAT_EAGAIN, "the table is being altered");
+    for (int i = 0; i < n; i++)
+        texts[i] = cells[i].n > 0 ? (const char *)cells[i].p : "";
+    add_to_hash(l->visit, texts, n);
+    l->table->columns[l->table->n_columns++] =
+        (struct pg_column){.name = arena_strdup(&l->visit->arena, texts[0]),
+                           .type = (uint32_t)strtoul(texts[1], NULL, 10),
+                           .key = (int)strtol(texts[2], NULL, 10)};
+    return 0;
+}
+
+static int read_columns(struct visit *v, struct pg_table *t, int n_columns_max, struct err *e)
+{
+    struct listing l = {v, t, n_columns_max};
+    const char *sql = arena_printf(
+        &v->arena,
+        "select a.attname, %s, (select array_position(conkey, a.attnum) from pg_constraint"
+        " where conrelid = a.attrelid and contype = 'p') from pg_attribute a"
+        " where a.attrelid = %u and a.attnum > 0 and not a.attisdropped and a.attgenerated = ''"
+        " order by a.attnum",
+        pg_value_type_sql(&v->arena, "a.atttypid"), t->oid);
+
+    t->columns = arena_alloc(&v->arena, ((size_t)n_columns_max + 1) * sizeof *t->columns);
+    t->n_columns = 0;
+    return pg_link_rows(v->link, sql, add_column, &l, e);
+}
+
+enum table_cell {
+    OID,
+    NAME,
+    KIND,
+    LOGGED,
+    IDENTITY,
+    N_COLUMNS,
+    ENTRY,
+    FILTERED,
+    PUBLISHED,
+    IDENTIFIED,
+    READABLE,
+    USER,
+    FILE_NODE,
+    TABLE_CELLS
+};
+
+// A table that is rewritten looks empty to older snapshots. It gets another file node by that.
+#define TABLE_SQL                                                                                  \
+    "select c.oid, format('%%I.%%I', n.nspname, c.relname), c.relkind, c.relpersistence = 'p',"    \
+    " c.relreplident, c.relnatts, r.oid,"                                                          \
+    " coalesce(to_jsonb(r)->>'prqual', to_jsonb(r)->>'prattrs') is not null,"                      \
+    " exists (select from pg_get_publication_tables(p.pubname::text) where relid = c.oid),"        \
+    " c.relreplident = 'f' or exists (select from pg_index where indrelid = c.oid and"             \
+    " indimmediate and (indisreplident or indisprimary and c.relreplident = 'd')),"                \
+    " has_table_privilege(c.oid, 'select'), quote_ident(current_user), c.relfilenode"              \
+    " from pg_class c join pg_namespace n on n.oid = c.relnamespace"                               \
+    " left join pg_publication p on p.pubname = '%s'"                                              \
+    " left join pg_publication_rel r on r.prpubid = p.oid and r.prrelid = c.oid"                   \
+    " where c.oid = coalesce(to_regclass(quote_ident(%s)), to_regclass(%s))"
+
+static int check_table(struct visit *v, const char **c, struct err *e)
+{
+    if ((*c[KIND] != 'r' && *c[KIND] != 'p') || *c[LOGGED] != 't')
+        return err_set(e, LEAT_EINVAL,
+                       "%s is a view, or a foreign or unlogged table; name an ordinary table",
+                       c[NAME]);
+    if (*c[READABLE] != 't')
+        return err_set(e, LEAT_EINVAL, "a right is missing: grant select on %s to %s", c[NAME],
+                       c[USER]);
+    if (*c[FILTERED] == 't')
+        return err_set(e, LEAT_EINVAL,
+                       "publication %s has only some rows or columns of %s; publish the whole "
+                       "table, and choose in the job",
+                       v->plan->slot, c[NAME]);
+    return 0;
+}
+
+static int read_table(struct visit *v, struct visit_table *t, struct err *e)
+{
+    const char *given = t->table.plan->postgres.table, *name = pg_link_literal(&v->arena, given);
+    const char *sql = arena_printf(&v->arena, TABLE_SQL, publication_name(v), name, name);
+    const char *c[TABLE_CELLS];
+    int rc = pg_link_row(v->link, sql, &v->arena, c, TABLE_CELLS, e);
+
+    if (rc <= 0)
+        return rc < 0 ? rc : err_set(e, LEAT_ENOTFOUND, "the database has no table %s", given);
+    add_to_hash(v, c, TABLE_CELLS);
+    t->table.link = v->link;
+    t->table.oid = (uint32_t)strtoul(c[OID], NULL, 10);
+    t->table.name = c[NAME];
+    t->table.identity = *c[IDENTITY];
+    t->partitioned = *c[KIND] == 'p';
+    t->published = *c[PUBLISHED] == 't';
+    t->identified = *c[IDENTIFIED] == 't';
+    t->tie = arena_printf(&v->arena, "%s %s %s", c[OID], c[PUBLISHED], c[ENTRY]);
+    rc = check_table(v, c, e);
+    return rc == 0 ? read_columns(v, &t->table, (int)strtol(c[N_COLUMNS], NULL, 10), e) : rc;
+}
+
+static int check_kind(struct visit *v, struct visit_table *t, struct err *e)
+{
+    struct buf shape = BUF_EMPTY;
+    struct pg_table table = t->table;
+
+    table.arena = &v->arena;
+    int rc = table.kind->check(&table, &shape, e);
+    t->shape = arena_strdup(&v->arena, buf_cstr(&shape));
+    add_to_hash(v, &t->shape, 1);
+    buf_deinit(&shape);
+    return rc;
+}
+
+static int check_fitness(struct visit *v, struct visit_table *t, struct err *e)
+{
+    bool harmed = !t->identified && (v->n_keyed > 0 || v->publication.has_changes);
+    int rc = 0;
+
+    if (harmed && t->published && v->publication.has_changes)
+        rc = pg_link_run(v->link,
+                         arena_printf(&v->arena, "alter publication \"%s\" drop table only %s",
+                                      v->plan->slot, t->table.name),
+                         e);
+    if (rc == 0 || rc == LEAT_ESQL) // the publication may be somebody else's
+        rc = check_kind(v, t, e);
+    if (rc == 0 && harmed)
+        return err_set(e, LEAT_EINVAL,
+                       "%s has no replica identity, so publication %s would make its updates and "
+                       "deletions fail; give it a primary key",
+                       t->table.name, v->plan->slot);
+    return rc;
+}
+
+// --- the publication ---
+
+static int read_publication(struct visit *v, struct err *e)
+{
+    bool partitioned = false;
+    const char *c[4];
+
+    for (int i = 0; i < v->n_tables; i++)
+        partitioned = partitioned || v->tables[i].partitioned;
+    const char *sql =
+        arena_printf(&v->arena,
+                     "select oid, xmin, pubinsert%s%s, pubupdate or pubdelete from pg_publication"
+                     " where pubname = '%s'",
+                     v->n_keyed > 0 ? " and pubupdate and pubdelete and pubtruncate" : "",
+                     partitioned ? " and pubviaroot" : "", publication_name(v));
+    int rc = pg_link_row(v->link, sql, &v->arena, c, ARRAY_LEN(c), e);
+    add_to_hash(v, c, ARRAY_LEN(c));
+    v->publication = (struct visit_publication){
+        .oid = c[0], .version = c[1], .fits = *c[2] == 't', .has_changes = *c[3] == 't'};
+    return rc < 0 ? rc : 0;
+}
+
+int catalog_read(struct visit *v, struct err *e)
+{
+    int rc = 0;
+
+    v->catalog = 0;
+    for (int i = 0; i < v->n_tables && rc == 0; i++)
+        rc = read_table(v, &v->tables[i], e);
+    if (rc == 0)
+        rc = read_publication(v, e);
+    for (int i = 0; i < v->n_tables && rc == 0; i++)
+        rc = check_fitness(v, &v->tables[i], e);
+    return rc == LEAT_ESTOPPED ? LEAT_EINVAL : rc; // reading anew would not mend the catalog
+}
+
+int catalog_holds(struct visit *v, struct err *e)
+{
+    struct visit now = {
+        .plan = v->plan, .link = v->link, .n_tables = v->n_tables, .n_keyed = v->n_keyed};
+
+    arena_init(&now.arena);
+    now.tables = arena_zalloc(&now.arena, (size_t)v->n_tables * sizeof *now.tables);
+    for (int i = 0; i < v->n_tables; i++)
+        now.tables[i].table = v->tables[i].table;
+    int rc = catalog_read(&now, e);
+    arena_deinit(&now.arena);
+    return rc == 0 && now.catalog != v->catalog ? LEAT_EAGAIN : rc;
+}
+
+static const char *list_tables(struct visit *v, bool published_too)
+{
+    const char *list = "";
+
+    for (const struct visit_table *t = v->tables; t < v->tables + v->n_tables; t++)
+        if (published_too || !t->published)
+            list = arena_printf(&v->scratch, "%s%s%s%s", list, list[0] != 0 ? ", " : "",
+                                t->partitioned ? "" : "only ", t->table.name);
+    return list;
+}
+
+static const char *publishing_sql(struct visit *v, const char *added)
+{
+    const char *name = v->plan->slot, *all = list_tables(v, true);
+    const char *options =
+        arena_printf(&v->scratch, "(publish = 'insert%s', publish_via_partition_root = true)",
+                     v->n_keyed > 0 ? ", update, delete, truncate" : "");
+
+    if (v->publication.oid[0] == 0)
+        return arena_printf(&v->scratch, "create publication \"%s\" for table %s with %s", name,
+                            all, options);
+    if (v->publication.fits)
+        return arena_printf(&v->scratch, "alter publication \"%s\" add table %s", name, added);
+    return arena_printf(&v->scratch,
+                        "alter publication \"%s\" set table %s; alter publication \"%s\" set %s",
+                        name, all, name, options);
+}
+
+int catalog_publish(struct visit *v, struct err *e)
+{
+    const char *added = list_tables(v, false);
+    struct err refusal;
+
+    if (v->publication.fits && added[0] == 0)
+        return 0;
+    const char *sql = publishing_sql(v, added);
+    // A transaction that writes to a table while it is added can leave the slot's decoder with the
+    // table cached as unpublished. The lock waits for such transactions.
+    if (v->lsn != 0 && added[0] != 0)
+        sql = arena_printf(&v->scratch, "begin; lock %s in share mode; %s; commit", added, sql);
+    int rc = pg_link_run(v->link, sql, &refusal);
+    if (rc == LEAT_ESQL)
+        return err_set(e, rc, "cannot publish the tables (%s); their owner can: %s", refusal.text,
+                       sql);
+    return rc == 0 ? catalog_read(v, e) : err_set(e, rc, "%s", refusal.text);
+}

@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Reads outboxes without replication. Neither a sequence nor transaction ids are in the order of
+// commits, so no `> last` finds every row. But each row carries the id of its transaction, and a
+// snapshot says which transactions had ended. A round reads the rows that its own snapshot sees and
+// the last round's did not: those of transactions that were then running or had not begun.
+//
+// Reading only below pg_snapshot_xmin, by transaction id, was rejected. Any long transaction would
+// hold all events back, and one that got its id early and an aggregate's lock late would overtake.
+//
+// A round's rows are ordered by their sequence. So if one row was committed before another was
+// inserted, it is in an earlier round or has the lower number, and comes first.
+//
+// A snapshot can know of transactions that are not on the server's disk: rollbacks, and commits
+// with synchronous_commit off. After a crash their ids would be given again, and pass for read.
+// Hence a round that is to be stored ends with a synchronous commit of its own, which puts them all
+// on disk. It writes an empty logical message, which needs no right and no table.
+#include "runtime/connect/postgres/visit.h"
+
+#include <stdlib.h>
+
+#include "runtime/base/failpoint.h"
+#include "runtime/connect/postgres/outbox.h"
+
+enum { POLL_MS = 50, POLL_QUIET_MS = 250, QUIET_AFTER_ROUNDS = 40 };
+
+// A snapshot is "xmin:xmax:running,running". With constants the planner takes an index on the
+// column, and with an upper bound it does so without statistics too.
+static const char *unseen_in(const char *last, const char *now, const char *xid, struct arena *a)
+{
+    const char *running = fail_switch("pg_poll_by_seq") ? "" : strrchr(last, ':') + 1;
+
+    return arena_printf(
+        a, "%s >= pg_snapshot_xmax('%s') and %s < pg_snapshot_xmax('%s') or %s = any('{%s}')", xid,
+        last, xid, now, xid, running);
+}
+
+static bool is_snapshot(const char *text)
+{
+    return strchr(text, ':') != NULL && text[strspn(text, "0123456789:,")] == 0;
+}
+
+// Rows from a dump carry the ids of another server, and would be read again when this one gets
+// there.
+static int check_ids(struct visit *v, const struct pg_table *t, const char *xid, struct err *e)
+{
+    const char *sql = arena_printf(
+        &v->scratch,
+        "select from %s where not pg_visible_in_snapshot(%s, pg_current_snapshot()) limit 1",
+        t->name, xid);
+    int rc = pg_link_row(v->link, sql, &v->scratch, NULL, 0, e);
+
+    if (rc == 1)
+        return err_set(
+            e, LEAT_EINVAL,
+            "rows of %s have transaction ids of another server: update %s set %s = default",
+            t->name, t->name, xid);
+    return rc;
+}
+
+// Returns 1 if there is something to store.
+static int poll_table(struct visit *v, struct visit_table *t, const char *snapshot, struct err *e)
+{
+    const char *last = buf_cstr(&t->notes[TABLE_READ]);
+    const char *xid = pg_outbox_column(&t->table, "xid", &v->scratch);
+    bool first = last[0] == 0;
+    int64_t end = t->table.lane.end;
+
+    if (!is_snapshot(snapshot) || (!first && !is_snapshot(last)))
+        return err_set(e, LEAT_EPROTO, "\"%s\" or \"%s\" is no snapshot", last, snapshot);
+    int rc = first ? check_ids(v, &t->table, xid, e) : 0;
+    if (rc == 0)
+        rc = visit_read(v, t, v->link, first ? "true" : unseen_in(last, snapshot, xid, &v->scratch),
+                        e);
+    if (rc != 0 || (!first && t->table.lane.end == end))
+        return rc;
+    visit_set_note(&t->notes[TABLE_READ], snapshot);
+    visit_set_note(&t->notes[TABLE_TIE], t->tie);
+    return 1;
+}
+
+// A round that has read another table, or not all of its columns, must not be stored.
+static int check_unaltered(struct visit *v, const struct pg_table *t, struct err *e)
+{
+    const char *sql =
+        arena_printf(&v->scratch,
+                     "select from pg_attribute where attrelid = %u and attrelid = %s::regclass and"
+                     " attnum > 0 and not attisdropped and attgenerated = '' having count(*) <> %d",
+                     t->oid, pg_link_literal(&v->scratch, t->name), t->n_columns);
+    int rc = pg_link_row(v->link, sql, &v->scratch, NULL, 0, e);
+
+    return rc == 1 ? LEAT_EAGAIN : rc;
+}
+
+static int store_round(struct visit *v, struct err *e)
+{
+    const char *lsn = "";
+    int rc = 0;
+
+    for (int i = 0; i < v->n_tables && rc == 0; i++)
+        rc = check_unaltered(v, &v->tables[i].table, e);
+    if (rc == 0)
+        rc = pg_link_row(v->link, "select pg_logical_emit_message(true, 'leat', ''); commit",
+                         &v->scratch, &lsn, 1, e);
+    if (rc < 0)
+        return rc;
+    v->lsn = continuity_lsn(lsn);
+    return visit_commit(v, e);
+}
+
+// The tables are locked before the snapshot is taken, since one that is rewritten after it would
+// look empty.
+static const char *beginning_sql(struct visit *v)
+{
+    const char *sql = "begin isolation level repeatable read, read write";
+
+    for (int i = 0; i < v->n_tables; i++)
+        sql = arena_printf(&v->scratch, "%s; lock %s in access share mode", sql,
+                           v->tables[i].table.name);
+    return arena_printf(&v->scratch, "%s; select pg_current_snapshot(), " VISIT_NOW_SQL, sql);
+}
+
+static int poll_round(struct visit *v, bool *found, struct err *e)
+{
+    const char *c[2];
+    int rc = pg_link_row(v->link, beginning_sql(v), &v->scratch, c, ARRAY_LEN(c), e);
+
+    visit_advance_time(v, strtoll(c[1], NULL, 10));
+    for (int i = 0; i < v->n_tables && rc >= 0; i++) {
+        rc = poll_table(v, &v->tables[i], c[0], e);
+        *found = *found || rc == 1;
+    }
+    if (rc < 0)
+        return rc;
+    return *found ? store_round(v, e) : pg_link_run(v->link, "commit", e);
+}
+
+int polling_run(struct visit *v, struct err *e)
+{
+    int rc = 0;
+
+    for (int64_t n_empty = 0; rc == 0;) {
+        bool found = false;
+
+        rc = poll_round(v, &found, e);
+        if (rc != 0)
+            break;
+        n_empty = found ? 0 : n_empty + 1;
+        visit_flows(v, false);
+        rc = visit_chores(v, e);
+        if (rc == 0)
+            rc = feeder_pause(v->feeder, n_empty < QUIET_AFTER_ROUNDS ? POLL_MS : POLL_QUIET_MS);
+    }
+    return rc;
+}

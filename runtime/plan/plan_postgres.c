@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/plan/plan_postgres.h"
+
+#include <ctype.h>
+
+#include "runtime/plan/refusal.h"
+#include "runtime/record/row_record.h"
+
+#define SLOT_LETTERS "abcdefghijklmnopqrstuvwxyz0123456789_"
+
+enum { SLOT_NAME_MAX = 63 };
+
+bool plan_postgres_has_password(const char *address)
+{
+    const char *user = strstr(address, "://");
+
+    for (const char *p = address; (p = strcasestr(p, "password")) != NULL;) {
+        p += strlen("password");
+        if (p[strspn(p, " \t\r\n")] == '=')
+            return true;
+    }
+    const char *colon = user != NULL ? strchr(user + 3, ':') : NULL;
+    return colon != NULL && strchr(colon, '@') != NULL;
+}
+
+static const char *default_slot(struct plan *p)
+{
+    char *name = arena_printf(&p->arena, "leat_%.*s", SLOT_NAME_MAX - 5, p->job);
+
+    for (char *c = name; *c != 0; c++)
+        *c = isalnum((unsigned char)*c) ? (char)tolower((unsigned char)*c) : '_';
+    return name;
+}
+
+static bool is_mapping(struct plan *p, const struct value *columns)
+{
+    if (columns->type != VALUE_OBJECT)
+        return columns->type == VALUE_MISSING;
+    for (size_t i = 0; i < columns->object->n; i++) {
+        const char *role = (const char *)arena_copy(&p->arena, columns->object->names[i]).p;
+        const char *known = row_record_column(role);
+        const struct value *v = &columns->object->values[i];
+
+        if (known != NULL ? strcmp(known, role) != 0
+                          : strcmp(role, "seq") != 0 && strcmp(role, "xid") != 0)
+            return false;
+        if (v->type != VALUE_TEXT && (v->type != VALUE_BOOL || v->b))
+            return false;
+    }
+    return true;
+}
+
+static const char *fault_of(struct plan *p, const struct plan_postgres *s)
+{
+    const struct plan_postgres *first = plan_postgres_of(p);
+    size_t n = strlen(s->slot);
+
+    if (plan_postgres_has_password(s->address))
+        return "the address has a password, which would be stored and shown with the job. Write "
+               "\"env:DATABASE_URL\" or \"file:PATH\" to take the address from there, or leave the "
+               "password to PGPASSWORD or ~/.pgpass";
+    if (n == 0 || n > SLOT_NAME_MAX || strspn(s->slot, SLOT_LETTERS) != n)
+        return "the name of a slot has up to 63 small letters, digits and underscores";
+    if (!is_mapping(p, &s->columns))
+        return "columns gives the table's names for id, aggregatetype, aggregateid, type, payload, "
+               "headers, seq and xid, as in { aggregateid = \"order_no\", aggregatetype = false }";
+    if (strcmp(s->address, first->address) != 0 || s->polls != first->polls ||
+        strcmp(s->slot, first->slot != NULL ? first->slot : default_slot(p)) != 0)
+        return "a job reads one PostgreSQL database in one way: give all of its sources there the "
+               "same address, `slot` and `by`, or write two jobs";
+    return NULL;
+}
+
+int plan_postgres_check(struct plan *p, struct plan_node *n, const char *word, struct err *e)
+{
+    struct plan_postgres *s = &n->source.postgres;
+
+    ASSERT(s->address != NULL && s->table != NULL);
+    if (s->slot == NULL)
+        s->slot = default_slot(p);
+    const char *fault = fault_of(p, s);
+    return fault != NULL ? plan_refuse(p, n->line, e, "in %s: %s", word, fault) : 0;
+}
+
+const struct plan_postgres *plan_postgres_of(const struct plan *p)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (p->nodes[i].kind == NODE_SOURCE && p->nodes[i].source.postgres.address != NULL)
+            return &p->nodes[i].source.postgres;
+    return NULL;
+}
+
+struct bytes plan_postgres_column(const struct plan_postgres *s, const char *role)
+{
+    const struct value_object *o = s->columns.type == VALUE_OBJECT ? s->columns.object : NULL;
+
+    for (size_t i = 0; o != NULL && i < o->n; i++)
+        if (bytes_eq_str(o->names[i], role))
+            return o->values[i].type == VALUE_TEXT ? o->values[i].s : BYTES_NULL;
+    return bytes_str(role);
+}
