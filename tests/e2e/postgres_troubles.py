@@ -11,7 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.postgres import Postgres
 from tests.support.postgres_relay import POLLING, TABLE, RelayTest
-from tests.support.server import Server, leat, main, until
+from tests.support.server import Server, main, until
 
 
 class Setup(RelayTest):

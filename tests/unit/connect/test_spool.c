@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The spool keeps records and notes together or not at all, and trimming hides no loss.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "runtime/connect/postgres/spool.h"
+#include "runtime/record/batch.h"
+
+struct fixture {
+    struct arena arena;
+    char *dir, *path;
+    struct spool *spool;
+    struct spool_lane plain, keyed;
+};
+
+static void reopen(struct fixture *f)
+{
+    spool_close(f->spool);
+    assert_int_equal(spool_open(&f->spool, f->path, true, NULL), 0);
+    assert_int_equal(spool_lane(f->spool, "plain", false, &f->plain, NULL), 0);
+    assert_int_equal(spool_lane(f->spool, "keyed", true, &f->keyed, NULL), 0);
+}
+
+static int set_up(void **state)
+{
+    struct fixture *f = *state = calloc(1, sizeof *f);
+
+    arena_init(&f->arena);
+    f->dir = mkdtemp(arena_strdup(&f->arena, "/tmp/leat-spool-XXXXXX"));
+    f->path = arena_printf(&f->arena, "%s/" SPOOL_FILE, f->dir);
+    reopen(f);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct fixture *f = *state;
+
+    spool_close(f->spool);
+    unlink(f->path);
+    rmdir(f->dir);
+    arena_deinit(&f->arena);
+    free(f);
+    return 0;
+}
+
+static void append(struct spool_lane *l, const char *key, const char *value)
+{
+    struct row_record r = {.key = bytes_str(key), .value = bytes_str(value)};
+
+    assert_int_equal(spool_append(l, 0, &r, BYTES_NULL, NULL), 0);
+}
+
+static void expect_records(struct fixture *f, const struct spool_lane *l, const char *want)
+{
+    struct buf batch = BUF_EMPTY;
+    struct batch_iter it;
+    struct batch_record r;
+    const char *have = "";
+    int64_t offset = 1;
+
+    assert_int_equal(spool_read(l, &offset, 4096, &batch, NULL), 0);
+    assert_int_equal(offset, l->end);
+    assert_int_equal(batch_iter_init(&it, buf_bytes(&batch), 4096, &f->arena, NULL), 0);
+    while (batch_iter_next(&it, &r, NULL) == 1) {
+        struct bytes value = bytes_is_null(r.value) ? BYTES_LIT("-") : r.value;
+
+        have = arena_printf(&f->arena, "%s%d:%.*s%.*s ", have, (int)r.offset, BYTES_FMT(r.key),
+                            BYTES_FMT(value));
+    }
+    assert_string_equal(have, want);
+    buf_deinit(&batch);
+}
+
+static void test_records_and_notes_last_together(void **state)
+{
+    struct fixture *f = *state;
+    const char *note;
+
+    append(&f->plain, "a", "1");
+    assert_int_equal(spool_put_note(f->spool, "lsn", "1", NULL), 0);
+    assert_int_equal(spool_commit(f->spool, NULL), 0);
+    append(&f->plain, "a", "2");
+    assert_int_equal(spool_put_note(f->spool, "lsn", "2", NULL), 0);
+    reopen(f);
+    append(&f->plain, "a", "3");
+    expect_records(f, &f->plain, "1:a1 2:a3 ");
+    assert_int_equal(spool_note(f->spool, "lsn", &f->arena, &note, NULL), 0);
+    assert_string_equal(note, "1");
+}
+
+static void test_trimmed_events_are_not_passed_over(void **state)
+{
+    struct fixture *f = *state;
+    int64_t offset = 1;
+
+    append(&f->plain, "a", "1");
+    append(&f->plain, "a", "2");
+    assert_int_equal(spool_trim(&f->plain, 2, NULL), 0);
+    assert_int_equal(spool_read(&f->plain, &offset, 4096, &BUF_EMPTY, NULL), LEAT_ERANGE);
+}
+
+static void test_a_keyed_lane_keeps_the_last_word_on_each_key(void **state)
+{
+    struct fixture *f = *state;
+    struct bytes value;
+
+    append(&f->keyed, "a", "1");
+    append(&f->keyed, "b", "1");
+    append(&f->keyed, "a", "2");
+    append(&f->keyed, "a", "3");
+    assert_int_equal(spool_delete_older(&f->keyed, 3, 0, NULL), 0);
+    assert_int_equal(spool_trim(&f->keyed, 5, NULL), 0);
+    expect_records(f, &f->keyed, "2:b1 4:a3 5:b- ");
+    assert_int_equal(spool_trim(&f->keyed, 6, NULL), 0);
+    expect_records(f, &f->keyed, "4:a3 5:b- ");
+    assert_int_equal(f->keyed.bytes, 0);
+    assert_int_equal(spool_latest(&f->keyed, BYTES_LIT("b"), &f->arena, &value, NULL), 0);
+    assert_int_equal(spool_latest(&f->keyed, BYTES_LIT("a"), &f->arena, &value, NULL), 1);
+    assert_true(bytes_eq_str(value, "3"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_records_and_notes_last_together, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_trimmed_events_are_not_passed_over, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_keyed_lane_keeps_the_last_word_on_each_key, set_up,
+                                        tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
