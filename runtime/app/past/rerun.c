@@ -60,7 +60,8 @@ static int load_code(struct machine *m, struct bytes code, struct err *e)
     for (int i = 0; rc == 0 && i < r->plan->n_nodes; i++) {
         const struct plan_node *n = &r->plan->nodes[i];
 
-        if (n->kind == NODE_SOURCE && n->source.outbox.table != NULL)
+        if (n->kind == NODE_SOURCE &&
+            (n->source.outbox.table != NULL || n->source.postgres.address != NULL))
             return err_set(e, LEAT_EUNSUPPORTED,
                            "job %s cannot be run again: it reads %s from a database, and leat "
                            "keeps no copy of those rows. A job that reads them from a topic can",
