@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// from and from.outbox: where records enter. Both make the same kind of node, since an outbox is
-// read like a topic with one partition. The reading is the engine's (runtime/engine/input.c).
+// from, from.outbox and from.table: where records enter. All make the same kind of node, since a
+// database's table is read like a topic with one partition. The reading is the engine's
+// (runtime/engine/input.c).
 #include "operators/operators.h"
 
 #include "runtime/plan/plan_postgres.h"
@@ -9,6 +10,11 @@
 static bool is_outbox(const void *node)
 {
     return ((const struct plan_node *)node)->source.outbox.table != NULL;
+}
+
+static bool is_captured(const void *node)
+{
+    return !is_outbox(node) && ((const struct plan_node *)node)->source.postgres.address != NULL;
 }
 
 static bool is_written(const struct plan *p, const char *topic)
@@ -37,6 +43,17 @@ static int check_database(struct plan *p, struct plan_node *n, struct err *e)
     return 0;
 }
 
+static int check_captured(struct plan *p, struct plan_node *n, struct err *e)
+{
+    if (is_written(p, n->source.topic) || plan_check_topic(p, n, n->source.topic, NULL) != 0)
+        return plan_refuse(
+            p, n->line, e,
+            "in from.table: the source cannot be called \"%s\". Give it a `name` of letters, "
+            "digits and underscores that is not a topic which this job writes",
+            n->source.topic);
+    return plan_postgres_check(p, n, "from.table", e);
+}
+
 // Offsets and positions go by the source's name. Two readers of one name would move each other's
 // offsets, and a name that stood for an outbox and a topic would make positions ambiguous.
 static int from_check(struct plan *p, struct plan_node *n, struct err *e)
@@ -47,6 +64,8 @@ static int from_check(struct plan *p, struct plan_node *n, struct err *e)
                                "from \"%s\" stands on line %d already: keep that stream in a "
                                "local and use it twice",
                                n->source.topic, other->line);
+    if (is_captured(n))
+        return check_captured(p, n, e);
     if (!is_outbox(n))
         return plan_check_topic(p, n, n->source.topic, e);
     if (is_written(p, n->source.topic))
@@ -97,6 +116,8 @@ static void from_details(const struct plan *p, const struct plan_node *n, struct
     if (s->outbox.table != NULL)
         buf_printf(out, "  outbox %s in %s", s->outbox.table,
                    s->outbox.path != NULL ? s->outbox.path : s->postgres.address);
+    if (is_captured(n))
+        buf_printf(out, "  table %s in %s", s->postgres.table, s->postgres.address);
     if (s->postgres.polls)
         buf_append_str(out, "  by=polling");
     if (s->has_time) {
@@ -124,6 +145,7 @@ static const char *const start_names[] = {"earliest", "latest", NULL};
 static const char *const by_names[] = {"replication", "polling", NULL};
 static const char *const gap_names[] = {"stop", "skip", NULL};
 
+#define CAPTURED "from.table { postgres = \"env:SHOP\", table = "
 #define POSTGRES_OUTBOX "from.outbox { name = \"shop\", postgres = \"env:SHOP\", table = \"outbox\""
 
 static const struct setting settings[] = {
@@ -212,6 +234,33 @@ static const struct setting settings[] = {
          "The names that a table in PostgreSQL has for the usual columns; `false` for one that "
          "it lacks.",
      .example = POSTGRES_OUTBOX ", columns = { type = \"kind\" } }"},
+    {SETTING("captured", TEXT, struct plan_node, source.postgres.table),
+     .flags = SETTING_DERIVED | SETTING_QUIET, .applies = is_captured},
+    {.name = "postgres",
+     .kind = SETTING_SPELLING,
+     .flags = SETTING_NEEDED,
+     .only = "from.table",
+     .type = "string",
+     .about = "The address of the database, as for `from.outbox`."},
+    {.name = "table",
+     .kind = SETTING_SPELLING,
+     .flags = SETTING_NEEDED,
+     .only = "from.table",
+     .type = "string",
+     .about = "The table, which needs a primary key."},
+    {.name = "name",
+     .kind = SETTING_SPELLING,
+     .only = "from.table",
+     .type = "string",
+     .about =
+         "The name of the source in tests, positions and `leat status`; without it, the table's.",
+     .example = CAPTURED "\"crm.people\", name = \"customers\" }"},
+    {.name = "slot",
+     .kind = SETTING_SPELLING,
+     .only = "from.table",
+     .type = "string",
+     .about = "The name of the replication slot, as for `from.outbox`.",
+     .example = CAPTURED "\"customers\", slot = \"staging\" }"},
     {0},
 };
 
@@ -237,6 +286,16 @@ const struct word word_from_outbox = {
     .about = "Reads a table of an application's own SQLite or PostgreSQL database, one record for "
              "each row, in the order of commits.",
     .example = "from.outbox { name = \"shop\", sqlite = \"app.db\", table = \"outbox\" }",
+    .after = PLACE_FILE,
+    .no_node = true,
+    .settings = settings,
+    .kind = NODE_SOURCE,
+};
+
+const struct word word_from_table = {
+    .name = "from.table",
+    .about = "Follows a table of PostgreSQL as a changelog: first its rows, then every change.",
+    .example = CAPTURED "\"customers\" }",
     .after = PLACE_FILE,
     .no_node = true,
     .settings = settings,

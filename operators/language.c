@@ -7,6 +7,7 @@
 #define WORDS(X)                                                                                   \
     X(from)                                                                                        \
     X(from_outbox)                                                                                 \
+    X(from_table)                                                                                  \
     X(every)                                                                                       \
     X(where)                                                                                       \
     X(select)                                                                                      \

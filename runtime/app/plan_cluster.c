@@ -13,7 +13,8 @@ int plan_cluster_inspect(const struct plan *p, const struct external_config *con
 {
     inspection_init(out, a, (size_t)p->n_nodes + 1);
     for (int i = 0; i < p->n_nodes; i++)
-        if (p->nodes[i].kind == NODE_SOURCE && p->nodes[i].source.outbox.table == NULL)
+        if (p->nodes[i].kind == NODE_SOURCE && p->nodes[i].source.outbox.table == NULL &&
+            p->nodes[i].source.postgres.address == NULL)
             inspection_add(out, p->nodes[i].source.topic, USE_INPUT);
     for (int i = 0; i < p->n_nodes; i++)
         if (p->nodes[i].kind == NODE_TO)

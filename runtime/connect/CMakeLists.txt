@@ -6,6 +6,7 @@ leat_layer(connect
         outbox_rhythm.c
         outbox_source.c
         postgres/arrival.c
+        postgres/captured.c
         postgres/catalog.c
         postgres/continuity.c
         postgres/feeder.c

@@ -80,10 +80,20 @@ static bool field_fits(const struct setting *s)
     return false;
 }
 
+// Words that share a table may each have their own spelling of a setting.
+static bool is_repeated(const struct setting *table, const struct setting *s)
+{
+    for (const struct setting *x = table; x < s; x++)
+        if (strcmp(x->name, s->name) == 0 &&
+            (s->kind != SETTING_SPELLING || s->only == NULL || setting_is_written(x, s->only)))
+            return true;
+    return false;
+}
+
 static const char *fault_of_setting(const struct setting *table, const struct setting *s,
                                     size_t size)
 {
-    if (settings_find(table, s->name) != s)
+    if (is_repeated(table, s))
         return "it is in the table twice";
     if (!field_fits(s))
         return "its field does not fit its kind";

@@ -42,6 +42,21 @@ local function from_outbox(o)
   return node("from", line, s)
 end
 
+-- A table of PostgreSQL as a changelog.
+local function from_table(o)
+  local line = at_load("from.table")
+  if type(o) ~= "table" then
+    fail(line, "from.table wants {postgres = \"env:SHOP\", table = \"customers\"}")
+  end
+  local s = source_settings(line, "from.table", o)
+  local function option(name)
+    if o[name] ~= nil then return text(line, "in from.table", name, o[name]) end
+  end
+  s.postgres, s.slot, s.captured = option "postgres", option "slot", option "table"
+  s.topic, s.changelog = option "name" or s.captured, true
+  return node("from", line, s)
+end
+
 local function from(_, topic, ...)
   local line = at_load("from")
   text(line, "from", "the topic", topic)
@@ -60,6 +75,7 @@ words.from = setmetatable({}, {
   __call = from,
   __index = function(_, name)
     if name == "outbox" then return from_outbox end
+    if name == "table" then return from_table end
     fail(line_now(), "from has no '%s'", tostring(name))
   end,
   __newindex = function() error("from cannot be assigned to", 2) end,

@@ -4,6 +4,7 @@ foreach(area
         aggregate_tables
         answers
         broker_settings
+        capture
         changelogs
         commands
         committed

@@ -14,7 +14,7 @@ its own and in a folder that has nothing but a copy of the examples:
     ```text                  directly after commands: lines that they print; … stands for anything
     ```lua                   is saved if it begins with `-- NAME.lua`; a job must pass `leat check`
     <!-- given: COMMAND -->  prepares what the page talks about; `await COMMAND` repeats a command
-                             until it succeeds
+                             until it succeeds, and `start_postgres` gives a database at $SHOP
     ```console               is not run: it needs root, a person or another machine
 """
 import argparse
@@ -46,6 +46,11 @@ set -eE
 trap 'echo "failed: $BASH_COMMAND"' ERR
 await() { until eval "$*" >/dev/null 2>&1; do sleep 0.05; done; }
 stop_server() { [ -z "$server" ] || { kill $server; wait $server; server=; }; }
+start_postgres() {
+    coproc POSTGRES { cd "$SOURCES"; exec setsid /usr/bin/python3 -m tests.support.postgres; }
+    read -r SHOP <&"${POSTGRES[0]}"
+    export SHOP
+}
 start_server() {
     stop_server
     "$@" --ready-file "$HOME/ready" >>"$HOME/server.log" 2>&1 & server=$!
@@ -108,7 +113,8 @@ class Manual(unittest.TestCase):
         home = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="leat-docs-")))
         shutil.copytree(self.prefix / "share/doc/leat/examples", home / "work/examples")
         (home / "server.log").touch()
-        env = {**os.environ, "HOME": str(home), "PATH": f"{self.prefix}/bin:{os.environ['PATH']}"}
+        env = {**os.environ, "HOME": str(home), "PATH": f"{self.prefix}/bin:{os.environ['PATH']}",
+               "SOURCES": str(ROOT)}
         with open(home / "out", "w") as out:
             shell = subprocess.Popen(["bash", "-c", f"{SHELL}{script}stop_server"], env=env,
                                      cwd=home / "work", stdin=subprocess.DEVNULL, stdout=out,

@@ -12,6 +12,8 @@
 LEAT_POSTGRES names the folder of the programs; without it, Debian's newest are taken. PostgreSQL
 refuses to run as root, so root runs it as nobody. The server ends when the thread that started it
 does, so a test that is killed leaves none behind.
+
+Run as a module, it prints the URL of a database and serves it until standard input ends.
 """
 
 import contextlib
@@ -21,6 +23,7 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 from pathlib import Path
 
@@ -204,3 +207,9 @@ class Postgres:
         name = name or f"app{len(self.sessions)}"
         self.admin.sql(f"create database {name} template template0 strategy file_copy {options}")
         return self.session(name)
+
+
+if __name__ == "__main__":
+    with Postgres() as server:
+        print(server.url(), flush=True)
+        sys.stdin.read()

@@ -79,6 +79,9 @@ static int read_stored(struct server *s, struct hosted_job *j, struct evidence *
         return rc;
     if (source_of(ev)->outbox.table != NULL)
         (void)err_set(&ev->untried, LEAT_EUNSUPPORTED, "rows of an outbox are not read again");
+    else if (source_of(ev)->postgres.address != NULL)
+        (void)err_set(&ev->untried, LEAT_EUNSUPPORTED,
+                      "changes of a table in PostgreSQL are not read again");
     else if (ev->trace.parked_id != 0 && strcmp(ev->trace.class, "crash") == 0)
         (void)err_set(&ev->untried, LEAT_EUNSUPPORTED, "it has ended the server before");
     else

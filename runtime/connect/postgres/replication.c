@@ -25,6 +25,7 @@
 #include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/random.h"
+#include "runtime/base/trace.h"
 #include "runtime/connect/postgres/pgoutput.h"
 #include "runtime/connect/postgres/values.h"
 
@@ -169,6 +170,8 @@ static int give_up(struct visit *v, struct visit_table *t, int why, struct err *
     bool stops = why == LEAT_ESTOPPED;
     int rc = visit_leave_note(v, t, stops ? TABLE_STUCK : TABLE_READ, stops ? "yes" : "", e);
 
+    if (rc == 0 && !stops)
+        trace_job(TRACE_WARN, v->feeder->plan->job, "PostgreSQL: %s; it is read anew", e->text);
     return rc != 0 ? rc : stops ? visit_stop(v, t, e->text, e) : why;
 }
 

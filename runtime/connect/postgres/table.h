@@ -61,5 +61,6 @@ struct pg_table_kind {
 };
 
 extern const struct pg_table_kind pg_outbox_kind;
+extern const struct pg_table_kind pg_captured_kind;
 
 #endif

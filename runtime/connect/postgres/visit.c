@@ -343,7 +343,7 @@ static int open_spool(struct visit *v, struct err *e)
     for (int i = 0; i < v->n_tables && rc == 0; i++) {
         struct visit_table *t = &v->tables[i];
         const struct plan_source *s = v->feeder->sources[i].plan;
-        const struct pg_table_kind *kind = &pg_outbox_kind;
+        const struct pg_table_kind *kind = s->changelog ? &pg_captured_kind : &pg_outbox_kind;
 
         t->table = (struct pg_table){.plan = s, .kind = kind, .arena = &v->row};
         t->lane_name = arena_printf(&v->arena, "%s %s", kind->keyed ? "table" : "outbox", s->topic);

@@ -1,0 +1,282 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""What PostgreSQL has committed reaches a job once and in order, whoever is killed.
+
+    postgres.py replication|polling|capture ROWS KILLS [--seed N] [--control SWITCH]
+
+Eight writers commit ROWS rows, in transactions that pause and are sometimes rolled back. They begin
+before leat does. While they write, leat and PostgreSQL are each killed KILLS times, and leat also
+dies at failpoints. An outbox is compared with its topic at the end. Captured tables are compared
+after each of the KILLS, when the writers have finished their round.
+
+--control switches off a safeguard, and succeeds only if the comparison finds a difference. The seed
+fixes the writers' choices, but not their timing. LEAT_POSTGRES chooses the server's version.
+"""
+import argparse
+import contextlib
+import random
+import signal
+import sqlite3
+import sys
+import time
+from collections import defaultdict
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+
+from tests.support.postgres import Postgres, Session, SqlError
+from tests.support.server import Server, until
+
+WRITERS = 8
+OWNERS = 40  # aggregates or customers; so few that writers often wait for each other
+FAILPOINTS = ["pg_before_commit", "pg_after_commit", "pg_cleaned", "db_before_commit",
+              "db_after_commit"]
+
+
+class DifferenceError(AssertionError):
+    """leat has something else than PostgreSQL has committed."""
+
+
+def pause(rng: random.Random) -> str:
+    seconds = rng.choices([0, 0.002, 0.02, 0.3], [70, 25, 4.8, 0.2])[0]
+    return f"select pg_sleep({seconds})"
+
+
+class Outbox:
+    """Each event is also written to the table `truth`, which leat does not touch."""
+
+    tables = f"""
+        create table aggregates (id int primary key, n int not null default 0);
+        insert into aggregates select generate_series(0, {OWNERS});
+        create table truth (id uuid, aggregate int, n int);
+        create table outbox (id uuid primary key, seq bigserial, aggregatetype text,
+            aggregateid text, type text, payload jsonb,
+            xid xid8 not null default pg_current_xact_id());
+        create index on outbox (xid);
+        create function change(owner int, k int, choice int) returns int language sql as $$
+            with a as (update aggregates set n = n + k where id = owner returning n),
+                 t as (insert into truth select gen_random_uuid(), owner, i
+                       from a, generate_series(n - k + 1, n) i returning *)
+            insert into outbox (id, aggregatetype, aggregateid, type, payload)
+            select id, 'order', owner, 'Changed', jsonb_build_object('n', n) from t order by n;
+            select k $$"""
+
+    def __init__(self, by: str) -> None:
+        self.job = f"""
+            local rows = from.outbox {{ name = "app", postgres = "env:APP", table = "outbox",
+                                        by = "{by}" }}
+            rows :select {{ "id", "aggregateid", n = "payload.n" }} :to "events"
+            rows :where "aggregateid == '0'" :select {{ n = "payload.n" }}
+                 :into(table "marks" [[ n integer primary key ]])"""
+
+    def end_round(self, c: "Campaign") -> None:
+        """Lets leat catch up, so that the next kill does not meet it between two connections."""
+        n = c.app.one("select change(0, 1, 0); select n from aggregates where id = 0")
+        c.wait("the last event is read", lambda: c.read(f"select n from marks where n = {n}"))
+
+    def result(self, c: "Campaign") -> str:
+        c.kill_leat(None)
+        c.server.settled("shop")
+        got, want = defaultdict(list), defaultdict(list)
+        for event in c.server.consume("events"):
+            got[event["aggregateid"]].append((event["id"], str(event["n"])))
+        for aggregate, name, n in c.app.sql("select aggregate, id, n from truth order by n"):
+            want[aggregate].append((name, n))
+        published, committed = (sum(map(len, events.values())) for events in (got, want))
+        if got != want:
+            raise DifferenceError(f"{published} events for {committed} rows; "
+                                  f"{sum(got[a] != want[a] for a in want)} aggregates differ")
+        c.wait("the outbox is emptied", lambda: not c.app.sql("select from outbox limit 1"))
+        return f"{committed} rows, each once and in order"
+
+
+class Capture:
+    """Customers have a large note that updates keep. Orders change their key and are deleted, and
+    their lines follow them by a foreign key."""
+
+    tables = f"""
+        create table customers (id int primary key, n int, note text);
+        alter table customers alter note set storage external;
+        create table orders (id bigserial primary key, customer int references customers, n int);
+        create index on orders (customer, id);
+        create table lines (ord bigint references orders on update cascade on delete cascade,
+            line int, n int, primary key (ord, line));
+        insert into customers select i, 0, repeat(md5(i::text), 99)
+            from generate_series(0, {OWNERS}) i;
+        insert into orders values (0, 0, 0);
+        insert into lines values (0, 0, 0);
+        create function change(owner int, k int, choice int) returns int language plpgsql as $$
+        declare o bigint; changed int;
+        begin
+            update customers set n = n + 1 where id = owner;
+            select max(id) into o from orders where customer = owner;
+            case choice
+            when 0, 1 then delete from orders where id = o;
+            when 2 then update orders set id = default where id = o;
+            when 3, 4 then update lines set n = n + k where ord = o;
+            else insert into orders (customer, n) values (owner, k) returning id into o;
+                 insert into lines select o, i, k from generate_series(1, k) i;
+            end case;
+            get diagnostics changed = row_count;
+            return 1 + changed;
+        end $$"""
+    job = """
+        local function copy(name, columns)
+          from.table { postgres = "env:APP", table = name } :into(table(name)(columns))
+        end
+        copy("customers", "id integer primary key, n integer, note text")
+        copy("orders", "id integer primary key, customer integer, n integer")
+        copy("lines", "ord integer, line integer, n integer, primary key (ord, line)")"""
+    comparisons = rows = 0
+
+    def end_round(self, c: "Campaign") -> None:
+        self.comparisons += 1
+        tables = {"customers": ["id", "n", "coalesce(note, 'null')"],
+                  "orders": ["id", "customer", "n"], "lines": ["ord", "line", "n"]}
+        marks = {name: f"{columns[0]} = 0" for name, columns in tables.items()}
+        c.app.sql(";".join(f"update {t} set n = {self.comparisons} where {row}"
+                           for t, row in marks.items()))
+        c.wait("the last change is read", lambda: all(
+            c.read(f"select 1 from {t} where {row} and n = {self.comparisons}")
+            for t, row in marks.items()))
+        self.rows = 0
+        for name, columns in tables.items():
+            text = " || ' ' || ".join(columns)
+            want = set(c.app.one(f"select string_agg({text}, ',') from {name}").split(","))
+            got = set(c.read(f"select group_concat({text}) from {name}")[0].split(","))
+            if got != want:
+                raise DifferenceError(f"{name} lacks {len(want - got)} rows of {len(want)}, "
+                                      f"and has {len(got - want)} others")
+            self.rows += len(want)
+
+    def result(self, c: "Campaign") -> str:
+        trace = Path(c.server.trace_path).read_text()
+        if "read anew" in trace:
+            raise DifferenceError(f"a table was read anew, which hides lost changes:\n{trace}")
+        return f"equal {self.comparisons} times, with {self.rows} rows at the end"
+
+
+class Campaign:
+    def __init__(self, pg: Postgres, server: Server, args: argparse.Namespace) -> None:
+        self.pg, self.server, self.args = pg, server, args
+        self.rng = random.Random(args.seed)
+        self.workload: Capture | Outbox = Capture() if args.way == "capture" else Outbox(args.way)
+        self.app = pg.admin
+        self.app.sql(self.workload.tables)
+        job = 'job "shop" { version = 1 }' + self.workload.job
+        server.args.append(server.file("shop.lua", job))
+        self.sessions = [Session(self.app.url) for _ in range(WRITERS)]
+        self.written, self.rollbacks = [0] * WRITERS, [0] * WRITERS
+        self.goal = 0.0  # the writers end when they have committed so many rows
+        self.deaths = 0
+
+    def write(self, writer: int, rng: random.Random) -> None:
+        """A transaction gets its number before it locks its owner, so numbers, sequences and
+        commits are in three different orders."""
+        session = self.sessions[writer]
+        while sum(self.written) < self.goal:
+            change = f"change({rng.randint(1, OWNERS)}, {rng.randint(1, 7)}, {rng.randrange(10)})"
+            commits = rng.random() < 0.85
+            try:
+                n = session.one(
+                    f"begin; select pg_current_xact_id(); {pause(rng)}; select {change}")
+                session.sql(f"{pause(rng)}; {'commit' if commits else 'rollback'}")
+                self.written[writer] += int(n) if commits else 0
+                self.rollbacks[writer] += not commits
+            except SqlError:
+                if session.connection is not None:
+                    raise
+                time.sleep(0.1)  # PostgreSQL is down
+
+    def kill_leat(self, failpoint: str | None) -> None:
+        """Starts it again, to die at `failpoint`. It is ready on return only without one."""
+        self.server.kill()
+        death = failpoint and f"{failpoint}=kill@{self.rng.randint(1, 6)}"
+        self.server.env = {"APP": self.app.url,
+                           "LEAT_FAIL": ",".join(filter(None, [death, self.args.control]))}
+        (self.server.launch if failpoint else self.server.start)()
+
+    def wait(self, what: str, condition: Callable[[], object]) -> None:
+        """Starts leat again if it dies at its failpoint meanwhile."""
+        def holds() -> object:
+            if self.server.process.poll() == -signal.SIGKILL:
+                self.deaths += 1
+                self.kill_leat(None)
+            if "leat inputs resume" in self.server.trace():
+                raise DifferenceError(f"the job has stopped:\n{self.server.trace()[-600:]}")
+            assert self.server.process.poll() in (None, -signal.SIGKILL), self.server.trace()
+            return condition()
+
+        until(lambda: f"{what}\n{self.server.trace()}", holds, 180)
+
+    def read(self, query: str) -> list[str]:
+        """The first column; nothing while the job has no file, or is recovering it."""
+        path = f"file:{self.server.data}/jobs/shop/1.db?mode=ro"
+        try:
+            with contextlib.closing(sqlite3.connect(path, uri=True, timeout=60)) as db:
+                return [row[0] for row in db.execute(query)]
+        except sqlite3.OperationalError:
+            return []
+
+    def round(self, goal: float, kill: Callable[[], None]) -> None:
+        moment = self.rng.uniform(self.goal, goal)
+        self.goal = float("inf")  # so that the kill meets writers at work
+        with ThreadPoolExecutor(WRITERS) as pool:
+            writers = [pool.submit(self.write, i, random.Random(self.rng.random()))
+                       for i in range(WRITERS)]
+            try:
+                wait = self.wait if self.server.process else until
+                wait("the writers go on",
+                     lambda: sum(self.written) >= moment or any(w.done() for w in writers))
+                self.goal = goal
+                kill()
+            except BaseException:
+                self.goal = 0
+                raise
+        for writer in writers:
+            writer.result()
+
+    def kill_postgres(self) -> None:
+        self.pg.kill()
+        self.pg.start()
+
+    def run(self) -> str:
+        kills = [self.kill_postgres,
+                 lambda: self.kill_leat(self.rng.choice(FAILPOINTS))] * self.args.kills
+        self.rng.shuffle(kills)
+        kills.insert(0, lambda: self.kill_leat("pg_first_row"))
+        for i, kill in enumerate(kills, 1):
+            self.round(self.args.rows * i / len(kills), kill)
+            self.workload.end_round(self)
+        result = self.workload.result(self)
+        return (f"{result}; {sum(self.written)} written, {sum(self.rollbacks)} rollbacks, "
+                f"{self.args.kills} kills of each, {self.deaths} deaths at failpoints")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(usage=__doc__)
+    parser.add_argument("way", choices=["replication", "polling", "capture"])
+    parser.add_argument("rows", type=int)
+    parser.add_argument("kills", type=int)
+    parser.add_argument("--seed", type=int, default=random.randrange(10**6))
+    parser.add_argument("--control")
+    args = parser.parse_args()
+    with (Postgres(wal_level="replica" if args.way == "polling" else "logical") as pg,
+          contextlib.closing(Server("--topic", "events=4")) as server):
+        version = pg.admin.one("show server_version").split()[0]
+        print(f"PostgreSQL {version}, seed {args.seed}: ", end="", flush=True)
+        try:
+            print(Campaign(pg, server, args).run())
+        except DifferenceError as difference:
+            print(difference)
+            sys.exit(0 if args.control else 1)
+        finally:
+            server.kill()
+    if args.control:
+        sys.exit(f"the control {args.control} went unnoticed")
+
+
+if __name__ == "__main__":
+    main()
