@@ -67,7 +67,7 @@ class Capture(unittest.TestCase):
     def setUp(self) -> None:
         self.app = self.pg.database(options="encoding 'LATIN1'")
         self.slot = self.app.one("select current_database()")
-        self.server = Server("--topic", "out=1", env={"APP": self.app.url})
+        self.server = Server("--topic", "out=1", command="run", env={"APP": self.app.url})
         self.server.args.append(self.server.file("copy.lua", ""))
         self.addCleanup(self.server.close)
 
@@ -76,7 +76,8 @@ class Capture(unittest.TestCase):
         self.server.start()
 
     def rows(self, query: str) -> Any:
-        return self.server.request("POST", "/v1/jobs/copy/sql", {"sql": query}).json.get("rows")
+        answer = self.server.request("POST", "/v1/jobs/copy/sql", {"sql": query})
+        return answer.json if answer.status == 200 else answer.body
 
     def expect(self, query: str, want: list[Any]) -> None:
         """Waits until the query's column `row` has these values, in any order."""
@@ -85,7 +86,7 @@ class Capture(unittest.TestCase):
 
         def holds() -> bool:
             got = self.rows(query)
-            return got is not None and texts([r["row"] for r in got]) == texts(want)
+            return isinstance(got, list) and texts([r["row"] for r in got]) == texts(want)
 
         until(lambda: f"{want}\ninstead of {self.rows(query)}\n{self.server.trace()}", holds)
 
@@ -116,10 +117,10 @@ class Capture(unittest.TestCase):
                          insert into t values (1, 0, {LARGE})""")
         self.start('rows "t" :to "out"')
         until("the row is read", lambda: self.server.consume("out"))
-        self.app.sql("""update t set n = 1; update t set n = 1; update t set id = 2;
+        self.app.sql("""begin; update t set n = 1; update t set n = 1; update t set id = 2;
             savepoint s; delete from t; rollback to s;
             alter table t replica identity full; update t set n = 2;
-            truncate t; insert into t values (3); delete from t""")
+            truncate t; insert into t values (3); delete from t; commit""")
 
         def records() -> list[tuple[str, Any]]:
             return [(r["key"], r["value"]) for r in self.server.consume("out", "--json")]
@@ -197,10 +198,10 @@ class Capture(unittest.TestCase):
             self.app.sql("update t set id = id + 1")
         self.app.sql("alter table part set logged")
         self.expect_copies("t")
-        self.app.sql("alter table t drop constraint t_pkey")
-        self.expect_reason("has no primary key")
+        self.app.sql("alter table part replica identity nothing")
+        self.expect_reason("part REPLICA IDENTITY DEFAULT")
         self.app.sql("update t set id = id + 1")
-        self.app.sql("alter table t add primary key (id)")
+        self.app.sql("alter table part replica identity default")
         self.expect_copies("t")
 
     def test_a_lost_slot_a_new_table_and_a_new_version_lose_no_change(self) -> None:

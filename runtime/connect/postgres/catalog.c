@@ -87,8 +87,11 @@ enum table_cell {
     " c.relreplident, c.relnatts, r.oid,"                                                          \
     " coalesce(to_jsonb(r)->>'prqual', to_jsonb(r)->>'prattrs') is not null,"                      \
     " exists (select from pg_get_publication_tables(p.pubname::text) where relid = c.oid),"        \
-    " c.relreplident = 'f' or exists (select from pg_index where indrelid = c.oid and"             \
-    " indimmediate and (indisreplident or indisprimary and c.relreplident = 'd')),"                \
+    " (select bool_and(l.relreplident = 'f' or exists (select from pg_index"                       \
+    " where indrelid = l.oid and indimmediate and"                                                 \
+    " (indisreplident or indisprimary and l.relreplident = 'd'))) from pg_class l where l.oid in"  \
+    " (with recursive f(id) as (select c.oid union select inhrelid from f, pg_inherits"            \
+    " where inhparent = id and c.relkind = 'p') table f)),"                                        \
     " has_table_privilege(c.oid, 'select'), quote_ident(current_user), c.relfilenode"              \
     " from pg_class c join pg_namespace n on n.oid = c.relnamespace"                               \
     " left join pg_publication p on p.pubname = '%s'"                                              \

@@ -33,7 +33,6 @@ enum {
     DATA_HEADER_BYTES = 25,
     KEEPALIVE_BYTES = 18,
     STATUS_BYTES = 34,
-    FIRST_OWN_OID = 10000, // types below it are built in, and none of those is a domain
     WAIT_MS = 200,
     GATHER_MS = 50, // a server that never pauses has its transactions committed this often
     STATUS_MS = 1000,
@@ -127,8 +126,6 @@ static int resolve_type(struct visit *v, uint32_t *type, struct arena *a, struct
 {
     const char *base;
 
-    if (*type < FIRST_OWN_OID)
-        return 0;
     const char *sql =
         arena_printf(a, "select %s", pg_value_type_sql(a, arena_printf(a, "%u::oid", *type)));
     int rc = pg_link_row(v->link, sql, a, &base, 1, e);
@@ -148,13 +145,17 @@ static int take_relation(struct stream *s, int i, const struct pgoutput_relation
     r->columns = arena_zalloc(&r->arena, ((size_t)r->n_columns + 1) * sizeof *r->columns);
     for (int k = 0; k < r->n_columns && rc == 0; k++) {
         struct pg_column *c = &r->columns[k];
+        bool resolved = false;
 
         c->name = arena_strdup(&r->arena, sent->columns[k].name);
         c->type = sent->columns[k].type;
-        for (int known = 0; known < t->n_columns; known++)
+        for (int known = 0; known < t->n_columns; known++) {
             if (strcmp(t->columns[known].name, c->name) == 0)
                 c->key = t->columns[known].key;
-        rc = resolve_type(s->visit, &c->type, &s->message, e);
+            resolved = resolved || t->columns[known].type == c->type;
+        }
+        if (!resolved)
+            rc = resolve_type(s->visit, &c->type, &s->message, e);
     }
     return rc;
 }
