@@ -79,6 +79,10 @@
                 " time = excluded.time, watermark = excluded.watermark, key = excluded.key,"       \
                 " value = excluded.value, clock_at = excluded.clock_at")                           \
     X(LATE_LAST, "SELECT coalesce(max(n), -1) FROM _leat_late WHERE op = ?1")                      \
+    X(REPEAT_ADD, "INSERT OR ABORT INTO _leat_repeats VALUES (?1, ?2, ?3)")                        \
+    X(REPEAT_STRIKE, "DELETE FROM _leat_repeats WHERE key = ?1 AND value = ?2 AND n ="             \
+                     " (SELECT min(n) FROM _leat_repeats WHERE key = ?1 AND value = ?2)")          \
+    X(REPEAT_OTHER, "SELECT 1 FROM _leat_repeats WHERE key = ?1 AND value <> ?2 LIMIT 1")          \
     X(NUMBER_GET, "SELECT value FROM _leat_numbers WHERE name = ?1")                               \
     X(NUMBER_DROP, "DELETE FROM _leat_numbers WHERE name = ?1")                                    \
     X(NUMBER_PUT, "INSERT OR ABORT INTO _leat_numbers VALUES (?1, ?2)"                             \
@@ -237,6 +241,8 @@ int ruling_add(struct store *s, struct ruling *r, struct err *e);
 int ruling_get(struct store *s, bool output, const char *topic, struct ruling *out, struct err *e);
 int ruling_done(struct store *s, int64_t id, const char *result, struct err *e);
 bool outbox_earlier(struct store *s, const char *topic, struct uuid id, struct uuid *out);
+int outbox_align(struct store *s, const struct outbox_alignment *to, struct err *e);
+int repeat_strike(struct store *s, struct repeat r, struct err *e);
 int outbox_readdress(struct store *s, const struct outbox_address *to, struct err *e);
 
 // offsets.c

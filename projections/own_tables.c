@@ -186,9 +186,9 @@ static const struct own_column rulings[] = {
     {"at", "INTEGER", "NOT NULL", "When the decision was recorded, in milliseconds since 1970."},
     {"what", "TEXT", "NOT NULL",
      "`resume` for an input; `send` or `drop` for records that wait for a deleted topic; "
-     "`accept` for progress on an external cluster that does not fit the file."},
+     "`accept` or `match` for outputs that do not fit the file."},
     {"topic", "TEXT", "NOT NULL",
-     "The input or output that the decision is about; `*` for `accept`."},
+     "The input or output that the decision is about; `*` for `accept` and `match`."},
     {"from_offset", "INTEGER", "",
      "For `resume`, the offset at which to go on: -2 for the end, null for wherever the job can."},
     {"reason", "TEXT", "NOT NULL", "The reason that the person gave."},
@@ -196,6 +196,12 @@ static const struct own_column rulings[] = {
     {"done_at", "INTEGER", "",
      "When the job carried the decision out, in milliseconds since 1970. It is null until then."},
     {"result", "TEXT", "", "What came of the decision, such as `3 records sent`."},
+};
+
+static const struct own_column repeats[] = {
+    {"key", "INTEGER", "", "A hash of the record's topic and key."},
+    {"value", "INTEGER", "", "A hash of its value."},
+    {"n", "INTEGER", "", "A number that tells equal records apart."},
 };
 
 static const struct own_column columns[] = {
@@ -277,6 +283,9 @@ static const struct own_table tables[] = {
      .made = OWN_WHEN_MISSING},
     {TABLE("_leat_rulings", rulings,
            "What people have decided about inputs and outputs at which the job could not go on.")},
+    {TABLE("_leat_repeats", repeats,
+           "After `leat outbox match`, the published records that the job has yet to make again."),
+     .key = "key, value, n", .made = OWN_WHEN_MISSING},
     {TABLE("_leat_columns", columns,
            "The type that each column of the job's tables was declared with. SQLite itself only "
            "knows how a column is stored."),

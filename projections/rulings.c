@@ -73,7 +73,7 @@ int ruling_get(struct store *store, bool output, const char *topic, struct rulin
             out->kind++;
         if (out->kind == ARRAY_LEN(kinds))
             rc = err_set(e, LEAT_ECORRUPT,
-                         "row %lld of _leat_rulings is not resume, send, drop or accept",
+                         "row %lld of _leat_rulings is not resume, send, drop, accept or match",
                          (long long)out->id);
     }
     db_reset(s);
@@ -258,22 +258,121 @@ static int readdress(struct moving *m, struct err *e)
     return put_done(m->jf, r->id, m->to->now, result, e);
 }
 
-int outbox_readdress(struct store *store, const struct outbox_address *to, struct err *e)
+static int begin_alone(struct jobfile *jf, struct err *e)
 {
-    struct jobfile *jf = jobfile_of(store);
-    struct moving m = {.jf = jf, .to = to, .last_id = jf->counts.outbox_id};
-    int rc;
-
     ASSERT(!jf->in_step);
     if (jf->broken.code != 0)
         return err_set(e, LEAT_ESTOPPED, "%s", jf->broken.text);
-    rc = db_begin(jf->db, e);
-    if (rc < 0)
-        return jf_error(jf, rc, e);
-    rc = readdress(&m, e);
+    return jf_error(jf, db_begin(jf->db, e), e);
+}
+
+static int end_alone(struct jobfile *jf, int rc, struct err *e)
+{
     if (rc == 0)
         rc = db_commit(jf->db, e);
     else
         db_rollback(jf->db);
     return jf_error(jf, rc == 0 ? outbox_reload(jf, e) : rc, e);
+}
+
+int outbox_readdress(struct store *store, const struct outbox_address *to, struct err *e)
+{
+    struct jobfile *jf = jobfile_of(store);
+    struct moving m = {.jf = jf, .to = to, .last_id = jf->counts.outbox_id};
+    int rc = begin_alone(jf, e);
+
+    return rc == 0 ? end_alone(jf, readdress(&m, e), e) : rc;
+}
+
+// --- a file that does not fit its topics (runtime/engine/claim.h) ---
+
+#define ITS_ROWS " WHERE topic_id = ?1 AND partition = ?2"
+
+// A partition that is ahead of the file has all rows that wait. One that is behind has none of
+// them, and their sequences move down to follow its last.
+static int align_partition(struct jobfile *jf, const struct publisher_mark *count, struct err *e)
+{
+    static const char *const steps[] = {
+        "DELETE FROM _leat_outbox" ITS_ROWS " AND seq < ?3",
+        "UPDATE OR ABORT _leat_outbox SET seq = seq + ?3 - 1 - (SELECT published_seq FROM "
+        "_leat_relay" ITS_ROWS ")" ITS_ROWS,
+        "INSERT OR ABORT INTO _leat_relay VALUES (?4, ?1, ?2, ?3 - 1, ?3, -1) ON CONFLICT DO "
+        "UPDATE SET published_seq = ?3 - 1, next_seq = ?3 + (SELECT count(*) FROM "
+        "_leat_outbox" ITS_ROWS ")"};
+    int rc = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(steps) && rc == 0; i++) {
+        struct db_stmt *s;
+
+        rc = db_prepare(jf->db, steps[i], &s, e);
+        if (rc != 0)
+            break;
+        db_bind_blob(s, 1, bytes_of(count->id.b, sizeof count->id.b));
+        db_bind_int(s, 2, count->partition);
+        db_bind_int(s, 3, count->made);
+        if (db_bind_count(s) == 4)
+            db_bind_str(s, 4, count->topic);
+        rc = db_run(s, e);
+        db_stmt_free(s);
+    }
+    return rc;
+}
+
+// Returns whether the statement has found a row. Only adding needs `n`.
+static int run_on_repeat(struct jobfile *jf, enum jf_statement which, struct repeat r, int64_t n,
+                         struct err *e)
+{
+    struct db_stmt *s;
+    int rc = jf_own(jf, which, &s, e);
+
+    if (rc < 0)
+        return rc;
+    db_bind_int(s, 1, r.key);
+    db_bind_int(s, 2, r.value);
+    if (which == JF_REPEAT_ADD)
+        db_bind_int(s, 3, n);
+    rc = db_next(s, e);
+    db_reset(s);
+    return rc;
+}
+
+static int align(struct jobfile *jf, const struct outbox_alignment *to, struct err *e)
+{
+    int rc =
+        to->ruling->kind == RULING_ACCEPT ? db_exec(jf->db, "DELETE FROM _leat_repeats", e) : 0;
+    int64_t n = 0;
+
+    for (size_t i = 0; i < to->n_counts && rc == 0; i++)
+        rc = align_partition(jf, &to->counts[i], e);
+    if (rc == 0)
+        rc = db_query_int(jf->db, "SELECT coalesce(max(n), 0) FROM _leat_repeats", &n, e);
+    for (size_t i = 0; i < to->n_repeats && rc == 0; i++)
+        rc = run_on_repeat(jf, JF_REPEAT_ADD, to->repeats[i], ++n, e);
+    if (rc == 0)
+        rc = db_exec(
+            jf->db,
+            "REPLACE INTO _leat_numbers SELECT '" REPEATS_LEFT "', count(*) FROM _leat_repeats", e);
+    return rc == 0 ? put_done(jf, to->ruling->id, to->now, to->result, e) : rc;
+}
+
+int outbox_align(struct store *store, const struct outbox_alignment *to, struct err *e)
+{
+    struct jobfile *jf = jobfile_of(store);
+    int rc = begin_alone(jf, e);
+
+    return rc == 0 ? end_alone(jf, align(jf, to, e), e) : rc;
+}
+
+int repeat_strike(struct store *store, struct repeat r, struct err *e)
+{
+    struct jobfile *jf = jobfile_of(store);
+    int rc = jf_inside(jf, e);
+
+    if (rc == 0)
+        rc = run_on_repeat(jf, JF_REPEAT_STRIKE, r, 0, e);
+    if (rc == 0 && db_changes(jf->db) == 1)
+        return 1;
+    if (rc == 0)
+        rc = run_on_repeat(jf, JF_REPEAT_OTHER, r, 0, e);
+    return rc == 1 ? LEAT_EFORK : jf_error(jf, rc, e);
 }

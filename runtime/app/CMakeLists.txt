@@ -53,6 +53,7 @@ leat_layer(app
         api/jobs.c
         api/outbox.c
         api/parked.c
+        api/pause.c
         api/queries.c
         api/records.c
         api/routes.c
@@ -64,6 +65,15 @@ leat_layer(app
         ask/live_hub.c
         ask/rowset.c
         ask/trail.c
+        backup/cmd_backup.c
+        backup/digest.c
+        backup/manifest.c
+        backup/plain_files.c
+        backup/restoring.c
+        backup/still.c
+        backup/still_positions.c
+        backup/taking.c
+        backup/vault.c
         cell.c
         cli/cmd_completion.c
         cli/cmd_console.c

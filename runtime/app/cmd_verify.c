@@ -44,9 +44,10 @@ static struct verdict verdict_of(const struct survey_finding *f)
         [SURVEY_STRAY_TOPIC] =
             {"stray", "Its records are not served. Put back a meta.db that knows the "
                       "topic, or remove the folder; its partition.metadata has the name."},
-        [SURVEY_JOB] = {"corrupt", "Stop the server and put the file back from a backup, or move "
-                                   "the job's folder away: the job then reads its inputs from the "
-                                   "start and publishes its outputs again."},
+        [SURVEY_JOB] = {"corrupt",
+                        "Stop the server and put the job back (leat restore --job), or move "
+                        "the job's folder away: the job then reads its inputs from the "
+                        "start and publishes its outputs again."},
         [SURVEY_UNCHECKED] = {"unchecked", "Remove the cause and run leat verify again."},
     };
 
@@ -175,7 +176,7 @@ const struct command command_verify = {
         "may be running.",
     .examples = "  leat verify\n"
                 "  leat verify /var/lib/leat --json\n"
-                "  leat verify /mnt/backup/leat --records",
+                "  leat verify /mnt/snapshot/leat --records",
     .exits = "0 the folder is sound, 1 it is damaged or could not be checked, 2 wrong usage.",
     .max_positional = 1,
     .options = {{"--data", 'd', "DIR", "the data folder, if DIR is not given (data)"},

@@ -70,6 +70,7 @@ struct home {
     const struct home_ops *ops;
     const char *address;   // where Kafka clients find the topics; set by `start`
     struct broker *broker; // for leading and following; NULL unless the home is embedded
+    struct fs *gate;       // the broker's file system (io/fs_gate.h), or NULL
 };
 
 // The settings must outlive the home. *out is to be freed after a failure too.

@@ -12,6 +12,7 @@
 #include "runtime/base/address.h"
 #include "runtime/base/heap.h"
 #include "runtime/connect/embedded.h"
+#include "runtime/io/fs_gate.h"
 #include "runtime/log/flusher.h"
 
 struct embedded_home {
@@ -131,6 +132,7 @@ static void home_free(struct home *h)
     if (h->broker != NULL)
         broker_stop(h->broker);
     broker_free(h->broker);
+    fs_gate_free(h->gate);
     heap_free(container_of(h, struct embedded_home, home));
 }
 
@@ -150,7 +152,7 @@ int home_open_embedded(struct home **out, const struct server_config *c, struct 
     *own = (struct embedded_home){.home.ops = &home_ops, .config = c};
     *out = &own->home;
     broker_config_default(&b);
-    b.fs = fs_posix();
+    b.fs = own->home.gate = fs_gate_new();
     b.clock = clock_system();
     b.data_dir = c->data_dir;
     b.list_jobs = job_positions_list;

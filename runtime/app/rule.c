@@ -30,7 +30,7 @@ bool rule_add(struct rule *r, struct arena *a, const char *topic)
 
 static const char *reason_of(const struct rule *r)
 {
-    return args_get(r->args, "--reason", r->kind == RULING_ACCEPT ? "none was given" : "");
+    return args_get(r->args, "--reason", ruling_is_about_all(r->kind) ? "none was given" : "");
 }
 
 const char *rule_user(struct arena *a)
@@ -107,7 +107,7 @@ static void print_json(const struct rule *r, struct dlq *d)
 // Waits a moment for what comes of a ruling about an output. False: the job has not got to it.
 static bool print_result(const struct rule *r, struct dlq *d, size_t i)
 {
-    const char *topic = r->kind == RULING_ACCEPT ? RULING_ALL_OUTPUTS : r->topics[i];
+    const char *topic = ruling_is_about_all(r->kind) ? RULING_ALL_OUTPUTS : r->topics[i];
     const char *result = backlog_outcome(d->path, topic, MIN_POSITION_WAIT_MS, &d->arena);
 
     if (result != NULL)
@@ -121,7 +121,8 @@ static void print_text(const struct rule *r, struct dlq *d)
         [RULING_RESUME] = "%s: the job goes on with what is there",
         [RULING_SEND] = "%s: what waits goes to the topic that has the name now",
         [RULING_DROP] = "%s: what waits is dropped",
-        [RULING_ACCEPT] = "%s: publishing is tried once more with what the job's file knows"};
+        [RULING_ACCEPT] = "%s: publishing is tried once more with what the job's file knows",
+        [RULING_MATCH] = "%s: what the topics have already is not published again"};
 
     for (size_t i = 0; i < r->n; i++) {
         printf(what[r->kind], r->topics[i]);
@@ -130,7 +131,7 @@ static void print_text(const struct rule *r, struct dlq *d)
             printf("  %s\n", outcome_of(r, d, i));
         else if (d->by_server && terminal_width(stdout) > 0 && print_result(r, d, i))
             continue;
-        if (r->kind == RULING_ACCEPT)
+        if (ruling_is_about_all(r->kind))
             puts("  `leat status` shows the outcome. A job that was published from another data "
                  "folder stops again.");
     }

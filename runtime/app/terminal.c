@@ -122,7 +122,8 @@ static void progress_draw(struct progress *p, int64_t done, int64_t count, int64
             fputs(i < filled ? "█" : "░", stderr);
         fprintf(stderr, " %3.0f%%", share * 100);
     }
-    fprintf(stderr, "  %lld records  %.0f/s", (long long)count, rate);
+    if (count >= 0)
+        fprintf(stderr, "  %lld records  %.0f/s", (long long)count, rate);
     if (p->total > 0 && share > 0.01 && share < 1)
         fprintf(stderr, "  eta %.0fs", seconds / share - seconds);
     fputs("\x1b[K", stderr);

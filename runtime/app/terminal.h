@@ -35,7 +35,7 @@ struct progress {
 };
 
 void progress_start(struct progress *p, const char *what, int64_t total);
-// Reports that `count` records and `done` of the total are finished.
+// Reports that `count` records and `done` of the total are finished. -1 shows no count.
 void progress_step(struct progress *p, int64_t done, int64_t count);
 void progress_end(struct progress *p);
 

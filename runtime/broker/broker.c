@@ -440,6 +440,11 @@ int broker_partition(struct broker *b, struct bytes topic, int32_t partition, st
     return slot_get(&b->slots, topic, partition, out, e);
 }
 
+bool broker_partition_has_files(struct broker *b, struct uuid topic, int32_t partition)
+{
+    return slot_has_files(&b->slots, topic, partition);
+}
+
 struct partition *broker_slot_partition(struct slot *s)
 {
     return s->partition;

@@ -114,6 +114,8 @@ int broker_topic_configure(struct broker *b, struct bytes name,
 // Opens the partition if nobody has (which may block for its recovery) and holds it.
 int broker_partition(struct broker *b, struct bytes topic, int32_t partition, struct slot **out,
                      struct err *e) LEAT_CHECKED;
+// Whether the partition was ever opened. Asks the disk.
+bool broker_partition_has_files(struct broker *b, struct uuid topic, int32_t partition);
 struct partition *broker_slot_partition(struct slot *s);
 struct uuid broker_slot_topic(const struct slot *s);
 // Whether the slot's topic was deleted; then the holder should release it.

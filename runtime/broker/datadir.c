@@ -32,6 +32,9 @@ static int version_parse(const struct datadir *d, struct bytes text, struct err 
 
     if (text.n > 0 && text.p[text.n - 1] == '\n')
         text.n--;
+    if (bytes_eq_str(text, DATADIR_RESTORING))
+        return err_set(e, LEAT_ETORN,
+                       "the restore into %s has not finished: run `leat restore` again", d->path);
     if (!bytes_starts(text, BYTES_LIT(VERSION_PREFIX)) ||
         number_parse_int(
             bytes_of(text.p + sizeof VERSION_PREFIX - 1, text.n - (sizeof VERSION_PREFIX - 1)),

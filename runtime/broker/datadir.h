@@ -18,6 +18,9 @@
 // clusters refuses it by its number. Neither of the two ever turns into the other.
 enum datadir_format { DATADIR_EMBEDDED = 2, DATADIR_EXTERNAL = 3 };
 
+// What VERSION holds until `leat restore` has finished. Opening and checking give LEAT_ETORN then.
+#define DATADIR_RESTORING "leat restore is not finished"
+
 struct datadir {
     struct fs *fs;
     char *path;

@@ -4,6 +4,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/log/cleaner.h"
 #include "runtime/log/damage.h"
+#include "runtime/log/replica.h"
 #include "runtime/log/transactions.h"
 
 // An opened partition. The source gives out `reader`, the publisher `writer`.
@@ -184,6 +185,34 @@ static int64_t reader_cleaned(struct source_partition *p)
     return h->slot != NULL ? partition_cleaned(log_of(h)) : 0;
 }
 
+// Markers and aborted records do not count, since a job passes them without noting their epoch.
+static int64_t reader_forked_at(struct source_partition *p, int32_t epoch, int64_t next)
+{
+    struct handle *h = container_of(p, struct handle, reader);
+    struct buf batches = BUF_EMPTY;
+    struct batch_header b;
+    struct epochs epochs;
+
+    if (h->slot == NULL || epoch < 0 || epoch >= partition_leader_epoch(log_of(h)))
+        return next;
+    int64_t end = partition_epochs(log_of(h), &epochs), after;
+    int64_t at = epochs_end(&epochs, epoch, end, &(int32_t){0}), start = partition_start(log_of(h));
+    for (at = at > start ? at : start; at < next; at = after) {
+        buf_clear(&batches);
+        if (reader_fetch(p, at, 1, &batches, &after, NULL) != 0 || after <= at)
+            break;
+        for (size_t pos = 0; pos < batches.n &&
+                             batch_read(bytes_of(batches.p + pos, batches.n - pos), &b, NULL) == 0;
+             pos += batch_size(&b))
+            if (b.leader_epoch > epoch && b.n_records > 0 && !(b.attributes & BATCH_CONTROL) &&
+                b.base_offset < next)
+                next = b.base_offset > at ? b.base_offset : at;
+    }
+    epochs_deinit(&epochs);
+    buf_deinit(&batches);
+    return next;
+}
+
 static void reader_close(struct source_partition *p)
 {
     handle_free(container_of(p, struct handle, reader));
@@ -192,6 +221,7 @@ static void reader_close(struct source_partition *p)
 static const struct source_partition_ops reader_ops = {.bounds = reader_bounds,
                                                        .fetch = reader_fetch,
                                                        .past_damage = reader_past_damage,
+                                                       .forked_at = reader_forked_at,
                                                        .cleaned = reader_cleaned,
                                                        .hold = reader_hold,
                                                        .in_process = true,
@@ -307,8 +337,30 @@ static struct publisher_partition *publisher_open(struct publisher *p, const cha
     return &h->writer;
 }
 
-static const struct publisher_ops publisher_ops = {.topic = publisher_topic,
-                                                   .open = publisher_open};
+// Sequences wrap at 2^31, so the count is the one nearest to what the file has made.
+static int64_t publisher_count(struct publisher *p, int64_t producer_id,
+                               const struct publisher_mark *m)
+{
+    struct embedded *em = container_of(p, struct embedded, publisher);
+    const int64_t ring = INT64_C(1) << 31;
+    struct producer_state known;
+    int64_t rows = -1;
+
+    if (m->published == 0 && !broker_partition_has_files(em->broker, m->id, m->partition))
+        return 0;
+    struct handle *h = handle_new(em, m->topic, m->id, m->partition);
+    if (handle_hold(h, NULL) == 0 && partition_state(log_of(h), NULL) == PARTITION_READY)
+        rows = 0;
+    if (rows == 0 && partition_producer_state(log_of(h), producer_id, &known)) {
+        rows = (int64_t)known.last_sequence + 1;
+        rows += (m->made - rows + ring / 2) / ring * ring;
+    }
+    handle_free(h);
+    return rows;
+}
+
+static const struct publisher_ops publisher_ops = {
+    .count = publisher_count, .topic = publisher_topic, .open = publisher_open};
 
 void embedded_init(struct embedded *em, struct broker *b)
 {

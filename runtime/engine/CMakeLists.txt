@@ -23,6 +23,7 @@ leat_layer(engine
         parking.c
         query.c
         relay.c
+        repeats.c
         retrace.c
         ruling.c
         run.c

@@ -107,7 +107,7 @@ static int rule(struct store *s, const struct ruling *ruling, struct err *e)
 
     if (r.reason.n == 0)
         return err_set(e, LEAT_EINVAL, "this is done for a reason: say which");
-    if (r.kind == RULING_ACCEPT)
+    if (ruling_is_about_all(r.kind))
         r.topic = BYTES_LIT(RULING_ALL_OUTPUTS);
     return s->ops->ruling_add(s, &r, e);
 }

@@ -266,6 +266,22 @@ static int start_compacted(struct inputs *in, struct input_part *p, struct err *
     return rc;
 }
 
+static int check_end(struct inputs *in, const struct input_part *p, int64_t stable, struct err *e)
+{
+    int64_t fork =
+        p->log->ops->forked_at ? p->log->ops->forked_at(p->log, p->epoch, p->next) : p->next;
+    struct err why;
+
+    if (fork == p->next && p->next <= stable)
+        return 0;
+    err_set(&why, LEAT_ESTOPPED,
+            "it %s before what the job has read (at offset %lld, and the job is at %lld): was it "
+            "restored from a backup?",
+            fork < p->next ? "was cut back" : "ends", (long long)(fork < p->next ? fork : stable),
+            (long long)p->next);
+    return ask(in, in->sources[p->source].plan->topic, p->partition, why.text, e);
+}
+
 static int start_new(struct inputs *in, struct input_part *p, bool known, struct err *e)
 {
     const struct plan_source *s = in->sources[p->source].plan;
@@ -279,10 +295,8 @@ static int start_new(struct inputs *in, struct input_part *p, bool known, struct
     if (p->committed >= 0 || p - in->parts < in->n_begun) {
         if (p->next < start)
             return ask_about_gap(in, p, e);
-        if (p->next > stable && p->log->ops->remote == NULL) // a remote log asks more than once
-            return ask(in, s->topic, p->partition,
-                       "it ends before what the job has read: was it restored from a backup?", e);
-        return 0;
+        // A remote log checks its end by itself, and asks more than once.
+        return p->log->ops->remote == NULL ? check_end(in, p, stable, e) : 0;
     }
     if (known && in->keyed && !in->may_grow)
         return stop(e, s->topic, p->partition,

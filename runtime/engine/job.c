@@ -103,6 +103,7 @@ void job_close(struct job *j)
         return;
     j->store->ops->abort(j->store);
     suspect_close(&j->suspect);
+    claim_reset(&j->claim);
     relay_deinit(&j->relay);
     parking_deinit(&j->parking);
     run_time_free(j->time);
@@ -122,7 +123,7 @@ void job_close(struct job *j)
 static int get_outputs_ready(struct job *j, const struct ruling_case *about, struct err *e)
 {
     struct publisher *p = j->config.publisher;
-    int rc = j->relay.unclaimed ? claim_outputs(j->store, &j->run.out, p, j->now, e) : 0;
+    int rc = j->relay.unclaimed ? claim_outputs(&j->claim, about, &j->run.out, p, e) : 0;
 
     if (rc == 0)
         rc = outputs_open(&j->run.out, p, e);
@@ -159,6 +160,7 @@ static void start_over(struct job *j)
     inputs_deinit(&j->in);
     set_up_inputs(j);
     outputs_reopen(&j->run.out);
+    claim_reset(&j->claim);
     relay_deinit(&j->relay);
     relay_init(&j->relay, j->store, j->config.publisher, &j->run.out);
     j->ready = false;
@@ -360,6 +362,8 @@ static void publish_status(struct job *j)
     else if (stuck != NULL)
         snprintf(s.why, sizeof s.why, "output %s/%d waits: %s", stuck->topic, stuck->partition,
                  stuck->why);
+    else if (j->claim.repeats > 0 && j->nothing_left)
+        repeats_tell(j->store, j->plan->job, s.why, sizeof s.why);
     if (j->moved_part >= 0) {
         const struct input_part *p = &j->in.parts[j->moved_part];
         snprintf(s.watermark_by, sizeof s.watermark_by, "%.90s:%d@%lld",
@@ -469,8 +473,8 @@ int job_decide(struct job *j, const struct decision *d, size_t n, int64_t now, s
         return 0;
     }
     rc = parking_load(&j->parking, e);
-    if (rc == 0 && j->state == JOB_STOPPED && j->in.n_begun < j->in.n_parts)
-        start_over(j); // the checks of its inputs have not been passed
+    if (rc == 0 && j->state == JOB_STOPPED && (j->in.n_begun < j->in.n_parts || j->relay.unclaimed))
+        start_over(j); // the checks of its inputs or outputs have not been passed
     else if (rc == 0 && j->state == JOB_STOPPED)
         j->state = JOB_RUNNING; // the next turn finds out whether that helped
     DEBUG_ASSERT(job_is_sound(j));

@@ -7,6 +7,7 @@
 
 #include <pthread.h>
 
+#include "runtime/engine/claim.h"
 #include "runtime/engine/input.h"
 #include "runtime/engine/job.h"
 #include "runtime/engine/parking.h"
@@ -40,6 +41,7 @@ struct job {
     struct run_time *time;
     struct parking parking;
     struct relay relay;
+    struct claim claim;
     struct suspect suspect;
     struct arena arena;  // memory for retries, ticks and what the clock closes
     struct buf born_key; // room for the key of a record born inside the job

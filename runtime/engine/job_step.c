@@ -248,6 +248,8 @@ static int write_all(struct job *j, struct err *e)
 
     if (rc == 0)
         rc = relay_mark(&j->relay, e);
+    if (rc == 0 && j->claim.repeats > 0)
+        rc = repeats_withhold(&j->run.out, j->store, j->plan->job, &j->claim.repeats, e);
     if (rc == 0)
         rc = run_write(&j->run, e);
     return rc != 0 ? rc : suspect_write(&j->suspect, j->store, e);

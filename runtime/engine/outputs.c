@@ -236,14 +236,42 @@ static struct outbox_row row_of(const struct outputs *o, const struct output_row
                                .cause = bytes_of(more + r->headers_n, r->cause_n)};
 }
 
+static int32_t partition_of(const struct outputs *o, const struct output_row *r, struct bytes key)
+{
+    int32_t n = o->dests[r->dest].n_partitions;
+
+    return r->null_key ? (int32_t)(r->partition_hint % (uint32_t)n) : partitioner_murmur2(key, n);
+}
+
+int outputs_sift(struct outputs *o,
+                 int (*drops)(void *arg, const struct outbox_row *r, struct err *e), void *arg,
+                 struct err *e)
+{
+    struct outputs_mark kept = {0};
+    int rc = 0;
+
+    for (size_t i = 0; i < o->n && rc >= 0; i++) {
+        struct output_row r = o->rows[i];
+        struct outbox_row row = row_of(o, &r);
+
+        row.partition = partition_of(o, &r, row.key);
+        rc = drops(arg, &row, e);
+        if (rc != 0)
+            continue;
+        o->rows[kept.n++] = r;
+        kept.bytes = r.pos + r.key_n + r.value_n + r.headers_n + r.cause_n;
+    }
+    outputs_undo(o, kept);
+    return rc < 0 ? rc : 0;
+}
+
 static int write_row(struct outputs *o, struct output_row *r, struct store *s, struct err *e)
 {
     struct output_dest *d = &o->dests[r->dest];
     struct outbox_row row = row_of(o, r);
     int rc;
 
-    row.partition = r->null_key ? (int32_t)(r->partition_hint % (uint32_t)d->n_partitions)
-                                : partitioner_murmur2(row.key, d->n_partitions);
+    row.partition = partition_of(o, r, row.key);
     rc = slot_load(d, row.partition, s, e);
     if (rc != 0)
         return rc;

@@ -72,6 +72,10 @@ struct output_new {
 int outputs_add(struct outputs *o, const struct output_new *row, struct err *e) LEAT_CHECKED;
 struct outputs_mark outputs_mark(const struct outputs *o);
 void outputs_undo(struct outputs *o, struct outputs_mark m);
+// Takes out the rows for which `drops` returns 1. After an error the step must be aborted.
+int outputs_sift(struct outputs *o,
+                 int (*drops)(void *arg, const struct outbox_row *r, struct err *e), void *arg,
+                 struct err *e) LEAT_CHECKED;
 
 void outputs_begin(struct outputs *o);
 // Writes the rows to the store's outbox at the end of a step, and fixes their partitions and

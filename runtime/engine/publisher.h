@@ -37,7 +37,17 @@ struct publisher_claim {
     struct publisher_output *outputs;
     size_t n_outputs;
     bool accepts; // a person has said to go on with what the file knows
+    // A claim that fails with LEAT_ESTOPPED lists the partitions that have got rows, in the arena.
+    struct publisher_mark *counted;
+    size_t n_counted;
+    struct arena arena;
 };
+
+// Takes the topic as bytes, the partition, its rows, those of the file, and twice the job's name.
+#define PUBLISHER_FILE_IS_OLDER                                                                    \
+    "the job's file is older than what it has published (%.*s/%d has %lld records, the file "      \
+    "knows %lld): is it from a backup? Use the newer file; or `leat outbox match %s`, which "      \
+    "publishes only what is not there; or `leat outbox accept %s`, which publishes the rest again"
 
 struct publisher_partition_ops {
     // Appends one batch, which carries the job's producer id and sequence. *end is the offset after
@@ -64,6 +74,9 @@ struct publisher_ops {
     // until it succeeds, and then raises the marks to what is published. NULL, as `release` is, if
     // the log itself tells repeats. A publisher that has it wakes the job whenever anything moves.
     int (*claim)(struct publisher *p, struct publisher_claim *c, struct err *e);
+    // How many rows the mark's partition has got from this producer, or -1 if it cannot tell. Only
+    // a publisher without `claim` may have it.
+    int64_t (*count)(struct publisher *p, int64_t producer_id, const struct publisher_mark *m);
     // Ends the claim or the attempt, if there is one. No handle is open.
     void (*release)(struct publisher *p);
     // Describes the topic that has this name now, and creates it if there is none.

@@ -101,7 +101,7 @@ static bool relay_is_sound(const struct relay *r)
 void relay_init(struct relay *r, struct store *s, struct publisher *p, const struct outputs *out)
 {
     *r = (struct relay){.store = s, .publisher = p, .fresh = out, .unscanned = true};
-    r->unclaimed = p->ops->claim != NULL;
+    r->unclaimed = p->ops->claim != NULL || p->ops->count != NULL;
 }
 
 void relay_deinit(struct relay *r)

@@ -149,6 +149,8 @@ static int place(struct placing *p, int32_t partition, struct source_partition *
     if (p->ruling == NULL && (!b.same || was.next >= b.start))
         return 0;
     next = go_on_at(p->ruling != NULL ? p->ruling->from : RULING_FROM_HERE, &was, &b);
+    if (p->ruling != NULL && p->ruling->from == RULING_FROM_HERE && log->ops->forked_at != NULL)
+        next = log->ops->forked_at(log, was.epoch, next);
     if (p->ruling != NULL && p->ruling->from == RULING_FROM_HERE && log->ops->past_damage != NULL)
         next = go_on_at(log->ops->past_damage(log, next), &was, &b);
     if (holds && same_id && next == was.next)

@@ -47,6 +47,7 @@ struct source_place {
     int64_t next;
     int32_t epoch; // the leader epoch of the marked record; -1: not known
     struct source_mark mark;
+    bool aside; // the partition is no input, so no dashboard is told of its lag
 };
 
 // The producer_id of a transaction that is open on an external cluster.
@@ -85,6 +86,9 @@ struct source_partition_ops {
     // The first offset from `offset` on that is neither damaged nor missing. NULL, as `cleaned` is,
     // unless the partition is a log.
     int64_t (*past_damage)(struct source_partition *p, int64_t offset);
+    // The offset of the first record below `next` with a higher leader epoch, or else `next`. A job
+    // whose last record had `epoch` has not read it: the log was cut back there. May be NULL.
+    int64_t (*forked_at)(struct source_partition *p, int32_t epoch, int64_t next);
     // The offset up to which compaction has cleaned the partition, or 0.
     int64_t (*cleaned)(struct source_partition *p);
     // What held `stable` back when `bounds` was last called. NULL without transactions.

@@ -93,10 +93,15 @@ struct late_row {
 };
 
 // What a person has ruled about an input or an output: ruling.h.
-enum ruling_kind { RULING_RESUME, RULING_SEND, RULING_DROP, RULING_ACCEPT };
+enum ruling_kind { RULING_RESUME, RULING_SEND, RULING_DROP, RULING_ACCEPT, RULING_MATCH };
 
-#define RULING_WORDS "resume", "send", "drop", "accept" // the names of the kinds, in their order
-#define RULING_ALL_OUTPUTS "*"                          // the topic of an `accept`
+#define RULING_WORDS "resume", "send", "drop", "accept", "match" // the kinds' names, in their order
+#define RULING_ALL_OUTPUTS "*" // the topic of an `accept` or a `match`
+
+static inline bool ruling_is_about_all(enum ruling_kind kind)
+{
+    return kind == RULING_ACCEPT || kind == RULING_MATCH;
+}
 
 // Where an input goes on: wherever it can, at its end, or at an offset.
 enum { RULING_FROM_HERE = -1, RULING_FROM_LATEST = -2 };
@@ -117,6 +122,22 @@ struct outbox_address {
     int64_t now;
 };
 
+// The hashes of a record that is published, and that the job will make again (repeats.h).
+struct repeat {
+    int64_t key, value;
+};
+
+// What an `accept` or a `match` changes in the file.
+struct outbox_alignment {
+    const struct publisher_mark *counts; // each of these partitions has got `made` rows
+    const struct repeat *repeats;
+    size_t n_counts, n_repeats;
+    const struct ruling *ruling;
+    const char *result;
+    int64_t now;
+};
+
+#define REPEATS_LEFT "repeats"    // the number of repeats that the file has
 #define PASSED_OVER "passed over" // the number of records that were gone before they were read
 
 struct store;
@@ -193,6 +214,12 @@ struct store_ops {
     // Moves the rows that wait for earlier topics of the name to this topic, after its own, or
     // drops them. Runs in a transaction of its own.
     int (*outbox_readdress)(struct store *s, const struct outbox_address *to, struct err *e);
+    // Has the sequences go on from the counts, adds the repeats or, for `accept`, forgets all, and
+    // closes the ruling. Runs in a transaction of its own.
+    int (*outbox_align)(struct store *s, const struct outbox_alignment *to, struct err *e);
+    // Inside a step: strikes one such repeat out and returns 1. Otherwise LEAT_EFORK if another has
+    // its key, or 0.
+    int (*repeat_strike)(struct store *s, struct repeat r, struct err *e);
 
     // Housekeeping between steps: checkpoint, trimming. Cheap when there is nothing to do.
     int (*idle)(struct store *s, struct err *e);

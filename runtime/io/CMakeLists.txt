@@ -1,6 +1,7 @@
 leat_layer(io
     SOURCES
         conn.c
+        fs_gate.c
         fs_pool.c
         fs_posix.c
         listener.c

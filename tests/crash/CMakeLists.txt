@@ -20,6 +20,9 @@ set_tests_properties(crash_determinism crash_determinism_control PROPERTIES LABE
 leat_outside_test(crash_tortured_examples ${CMAKE_CURRENT_SOURCE_DIR}/tortured_examples.py)
 set_tests_properties(crash_tortured_examples PROPERTIES LABELS crash)
 
+leat_outside_test(crash_backups ${CMAKE_CURRENT_SOURCE_DIR}/backups.py 20000 2)
+set_tests_properties(crash_backups PROPERTIES LABELS crash)
+
 leat_campaign(kill kill 10)
 leat_campaign(kill_control kill 1 --control)
 leat_campaign(power power 3)

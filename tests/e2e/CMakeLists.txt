@@ -3,6 +3,7 @@ foreach(area
         addresses
         aggregate_tables
         answers
+        backup
         broker_settings
         capture
         changelogs

@@ -255,7 +255,7 @@ class Outboxes(unittest.TestCase):
                          "would drop 2 records\n")
         self.assertEqual(leat("outbox", "-t", "other", "-d", server.data).out, "nothing waits\n")
         self.assertIn("reason", rule("drop")["detail"])
-        self.assertIn("external cluster", rule("accept", reason="x")["detail"])
+        self.assertEqual(rule("accept", reason="x")["results"], [])
         self.assertEqual(rule("drop", topic="other", reason="x")["results"], [])
         self.assertEqual(rule("send", reason="by mistake")["results"],
                          [{"topic": "paid", "outcome": "done", "message": "2 records sent"}])

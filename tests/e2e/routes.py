@@ -58,6 +58,7 @@ WALK: list[tuple[str, Any]] = [
     ("POST /v1/session/codes", {}),
     ("POST /v1/session", {"code": "$code"}),
     ("DELETE /v1/session", None),
+    ("POST /v1/storage/pause", {"ms": 8000}),
 ]
 
 

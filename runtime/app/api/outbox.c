@@ -196,9 +196,9 @@ static int64_t choose(struct http_call *c, const struct outputs_view *v, struct 
     const char *topic = http_text(c, "topic");
     int64_t records = 0;
 
-    if (r->kind == RULING_ACCEPT && wants_accept(&v->status))
+    if (ruling_is_about_all(r->kind) && wants_accept(&v->status))
         r->topics[r->n++] = RULING_ALL_OUTPUTS;
-    for (const struct backlog *b = v->list; b != NULL && r->kind != RULING_ACCEPT; b = b->next)
+    for (const struct backlog *b = v->list; b != NULL && !ruling_is_about_all(r->kind); b = b->next)
         if (is_stuck(v, b) && (topic == NULL || strcmp(topic, b->waiting.topic) == 0) &&
             rule_add(r, &c->arena, b->waiting.topic))
             records += backlog_stuck(v->list, b->waiting.topic);
@@ -259,7 +259,7 @@ static void decide(struct http_call *c)
     struct err e = {0};
 
     if (!backlog_ruling_named(http_text(c, "do"), &r.kind))
-        http_answer_problem(&c->answer, 400, "body", "do is send, drop or accept");
+        http_answer_problem(&c->answer, 400, "body", "do is send, drop, accept or match");
     else if (!http_bool(c, "dry_run") && bytes_str(http_text(c, "reason")).n == 0)
         http_answer_problem(&c->answer, 400, "body",
                             "the decision wants a reason, which is stored");
@@ -275,9 +275,9 @@ const struct http_route route_outbox_decide = {
     .path = "/v1/outbox/decisions",
     .name = "decide_outbox",
     .scope = SCOPE_ADMIN,
-    .summary = "Sends or drops the records that are stuck, or lets a job on a cluster go on with "
-               "what its file knows. If nothing is stuck, `results` is empty.",
-    .members = {{"do", HTTP_TEXT, "send, drop or accept", HTTP_REQUIRED},
+    .summary = "Sends or drops the records that are stuck, or lets a job go on whose file does "
+               "not fit its outputs. If nothing is stuck, `results` is empty.",
+    .members = {{"do", HTTP_TEXT, "send, drop, accept or match", HTTP_REQUIRED},
                 {"job", HTTP_TEXT, "the job that has made the records", HTTP_REQUIRED},
                 {"topic", HTTP_TEXT, "only the records for this topic", HTTP_OPTIONAL},
                 {"reason", HTTP_TEXT, "why, which is stored; a dry run needs none", HTTP_OPTIONAL},

@@ -89,10 +89,9 @@ int backlog_check(const char *data_dir, enum ruling_kind kind, bool has_topic, s
 {
     int format = datadir_check(fs_posix(), data_dir, NULL);
 
-    if (kind == RULING_ACCEPT && has_topic)
-        return err_set(e, LEAT_EUSAGE, "accept is about all outputs of a job, and takes no topic");
-    if (kind == RULING_ACCEPT && format > 0 && format != DATADIR_EXTERNAL)
-        return err_set(e, LEAT_EINVAL, "accept is for jobs on an external cluster");
+    if (ruling_is_about_all(kind) && has_topic)
+        return err_set(e, LEAT_EUSAGE, "%s is about all outputs of a job, and takes no topic",
+                       kind == RULING_ACCEPT ? "accept" : "match");
     if (kind == RULING_DROP && format == DATADIR_EXTERNAL && !has_topic)
         return err_set(e, LEAT_EUSAGE, "on an external cluster, drop wants the name of the topic");
     return 0;

@@ -22,7 +22,7 @@ int backlog_read(const char *data_dir, const char *path, struct arena *a, struct
 void backlog_json(const struct backlog *b, const char *job, struct buf *out);
 // How many records `send` or `drop` would meet for the topic.
 int64_t backlog_stuck(const struct backlog *list, const char *topic);
-// Reads "send", "drop" or "accept". False: it is another word.
+// Reads "send", "drop", "accept" or "match". False: it is another word.
 bool backlog_ruling_named(const char *word, enum ruling_kind *out);
 // Refuses a ruling that does not fit the kind of the data folder.
 int backlog_check(const char *data_dir, enum ruling_kind kind, bool has_topic,

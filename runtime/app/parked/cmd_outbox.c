@@ -268,7 +268,7 @@ static int count_or_rule(struct rule *r, const struct backlog *list, struct err 
     long long n = 0;
     int rc = 0;
 
-    for (size_t i = 0; i < r->n && r->kind != RULING_ACCEPT; i++)
+    for (size_t i = 0; i < r->n && !ruling_is_about_all(r->kind); i++)
         n += backlog_stuck(list, r->topics[i]);
     if (!args_has(a, "--dry-run")) {
         if (r->kind == RULING_DROP && args_has(a, "--reason") && output_has_person())
@@ -278,7 +278,7 @@ static int count_or_rule(struct rule *r, const struct backlog *list, struct err 
     }
     if (args_has(a, "--json"))
         printf("{\"records\":%lld}\n", n);
-    else if (r->kind == RULING_ACCEPT)
+    else if (ruling_is_about_all(r->kind))
         printf("would go on with what the file of job %s knows\n", r->job);
     else
         printf("would %s %lld record%s\n", a->positional[0], n, n == 1 ? "" : "s");
@@ -294,7 +294,7 @@ static int decide(struct args *a, enum ruling_kind kind, struct arena *arena, st
 
     if (rc == 0)
         rc = read_backlog(locate_data(a), r.job, arena, &list, e);
-    if (kind == RULING_ACCEPT)
+    if (ruling_is_about_all(kind))
         r.topics[r.n++] = r.job;
     else if (rc == 0 && (topic != NULL || a->n_positional == 2))
         rc = add_stuck(&r, list, topic, arena, e);
@@ -320,7 +320,7 @@ static int outbox_run(struct args *a)
 
 const struct command command_outbox = {
     .name = "outbox",
-    .arguments = "[JOB...] | send|drop JOB [TOPIC...] | accept JOB",
+    .arguments = "[JOB...] | send|drop JOB [TOPIC...] | match|accept JOB",
     .summary = "show the records that jobs could not publish yet",
     .details =
         "Records are published right after the commit that made them, so the list is usually "
@@ -330,8 +330,8 @@ const struct command command_outbox = {
         "  send   publishes all waiting records to the topic that has the name now, and creates "
         "it if there is none\n"
         "  drop   discards the waiting records; later ones are published\n"
-        "A job on an external cluster stops when its progress record there is gone, or does not "
-        "fit its file:\n"
+        "A job stops when its file does not fit what it has published, as after a restore:\n"
+        "  match  reads back what the file does not know, and does not publish that again\n"
         "  accept goes on with what the file knows; records may be published again",
     .examples = "  leat outbox\n"
                 "  leat outbox shop --data /var/lib/leat --json\n"
@@ -342,7 +342,7 @@ const struct command command_outbox = {
                 {"--topic", 't', "TOPIC", "only what waits for this topic"},
                 {"--in", 0, NULL, "list the outboxes of applications that running jobs read"},
                 {"--dry-run", 0, NULL, "send, drop: only count the records"},
-                {"--reason", 'r', "TEXT", "send, drop, accept: the reason for the decision"},
+                {"--reason", 'r', "TEXT", "the reason for a decision"},
                 YES_OPTION,
                 FORMAT_OPTIONS},
     .run = outbox_run,

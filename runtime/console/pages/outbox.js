@@ -19,6 +19,7 @@ async function decide(verb, { job, topic = null }) {
         Send: `Publishes ${records} to the topic ${topic} that is there now, or creates it.`,
         Drop: `Discards ${records} for ${topic}. Later ones are published.`,
         Accept: `Job ${job} goes on with what its file knows. Records may be published again.`,
+        Match: `Job ${job} reads back what it has published, and does not publish that again.`,
     };
     return ask({ title: `${verb}: ${topic ?? job}`, verb, danger, name: danger && topic,
         body: ({ reason }) => [h("p", says[verb]), field("Reason", "reason", { required: true }),
@@ -37,7 +38,8 @@ export default function (page) {
         h("div", { role: "status", class: !told && "unseen" }, told),
         loaded(page.get("/v1/outbox", {}, 2), (data) => [
             data.unsure.map((r) =>
-                note("bad", `${r.job}: ${visible(r.why)} `, action("Accept", r))),
+                note("bad", `${r.job}: ${visible(r.why)} `,
+                    r.why.includes("outbox match") && action("Match", r), action("Accept", r))),
             section("Out: from jobs to topics", table({
                 label: "Out", rows: data.out, key: (r) => r.job + r.topic_id + r.partition,
                 columns: [job, { name: "Partition", cell: (r) => `${r.topic}:${r.partition}` },

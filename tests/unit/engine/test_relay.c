@@ -259,6 +259,46 @@ static void test_fork(void **state)
     assert_non_null(strstr(r->err.text, "restored or copied"));
 }
 
+// A second relay on the job's file sends the rows that wait, now before the first and now after it.
+static int wrong_with_two_relays(void)
+{
+    struct outputs none = {0};
+    struct relay second;
+    bool moved = false;
+    void *s;
+
+    (void)given(&s);
+    struct rig *r = s;
+    struct driver_log *log = driver_topics(r->d);
+    relay_init(&second, &r->store.store, &log->publisher, &none);
+    log->faults.hold_durable = true;
+    for (int i = 1; i <= RECORDS; i++) {
+        log->faults.append = i > RECORDS / 2 ? LEAT_EBUSY : 0;
+        send_one(r, i, false);
+        rig_run(r);
+        log->faults.append = 0;
+        relay_committed(&second);
+        assert_int_equal(relay_turn(&second, 0, &moved, &r->err), 0);
+    }
+    relay_deinit(&second);
+    log->faults.hold_durable = false;
+    rig_advance(r, 60000);
+    assert_int_equal(r->store.now.n_outbox, 0);
+    int bad = wrong(r, "out", RECORDS);
+    (void)after(&s);
+    return bad;
+}
+
+// Two relays on one file send the same bytes under the same sequences, so nothing is doubled.
+static void test_two_relays(void **state)
+{
+    (void)state;
+    assert_int_equal(wrong_with_two_relays(), 0);
+    forgetful = true;
+    assert_int_not_equal(wrong_with_two_relays(), 0);
+    forgetful = false;
+}
+
 // The decisions by themselves: append in order, ask while something is out, wait after a refusal.
 static void test_decisions(void **state)
 {
@@ -289,6 +329,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_decisions),
         cmocka_unit_test(test_crashes),
+        cmocka_unit_test(test_two_relays),
         cmocka_unit_test_setup_teardown(test_lost_answers, given, after),
         cmocka_unit_test_setup_teardown(test_mark_early, given, after),
         cmocka_unit_test_setup_teardown(test_durable, given, after),
