@@ -124,6 +124,16 @@ class Past(unittest.TestCase):
                       self.leat("why", "totals", "a", code=4).out)
         self.refused(4, "other rows in totals", "query", TOTAL, "--at", "in:0@1")
 
+    def test_a_folder_of_backups_gives_the_newest_that_is_old_enough(self) -> None:
+        vault = f"{self.server.folder}/backups"
+        for numbers in (1, 2), (3, 4):
+            self.send(*numbers)
+            leat("backup", vault, "--data", self.server.data)
+        remove_before(self.server, "in", 2)
+        self.expect("in:0@2", 60, "from the backup", "--backup", vault)
+        self.assertEqual(len(self.why("totals", "a", "--backup", f"{vault}@1")), 2)
+        self.refused(1, "old enough", "query", TOTAL, "--at", "in:0@0", "--backup", vault)
+
     def test_removed_records_need_a_backup(self) -> None:
         self.send(1, 2)
         backup = self.backup()

@@ -3,17 +3,19 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "runtime/app/backup/plain_files.h"
+#include "runtime/app/cli/temporary.h"
 #include "runtime/app/job_path.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/broker/datadir.h"
 #include "runtime/broker/metadata.h"
+#include "runtime/connect/postgres/spool.h"
 #include "runtime/log/checkpoint.h"
 
-enum { OPEN_FOLDERS_MAX = 8, PRODUCER_IDS_PER_MS = 1000 };
+enum { PRODUCER_IDS_PER_MS = 1000 };
 
 // What a restore makes in a data folder, besides VERSION and LOCK.
 static const char *const contents[] = {"topics",      "jobs",        "meta.db",
@@ -22,19 +24,6 @@ static const char *const contents[] = {"topics",      "jobs",        "meta.db",
 static char *path_in(const struct restoring *r, const char *dir, const char *name)
 {
     return arena_printf(&r->vault->arena, "%s/%s", dir, name);
-}
-
-static int remove_one(const char *path, const struct stat *is, int type, struct FTW *at)
-{
-    (void)is, (void)type, (void)at;
-    return remove(path);
-}
-
-static int remove_all(const char *path, struct err *e)
-{
-    if (nftw(path, remove_one, OPEN_FOLDERS_MAX, FTW_DEPTH | FTW_PHYS) != 0 && errno != ENOENT)
-        return err_errno(e, errno, "cannot remove %s", path);
-    return 0;
 }
 
 // Syncs the folders from `path` down. What root has made goes to the owner of the data folder.
@@ -68,8 +57,8 @@ static int extract_file(const struct restoring *r, const struct manifest_file *f
             *c = '/';
         }
     // A spool cannot tell by itself that polled rows have been cleaned since the backup.
-    if (rc == 0 && strcmp(strrchr(path, '/'), "/postgres.db") == 0)
-        rc = plain_store(arena_printf(&r->vault->arena, "%s.restored", path), BYTES_NULL, e);
+    if (rc == 0 && strcmp(strrchr(path, '/'), "/" SPOOL_FILE) == 0)
+        rc = plain_store(arena_printf(&r->vault->arena, "%s" SPOOL_RESTORED, path), BYTES_NULL, e);
     return rc == 0 ? vault_extract(r->vault, f, path, e) : rc;
 }
 
@@ -112,7 +101,7 @@ static int make_way(const struct restoring *r, struct err *e)
         const char *path = path_in(r, r->data_dir, contents[i]);
 
         if (unfinished)
-            rc = remove_all(path, e);
+            rc = temporary_remove_tree(path, e);
         else if (access(path, F_OK) == 0)
             rc = err_set(e, LEAT_ESTOPPED,
                          "%s is there already, and a restore overwrites nothing. Move %s away, "
@@ -233,7 +222,7 @@ static int restore_job(struct restoring *r, int format, struct err *e)
         renameat2(AT_FDCWD, aside, AT_FDCWD, place, r->replaced ? RENAME_EXCHANGE : 0) != 0)
         rc = err_errno(e, errno, "cannot replace %s; move it away first", place);
     if (rc != 0)
-        (void)remove_all(aside, NULL);
+        (void)temporary_remove_tree(aside, NULL);
     return rc == 0 ? settle(r, jobs, e) : rc;
 }
 

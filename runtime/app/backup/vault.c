@@ -194,6 +194,23 @@ int vault_extract(struct vault *s, const struct manifest_file *f, const char *pa
     return plain_finish(fd, path, rc, e);
 }
 
+int vault_lend(struct vault *s, const char *file, int64_t *number, const char *path, struct err *e)
+{
+    for (size_t i = s->n_seals; i-- > 0;) {
+        struct manifest m;
+
+        if (s->seals[i].number > *number)
+            continue;
+        int rc = vault_manifest(s, &s->seals[i], &s->arena, &m, e);
+        if (rc != 0)
+            return rc;
+        *number = s->seals[i].number;
+        if (manifest_file(&m, file) != NULL)
+            return vault_extract(s, manifest_file(&m, file), path, e);
+    }
+    return err_set(e, LEAT_ERANGE, "%s has no backup with %s that is old enough", s->dir, file);
+}
+
 bool vault_trust(struct vault *s, const struct manifest_file *f)
 {
     bool all = true;

@@ -66,6 +66,10 @@ int vault_check(struct vault *s, const struct manifest_file *f, struct err *e) L
 // Does the same, and writes the file to `path` with its mode and time.
 int vault_extract(struct vault *s, const struct manifest_file *f, const char *path,
                   struct err *e) LEAT_CHECKED;
+// Writes `file` to `path` from the newest backup up to *number that has it, and sets *number to
+// that one. LEAT_ERANGE: there is none.
+int vault_lend(struct vault *s, const char *file, int64_t *number, const char *path,
+               struct err *e) LEAT_CHECKED;
 
 // Takes the pieces of an earlier backup's file for sound if they have their sizes. Returns whether
 // all of them do.

@@ -23,8 +23,17 @@ static int remove_entry(const char *path, const struct stat *is, int kind, struc
     return remove(path);
 }
 
+int temporary_remove_tree(const char *path, struct err *e)
+{
+    if (nftw(path, remove_entry, OPEN_FOLDERS_MAX, FTW_DEPTH | FTW_PHYS) != 0 && errno != ENOENT)
+        return err_errno(e, errno, "cannot remove %s", path);
+    return 0;
+}
+
 void temporary_remove(const char *folder)
 {
-    if (nftw(folder, remove_entry, OPEN_FOLDERS_MAX, FTW_DEPTH | FTW_PHYS) != 0)
-        fprintf(stderr, "leat: cannot remove %s: %s\n", folder, strerror(errno));
+    struct err e;
+
+    if (temporary_remove_tree(folder, &e) != 0)
+        fprintf(stderr, "leat: %s\n", e.text);
 }

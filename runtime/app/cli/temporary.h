@@ -10,5 +10,7 @@
 int temporary_make(struct arena *a, const char **folder, struct err *e) LEAT_CHECKED;
 // Removes the folder with all that is in it. A failure is printed.
 void temporary_remove(const char *folder);
+// Does the same with any file or folder, and returns the failure. A missing one is fine.
+int temporary_remove_tree(const char *path, struct err *e);
 
 #endif

@@ -279,7 +279,7 @@ static int why_run(struct args *a)
     if (rc == 0)
         rc = find_row(&y, a, &e);
     if (rc == 0)
-        rc = rerun_prepare(&y.past, &e);
+        rc = rerun_prepare(&y.past, NULL, &e);
     if (rc == 0)
         rc = follow(&y, &e);
     if (rc == 0)

@@ -2,7 +2,9 @@
 #include "runtime/app/past/past.h"
 
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include "runtime/app/backup/vault.h"
 #include "runtime/app/cli/locate.h"
 #include "runtime/app/cli/output.h"
 #include "runtime/app/cli/temporary.h"
@@ -10,6 +12,7 @@
 #include "runtime/app/job_path.h"
 #include "runtime/app/terminal.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/number.h"
 #include "runtime/broker/datadir.h"
 #include "runtime/record/json_put.h"
 
@@ -49,6 +52,38 @@ void past_close(struct past *p)
     arena_deinit(&p->arena);
 }
 
+// `given` may be DIR or DIR@N. Returns 1 if that is no folder of backups.
+static int open_from_vault(struct past *p, const char *given, struct err *e)
+{
+    const char *file =
+        arena_printf(&p->arena, "jobs/%s/%d.db", p->file.plan->job, p->file.plan->version);
+    const char *lent = arena_printf(&p->arena, "%s/lent.db", p->folder);
+    char *dir = arena_strdup(&p->arena, given), *at = strrchr(dir, '@');
+    int64_t number;
+    struct vault v;
+
+    if (at != NULL && number_parse_int(bytes_str(at + 1), &number) == 0)
+        *at = 0;
+    else
+        number = INT64_MAX;
+    int rc = vault_open(&v, dir, VAULT_READ, NULL) == 0 ? 0 : 1;
+    if (rc == 0 && p->backup > 0) {
+        number = p->backup - 1;
+        (void)unlink(p->base.path);
+        pastfile_close(&p->base);
+    }
+    if (rc == 0) {
+        p->backup = number;
+        rc = vault_lend(&v, file, &p->backup, lent, e);
+    }
+    vault_close(&v);
+    if (rc == 0)
+        rc = open_copy(p, lent, arena_printf(&p->arena, "base%lld.db", (long long)p->backup),
+                       &p->base, e);
+    (void)unlink(lent);
+    return rc;
+}
+
 int past_open_base(struct past *p, struct err *e)
 {
     const char *given = args_get(p->args, "--backup", NULL);
@@ -59,7 +94,9 @@ int past_open_base(struct past *p, struct err *e)
     char *path = stat(given, &st) == 0 && S_ISDIR(st.st_mode)
                      ? job_version_path(given, p->file.plan->job, p->file.plan->version)
                      : heap_strdup(given);
-    int rc = open_copy(p, path, "base.db", &p->base, e);
+    int rc = open_from_vault(p, given, e);
+    if (rc == 1)
+        rc = open_copy(p, path, "base.db", &p->base, e);
     heap_free(path);
     if (rc == 0)
         rc = pastfile_follows(&p->file, &p->base, e);

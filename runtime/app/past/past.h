@@ -34,13 +34,14 @@ struct past {
     const atomic_bool *interrupted;
     struct pastfile file;        // the job's file as it was when the command began
     struct pastfile base;        // the file of --backup; all zero without one
+    int64_t backup;              // the number of the base in a folder of backups, or 0
     struct buf said[PAST_KINDS]; // sentences, each ended by a NUL
 };
 
 // past_close is right after a failure too, and for a past that is all zero.
 int past_open(struct past *p, const struct args *a, const char *job, struct err *e) LEAT_CHECKED;
 void past_close(struct past *p);
-// Opens the file of --backup, if that is given.
+// Opens the file of --backup, if that is given. In a folder of backups, each call goes one back.
 int past_open_base(struct past *p, struct err *e) LEAT_CHECKED;
 // LEAT_ECANCELED after Ctrl-C.
 int past_go_on(const struct past *p, struct err *e) LEAT_CHECKED;

@@ -10,7 +10,9 @@
 // The arguments for "%lld thing%s".
 #define COUNT(n) (long long)(n), (n) == 1 ? "" : "s"
 
-int rerun_prepare(struct past *p, struct err *e)
+static bool precedes_base(const struct past *p, const struct moment *m);
+
+int rerun_prepare(struct past *p, const struct moment *until, struct err *e)
 {
     if (p->file.coded_from < 0)
         return err_set(e, LEAT_ENOTFOUND,
@@ -19,6 +21,8 @@ int rerun_prepare(struct past *p, struct err *e)
                        p->file.plan->job);
     fs_raise_limit(); // each partition keeps a file open
     int rc = past_open_base(p, e);
+    while (rc == 0 && p->backup > 0 && until != NULL && precedes_base(p, until))
+        rc = past_open_base(p, e);
     if (rc == 0 && p->file.carried && p->base.path == NULL)
         rc =
             err_set(e, LEAT_ERANGE,
@@ -170,7 +174,7 @@ static int run_to_commit(struct past *p, struct rerun *r, struct rerun *whole, s
 int rerun_checked(struct past *p, struct rerun *r, const bool *tables, struct err *e)
 {
     struct rerun check = {.name = "checking"}, *whole = r->until.kind == MOMENT_NONE ? r : &check;
-    int rc = rerun_prepare(p, e);
+    int rc = rerun_prepare(p, &r->until, e);
 
     if (rc != 0)
         return rc;
