@@ -337,6 +337,8 @@ int schedule_read(struct schedule *s, const struct schedule_space *space, const 
                            "commit:N, kill:N, power:N:SEED, restart",
                            BYTES_FMT(word), space->n_records);
     }
+    if (s->n == 0)
+        return err_set(e, LEAT_EUSAGE, "the schedule is empty");
     if (!schedule_is_possible(s, space))
         return err_set(e, LEAT_EUSAGE, "a record overtakes another of its %s",
                        space->without[DISTURB_ORDER] ? "sample" : "partition");

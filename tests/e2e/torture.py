@@ -175,6 +175,13 @@ class Samples(Torture):
         report = self.report("-i", "m.csv", "--null", "-", "-k", "sku", "-i", "moves", "-n", "1")
         self.assertEqual(report["sample"], {"moves": {"records": 22, "partitions": 2}})
 
+    def test_a_captured_table_has_one_partition_and_needs_no_database(self) -> None:
+        self.given(HEAD + """local t = table "t" [[ sku text primary key, n integer ]]
+            from.table { postgres = "env:NO_DATABASE", table = "moves" } :into(t)""")
+        report = self.report("-i", "moves", "-k", "sku", "-n", "1")
+        self.assertEqual(report["sample"], {"moves": {"records": 20, "partitions": 1}})
+        self.assertEqual(report["undisturbed"]["tables"], {"t": 10})
+
     def test_what_would_test_nothing_is_refused(self) -> None:
         self.given(STOCK.replace("CURE", ""), empty=[], alien=[{"item": "a", "n": 1}],
                    mixed=[{"topic": "moves", "value": MOVES[0]}, MOVES[1]])

@@ -80,8 +80,8 @@ static bool is_outbox(const struct sample_topic *t)
 
 static int32_t deal(struct reading *r, struct sample_topic *t, struct bytes key)
 {
-    if (is_outbox(t))
-        return 0;
+    if (is_outbox(t) || t->source->source.postgres.address != NULL)
+        return 0; // a table has one order
     if (bytes_is_null(key))
         return r->n_partitions > 0 ? (int32_t)(t->n_records % r->n_partitions) : 0;
     int32_t *partition = hashmap_get(&t->dealt, key);

@@ -140,7 +140,7 @@ static void append_command(const struct torture_report *r, struct buf *out)
         if (o->argument != NULL)
             append_word(out, a->values[i].value);
     }
-    if (s->n > MOVES_SHOWN && r->seed >= 0) {
+    if ((s->n == 0 || s->n > MOVES_SHOWN) && r->seed >= 0) {
         buf_printf(out, " --seed %lld", (long long)r->seed);
         return;
     }

@@ -62,17 +62,9 @@ static void seeds_have_every_disturbance_but_those_left_out(void **state)
 
 static void texts_that_are_no_schedule_are_refused(void **state)
 {
-    static const char *const texts[] = {"0",
-                                        "13",
-                                        "1+",
-                                        "1,2",
-                                        "kill",
-                                        "kill:0",
-                                        "power:1",
-                                        "restart:1",
-                                        "1+kill:1",
-                                        "4 1",
-                                        "commit:99999999999"};
+    static const char *const texts[] = {"",          "0",        "13",     "1+",
+                                        "1,2",       "kill",     "kill:0", "power:1",
+                                        "restart:1", "1+kill:1", "4 1",    "commit:99999999999"};
     struct schedule s = {0};
 
     (void)state;
