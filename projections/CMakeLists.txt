@@ -23,6 +23,8 @@ leat_layer(projections
         jobtable.c
         journal.c
         late_samples.c
+        lead_file.c
+        muted.c
         numbers.c
         offsets.c
         origin.c

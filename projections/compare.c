@@ -243,7 +243,11 @@ int jobfile_published(const char *path, bool *published, struct err *e)
     int rc = file_open_made(path, &db, e);
 
     if (rc == 0) {
-        rc = db_query_int(db, "SELECT count(*) FROM _leat_relay WHERE next_seq > 0", &n, e);
+        rc = db_query_int(db,
+                          "SELECT EXISTS (SELECT 1 FROM _leat_relay WHERE next_seq > 0)"
+                          " OR EXISTS (SELECT 1 FROM _leat_numbers WHERE name = '" JOBFILE_MUTED
+                          "')",
+                          &n, e);
         db_close(db);
     }
     *published = n > 0;

@@ -55,7 +55,8 @@ int jobfile_may_open(const struct plan *p, const struct jobfile_options *o,
                      struct err *e) LEAT_CHECKED;
 // Whether the file's job has read or made anything. Read-only, as jobfile_compare.
 int jobfile_used(const char *path, bool *used, struct err *e) LEAT_CHECKED;
-// Whether the file's job has ever published a record, or is about to.
+#define JOBFILE_MUTED "muted" // the number that a file has if it has ever muted an output
+// Whether the file's job has ever published a record, is about to, or has muted one.
 int jobfile_published(const char *path, bool *published, struct err *e) LEAT_CHECKED;
 
 // Where a file's offsets are from.

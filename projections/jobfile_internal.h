@@ -13,13 +13,22 @@
 #include "projections/journal.h"
 #include "runtime/base/hashmap.h"
 
+#define JF_OFFSETS                                                                                 \
+    "SELECT topic, topic_id, partition, next, epoch, watermark, last_time, idle,"                  \
+    " mark_offset, mark, read_at FROM _leat_offsets ORDER BY topic, partition"
+
 // The file's own statements, prepared when first used: X(name, sql).
 #define JF_STATEMENTS(X)                                                                           \
     X(META_GET, "SELECT value FROM _leat_meta WHERE name = ?1")                                    \
     X(META_PUT, "INSERT OR ABORT INTO _leat_meta VALUES (?1, ?2)"                                  \
                 " ON CONFLICT DO UPDATE SET value = excluded.value")                               \
-    X(OFFSET_LIST, "SELECT topic, topic_id, partition, next, epoch, watermark, last_time, idle,"   \
-                   " mark_offset, mark, read_at FROM _leat_offsets ORDER BY topic, partition")     \
+    X(UNMATCHED_CANCEL, "DELETE FROM _leat_unmatched WHERE content = ?1 AND n = ?2")               \
+    X(UNMATCHED_ADD, "INSERT OR ABORT INTO _leat_unmatched VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)"    \
+                     " ON CONFLICT DO UPDATE SET n = n + ?3")                                      \
+    X(OWED_ADD, "INSERT OR ABORT INTO _leat_owed VALUES (NULL, ?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)")   \
+    X(OWED_OUTDATE, "UPDATE OR ABORT _leat_owed SET cause = '' WHERE topic = ?1 AND key = ?2")     \
+    X(OWED_REMOVE, "DELETE FROM _leat_owed WHERE id = ?1")                                         \
+    X(OFFSET_LIST, JF_OFFSETS)                                                                     \
     X(OFFSET_INSERT,                                                                               \
       "INSERT OR ABORT INTO _leat_offsets (topic, topic_id, partition, next, epoch,"               \
       " watermark, last_time, idle, mark_offset, mark, read_at)"                                   \
@@ -250,6 +259,8 @@ int offsets_load(struct jobfile *jf, struct err *e) LEAT_CHECKED;
 void offsets_unload(struct jobfile *jf);
 int offsets_write(struct jobfile *jf, const struct store_commit *c, struct err *e) LEAT_CHECKED;
 void offsets_committed(struct jobfile *jf, const struct store_commit *c);
+// Reads a row of JF_OFFSETS.
+struct store_offset offsets_read(struct db_stmt *s);
 int offsets_each(struct store *s, int (*each)(void *arg, const struct store_offset *o), void *arg,
                  struct err *e);
 // Appends offsets, which are ordered by topic, as "topic:0@12,1@9;other:0@3". With `idle_only` it

@@ -118,6 +118,26 @@ static int64_t column_time(struct db_stmt *s, int i)
     return db_column_type(s, i) == DB_NULL ? INT64_MIN : db_column_int(s, i);
 }
 
+struct store_offset offsets_read(struct db_stmt *s)
+{
+    // The bytes of a text column end in a NUL.
+    struct store_offset o = {
+        .topic = (const char *)db_column_text(s, 0).p,
+        .partition = (int32_t)db_column_int(s, 2),
+        .next = db_column_int(s, 3),
+        .epoch = (int32_t)db_column_int(s, 4),
+        .watermark = column_time(s, 5),
+        .last_time = column_time(s, 6),
+        .idle = db_column_int(s, 7) != 0,
+        .mark = {.offset = db_column_int(s, 8), .sign = db_column_int(s, 9)},
+        .read_at = column_time(s, 10),
+    };
+    struct bytes id = db_column_blob(s, 1);
+    if (id.n == sizeof o.topic_id.b)
+        memcpy(o.topic_id.b, id.p, id.n);
+    return o;
+}
+
 int offsets_each(struct store *store, int (*each)(void *arg, const struct store_offset *o),
                  void *arg, struct err *e)
 {
@@ -128,21 +148,8 @@ int offsets_each(struct store *store, int (*each)(void *arg, const struct store_
     if (rc < 0)
         return rc;
     while ((rc = db_next(s, e)) == 1) {
-        // The bytes of a text column end in a NUL.
-        struct store_offset o = {
-            .topic = (const char *)db_column_text(s, 0).p,
-            .partition = (int32_t)db_column_int(s, 2),
-            .next = db_column_int(s, 3),
-            .epoch = (int32_t)db_column_int(s, 4),
-            .watermark = column_time(s, 5),
-            .last_time = column_time(s, 6),
-            .idle = db_column_int(s, 7) != 0,
-            .mark = {.offset = db_column_int(s, 8), .sign = db_column_int(s, 9)},
-            .read_at = column_time(s, 10),
-        };
-        struct bytes id = db_column_blob(s, 1);
-        if (id.n == sizeof o.topic_id.b)
-            memcpy(o.topic_id.b, id.p, id.n);
+        struct store_offset o = offsets_read(s);
+
         rc = each(arg, &o);
         if (rc != 0)
             break;

@@ -85,6 +85,29 @@ static const struct own_column outbox[] = {
     {"cause", "TEXT", "", "The input record that led to this one, as `topic:partition@offset`."},
 };
 
+static const struct own_column owed[] = {
+    {"id", "INTEGER", "PRIMARY KEY", "The order in which the records were made."},
+    {"topic", "TEXT", "NOT NULL", "As in `_leat_outbox`."},
+    {"key", "BLOB", "", "As in `_leat_outbox`."},
+    {"cause", "TEXT", "", "The parked record that led to this one; empty if this one is outdated."},
+    {"partition", "INTEGER", "NOT NULL", "The partition of that parked record."},
+    {"time", "INTEGER", "NOT NULL", "As in `_leat_outbox`."},
+    {"value", "BLOB", "", "As in `_leat_outbox`."},
+    {"headers", "BLOB", "", "As in `_leat_outbox`."},
+    {"n_headers", "INTEGER", "NOT NULL", "As in `_leat_outbox`."},
+};
+
+static const struct own_column unmatched[] = {
+    {"content", "INTEGER", "PRIMARY KEY", "A hash of the record's topic, key, time and value."},
+    {"identity", "INTEGER", "NOT NULL", "A hash of its topic, key and time."},
+    {"n", "INTEGER", "NOT NULL",
+     "How often this version has made the record, less how often the topic has it."},
+    {"topic", "TEXT", "NOT NULL", "The output topic."},
+    {"time", "INTEGER", "NOT NULL", "The record's timestamp, in milliseconds since 1970."},
+    {"key", "BLOB", "", "The first 400 bytes of its key."},
+    {"value", "BLOB", "", "The first 400 bytes of its value."},
+};
+
 static const struct own_column relay[] = {
     {"topic", "TEXT", "NOT NULL", "The name of the output topic."},
     {"topic_id", "BLOB", "",
@@ -260,6 +283,14 @@ static const struct own_table tables[] = {
     {TABLE("_leat_outbox", outbox,
            "Output records that are committed and wait to be published. A row is deleted after its "
            "record is durable in the topic.")},
+    {TABLE("_leat_owed", owed,
+           "Outputs of a version that is being built, for records that the running version has "
+           "parked. They are published at the switch."),
+     .made = OWN_WHEN_MISSING},
+    {TABLE("_leat_unmatched", unmatched,
+           "The differences between the muted outputs of a version that is being built and their "
+           "topics. The switch empties it."),
+     .made = OWN_WHEN_MISSING},
     {TABLE("_leat_relay", relay,
            "How far publishing has come, with one row for each output partition."),
      .key = "topic_id, partition"},

@@ -16,6 +16,7 @@
 #include "projections/changes.h"
 #include "projections/expire.h"
 #include "projections/history.h"
+#include "projections/muted.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
 
@@ -334,6 +335,7 @@ const struct store_ops jobfile_store_ops = {
     .outbox_scan = outbox_scan,
     .outbox_mark = outbox_mark,
     .outbox_marks = outbox_marks,
+    .unmute = muted_end,
     .outbox_earlier = outbox_earlier,
     .outbox_readdress = outbox_readdress,
     .outbox_align = outbox_align,

@@ -61,6 +61,7 @@ leat_layer(app
         api/tasks.c
         api/topics.c
         api/try.c
+        api/versions.c
         ask/audience.c
         ask/live_hub.c
         ask/rowset.c
@@ -126,6 +127,7 @@ leat_layer(app
         job_versions.c
         jobs/cmd_job.c
         jobs/outlook.c
+        jobs/reply.c
         jobs/stored_record.c
         jobs/verdict.c
         json_lines.c
@@ -181,6 +183,13 @@ leat_layer(app
         produce_input.c
         produce_wait.c
         readers.c
+        rebuild/cmd_switch.c
+        rebuild/comparison.c
+        rebuild/handover.c
+        rebuild/lineup.c
+        rebuild/rebuild.c
+        rebuild/succession.c
+        rebuild/understudy.c
         rehearsal.c
         reloading.c
         rule.c

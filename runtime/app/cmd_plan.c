@@ -128,12 +128,15 @@ static void print_what_to_do(const struct outlook *o)
 
     if (o->start == VERSION_REFUSED) {
         terminal_printf(stdout, " Refused: %s.\n", o->refused.text);
+    } else if (o->start == VERSION_BESIDE) {
+        printf(" Version %d is built beside version %d%s, and then takes over: `leat switch %s`.\n",
+               version, o->versions.runs,
+               plan_has_outputs(o->plan) ? " with its outputs muted" : "", o->plan->job);
     } else if (o->start == VERSION_ANEW) {
         printf(" Version %d begins at the start of its inputs; the file of version %d stays.\n",
                version, o->versions.other);
     } else if (outlook_is_rebuild(o)) {
-        printf(" Set version = %d to build it anew beside version %d%s", version + 1, version,
-               plan_again(o->plan));
+        printf(" Set version = %d to build it anew beside version %d", version + 1, version);
         printf(o->c.differences.from_now
                    ? ", or start it with --from-now: what is there keeps the old meaning.\n"
                    : ".\n");

@@ -16,6 +16,7 @@
 #include "runtime/app/client_options.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/place.h"
+#include "runtime/app/rebuild/rebuild.h"
 #include "runtime/app/reloading.h"
 #include "runtime/app/settings_merge.h"
 #include "runtime/app/signals.h"
@@ -75,7 +76,10 @@ static bool all_ended(struct until_end *u, struct server *s)
             seen_ms = status.seen_ms;
         absent = absent || status.absent;
         looked_since = looked_since && (!status.absent || status.missed_ms > u->since_ms);
-        if (!status.absent && !status.done && status.state != JOB_STOPPED) {
+        bool builds =
+            rebuild_is_going(jobs[i]->rebuild) && !rebuild_is_stuck(jobs[i]->rebuild, NULL);
+        if (builds ||
+            (!status.absent && !status.done && status.state != JOB_STOPPED && !jobs[i]->paused)) {
             u->ticks = 0;
             return false;
         }
@@ -95,6 +99,9 @@ static int judge_ends(struct server *s, struct err *e)
 
     for (size_t i = 0; i < n; i++) {
         hosted_job_read(jobs[i], &status);
+        if (rebuild_is_stuck(jobs[i]->rebuild, e))
+            return err_wrap(e, LEAT_ESTOPPED, "job %s needs a run without --until",
+                            hosted_job_name(jobs[i]));
         if (status.state == JOB_STOPPED)
             return err_set(e, LEAT_ESTOPPED, "a job has stopped; the line above says why");
         if (status.absent)

@@ -7,6 +7,7 @@
 #include "runtime/app/command.h"
 
 extern const struct command command_job, command_try, command_reload;
+extern const struct command command_switch, command_rollback;
 extern const struct command command_why, command_replay;
 extern const struct command command_backup, command_restore;
 extern const struct command command_docs, command_completion, command_torture;

@@ -5,10 +5,13 @@
 
 #include "operators/operators.h"
 #include "projections/jobfile.h"
+#include "projections/lead_file.h"
 #include "runtime/app/flight_file.h"
 #include "runtime/app/inputs_left.h"
 #include "runtime/app/job_path.h"
 #include "runtime/app/job_versions.h"
+#include "runtime/app/rebuild/rebuild.h"
+#include "runtime/app/rebuild/understudy.h"
 #include "runtime/app/rehearsal.h"
 #include "runtime/app/watch.h"
 #include "runtime/base/datetime.h"
@@ -57,7 +60,7 @@ static void destroy(struct http_job *h)
 {
     struct hosted_job *j = of_http(h);
 
-    ASSERT(j->ports == NULL && j->store == NULL);
+    ASSERT(j->ports == NULL && j->store == NULL && j->rebuild == NULL);
     if (j->opened) {
         worker_free(&j->worker);
         flight_file_unmap(j->flight);
@@ -122,6 +125,25 @@ int hosted_job_load(struct hosted_job *j, const struct script_options *o, struct
     return 0;
 }
 
+int hosted_job_recall(struct hosted_job *j, const struct hosted_job *like, const char *data_dir,
+                      int version, const struct script_options *o, struct err *e)
+{
+    char *path = job_version_path(data_dir, like->plan->job, version);
+    struct script_options options = *o;
+    struct buf code = BUF_EMPTY;
+    int rc = lead_file_code(path, &code, e);
+
+    options.code = buf_bytes(&code);
+    if (rc == 0)
+        rc = hosted_job_load(j, &options, e);
+    if (rc == 0 && (j->plan->version != version || strcmp(j->plan->job, like->plan->job) != 0))
+        rc = err_set(e, LEAT_EINVAL, "%s holds another job or version", path);
+    j->loaded = like->loaded;
+    buf_deinit(&code);
+    heap_free(path);
+    return rc;
+}
+
 void hosted_job_adopt(struct hosted_job *j, const struct hosted_job *old)
 {
     ASSERT(j->plan == NULL && old->store == NULL);
@@ -135,9 +157,7 @@ static void tell_version(const struct plan *p, const struct job_versions *v, con
 {
     struct inputs_left left;
 
-    trace_job(TRACE_WARN, p->job,
-              "version %d begins at the start of its inputs; the file of version %d stays",
-              p->version, v->other);
+    trace_job(TRACE_INFO, p->job, "version %d reads its inputs from their start", p->version);
     inputs_left_look(&left, data_dir, p, v->other, NULL);
     if (left.gone > 0)
         trace_job(TRACE_WARN, p->job,
@@ -170,9 +190,12 @@ int hosted_job_check(struct hosted_job *j, const struct job_host *host, struct e
     struct jobfile_options options;
     struct job_versions v;
     int rc = job_versions_look(host->data_dir, j->plan, &v, e);
+    enum version_start start = rc == 0 ? job_versions_decide(j->plan, &v, e) : VERSION_NEW;
 
-    if (rc == 0 && job_versions_decide(j->plan, &v, e) == VERSION_REFUSED)
+    if (start == VERSION_REFUSED)
         rc = LEAT_EUNSUPPORTED;
+    if (start == VERSION_BESIDE && j->understudy == NULL)
+        rc = err_set(e, LEAT_EBUSY, "version %d has run meanwhile: reload the job", v.runs);
     if (rc != 0)
         return rc;
     heap_free(j->db);
@@ -180,7 +203,7 @@ int hosted_job_check(struct hosted_job *j, const struct job_host *host, struct e
     j->readers.plan = j->plan;
     j->readers.db = j->db;
     options = options_of(j, host);
-    rc = jobfile_may_open(j->plan, &options, e);
+    rc = v.there ? jobfile_may_open(j->plan, &options, e) : 0; // a draft is made again
     return rc == 0 ? host->home->ops->check_file(host->home, j->db, e) : rc;
 }
 
@@ -189,32 +212,35 @@ int hosted_job_check(struct hosted_job *j, const struct job_host *host, struct e
 static int answering_version(const struct hosted_job *j, const struct job_versions *v,
                              const char *data_dir)
 {
-    int roles[JOB_ROLES];
+    struct job_roles roles;
 
-    job_roles_read(data_dir, j->plan->job, roles);
+    job_roles_read(data_dir, j->plan->job, &roles);
     if (v->other == 0)
         return j->plan->version;
-    if (roles[JOB_ANSWERS] != 0)
-        return roles[JOB_ANSWERS];
+    if (roles.of[JOB_ANSWERS] != 0)
+        return roles.of[JOB_ANSWERS];
     return v->used ? j->plan->version : v->other;
 }
 
-static void write_roles(const struct hosted_job *j, const char *data_dir)
+// A job starts on a full disk too, if the roles are right already.
+static int write_roles(const struct hosted_job *j, const char *data_dir, struct err *e)
 {
-    int own = j->plan->version,
-        roles[] = {[JOB_ANSWERS] = j->standin != NULL ? j->standin->version : own,
-                   [JOB_RUNS] = own};
-    struct err e;
+    int own = j->plan->version, answers = j->standin != NULL ? j->standin->version : own;
+    struct job_roles roles;
 
-    if (job_roles_write(data_dir, j->plan->job, roles, &e) != 0)
+    job_roles_read(data_dir, j->plan->job, &roles);
+    bool same = roles.of[JOB_RUNS] == own || roles.of[JOB_RUNS] == 0;
+    job_roles_cast(&roles, answers, own, clock_wall_ms(clock_system()));
+    int rc = job_roles_write(data_dir, j->plan->job, &roles, e);
+    if (rc != 0 && same)
         trace_job(TRACE_WARN, j->plan->job, "commands may look into another version's file: %s",
-                  e.text);
+                  e->text);
+    return same ? 0 : rc;
 }
 
 // An older version whose file cannot be read answers nobody: then this one does, as far as it is.
-static void cast_roles(struct hosted_job *j, const struct job_versions *v, const char *data_dir)
+static void find_standin(struct hosted_job *j, int version, const char *data_dir)
 {
-    int version = answering_version(j, v, data_dir);
     struct err e;
 
     if (version != j->plan->version &&
@@ -222,7 +248,17 @@ static void cast_roles(struct hosted_job *j, const struct job_versions *v, const
             0)
         trace_job(TRACE_WARN, j->plan->job, "version %d does not answer any more: %s", version,
                   e.text);
-    write_roles(j, data_dir);
+}
+
+void hosted_job_stand_in(struct hosted_job *j, const char *data_dir, int runs)
+{
+    struct job_versions v = {.other = runs};
+    int version = answering_version(j, &v, data_dir);
+
+    j->db = job_version_path(data_dir, j->plan->job, version);
+    j->readers.db = j->db;
+    j->paused = true;
+    find_standin(j, version, data_dir);
 }
 
 // A job runs without it, too; it only cannot tell then what has ended its process.
@@ -239,7 +275,7 @@ static struct flight *map_flight(struct hosted_job *j)
 int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct err *e)
 {
     struct jobfile_options options;
-    struct job_config c = {.plan = j->plan, .clock = clock_system()};
+    struct job_config c = {.plan = j->plan, .clock = clock_system(), .rests = j->rests};
     struct job_versions v = {0};
     int rc = hosted_job_check(j, host, e);
 
@@ -247,12 +283,17 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
         rc = job_versions_look(host->data_dir, j->plan, &v, e);
     if (rc != 0)
         return rc;
-    if (job_versions_decide(j->plan, &v, NULL) == VERSION_ANEW) {
+    if (job_versions_decide(j->plan, &v, NULL) == VERSION_ANEW ||
+        (j->understudy != NULL && !v.there)) {
         tell_version(j->plan, &v, host->data_dir);
         tell_compacted(j->plan, host->home);
     }
     options = options_of(j, host);
     rc = jobfile_open(&j->store, j->plan, &options, e);
+    if (rc == 0 && j->understudy == NULL) {
+        find_standin(j, answering_version(j, &v, host->data_dir), host->data_dir);
+        rc = write_roles(j, host->data_dir, e);
+    }
     if (rc != 0)
         return rc;
     worker_init(&j->worker, host->committed, host->listener);
@@ -266,9 +307,10 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
     c.gate = host->gate;
     c.flight = map_flight(j);
     j->opened = true;
-    rc = worker_start(&j->worker, &c, j->ports, e);
+    if (j->understudy != NULL)
+        rc = understudy_open(j->understudy, &c, j->ports->source, e);
     if (rc == 0)
-        cast_roles(j, &v, host->data_dir);
+        rc = worker_start(&j->worker, &c, j->ports, e);
     DEBUG_ASSERT(hosted_job_is_sound(j));
     return rc;
 }
@@ -303,7 +345,7 @@ void hosted_job_answers(struct hosted_job *j, const char *data_dir)
               j->plan->version, j->standin->version);
     http_job_release(&j->standin->http);
     j->standin = NULL;
-    write_roles(j, data_dir);
+    (void)write_roles(j, data_dir, &(struct err){0});
     DEBUG_ASSERT(hosted_job_is_sound(j));
 }
 
@@ -324,8 +366,11 @@ void hosted_job_failed(struct hosted_job *j, const struct err *e)
 
 void hosted_job_end(struct hosted_job *j)
 {
-    if (j->ports != NULL) {
+    if (j->ports != NULL)
         worker_end(&j->worker);
+    understudy_free(j->understudy);
+    j->understudy = NULL;
+    if (j->ports != NULL) {
         sources_free(j->sources, j->ports->source);
         j->ports->ops->detach(j->ports);
         j->ports = NULL;
@@ -397,7 +442,10 @@ void hosted_job_read(struct hosted_job *j, struct job_status *out)
         read_running(j, out);
     else
         snprintf(out->why, sizeof out->why, "%s", j->why);
-    if (j->passing)
+    if (j->paused)
+        snprintf(out->why, sizeof out->why,
+                 "it only answers queries until the next version takes over");
+    if (j->passing || j->paused)
         out->state = JOB_WAITING;
     if (hosted_job_cannot_publish(out)) {
         size_t n = strlen(out->why);
@@ -458,6 +506,8 @@ void hosted_job_members(struct hosted_job *j, const struct job_status *s, struct
     number(out, "version", j->plan != NULL ? j->plan->version : 0);
     if (j->standin != NULL)
         number(out, "answers", j->standin->version);
+    if (j->rebuild != NULL)
+        rebuild_write(j->rebuild, false, out);
     text(out, "file", j->file);
     text(out, "state", states[s->state]);
     text(out, "why", s->why);

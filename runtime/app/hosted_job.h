@@ -41,6 +41,11 @@ struct hosted_job {
     struct readers readers;
     int64_t next_try_ms;     // when a job that is far behind takes the next dry run; for its thread
     struct standin *standin; // answers until this version has caught up; NULL: nobody does
+    struct rebuild *rebuild; // the last version that was built beside this job, or NULL
+    bool paused;             // the job only answers, while that version is built
+    bool rests;              // it starts as after job_rest
+    struct understudy
+        *understudy; // NULL unless this job is such a version; hosted_job_end frees it
 };
 
 // What a hosted job runs against; shared by all jobs of the server.
@@ -56,6 +61,11 @@ struct job_host {
 struct hosted_job *hosted_job_new(const char *file);
 int hosted_job_load(struct hosted_job *j, const struct script_options *o,
                     struct err *e) LEAT_CHECKED;
+// Loads the code that a version's file has kept. `like` is a loaded job of the same name.
+int hosted_job_recall(struct hosted_job *j, const struct hosted_job *like, const char *data_dir,
+                      int version, const struct script_options *o, struct err *e) LEAT_CHECKED;
+// Lets the version that answers do so for `j`, which is loaded and will not be started.
+void hosted_job_stand_in(struct hosted_job *j, const char *data_dir, int runs);
 int hosted_job_check(struct hosted_job *j, const struct job_host *host, struct err *e) LEAT_CHECKED;
 int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct err *e) LEAT_CHECKED;
 // Gives `j`, which has no plan, the plan of the ended job `old`. The last of them frees it.

@@ -9,8 +9,10 @@
 
 #include "runtime/base/array.h"
 #include "runtime/base/buf.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/suggest.h"
+#include "runtime/db/db.h"
 
 char *job_version_path(const char *data_dir, const char *job, int version)
 {
@@ -22,36 +24,95 @@ static char *roles_path(const char *data_dir, const char *job)
     return heap_printf("%s/jobs/%s/versions", data_dir, job);
 }
 
-void job_roles_read(const char *data_dir, const char *job, int out[JOB_ROLES])
+static const char *const role_words[] = {"answers", "runs", "builds", "draft", "declined"};
+
+static void read_role(char *line, struct job_roles *r)
 {
-    char *path = roles_path(data_dir, job);
+    int *fields[] = {&r->of[JOB_ANSWERS], &r->of[JOB_RUNS], &r->of[JOB_BUILDS], &r->draft,
+                     &r->declined};
+    char *rest = strchr(line, ' ');
+
+    if (rest == NULL)
+        return;
+    *rest = 0;
+    int version = (int)strtol(rest + 1, &rest, 10);
+    for (size_t i = 0; i < ARRAY_LEN(fields); i++)
+        if (strcmp(line, role_words[i]) == 0)
+            *fields[i] = version;
+    int64_t since = strtoll(rest, NULL, 10);
+    if (strcmp(line, "kept") == 0 && since > 0 && r->n_kept < JOB_KEPT_MAX)
+        r->kept[r->n_kept++] = (struct job_kept){version, since};
+}
+
+void job_roles_read(const char *data_dir, const char *job, struct job_roles *out)
+{
+    char *path = roles_path(data_dir, job), line[64];
     FILE *f = fopen(path, "re");
 
-    if (f == NULL ||
-        fscanf(f, "answers %d\nruns %d\n", &out[JOB_ANSWERS], &out[JOB_RUNS]) != JOB_ROLES)
-        out[JOB_ANSWERS] = out[JOB_RUNS] = 0;
+    *out = (struct job_roles){0};
+    while (f != NULL && fgets(line, sizeof line, f) != NULL)
+        read_role(line, out);
+    if (out->of[JOB_ANSWERS] <= 0 || out->of[JOB_RUNS] <= 0)
+        *out = (struct job_roles){0};
     if (f != NULL)
         (void)fclose(f);
     heap_free(path);
 }
 
-int job_roles_write(const char *data_dir, const char *job, const int roles[JOB_ROLES],
+static bool print_roles(FILE *f, const struct job_roles *r)
+{
+    int fields[] = {r->of[JOB_ANSWERS], r->of[JOB_RUNS], r->of[JOB_BUILDS], r->draft, r->declined};
+
+    for (size_t i = 0; i < ARRAY_LEN(fields); i++)
+        if (fields[i] != 0)
+            fprintf(f, "%s %d\n", role_words[i], fields[i]);
+    for (int i = 0; i < r->n_kept; i++)
+        fprintf(f, "kept %d %lld\n", r->kept[i].version, (long long)r->kept[i].since);
+    return fflush(f) == 0 && !ferror(f) && fdatasync(fileno(f)) == 0;
+}
+
+int job_roles_write(const char *data_dir, const char *job, const struct job_roles *roles,
                     struct err *e)
 {
-    char *path = roles_path(data_dir, job), *beside = heap_printf("%s.new", path);
+    char *path = roles_path(data_dir, job), *beside = heap_printf("%s.tmp", path), runs[24];
     FILE *f = fopen(beside, "we");
-    bool ok =
-        f != NULL && fprintf(f, "answers %d\nruns %d\n", roles[JOB_ANSWERS], roles[JOB_RUNS]) > 0;
-    int rc;
+    bool ok = f != NULL && print_roles(f, roles);
 
-    ok = ok && fflush(f) == 0 && fdatasync(fileno(f)) == 0;
     if (f != NULL)
         ok = fclose(f) == 0 && ok;
+    snprintf(runs, sizeof runs, "runs%d", roles->of[JOB_RUNS]);
+    failpoint_value("roles_written", bytes_str(runs));
     ok = ok && rename(beside, path) == 0;
-    rc = ok ? 0 : err_errno(e, errno, "%s", path);
+    int rc = ok ? 0 : err_errno(e, errno, "%s", path);
+    failpoint_value("roles_renamed", bytes_str(runs));
+    *strrchr(path, '/') = 0;
+    if (rc == 0)
+        rc = db_sync_path(path, e);
     heap_free(beside);
     heap_free(path);
     return rc;
+}
+
+bool job_roles_name(const struct job_roles *roles, int version)
+{
+    return roles->of[JOB_ANSWERS] == version || roles->of[JOB_RUNS] == version ||
+           roles->of[JOB_BUILDS] == version;
+}
+
+void job_roles_cast(struct job_roles *r, int answers, int runs, int64_t now)
+{
+    int were[] = {r->of[JOB_ANSWERS], r->of[JOB_RUNS] != r->of[JOB_ANSWERS] ? r->of[JOB_RUNS] : 0};
+
+    r->of[JOB_ANSWERS] = answers;
+    r->of[JOB_RUNS] = runs;
+    if (r->of[JOB_BUILDS] == runs)
+        r->of[JOB_BUILDS] = r->draft = 0;
+    for (int i = r->n_kept; i-- > 0;)
+        if (r->kept[i].version == runs)
+            r->kept[i] = r->kept[--r->n_kept];
+    for (size_t i = 0; i < ARRAY_LEN(were); i++)
+        if (were[i] != 0 && !job_roles_name(r, were[i]) && r->n_kept < JOB_KEPT_MAX)
+            r->kept[r->n_kept++] = (struct job_kept){were[i], now};
 }
 
 static bool version_of(const char *name, long *version)
@@ -109,18 +170,19 @@ int job_path(const char *data_dir, const char *job, enum job_role role, struct a
                *dir = arena_printf(a, "%s/%s", jobs, job);
     struct buf names = BUF_EMPTY;
     struct suggestion near = {.name = job};
-    int roles[JOB_ROLES], rc;
+    struct job_roles roles;
+    int rc;
     long version;
 
-    job_roles_read(data_dir, job, roles);
-    version = find_version(dir, roles[role]);
+    job_roles_read(data_dir, job, &roles);
+    version = find_version(dir, roles.of[role]);
     if (version >= 0) {
         *path = arena_printf(a, "%s/%ld.db", dir, version);
         return 0;
     }
-    if (roles[role] > 0)
+    if (roles.of[role] > 0)
         return err_set(e, LEAT_ENOTFOUND, "the file of job %s, %s/%d.db, is not there any more",
-                       job, dir, roles[role]);
+                       job, dir, roles.of[role]);
     if (job[0] != 0 && access(dir, F_OK) == 0)
         return err_set(e, LEAT_ENOTFOUND, "job %s has no file that can be read in %s", job, dir);
     if (access(jobs, R_OK) != 0 && errno == EACCES)

@@ -22,16 +22,25 @@ static int add_input(void *arg, const struct jobfile_input *in)
     return 0;
 }
 
-static int add_job(void *arg, const char *name)
+static int add_version(struct listing *l, const char *name, enum job_role role)
 {
-    struct listing *l = arg;
     const char *path;
-    int rc = job_path(l->data_dir, name, JOB_RUNS, &l->arena, &path, l->err);
+    int rc = job_path(l->data_dir, name, role, &l->arena, &path, l->err);
 
     l->job = name;
     if (rc == 0)
         rc = jobfile_inputs(path, add_input, l, l->err);
     return rc != 0 && rc != LEAT_ENOTFOUND && class_is_passing(rc) ? rc : 0;
+}
+
+static int add_job(void *arg, const char *name)
+{
+    struct listing *l = arg;
+    struct job_roles roles;
+
+    job_roles_read(l->data_dir, name, &roles);
+    int rc = add_version(l, name, JOB_RUNS);
+    return rc == 0 && roles.of[JOB_BUILDS] != 0 ? add_version(l, name, JOB_BUILDS) : rc;
 }
 
 int job_positions_list(const char *data_dir, struct positions *out, struct err *e)

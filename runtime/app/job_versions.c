@@ -27,6 +27,7 @@ static int look_at(const char *data_dir, const struct plan *p, int version, stru
     if (rc == 0 && used && version != p->version)
         rc = jobfile_published(path, &published, e);
     v->published = v->published || published;
+    v->lost = v->lost && version != v->runs;
     heap_free(path);
     if (version == p->version) {
         v->there = true;
@@ -43,35 +44,42 @@ int job_versions_look(const char *data_dir, const struct plan *p, struct job_ver
     char *dir = heap_printf("%s/jobs/%s", data_dir, p->job);
     DIR *d = opendir(dir);
     struct dirent *entry;
+    struct job_roles roles;
     int rc = 0;
 
-    *out = (struct job_versions){0};
+    job_roles_read(data_dir, p->job, &roles);
+    *out = (struct job_versions){.runs = roles.of[JOB_RUNS], .lost = roles.of[JOB_RUNS] != 0};
     while (d != NULL && rc == 0 && (entry = readdir(d)) != NULL)
-        if (version_of(entry->d_name) != 0)
+        if (version_of(entry->d_name) != 0 && version_of(entry->d_name) != roles.draft)
             rc = look_at(data_dir, p, version_of(entry->d_name), out, e);
     if (d != NULL)
         closedir(d);
     heap_free(dir);
+    if (out->runs == 0)
+        out->runs = out->used && p->version > out->other ? p->version : out->other;
     return rc;
 }
 
 enum version_start job_versions_decide(const struct plan *p, const struct job_versions *v,
                                        struct err *why)
 {
-    bool back = v->used && v->other > p->version;
+    bool publishes = plan_has_outputs(p) || p->errors.dead != NULL;
+    enum version_start at_once = v->used         ? VERSION_GOES_ON
+                                 : v->other != 0 ? VERSION_ANEW
+                                                 : VERSION_NEW;
 
-    if (v->used && !back)
-        return VERSION_GOES_ON;
-    if (v->other == 0)
-        return VERSION_NEW;
-    if (!plan_publishes(p) || !p->rebuild.mute || !v->published)
-        return back ? VERSION_GOES_ON : VERSION_ANEW;
-    err_set(why, LEAT_EUNSUPPORTED,
-            "version %d of job %s would publish again what version %d has published: %s. Set "
-            "version = %d, or say rebuild = { outputs = \"publish\" } to have it twice",
-            p->version, p->job, v->other,
-            back ? "going back to a version is not supported yet"
-                 : "building a version with its outputs muted is not supported yet",
-            v->other);
-    return VERSION_REFUSED;
+    if (publishes && !p->rebuild.mute)
+        return at_once;
+    if (v->lost && publishes && (v->published || v->used)) {
+        err_set(
+            why, LEAT_EUNSUPPORTED,
+            "version %d of job %s would publish again what has been published, since the file of "
+            "version %d, which ran last, is gone. Put it back, or say rebuild = { outputs = "
+            "\"publish\" } to have it twice",
+            p->version, p->job, v->runs);
+        return VERSION_REFUSED;
+    }
+    if (v->lost || v->runs == p->version || v->other == 0)
+        return at_once;
+    return plan_has_outputs(p) && !v->published ? at_once : VERSION_BESIDE;
 }

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Which versions of a job have run in a data folder, and whether the one at hand may start beside
-// them. Each version has a file of its own, and a new one reads its inputs from the start: what it
-// publishes would be there twice. A rebuild with muted outputs is not supported.
+// Which versions of a job have run in a data folder, and how the one at hand starts. Each version
+// has a file of its own. A draft (job_path.h) does not count.
 //
 //   VERSION_NEW       no other version has run
-//   VERSION_GOES_ON   this version's file has been used, and no later version has run
-//   VERSION_ANEW      this version publishes nothing, or the others have not, or the job says
-//                     rebuild = { outputs = "publish" }. It starts from the beginning of its
-//                     inputs, and the files of the others stay
-//   VERSION_REFUSED   all other cases
+//   VERSION_GOES_ON   it goes on from its file at once
+//   VERSION_BESIDE    it follows the version that runs, muted, and then takes over (rebuild.h)
+//   VERSION_ANEW      it runs at once, from the start of its inputs, and publishes all that it
+//                     makes: the others have published nothing, or the job says
+//                     rebuild = { outputs = "publish" }. The one before it answers meanwhile
+//   VERSION_REFUSED   it would publish again, and the file that tells how much is gone
 #ifndef LEAT_APP_JOB_VERSIONS_H
 #define LEAT_APP_JOB_VERSIONS_H
 
@@ -19,9 +19,11 @@ struct job_versions {
     bool there, used; // whether this version's file exists, and has read or made anything
     int other;        // the highest other version that has been used; 0: none
     bool published;   // another version has published something
+    int runs;         // the version that runs, or ran last; 0: none
+    bool lost;        // the file of that version is gone
 };
 
-enum version_start { VERSION_NEW, VERSION_GOES_ON, VERSION_ANEW, VERSION_REFUSED };
+enum version_start { VERSION_NEW, VERSION_GOES_ON, VERSION_ANEW, VERSION_REFUSED, VERSION_BESIDE };
 
 // Finds the job's versions in the data folder. LEAT_EIO, LEAT_ECORRUPT.
 int job_versions_look(const char *data_dir, const struct plan *p, struct job_versions *out,

@@ -9,10 +9,9 @@
 #include "runtime/app/api/queries.h"
 #include "runtime/app/api/routes.h"
 #include "runtime/app/job_params.h"
+#include "runtime/app/server_parts.h"
 #include "runtime/base/address.h"
 #include "runtime/base/heap.h"
-#include "runtime/base/list.h"
-#include "runtime/http/sessions.h"
 
 // A function that waits for the main thread.
 struct errand {
@@ -22,28 +21,6 @@ struct errand {
     struct err *e;
     int rc;
     bool done;
-};
-
-struct server {
-    struct server_config config;
-    struct home *home;
-    struct http_server *http;
-    pthread_rwlock_t lock; // guards `jobs`: the main thread writes, other threads read
-    struct hosted_job **jobs;
-    size_t n_jobs;
-    int64_t started_ms;
-    pthread_mutex_t gate; // shared by jobs that suspect a record (engine/suspect.c)
-    char token[SECRET_SIZE];
-    bool admin;       // this server has written admin.json
-    bool ready;       // this server has written the ready file
-    bool following;   // no job may start
-    size_t looked_at; // the job that server_look tried last
-    void **parts;     // the states of api_parts
-    size_t n_parts;
-    pthread_mutex_t mail; // guards the fields below, and is held while parts are told of a commit
-    pthread_cond_t errand_done;
-    struct link errands;
-    bool stopping;
 };
 
 // Each job file has its place. A job either has its database open and its routes in place, or has
@@ -138,7 +115,7 @@ static void run_errands(struct server *s)
 
 // --- start, step by step ---
 
-static struct job_host host_of(struct server *s)
+struct job_host server_host(struct server *s)
 {
     return (struct job_host){.data_dir = s->config.data_dir,
                              .home = s->home,
@@ -203,12 +180,15 @@ static int start_home(struct server *s, struct err *e)
 
 static int start_jobs(struct server *s, struct err *e)
 {
-    struct job_host host = host_of(s);
+    struct job_host host = server_host(s);
 
     for (size_t i = 0; i < s->n_jobs; i++) {
-        struct hosted_job *j = s->jobs[i];
         struct err why = {0};
-        if (j->why[0] != 0 || hosted_job_start(j, &host, &why) == 0)
+        if (s->jobs[i]->why[0] != 0)
+            continue;
+        int rc = succession_open(s, i, &why);
+        struct hosted_job *j = s->jobs[i];
+        if (rc == 0 && (j->paused || hosted_job_start(j, &host, &why) == 0))
             continue;
         hosted_job_end(j);
         hosted_job_failed(j, &why);
@@ -328,8 +308,10 @@ int server_start(struct server **out, const struct server_config *c, struct err 
     return 0;
 }
 
-static void discard(struct hosted_job *j)
+void server_discard(struct hosted_job *j)
 {
+    rebuild_free(j->rebuild);
+    j->rebuild = NULL;
     hosted_job_end(j);
     hosted_job_release(j);
 }
@@ -351,7 +333,7 @@ void server_stop(struct server *s)
         if (api_parts[i]->stop != NULL)
             api_parts[i]->stop(s->parts[i]);
     for (size_t i = 0; i < s->n_jobs; i++)
-        discard(s->jobs[i]);
+        server_discard(s->jobs[i]);
     http_free(s->http);
     if (s->home != NULL)
         s->home->ops->free(s->home);
@@ -367,8 +349,7 @@ void server_stop(struct server *s)
 // --- reloading ---
 
 // Everything that can be found wrong while the old one runs.
-static int load_again(struct server *s, size_t i, struct hosted_job *j, const struct job_host *host,
-                      struct err *e)
+static int load_again(struct server *s, size_t i, struct hosted_job *j, struct err *e)
 {
     int rc = s->following ? err_set(e, LEAT_ESTOPPED, "another node leads")
                           : hosted_job_load(j, &s->config.script, e);
@@ -376,19 +357,21 @@ static int load_again(struct server *s, size_t i, struct hosted_job *j, const st
     if (rc == 0)
         rc = check_others(s, j, i, e);
     if (rc == 0)
-        rc = hosted_job_check(j, host, e);
-    if (rc == 0)
         rc = http_check_job(s->http, &j->http, hosted_job_face(s->jobs[i]), e);
     return rc;
 }
 
-static void take_place(struct server *s, size_t i, struct hosted_job *j)
+void server_replace(struct server *s, size_t i, struct hosted_job *j)
 {
     struct hosted_job *old = s->jobs[i];
 
     http_replace_job(s->http, hosted_job_face(old), hosted_job_face(j));
     j->routed = true;
     s->jobs[i] = j;
+    j->rebuild = old->rebuild;
+    old->rebuild = NULL;
+    if (j->rebuild != NULL)
+        rebuild_suspend(j->rebuild); // an attempt to switch was about the job that has gone
     if (strcmp(hosted_job_name(old), hosted_job_name(j)) != 0)
         tell_replaced(s, hosted_job_name(old));
     tell_replaced(s, hosted_job_name(j));
@@ -401,8 +384,8 @@ static void run_again(struct server *s, size_t i, const struct job_host *host)
     struct hosted_job *old = s->jobs[i], *again = hosted_job_new(old->file);
     struct err e = {0};
 
-    if (old->plan == NULL) {
-        discard(again);
+    if (old->plan == NULL || (old->paused && !old->opened)) {
+        server_discard(again);
         return;
     }
     hosted_job_adopt(again, old);
@@ -410,7 +393,7 @@ static void run_again(struct server *s, size_t i, const struct job_host *host)
         hosted_job_end(again);
         hosted_job_failed(again, &e);
     }
-    take_place(s, i, again);
+    server_replace(s, i, again);
 }
 
 static int change_over(struct server *s, size_t i, struct hosted_job *j,
@@ -419,14 +402,18 @@ static int change_over(struct server *s, size_t i, struct hosted_job *j,
     struct hosted_job *old = s->jobs[i];
     int rc;
 
+    rebuild_free(old->rebuild);
+    old->rebuild = NULL;
     hosted_job_end(old);
-    rc = hosted_job_start(j, host, e);
+    rc = lineup_settle(host->data_dir, j->plan->job, 0, e);
+    if (rc == 0)
+        rc = hosted_job_start(j, host, e);
     if (rc != 0) {
-        discard(j);
+        server_discard(j);
         run_again(s, i, host);
         return rc;
     }
-    take_place(s, i, j);
+    server_replace(s, i, j);
     return 0;
 }
 
@@ -444,16 +431,22 @@ void server_add(struct server *s, const char *file)
 int server_reload(struct server *s, size_t i, bool from_now, struct err *e)
 {
     struct hosted_job *j = hosted_job_new(s->jobs[i]->file);
-    struct job_host host = host_of(s);
+    struct job_host host = server_host(s);
 
     host.from_now = host.from_now || from_now;
-    int rc = load_again(s, i, j, &host, e);
+    int rc = load_again(s, i, j, e);
+    if (rc == 0)
+        rc = succession_reload(s, i, j, &host, e);
+    if (rc == 1)
+        return 0;
+    if (rc == 0)
+        rc = hosted_job_check(j, &host, e);
     if (rc == 0) {
         pthread_rwlock_wrlock(&s->lock);
         rc = change_over(s, i, j, &host, e);
         pthread_rwlock_unlock(&s->lock);
     } else {
-        discard(j);
+        server_discard(j);
     }
     if (rc != 0) {
         pthread_rwlock_wrlock(&s->lock);
@@ -470,20 +463,21 @@ int server_reload(struct server *s, size_t i, bool from_now, struct err *e)
 
 static void start_again(struct server *s, size_t i)
 {
-    struct job_host host = host_of(s);
+    struct job_host host = server_host(s);
     struct hosted_job *old = s->jobs[i], *again = hosted_job_new(old->file);
     struct err e = {0};
     int rc;
 
     hosted_job_adopt(again, old);
+    again->rests = old->rests && rebuild_is_going(old->rebuild);
     rc = http_check_job(s->http, &again->http, hosted_job_face(old), &e);
     if (rc == 0)
         rc = hosted_job_start(again, &host, &e);
     pthread_rwlock_wrlock(&s->lock);
     if (rc == 0) {
-        take_place(s, i, again);
+        server_replace(s, i, again);
     } else {
-        discard(again);
+        server_discard(again);
         if (!hosted_job_passing(rc))
             hosted_job_failed(old, &e);
     }
@@ -507,6 +501,8 @@ void server_tick(struct server *s)
     for (size_t i = 0; i < s->n_jobs; i++)
         if (s->jobs[i]->standin != NULL && hosted_job_caught_up(s->jobs[i]))
             change_answers(s, s->jobs[i]);
+    for (size_t i = 0; i < s->n_jobs && !s->following; i++)
+        succession_tick(s, i);
     run_errands(s);
     for (size_t i = 0; i < s->n_parts; i++)
         if (api_parts[i]->tick != NULL)
@@ -515,6 +511,7 @@ void server_tick(struct server *s)
 
 void server_look(struct server *s)
 {
+    succession_sweep(s);
     for (size_t i = 0; i < s->n_jobs && !s->following; i++) {
         size_t at = (s->looked_at + 1 + i) % s->n_jobs;
         if (!s->jobs[at]->passing)
@@ -533,6 +530,8 @@ static void rest_jobs(struct server *s)
     pthread_rwlock_wrlock(&s->lock);
     for (size_t i = 0; i < s->n_jobs; i++) {
         struct hosted_job *j = s->jobs[i];
+        if (j->rebuild != NULL)
+            rebuild_suspend(j->rebuild);
         if (j->store == NULL)
             continue;
         hosted_job_end(j);

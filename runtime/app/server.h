@@ -13,7 +13,8 @@
 //
 // A job is reloaded from its file beside the one that runs: whatever can be found wrong with it is
 // found before the old one is ended, which happens after its current step. Until the new one runs,
-// queries are answered by what the old one has left. (server_reload)
+// queries are answered by what the old one has left. (server_reload) Another version
+// is built beside the old one first (rebuild/rebuild.h).
 #ifndef LEAT_APP_SERVER_H
 #define LEAT_APP_SERVER_H
 
@@ -71,6 +72,10 @@ size_t server_jobs(const struct server *s, struct hosted_job ***jobs);
 // that started the server. When it cannot, the old one goes on, the error says why, and the job's
 // note does. `from_now` allows for this once what server_config.from_now allows always.
 int server_reload(struct server *s, size_t i, bool from_now, struct err *e) LEAT_CHECKED;
+// Has the version that the i-th job's file names built, even if it was declined.
+int server_go_forward(struct server *s, size_t i, struct err *e) LEAT_CHECKED;
+// Gives up the version that is being built, or else has the previous one built.
+int server_go_back(struct server *s, size_t i, struct err *e) LEAT_CHECKED;
 // Appends a job that is not loaded yet, for server_reload to start.
 void server_add(struct server *s, const char *file);
 

@@ -6,6 +6,7 @@ leat_layer(engine
         decision.c
         dry_run.c
         event_time.c
+        follow.c
         input.c
         input_batches.c
         input_decode.c

@@ -24,6 +24,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/engine/class.h"
+#include "runtime/engine/follow.h"
 
 #include <stdio.h>
 
@@ -85,20 +86,10 @@ void inputs_init(struct inputs *in, const struct plan *p, struct source *src, st
     }
 }
 
-static void part_deinit(struct input_part *p)
-{
-    if (p->log->ops->remote != NULL)
-        p->log->ops->remote->release(p->log);
-    p->log->ops->close(p->log);
-    buf_deinit(&p->data);
-    arena_deinit(&p->batch_arena);
-    arena_deinit(&p->arena);
-}
-
 void inputs_deinit(struct inputs *in)
 {
     for (int i = 0; i < in->n_parts; i++)
-        part_deinit(&in->parts[i]);
+        input_part_deinit(&in->parts[i]);
     for (int i = 0; i < in->n_sources; i++) {
         heap_free(in->sources[i].wm.parts);
         heap_free(in->sources[i].drained);
@@ -302,6 +293,11 @@ static int start_new(struct inputs *in, struct input_part *p, bool known, struct
         return stop(e, s->topic, p->partition,
                     "the partition is new; records of one key may now be in two. A new version "
                     "of the job reads them all from the start");
+    if (in->lead != NULL) { // for a follower, "latest" is where the lead stands
+        int64_t limit =
+            follow_limit(in->lead, s->topic, &in->sources[p->source].topic, p->partition);
+        stable = limit < start ? start : limit < stable ? limit : stable;
+    }
     p->next = p->first = s->from_latest && !known ? stable : start; // all in a new one is news
     p->stored = *wm_of(in, p);
     return 0;

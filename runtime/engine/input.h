@@ -24,6 +24,7 @@ struct input_part {
     int64_t committed;          // next, as the store has it; -1: no row yet
     int64_t first;              // where a new job starts
     int64_t stable;             // end of what may be read, sampled at the start of the step
+    int64_t limit;              // where a follower's reading ends for now
     int32_t epoch;              // leader epoch of the record before `next`; -1: not known
     struct source_hold hold;    // what holds `stable` back
     struct source_mark resumed; // the stored mark with which the job began
@@ -78,6 +79,7 @@ struct inputs {
     int n_begun;     // the first so many partitions know where they begin
     int64_t seen_ms; // inputs_seen_ms before the stable ends were last sampled
     struct merge merge;
+    const struct lead *lead; // NULL unless the job follows another version
     const struct suspect *suspect;
     size_t fetch_bytes;                  // how much one partition fetches at a time
     bool keyed;                          // order per key matters: partitions must not appear
@@ -117,6 +119,8 @@ int inputs_advance(struct inputs *in, struct input_part *p, int64_t now,
 // Puts the next fetched record at or after `next` into p->record. 1: found; 0: none is left.
 int input_next_record(struct input_part *p, struct err *e) LEAT_CHECKED;
 void input_drop_fetched(struct input_part *p);
+// Closes the partition's handle and frees its memory.
+void input_part_deinit(struct input_part *p);
 // A record as it lies in a batch, and where.
 struct input_raw {
     const struct batch_record *record;

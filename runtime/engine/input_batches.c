@@ -76,3 +76,13 @@ void input_drop_fetched(struct input_part *p)
     p->pos = 0;
     p->in_batch = false;
 }
+
+void input_part_deinit(struct input_part *p)
+{
+    if (p->log->ops->remote != NULL)
+        p->log->ops->remote->release(p->log);
+    p->log->ops->close(p->log);
+    buf_deinit(&p->data);
+    arena_deinit(&p->batch_arena);
+    arena_deinit(&p->arena);
+}

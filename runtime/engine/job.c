@@ -51,6 +51,9 @@ static void set_up_inputs(struct job *j)
     j->in.drained = c->drained;
     j->in.n_drained = c->n_drained;
     j->in.suspect = &j->suspect;
+    j->in.lead = c->follower != NULL ? &c->follower->lead : NULL;
+    for (int i = 0; i < j->in.n_sources && c->follower != NULL; i++)
+        j->in.sources[i].wm.idle_ms = -1;
     j->moved_part = -1;
     j->run.source = NULL; // it pointed into the inputs that these replace
     for (int i = 0; i < j->in.n_sources; i++)
@@ -68,6 +71,7 @@ int job_open(struct job **out, const struct job_config *c, struct err *e)
     j->plan = c->plan;
     j->store = c->store;
     j->status.watermark = INT64_MIN;
+    j->rest = j->rests = c->rests;
     pthread_mutex_init(&j->lock, NULL);
     arena_init(&j->arena);
     parking_init(&j->parking, c->plan, c->store, &j->run);
@@ -134,13 +138,24 @@ static int get_outputs_ready(struct job *j, const struct ruling_case *about, str
     return rc;
 }
 
+static int find_debts(struct job *j, struct err *e)
+{
+    int64_t value;
+    int rc = j->store->ops->number_get(j->store, FOLLOWING, &value, e);
+
+    j->owes = rc == 1;
+    return rc < 0 ? rc : 0;
+}
+
 // Topics, positions, held keys. Again at every turn until all is there.
 static int get_ready(struct job *j, struct err *e)
 {
     struct ruling_case about = {
         .plan = j->plan, .store = j->store, .source = j->config.source, .now = j->now};
-    int rc = get_outputs_ready(j, &about, e);
+    int rc = j->in.lead == NULL ? get_outputs_ready(j, &about, e) : 0;
 
+    if (rc == 0 && j->in.lead == NULL)
+        rc = find_debts(j, e);
     if (rc == 0)
         rc = ruling_inputs(&about, e);
     if (rc == 0 && j->store->ops->number_get(j->store, PASSED_OVER, &j->passed_over, e) < 0)
@@ -173,6 +188,52 @@ static bool waits_for(int rc)
     return rc == LEAT_ENOTFOUND || class_is_passing(rc);
 }
 
+// --- resting ---
+
+void job_rest(struct job *j, bool rests)
+{
+    pthread_mutex_lock(&j->lock);
+    if (rests != (j->rest != 0)) {
+        j->rest = rests ? ++j->rests : 0;
+        j->at_rest = false;
+    }
+    pthread_mutex_unlock(&j->lock);
+}
+
+bool job_is_at_rest(struct job *j)
+{
+    pthread_mutex_lock(&j->lock);
+    bool at_rest = j->at_rest;
+    pthread_mutex_unlock(&j->lock);
+    return at_rest;
+}
+
+// The number of the rest that keeps the job from taking a step, or 0.
+static int64_t rest_in_force(struct job *j)
+{
+    bool unfinished = j->state == JOB_RUNNING && (j->owes || run_time_was_held(j->time));
+
+    pthread_mutex_lock(&j->lock);
+    int64_t rest = unfinished && !j->at_rest ? 0 : j->rest;
+    pthread_mutex_unlock(&j->lock);
+    return rest;
+}
+
+// Called at the end of a turn. `relays` is false if nothing more can be published.
+static void come_to_rest(struct job *j, bool relays)
+{
+    int64_t rest = rest_in_force(j);
+
+    if (rest == 0 || (!j->ready && j->state == JOB_RUNNING) ||
+        (relays && relay_stuck(&j->relay) == NULL && j->store->ops->outbox_waiting(j->store) > 0))
+        return;
+    pthread_mutex_lock(&j->lock);
+    j->at_rest = j->rest == rest;
+    pthread_mutex_unlock(&j->lock);
+}
+
+// --- the parts of a turn ---
+
 static int turn_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
 {
     int rc = 0;
@@ -183,11 +244,15 @@ static int turn_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
     }
     if (j->state == JOB_WAITING && j->absent)
         j->missed_ms = clock_mono_ms(j->config.clock);
-    if (!j->ready)
+    if (j->config.follower != NULL && !j->arriving)
+        rc = j->config.follower->look(j->config.follower, e);
+    if (rc == 0 && !j->ready)
         rc = get_ready(j, e);
     if (rc == 0 && j->state == JOB_WAITING && j->backoff_ms == 0)
         j->state = JOB_RUNNING;
-    if (rc == 0)
+    if (rc == 0 && rest_in_force(j) != 0)
+        *wait = ANSWER_WAIT_MS;
+    else if (rc == 0)
         rc = job_step(j, worked, wait, e);
     if (rc == 0 && j->state == JOB_WAITING && j->ran < j->retry_at)
         *wait = j->retry_at - j->ran;
@@ -451,8 +516,11 @@ int job_decide(struct job *j, const struct decision *d, size_t n, int64_t now, s
     struct err second;
     int64_t commit_id;
     bool rulings = are_rulings(d, n);
-    int rc = j->ready || rulings ? 0 : get_ready(j, e);
 
+    if (job_is_at_rest(j) && j->store->ops->outbox_waiting(j->store) == 0)
+        return err_set(e, LEAT_EBUSY, "job %s is handing over to another version: try again",
+                       j->plan->job);
+    int rc = j->ready || rulings ? 0 : get_ready(j, e);
     for (size_t i = 0; i < n && rc == 0; i++)
         rc = check_input(j, &d[i], e);
     if (rc == 0)
@@ -512,6 +580,20 @@ static void relay_rest(struct job *j)
     }
 }
 
+// A job that has stopped for a record's sake still publishes what it has, before it hands over.
+static void rest_stopped(struct job *j)
+{
+    bool relays = j->why.code == LEAT_ESTOPPED && !j->relay.unclaimed, worked = true;
+    struct err e;
+
+    while (relays && worked) {
+        worked = false;
+        relays = turn_relay(j, false, &worked, &e) == 0;
+    }
+    publish_status(j);
+    come_to_rest(j, relays);
+}
+
 static void read_clock(struct job *j, int64_t wall)
 {
     if (wall > j->wall)
@@ -536,17 +618,19 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
         e = &local;
     *t = (struct job_turn){.wait_ms = JOB_WAIT_MS_MAX};
     if (j->state == JOB_STOPPED) {
+        if (rest_in_force(j) != 0)
+            rest_stopped(j);
         *e = j->why;
         return j->why.code;
     }
     j->nothing_left = false;
     read_clock(j, now);
     rc = turn_step(j, &stepped, &wait, e);
-    if (rc == LEAT_ESTOPPED)
+    if (rc == LEAT_ESTOPPED && j->in.lead == NULL)
         relay_rest(j);
     t->worked = stepped || j->again;
     j->again = false;
-    if (rc == 0)
+    if (rc == 0 && j->in.lead == NULL)
         rc = turn_relay(j, stepped, &t->worked, e);
     if (rc != 0)
         return stop(j, rc, e);
@@ -557,11 +641,15 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     }
     if (inputs_held(&j->in) > 0 && wait > HOLD_LOOK_MS)
         wait = HOLD_LOOK_MS;
-    wake = next_wake(j, wait) - j->now;
+    if (j->in.lead != NULL)
+        wake = wait < FOLLOW_POLL_MS ? wait : FOLLOW_POLL_MS;
+    else
+        wake = next_wake(j, wait) - j->now;
     t->wait_ms = wake < JOB_WAIT_MS_MAX ? wake : JOB_WAIT_MS_MAX;
     if (t->wait_ms < 0)
         t->wait_ms = 0;
     publish_status(j);
+    come_to_rest(j, true);
     DEBUG_ASSERT(job_is_sound(j));
     return 0;
 }

@@ -21,6 +21,7 @@
 #include "runtime/engine/store.h"
 
 struct job;
+struct follower;
 struct input_drained;
 
 struct job_config {
@@ -28,6 +29,8 @@ struct job_config {
     struct store *store;
     struct source *source;
     struct publisher *publisher;
+    struct follower *follower; // NULL unless the job follows another version (follow.h)
+    bool rests;                // it begins as after job_rest
     // An operator for each node, to run in the place of its word's. NULL: the words' own.
     const struct operator_type *const *operators;
     struct clock *clock; // mono_ns for the step's time cap and statistics only
@@ -110,6 +113,12 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e) LEAT
 // may be stopped. Errors are those of decision_apply.
 int job_decide(struct job *j, const struct decision *d, size_t n, int64_t now,
                struct err *e) LEAT_CHECKED;
+
+// Has the job rest, so that another version can take over, or lets it run again. A resting job
+// finishes what its watermarks have made due and publishes what it can. Then it is at rest, and
+// takes no step. Any thread may call these two.
+void job_rest(struct job *j, bool rests);
+bool job_is_at_rest(struct job *j);
 
 // Since when each input partition has been drained, for job_config.drained: as it is now, or with
 // `at_commit` as it was when the last commit began. The caller frees the *n entries.

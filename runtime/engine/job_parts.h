@@ -8,6 +8,7 @@
 #include <pthread.h>
 
 #include "runtime/engine/claim.h"
+#include "runtime/engine/follow.h"
 #include "runtime/engine/input.h"
 #include "runtime/engine/job.h"
 #include "runtime/engine/parking.h"
@@ -61,7 +62,9 @@ struct job {
     int64_t missed_ms;    // see job_status
     bool uninformed;      // the last try lacked an answer from a cluster
     bool nothing_left;    // this turn found no reason for a step
-    bool stop_after;      // park = "stop": commit what came before, then stop
+    bool arriving;   // a follower has read up to the lead, and keeps that lead until it is level
+    bool owes;       // the job has followed, and has taken no step since
+    bool stop_after; // park = "stop": commit what came before, then stop
     struct err stop_err;
     int64_t now; // the wall clock as records and rows see it; it never goes back
     // `ran` is like `now`, but goes on when the system's clock is set back. Waits and retries in
@@ -90,9 +93,17 @@ struct job {
     struct err why;
     pthread_mutex_t lock; // guards the fields below
     struct job_status status;
+    int64_t rest, rests; // the number of the present rest, or 0; and how many there have been
+    bool at_rest;
     struct meter *meters; // by node
     int64_t busy_ns;      // the time of all committed steps
 };
+
+// The clock that ticks and event time go by.
+static inline int64_t job_clock(const struct job *j)
+{
+    return j->in.lead != NULL ? j->in.lead->now : j->now;
+}
 
 // --- job_step.c ---
 
@@ -100,6 +111,17 @@ struct job {
 int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e) LEAT_CHECKED;
 // Takes everything in memory back to what is committed.
 int job_abort(struct job *j, struct err *e) LEAT_CHECKED;
+
+// --- follow.c ---
+
+// Cuts the stable ends, which have just been sampled, down to the lead's offsets.
+void follow_bound(struct job *j);
+// Whether the lead changes a partition's time. With `moves`, at the start of a step, it does so.
+bool follow_time(struct job *j, bool moves);
+// Tells the follower's host that no step is left to take.
+int follow_level(struct job *j, struct err *e) LEAT_CHECKED;
+// Repeats what people have decided in the lead about the record that was parked last.
+int follow_decisions(struct job *j, const struct parking_again *again, struct err *e) LEAT_CHECKED;
 
 // --- job_record.c ---
 

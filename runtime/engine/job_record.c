@@ -23,6 +23,15 @@ static void came_through(struct job *j, enum flight_phase phase, struct flight_i
 
 // --- from a topic ---
 
+static int park_source(struct job *j, struct input_part *p, int class, const char *message,
+                       struct err *e)
+{
+    struct parking_again again = {.rerun = job_retry, .arg = j, .now = j->parking.now};
+    int rc = job_park_source(j, p, class, message, e);
+
+    return rc == 0 && j->in.lead != NULL ? follow_decisions(j, &again, e) : rc;
+}
+
 static int enter_source(struct job *j, struct input_part *p, struct err *e)
 {
     int node = j->in.sources[p->source].node;
@@ -47,7 +56,7 @@ static int enter_source(struct job *j, struct input_part *p, struct err *e)
     if (rc == 0)
         return 0;
     if (class_of(rc) != 0)
-        return job_park_source(j, p, class_of(rc), p->class != 0 ? p->message : why.text, e);
+        return park_source(j, p, class_of(rc), p->class != 0 ? p->message : why.text, e);
     *e = why;
     return rc;
 }

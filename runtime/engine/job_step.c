@@ -32,10 +32,12 @@ int job_abort(struct job *j, struct err *e)
     j->store->ops->abort(j->store);
     run_aborted(&j->run);
     job_tally_aborted(j);
+    if (j->config.follower != NULL)
+        j->config.follower->ended(j->config.follower, false);
     inputs_rewind(&j->in);
     for (int i = 0; i < j->n_ticks; i++)
         j->ticks[i].known = false;
-    rc = run_time_restore(j->time, j->now, e);
+    rc = run_time_restore(j->time, job_clock(j), e);
     if (rc == 0)
         rc = parking_load(&j->parking, e);
     j->ready = rc == 0; // which keys are held must be known before anything runs
@@ -80,18 +82,19 @@ static int64_t tick_at(const struct job *j, const struct job_tick *t)
 {
     int64_t every = j->plan->nodes[t->node].every.interval_ms;
 
-    return t->known ? t->last + every : j->now;
+    return t->known ? t->last + every : job_clock(j);
 }
 
 static int wishes(struct job *j, struct step_wish *w, struct err *e)
 {
     int64_t retry;
     int rc = parking_next(&j->parking, &retry, e);
+    bool released = j->in.lead != NULL ? follow_time(j, false) : inputs_released(&j->in, j->now);
 
     *w = (struct step_wish){.record = j->in.merge.n > 0,
-                            .retry = retry <= j->parking.now,
-                            .closing = run_time_is_due(j->time, j->now),
-                            .released = inputs_released(&j->in, j->now),
+                            .retry = retry <= j->parking.now || j->owes,
+                            .closing = run_time_is_due(j->time, job_clock(j)),
+                            .released = released,
                             .unplaced = inputs_unplaced(&j->in),
                             .since_commit_ms =
                                 j->committed_once ? j->ran - j->last_commit : INT64_MAX,
@@ -99,7 +102,7 @@ static int wishes(struct job *j, struct step_wish *w, struct err *e)
                             .outbox_waiting = j->store->ops->outbox_waiting(j->store),
                             .outbox_max = OUTBOX_ROWS_MAX};
     for (int i = 0; i < j->n_ticks; i++)
-        w->tick = w->tick || tick_at(j, &j->ticks[i]) <= j->now;
+        w->tick = w->tick || tick_at(j, &j->ticks[i]) <= job_clock(j);
     return rc;
 }
 
@@ -111,7 +114,7 @@ static int ticks(struct job *j, struct err *e)
     for (int i = 0; i < j->n_ticks; i++) {
         struct job_tick *t = &j->ticks[i];
         int64_t every = j->plan->nodes[t->node].every.interval_ms;
-        int64_t at = j->now - ((j->now % every) + every) % every;
+        int64_t at = job_clock(j) - ((job_clock(j) % every) + every) % every;
         int rc = 0;
 
         if (!t->known)
@@ -216,6 +219,12 @@ static int records(struct job *j, struct err *e)
     return 0;
 }
 
+static int add_owed(void *outputs, const struct outbox_row *r)
+{
+    outputs_add_again(outputs, r);
+    return 0;
+}
+
 static int work(struct job *j, struct err *e)
 {
     struct parking_again again = {.rerun = job_retry, .arg = j, .now = j->parking.now};
@@ -224,7 +233,9 @@ static int work(struct job *j, struct err *e)
     be_careful(j);
     arena_reset(&j->arena);
     j->run.arena = &j->arena;
-    rc = run_time_begin(j->time, e);
+    rc = j->owes ? j->store->ops->unmute(j->store, add_owed, &j->run.out, e) : 0;
+    if (rc == 0)
+        rc = run_time_begin(j->time, e);
     if (rc == 0 && !run_time_is_held(j->time))
         rc = parking_retry(&j->parking, &again, e);
     if (rc == 0)
@@ -250,6 +261,10 @@ static int write_all(struct job *j, struct err *e)
         rc = relay_mark(&j->relay, e);
     if (rc == 0 && j->claim.repeats > 0)
         rc = repeats_withhold(&j->run.out, j->store, j->plan->job, &j->claim.repeats, e);
+    if (rc == 0 && j->config.follower != NULL) {
+        rc = j->config.follower->mute(j->config.follower, &j->run.out, e);
+        outputs_undo(&j->run.out, (struct outputs_mark){0});
+    }
     if (rc == 0)
         rc = run_write(&j->run, e);
     return rc != 0 ? rc : suspect_write(&j->suspect, j->store, e);
@@ -283,6 +298,10 @@ static void committed(struct job *j, int64_t commit_ns)
     relay_marked(&j->relay);
     relay_committed(&j->relay);
     job_tally_committed(j);
+    if (j->config.follower != NULL)
+        j->config.follower->ended(j->config.follower, true);
+    j->arriving = inputs_head(&j->in) == NULL;
+    j->owes = false;
     j->records_in += j->step_records;
     j->micros[j->commits++ % COMMIT_SAMPLES] = commit_ns / 1000;
     j->last_commit = j->ran;
@@ -310,7 +329,7 @@ static int transaction(struct job *j, bool *worked, struct err *e)
     j->clock_was = 0;
     if (rc != 0)
         return fail(j, STEP_COMMIT, rc, e);
-    run_begin(&j->run, j->now);
+    run_begin(&j->run, job_clock(j));
     rc = work(j, e);
     if (rc != 0)
         return fail(j, STEP_RECORDS, rc, e);
@@ -417,6 +436,8 @@ int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
     if (rc != 0)
         return rc;
     rc = inputs_refresh(&j->in, e);
+    if (rc == 0 && j->in.lead != NULL)
+        follow_bound(j);
     if (rc == 0)
         rc = inputs_fill(&j->in, j->now, e);
     if (rc < 0)
@@ -432,7 +453,7 @@ int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
     switch (j->steer != NULL ? STEP_YES : step_wanted(&w)) {
     case STEP_NO:
         j->nothing_left = true;
-        return 0;
+        return j->in.lead != NULL ? follow_level(j, e) : 0;
     case STEP_TOO_SOON:
         *wait = w.gap_ms - w.since_commit_ms;
         return 0;
@@ -449,7 +470,10 @@ int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
     if (j->steer != NULL)
         j->steer(j);
     inputs_silence(&j->in, j->now, &j->silence);
-    inputs_clock(&j->in, j->now);
+    if (j->in.lead != NULL)
+        (void)follow_time(j, true);
+    else
+        inputs_clock(&j->in, j->now);
     rc = in_flight(j, worked, e);
     return rc != 0 ? rc : check_limits(j, e);
 }

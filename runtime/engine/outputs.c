@@ -26,12 +26,27 @@ enum {
     ROW_BYTES_MAX = BATCH_BYTES_MAX - 512, // a batch of one row must fit
 };
 
-static void add_dest(struct outputs *o, const char *topic)
+static void add_dest(struct outputs *o, const char *topic, int kinds)
 {
-    if (topic == NULL || outputs_dest(o, topic) >= 0)
-        return;
-    o->dests = heap_realloc(o->dests, ((size_t)o->n_dests + 1) * sizeof *o->dests);
-    o->dests[o->n_dests++] = (struct output_dest){.topic = topic};
+    if (outputs_dest(o, topic) < 0) {
+        o->dests = heap_realloc(o->dests, ((size_t)o->n_dests + 1) * sizeof *o->dests);
+        o->dests[o->n_dests++] = (struct output_dest){.topic = topic};
+    }
+    o->dests[outputs_dest(o, topic)].kinds |= kinds;
+}
+
+// `kinds` has those of the nodes before this one.
+static int kinds_of(const struct plan_node *n, const int *kinds)
+{
+    int own = 0;
+
+    if (n->kind == NODE_CHANGES || (n->kind == NODE_SOURCE && n->source.changelog))
+        own |= OUTPUT_ROWS;
+    if (n->kind == NODE_EVERY || (n->kind == NODE_CHANGES && n->changes.latest))
+        own |= OUTPUT_PACED;
+    for (int i = 0; i < n->n_inputs; i++)
+        own |= kinds[n->inputs[i].node];
+    return own;
 }
 
 // The bytes end where the last row ends.
@@ -48,11 +63,17 @@ static bool outputs_are_sound(const struct outputs *o)
 
 void outputs_init(struct outputs *o, const struct plan *p)
 {
+    int *kinds = heap_zalloc(((size_t)p->n_nodes + 1) * sizeof *kinds);
+
     *o = (struct outputs){0};
-    for (int i = 0; i < p->n_nodes; i++)
+    for (int i = 0; i < p->n_nodes; i++) {
+        kinds[i] = kinds_of(&p->nodes[i], kinds);
         if (p->nodes[i].kind == NODE_TO)
-            add_dest(o, p->nodes[i].to.topic);
-    add_dest(o, p->errors.dead);
+            add_dest(o, p->nodes[i].to.topic, kinds[i]);
+    }
+    if (p->errors.dead != NULL)
+        add_dest(o, p->errors.dead, OUTPUT_LETTERS);
+    heap_free(kinds);
 }
 
 void outputs_deinit(struct outputs *o)
@@ -154,7 +175,7 @@ int outputs_add(struct outputs *o, const struct output_new *row, struct err *e)
     size_t pos;
     int rc = check_size(o, row, e);
 
-    if (rc != 0)
+    if (rc != 0 || (o->spent && !(o->dests[row->dest].kinds & (OUTPUT_ROWS | OUTPUT_LETTERS))))
         return rc;
     ASSERT(!o->committed);
     r = new_row(o);
@@ -179,6 +200,30 @@ int outputs_add(struct outputs *o, const struct output_new *row, struct err *e)
     r->cause_n = (uint32_t)(o->bytes.n - pos);
     DEBUG_ASSERT(outputs_are_sound(o));
     return 0;
+}
+
+void outputs_add_again(struct outputs *o, const struct outbox_row *row)
+{
+    int dest = outputs_dest(o, (const char *)row->topic.p);
+
+    if (dest < 0)
+        return;
+    *new_row(o) = (struct output_row){.dest = dest,
+                                      .null_key = bytes_is_null(row->key),
+                                      .null_value = bytes_is_null(row->value),
+                                      .n_headers = row->n_headers,
+                                      .partition_hint = (uint32_t)row->partition,
+                                      .time = row->time,
+                                      .pos = o->bytes.n,
+                                      .key_n = (uint32_t)row->key.n,
+                                      .value_n = row->value.n,
+                                      .headers_n = (uint32_t)row->headers.n,
+                                      .cause_n = (uint32_t)row->cause.n};
+    buf_append_bytes(&o->bytes, row->key);
+    buf_append_bytes(&o->bytes, row->value);
+    buf_append_bytes(&o->bytes, row->headers);
+    buf_append_bytes(&o->bytes, row->cause);
+    DEBUG_ASSERT(outputs_are_sound(o));
 }
 
 struct outputs_mark outputs_mark(const struct outputs *o)
@@ -220,14 +265,14 @@ static int64_t batch_for(struct output_slot *slot, int64_t bytes)
     return slot->batch_no;
 }
 
-// Without what is fixed when it is written.
-static struct outbox_row row_of(const struct outputs *o, const struct output_row *r)
+struct outbox_row outputs_row(const struct outputs *o, const struct output_row *r)
 {
     const struct output_dest *d = &o->dests[r->dest];
     const uint8_t *key = o->bytes.p + r->pos, *value = key + r->key_n, *more = value + r->value_n;
 
     return (struct outbox_row){.topic = bytes_str(d->topic),
                                .topic_id = d->id,
+                               .partition = (int32_t)r->partition_hint,
                                .key = r->null_key ? BYTES_NULL : bytes_of(key, r->key_n),
                                .value = r->null_value ? BYTES_NULL : bytes_of(value, r->value_n),
                                .headers = bytes_of(more, r->headers_n),
@@ -236,11 +281,11 @@ static struct outbox_row row_of(const struct outputs *o, const struct output_row
                                .cause = bytes_of(more + r->headers_n, r->cause_n)};
 }
 
-static int32_t partition_of(const struct outputs *o, const struct output_row *r, struct bytes key)
+int32_t outputs_partition(const struct outbox_row *row, int32_t n_partitions)
 {
-    int32_t n = o->dests[r->dest].n_partitions;
-
-    return r->null_key ? (int32_t)(r->partition_hint % (uint32_t)n) : partitioner_murmur2(key, n);
+    if (bytes_is_null(row->key))
+        return (int32_t)((uint32_t)row->partition % (uint32_t)n_partitions);
+    return partitioner_murmur2(row->key, n_partitions);
 }
 
 int outputs_sift(struct outputs *o,
@@ -252,9 +297,9 @@ int outputs_sift(struct outputs *o,
 
     for (size_t i = 0; i < o->n && rc >= 0; i++) {
         struct output_row r = o->rows[i];
-        struct outbox_row row = row_of(o, &r);
+        struct outbox_row row = outputs_row(o, &r);
 
-        row.partition = partition_of(o, &r, row.key);
+        row.partition = outputs_partition(&row, o->dests[r.dest].n_partitions);
         rc = drops(arg, &row, e);
         if (rc != 0)
             continue;
@@ -268,10 +313,10 @@ int outputs_sift(struct outputs *o,
 static int write_row(struct outputs *o, struct output_row *r, struct store *s, struct err *e)
 {
     struct output_dest *d = &o->dests[r->dest];
-    struct outbox_row row = row_of(o, r);
+    struct outbox_row row = outputs_row(o, r);
     int rc;
 
-    row.partition = partition_of(o, r, row.key);
+    row.partition = outputs_partition(&row, d->n_partitions);
     rc = slot_load(d, row.partition, s, e);
     if (rc != 0)
         return rc;
@@ -312,7 +357,7 @@ int outputs_scan(const struct outputs *o, int64_t after, int max,
 
     for (size_t i = from; i < o->n && i - from < (size_t)max; i++) {
         const struct output_row *r = &o->rows[i];
-        struct outbox_row row = row_of(o, r);
+        struct outbox_row row = outputs_row(o, r);
         int rc;
 
         row.id = o->first_id + (int64_t)i;

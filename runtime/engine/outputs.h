@@ -7,9 +7,17 @@
 #include "runtime/engine/publisher.h"
 #include "runtime/engine/store.h"
 
+// What a topic gets from the job, besides plain events.
+enum output_kind {
+    OUTPUT_ROWS = 1,    // changes of rows, of which a later one replaces an earlier one
+    OUTPUT_PACED = 2,   // records that depend on ticks, or on where steps end
+    OUTPUT_LETTERS = 4, // dead letters
+};
+
 // One output topic.
 struct output_dest {
     const char *topic;
+    int kinds; // bits of enum output_kind
     struct uuid id;
     int32_t n_partitions;
     struct output_slot *slots; // one per partition
@@ -43,6 +51,7 @@ struct outputs {
     size_t n, cap;
     struct buf bytes;
     int64_t first_id; // the store's id of the first row; the others follow without gaps
+    bool spent;       // another version has published the running record's events (lead.h)
     bool committed;   // the rows are committed; they stay until the next step begins
 };
 
@@ -70,6 +79,12 @@ struct output_new {
     int64_t offset;
 };
 int outputs_add(struct outputs *o, const struct output_new *row, struct err *e) LEAT_CHECKED;
+// Adds what outputs_row gave in an earlier step, unless the job no longer has its topic.
+void outputs_add_again(struct outputs *o, const struct outbox_row *row);
+// A row as it is before it is written. Its `partition` is that of the record which caused it.
+struct outbox_row outputs_row(const struct outputs *o, const struct output_row *r);
+// The partition that such a row goes to.
+int32_t outputs_partition(const struct outbox_row *row, int32_t n_partitions);
 struct outputs_mark outputs_mark(const struct outputs *o);
 void outputs_undo(struct outputs *o, struct outputs_mark m);
 // Takes out the rows for which `drops` returns 1. After an error the step must be aborted.

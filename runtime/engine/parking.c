@@ -29,6 +29,7 @@
 #include "runtime/base/random.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/dead_letter.h"
+#include "runtime/engine/lead.h"
 
 #include <stdio.h>
 
@@ -210,6 +211,7 @@ int parking_add(struct parking *p, const struct parking_record *rec, int class, 
         return rc;
     p->count++;
     p->in_state[row.state]++;
+    p->last_id = row.id;
     p->added[LEAT_EDECODE - class]++;
     p->dirty = true;
     if (v.holds)
@@ -285,11 +287,12 @@ static bool was_final(const struct parking *p, const struct parked_row *row)
            (row->class != LEAT_EMISSING || row->tries > p->plan->errors.n_retry);
 }
 
-// The tried row failed again: wait on, or give up. It becomes a dead letter once.
-static int failed_again(struct parking *p, struct parked_row *row, int class, int64_t now,
+// The tried row failed again: wait on, or give up. It becomes a dead letter, unless it would be one
+// `again`.
+static int failed_again(struct parking *p, struct parked_row *row, bool again, int64_t now,
                         struct err *why, struct err *e)
 {
-    bool again = was_final(p, row);
+    int class = class_of(why->code);
     struct parking_verdict v;
     struct blame b;
     int rc;
@@ -317,16 +320,24 @@ static int try_row(struct parking *p, struct parked_row *row, const struct parki
                    struct err *e)
 {
     struct err why = {0};
-    int rc = again->rerun(again->arg, row, &why);
-    int class = class_of(rc);
+    int64_t spent = 0;
+    char name[48];
 
-    if (rc != 0 && class == 0) {
+    snprintf(name, sizeof name, SPENT "%lld", (long long)row->id);
+    int rc = p->store->ops->number_get(p->store, name, &spent, e);
+    if (rc < 0)
+        return rc;
+    p->run->out.spent = (spent & SPENT_OUTPUTS) != 0;
+    rc = again->rerun(again->arg, row, &why);
+    p->run->out.spent = false;
+    why.code = rc;
+    if (rc != 0 && class_of(rc) == 0) {
         if (e != NULL)
             *e = why;
         return rc;
     }
     if (rc != 0) {
-        rc = failed_again(p, row, class, again->now, &why, e);
+        rc = failed_again(p, row, was_final(p, row) || (spent & SPENT_LETTER), again->now, &why, e);
         return rc != 0 ? rc : !bytes_is_null(row->key) && !heads(p, row);
     }
     rc = p->store->ops->park_remove(p->store, row->id, e);

@@ -17,6 +17,7 @@ struct parking {
     struct buf tmp, scratch;
     int64_t now;     // the clock that waits go by: set by the job, it never stands still
     int64_t count;   // how many records are parked
+    int64_t last_id; // the row that parking_add has made last
     int64_t next_at; // when the earliest retry is due; INT64_MAX: there is none
     bool dirty;      // next_at has to be asked again
     int64_t in_state[PARKED_SKIPPED]; // how many records are parked in each state

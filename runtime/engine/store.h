@@ -171,6 +171,10 @@ struct store_ops {
     int64_t (*outbox_waiting)(struct store *s); // rows not marked yet
     // The marks of all output partitions, between steps. The caller frees the array.
     struct publisher_mark *(*outbox_marks)(struct store *s, size_t *n);
+    // Gives `each` the outputs that the file owes from its time as a follower, and forgets that
+    // time. Inside a step, and only if the file has the number FOLLOWING (lead.h).
+    int (*unmute)(struct store *s, int (*each)(void *arg, const struct outbox_row *r), void *arg,
+                  struct err *e);
 
     // Parked records. Inside a step. add fills id. What was skipped is no longer one of them:
     // nothing but its row is left.

@@ -70,6 +70,7 @@ struct watermark watermark_new(int64_t disorder_ms, int64_t idle_ms)
     return (struct watermark){.disorder_ms = disorder_ms,
                               .idle_ms = idle_ms,
                               .w = WATERMARK_NONE,
+                              .lets = WATERMARK_NONE,
                               .woke_at = WATERMARK_NONE,
                               .wakes = WATERMARK_NONE};
 }
@@ -77,6 +78,7 @@ struct watermark watermark_new(int64_t disorder_ms, int64_t idle_ms)
 struct watermark_part watermark_part_new(int64_t w)
 {
     return (struct watermark_part){.w = w,
+                                   .ceiling = INT64_MAX,
                                    .newest = WATERMARK_NONE,
                                    .read_at = WATERMARK_NONE,
                                    .drained_since = DRAINED_NOT,
@@ -136,8 +138,8 @@ bool watermark_record(struct watermark *m, int i, int64_t t, int64_t now)
     p->idle = false;
     p->spoke = true;
     p->slept_to = WATERMARK_NONE;
-    if (w > p->w)
-        p->w = w;
+    if (w > p->w && p->ceiling > p->w)
+        p->w = w < p->ceiling ? w : p->ceiling;
     // One that was ahead of the minimum cannot have been what held it.
     return before > m->w ? false : advance(m);
 }
@@ -357,6 +359,8 @@ int64_t watermark_lets(const struct watermark *m, int64_t now)
 {
     int64_t w = watermark_at(m, now), clock = minus(now, plus(m->disorder_ms, m->idle_ms));
 
+    if (m->lets > w)
+        return m->lets;
     return goes_on(m, now) && clock > w ? clock : w;
 }
 

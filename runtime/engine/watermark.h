@@ -16,6 +16,7 @@ struct watermark_part {
     int64_t read_at;       // the wall clock when the newest record was read
     int64_t drained_since; // wall clock since which nothing was left to read, or DRAINED_NOT
     int64_t slept_to;      // where the clock had come when the source woke; until the next record
+    int64_t ceiling;       // records move `w` no further; only a follower has one (follow.h)
     bool idle;             // drained for so long that it holds nobody back
     bool held;             // an undecided transaction keeps records from being read
     bool waits;            // there was something to read when it was looked at last
@@ -26,6 +27,7 @@ struct watermark {
     int64_t disorder_ms;
     int64_t idle_ms; // -1: never idle
     int64_t w;       // the watermark of the source as a whole
+    int64_t lets;    // watermark_lets is at least this; only a follower sets it
     struct watermark_part *parts;
     int n;
     int64_t woke_at; // wall clock when a quiet source spoke again; silences count from there

@@ -59,12 +59,12 @@ static const struct setting rebuild_settings[] = {
     {SETTING("outputs", CHOICE, struct plan_rebuild, mute), .choices = output_names,
      .fallback = true,
      .about = "`\"publish\"` lets a new version publish again what the previous one has published. "
-              "Otherwise such a version is refused.",
+              "Otherwise its outputs are muted until it takes over.",
      .example = "job \"shop\" { version = 2, rebuild = { outputs = \"publish\" } }"},
     {SETTING("keep", DURATION, struct plan_rebuild, keep_ms),
      .fallback = INT64_C(7) * 24 * 3600 * 1000,
-     .about = "How long the previous version's file is to be kept. It has no effect yet: the file "
-              "stays until it is deleted by hand.",
+     .about = "How long the file of a version is kept for `leat rollback` after another has taken "
+              "over. Then it is deleted.",
      .example = "job \"shop\" { version = 2, rebuild = { keep = \"1d\" } }"},
     {0},
 };

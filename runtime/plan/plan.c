@@ -214,17 +214,10 @@ bool plan_reads(const struct plan *p, struct bytes topic)
     return false;
 }
 
-bool plan_publishes(const struct plan *p)
+bool plan_has_outputs(const struct plan *p)
 {
     for (int i = 0; i < p->n_nodes; i++)
         if (p->nodes[i].kind == NODE_TO)
             return true;
-    return p->errors.dead != NULL;
-}
-
-const char *plan_again(const struct plan *p)
-{
-    return plan_publishes(p) && p->rebuild.mute
-               ? " (and rebuild = { outputs = \"publish\" }: its outputs are published again)"
-               : "";
+    return false;
 }

@@ -421,11 +421,8 @@ int plan_table_find(const struct plan *p, const char *name); // -1 when there is
 // Whether the node writes the table by :into or by an action. What functions write is not known.
 bool plan_node_writes(const struct plan_node *n, int table);
 bool plan_reads(const struct plan *p, struct bytes topic);
-// Whether the job publishes to any topic, that of dead letters included.
-bool plan_publishes(const struct plan *p);
-// The text to append to the advice "set version = ...": what else a new version must say because it
-// reads its inputs again. Empty when there is nothing.
-const char *plan_again(const struct plan *p);
+// Whether the job writes to a topic; dead letters do not count.
+bool plan_has_outputs(const struct plan *p);
 // The value of a source's record, checked against its schema; `fields` are the source's. As
 // view_scan, and LEAT_ESCHEMA or LEAT_ENUMBER.
 int plan_source_scan(const struct plan_source *s, const struct fieldplan *fields,

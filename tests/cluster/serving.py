@@ -208,6 +208,21 @@ class Serving(unittest.TestCase):
         self.expect_published(server, [1, 2, 1, 2])
         self.assertNotIn("will lack", server.trace())
 
+    def test_a_muted_version_takes_over_and_is_rolled_back(self) -> None:
+        self.job = self.job.replace(', rebuild = { outputs = "publish" }', "")
+        server = self.on(self.cluster.address).start()
+        self.add(server, 1)
+        server.file("sums.lua", self.job.replace("version = 1", "version = 2")
+                    .replace('sum "n"', 'sum "n * 10"'))
+        self.assertIn("outputs compared: 1, and none differs",
+                      leat("switch", "sums", "--data", server.data).out)
+        self.add(server, 2)
+        self.assertEqual(self.total(server), 30)
+        leat("rollback", "sums", "--data", server.data)
+        self.add(server, 3)
+        self.assertEqual(self.total(server), 6)
+        self.expect_published(server, [1, 2, 3])
+
     def test_until_end(self) -> None:
         server = self.on(self.cluster.address, "--until", "end")
         server.verb = "run"

@@ -143,6 +143,24 @@ class Jobs(ConsoleTest):
         b.see("What is saved is what runs.")
         self.assertIn("degrees > 80", str(b.rows("Taken up")))
 
+    def test_a_new_version_is_compared_accepted_and_rolled_back(self) -> None:
+        b, server = self.browser, Server("--topic", "heat=1")
+        job = 'job "hot" { version = %d } from "heat" :select { d = "degrees * %d" } :to "told"'
+        server.args.append(server.file("hot.lua", job % (1, 1)))
+        self.enterContext(server)
+        send(server, "heat", {"degrees": 85})
+        server.settled("hot")
+        server.file("hot.lua", job % (2, 2))
+        server.request("POST", "/v1/jobs/hot/switch", {})
+        b.open(server, "jobs/hot/changes", login=True)
+        b.see("1 of 1 outputs would differ")
+        self.assertIn("170", str(b.rows("Outputs that differ")))
+        for verb, version in (("Switch to", 2), ("Roll back to", 1)):
+            b.click(f"{verb} version {version}")
+            b.see("published stays", "dialog")
+            b.press("hot", Keys.ENTER)
+            server.wait_job("hot", lambda j, v=version: j["version"] == v)
+
 
 if __name__ == "__main__":
     main()

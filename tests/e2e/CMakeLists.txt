@@ -42,6 +42,7 @@ foreach(area
         produce_wait
         queries
         query_shell
+        rebuild
         records
         records_interrupted
         routes

@@ -188,24 +188,23 @@ class Starts(Lifecycle):
         self.server.args[0] = self.server.file("two.lua",
                                                silent.replace("version = 1", "version = 2"))
         self.server.start()
-        self.server.wait_job("shop", lambda j: j["version"] == 2 and j["records_in"] == 10)
+        self.server.wait_job("shop", lambda j: j["version"] == 2)
         self.assertEqual(len(self.server.get("/q/shop/by_n").json), 10)
         self.assertTrue(os.path.exists(self.job_file()))
 
     def test_new_version_does_not_publish_again(self):
-        """Outputs would be there twice: the version is refused, going back to one too."""
+        """Unless the job asks for that. Without the file that ran last, it is refused."""
         self.fill()
         self.server.terminate()
         two = self.changed("version = 1", "version = 2")
-        self.start_stopped("version 2 of job shop would publish again what version 1 has published",
-                           two)
         again = self.server.file("again.lua", Path(two).read_text().replace(
             "version = 2", 'version = 2, rebuild = { outputs = "publish" }'))
         with Server(again, "--topic", "in=1", data=self.server.data) as other:
             other.wait_job("shop", lambda j: j["records_in"] == 10 and j["lag"] == 0)
             until("both versions have published", lambda: len(other.consume("big")) == 8)
-        self.start_stopped("version 1 of job shop would publish again what version 2 has "
-                           "published: going back to a version is not supported yet")
+        os.unlink(os.path.join(self.server.data, "jobs", "shop", "2.db"))
+        self.start_stopped("version 1 of job shop would publish again what has been published, "
+                           "since the file of version 2, which ran last, is gone")
 
     def test_comments_queries_and_sinks_may_change(self):
         self.fill()

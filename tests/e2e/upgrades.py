@@ -121,14 +121,12 @@ class Plan(Changing):
    operator from[events]/into[orders]   ~ tax none → "tax"; total "price * qty" → "price * qty + ta\
 x"   REBUILD (what it keeps has the old meaning)
  A rebuild reads events from the start: up to 10 records.
- Set version = 2 to build it anew beside version 1 (and rebuild = { outputs = "publish" }: its outp\
-uts are published again).
+ Set version = 2 to build it anew beside version 1.
 """)
 
     def test_from_now_and_yes_are_named(self):
         self.edit('"price * qty"', '"price + qty"')
-        self.assertIn('Set version = 2 to build it anew beside version 1 (and rebuild = { outputs '
-                      '= "publish" }: its outputs are published again), or start it with '
+        self.assertIn("Set version = 2 to build it anew beside version 1, or start it with "
                       "--from-now: what is there keeps the old meaning.", self.plan(code=2))
         self.save('job "shop" {}\nfrom "events" :to "seen"\n')
         out = self.plan(code=0)
@@ -148,8 +146,7 @@ uts are published again).
         self.edit("version = 1", "version = 2")
         out = self.plan(code=2)
         self.assertIn(" shop 1 → 2\n", out)
-        self.assertIn("Refused: version 2 of job shop would publish again what version 1 has "
-                      "published", out)
+        self.assertIn("Version 2 is built beside version 1 with its outputs muted", out)
 
     def test_json_beside_a_running_server(self):
         """The file is read while the server has it open."""
@@ -240,11 +237,13 @@ class Reload(Changing):
         self.fill()
         self.save(silent.replace("version = 1", "version = 2"))
         self.reloaded()
-        self.server.wait_job("shop", lambda j: j["version"] == 2 and j["records_in"] == 10)
+        self.server.wait_job("shop", lambda j: j["version"] == 2)
+        built = self.server.get("/v1/jobs/shop/versions").json["rebuild"]
+        self.assertEqual(built["records_in"], 10)
         self.assertTrue(os.path.exists(f"{self.server.data}/jobs/shop/1.db"))
 
     def test_old_one_goes_on_when_the_new_one_cannot_start(self):
-        """What cannot be found before the old one is ended: somebody else has the new file."""
+        """Somebody else has the new file."""
         silent = "\n".join(x for x in JOB.splitlines() if ":to" not in x) + "\n"
         self.server.terminate()
         self.save(silent)
@@ -253,11 +252,14 @@ class Reload(Changing):
         with open(f"{self.server.data}/jobs/shop/2.lock", "w") as lock:
             fcntl.lockf(lock, fcntl.LOCK_EX)
             self.save(silent.replace("version = 1", "version = 2"))
-            self.refused("2.lock: another process")
+            self.server.wait_job("shop", lambda j: "2.lock: another process" in str(j))
+            self.fill(first=100)
             self.assertEqual(self.job()["version"], 1)
         self.save(silent.replace("version = 1", "version = 2") + "-- again\n")
         self.reloaded()
-        self.server.wait_job("shop", lambda j: j["version"] == 2 and j["records_in"] == 20)
+        self.server.wait_job("shop", lambda j: j["version"] == 2)
+        built = self.server.get("/v1/jobs/shop/versions").json["rebuild"]
+        self.assertEqual(built["records_in"], 20)
 
     def test_what_a_locked_file_holds_up_is_taken_when_it_is_free(self):
         """Nobody has to save the job again."""

@@ -55,17 +55,28 @@ class Versions(unittest.TestCase):
 
     def test_the_old_one_answers_until_the_new_one_has_read_as_much(self) -> None:
         self.save(version=2, stop=7)
+        self.server.wait_job("totals", lambda j: j.get("rebuild", {}).get("state") == "stopped")
+        self.answer(10)
+        self.assertEqual(self.server.job("totals")["version"], 1)
+        self.server.terminate()  # and over a restart
+        self.server.start()
+        self.server.wait_job("totals", lambda j: j["rebuild"]["state"] == "stopped")
+        self.answer(10)
+        self.save(version=3)  # the second one was a mistake
+        self.server.wait_job("totals", lambda j: j["version"] == 3)
+        self.until_asked(1000)
+        self.answer(1000)
+        self.assertNotIn("rebuild", self.server.job("totals"))
+
+    def test_the_old_one_answers_for_one_that_publishes_at_once(self) -> None:
+        text = JOB.format(version=2, factor=10, stop=7)
+        self.server.file("job.lua", text.replace('from "moves"', 'local moves = from "moves"\n'
+                                                 'moves :to "told"\nmoves'))
         self.server.wait_job("totals", lambda j: j["version"] == 2 and j["state"] == "stopped")
         self.answer(10)
         self.assertEqual(self.server.job("totals")["answers"], 1)
-        self.server.terminate()  # and over a restart
-        self.server.start()
-        self.server.wait_job("totals", lambda j: j["state"] == "stopped")
-        self.answer(10)
-        self.save(version=3)  # the second one was a mistake
-        self.until_asked(1000)
-        self.answer(1000)
-        self.assertNotIn("answers", self.server.job("totals"))
+        self.save(version=3)
+        self.assertEqual(until("version 3 answers", lambda: {self.asked()} - {10}), {1000})
 
     def test_who_waits_for_a_later_position_gets_it_from_the_new_one(self) -> None:
         self.save(version=2)

@@ -20,3 +20,13 @@ struct hosted_job *api_job(struct http_call *c)
                         suggest_text(&near));
     return NULL;
 }
+
+size_t api_place_of(struct hosted_job **jobs, size_t n, const char *file)
+{
+    size_t i = 0;
+
+    while (i < n && strcmp(jobs[i]->file, file) != 0)
+        i++;
+    ASSERT(i < n); // a file never loses its place
+    return i;
+}

@@ -8,6 +8,7 @@
 #include "projections/report.h"
 #include "runtime/app/api/api.h"
 #include "runtime/app/jobs/outlook.h"
+#include "runtime/app/rebuild/rebuild.h"
 #include "runtime/base/trace.h"
 #include "runtime/plan/plan_postgres.h"
 
@@ -127,18 +128,18 @@ static int reload_on_main(struct server *s, void *arg, struct err *e)
 {
     const struct reload *r = arg;
     struct hosted_job **jobs;
-    size_t n = server_jobs(s, &jobs), i = 0;
-
-    while (i < n && strcmp(jobs[i]->file, r->file) != 0)
-        i++;
-    ASSERT(i < n); // a file never loses its place
+    size_t n = server_jobs(s, &jobs), i = api_place_of(jobs, n, r->file);
     int rc = server_reload(s, i, r->from_now, e);
     if (rc != 0)
         return rc;
     trace_job(TRACE_INFO, jobs[i]->plan->job, "reloaded");
     json_put_open(r->out, NULL, '{');
     json_put_text(r->out, "job", jobs[i]->plan->job);
-    json_put_int(r->out, "version", jobs[i]->plan->version);
+    bool builds = rebuild_is_going(jobs[i]->rebuild);
+    json_put_int(r->out, "version",
+                 (builds ? rebuild_wanted(jobs[i]->rebuild) : jobs[i])->plan->version);
+    if (builds)
+        rebuild_write(jobs[i]->rebuild, false, r->out);
     return 0;
 }
 

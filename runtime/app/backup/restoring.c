@@ -179,13 +179,13 @@ static int check_versions(const struct restoring *r, struct err *e)
 {
     const struct manifest *m = r->manifest;
     bool has_job = false;
-    int roles[JOB_ROLES];
+    struct job_roles roles;
 
-    job_roles_read(r->data_dir, r->job, roles);
+    job_roles_read(r->data_dir, r->job, &roles);
     for (size_t i = 0; i < m->n_jobs; i++) {
         if (strcmp(m->jobs[i].name, r->job) != 0)
             continue;
-        if (roles[JOB_RUNS] == 0 || roles[JOB_RUNS] == m->jobs[i].version)
+        if (roles.of[JOB_RUNS] == 0 || roles.of[JOB_RUNS] == m->jobs[i].version)
             return 0;
         has_job = true;
     }
@@ -196,7 +196,7 @@ static int check_versions(const struct restoring *r, struct err *e)
         e, LEAT_ESTOPPED,
         "the backup is older than version %d of job %s, so all that this version has published "
         "would be published again. To do it anyway, move %s/jobs/%s away first",
-        roles[JOB_RUNS], r->job, r->data_dir, r->job);
+        roles.of[JOB_RUNS], r->job, r->data_dir, r->job);
 }
 
 static int restore_job(struct restoring *r, int format, struct err *e)

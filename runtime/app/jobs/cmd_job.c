@@ -6,48 +6,13 @@
 #include "runtime/app/cli/output.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/http_get.h"
+#include "runtime/app/jobs/reply.h"
 #include "runtime/base/number.h"
 #include "runtime/record/json_put.h"
 #include "runtime/record/value.h"
 
-enum { ANSWER_MS = 120000 }; // a job answers between two steps
-
-struct reply {
-    const struct args *args;
-    struct arena arena;
-    struct value root;
-};
-
-static struct value member(struct reply *r, struct value of, const char *name)
-{
-    struct value v;
-
-    return value_member(&of, bytes_str(name), &r->arena, &v, NULL) == 0 ? v : VALUE_OF_MISSING;
-}
-
-// A member as text: a text as it is, null as "", and all else as JSON.
-static const char *text(struct reply *r, struct value of, const char *name)
-{
-    struct value v = member(r, of, name);
-    struct buf b = BUF_EMPTY;
-
-    if (v.type == VALUE_TEXT)
-        buf_append_bytes(&b, v.s);
-    else if (!value_is_nil(&v) && value_write_json(&v, &b, NULL) != 0)
-        buf_clear(&b);
-    const char *s = arena_strdup(&r->arena, buf_cstr(&b));
-    buf_deinit(&b);
-    return s;
-}
-
-// Gives the element `i` of a list, counted from 1, if there is one.
-static bool element(struct reply *r, struct value list, int i, struct value *out)
-{
-    return value_element(&list, i, &r->arena, out, NULL) == 0 && !value_is_nil(out);
-}
-
 // `names` ends with NULL.
-static void print_list(struct reply *r, struct value list, const char *const *names)
+static void print_list(struct job_reply *r, struct value list, const char *const *names)
 {
     struct value item;
     size_t n = 0;
@@ -55,52 +20,33 @@ static void print_list(struct reply *r, struct value list, const char *const *na
     while (names[n] != NULL)
         n++;
     struct table_print *t = table_print_new(names, n);
-    for (int i = 1; element(r, list, i, &item); i++)
+    for (int i = 1; reply_element(r, list, i, &item); i++)
         for (size_t k = 0; k < n; k++) {
-            struct value v = member(r, item, names[k]);
+            struct value v = reply_member(r, item, names[k]);
 
             if (value_is_nil(&v))
                 table_print_null(t);
             else
-                table_print_cell(t, bytes_str(text(r, item, names[k])), v.type == VALUE_INT);
+                table_print_cell(t, bytes_str(reply_text(r, item, names[k])), v.type == VALUE_INT);
         }
     output_table(r->args, t);
 }
 
-// Asks /v1/jobs/JOB and what follows in `rest`. A body makes it a POST, and is freed.
+// Asks as reply_fetch does, and frees the body.
 static int ask(const struct args *a, const char *rest, struct buf body,
-               void (*print)(struct reply *r))
+               void (*print)(struct job_reply *r))
 {
-    struct reply r = {.args = a};
-    struct buf path = BUF_EMPTY, answer = BUF_EMPTY;
-    struct located at;
+    struct job_reply r = {.args = a};
     struct err e = {0};
 
     arena_init(&r.arena);
-    buf_append_str(&path, "/v1/jobs/");
-    http_escape(bytes_str(a->positional[0]), &path);
-    buf_append_str(&path, rest);
-    int rc = locate_http(a, &r.arena, &at, &e);
-    if (rc == 0) {
-        struct http_ask how = {.authority = at.address,
-                               .path = buf_cstr(&path),
-                               .verb = body.n > 0 ? "POST" : "GET",
-                               .token = at.token,
-                               .ms = ANSWER_MS};
-        rc = http_ask(&how, buf_bytes(&body), &answer, &e);
-    }
-    if (rc == 0 && args_has(a, "--json")) {
-        buf_append_byte(&answer, '\n');
-        terminal_write(stdout, buf_bytes(&answer));
-    } else if (rc == 0) {
-        rc = value_decode(FORMAT_JSON, buf_bytes(&answer), &r.arena, &r.root, &e);
-        if (rc == 0)
-            print(&r);
-    }
+    int rc = reply_fetch(&r, rest, buf_bytes(&body), &e);
+    if (rc == 0 && args_has(a, "--json"))
+        terminal_printf(stdout, "%.*s\n", BYTES_FMT(r.json));
+    else if (rc == 0)
+        print(&r);
     arena_deinit(&r.arena);
-    buf_deinit(&path);
     buf_deinit(&body);
-    buf_deinit(&answer);
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
 }
 
@@ -131,14 +77,14 @@ static const struct part *part_from(const struct args *a, const struct part *p)
     return p;
 }
 
-static void print_part(struct reply *r)
+static void print_part(struct job_reply *r)
 {
     const struct part *p = part_from(r->args, parts);
 
     if (p->list != NULL)
-        print_list(r, member(r, r->root, p->list), p->columns);
+        print_list(r, reply_member(r, r->root, p->list), p->columns);
     else
-        terminal_write(stdout, bytes_str(text(r, r->root, "text")));
+        terminal_write(stdout, bytes_str(reply_text(r, r->root, "text")));
 }
 
 static int job_run(struct args *a)
@@ -173,42 +119,44 @@ const struct command command_job = {
 
 // --- leat try ---
 
-static void append_way(struct reply *r, struct buf *out)
+static void append_way(struct job_reply *r, struct buf *out)
 {
     struct value op, x;
 
-    for (int i = 1; element(r, member(r, r->root, "operators"), i, &op); i++) {
+    for (int i = 1; reply_element(r, reply_member(r, r->root, "operators"), i, &op); i++) {
         buf_append_str(out, i == 1 ? "\n" : "");
-        (void)wrap_append(out, stdout, 2, "line %s, %s: %s", text(r, op, "line"),
-                          text(r, op, "what"), text(r, op, "does"));
-        for (int k = 1; element(r, member(r, op, "results"), k, &x); k++)
-            if (i == 1 || *text(r, x, "port") == 0 || args_has(r->args, "--verbose"))
-                (void)wrap_append(out, stdout, 6, "%s%s%s", text(r, x, "key"),
-                                  *text(r, x, "key") != 0 ? " " : "", text(r, x, "value"));
+        (void)wrap_append(out, stdout, 2, "line %s, %s: %s", reply_text(r, op, "line"),
+                          reply_text(r, op, "what"), reply_text(r, op, "does"));
+        for (int k = 1; reply_element(r, reply_member(r, op, "results"), k, &x); k++)
+            if (i == 1 || *reply_text(r, x, "port") == 0 || args_has(r->args, "--verbose"))
+                (void)wrap_append(out, stdout, 6, "%s%s%s", reply_text(r, x, "key"),
+                                  *reply_text(r, x, "key") != 0 ? " " : "",
+                                  reply_text(r, x, "value"));
     }
 }
 
-static void print_verdict(struct reply *r)
+static void print_verdict(struct job_reply *r)
 {
     static const char *const others[][2] = {{"past", "On record"}, {"now", "If it came now"}};
-    struct value answer = member(r, r->root, "answer"), known = member(r, r->root, "known");
-    const char *sentence = text(r, answer, "sentence"), *job = r->args->positional[0];
+    struct value answer = reply_member(r, r->root, "answer"),
+                 known = reply_member(r, r->root, "known");
+    const char *sentence = reply_text(r, answer, "sentence"), *job = r->args->positional[0];
     struct buf out = BUF_EMPTY;
 
-    (void)wrap_append(&out, stdout, 0, "%s (%s): %s", text(r, answer, "code"),
+    (void)wrap_append(&out, stdout, 0, "%s (%s): %s", reply_text(r, answer, "code"),
                       value_truthy(&known) ? "on record" : "as the job stands now", sentence);
     for (size_t i = 0; i < ARRAY_LEN(others); i++) {
-        const char *other = text(r, member(r, r->root, others[i][0]), "sentence");
+        const char *other = reply_text(r, reply_member(r, r->root, others[i][0]), "sentence");
 
         if (strstr(sentence, other) == NULL)
             (void)wrap_append(&out, stdout, 0, "%s: %s", others[i][1], other);
     }
-    if (*text(r, r->root, "remark") != 0)
-        (void)wrap_append(&out, stdout, 0, "%s", text(r, r->root, "remark"));
-    if (*text(r, answer, "parked") != 0)
+    if (*reply_text(r, r->root, "remark") != 0)
+        (void)wrap_append(&out, stdout, 0, "%s", reply_text(r, r->root, "remark"));
+    if (*reply_text(r, answer, "parked") != 0)
         (void)wrap_append(&out, stdout, 0, "Next: leat dlq show %s %s", job,
-                          text(r, answer, "parked"));
-    if (strcmp(text(r, answer, "code"), "not-reloaded") == 0)
+                          reply_text(r, answer, "parked"));
+    if (strcmp(reply_text(r, answer, "code"), "not-reloaded") == 0)
         (void)wrap_append(&out, stdout, 0, "Next: leat reload %s", job);
     append_way(r, &out);
     fputs(buf_cstr(&out), stdout);
@@ -299,15 +247,20 @@ const struct command command_try = {
 
 // --- leat reload ---
 
-static void print_reloaded(struct reply *r)
+static void print_reloaded(struct job_reply *r)
 {
-    struct value differences = member(r, member(r, r->root, "plan"), "differences"), d;
+    struct value differences = reply_member(r, reply_member(r, r->root, "plan"), "differences"), d;
 
-    terminal_printf(stdout, "%s %s: reloaded\n", text(r, r->root, "job"),
-                    text(r, r->root, "version"));
-    for (int i = 1; element(r, differences, i, &d); i++)
-        terminal_printf(stdout, "  %s %s: %s %s\n", text(r, d, "what"), text(r, d, "name"),
-                        text(r, d, "sign"), text(r, d, "text"));
+    terminal_printf(stdout, "%s %s: reloaded\n", reply_text(r, r->root, "job"),
+                    reply_text(r, r->root, "version"));
+    for (int i = 1; reply_element(r, differences, i, &d); i++)
+        terminal_printf(stdout, "  %s %s: %s %s\n", reply_text(r, d, "what"),
+                        reply_text(r, d, "name"), reply_text(r, d, "sign"),
+                        reply_text(r, d, "text"));
+    if (reply_text(r, r->root, "rebuild")[0] != 0)
+        terminal_printf(
+            stdout, "It is built beside the version that runs; `leat switch %s` waits for it.\n",
+            reply_text(r, r->root, "job"));
 }
 
 static int reload_run(struct args *a)

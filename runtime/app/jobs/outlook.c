@@ -45,6 +45,7 @@ bool outlook_same_version(const struct outlook *o)
 bool outlook_is_rebuild(const struct outlook *o)
 {
     return o->start == VERSION_REFUSED || o->start == VERSION_ANEW ||
+           (o->start == VERSION_BESIDE && !o->versions.used) ||
            (outlook_same_version(o) && o->c.differences.class == UPGRADE_REBUILD);
 }
 
@@ -87,13 +88,15 @@ static void difference_json(const struct difference *d, struct buf *out)
 
 void outlook_json(const struct outlook *o, struct buf *out)
 {
-    static const char *const starts[] = {"new", "goes on", "anew", "refused"};
+    static const char *const starts[] = {"new", "goes on", "anew", "refused", "anew"};
 
     buf_append_str(out, "{\"job\":");
     json_write_text(bytes_str(o->plan->job), out);
     json_put_text(out, "file", o->file);
     buf_printf(out, ",\"version\":%d,\"against\":%d", o->plan->version, o->against);
-    json_put_text(out, "start", starts[o->start]);
+    json_put_text(
+        out, "start",
+        starts[o->start == VERSION_BESIDE && o->versions.used ? VERSION_GOES_ON : o->start]);
     json_put_text(out, "refused", o->start == VERSION_REFUSED ? o->refused.text : "");
     json_put_text(out, "class", upgrade_class_name(o->c.differences.class));
     buf_printf(out, ",\"rebuild\":%s", outlook_is_rebuild(o) ? "true" : "false");

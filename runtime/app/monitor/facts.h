@@ -21,6 +21,7 @@ struct job_facts {
     struct job_status status;
     struct bytes members; // the beginning of its object in /status
     const char *note;     // why the last reload failed
+    bool unswitched;      // the note is about a version that waits to take over
     bool outdated;        // the file has been saved since it was loaded
     bool lag_grows;
     double in_per_s, out_per_s;

@@ -3,6 +3,7 @@
 
 #include <math.h>
 
+#include "runtime/app/rebuild/rebuild.h"
 #include "runtime/base/address.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
@@ -68,10 +69,12 @@ static void look_at_job(struct monitor *m, struct hosted_job *j, struct job_fact
     const struct job_sample *sample = sample_job(&m->sample, j->file);
     struct trail *t = trail_of(m, j->file);
     struct buf members = BUF_EMPTY;
+    struct err why;
 
     f->name = arena_strdup(&m->arena, hosted_job_name(j));
     f->file = arena_strdup(&m->arena, j->file);
-    f->note = arena_strdup(&m->arena, j->note);
+    f->unswitched = j->note[0] == 0 && rebuild_is_stuck(j->rebuild, &why);
+    f->note = arena_strdup(&m->arena, f->unswitched ? why.text : j->note);
     f->version = j->plan != NULL ? j->plan->version : 0;
     hosted_job_read(j, &f->status);
     hosted_job_members(j, &f->status, &members);

@@ -142,10 +142,12 @@ static void remark_on_job(struct remarks *r, const struct value *job)
 {
     struct overview *o = r->overview;
     const char *name = overview_text(o, job, "job"), *answers = overview_text(o, job, "answers");
+    struct value rebuild = overview_member(o, job, "rebuild");
 
     remark(r, "!", name, "", overview_text(o, job, "why"));
     remark(r, "!", name, "not reloaded: ", overview_text(o, job, "note"));
     remark(r, "!", name, "", overview_text(o, job, "compacted_why"));
+    remark(r, "-", name, "", overview_text(o, &rebuild, "sentence"));
     remark(r, "- held:", name, "", overview_text(o, job, "held_why"));
     remark(r, "- late:", name, "", overview_text(o, job, "late_why"));
     remark(r, "- time:", name, "", overview_text(o, job, "time_why"));

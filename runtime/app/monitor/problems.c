@@ -204,14 +204,16 @@ static void find_in_file(struct search *s, const struct job_facts *j)
 {
     struct problem *p;
 
-    if (j->note[0] != 0)
+    if (j->unswitched)
+        p = add(s, PROBLEM_NOT_RELOADED, "Job %s has not switched: %s", j->name, j->note);
+    else if (j->note[0] != 0)
         p = add(s, PROBLEM_NOT_RELOADED, "Job %s was not reloaded: %s", j->name, j->note);
     else if (j->outdated)
         p = add(s, PROBLEM_NOT_RELOADED, "Job %s was not reloaded after %s or a module was saved",
                 j->name, j->file);
     else
         return;
-    p->next = command(s, "plan", j->file);
+    p->next = j->unswitched ? command(s, "switch", j->name) : command(s, "plan", j->file);
     p->page = arena_printf(&s->found.arena, "%s/changes", p->page);
 }
 

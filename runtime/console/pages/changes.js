@@ -27,7 +27,7 @@ function saved(page, { plan, take_up }) {
     async function run() {
         const done = await change("POST", at`/v1/jobs/${job}/reload`, { from_now });
         if (done.job !== job) page.go(at`jobs/${done.job}`);
-        notice("The saved file runs now.");
+        notice(done.rebuild ? "The new version is being built." : "The saved file runs now.");
     }
     const confirm = () => ask({ title: verb, verb, run, name: job, body: h("p", from_now
         ? "The rows that are there keep the old meaning. Only new records follow the change."
@@ -43,8 +43,26 @@ function saved(page, { plan, take_up }) {
         command("reload", job, from_now && "--from-now")]];
 }
 
+function versions({ job, runs, previous, rebuild: r }) {
+    const going = r && r.state !== "switched", rows = going && r.comparison?.examples;
+    const order = (verb, word, accept) => [button(verb, () => ask({ title: verb, verb, name: job,
+        body: h("p", "What has been published stays."),
+        run: () => change("POST", at`/v1/jobs/${job}/${word}`, { accept }) }), { changes: true }),
+    command(word, job, accept && "--accept")];
+    const column = (name, key) => ({ name, wrap: true, cell: (x) => visible(x[key] ?? "none") });
+    return (going || previous > 0) && section("Versions",
+        h("p", `Version ${runs} runs`, going && visible(`; ${r.sentence}`), "."),
+        rows?.length > 0 && table({ label: "Outputs that differ", rows, columns: [
+            column("Topic", "topic"), column("Key", "key"),
+            column(`Version ${r.from}`, "old"), column(`Version ${r.to}`, "new")] }),
+        r?.state === "held" && order(`Switch to version ${r.to}`, r.order, true),
+        going ? r.order === "switch" && order(`Give up version ${r.to}`, "rollback", false)
+            : order(`Roll back to version ${previous}`, "rollback", false));
+}
+
 export default (page) => () => [jobHead(page),
     loaded(page.get(at`/v1/jobs/${page.params.job}/changes`, {}, 5), (c) => [
+        loaded(page.get(at`/v1/jobs/${page.params.job}/versions`, {}, 1), versions),
         section("The saved file", h("p.mono.dim", c.file), c.mistake
             ? [mistake(c.mistake), h("p.dim", "What runs goes on.")]
             : c.changed ? saved(page, c) : empty("What is saved is what runs.")),

@@ -1,6 +1,7 @@
 leat_test(app SOURCES test_lines.c USES app)
 leat_test(output SOURCES test_output.c USES app)
 leat_test(live_queries SOURCES test_live_queries.c USES app)
+leat_test(handover SOURCES test_handover.c USES app)
 leat_test(problems SOURCES test_problems.c USES app)
 leat_test(app_parked SOURCES test_parked.c USES app)
 leat_test(shown SOURCES test_shown.c USES app)
