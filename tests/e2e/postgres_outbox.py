@@ -98,8 +98,8 @@ class Outbox(RelayTest):
         for password, words in (("a/hush", "write @ as %40"), ("hush", ""), ("%hush", "write @")):
             url = self.app.url.replace("@", f":{password}@")
             Path(self.server.file("new", url)).rename(address)
-            self.app.sql("select pg_terminate_backend(pid) from pg_stat_replication")
             if words:
+                self.app.sql("select pg_terminate_backend(pid) from pg_stat_replication")
                 self.assertNotIn("hush", self.says("waiting", words))
             else:
                 self.server.settled("relay")

@@ -74,6 +74,22 @@ class Setup(RelayTest):
         self.insert(4)
         self.expect(1, 2, 3, 4)
 
+    def test_the_lag_is_not_0_before_the_backlog_is_read(self) -> None:
+        self.relay_one()
+        self.stop()
+        self.app.sql("create table other as select generate_series(1, 200000)")
+        self.insert(2)
+        self.assertEqual(self.server.start().settled("relay")["records_in"], 1)
+
+    def test_a_partitioned_table_without_a_key_stays_writable(self) -> None:
+        self.app.sql("""alter table outbox rename to model;
+            create table outbox (like model including defaults) partition by list (id);
+            create table early partition of outbox for values in ('e1')""")
+        self.relay_one('after = "keep"')
+        self.app.sql("create table late partition of outbox default; delete from outbox")
+        self.insert(2)
+        self.expect(1, 2)
+
     def test_on_an_external_cluster(self) -> None:
         cluster = self.enterContext(Server("--topic", "out=1"))
         self.server = self.new_server("--kafka", cluster.address)
@@ -166,6 +182,15 @@ class Losses(RelayTest):
         self.resume("has invalidated slot")
         self.expect(1, 2)
 
+    def test_resuming_with_more_rows_than_the_spool_takes(self) -> None:
+        self.relay_one()
+        self.stop()
+        self.drop_slots(self.pg)
+        self.insert(2, 60, pad=100_000)
+        self.server.start()
+        self.resume("is gone")
+        self.expect(*range(1, 61))
+
     def test_a_lost_data_folder(self) -> None:
         self.relay_one()
         self.await_cleaned()
@@ -217,12 +242,37 @@ class Losses(RelayTest):
     def test_failover_when_polling(self) -> None:
         self.fail_over(POLLING)
 
+    def test_failover_to_a_standby_that_has_a_copy_of_the_slot(self) -> None:
+        if int(self.app.one("show server_version_num")) < 170000:
+            self.skipTest("standbys copy slots from PostgreSQL 17 on")
+        self.use(self.enterContext(Postgres(synchronized_standby_slots="standby")))
+        self.app.sql("select pg_create_physical_replication_slot('standby', true)")
+        standby = self.enterContext(Postgres(standby_of=self.pg, primary_slot_name="standby",
+                                             hot_standby_feedback="on"))
+        name = self.app.one("select current_database()")
+        self.server.env["SHOP"] = (f"host=127.0.0.1,127.0.0.1 port={self.pg.port},{standby.port}"
+                                   f" user=postgres dbname={name} target_session_attrs=primary")
+        self.relay_one('after = "keep"')
+
+        def is_copied() -> bool:
+            self.app.sql("select pg_log_standby_snapshot()")
+            standby.admin.sql("select pg_sync_replication_slots()")
+            return bool(standby.admin.sql("select from pg_replication_slots where not temporary"))
+
+        until("the standby has the slot", is_copied)
+        self.insert(2)
+        self.expect(1, 2)
+        self.pg.kill()
+        standby.admin.sql("select pg_promote()")
+        self.insert(3, by=standby.session(name))
+        self.expect(1, 2, 3)
+
     def test_a_new_timeline_that_has_everything_needs_nobody(self) -> None:
         self.use(self.enterContext(Postgres()))
         self.relay_one('after = "keep"')
         self.pg.stop()
         self.says("waiting", "Connection refused")
-        (self.pg.data / "standby.signal").touch(0o666)
+        (self.pg.data / "standby.signal").touch()
         (self.pg.data / "standby.signal").chmod(0o666)
         self.pg.start().admin.sql("select pg_promote()")
         self.insert(2)

@@ -109,7 +109,7 @@ static void *feeder_run(void *arg)
             feeder_tell(f, FEEDER_WORKING, "connecting");
             continue;
         }
-        if (rc != LEAT_ESTOPPED && strcmp(told.text, e.text) != 0)
+        if (rc != LEAT_ESTOPPED && (f->state == FEEDER_FLOWING || strcmp(told.text, e.text) != 0))
             trace_job(TRACE_WARN, f->plan->job, "PostgreSQL: %s", e.text);
         told = e;
         feeder_tell(f, rc == LEAT_ESTOPPED ? FEEDER_STOPPED : FEEDER_FAILING, e.text);
@@ -154,7 +154,7 @@ static int hindrance(struct feeder *f, struct err *e)
         if (has_records(&f->sources[i]))
             return 0;
     if (f->state == FEEDER_FLOWING && age_ms < SILENCE_TELL_MS)
-        return 0;
+        return f->behind ? err_set(e, LEAT_EAGAIN, "PostgreSQL has more to send") : 0;
     if (f->state == FEEDER_FLOWING)
         return err_set(e, LEAT_ECONNECT, "waits for PostgreSQL, which has not answered for %lld s",
                        (long long)(age_ms / 1000));
@@ -175,11 +175,16 @@ int feeder_look(struct feeder *f, struct spool_lane *lanes, struct err *e)
         lanes[i] = f->sources[i].lane;
     rc = hindrance(f, e);
     pthread_mutex_unlock(&f->lock);
+    f->resuming = f->resuming && rc != 0 && rc != LEAT_ESTOPPED;
     return rc;
 }
 
+// The job repeats a ruling at each turn until it has its answer. Only the first time counts.
 void feeder_resume(struct feeder *f)
 {
+    if (f->resuming)
+        return;
+    f->resuming = true;
     pthread_mutex_lock(&f->lock);
     f->resumed = f->state != FEEDER_FLOWING;
     pthread_mutex_unlock(&f->lock);

@@ -5,7 +5,7 @@
 //
 //   state      the job, once it has drained the spool   next
 //   WORKING    has no answer; later it says the task    FLOWING, FAILING, STOPPED
-//   FLOWING    runs                                     WORKING, FAILING, STOPPED
+//   FLOWING    runs, unless the spool is `behind`       WORKING, FAILING, STOPPED
 //   FAILING    waits, and says why                      any, by the visit after a pause
 //   STOPPED    stops: changes may have been lost        WORKING, when a person resumes the input
 #ifndef LEAT_CONNECT_POSTGRES_FEEDER_H
@@ -35,6 +35,7 @@ struct feeder {
     struct db_lock owner; // keeps a second version of the job from the spool
     pthread_t thread;
     bool started;
+    bool resuming; // the job waits for the outcome of feeder_resume
     int stop_fd;
 
     pthread_mutex_t lock; // guards all below
@@ -43,7 +44,7 @@ struct feeder {
     char remark[ERR_TEXT_MAX]; // why rows are not cleaned; empty if they are
     int64_t since_ms;          // when the state began, or the server last answered while FLOWING
     bool resumed;              // a person accepts what is lost; holds until FLOWING
-    bool behind;               // the server has more than the spool
+    bool behind;               // the spool lacks some of what the server had when the visit began
     int64_t wal_bytes;         // how much log the slot keeps; -1: not known
 };
 

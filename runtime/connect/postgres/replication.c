@@ -58,7 +58,7 @@ struct stream {
     bool heard;         // a message has come since the last status
     uint64_t seen;      // how far this stream has come
     uint64_t stored;    // the position of the last commit that the stream has made
-    uint64_t first_end; // the end of the server's log when the stream began
+    uint64_t first_end; // the end of the server's log when the stream began; 0: it is reached
     int64_t stored_ms, status_ms;
     struct arena message;
 };
@@ -312,7 +312,7 @@ static int store(struct stream *s, struct err *e)
 static int send_status(struct stream *s, int64_t now, struct err *e)
 {
     if (s->heard)
-        visit_flows(s->visit, s->in_transaction || s->visit->lsn < s->first_end);
+        visit_flows(s->visit, s->first_end != 0);
     s->heard = false;
     s->status_ms = now;
     return confirm(s, s->seen < s->stored ? s->seen : s->stored, !s->asked, e);
@@ -331,6 +331,10 @@ static int turn(struct stream *s, struct err *e)
         rc = take_frame(s, frame, e);
     if (rc == 0 && is_commit_due(s, paused, now))
         rc = store(s, e);
+    if (rc == 0 && s->first_end != 0 && s->seen >= s->first_end && !s->has_records) {
+        s->first_end = 0;
+        visit_flows(v, false);
+    }
     if (rc == 0 && (s->asked || now - s->status_ms >= STATUS_MS))
         rc = send_status(s, now, e);
     return rc == 0 && !s->in_transaction && !s->has_records ? visit_chores(v, e) : rc;

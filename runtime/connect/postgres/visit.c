@@ -133,9 +133,12 @@ int visit_stop(struct visit *v, const struct visit_table *t, const char *why, st
 void visit_flows(struct visit *v, bool behind)
 {
     pthread_mutex_lock(&v->feeder->lock);
+    bool caught_up = v->feeder->behind && !behind;
     v->feeder->behind = behind;
     pthread_mutex_unlock(&v->feeder->lock);
     feeder_tell(v->feeder, FEEDER_FLOWING, "");
+    if (caught_up)
+        v->feeder->host.wake(v->feeder->host.waker);
 }
 
 // --- reading rows by a query ---
