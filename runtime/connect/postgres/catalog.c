@@ -86,7 +86,8 @@ enum table_cell {
     "select c.oid, format('%%I.%%I', n.nspname, c.relname), c.relkind, c.relpersistence = 'p',"    \
     " c.relreplident, c.relnatts, r.oid,"                                                          \
     " coalesce(to_jsonb(r)->>'prqual', to_jsonb(r)->>'prattrs') is not null,"                      \
-    " exists (select from pg_get_publication_tables(p.pubname::text) where relid = c.oid),"        \
+    " exists (select from pg_publication_tables where pubname = p.pubname"                         \
+    " and schemaname = n.nspname and tablename = c.relname),"                                      \
     " (select bool_and(l.relreplident = 'f' or exists (select from pg_index"                       \
     " where indrelid = l.oid and indimmediate and"                                                 \
     " (indisreplident or indisprimary and l.relreplident = 'd'))) from pg_class l where l.oid in"  \
