@@ -17,6 +17,9 @@ leat_outside_test(crash_determinism ${CMAKE_CURRENT_SOURCE_DIR}/determinism.py
                   --brief charts greenhouse lostproperty parcels)
 leat_outside_test(crash_determinism_control ${CMAKE_CURRENT_SOURCE_DIR}/determinism.py --control)
 set_tests_properties(crash_determinism crash_determinism_control PROPERTIES LABELS crash)
+leat_outside_test(crash_past_examples ${CMAKE_CURRENT_SOURCE_DIR}/past_examples.py
+                  bakery library rides)
+set_tests_properties(crash_past_examples PROPERTIES LABELS crash)
 leat_outside_test(crash_tortured_examples ${CMAKE_CURRENT_SOURCE_DIR}/tortured_examples.py)
 set_tests_properties(crash_tortured_examples PROPERTIES LABELS crash)
 

@@ -161,6 +161,7 @@ class Past(unittest.TestCase):
         self.send(4)
         self.server.terminate()
         self.sql(f"delete from _leat_commits where id <= {commit}")
+        self.sql(f"delete from _leat_journal where commit_id between 1 and {commit - 1}")
         self.expect("in:0@1", 30, "merged by event time")
         self.expect("clock:-1h", 60, f"As of commit {commit} ")
         self.refused(1, "no longer known", "replay", "--to", f"commit:{commit - 1}")

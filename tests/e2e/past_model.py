@@ -55,6 +55,8 @@ events:by "k" :process {
 local windows = events:by "k" :window { size = "200ms" } :aggregate { n = count(), ids = sum "id" }
 windows:into "windows"
 windows:final():into(closed)
+events:by "k" :window { gap = "100ms", grace = "1s" } :aggregate { n = count(), ids = sum "id" }
+  :into "sessions"
 trails:changes { latest = true } :select { "k", "total" } :to "out"
 every "1s" :select { at = "$time", seen = "$now" } :into(ticks)
 """
@@ -213,10 +215,13 @@ class Model(unittest.TestCase):
         """The rows say themselves which records made them."""
         k, trail = life.random.choice(life.select("select k, ids from trails where length(k) = 1"))
         self.assertEqual(self.ids(life, "trails", k), [int(x) for x in trail.split()])
-        (k, start, n, total), = life.select("select * from closed order by n desc limit 1")
-        for row in ("closed", k, start), ("windows", start, k):
-            ids = self.ids(life, *row)
-            self.assertEqual((len(ids), sum(ids)), (n, total), row)
+        for table in "closed", "windows", "sessions":
+            key, = life.select("select group_concat(name) from (select name from"
+                               f" pragma_table_info('{table}') where pk order by pk)")
+            (n, total, *row), = life.select(
+                f"select n, ids, {key[0]} from {table} order by n desc limit 1")
+            ids = self.ids(life, table, *row)
+            self.assertEqual((len(ids), sum(ids)), (n, total), (table, row))
 
     def expect_outputs(self, life: Life, published: list[Any]) -> None:
         said = json.loads(life.leat("replay", "model", "--after", "commit:0", "--json", "--limit",

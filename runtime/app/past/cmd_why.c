@@ -27,6 +27,9 @@ struct why {
     struct buf row;                   // the row as JSON, when it was last read
     bool touched;
     const struct plan_node *fed; // the operator whose feed the event has gone into, or NULL
+    const struct plan_node
+        *session; // the aggregate of sessions that the event has reached, or NULL
+    struct value session_key;
 };
 
 static struct why *of(struct retrace_witness *w)
@@ -48,8 +51,33 @@ static void on_row(struct table_tap *tap, const struct table_change *c, int64_t 
 
 static void on_reaches(struct retrace_witness *w, const struct plan_node *n, const struct event *ev)
 {
-    if (feeds_take(&of(w)->known, n, ev, of(w)->number))
-        of(w)->fed = n;
+    struct why *y = of(w);
+
+    if (feeds_take(&y->known, n, ev, y->number))
+        y->fed = n;
+    if (n->kind == NODE_AGGREGATE && n->aggregate.window.kind == WINDOW_SESSION &&
+        n->aggregate.table >= 0 &&
+        n->aggregate.table == plan_table_find(y->run.plan, y->table->name)) {
+        y->session = n;
+        y->session_key = value_copy(&ev->key, &y->tmp);
+    }
+}
+
+// The records of a session may have written other rows first: its start moves, and sessions merge.
+static void feed_session(struct why *y)
+{
+    struct event ev = {.key = y->session_key};
+
+    if (value_decode(FORMAT_JSON, buf_bytes(&y->row), &y->tmp, &ev.view.root, NULL) == 0)
+        feeds_add(&y->found, &(struct retrace_entry){.node = y->session, .event = &ev}, y->number,
+                  &y->tmp);
+}
+
+static void forget_event(struct why *y)
+{
+    y->touched = false;
+    y->fed = y->session = NULL;
+    arena_reset(&y->tmp);
 }
 
 // Reads the row into y->row.
@@ -138,9 +166,10 @@ static int on_after(struct retrace_witness *w, const struct retrace_entry *x, st
 {
     struct why *y = of(w);
 
-    arena_reset(&y->tmp);
-    if (!y->touched && y->fed == NULL)
+    if (!y->touched && y->fed == NULL) {
+        forget_event(y);
         return 0;
+    }
     struct bytes before = arena_copy(&y->tmp, buf_bytes(&y->row));
     int rc = y->touched ? read_row(w, e) : 0;
     enum effect effect = effect_of(y, x, before);
@@ -153,8 +182,9 @@ static int on_after(struct retrace_witness *w, const struct retrace_entry *x, st
     }
     if (x != NULL && x->node->n_inputs > 0)
         feeds_add(&y->found, x, y->number, &y->tmp);
-    y->touched = false;
-    y->fed = NULL;
+    if (y->session != NULL && (effect == CREATED || effect == CHANGED))
+        feed_session(y);
+    forget_event(y);
     return rc;
 }
 
@@ -175,8 +205,7 @@ static int on_step_over(struct retrace_witness *w, bool committed, struct err *e
         feeds_undo(&y->found, y->number);
     }
     y->number_committed = y->number;
-    y->touched = false;
-    y->fed = NULL;
+    forget_event(y);
     account_step_over(&y->account, committed);
     return rc;
 }

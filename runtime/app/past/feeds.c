@@ -2,6 +2,7 @@
 #include "runtime/app/past/feeds.h"
 
 #include "runtime/base/array.h"
+#include "runtime/base/datetime.h"
 
 struct feed {
     int64_t number;
@@ -41,10 +42,13 @@ static struct feed_list *find(struct feeds *f, const struct plan_node *n, const 
 static int64_t time_in(const struct event *ev, const char *name, int64_t fallback, struct arena *a)
 {
     struct value v;
+    int64_t ms;
 
-    if (value_member(&ev->view.root, bytes_str(name), a, &v, NULL) != 0 || v.type != VALUE_INT)
+    if (value_member(&ev->view.root, bytes_str(name), a, &v, NULL) != 0)
         return fallback;
-    return v.i;
+    if (v.type == VALUE_TEXT && datetime_parse(v.s, &ms) == 0)
+        return ms;
+    return v.type == VALUE_INT ? v.i : fallback;
 }
 
 void feeds_add(struct feeds *f, const struct retrace_entry *x, int64_t number, struct arena *tmp)

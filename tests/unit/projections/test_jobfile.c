@@ -139,6 +139,10 @@ static void commits_are_kept_for_a_day(void **state)
     }
     assert_int_equal(ask(fx, "SELECT min(wall) FROM _leat_commits"), start + 2 * hour);
     assert_int_equal(ask(fx, "SELECT count(*) FROM _leat_commits"), 291);
+    // The journal knows where the job stood before the first commit that is left.
+    assert_int_equal(ask(fx, "SELECT count(*) FROM _leat_journal WHERE kind = 'position'"
+                             " AND commit_id = (SELECT min(id) - 1 FROM _leat_commits)"),
+                     1);
 }
 
 static void moved_offset_fences(void **state)
