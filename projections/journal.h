@@ -8,7 +8,8 @@
 //   code       the file is opened with other code             plan.code
 //   position   before a row of code or a decision, around     _leat_offsets as JSON
 //              a jump of offsets, and once in each period
-//   silence    a partition turns idle, or a source wakes      store_commit.silence
+//   silence    a partition turns idle, a source wakes, or     store_commit.silence
+//              the job follows another version
 //   retry, skip, edit   a person decides about a record       the reason, or the new value
 //   crash, budget       a record is parked with that class    the message
 //

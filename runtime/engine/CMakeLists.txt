@@ -36,6 +36,7 @@ leat_layer(engine
         run_time.c
         run_time_stored.c
         run_watermarks.c
+        silence.c
         step.c
         suspect.c
         watermark.c

@@ -134,8 +134,6 @@ int input_decode(const struct input_source *s, const struct input_raw *raw, stru
                  struct err *e) LEAT_CHECKED;
 // Tells the sources' watermarks what is drained: before anybody asks them what the clock would do.
 void inputs_look(struct inputs *in, int64_t now);
-// Writes watermark_silence of all partitions, source by source; nothing unless a watermark_turns.
-void inputs_silence(const struct inputs *in, int64_t now, struct buf *out);
 // Lets the clock move the sources' watermarks, at the start of a step.
 void inputs_clock(struct inputs *in, int64_t now);
 // Whether watermark_released holds for one of the sources.

@@ -62,15 +62,3 @@ int64_t inputs_held(const struct inputs *in)
         held += in->parts[i].hold.offsets;
     return held;
 }
-
-void inputs_silence(const struct inputs *in, int64_t now, struct buf *out)
-{
-    bool turns = false;
-
-    buf_clear(out);
-    for (int i = 0; i < in->n_sources; i++)
-        turns = turns || watermark_turns(&in->sources[i].wm, now);
-    for (int i = 0; i < in->n_sources && turns; i++)
-        for (int k = 0; k < in->sources[i].wm.n; k++)
-            buf_append_byte(out, (uint8_t)watermark_silence(&in->sources[i].wm, k, now));
-}

@@ -50,7 +50,7 @@ struct job {
     int n_ticks;
     struct store_offset *offsets; // room for the offsets of a commit
     int cap_offsets;
-    struct buf silence; // inputs_silence of the open step
+    struct buf silence; // how time stood when the open step began (silence.h)
     // Set while the job repeats its past (retrace.c). Each turn calls it, and then takes a step.
     void (*steer)(struct job *j);
 

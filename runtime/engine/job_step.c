@@ -19,6 +19,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/engine/class.h"
+#include "runtime/engine/silence.h"
 
 static int64_t elapsed_ms(const struct job *j, int64_t since)
 {
@@ -428,6 +429,20 @@ static void tell_full_outbox(struct job *j, long long rows)
                       stuck->topic, stuck->partition, stuck->why);
 }
 
+// Moves the watermarks at the start of a step, and notes for the journal what has moved them.
+static void set_time(struct job *j)
+{
+    if (j->steer != NULL) {
+        j->steer(j);
+    } else if (j->in.lead != NULL) {
+        (void)follow_time(j, true);
+        silence_of_follower(&j->in, &j->silence);
+    } else {
+        silence_write(&j->in, j->now, &j->silence);
+        inputs_clock(&j->in, j->now);
+    }
+}
+
 int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
 {
     struct step_wish w;
@@ -467,13 +482,7 @@ int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
     }
     j->step_started = clock_mono_ns(j->config.clock);
     j->step_records = 0;
-    if (j->steer != NULL)
-        j->steer(j);
-    inputs_silence(&j->in, j->now, &j->silence);
-    if (j->in.lead != NULL)
-        (void)follow_time(j, true);
-    else
-        inputs_clock(&j->in, j->now);
+    set_time(j);
     rc = in_flight(j, worked, e);
     return rc != 0 ? rc : check_limits(j, e);
 }

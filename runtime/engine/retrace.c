@@ -5,6 +5,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/job_parts.h"
+#include "runtime/engine/silence.h"
 
 static struct retrace *of_run(struct run *r)
 {
@@ -142,15 +143,41 @@ bool retrace_reached(const struct retrace *t, const struct retrace_position *at)
     return at->n > 0 && reached >= at->n;
 }
 
+// A follower decides about a record as soon as it is parked, by what it finds in its lead.
+static void tell_lead(struct retrace *t, const struct input_part *p, struct retrace_verdict *v)
+{
+    const struct input_source *s = &t->job->in.sources[p->source];
+    struct parked_row row = {.entry = bytes_str(t->job->plan->nodes[s->node].id),
+                             .key = p->record.key,
+                             .topic = s->topic_name,
+                             .partition = p->partition,
+                             .offset = p->record.offset,
+                             .timestamp = p->record.timestamp};
+    struct buf name = BUF_EMPTY;
+
+    (void)hashmap_put(&t->lead.parked, lead_name(&row, &name), &v->parked);
+    (void)hashmap_put(&t->lead.edits, lead_subject(&row, &name), &v->edited);
+    buf_deinit(&name);
+}
+
+static void forget_lead(struct retrace *t)
+{
+    hashmap_deinit(&t->lead.parked);
+    hashmap_deinit(&t->lead.edits);
+    t->lead = (struct lead){0};
+}
+
 static void apply_verdict(struct retrace *t, struct input_part *p)
 {
     const struct input_source *s = &t->job->in.sources[p->source];
     const char *name =
         arena_printf(&p->arena, "%s %d@%lld %lld", t->job->plan->nodes[s->node].id, p->partition,
                      (long long)p->record.offset, (long long)p->record.timestamp);
-    const struct retrace_verdict *v = hashmap_get(t->leg->verdicts, bytes_str(name));
+    struct retrace_verdict *v = hashmap_get(t->leg->verdicts, bytes_str(name));
 
-    if (v == NULL)
+    if (v != NULL && v->decided)
+        tell_lead(t, p, v);
+    if (v == NULL || v->class == 0)
         return;
     p->class = v->class;
     p->message = v->message;
@@ -213,21 +240,19 @@ static void steer(struct job *j)
     struct retrace *t = of_run(&j->run);
     bool has_skipped = t->skips_newer && t->met_newer; // the clock must not pass those records
     struct bytes silence = t->leg->silence;
-    size_t k = 0;
 
     if (!t->first || has_skipped || fail_switch("retrace_without_silence"))
         silence.n = 0;
     if (t->leg->merged != NULL)
         steer_merged(t, t->arriving && !has_skipped);
-    for (int i = 0; i < j->in.n_sources; i++) {
-        struct watermark *m = &j->in.sources[i].wm;
-
-        for (int slot = 0; slot < m->n; slot++, k++)
-            watermark_impose(m, slot, (char)(k < silence.n ? silence.p[k] : '0'));
-        if (has_skipped && watermark_quiet(m, j->now))
-            for (int slot = 0; slot < m->n; slot++)
-                m->parts[slot].idle = m->parts[slot].newest == WATERMARK_NONE;
-    }
+    for (int i = 0; i < j->in.n_sources && has_skipped; i++)
+        for (int k = 0; k < j->in.sources[i].wm.n; k++) {
+            struct watermark_part *w = &j->in.sources[i].wm.parts[k];
+            w->idle = w->idle && w->newest == WATERMARK_NONE;
+        }
+    t->lead.now = silence_repeat(&j->in, silence, j->now);
+    if (t->lead.now != j->now || t->leg->verdicts->n > 0)
+        j->in.lead = &t->lead;
     if (t->witness != NULL && t->witness->eager)
         j->careful_left = INT64_MAX;
     if (look_ahead(t, 0))
@@ -270,10 +295,12 @@ void retrace_close(struct retrace *t)
 {
     job_close(t->job);
     t->job = NULL;
+    forget_lead(t);
 }
 
 void retrace_begin(struct retrace *t, const struct retrace_leg *leg)
 {
+    forget_lead(t);
     t->leg = leg;
     t->first = true;
     t->arriving = t->met_older = false;
@@ -291,6 +318,11 @@ static int turn(struct retrace *t, struct err *e)
     j->state = JOB_RUNNING;
     int rc = job_turn(j, t->leg->now, &result, e);
     bool committed = j->commits > commits;
+    j->in.lead = NULL;
+    for (bool moved = true; rc == 0 && moved;) { // a job with a lead has not relayed
+        moved = false;
+        rc = relay_turn(&j->relay, j->ran, &moved, e);
+    }
     if (t->failed.code != 0)
         return err_set(e, t->failed.code, "%s", t->failed.text);
     if (rc != 0 && !(rc == LEAT_ESTOPPED && committed && j->parking.count >= j->plan->errors.limit))

@@ -11,6 +11,7 @@
 
 #include "runtime/base/hashmap.h"
 #include "runtime/engine/job.h"
+#include "runtime/engine/lead.h"
 
 // An event that enters the plan, all or nothing: a record, a retry, or one born inside the job.
 struct retrace_entry {
@@ -35,10 +36,13 @@ struct retrace_witness {
     int (*step_over)(struct retrace_witness *w, bool committed, struct err *e);
 };
 
-// Why a record was parked that must not run again.
+// What is known in advance about a record of a leg.
 struct retrace_verdict {
-    int class;
+    int class; // not 0: it must not run, and is parked with this class and the message
     char *message;
+    bool decided; // a follower has skipped or edited it in the step that parked it
+    struct lead_parked parked;
+    struct bytes edited;
 };
 
 struct retrace_position {
@@ -68,6 +72,7 @@ struct retrace {
     struct job *job;
     const struct retrace_leg *leg;
     bool first, arriving; // the step is the leg's first; it raises the watermarks
+    struct lead lead;     // during a step, the clock of event time and the decisions of a follower
     struct clock_fake clock;
     struct publisher nowhere;
     struct err failed; // an error in a hook that cannot return one

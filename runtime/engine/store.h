@@ -38,7 +38,7 @@ struct store_commit {
     int64_t now; // the step's clock
     int64_t records;
     int64_t micros;       // how long the step has taken so far; 0 for a commit outside of a step
-    struct bytes silence; // what inputs_silence said when the step began
+    struct bytes silence; // how time stood when the step began (silence.h)
 };
 
 struct outbox_row {

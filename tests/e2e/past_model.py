@@ -6,7 +6,8 @@
 
 The job depends on all that a job can depend on: the order of arrival, the clock, idle partitions,
 random numbers, where commits end, retries, its code and a person's decisions. The seed chooses what
-is done to it; where its commits fall is up to the machine.
+is done to it; where its commits fall is up to the machine. With an even seed, the job is a second
+version that was built beside the first.
 """
 import argparse
 import json
@@ -55,7 +56,7 @@ events:by "k" :process {
 local windows = events:by "k" :window { size = "200ms" } :aggregate { n = count(), ids = sum "id" }
 windows:into "windows"
 windows:final():into(closed)
-events:by "k" :window { gap = "100ms", grace = "1s" } :aggregate { n = count(), ids = sum "id" }
+events:by "k" :window { gap = "100ms", grace = "9d" } :aggregate { n = count(), ids = sum "id" }
   :into "sessions"
 trails:changes { latest = true } :select { "k", "total" } :to "out"
 every "1s" :select { at = "$time", seen = "$now" } :into(ticks)
@@ -63,7 +64,8 @@ every "1s" :select { at = "$time", seen = "$now" } :into(ticks)
 BEGIN = 1_700_000_000_000
 KEYS = "abcd"
 # These tell of publishing, of the file and of its starts, which are not repeated.
-UNREPEATED = ("meta", "commits", "journal", "outbox", "relay", "numbers", "offsets", "parked")
+UNREPEATED = ("meta", "commits", "journal", "outbox", "relay", "numbers", "offsets", "parked",
+              "owed", "unmatched")
 OWN = ("select topic, partition, next, watermark, last_time, idle, read_at from _leat_offsets",
        "select id, state, class, tries, next_at, offset, edited, reason from _leat_parked",
        "select * from _leat_numbers where name glob 'late*'")
@@ -84,19 +86,20 @@ class Life:
         self.random = random.Random(seed)
         self.server = Server("--topic", "events=3", "--topic", "names=1", "--topic", "out=1",
                              "--from-now")
-        self.factor, self.id, self.time = 1, 0, BEGIN
+        self.version, self.factor, self.id, self.time = 1, 1, 0, BEGIN
         self.server.args.append(self.save())
         self.copies: dict[int, str] = {}
 
     def save(self) -> str:
-        return str(self.server.file("model.lua", JOB.replace("FACTOR", str(self.factor))))
+        job = JOB.replace("version = 1", f"version = {self.version}")
+        return str(self.server.file("model.lua", job.replace("FACTOR", str(self.factor))))
 
     def leat(self, *args: Any, **more: Any) -> Any:
         return leat(*args, "--data", self.server.data, **more)
 
     def open(self) -> closing[sqlite3.Connection]:
-        return closing(sqlite3.connect(f"file:{self.server.data}/jobs/model/1.db?mode=ro", uri=True,
-                                       timeout=60))
+        path = f"{self.server.data}/jobs/model/{self.version}.db"
+        return closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True, timeout=60))
 
     def select(self, sql: str) -> list[Any]:
         with self.open() as db:
@@ -150,8 +153,16 @@ class Life:
         self.decide()
         self.server.start()
 
+    def rebuild(self) -> None:
+        self.version += 1
+        self.change()
+        self.events()
+        self.leat("switch", "model", "--accept")
+        self.copies.clear()
+        self.copy()
+
     def copy(self) -> None:
-        path = f"{self.server.folder}/copy{len(self.copies)}.db"
+        path = f"{self.server.folder}/copy{self.version}-{len(self.copies)}.db"
         with self.open() as db, closing(sqlite3.connect(path)) as copy:
             copy.execute("pragma synchronous = off")
             db.backup(copy)
@@ -240,6 +251,9 @@ class Model(unittest.TestCase):
         for seed in range(self.options.seed, self.options.seed + self.options.seeds):
             life = Life(seed)
             with self.subTest(seed=seed), life.server:
+                if seed % 2 == 0:
+                    life.live(self.options.acts // 2)
+                    life.rebuild()
                 life.live(self.options.acts)
                 self.expect_copies(life)
                 published = life.server.consume("out")
@@ -247,7 +261,8 @@ class Model(unittest.TestCase):
                 life.server.terminate()
                 self.expect_positions(life)
                 self.expect_reasons(life)
-                self.expect_outputs(life, published)
+                if life.version == 1:
+                    self.expect_outputs(life, published)
                 if seed == self.options.seed:
                     self.expect_controls(life)
                 counts, = life.select("select sum(records), count(*) from _leat_commits")

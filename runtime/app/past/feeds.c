@@ -58,8 +58,7 @@ void feeds_add(struct feeds *f, const struct retrace_entry *x, int64_t number, s
 
     if (x->node->kind == NODE_AGGREGATE) {
         feed.from = time_in(x->event, "window_start", INT64_MIN, tmp);
-        feed.to = time_in(x->event, "window_end", INT64_MAX, tmp);
-        feed.to -= x->node->aggregate.window.kind != WINDOW_SESSION;
+        feed.to = time_in(x->event, "window_end", INT64_MAX, tmp) - 1;
     }
     if (list == NULL) {
         list = heap_zalloc(sizeof *list);

@@ -72,6 +72,19 @@ static int load_code(struct machine *m, struct bytes code, struct err *e)
 
 // --- notes ---
 
+// The verdict about the record of the note, whose subject ends with a blank and the key.
+static struct retrace_verdict *verdict_of(struct machine *m, const struct journal_note *n)
+{
+    struct bytes name = bytes_of(n->subject, (size_t)(strrchr(n->subject, ' ') - n->subject));
+    struct retrace_verdict *v = hashmap_get(&m->verdicts, name);
+
+    if (v == NULL) {
+        v = arena_zalloc(&m->arena, sizeof *v);
+        (void)hashmap_put(&m->verdicts, name, v);
+    }
+    return v;
+}
+
 static int note_decision(struct machine *m, enum decision_kind kind, const struct journal_note *n,
                          struct err *e)
 {
@@ -79,11 +92,19 @@ static int note_decision(struct machine *m, enum decision_kind kind, const struc
     struct decision d = {.kind = kind, .reason = text, .value = text};
     int rc = scratch_parked(m->r->store, n, &d.id, e);
 
+    if (rc != 0 || fail_switch("rerun_without_decisions"))
+        return rc;
     m->decided_at = n->at;
-    m->r->undecided += d.id == 0;
-    if (d.id != 0 && !fail_switch("rerun_without_decisions"))
+    if (d.id != 0) {
         ARRAY_PUSH(m->decisions, m->n_decisions, m->cap_decisions, d);
-    return rc;
+        return 0;
+    }
+    struct retrace_verdict *v = verdict_of(m, n); // the record may be parked within the leg
+    m->r->undecided += !v->decided;
+    v->decided = true;
+    if (kind != DECISION_RETRY)
+        *(kind == DECISION_EDIT ? &v->edited : &v->parked.skipped) = text;
+    return 0;
 }
 
 static int take_note(void *arg, const struct journal_note *n, struct err *e)
@@ -93,16 +114,14 @@ static int take_note(void *arg, const struct journal_note *n, struct err *e)
 
     if (strcmp(n->kind, "code") == 0)
         return load_code(m, n->content, e);
-    const char *key = n->subject != NULL ? strrchr(n->subject, ' ') : NULL;
-    if (key == NULL)
+    if (n->subject == NULL || strchr(n->subject, ' ') == NULL)
         return err_set(e, LEAT_ECORRUPT, "a row of the job's journal names no record");
     for (size_t i = 0; i < ARRAY_LEN(verbs); i++)
         if (strcmp(n->kind, verbs[i]) == 0)
             return note_decision(m, (enum decision_kind)i, n, e);
-    struct retrace_verdict *v = arena_alloc(&m->arena, sizeof *v);
+    struct retrace_verdict *v = verdict_of(m, n);
     v->class = strcmp(n->kind, "crash") == 0 ? LEAT_ECRASH : LEAT_EBUDGET;
     v->message = arena_printf(&m->arena, "%.*s", BYTES_FMT(n->content));
-    (void)hashmap_put(&m->verdicts, bytes_of(n->subject, (size_t)(key - n->subject)), v);
     return 0;
 }
 
@@ -147,6 +166,8 @@ static int take_steps(struct machine *m, struct err *e)
         progress_step(&m->progress, r->retrace.records, r->retrace.records);
     } while (rc == 1);
     r->retrace.leg = NULL;
+    r->undecided -= (int64_t)r->retrace.lead.edits.n;
+    r->decisions += (int64_t)r->retrace.lead.edits.n;
     r->split += leg.merged == NULL && r->retrace.steps > steps + 1;
     if (r->retrace.met_older || r->leg.wall <= r->retrace.until)
         r->older_to = r->leg.commit;

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What has moved the watermarks at the start of a step, other than the step's clock. It is kept in
+// the job's file, so that the step can be repeated. Sources come in the plan's order.
+//
+//   nothing   no partition turned idle or ceased to be, and no source woke
+//   digits    watermark_silence of each partition
+//   "F"       a follower's step. Numbers of 8 bytes, big-endian, come next: the lead's clock; then
+//             for each source `lets`, and for each of its partitions idle, w, read_at and ceiling
+#ifndef LEAT_ENGINE_SILENCE_H
+#define LEAT_ENGINE_SILENCE_H
+
+#include "runtime/engine/input.h"
+
+// Before inputs_clock.
+void silence_write(const struct inputs *in, int64_t now, struct buf *out);
+// After the follower has taken the lead's time.
+void silence_of_follower(const struct inputs *in, struct buf *out);
+// Moves the watermarks as they were moved then. Returns the clock that event time went by.
+int64_t silence_repeat(struct inputs *in, struct bytes silence, int64_t now);
+
+#endif
