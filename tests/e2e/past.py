@@ -144,6 +144,7 @@ class Past(unittest.TestCase):
         self.assertEqual(self.why("totals", "a", "--backup", backup),
                          [("in:0@2", "changed"), ("in:0@3", "changed")])
         self.refused(1, "not from before", "replay", "--to", hour(1), "--backup", backup)
+        self.refused(1, "not from before", "replay", "--after", "in:0@0", "--backup", backup)
 
         # Compaction leaves the same row in the end, so only the count can tell.
         self.server.leat("topics", "set", "in", "--compact", "--config", "max.compaction.lag.ms=1")

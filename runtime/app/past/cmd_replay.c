@@ -17,7 +17,6 @@ struct replay {
     struct past past;
     struct rerun run;
     struct account account;
-    struct moment after;
     bool is_newer; // the last event was newer than the event time `after`
     // The rest belongs to the event at hand.
     struct arena tmp;
@@ -33,9 +32,10 @@ static struct replay *of(struct retrace_witness *w)
 
 static bool is_in_stretch(const struct replay *y)
 {
-    if (y->after.kind == MOMENT_POSITION)
-        return retrace_reached(&y->run.retrace, &y->after.at);
-    return y->after.kind == MOMENT_TIME ? y->is_newer : moment_precedes(&y->after, &y->run.leg);
+    if (y->run.after.kind == MOMENT_POSITION)
+        return retrace_reached(&y->run.retrace, &y->run.after.at);
+    return y->run.after.kind == MOMENT_TIME ? y->is_newer
+                                            : moment_precedes(&y->run.after, &y->run.leg);
 }
 
 static void on_row(struct table_tap *tap, const struct table_change *c, int64_t due)
@@ -139,7 +139,7 @@ static int on_after(struct retrace_witness *w, const struct retrace_entry *x, st
 
 static int on_before(struct retrace_witness *w, const struct retrace_entry *x, struct err *e)
 {
-    of(w)->is_newer = x->event->time > of(w)->after.n;
+    of(w)->is_newer = x->event->time > of(w)->run.after.n;
     return on_after(w, NULL, e);
 }
 
@@ -177,10 +177,10 @@ static int replay(struct replay *y, const struct args *a, struct err *e)
         return err_set(e, LEAT_EEXISTS, "%s exists already", into);
     int rc = past_open(p, a, a->positional[0], e);
     if (rc == 0)
-        rc = moment_parse(&p->file, args_get(a, "--after", NULL), &y->after, e);
+        rc = moment_parse(&p->file, args_get(a, "--after", NULL), &y->run.after, e);
     if (rc == 0)
         rc = moment_parse(&p->file, args_get(a, "--to", NULL), &y->run.until, e);
-    y->run.retrace.witness = y->after.kind != MOMENT_NONE ? &y->witness : NULL;
+    y->run.retrace.witness = y->run.after.kind != MOMENT_NONE ? &y->witness : NULL;
     if (rc == 0)
         rc = rerun_checked(p, &y->run, NULL, e);
     if (rc == 0 && args_has(a, "--exact") && y->run.merged_to + y->run.split > 0)

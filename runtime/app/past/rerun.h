@@ -19,6 +19,7 @@
 struct rerun {
     // The caller sets these fields, and zeroes the others.
     struct moment until;    // where the run ends; MOMENT_NONE: at the present
+    struct moment after;    // where the stretch of interest begins, which a backup must precede
     const char *name;       // of the scratch file, which is replaced
     struct retrace retrace; // only `witness`, `until` and `skips_newer`
 

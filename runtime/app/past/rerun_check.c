@@ -174,11 +174,11 @@ static int run_to_commit(struct past *p, struct rerun *r, struct rerun *whole, s
 int rerun_checked(struct past *p, struct rerun *r, const bool *tables, struct err *e)
 {
     struct rerun check = {.name = "checking"}, *whole = r->until.kind == MOMENT_NONE ? r : &check;
-    int rc = rerun_prepare(p, &r->until, e);
+    int rc = rerun_prepare(p, r->after.kind != MOMENT_NONE ? &r->after : &r->until, e);
 
     if (rc != 0)
         return rc;
-    if (p->base.path != NULL && precedes_base(p, &r->until))
+    if (p->base.path != NULL && (precedes_base(p, &r->after) || precedes_base(p, &r->until)))
         return err_set(e, LEAT_ERANGE,
                        "the backup (commit:%lld, %s) is not from before that moment",
                        (long long)p->base.end.commit, moment_time(&p->arena, p->base.end.wall));
