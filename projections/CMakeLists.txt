@@ -1,5 +1,9 @@
 leat_layer(projections
     SOURCES
+        carry/graft.c
+        carry/lacks.c
+        carry/lineage.c
+        carry/pair.c
         cell.c
         changes.c
         check.c

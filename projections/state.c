@@ -23,6 +23,11 @@ struct opstates {
     struct state *first;
 };
 
+struct state *states_first(const struct jobfile *jf)
+{
+    return jf->states_open != NULL ? jf->states_open->first : NULL;
+}
+
 // --- opening ---
 
 const char *state_table_name(struct arena *a, const struct state_spec *spec)
@@ -226,6 +231,7 @@ static int state_open(struct states *states, const struct state_spec *spec, stru
         return err_set(e, LEAT_EINVAL, "%s: a key has at most %d parts", spec->id, KEY_PARTS_MAX);
     st = heap_zalloc(sizeof *st);
     st->jf = jf;
+    st->id = arena_strdup(&jf->arena, spec->id);
     st->n_key = spec->n_key;
     st->n_prefix = spec->n_prefix;
     st->by_key = spec->by_key && spec->table < 0;
@@ -261,7 +267,7 @@ static int state_open(struct states *states, const struct state_spec *spec, stru
 
 static bool is_open(const struct jobfile *jf, struct bytes table)
 {
-    const struct state *st = jf->states_open != NULL ? jf->states_open->first : NULL;
+    const struct state *st = states_first(jf);
 
     for (; st != NULL; st = st->next)
         if (st->fused == NULL && bytes_eq_str(table, st->table))
@@ -296,7 +302,7 @@ int states_drop_unused(struct jobfile *jf, struct err *e)
 
 void states_taken_back(struct jobfile *jf)
 {
-    struct state *st = jf->states_open != NULL ? jf->states_open->first : NULL;
+    struct state *st = states_first(jf);
 
     for (; st != NULL; st = st->next)
         st->ttl.known = false;

@@ -14,7 +14,7 @@ struct state {
     struct jobfile *jf;
     // The aggregate's table that holds the state; NULL: the state has a table of its own.
     const struct jobtable *fused;
-    const char *table;
+    const char *id, *table;
     // The names of three columns. `win` is NULL without windows, `win_end` if it is not kept.
     const char *win, *win_end, *blob;
     int n_key, n_columns, n_prefix;
@@ -35,6 +35,8 @@ struct state {
     struct state *next;
 };
 
+// The first in the list of the states that operators have opened, or NULL.
+struct state *states_first(const struct jobfile *jf);
 // The name of the table for a state that is not fused.
 const char *state_table_name(struct arena *a, const struct state_spec *spec);
 // How many parameters one inserted row has.

@@ -75,6 +75,9 @@ leat_layer(app
         backup/still_positions.c
         backup/taking.c
         backup/vault.c
+        carry/backfill.c
+        carry/carrying.c
+        carry/shortfall.c
         cell.c
         cli/cmd_completion.c
         cli/cmd_console.c

@@ -114,12 +114,15 @@ static void print_cost(const struct outlook *o)
 
 static void print_gone(const struct outlook *o)
 {
+    struct buf text = BUF_EMPTY;
+
     if (o->left.gone > 0)
-        terminal_printf(
-            stdout,
-            " Gone from its inputs: %.*s, deleted since they were read. Version %d has counted\n"
-            " them, a rebuild will not.\n",
-            BYTES_FMT(buf_bytes(&o->left.where)), o->against);
+        buf_printf(&text, " Gone from its inputs: %.*s, deleted since they were read.\n",
+                   BYTES_FMT(buf_bytes(&o->left.where)));
+    buf_append_bytes(&text, buf_bytes(&o->left.notes));
+    shortfall_text(&o->shortfall, &text);
+    terminal_printf(stdout, "%s", buf_cstr(&text));
+    buf_deinit(&text);
 }
 
 static void print_what_to_do(const struct outlook *o)
@@ -215,9 +218,8 @@ static int plan_file(struct args *a, const struct site *site, struct script_opti
     rc = outlook_look(&o, site->data_dir, e);
     if (rc == 0 && site->external)
         rc = plan_cluster_inspect(o.plan, o.cluster, &o.arena, &o.found, e);
-    if (rc == 0 && outlook_is_rebuild(&o))
-        inputs_left_look(&o.left, site->data_dir, o.plan, o.against,
-                         site->external ? &o.found : NULL);
+    if (rc == 0)
+        rc = outlook_look_back(&o, site->data_dir, e);
     if (rc == 0 && args_has(a, "--json"))
         print_json(&o);
     else if (rc == 0)

@@ -6,6 +6,7 @@
 #include "operators/operators.h"
 #include "projections/jobfile.h"
 #include "projections/lead_file.h"
+#include "runtime/app/carry/shortfall.h"
 #include "runtime/app/flight_file.h"
 #include "runtime/app/inputs_left.h"
 #include "runtime/app/job_path.h"
@@ -284,7 +285,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
     if (rc != 0)
         return rc;
     if (job_versions_decide(j->plan, &v, NULL) == VERSION_ANEW ||
-        (j->understudy != NULL && !v.there)) {
+        (j->understudy != NULL && !v.there && !j->plan->rebuild.carry)) {
         tell_version(j->plan, &v, host->data_dir);
         tell_compacted(j->plan, host->home);
     }
@@ -341,6 +342,10 @@ bool hosted_job_caught_up(struct hosted_job *j)
 
 void hosted_job_answers(struct hosted_job *j, const char *data_dir)
 {
+    struct err lack = {0};
+
+    if (shortfall_of_build(data_dir, j->plan, j->standin->version, &lack) != 0)
+        trace_job(TRACE_WARN, j->plan->job, "version %d: %s", j->plan->version, lack.text);
     trace_job(TRACE_INFO, j->plan->job, "version %d has caught up and answers, not version %d",
               j->plan->version, j->standin->version);
     http_job_release(&j->standin->http);

@@ -11,11 +11,13 @@
 #include "runtime/io/fs.h"
 #include "runtime/kafka/external/inspection.h"
 #include "runtime/log/checkpoint.h"
+#include "runtime/log/cleaner.h"
 
 // One input, as the version before has left it and as it is now.
 struct input {
     const char *name;
-    bool external;          // the topic is on a cluster, so only what was read of it is known
+    bool external; // the topic is on a cluster, so only what was read of it is known
+    bool compacted;
     struct uuid id;         // id of the topic that has the name now
     int64_t read;           // records of this topic that the previous version read
     int64_t read_elsewhere; // records it read of an earlier topic with this name
@@ -43,6 +45,7 @@ static void look_at_partition(struct input *i, const char *partition)
     struct checkpoint c = {0};
     struct fs_file *f;
 
+    i->compacted = i->compacted || partition_dir_cleaned(fs, partition) > 0;
     if (fs->open(fs, path, FS_READ, &f, NULL) == 0) {
         if (checkpoint_load(fs, f, &c, NULL) == 1) {
             i->first += c.start_offset;
@@ -76,8 +79,9 @@ static void look_at_topic(struct input *i, const char *data_dir)
     heap_free(meta);
 }
 
-static void look_at_input(struct inputs_left *l, const char *data_dir, const char *before,
-                          const struct plan_source *s, const struct inspection *cluster)
+static enum input_loss look_at_input(struct inputs_left *l, const char *data_dir,
+                                     const char *before, const struct plan_source *s,
+                                     const struct inspection *cluster)
 {
     struct input i = {.name = s->topic,
                       .external = datadir_check(fs_posix(), data_dir, NULL) == DATADIR_EXTERNAL};
@@ -86,8 +90,11 @@ static void look_at_input(struct inputs_left *l, const char *data_dir, const cha
     int64_t gone, rows;
 
     if (t != NULL && t->records >= 0) {
+        i.compacted = t->compacted;
         i.first = t->deleted;
         i.end = t->deleted + t->records;
+    } else if (s->postgres.address != NULL) {
+        i.compacted = i.external = s->changelog;
     } else if (s->outbox.table == NULL) {
         look_at_topic(&i, data_dir);
     }
@@ -98,12 +105,20 @@ static void look_at_input(struct inputs_left *l, const char *data_dir, const cha
         l->there += (i.read > i.end ? i.read : i.end) - i.first;
     } else { // numbers of rows are offsets, and begin with 1
         rows = i.read + i.read_elsewhere > 0 ? i.read + i.read_elsewhere - 1 : 0;
-        gone = s->outbox.after == OUTBOX_DELETE ? rows : 0;
+        gone = s->outbox.after == OUTBOX_DELETE || s->outbox.path == NULL ? rows : 0;
         l->there += rows - gone;
     }
     if (gone > 0)
         buf_printf(&l->where, "%s%lld of %s", l->gone > 0 ? ", " : "", (long long)gone, i.name);
     l->gone += gone;
+    if (i.read + i.read_elsewhere == 0 || (gone == 0 && !s->from_latest && !i.compacted))
+        return LOSS_NONE;
+    if (gone == 0)
+        buf_printf(&l->notes,
+                   s->from_latest ? " A rebuild begins at the end of %s (from = \"latest\").\n"
+                                  : " Compaction may have removed records of %s.\n",
+                   i.name);
+    return gone == 0 && !s->from_latest && s->changelog ? LOSS_VERSIONS : LOSS_RECORDS;
 }
 
 void inputs_left_look(struct inputs_left *l, const char *data_dir, const struct plan *p, int before,
@@ -111,14 +126,28 @@ void inputs_left_look(struct inputs_left *l, const char *data_dir, const struct 
 {
     char *path = job_version_path(data_dir, p->job, before);
 
-    *l = (struct inputs_left){0};
+    *l = (struct inputs_left){.losses = heap_zalloc((size_t)p->n_nodes * sizeof *l->losses)};
     for (int i = 0; i < p->n_nodes; i++)
         if (p->nodes[i].kind == NODE_SOURCE)
-            look_at_input(l, data_dir, path, &p->nodes[i].source, cluster);
+            l->losses[i] = look_at_input(l, data_dir, path, &p->nodes[i].source, cluster);
     heap_free(path);
 }
 
 void inputs_left_deinit(struct inputs_left *l)
 {
     buf_deinit(&l->where);
+    buf_deinit(&l->notes);
+    heap_free(l->losses);
+}
+
+bool inputs_left_lack(const char *data_dir, const struct plan *p, int before)
+{
+    struct inputs_left l;
+    bool lacks = false;
+
+    inputs_left_look(&l, data_dir, p, before, NULL);
+    for (int i = 0; i < p->n_nodes; i++)
+        lacks = lacks || l.losses[i] == LOSS_RECORDS;
+    inputs_left_deinit(&l);
+    return lacks;
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "projections/jobfile.h"
+#include "runtime/app/inputs_left.h"
 #include "runtime/app/job_path.h"
 #include "runtime/base/heap.h"
 
@@ -57,6 +58,9 @@ int job_versions_look(const char *data_dir, const struct plan *p, struct job_ver
     heap_free(dir);
     if (out->runs == 0)
         out->runs = out->used && p->version > out->other ? p->version : out->other;
+    if (rc == 0 && p->rebuild.mute && !out->there &&
+        job_versions_decide(p, out, NULL) == VERSION_ANEW)
+        out->lacks = inputs_left_lack(data_dir, p, out->runs);
     return rc;
 }
 
@@ -68,7 +72,7 @@ enum version_start job_versions_decide(const struct plan *p, const struct job_ve
                                  : v->other != 0 ? VERSION_ANEW
                                                  : VERSION_NEW;
 
-    if (publishes && !p->rebuild.mute)
+    if (publishes && !p->rebuild.mute && (!p->rebuild.carry || v->lost))
         return at_once;
     if (v->lost && publishes && (v->published || v->used)) {
         err_set(
@@ -81,5 +85,7 @@ enum version_start job_versions_decide(const struct plan *p, const struct job_ve
     }
     if (v->lost || v->runs == p->version || v->other == 0)
         return at_once;
+    if (p->rebuild.carry || v->lacks)
+        return VERSION_BESIDE;
     return plan_has_outputs(p) && !v->published ? at_once : VERSION_BESIDE;
 }

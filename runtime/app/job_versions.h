@@ -21,6 +21,7 @@ struct job_versions {
     bool published;   // another version has published something
     int runs;         // the version that runs, or ran last; 0: none
     bool lost;        // the file of that version is gone
+    bool lacks;       // it would run at once unasked, although its inputs have lost records
 };
 
 enum version_start { VERSION_NEW, VERSION_GOES_ON, VERSION_ANEW, VERSION_REFUSED, VERSION_BESIDE };

@@ -10,6 +10,7 @@ leat_layer(engine
         input.c
         input_batches.c
         input_decode.c
+        input_lost.c
         input_remote.c
         input_status.c
         job.c

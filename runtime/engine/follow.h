@@ -37,6 +37,8 @@ struct follower {
     void (*ended)(struct follower *f, bool committed);
     // Says that the job is level, between steps. It is called again after 1 and after LEAT_EAGAIN.
     int (*level)(struct follower *f, struct err *e);
+    // Whether a record of that source node only moves the watermark, and does not run. May be NULL.
+    bool (*omits)(struct follower *f, int node, int32_t partition, int64_t offset);
 };
 
 // Up to where a follower may read the partition. INT64_MAX: the lead does not read the topic.

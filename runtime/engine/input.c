@@ -595,6 +595,8 @@ int inputs_fill(struct inputs *in, int64_t now, struct err *e)
             return explain_damage(in, p, rc, e);
         if (rc == 0)
             all = 0;
+        if (p->committed < 0)
+            input_note_lost(in, p);
         if (p->has_head)
             push(in, p);
     }
@@ -739,8 +741,13 @@ int inputs_write(struct inputs *in, struct err *e)
 {
     int rc = 0;
 
-    for (int i = 0; i < in->n_parts && rc == 0; i++)
-        rc = compacted_write(&in->parts[i].compacted, in->store, e);
+    for (int i = 0; i < in->n_parts && rc == 0; i++) {
+        const struct input_part *p = &in->parts[i];
+
+        rc = compacted_write(&p->compacted, in->store, e);
+        if (rc == 0 && p->committed < 0 && p->lost > 0)
+            rc = input_write_lost(in, p, e);
+    }
     return rc;
 }
 

@@ -23,6 +23,7 @@ struct input_part {
     int64_t next;               // offset to read next
     int64_t committed;          // next, as the store has it; -1: no row yet
     int64_t first;              // where a new job starts
+    int64_t lost;               // how many offsets before its start a new job has not seen
     int64_t stable;             // end of what may be read, sampled at the start of the step
     int64_t limit;              // where a follower's reading ends for now
     int32_t epoch;              // leader epoch of the record before `next`; -1: not known
@@ -170,5 +171,10 @@ void inputs_committed(struct inputs *in);
 void inputs_rewind(struct inputs *in);
 // Whether a position is not in the store yet: a first one, or one after offsets without records.
 bool inputs_unplaced(const struct inputs *in);
+
+// --- input_lost.c: for a partition without a committed offset ---
+
+void input_note_lost(const struct inputs *in, struct input_part *p);
+int input_write_lost(struct inputs *in, const struct input_part *p, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -79,11 +79,13 @@ static int move_watermark(struct job *j, struct input_part *p, struct err *e)
 
 int job_record(struct job *j, struct input_part *p, struct err *e)
 {
-    const char *entry = j->plan->nodes[j->in.sources[p->source].node].id;
-    int rc;
+    struct follower *f = j->config.follower;
+    int node = j->in.sources[p->source].node, rc;
 
     j->run.arena = &p->arena;
-    if (parking_holds(&j->parking, entry, p->record.key))
+    if (f != NULL && f->omits != NULL && f->omits(f, node, p->partition, p->record.offset))
+        rc = 0;
+    else if (parking_holds(&j->parking, j->plan->nodes[node].id, p->record.key))
         rc = job_follow_source(j, p, e);
     else
         rc = enter_source(j, p, e);

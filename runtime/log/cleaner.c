@@ -46,18 +46,28 @@ struct pass {
 
 // --- how far the partition is clean ---
 
-static struct clean_point point_read(struct partition *p)
+static struct clean_point point_in(struct fs *fs, const char *dir, int64_t end)
 {
     struct buf in = BUF_EMPTY;
     struct clean_point point = {0, INT64_MAX};
 
-    if (file_read(p->fs, p->config.dir, POINT_FILE, &in, NULL) == 0 && in.n == POINT_BYTES &&
+    if (file_read(fs, dir, POINT_FILE, &in, NULL) == 0 && in.n == POINT_BYTES &&
         crc32c(bytes_of(in.p, POINT_POS_CRC)) == load_be32(in.p + POINT_POS_CRC) &&
-        (int64_t)load_be64(in.p) <= p->end)
+        (int64_t)load_be64(in.p) <= end)
         point = (struct clean_point){(int64_t)load_be64(in.p),
                                      (int64_t)load_be64(in.p + POINT_POS_DUE)};
     buf_deinit(&in);
     return point;
+}
+
+static struct clean_point point_read(struct partition *p)
+{
+    return point_in(p->fs, p->config.dir, p->end);
+}
+
+int64_t partition_dir_cleaned(struct fs *fs, const char *dir)
+{
+    return point_in(fs, dir, INT64_MAX).offset;
 }
 
 int64_t partition_cleaned(struct partition *p)

@@ -56,6 +56,8 @@ struct clean_result {
 
 // The offset up to which the last finished pass has cleaned, or 0. Any thread; reads a file.
 int64_t partition_cleaned(struct partition *p);
+// The same for the folder of a partition that another process may have open.
+int64_t partition_dir_cleaned(struct fs *fs, const char *dir);
 // When there will be something to clean if nothing is appended and no reader holds; INT64_MAX:
 // never.
 int64_t partition_clean_at(struct partition *p, const struct clean_rule *rule);

@@ -66,6 +66,10 @@ static const struct setting rebuild_settings[] = {
      .about = "How long the file of a version is kept for `leat rollback` after another has taken "
               "over. Then it is deleted.",
      .example = "job \"shop\" { version = 2, rebuild = { keep = \"1d\" } }"},
+    {SETTING("carry", FLAG, struct plan_rebuild, carry),
+     .about = "A new version takes the tables and state whose meaning is unchanged, and the parked "
+              "records, from the previous version instead of making them again.",
+     .example = "job \"shop\" { version = 2, rebuild = { carry = true } }"},
     {0},
 };
 

@@ -125,8 +125,9 @@ void plan_write_json(const struct plan *p, struct buf *out)
     buf_printf(out, ",\"commit\":{\"records\":%lld,\"bytes\":%lld,\"every_ms\":%lld}",
                (long long)p->commit.records, (long long)p->commit.bytes,
                (long long)p->commit.every_ms);
-    buf_printf(out, ",\"rebuild\":{\"mute\":%s,\"keep_ms\":%lld}",
-               p->rebuild.mute ? "true" : "false", (long long)p->rebuild.keep_ms);
+    buf_printf(out, ",\"rebuild\":{\"mute\":%s,\"keep_ms\":%lld%s}",
+               p->rebuild.mute ? "true" : "false", (long long)p->rebuild.keep_ms,
+               p->rebuild.carry ? ",\"carry\":true" : "");
     buf_append_str(out, ",\n\"nodes\":[");
     for (int i = 0; i < p->n_nodes; i++) {
         buf_append_str(out, i ? ",\n " : "\n ");

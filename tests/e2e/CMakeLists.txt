@@ -30,6 +30,7 @@ foreach(area
         malformed_frames
         mistakes
         monitoring
+        night_shift
         outbox
         output_ends
         params
@@ -68,5 +69,9 @@ foreach(area
     )
     leat_outside_test(e2e_${area} ${CMAKE_CURRENT_SOURCE_DIR}/${area}.py)
 endforeach()
+# Under the sanitizers, only the case that goes through the most code.
+leat_outside_test(e2e_carry_parked ${CMAKE_CURRENT_SOURCE_DIR}/carry.py -k records_count_once)
+leat_outside_test(e2e_carry ${CMAKE_CURRENT_SOURCE_DIR}/carry.py)
+set_tests_properties(e2e_carry e2e_night_shift PROPERTIES LABELS crash)
 leat_outside_test(e2e_search_speed ${CMAKE_SOURCE_DIR}/tests/bench/search.py)
 set_property(TEST e2e_language APPEND PROPERTY ENVIRONMENT LEAT_BUILD=${CMAKE_BINARY_DIR})

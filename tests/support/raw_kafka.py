@@ -19,7 +19,7 @@ from collections import namedtuple
 
 PRODUCE, FETCH, LIST_OFFSETS, METADATA, OFFSET_COMMIT, OFFSET_FETCH = 0, 1, 2, 3, 8, 9
 FIND_COORDINATOR, JOIN_GROUP, HEARTBEAT, LEAVE_GROUP, SYNC_GROUP = 10, 11, 12, 13, 14
-API_VERSIONS, CREATE_TOPICS, DELETE_TOPICS, INIT_PRODUCER_ID = 18, 19, 20, 22
+API_VERSIONS, CREATE_TOPICS, DELETE_TOPICS, DELETE_RECORDS, INIT_PRODUCER_ID = 18, 19, 20, 21, 22
 ADD_PARTITIONS_TO_TXN, ADD_OFFSETS_TO_TXN, END_TXN, TXN_OFFSET_COMMIT = 24, 25, 26, 28
 FLEXIBLE_FROM = {PRODUCE: 9, API_VERSIONS: 3}
 
@@ -362,6 +362,13 @@ class Connection:
         return dict(r.array(lambda: (r.string(), r.i16())))
 
     # --- records
+
+    def delete_records(self, topic: str, partition: int, below: int) -> int:
+        """v0: the error"""
+        partitions = array([partition], lambda p: i32(p) + i64(below))
+        r = self.call(DELETE_RECORDS, 0, i32(1) + string(topic) + partitions + i32(60000))
+        r.i32(), r.i32(), r.string(), r.i32(), r.i32(), r.i64()
+        return int(r.i16())
 
     def produce(self, topic, partition, data, acks=-1, transactional_id=None):
         """v7: (error, base offset)"""

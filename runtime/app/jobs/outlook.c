@@ -37,6 +37,17 @@ int outlook_look(struct outlook *o, const char *data_dir, struct err *e)
     return 0;
 }
 
+int outlook_look_back(struct outlook *o, const char *data_dir, struct err *e)
+{
+    int from = o->start == VERSION_BESIDE ? o->versions.runs : o->against;
+
+    if (!outlook_is_rebuild(o) || from == 0)
+        return 0;
+    inputs_left_look(&o->left, data_dir, o->plan, from, o->cluster != NULL ? &o->found : NULL);
+    o->shortfall = (struct shortfall){.from = from, .lacks.losses = o->left.losses};
+    return shortfall_look(&o->shortfall, data_dir, o->plan, &o->arena, e);
+}
+
 bool outlook_same_version(const struct outlook *o)
 {
     return o->against == o->plan->version;
@@ -102,6 +113,8 @@ void outlook_json(const struct outlook *o, struct buf *out)
     buf_printf(out, ",\"rebuild\":%s", outlook_is_rebuild(o) ? "true" : "false");
     if (outlook_is_rebuild(o))
         buf_printf(out, ",\"records_gone\":%lld", (long long)o->left.gone);
+    if (o->shortfall.from != 0)
+        shortfall_json(&o->shortfall, out);
     if (o->against != 0)
         buf_printf(out, ",\"records\":%lld,\"rebuild_ms\":%lld",
                    (long long)(outlook_is_rebuild(o) ? o->left.there : o->c.records),

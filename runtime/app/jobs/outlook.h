@@ -6,6 +6,7 @@
 #define LEAT_APP_JOBS_OUTLOOK_H
 
 #include "projections/jobfile.h"
+#include "runtime/app/carry/shortfall.h"
 #include "runtime/app/inputs_left.h"
 #include "runtime/app/job_versions.h"
 #include "runtime/app/plan_cluster.h"
@@ -20,6 +21,7 @@ struct outlook {
     int against;        // the version that it is compared with; 0: none has run
     struct jobfile_comparison c;
     struct inputs_left left;               // the input that a rebuild would find
+    struct shortfall shortfall;            // what it could not make again
     const struct external_config *cluster; // NULL unless the job would run on a cluster
     struct inspection found;               // what it would find there
 };
@@ -28,6 +30,8 @@ struct outlook {
 struct plan *outlook_load(const char *file, const char *const *params, struct err *e);
 // Checks o->plan, and compares it with the version that ran last. The arena must be initialised.
 int outlook_look(struct outlook *o, const char *data_dir, struct err *e) LEAT_CHECKED;
+// If it is a rebuild, fills in `left` and `shortfall`. With a cluster, `found` must be there.
+int outlook_look_back(struct outlook *o, const char *data_dir, struct err *e) LEAT_CHECKED;
 bool outlook_same_version(const struct outlook *o);
 // Starting the job as it is would read its inputs again, or is refused until it says that it may.
 bool outlook_is_rebuild(const struct outlook *o);

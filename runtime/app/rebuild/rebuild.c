@@ -4,6 +4,8 @@
 #include <stdio.h>
 
 #include "projections/jobfile.h"
+#include "runtime/app/carry/carrying.h"
+#include "runtime/app/carry/shortfall.h"
 #include "runtime/app/job_path.h"
 #include "runtime/app/rebuild/handover.h"
 #include "runtime/app/rebuild/lineup.h"
@@ -19,6 +21,7 @@ struct rebuild {
     struct job_host host;
     struct hosted_job *wanted; // has the plan, and is never started
     struct hosted_job *next;   // the new version while it follows, or NULL
+    struct carrying *carrying; // makes its file before that, or NULL
     int from;
     bool back, accepted, switched;
     struct err failure; // why the new version has not started
@@ -177,8 +180,11 @@ static void find_doubts(struct rebuild *r)
     const struct comparison_result *c = &r->balance.compared;
     long long differ = c->changed + c->only_old + c->only_new, all = c->outputs + c->only_old;
     long long parked = r->balance.newly_parked;
+    struct err lack = {0};
 
     buf_clear(&r->doubts);
+    if (!r->back && shortfall_of_build(r->host.data_dir, plan_of(r), r->from, &lack) != 0)
+        buf_append_str(doubt(r), lack.text);
     if (c->unread.code != 0)
         buf_printf(doubt(r), "its outputs could not be compared with topic %s", c->unread.text);
     else if (c->differs && differ == 0)
@@ -241,19 +247,30 @@ static int refresh_format(const char *path, struct err *e)
     return rc == LEAT_ELOCKED ? 0 : rc;
 }
 
+static int ready_files(struct rebuild *r, const char *lead, struct err *e)
+{
+    if (r->carrying != NULL)
+        return carrying_poll(r->carrying, e);
+    int rc = refresh_format(lead, e);
+    if (rc == 0)
+        rc = lineup_begin(r->host.data_dir, plan_of(r), r->from, e);
+    if (rc != 0 || !carrying_is_due(r->host.data_dir, plan_of(r)))
+        return rc;
+    r->carrying = carrying_start(r->host.data_dir, plan_of(r), r->from, r->host.home);
+    return carrying_poll(r->carrying, e);
+}
+
 static int start_next(struct rebuild *r, struct err *e)
 {
     char *lead = job_version_path(r->host.data_dir, plan_of(r)->job, r->from);
-    int rc = refresh_format(lead, e);
+    int rc = ready_files(r, lead, e);
 
-    if (rc == 0)
-        rc = lineup_begin(r->host.data_dir, plan_of(r), r->from, e);
     if (rc == 0) {
         r->next = rebuild_successor(r);
         r->next->understudy = understudy_new(lead);
         rc = hosted_job_start(r->next, &r->host, e);
     }
-    if (rc != 0)
+    if (rc != 0 && (rc != LEAT_EAGAIN || r->next != NULL))
         rebuild_suspend(r);
     heap_free(lead);
     return rc;
@@ -392,6 +409,8 @@ void rebuild_suspend(struct rebuild *r)
         hosted_job_end(r->next);
     hosted_job_release(r->next);
     r->next = NULL;
+    carrying_free(r->carrying);
+    r->carrying = NULL;
     r->handover = (struct handover){0};
     if (r->switched)
         show(r);
