@@ -57,6 +57,7 @@ class Groups(ServerTest):
                 "topic": "dry", "partition": 0, "old": 2, "new": new, "again": max(2 - new, 0),
                 "skipped": max(new - 2, 0)}], to)
         for to, text in {"group:other": "no offset for dry/1", "-1": "twice",
+                         "1767225600000": "far beyond", "1767225600": "far beyond",
                          "x": "goes to"}.items():
             self.assertIn(text, self.reset(to=to).json["detail"])
         self.assertEqual(self.reset(to="oldest", partitions=[]).status, 400)

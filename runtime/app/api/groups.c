@@ -11,6 +11,7 @@
 #include "runtime/wire/messages.h"
 
 #define OTHER_GROUP "group:"
+#define FAR_BEYOND 1000000000 // an offset so far after the end is rather a time since 1970
 
 enum { MOVES_MAX = 100000 };
 
@@ -205,6 +206,10 @@ static int plan_move(struct reset *r, struct uuid topic, struct move m, const ch
 
     if (rc == 0)
         rc = bound_find(target, slot, m.old, &m.new, e);
+    if (rc == 0 && target.kind == BOUND_OFFSET && target.n - m.new >= FAR_BEYOND)
+        rc = err_set(e, LEAT_EINVAL,
+                     "offset %s is far beyond the end, %lld: say newest, or " BOUND_TIMES, to,
+                     (long long)m.new);
     if (rc == 0) // the old offset may lie among records that are gone
         rc = bound_find((struct bound){BOUND_SHIFT, 0}, slot, m.old, &from, e);
     if (slot != NULL)

@@ -11,6 +11,8 @@ import { table } from "../parts/table.js";
 import { badge, button, command, empty, field, form, head, link, loaded, note, notice, problem,
     section } from "../parts/ui.js";
 
+const named = (group, options) => group[0] === "-" ? [options, "--", group] : [group, options];
+
 // For each target: the name of its field, an example, and what the server wants before it.
 const TARGETS = { "a time": ["Time", "-1h or 12:00", ""], oldest: [], newest: [],
     "an offset": ["Offset", "1830", ""], back: ["Records", "100", "-"],
@@ -48,8 +50,8 @@ async function reset(g, chosen, { target, text }) {
         body: [table({ label: "Preview", rows: plan.partitions, columns: [
             { name: "Partition", cell: place }, figure("Old", (m) => m.old),
             figure("New", (m) => m.new), { name: "Effect", cell: effect }] }),
-        command("groups", "reset", g.group, "--to", to,
-            chosen.length < g.partitions.length && chosen.map((p) => ["--topic", place(p)]))],
+        command("groups", "reset", named(g.group, ["--to", to,
+            chosen.length < g.partitions.length && chosen.map((p) => ["--topic", place(p)])]))],
         run: () => change("POST", path, { partitions: plan.partitions.map((m, i) =>
             ({ ...partitions[i], to: String(m.new) })) }),
     });
@@ -87,7 +89,7 @@ function one(page) {
         g.members.length > 0 &&
             note("warn", `Before a reset, stop its members: ${g.members.map(who).join(", ")}`)),
         plot({ label: "Lag", x, lines: [{ name: "records", y }] }),
-        command("groups", "show", g.group)];
+        command("groups", "show", named(g.group))];
     };
 }
 
