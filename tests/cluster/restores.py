@@ -209,6 +209,18 @@ class OneFolder(unittest.TestCase):
         self.match(server, vault)
         says(server, "j", "only 0 of the 1 records")
 
+    def test_no_job_is_put_back_across_a_switch(self) -> None:
+        server, vault = self.given()
+        server.file("j.lua", COPY.format("j", ':where "n > 1"').replace("= 1", "= 2"))
+        leat("switch", "j", "--data", server.data, code=4)
+        vault.take()
+        self.assertEqual([j["version"] for j in vault.manifest(2)["jobs"]], [1, 2])
+        for command in ("switch", "j", "--accept"), ("rollback", "j"):
+            leat(*command, "--data", server.data)
+            server.terminate()
+            self.assertIn("another version", vault.restore(server, "--job", "j", code=4).err)
+            server.start()
+
     def test_rows_that_wait_follow_an_older_topic(self) -> None:
         server, vault = self.given()
         server.terminate()

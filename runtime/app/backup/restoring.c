@@ -174,29 +174,34 @@ static int check_topics(const struct restoring *r, int format, struct err *e)
                           r->data_dir);
 }
 
-// A job can tell what its own file has published since, and not what a later version has.
-static int check_versions(const struct restoring *r, struct err *e)
+static int check_job(const struct restoring *r, struct err *e)
 {
     const struct manifest *m = r->manifest;
-    bool has_job = false;
-    struct job_roles roles;
 
-    job_roles_read(r->data_dir, r->job, &roles);
-    for (size_t i = 0; i < m->n_jobs; i++) {
-        if (strcmp(m->jobs[i].name, r->job) != 0)
-            continue;
-        if (roles.of[JOB_RUNS] == 0 || roles.of[JOB_RUNS] == m->jobs[i].version)
+    for (size_t i = 0; i < m->n_jobs; i++)
+        if (strcmp(m->jobs[i].name, r->job) == 0)
             return 0;
-        has_job = true;
-    }
-    if (!has_job)
-        return err_set(e, LEAT_ENOTFOUND, "backup %lld has no job %s", (long long)m->number,
-                       r->job);
+    return err_set(e, LEAT_ENOTFOUND, "backup %lld has no job %s", (long long)m->number, r->job);
+}
+
+// A job can tell what its own file has published since, and not what another version has.
+static int check_versions(const struct restoring *r, const char *extracted, struct err *e)
+{
+    struct job_roles now, then;
+
+    job_roles_read(r->data_dir, r->job, &now);
+    job_roles_read(extracted, r->job, &then);
+    bool switched =
+        now.of[JOB_RUNS] > 0 && then.of[JOB_RUNS] > 0 && now.of[JOB_RUNS] != then.of[JOB_RUNS];
+    for (int i = 0; i < now.n_kept; i++)
+        switched = switched || now.kept[i].since > r->manifest->taken_ms;
+    if (!switched)
+        return 0;
     return err_set(
         e, LEAT_ESTOPPED,
-        "the backup is older than version %d of job %s, so all that this version has published "
-        "would be published again. To do it anyway, move %s/jobs/%s away first",
-        roles.of[JOB_RUNS], r->job, r->data_dir, r->job);
+        "another version of job %s has run since the backup, and what that has published would be "
+        "published again. To do it anyway, move %s/jobs/%s away first",
+        r->job, r->data_dir, r->job);
 }
 
 static int restore_job(struct restoring *r, int format, struct err *e)
@@ -204,9 +209,10 @@ static int restore_job(struct restoring *r, int format, struct err *e)
     struct arena *a = &r->vault->arena;
     const char *jobs = path_in(r, r->data_dir, "jobs"), *place = path_in(r, jobs, r->job);
     const char *replaced = path_in(r, r->data_dir, "replaced");
-    const char *aside =
-        arena_printf(a, "%s/%s.%lld", replaced, r->job, (long long)clock_wall_ms(clock_system()));
-    int rc = check_versions(r, e);
+    const char *folder =
+        arena_printf(a, "%s/%lld", replaced, (long long)clock_wall_ms(clock_system()));
+    const char *aside = arena_printf(a, "%s/jobs/%s", folder, r->job);
+    int rc = check_job(r, e);
 
     if (rc == 0)
         rc = check_topics(r, format, e);
@@ -215,14 +221,16 @@ static int restore_job(struct restoring *r, int format, struct err *e)
     r->replaced = access(place, F_OK) == 0 ? aside : NULL;
     rc = extract(r, arena_printf(a, "jobs/%s/", r->job), aside, e);
     if (rc == 0)
+        rc = check_versions(r, folder, e);
+    if (rc == 0)
         rc = settle(r, replaced, e);
     if (rc == 0)
         rc = fs_posix()->mkdir(fs_posix(), jobs, e);
     if (rc == 0 &&
         renameat2(AT_FDCWD, aside, AT_FDCWD, place, r->replaced ? RENAME_EXCHANGE : 0) != 0)
         rc = err_errno(e, errno, "cannot replace %s; move it away first", place);
-    if (rc != 0)
-        (void)temporary_remove_tree(aside, NULL);
+    if (rc != 0 || r->replaced == NULL)
+        (void)temporary_remove_tree(folder, NULL);
     return rc == 0 ? settle(r, jobs, e) : rc;
 }
 
