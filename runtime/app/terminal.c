@@ -46,7 +46,8 @@ void terminal_printf(FILE *f, const char *fmt, ...)
     buf_vprintf(&text, fmt, ap);
     va_end(ap);
     shown_append(&shown, buf_bytes(&text), SHOWN_LINES);
-    fwrite(shown.p, 1, shown.n, f);
+    if (shown.n > 0)
+        fwrite(shown.p, 1, shown.n, f);
     buf_deinit(&text);
     buf_deinit(&shown);
 }
