@@ -11,7 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.postgres import Postgres
 from tests.support.postgres_relay import POLLING, TABLE, RelayTest
-from tests.support.server import Server, main, until
+from tests.support.server import Server, leat, main, until
 
 
 class Setup(RelayTest):
@@ -138,6 +138,17 @@ class Changes(RelayTest):
         self.insert(3)
         self.expect(1, 2, 3)
 
+    def test_a_new_version_goes_on_where_the_old_one_ended(self) -> None:
+        self.relay_one()
+        job = Path(self.server.args[0])
+        job.write_text(job.read_text().replace("version = 1", "version = 2"))
+        self.insert(2)
+        self.assertEqual(self.server.request("POST", "/v1/jobs/relay/reload", {}).status, 200)
+        self.insert(3)
+        self.server.wait_job("relay", lambda j: j["version"] == 2 and "answers" not in j)
+        self.insert(4)
+        self.expect(1, 2, 3, 4)
+
     def test_from_replication_to_polling_and_back(self) -> None:
         self.relay_one()
         for n, options, words in ((2, POLLING, "pg_drop_replication_slot"), (3, "", "by polling")):
@@ -200,6 +211,29 @@ class Losses(RelayTest):
         self.server.start()
         self.resume("made for another data folder")
         self.expect(2)
+
+    def restore(self, options: str, words: str) -> None:
+        self.relay_one(options + 'after = "mark"')
+        backups = self.server.folder + "/backups"
+        leat("backup", backups, "--data", self.server.data)
+        self.insert(2)
+        self.await_cleaned()
+        self.stop()
+        shutil.rmtree(self.server.data)
+        leat("restore", backups, "--data", self.server.data)
+        self.app.sql("update outbox set published_at = null where id = 'e2'")
+        self.server.start()
+        self.resume(words)
+        self.stop()
+        self.insert(3)
+        self.server.start()
+        self.expect(1, 2, 3)
+
+    def test_a_restored_backup(self) -> None:
+        self.restore("", "ahead of the job")
+
+    def test_a_restored_backup_when_polling(self) -> None:
+        self.restore(POLLING + ", ", "comes from a backup")
 
     def test_two_pollers_of_one_table(self) -> None:
         self.relay_one(POLLING)

@@ -152,7 +152,7 @@ struct reading {
 static int take_row(void *arg, const struct bytes *cells, int n, struct err *e)
 {
     struct reading *r = arg;
-    struct pg_change c = {.kind = PG_READ, .time_ms = r->visit->time_ms, .row = {cells}};
+    struct pg_change c = {.kind = PG_READ, .time_ms = r->visit->time_ms, .row = {.cells = cells}};
     struct pg_table *t = r->table;
 
     if (n != t->n_columns)
