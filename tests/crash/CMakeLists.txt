@@ -53,3 +53,9 @@ endfunction()
 leat_invoices(kill 8)
 leat_invoices(power 2)
 leat_invoices(control dedupe)
+
+foreach(way replication polling capture)
+    leat_outside_test(crash_postgres_${way} ${CMAKE_CURRENT_SOURCE_DIR}/postgres.py ${way} 1000 1
+                      --seed 7)
+    set_tests_properties(crash_postgres_${way} PROPERTIES LABELS crash)
+endforeach()

@@ -9,8 +9,9 @@ before leat does. While they write, leat and PostgreSQL are each killed KILLS ti
 dies at failpoints. An outbox is compared with its topic at the end. Captured tables are compared
 after each of the KILLS, when the writers have finished their round.
 
---control switches off a safeguard, and succeeds only if the comparison finds a difference. The seed
-fixes the writers' choices, but not their timing. LEAT_POSTGRES chooses the server's version.
+--control switches off a safeguard, and succeeds only if a comparison finds a difference or the job
+stops. The seed fixes the writers' choices, but not their timing.
+LEAT_POSTGRES chooses the server's version.
 """
 import argparse
 import contextlib
@@ -243,8 +244,9 @@ class Campaign:
         self.pg.start()
 
     def run(self) -> str:
+        points = ["pg_before_commit"] if self.args.control else FAILPOINTS
         kills = [self.kill_postgres,
-                 lambda: self.kill_leat(self.rng.choice(FAILPOINTS))] * self.args.kills
+                 lambda: self.kill_leat(self.rng.choice(points))] * self.args.kills
         self.rng.shuffle(kills)
         kills.insert(0, lambda: self.kill_leat("pg_first_row"))
         for i, kill in enumerate(kills, 1):

@@ -10,7 +10,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.postgres import Postgres
-from tests.support.server import Server, main, until
+from tests.support.server import Server, leat, main, until
 
 JOB = """job "copy" { version = %d }
 local function rows(name) return from.table { postgres = "env:APP", table = name, slot = "%s" } end
@@ -232,6 +232,26 @@ class Capture(unittest.TestCase):
         for i in range(1, 500):
             self.app.sql(f"insert into parents values ({i}); insert into children values ({i})")
         self.expect("select count(*) as row from children", [500])
+
+    def test_a_job_on_an_external_cluster_publishes_the_rows(self) -> None:
+        self.app.sql("create table t (id int primary key); insert into t values (1)")
+        with Server("--topic", "out=1") as cluster:
+            job = cluster.file("copy.lua", JOB % (1, self.slot) + 'rows "t" :to "out"')
+            with Server(job, "--kafka", cluster.address, env=self.server.env) as server:
+                until(server.trace, lambda: cluster.consume("out") == [{"id": 1}])
+
+    def test_mistakes_are_refused_when_the_job_is_loaded(self) -> None:
+        for body, reason in [
+            ('from.table "t"', "from.table wants {postgres"),
+            ('from.table { table = "t" }', "postgres is missing"),
+            ('from.table { postgres = "env:APP" }', "table is missing"),
+            ('from.table { postgres = "password=x", table = "t" }', "has a password"),
+            ('rows "out"', "Give it a `name`"),
+            ('rows "order lines"', "Give it a `name`"),
+        ]:
+            job = self.server.file("copy.lua", JOB % (1, self.slot) + body + ' :to "out"')
+            with self.subTest(body):
+                self.assertIn(reason, str(leat("check", job, code=1)))
 
 
 if __name__ == "__main__":
