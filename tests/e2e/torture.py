@@ -195,6 +195,8 @@ class Samples(Torture):
             self.assertIn(said, self.refusal(*line.split(), code=code))
         self.given(HEAD + 'from "a" :to "c" from "b" :to "c"')
         self.assertIn("--input a=moves", self.refusal("-i", "moves"))
+        self.given(STOCK.replace("CURE", ':where "n > 99"'))
+        self.assertIn("leaves no row", self.refusal("-i", "moves", "--invariant", NEGATIVE, code=1))
 
 
 if __name__ == "__main__":

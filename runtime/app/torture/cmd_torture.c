@@ -110,17 +110,31 @@ static int try_seed(struct campaign *c, int64_t seed, struct err *e)
     return try_schedule(c, e);
 }
 
+// A sample that has no effect would pass every demand.
+static int check_effect(const struct rack_run *run, struct err *e)
+{
+    if (run->parked >= (int64_t)run->schedule.n)
+        return err_set(e, LEAT_EINVAL, "the job parks the whole sample, so nothing is tested: %s",
+                       run->why_parked);
+    for (const struct picture *p = run->pictures; p < run->pictures + RACK_PICTURES; p++)
+        for (const struct picture_part *part = p->parts; part < p->parts + p->n; part++)
+            if (part->n > 0 && (part->kind == PICTURE_TABLE || part->kind == PICTURE_TOPIC))
+                return 0;
+    return err_set(e, LEAT_EINVAL,
+                   "the sample leaves no row and publishes nothing, so there is nothing to "
+                   "compare: add records that do, or let windows close with a longer --advance");
+}
+
 static int run_seeds(struct campaign *c, struct err *e)
 {
     struct torture *t = &c->torture;
     struct progress progress;
     int rc = try_seed(c, 0, e);
 
+    if (rc == 0 && !has_failed(c))
+        rc = check_effect(&t->undisturbed, e);
     if (rc != 0)
         return rc;
-    if (!has_failed(c) && t->undisturbed.parked >= t->space.n_records)
-        return err_set(e, LEAT_EINVAL, "the job parks the whole sample, so nothing is tested: %s",
-                       t->undisturbed.why_parked);
     torture_report_begin(&c->report);
     progress_start(&progress, "seeds", c->n_seeds);
     for (int64_t i = 0; i < c->n_seeds && rc == 0 && !has_failed(c); i++) {
