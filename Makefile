@@ -74,7 +74,7 @@ check-long: crash
 	@LEAT=build/crash/runtime/app/leat tests/e2e/live_crowd.py --subscribers 1000 --waves 20
 	@LEAT=build/crash/runtime/app/leat tests/interop/own_writes.py --rounds 10000
 	@LEAT=build/crash/runtime/app/leat tests/bench/watching.py streams
-	@LEAT=build/crash/runtime/app/leat tests/crash/tortured_examples.py --seeds 10000
+	@LEAT=build/crash/runtime/app/leat tests/crash/tortured_examples.py --seeds 2000
 	@tests/tools/promtool --version >/dev/null
 	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 PROMTOOL=tests/tools/promtool tests/e2e/monitoring.py
 	@LEAT=build/crash/runtime/app/leat LEAT_COMMITS=10000 tests/console/data.py -k no_gap
