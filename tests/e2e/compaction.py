@@ -174,7 +174,8 @@ class Compaction(unittest.TestCase):
         self.send("rows", (1, 1))
         self.table("n", 1)
         self.restart(counter % 2)
-        self.assertIn("version 2 reads the compacted topic rows as events", self.server.trace())
+        until(self.server.trace,
+              lambda: "version 2 reads the compacted topic rows as events" in self.server.trace())
 
     def test_a_job_holds_no_topic_that_it_has_ceased_to_read(self) -> None:
         job = 'job "copy" { version = 1 }\nfrom "events" :to "out"\n'
