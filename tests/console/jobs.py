@@ -148,7 +148,7 @@ class Jobs(ConsoleTest):
         job = 'job "hot" { version = %d } from "heat" :select { d = "degrees * %d" } :to "told"'
         server.args.append(server.file("hot.lua", job % (1, 1)))
         self.enterContext(server)
-        send(server, "heat", {"degrees": 85})
+        send(server, "heat", {"id": "oven", "degrees": 85})
         server.settled("hot")
         server.file("hot.lua", job % (2, 2))
         server.request("POST", "/v1/jobs/hot/switch", {})

@@ -112,6 +112,16 @@ class Switching(Case):
         self.send(2)
         self.expect([1, 2])
 
+    def test_nothing_takes_over_that_a_person_has_not_meant(self) -> None:
+        self.start(COPY)
+        self.send(1)
+        self.save(1, PICKY % 2)
+        self.assertIn("set a new version", self.run_leat("switch", "j", code=1))
+        self.save(2, COPY)
+        self.assertFalse(self.switch("--hold", code=4)["differs"])
+        self.save(2, PICKY % 1)
+        self.assertTrue(self.switch("--accept", code=4)["differs"])
+
     def test_from_a_version_that_has_stopped_or_kept_no_code(self) -> None:
         self.start(PICKY % 2, 'errors = { park = "stop" }')
         self.put(1, 2, 3)
@@ -144,6 +154,9 @@ class Switching(Case):
         db.execute(add, [2])
         self.switch()
         db.execute(add, [3])
+        self.assertIn("are read only once", self.run_leat("rollback", "j", code=1))
+        self.save(3, body + ' from "absent" :to "out"')
+        self.assertIn("Version 2 reads nothing meanwhile", self.run_leat("switch", "j", code=1))
         self.run_leat("rollback", "j")
         db.execute(add, [4])
         self.expect([1, 2, 3, 4])

@@ -59,6 +59,9 @@ WALK: list[tuple[str, Any]] = [
     ("POST /v1/session", {"code": "$code"}),
     ("DELETE /v1/session", None),
     ("POST /v1/storage/pause", {"ms": 8000}),
+    ("POST /v1/jobs/shop/switch", {}),
+    ("GET /v1/jobs/shop/versions", None),
+    ("POST /v1/jobs/shop/rollback", {}),
 ]
 
 
@@ -151,6 +154,8 @@ class Routes(unittest.TestCase):
             return re.sub(r"\$(\w+)", lambda m: known[m[1]], text)
 
         for request, body in WALK:
+            if request.endswith("/switch"):  # to a version that waits for its input for ever
+                server.file("shop.lua", 'job "shop" { version = 2 } from "absent" :to "out"')
             with self.subTest(request):
                 name = next(name for name in routes if re.fullmatch(
                     re.sub(r"\{\w+\}", "[^/]+", name), request.split("?")[0]))

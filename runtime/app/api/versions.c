@@ -45,7 +45,7 @@ static void get_versions(struct http_call *c)
 struct order {
     int (*act)(struct server *s, size_t i, struct err *e);
     const char *file;
-    bool accept;
+    bool accept, hold;
 };
 
 static int order_on_main(struct server *s, void *arg, struct err *e)
@@ -53,10 +53,13 @@ static int order_on_main(struct server *s, void *arg, struct err *e)
     const struct order *o = arg;
     struct hosted_job **jobs;
     size_t n = server_jobs(s, &jobs), i = api_place_of(jobs, n, o->file);
+    bool waited = rebuild_is_stuck(jobs[i]->rebuild, NULL);
     int rc = o->act(s, i, e);
 
+    // Whoever accepts has seen the build that waited, and not one that has replaced it.
+    bool replaced = waited && !rebuild_is_stuck(jobs[i]->rebuild, NULL);
     if (rc == 0 && rebuild_is_going(jobs[i]->rebuild))
-        rebuild_urge(jobs[i]->rebuild, o->accept);
+        rebuild_urge(jobs[i]->rebuild, o->accept && !replaced, o->hold);
     return rc;
 }
 
@@ -80,7 +83,7 @@ static void give_order(struct http_call *c, struct order o)
 
 static void switch_job(struct http_call *c)
 {
-    give_order(c, (struct order){.act = server_go_forward});
+    give_order(c, (struct order){.act = server_go_forward, .hold = http_bool(c, "hold")});
 }
 
 static void roll_back_job(struct http_call *c)
@@ -109,7 +112,8 @@ const struct http_route route_job_switch = {
     .summary =
         "Has the version that the job's file names take over when it is built. It answers at "
         "once, with the job's versions.",
-    .members = {ACCEPT_MEMBER},
+    .members = {ACCEPT_MEMBER,
+                {"hold", HTTP_BOOL, "build it, and do not switch yet", HTTP_OPTIONAL}},
     .handle = switch_job,
 };
 

@@ -40,7 +40,8 @@ static void print_comparison(struct job_reply *r, struct value rebuild)
             "%lld: %lld\n",
             number(r, c, "changed"), from, number(r, c, "only_old"), to, number(r, c, "only_new"));
     else if (number(r, c, "outputs") > 0)
-        printf("  outputs compared: %lld, and none differs\n", number(r, c, "outputs"));
+        printf("  outputs compared: %lld, and none differs; tables are not compared\n",
+               number(r, c, "outputs"));
     if (number(r, c, "not_compared") > 0)
         printf("  outputs muted and not compared: %lld\n", number(r, c, "not_compared"));
     if (number(r, c, "owed") > 0)
@@ -79,7 +80,8 @@ static void print_versions(struct job_reply *r, struct value rebuild)
 static int watch(struct job_reply *r, const char *order, struct value *rebuild, struct err *e)
 {
     const char *body = args_has(r->args, "--accept") ? "{\"accept\":true}" : "{}";
-    int rc = reply_fetch(r, order, bytes_str(body), e);
+    bool hold = r->args->command == &command_switch && args_has(r->args, "--hold");
+    int rc = reply_fetch(r, order, bytes_str(hold ? "{\"hold\":true}" : body), e);
     long long to = rc == 0 ? number(r, reply_member(r, r->root, "rebuild"), "to") : 0;
 
     for (int looks = 1; rc == 0; looks++) {
@@ -135,11 +137,14 @@ const struct command command_switch = {
         "published twice. If outputs would differ, the command shows examples and the old "
         "version stays until --accept is given. Ending the command does not end the build.",
     .examples = "  leat switch orders\n"
+                "  leat switch orders --hold\n"
                 "  leat switch orders --accept",
     .exits = EXITS,
     .min_positional = 1,
     .max_positional = 1,
-    .options = {{"--accept", 0, NULL, "switch although the versions differ"}, SERVER_OPTIONS},
+    .options = {{"--accept", 0, NULL, "switch although the versions differ"},
+                {"--hold", 0, NULL, "build it and do not switch yet, to look at its tables first"},
+                SERVER_OPTIONS},
     .run = run,
 };
 

@@ -23,7 +23,8 @@ struct rebuild {
     struct hosted_job *next;   // the new version while it follows, or NULL
     struct carrying *carrying; // makes its file before that, or NULL
     int from;
-    bool back, accepted, switched;
+    bool back, accepted, hold, switched;
+    bool alone;         // the old version only answers
     struct err failure; // why the new version has not started
     int64_t start_ms;   // when that is tried again
     struct handover handover;
@@ -94,6 +95,8 @@ static const char *describe(struct rebuild *r, struct buf *out)
         buf_append_str(out, why);
     else
         buf_printf(out, "%lld records read, %lld to go", (long long)r->records, (long long)r->lag);
+    if (r->handover.failures > 0)
+        buf_append_str(out, "; an attempt to switch took too long, and will be repeated");
     return "building";
 }
 
@@ -106,6 +109,9 @@ static void show(struct rebuild *r)
     r->lag = r->status.lag;
     buf_clear(&r->sentence);
     r->state = describe(r, &r->sentence);
+    if (r->alone && !r->switched && strcmp(r->state, "building") != 0)
+        buf_printf(&r->sentence, ". Version %d reads nothing meanwhile; `leat %s %s` lets it go on",
+                   r->from, r->back ? "switch" : "rollback", plan_of(r)->job);
     const char *sentence = buf_cstr(&r->sentence);
     pthread_mutex_unlock(&r->lock);
     if (r->state != was && strcmp(r->state, "building") != 0)
@@ -183,6 +189,8 @@ static void find_doubts(struct rebuild *r)
     struct err lack = {0};
 
     buf_clear(&r->doubts);
+    if (r->hold)
+        buf_printf(doubt(r), "it was told to wait, and its tables are in %s", r->next->db);
     if (!r->back && shortfall_of_build(r->host.data_dir, plan_of(r), r->from, &lack) != 0)
         buf_append_str(doubt(r), lack.text);
     if (c->unread.code != 0)
@@ -376,6 +384,7 @@ enum rebuild_do rebuild_tick(struct rebuild *r, struct hosted_job *old, struct h
     enum rebuild_do what;
 
     ASSERT(!r->switched);
+    r->alone = old->paused;
     if (r->next == NULL) {
         what = prepare(r, old, now);
     } else {
@@ -429,9 +438,10 @@ void rebuild_free(struct rebuild *r)
     heap_free(r);
 }
 
-void rebuild_urge(struct rebuild *r, bool accept)
+void rebuild_urge(struct rebuild *r, bool accept, bool hold)
 {
-    r->accepted = r->accepted || accept;
+    r->accepted = !hold && (r->accepted || accept);
+    r->hold = hold;
     if (r->handover.state == HANDOVER_HELD || r->handover.state == HANDOVER_BUILDING) {
         r->handover = (struct handover){0};
         err_clear(&r->obstacle);

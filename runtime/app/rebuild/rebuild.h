@@ -40,8 +40,9 @@ void rebuild_free(struct rebuild *r); // NULL is fine
 enum rebuild_do rebuild_tick(struct rebuild *r, struct hosted_job *old, struct http_server *http);
 // Closes the new version's file. The next tick opens it again and begins a new attempt.
 void rebuild_suspend(struct rebuild *r);
-// Asks for a new balance if the switch is held. With `accept`, no doubt holds it any more.
-void rebuild_urge(struct rebuild *r, bool accept);
+// Asks for a new balance if the switch is held. With `accept`, no doubt holds it any more. With
+// `hold`, it is held even without a doubt.
+void rebuild_urge(struct rebuild *r, bool accept, bool hold);
 // A job with the new version's plan, not started.
 struct hosted_job *rebuild_successor(struct rebuild *r);
 

@@ -207,6 +207,17 @@ void succession_sweep(struct server *s)
 
 // --- what a person orders ---
 
+// A file that cannot be loaded is left to the reload, which says why.
+static bool names_version(struct server *s, const char *file, int version)
+{
+    struct hosted_job *saved = hosted_job_new(file);
+    bool names = hosted_job_load(saved, &s->config.script, &(struct err){0}) == 0 &&
+                 saved->plan->version == version;
+
+    server_discard(saved);
+    return names;
+}
+
 int server_go_forward(struct server *s, size_t i, struct err *e)
 {
     struct hosted_job *j = s->jobs[i];
@@ -219,6 +230,11 @@ int server_go_forward(struct server *s, size_t i, struct err *e)
     if (current && !rebuild_goes_back(j->rebuild) && !rebuild_has_stopped(j->rebuild) &&
         j->note[0] == 0)
         return 0;
+    if (j->loaded != watch_state(j->file) && names_version(s, j->file, roles.of[JOB_RUNS]))
+        return err_set(e, LEAT_EINVAL,
+                       "%s names version %d, which runs: set a new version, or change the job in "
+                       "place with `leat reload %s`",
+                       j->file, roles.of[JOB_RUNS], j->plan->job);
     roles.declined = 0;
     int rc =
         roles.of[JOB_RUNS] != 0 ? job_roles_write(s->config.data_dir, j->plan->job, &roles, e) : 0;
@@ -240,6 +256,19 @@ static int give_up(struct server *s, size_t i, struct hosted_job *again, struct 
     return 0;
 }
 
+// The name of an outbox whose rows leat cannot read a second time, or NULL.
+static const char *consumed_input(const struct plan *p)
+{
+    for (int i = 0; i < p->n_nodes; i++) {
+        const struct plan_source *s = &p->nodes[i].source;
+
+        if (p->nodes[i].kind == NODE_SOURCE && s->outbox.table != NULL &&
+            (s->postgres.address != NULL || s->outbox.after != OUTBOX_KEEP))
+            return s->topic;
+    }
+    return NULL;
+}
+
 int server_go_back(struct server *s, size_t i, struct err *e)
 {
     struct job_host host = server_host(s);
@@ -259,6 +288,11 @@ int server_go_back(struct server *s, size_t i, struct err *e)
             "no version of job %s before version %d is kept (see rebuild.keep): save the "
             "earlier code as a new version",
             j->plan->job, j->plan->version);
+    if (!builds && consumed_input(j->plan) != NULL)
+        return err_set(e, LEAT_EUNSUPPORTED,
+                       "version %d cannot catch up, since the rows of outbox %s are read only "
+                       "once: save its code as a new version with rebuild = { carry = true }",
+                       version, consumed_input(j->plan));
     struct hosted_job *earlier = hosted_job_new(j->file);
     int rc = hosted_job_recall(earlier, j, host.data_dir, version, &s->config.script, e);
     if (rc != 0)
