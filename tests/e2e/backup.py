@@ -177,6 +177,7 @@ class Backup(unittest.TestCase):
     def test_what_is_refused(self) -> None:
         server, vault = self.given()
         vault.take()
+        self.assertIn("lost with it", leat("backup", f"{server.data}/b", "-d", server.data).err)
         self.assertIn("in use", vault.restore(server, code=4).err)
         server.terminate()
         self.assertIn("overwrites nothing", vault.restore(server, code=4).err)

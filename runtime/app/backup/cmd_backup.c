@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // leat backup and leat restore.
+#include <limits.h>
 #include <stdlib.h>
 
 #include "runtime/app/backup/restoring.h"
@@ -141,6 +142,14 @@ static int remove_named(const struct args *a, struct vault *s, struct buf *out, 
 
 // --- taking, listing, verifying ---
 
+static bool lies_in(const char *path, const char *folder)
+{
+    char inner[PATH_MAX], outer[PATH_MAX];
+
+    return realpath(path, inner) != NULL && realpath(folder, outer) != NULL &&
+           strncmp(inner, outer, strlen(outer)) == 0 && inner[strlen(outer)] == '/';
+}
+
 static int take(const struct args *a, struct vault *s, struct buf *out, struct err *e)
 {
     struct still still;
@@ -161,6 +170,9 @@ static int take(const struct args *a, struct vault *s, struct buf *out, struct e
         buf_printf(out, ", of which %s are new\n", size_text(s, s->added_bytes));
     }
     still_close(&still);
+    if (rc == 0 && lies_in(s->dir, locate_data(a)))
+        terminal_printf(
+            stderr, "warning: %s lies inside the data folder, and would be lost with it\n", s->dir);
     return rc == 0 && args_has(a, "--keep") ? remove_doomed(a, s, false, out, e) : rc;
 }
 
