@@ -144,6 +144,8 @@ class Past(unittest.TestCase):
         self.assertEqual(self.why("totals", "a", "--backup", backup),
                          [("in:0@2", "changed"), ("in:0@3", "changed")])
         self.refused(1, "not from before", "replay", "--to", hour(1), "--backup", backup)
+        self.assertIn("No event", self.leat("replay", "--after", "in:0@3", "--to", "in:0@2",
+                                            "--backup", backup).out)
         self.refused(1, "not from before", "replay", "--after", "in:0@0", "--backup", backup)
 
         # Compaction leaves the same row in the end, so only the count can tell.
@@ -205,7 +207,7 @@ class Past(unittest.TestCase):
         self.assertEqual([x for x, _ in self.why("totals", "a")],
                          ["in:0@2", "in:0@6", "in:0@6", "in:0@7"])
 
-    def test_a_rebuilt_version(self) -> None:
+    def test_a_rebuilt_version_and_a_carried_one(self) -> None:
         def switch(version: int, more: str = "") -> None:
             self.server.file("j.lua", JOB.replace("version = 1", f"version = {version}{more}"))
             self.leat("reload")
@@ -219,6 +221,12 @@ class Past(unittest.TestCase):
         self.send(2)
         switch(2)
         self.expect("in:0@1", 30, "1 decision about parked records")
+        remove_before(self.server, "in", 2)
+        switch(3, ", rebuild = { carry = true }")
+        backup = self.backup()
+        self.send(3)
+        self.refused(1, "began with the state of the version before", "why", "totals", "a")
+        self.assertEqual(self.why("totals", "a", "--backup", backup), [("in:0@2", "changed")])
 
     def test_an_external_cluster(self) -> None:
         cluster = self.server.address

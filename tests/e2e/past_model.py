@@ -65,9 +65,11 @@ BEGIN = 1_700_000_000_000
 KEYS = "abcd"
 # These tell of publishing, of the file and of its starts, which are not repeated.
 UNREPEATED = ("meta", "commits", "journal", "outbox", "relay", "numbers", "offsets", "parked",
-              "owed", "unmatched")
+              "owed", "unmatched", "late")
 OWN = ("select topic, partition, next, watermark, last_time, idle, read_at from _leat_offsets",
        "select id, state, class, tries, next_at, offset, edited, reason from _leat_parked",
+       # `clock_at` is left out: a record that is retried right after a start has none.
+       "select op, n, partition, offset, time, watermark, value from _leat_late",
        "select * from _leat_numbers where name glob 'late*'")
 
 

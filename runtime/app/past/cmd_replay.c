@@ -183,6 +183,9 @@ static int replay(struct replay *y, const struct args *a, struct err *e)
     y->run.retrace.witness = y->run.after.kind != MOMENT_NONE ? &y->witness : NULL;
     if (rc == 0)
         rc = rerun_checked(p, &y->run, NULL, e);
+    if (y->run.retrace.witness != NULL && y->account.n == 0)
+        past_say(p, PAST_BASIS, "No event lies in that stretch.%s",
+                 args_has(a, "--to") ? " Is --after earlier than --to?" : "");
     if (rc == 0 && args_has(a, "--exact") && y->run.merged_to + y->run.split > 0)
         past_say(p, PAST_DOUBT, "not every commit was repeated as it was logged (--exact).");
     return rc == 0 && into != NULL ? pastfile_export(y->run.path, into, e) : rc;

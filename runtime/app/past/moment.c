@@ -26,7 +26,7 @@ int moment_parse(struct pastfile *f, const char *text, struct moment *out, struc
 {
     struct retrace_position end = position_of(&f->end);
 
-    *out = (struct moment){MOMENT_NONE};
+    *out = (struct moment){.kind = MOMENT_NONE};
     if (text != NULL && !parse(text, &f->arena, out))
         return err_set(e, LEAT_EUSAGE, "\"%.100s\" is no moment; give " MOMENT_FORMS, text);
     if (out->kind == MOMENT_COMMIT && out->n > f->end.commit)
