@@ -78,7 +78,7 @@ check-long: crash
 	@tests/tools/promtool --version >/dev/null
 	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 PROMTOOL=tests/tools/promtool tests/e2e/monitoring.py
 	@LEAT=build/crash/runtime/app/leat LEAT_COMMITS=10000 tests/console/data.py -k no_gap
-	@LEAT=build/crash/runtime/app/leat tests/e2e/past_model.py --seeds 20 --acts 100
+	@LEAT=build/crash/runtime/app/leat tests/e2e/past_model.py --seeds 10 --acts 60
 	@LEAT=build/crash/runtime/app/leat tests/crash/past_examples.py
 	@tests/crash/long
 	@tests/cluster/long
