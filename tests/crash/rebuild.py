@@ -139,8 +139,8 @@ def wrong_outputs(server: Server) -> list[str]:
     return wrong
 
 
-def build(server: Server, timed: bool) -> int:
-    """Switches and rolls back under load."""
+def build(server: Server, timed: bool) -> tuple[int, bool]:
+    """Switches and rolls back under load. Gives the records read, and whether it was fast."""
     load = Load(server, 0, killed=False, patient=not timed)
     marks = [(time.monotonic(), 0, 0.0)]
     load.go_on(1000 if timed else 3)
@@ -164,10 +164,7 @@ def build(server: Server, timed: bool) -> int:
     load.go_on(3)
     read = load.end()
     print(f"{load.rounds} queries, all right; the longest round took {load.longest_s:.2f} s")
-    if timed:
-        assert during[0] <= 60, "the build took more than a minute"
-        assert during[1] / during[0] > before[1] / before[0] * 2 / 3, "writes lost a third"
-    return read
+    return read, during[0] <= 60 and during[1] / during[0] > before[1] / before[0] * 2 / 3
 
 
 def restart(server: Server, fail: str) -> None:
@@ -222,10 +219,12 @@ def main() -> int:
             order(server, "switch", code=4)
             order(server, "switch", "--accept")
             return 0 if wrong_outputs(server) else 1
-        read = build(server, args.timed)
+        read, fast = build(server, args.timed)
         if not args.timed:
             kill_everywhere(server, read, both_ways=args.events > 100000)
-        return 1 if wrong_outputs(server) else 0
+        elif not fast:
+            print("the build took more than a minute, or slowed writes by a third")
+        return 1 if wrong_outputs(server) or (args.timed and not fast) else 0
 
 
 if __name__ == "__main__":
