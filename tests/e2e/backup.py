@@ -147,6 +147,15 @@ class Backup(unittest.TestCase):
         vault.backup(env={"LEAT_FAIL": "backup_trusts_names"})
         self.assertEqual(vault.states(), {1: "unusable"})
 
+    def test_no_backup_yet_is_told_from_a_wrong_name(self) -> None:
+        server = self.new_server()
+        vault = Vault(server)
+        vault.restore(server, code=1)
+        vault.path.mkdir()
+        self.assertIn("no finished backup", vault.restore(server, code=5).err)
+        self.assertIn(f"{vault.path} 1",
+                      leat("restore", f"{vault.path}@1", "--data", server.data, code=2).err)
+
     def test_no_server_starts_on_half_a_restore(self) -> None:
         _, vault = self.given()
         vault.take()

@@ -3,6 +3,7 @@
 // leat backup and leat restore.
 #include <limits.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "runtime/app/backup/restoring.h"
 #include "runtime/app/backup/taking.h"
@@ -12,6 +13,9 @@
 #include "runtime/base/datetime.h"
 #include "runtime/broker/datadir.h"
 #include "runtime/record/json_put.h"
+#include "runtime/base/number.h"
+
+enum { EXIT_NO_BACKUP = 5 };
 
 typedef int vault_work(const struct args *a, struct vault *s, struct buf *out, struct err *e);
 
@@ -73,6 +77,7 @@ static int run_on_vault(const struct args *a, const char *dir, enum vault_use us
     struct vault s;
     struct err e = {0};
     int rc = vault_open(&s, dir, use, &e);
+    bool empty = rc == LEAT_ENOTFOUND && access(dir, F_OK) == 0;
 
     if (rc == 0)
         rc = work(a, &s, &out, &e);
@@ -86,6 +91,8 @@ static int run_on_vault(const struct args *a, const char *dir, enum vault_use us
         return EXIT_OK;
     (void)fflush(stdout);
     int code = command_failed(a, &e);
+    if (empty && a->command == &command_restore)
+        return EXIT_NO_BACKUP;
     return rc == LEAT_ESTOPPED ? EXIT_DECIDE : code;
 }
 
@@ -342,7 +349,14 @@ static int restore(const struct args *a, struct vault *s, struct buf *out, struc
 
 static int restore_run(struct args *a)
 {
-    return run_on_vault(a, a->positional[0], VAULT_READ, restore);
+    const char *dir = a->positional[0], *at = strrchr(dir, '@');
+
+    if (at != NULL && number_parse_int(bytes_str(at + 1), &(int64_t){0}) == 0 &&
+        access(dir, F_OK) != 0)
+        return usage_error(a,
+                           "the backup's number is an argument of its own: `leat restore %.*s %s`",
+                           (int)(at - dir), dir, at + 1);
+    return run_on_vault(a, dir, VAULT_READ, restore);
 }
 
 const struct command command_restore = {
@@ -357,7 +371,7 @@ const struct command command_restore = {
                 "  leat restore /mnt/backups 12 --data monday\n"
                 "  leat restore /mnt/backups --job shop",
     .exits = "0 ok, 1 it failed or the backup is damaged, 2 wrong usage, 4 the data folder is in "
-             "use or has something in the way.",
+             "use or has something in the way, 5 DIR exists and has no finished backup.",
     .min_positional = 1,
     .max_positional = 2,
     .options = {{"--data", 'd', "DIR", "the data folder to make (data)"},
