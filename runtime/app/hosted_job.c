@@ -19,6 +19,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
+#include "runtime/plan/plan_postgres.h"
 #include "operators/language.h"
 
 // --- the read side, from HTTP's threads ---
@@ -102,6 +103,16 @@ static void use_plan(struct hosted_job *j, atomic_int *users)
     j->http.n_queries = j->plan->n_queries;
 }
 
+// This warning of `leat check` is logged too, since nothing else shows that results are wrong.
+static void tell_misordered(struct plan *p)
+{
+    struct err warning = {0};
+
+    for (int i = 0; i < p->n_nodes; i++)
+        if (plan_postgres_misorders(p, &p->nodes[i], &warning))
+            trace_job(TRACE_WARN, p->job, "%s:%d: %s", p->file, p->nodes[i].line, warning.text);
+}
+
 int hosted_job_load(struct hosted_job *j, const struct script_options *o, struct err *e)
 {
     struct script_options options = *o;
@@ -121,6 +132,7 @@ int hosted_job_load(struct hosted_job *j, const struct script_options *o, struct
         j->plan = NULL;
         return rc;
     }
+    tell_misordered(j->plan);
     use_plan(j, heap_zalloc(sizeof *j->plan_users));
     DEBUG_ASSERT(hosted_job_is_sound(j));
     return 0;

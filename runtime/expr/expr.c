@@ -153,6 +153,31 @@ void expr_normalised(const struct expr *x, struct buf *out)
     buf_append_bytes(out, x->normalised);
 }
 
+static bool orders(const struct node *n)
+{
+    if (n->kind == EXPR_CALL)
+        return strcmp(n->fn->term.name, "least") == 0 || strcmp(n->fn->term.name, "greatest") == 0;
+    return n->kind == EXPR_BINARY && n->op >= OP_LT && n->op <= OP_GE;
+}
+
+static bool orders_untyped(const struct node *n)
+{
+    bool untyped = false, number = false;
+
+    for (int i = 0; i < n->n_args; i++) {
+        if (orders_untyped(n->args[i]))
+            return true;
+        untyped = untyped || (orders(n) && !type_is_known(n->args[i]->type));
+        number = number || (orders(n) && type_is_number(n->args[i]->type));
+    }
+    return untyped && !number;
+}
+
+bool expr_orders_untyped(const struct expr *x)
+{
+    return orders_untyped(x->tree);
+}
+
 bool expr_reads_old(const struct expr *x)
 {
     for (int i = 0; i < x->n_code; i++)

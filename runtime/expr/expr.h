@@ -69,6 +69,8 @@ bool expr_is_path(const struct expr *x, struct bytes *last_name);
 // Whether the expression is a constant, such as "'placed'" or "?". If so, `v` (may be NULL) gets
 // it.
 bool expr_is_constant(const struct expr *x, struct value *v);
+// Whether the expression orders values of unknown type, with no number among them.
+bool expr_orders_untyped(const struct expr *x);
 // Whether the expression reads $old.
 bool expr_reads_old(const struct expr *x);
 // Whether the expression reads anything besides the value, such as $key or $time.

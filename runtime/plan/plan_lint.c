@@ -4,6 +4,7 @@
 // A job runs in spite of them. These are the warnings about several nodes together; each word has
 // its own in `lint`, and projections/check.c has those that need the tables.
 #include "runtime/plan/plan_passes.h"
+#include "runtime/plan/plan_postgres.h"
 
 // --- what is not used ---
 
@@ -170,6 +171,14 @@ static void lint_dead(struct plan *p)
                   dead);
 }
 
+static void lint_order(struct plan *p, struct plan_node *n)
+{
+    struct err warning = {0};
+
+    if (plan_postgres_misorders(p, n, &warning))
+        plan_warn(p, n->line, "%s", warning.text);
+}
+
 void plan_pass_lint(struct plan *p)
 {
     for (int i = 0; i < p->n_nodes; i++) {
@@ -177,6 +186,7 @@ void plan_pass_lint(struct plan *p)
             p->nodes[i].word->lint(p, &p->nodes[i]);
         lint_unread(p, &p->nodes[i]);
         lint_idle(p, i);
+        lint_order(p, &p->nodes[i]);
         lint_stale(p, &p->nodes[i]);
     }
     for (int i = 0; i < p->n_tables; i++) {

@@ -3,7 +3,9 @@
 
 #include <ctype.h>
 
+#include "runtime/expr/expr.h"
 #include "runtime/plan/refusal.h"
+#include "runtime/plan/word.h"
 #include "runtime/record/row_record.h"
 
 #define SLOT_LETTERS "abcdefghijklmnopqrstuvwxyz0123456789_"
@@ -98,4 +100,49 @@ struct bytes plan_postgres_column(const struct plan_postgres *s, const char *rol
         if (bytes_eq_str(o->names[i], role))
             return o->values[i].type == VALUE_TEXT ? o->values[i].s : BYTES_NULL;
     return bytes_str(role);
+}
+
+// The name of a captured table without a schema that feeds the node, or NULL.
+static const char *untyped_table(const struct plan *p, const struct plan_node *n)
+{
+    const char *table = NULL;
+
+    if (n->kind == NODE_SOURCE && n->source.postgres.address != NULL &&
+        n->source.outbox.table == NULL && n->source.schema == NULL)
+        return n->source.postgres.table;
+    for (int i = 0; i < n->n_inputs && table == NULL; i++)
+        table = untyped_table(p, &p->nodes[n->inputs[i].node]);
+    return table;
+}
+
+static int find_untyped_order(void *arg, struct plan_expr *x)
+{
+    (void)arg;
+    return x->compiled != NULL && expr_orders_untyped(x->compiled);
+}
+
+static bool orders_untyped(struct plan_node *n)
+{
+    for (int i = 0; n->kind == NODE_AGGREGATE && i < n->aggregate.n; i++) {
+        const struct plan_aggregate *a = &n->aggregate.aggs[i];
+
+        if (a->function->wants == AGG_WANTS_ORDERED &&
+            (a->arg.compiled == NULL || !type_is_known(expr_type(a->arg.compiled))))
+            return true;
+    }
+    return plan_node_exprs(n, find_untyped_order, NULL) != 0;
+}
+
+bool plan_postgres_misorders(const struct plan *p, struct plan_node *n, struct err *warning)
+{
+    const char *table =
+        orders_untyped(n) && plan_postgres_of(p) != NULL ? untyped_table(p, n) : NULL;
+
+    if (table != NULL)
+        (void)err_set(
+            warning, LEAT_ETYPE,
+            "in %s: from.table \"%s\" has no schema, so a numeric column is ordered as text "
+            "(\"7.50\" above \"19.90\"): give it a schema, with numerics as decimals",
+            plan_node_word(n), table);
+    return table != NULL;
 }

@@ -18,5 +18,7 @@ const struct plan_postgres *plan_postgres_of(const struct plan *p);
 // The name of the column that has a role in an outbox, such as "aggregateid". BYTES_NULL if the
 // job says that there is none.
 struct bytes plan_postgres_column(const struct plan_postgres *s, const char *role);
+// Whether the node may order a numeric of a captured table by its text, and then the warning.
+bool plan_postgres_misorders(const struct plan *p, struct plan_node *n, struct err *warning);
 
 #endif

@@ -46,6 +46,23 @@ class Setup(RelayTest):
         self.insert(2)
         self.expect(1, 2)
 
+    def test_ordering_without_a_schema_is_warned_of(self) -> None:
+        typed = 'schema = schema "o" { k = "integer", a = "decimal(9,2)", b = "decimal(9,2)" }'
+        grouped, warning = ':by "k" :aggregate { x = %s } :into "t"', "is ordered as text"
+        for body, orders in ((':where "a > 10 and a ~= b" :to "out"', False),
+                             (grouped % "count()", False),
+                             (':where "k == 1 and a < b" :to "out"', True),
+                             (':select { x = "least(a, b)" } :to "out"', True),
+                             (grouped % 'top(2, "a", { "k" })', True), (grouped % 'max "a"', True)):
+            for schema in (typed, ""):
+                job = self.server.file("o.lua", 'job "o" {} from.table { postgres = "env:SHOP", '
+                                       f'table = "orders", {schema} }} {body}')
+                said = leat("check", job)
+                self.assertEqual(warning in said.out + said.err, orders and not schema, said)
+        self.server.args.append(job)
+        self.server.start()
+        until("the warning is logged", lambda: warning in self.server.trace())
+
     def test_without_libpq(self) -> None:
         self.server.env["LEAT_LIBPQ"] = self.server.folder + "/absent.so"
         self.define().start()
@@ -146,6 +163,8 @@ class Changes(RelayTest):
         self.assertEqual(self.server.request("POST", "/v1/jobs/relay/reload", {}).status, 200)
         self.insert(3)
         self.server.wait_job("relay", lambda j: j["version"] == 2 and "answers" not in j)
+        self.assertIn("read only once",
+                      leat("rollback", "relay", "--data", self.server.data, code=1).err)
         self.insert(4)
         self.expect(1, 2, 3, 4)
 
