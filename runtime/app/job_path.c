@@ -24,12 +24,12 @@ static char *roles_path(const char *data_dir, const char *job)
     return heap_printf("%s/jobs/%s/versions", data_dir, job);
 }
 
-static const char *const role_words[] = {"answers", "runs", "builds", "draft", "declined"};
+static const char *const role_words[] = {"answers", "runs", "builds", "draft", "declined", "held"};
 
 static void read_role(char *line, struct job_roles *r)
 {
-    int *fields[] = {&r->of[JOB_ANSWERS], &r->of[JOB_RUNS], &r->of[JOB_BUILDS], &r->draft,
-                     &r->declined};
+    int *fields[] = {&r->of[JOB_ANSWERS], &r->of[JOB_RUNS], &r->of[JOB_BUILDS],
+                     &r->draft,           &r->declined,     &r->held};
     char *rest = strchr(line, ' ');
 
     if (rest == NULL)
@@ -61,7 +61,8 @@ void job_roles_read(const char *data_dir, const char *job, struct job_roles *out
 
 static bool print_roles(FILE *f, const struct job_roles *r)
 {
-    int fields[] = {r->of[JOB_ANSWERS], r->of[JOB_RUNS], r->of[JOB_BUILDS], r->draft, r->declined};
+    int fields[] = {r->of[JOB_ANSWERS], r->of[JOB_RUNS], r->of[JOB_BUILDS],
+                    r->draft,           r->declined,     r->held};
 
     for (size_t i = 0; i < ARRAY_LEN(fields); i++)
         if (fields[i] != 0)
@@ -103,6 +104,8 @@ void job_roles_cast(struct job_roles *r, int answers, int runs, int64_t now)
 {
     int were[] = {r->of[JOB_ANSWERS], r->of[JOB_RUNS] != r->of[JOB_ANSWERS] ? r->of[JOB_RUNS] : 0};
 
+    if (r->of[JOB_RUNS] != runs)
+        r->held = 0;
     r->of[JOB_ANSWERS] = answers;
     r->of[JOB_RUNS] = runs;
     if (r->of[JOB_BUILDS] == runs)

@@ -9,6 +9,7 @@
 //     runs 2                 it reads, publishes and parks; no other version may publish
 //     builds 3               version 3 follows it, muted
 //     draft 3                that file has never run, and is deleted if the build is given up
+//     held 3                 it does not take over before a person says so
 //     declined 4             version 4 was rolled back, and does not start when the job names it
 //     kept 1 1767225600000   version 1 was left at that time
 //
@@ -32,7 +33,7 @@ enum { JOB_KEPT_MAX = 256 }; // the files of further versions stay until a perso
 // A version of 0 means none.
 struct job_roles {
     int of[JOB_ROLES];
-    int draft, declined;
+    int draft, declined, held;
     struct job_kept {
         int version;
         int64_t since;

@@ -413,6 +413,8 @@ static void publish_status(struct job *j)
                            .parked_final = j->parking.in_state[PARKED_FINAL],
                            .parked_retry = j->parking.in_state[PARKED_RETRY],
                            .gap = j->state == JOB_STOPPED && j->in.met_gap,
+                           .claim_refused = j->state == JOB_STOPPED && j->relay.unclaimed &&
+                                            j->why.code == LEAT_ESTOPPED,
                            .unread_ms = job_tally_inputs(j),
                            .late = number(j, j->run.late),
                            .skipped = number(j, j->run.skipped),

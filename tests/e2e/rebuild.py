@@ -12,6 +12,7 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+from tests.support.backups import Vault
 from tests.support.raw_kafka import array, batch, i32, i64, string
 from tests.support.server import Server, leat, main, until
 
@@ -122,6 +123,45 @@ class Switching(Case):
         self.save(2, PICKY % 1)
         self.assertTrue(self.switch("--accept", code=4)["differs"])
 
+    def test_a_hold_lasts_over_a_restart_and_an_edit(self) -> None:
+        self.start(COPY)
+        self.send(1)
+        self.save(2, COPY)
+        self.assertIn("tables are not compared", self.run_leat("switch", "j", "--hold", code=4))
+        self.restart()
+        self.server.wait_job("j", lambda j: j.get("rebuild", {}).get("state") == "held")
+        self.save(2, PICKY % 9)
+        self.assertIn("told to wait", self.run_leat("switch", "j", "--accept", code=4))
+        self.switch("--accept")
+        self.assertNotIn("held", self.db(2).with_name("versions").read_text())
+        self.send(2)
+        self.expect([1, 2])
+
+    def restore_and_try_to_switch(self, body: str) -> None:
+        self.start(body)
+        vault = Vault(self.server)
+        self.send(1)
+        vault.take()
+        self.send(2)
+        self.expect([1, 2])
+        self.server.terminate()
+        vault.restore(self.server, "--job", "j")
+        self.save(2, body)
+        self.server.start()
+        self.assertRegex(self.run_leat("switch", "j", "--accept", code=1),
+                         "cannot take over yet: .*older than what it has published")
+
+    def match(self) -> None:
+        until("the ruling is taken, between two attempts to switch",
+              lambda: leat("outbox", "match", "j", "--data", self.server.data, code=None).code == 0)
+
+    def test_a_restored_version_must_be_matched_first(self) -> None:
+        self.restore_and_try_to_switch(COPY)
+        self.match()
+        self.server.wait_job("j", lambda j: j["version"] == 2)
+        self.send(3)
+        self.expect([1, 2, 3])
+
     def test_from_a_version_that_has_stopped_or_kept_no_code(self) -> None:
         self.start(PICKY % 2, 'errors = { park = "stop" }')
         self.put(1, 2, 3)
@@ -138,14 +178,27 @@ class Switching(Case):
         self.expect([1, 2, 3, 4])
         self.assertIn("put the Lua file of version 2 back", self.run_leat("rollback", "j", code=1))
 
-    def test_no_row_of_an_outbox_falls_between_the_versions(self) -> None:
+    def outbox(self) -> tuple[sqlite3.Connection, str]:
         path = Path(self.enterContext(tempfile.TemporaryDirectory()), "app.db")
         db = self.enterContext(contextlib.closing(sqlite3.connect(path, 60, isolation_level=None)))
         db.execute("create table outbox (seq integer primary key autoincrement, id text,"
                    " aggregatetype text, aggregateid text, type text, payload text)")
-        add = "insert into outbox values (null, ?1, 'o', 'o', 'paid', json_object('i', ?1))"
         body = (f'from.outbox {{ name = "app", sqlite = "{path}", table = "outbox" }}'
                 ':select { i = "payload.i" } :to "out"')
+        return db, body
+
+    def test_a_restored_version_with_an_outbox_blocks_the_switch_too(self) -> None:
+        self.restore_and_try_to_switch(f"{self.outbox()[1]} {COPY}")
+        self.run_leat("rollback", "j")
+        self.match()
+        self.send(3)
+        self.switch()
+        self.send(4)
+        self.expect([1, 2, 3, 4])
+
+    def test_no_row_of_an_outbox_falls_between_the_versions(self) -> None:
+        db, body = self.outbox()
+        add = "insert into outbox values (null, ?1, 'o', 'o', 'paid', json_object('i', ?1))"
         self.start(body)
         db.execute(add, [1])
         until("it is deleted", lambda: not db.execute("select * from outbox").fetchall())

@@ -58,8 +58,8 @@ static int order_on_main(struct server *s, void *arg, struct err *e)
 
     // Whoever accepts has seen the build that waited, and not one that has replaced it.
     bool replaced = waited && !rebuild_is_stuck(jobs[i]->rebuild, NULL);
-    if (rc == 0 && rebuild_is_going(jobs[i]->rebuild))
-        rebuild_urge(jobs[i]->rebuild, o->accept && !replaced, o->hold);
+    if (rc == 0 && rebuild_is_going(jobs[i]->rebuild) && (o->hold || !o->accept || !replaced))
+        rc = rebuild_urge(jobs[i]->rebuild, o->accept, o->hold, e);
     return rc;
 }
 

@@ -72,6 +72,19 @@ int lineup_begin(const char *data_dir, const struct plan *p, int from, struct er
     return rc != 0 ? rc : job_roles_write(data_dir, p->job, &roles, e);
 }
 
+int lineup_hold(const char *data_dir, const struct plan *p, int from, bool hold, struct err *e)
+{
+    struct job_roles roles;
+
+    job_roles_read(data_dir, p->job, &roles);
+    if (!hold && roles.held == 0)
+        return 0;
+    if (roles.of[JOB_RUNS] == 0)
+        roles.of[JOB_RUNS] = roles.of[JOB_ANSWERS] = from;
+    roles.held = hold ? p->version : 0;
+    return job_roles_write(data_dir, p->job, &roles, e);
+}
+
 // A third version that still answers for the old one does so for the new one too.
 int lineup_switch(const char *data_dir, const struct plan *p, int from, bool back, struct err *e)
 {
@@ -92,9 +105,10 @@ int lineup_settle(const char *data_dir, const char *job, int declined, struct er
     struct job_roles roles;
 
     job_roles_read(data_dir, job, &roles);
-    if (roles.of[JOB_BUILDS] == 0 && roles.declined == declined)
+    if (roles.of[JOB_BUILDS] == 0 && roles.held == 0 && roles.declined == declined)
         return 0;
     roles.declined = declined;
+    roles.held = 0;
     int rc = drop_draft(data_dir, job, &roles, e);
     return rc != 0 ? rc : job_roles_write(data_dir, job, &roles, e);
 }

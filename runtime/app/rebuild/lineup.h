@@ -11,6 +11,9 @@
 
 // Notes that the plan's version is built beside `from`. A draft for another plan is deleted.
 int lineup_begin(const char *data_dir, const struct plan *p, int from, struct err *e) LEAT_CHECKED;
+// Notes whether the plan's version, which is built beside `from`, waits for a person.
+int lineup_hold(const char *data_dir, const struct plan *p, int from, bool hold,
+                struct err *e) LEAT_CHECKED;
 // Makes the plan's version the one that runs. After a failure it may be called again.
 int lineup_switch(const char *data_dir, const struct plan *p, int from, bool back,
                   struct err *e) LEAT_CHECKED;

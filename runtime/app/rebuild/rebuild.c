@@ -207,9 +207,21 @@ static void find_doubts(struct rebuild *r)
         buf_append_str(doubt(r), r->status.compacted_why);
 }
 
+// Fails if the old version's file does not say what is published, as after a restore.
+static int check_claim(struct rebuild *r, struct hosted_job *old, struct err *e)
+{
+    struct job_status s;
+
+    hosted_job_read(old, &s);
+    err_clear(e);
+    return s.claim_refused ? err_set(e, LEAT_EBUSY, "version %d has stopped: %s", r->from, s.why)
+                           : 0;
+}
+
 static void find_obstacle(struct rebuild *r, struct hosted_job *old, struct http_server *http)
 {
-    err_clear(&r->obstacle);
+    if (check_claim(r, old, &r->obstacle) != 0)
+        return;
     if (r->balance.unpublished)
         (void)err_set(&r->obstacle, LEAT_EBUSY,
                       "version %d has outputs to publish, or to match after a restore (%s)",
@@ -287,11 +299,16 @@ static int start_next(struct rebuild *r, struct err *e)
 static enum rebuild_do prepare(struct rebuild *r, struct hosted_job *old, int64_t now)
 {
     bool pauses = old->store != NULL && rebuild_needs_pause(plan_of(r));
+    bool at_rest = is_at_rest(old); // read first, so that the status is no older
 
+    if (pauses && check_claim(r, old, &r->obstacle) != 0) {
+        let_rest(old, false); // a job at rest takes no ruling
+        err_clear(&r->failure);
+        return REBUILD_DO_NOTHING;
+    }
     let_rest(old, pauses);
     if (pauses) {
         struct job_status s;
-        bool at_rest = is_at_rest(old);
 
         hosted_job_read(old, &s);
         (void)err_set(&r->failure, LEAT_EAGAIN,
@@ -402,8 +419,11 @@ struct rebuild *rebuild_new(struct hosted_job *next, int from, bool back,
                             const struct job_host *host)
 {
     struct rebuild *r = heap_alloc(sizeof *r);
+    struct job_roles roles;
 
     *r = (struct rebuild){.host = *host, .wanted = next, .from = from, .back = back};
+    job_roles_read(host->data_dir, next->plan->job, &roles);
+    r->hold = roles.held == next->plan->version;
     r->host.committed = tell_nobody;
     pthread_mutex_init(&r->lock, NULL);
     trace_job(TRACE_INFO, next->plan->job, "version %d is built beside version %d",
@@ -438,8 +458,12 @@ void rebuild_free(struct rebuild *r)
     heap_free(r);
 }
 
-void rebuild_urge(struct rebuild *r, bool accept, bool hold)
+int rebuild_urge(struct rebuild *r, bool accept, bool hold, struct err *e)
 {
+    int rc = lineup_hold(r->host.data_dir, plan_of(r), r->from, hold, e);
+
+    if (rc != 0 && !hold) // a hold that could not be stored still lasts until a restart
+        return rc;
     r->accepted = !hold && (r->accepted || accept);
     r->hold = hold;
     if (r->handover.state == HANDOVER_HELD || r->handover.state == HANDOVER_BUILDING) {
@@ -447,6 +471,7 @@ void rebuild_urge(struct rebuild *r, bool accept, bool hold)
         err_clear(&r->obstacle);
     }
     show(r);
+    return rc;
 }
 
 struct hosted_job *rebuild_successor(struct rebuild *r)

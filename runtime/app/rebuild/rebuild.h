@@ -41,8 +41,8 @@ enum rebuild_do rebuild_tick(struct rebuild *r, struct hosted_job *old, struct h
 // Closes the new version's file. The next tick opens it again and begins a new attempt.
 void rebuild_suspend(struct rebuild *r);
 // Asks for a new balance if the switch is held. With `accept`, no doubt holds it any more. With
-// `hold`, it is held even without a doubt.
-void rebuild_urge(struct rebuild *r, bool accept, bool hold);
+// `hold`, it is held even without a doubt, also after a restart.
+int rebuild_urge(struct rebuild *r, bool accept, bool hold, struct err *e) LEAT_CHECKED;
 // A job with the new version's plan, not started.
 struct hosted_job *rebuild_successor(struct rebuild *r);
 
