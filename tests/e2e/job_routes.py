@@ -174,7 +174,7 @@ class Changing(unittest.TestCase):
             results = []
             for job in ("tried", "spared"):
                 rows = {k: v for k, v in contents(server, job).items()
-                        if not k.startswith(("_leat_state", "_leat_windows"))}
+                        if not k.startswith(("_leat_state", "_leat_windows", "_leat_journal"))}
                 counts = [o["records"] for o in server.get(f"/v1/jobs/{job}").json["operators"]]
                 results.append((rows, counts, server.consume(job)))
             self.assertEqual(*results)
