@@ -111,7 +111,8 @@ def described(setting: Entry) -> str:
 
 
 def options_name(word: Entry) -> str:
-    name = "source" if word["name"] == "from" else word["name"].split(".")[-1]
+    names = {"from": "source", "from.table": "capture"}
+    name = names.get(word["name"], word["name"].split(".")[-1])
     return f"leat.{name.title().replace('_', '')}Options"
 
 
