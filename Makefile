@@ -58,8 +58,8 @@ demo: release
 # Everything from units to real clients under sanitizers, the campaigns on the optimised build, the
 # demo and the manual on the released one. What cannot run here (power cuts without root) says so.
 test: release dev crash
-	@ctest --test-dir build/dev -LE crash --output-on-failure --no-tests=error -j 2
-	@ctest --test-dir build/crash -L crash --output-on-failure --no-tests=error
+	@ctest --test-dir build/dev -LE crash --output-on-failure --no-tests=error -j 3
+	@ctest --test-dir build/crash -L crash --output-on-failure --no-tests=error -j 2
 	@LEAT=build/leat /usr/bin/python3 tests/e2e/demo.py
 	@/usr/bin/python3 tests/e2e/docs.py || [ $$? = 77 ]
 

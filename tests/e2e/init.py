@@ -51,8 +51,8 @@ class Init(unittest.TestCase):
         job.write_text(job.read_text().replace('time = "at",', 'time = "at", idle = "1s",'))
         with Server(str(job), command="run") as server:
             view = {"page": "/", "visitor": "ann"}
-            server.produce("pageviews", view | {"at": "2010-01-01T12:00:10Z"})
-            server.wait_job("pageviews", lambda j: (j["watermark"] or "") > "2010-01-01T12:00:06")
+            server.produce("pageviews", view | {"at": "2010-01-01T12:00:59Z"})
+            server.wait_job("pageviews", lambda j: (j["watermark"] or "") > "2010-01-01T12:00:55")
             server.produce("pageviews", view | {"at": "2010-01-01T13:00:10Z"})
             self.assertEqual(server.settled("pageviews")["late"], 0)
             self.assertEqual(len(server.get("/q/pageviews/page?page=/").json), 2)
