@@ -219,7 +219,7 @@ class JobTests(unittest.TestCase):
         self.assertIn("no test ran; is -k right?", leat("test", SHOP, "-k", "nope", code=1).err)
 
     def test_of_every_example_passes(self):
-        jobs = sorted((Path(__file__).resolve().parents[2] / "examples").glob("*/*.lua"))
+        jobs = sorted((Path(__file__).resolve().parents[2] / "examples").glob("*/job.lua"))
         self.assertGreater(len(jobs), 3)
         for job in jobs:
             self.assertRegex(leat("test", job).out, r"\n[1-9]\d* passed, 0 failed\n$")
