@@ -396,9 +396,10 @@ class Connection:
         return Fetched(error, high, stable, aborted, data)
 
     def records(self, topic, partition, offset=0, committed=False):
-        """All records up to the present end, control batches left out."""
-        found = []
-        while True:
+        """All records up to the end that the first answer names, control batches left out. A
+        partition that keeps growing does not keep the reader."""
+        found, end = [], None
+        while end is None or offset < end:
             got = self.fetch(topic, partition, offset, committed=committed)
             batches = parse_batches(got.data)
             if got.error or not batches:
@@ -406,6 +407,9 @@ class Connection:
             found += [x for b in batches if not b.attributes & CONTROL
                       for x in b.records if x.offset >= offset]
             offset = batches[-1].base_offset + batches[-1].last_offset_delta + 1
+            if end is None:
+                end = got.last_stable_offset if committed else got.high_watermark
+        return found
 
     def list_offsets(self, topic, partition, timestamp=LATEST):
         """v1: (error, timestamp, offset)"""
