@@ -9,7 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from tests.golden.data import broker_state, folders
+from tests.golden.data import broker_state, folders, pipelines
 from tests.support.server import main
 
 
@@ -22,9 +22,9 @@ class Golden(unittest.TestCase):
             for half in (0, 1):
                 folders.send(fresh, half)
                 halves.append(folders.contents(fresh))
-        kept = sorted(folders.HERE.glob("*.tar.gz"))
+        kept = [*folders.HERE.glob("format-*.tar.gz"), *folders.HERE.glob("external-*.tar.gz")]
         self.assertGreater(len(kept), 0)
-        for path in kept:
+        for path in sorted(kept):
             with self.subTest(path.name), tempfile.TemporaryDirectory() as folder:
                 with tarfile.open(path) as tar:
                     tar.extractall(folder)
@@ -36,6 +36,13 @@ class Golden(unittest.TestCase):
                     self.same(folders.contents(s), halves[1])
                     if not external and path.name not in ("format-1.tar.gz", "format-2.tar.gz"):
                         broker_state.check_and_go_on(s)
+
+    def test_a_rebuild_a_backup_and_a_spool(self) -> None:
+        kept = sorted(folders.HERE.glob("pipelines-*.tar.gz"))
+        self.assertGreater(len(kept), 0)
+        for path in kept:
+            with self.subTest(path.name):
+                pipelines.check_and_go_on(path)
 
     def same(self, got: dict[str, object], want: dict[str, object]) -> None:
         self.assertEqual(got.keys(), want.keys())

@@ -52,21 +52,21 @@ def fill(server: Server) -> list[Path]:
 
 
 class Verify(unittest.TestCase):
-    def golden(self, archive: Path) -> Path:
+    def golden(self, archive: Path) -> list[Path]:
         folder = self.enterContext(tempfile.TemporaryDirectory(prefix="leat-?#%-"))
         with tarfile.open(archive) as tar:
             tar.extractall(folder)
-        return next(Path(folder).rglob("VERSION")).parent
+        return sorted(path.parent for path in Path(folder).rglob("VERSION"))
 
     def test_folders_of_every_format_are_sound_and_stay_as_they_are(self) -> None:
         for archive in (ROOT / "tests/golden/data").glob("*.tar.gz"):
-            data = self.golden(archive)
-            before = contents(data)
-            self.assertIn("is sound", leat("verify", data, "--records").out)
-            self.assertEqual(contents(data), before)
+            for data in self.golden(archive):
+                before = contents(data)
+                self.assertIn("is sound", leat("verify", data, "--records").out)
+                self.assertEqual(contents(data), before)
 
     def test_databases_and_folders(self) -> None:
-        data = self.golden(ROOT / "tests/golden/data/format-2.tar.gz")
+        [data] = self.golden(ROOT / "tests/golden/data/format-2.tar.gz")
         job, topic = next(data.glob("jobs/*/*.db")), next(data.glob("topics/*"))
         Path(f"{job}-wal").unlink(missing_ok=True)
         flip(job, 100)  # the type of the first page

@@ -30,7 +30,7 @@ START = 1_600_000_000_000
 TOPICS = ("fares", "departures", "arrivals")
 OUTPUTS = ("ferry.seen", "ferry.quiet", "ferry.arrived", "ferry.due", "ferry.rejected",
            "ferry.decks", "ferry.boats", "ferry.shifts")
-LEFT_OUT = (".lock", "/reserve")
+LEFT_OUT = (".lock", "/reserve", "/admin.json", "-shm")
 Records = dict[str, list[dict[str, object]]]
 
 
@@ -100,15 +100,19 @@ def contents(of: Server) -> dict[str, object]:
     return found
 
 
+def pack(folder: str, name: str) -> None:
+    with tarfile.open(HERE / f"{name}.tar.gz", "w:gz") as tar:
+        for part in sorted(Path(folder).iterdir()):
+            tar.add(part, part.name, filter=lambda t: None if t.name.endswith(LEFT_OUT) else t)
+
+
 def make(name: str) -> None:
     with tempfile.TemporaryDirectory() as folder:
         with server(folder, name.startswith("external")) as s:
             send(s, 0)
             if not name.startswith("external"):
                 broker_state.leave(s)
-        with tarfile.open(HERE / f"{name}.tar.gz", "w:gz") as tar:
-            for part in sorted(Path(folder).iterdir()):
-                tar.add(part, part.name, filter=lambda t: None if t.name.endswith(LEFT_OUT) else t)
+        pack(folder, name)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,149 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Work that an older program left unfinished: how it is made, and how a later one must finish it.
+
+    tests/golden/data/pipelines.py LEAT NAME    writes pipelines-NAME.tar.gz; LEAT has failpoints
+
+    rebuild   a data folder whose version 2 is held, with differences and with outputs that it owes
+    vault     a backup of that folder
+    postgres  a data folder whose spool has rows that the job has not read
+
+Nothing here depends on how old the folders are when they are opened.
+"""
+import contextlib
+import json
+import os
+import sqlite3
+import sys
+import tarfile
+import tempfile
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parents[2]))
+
+from tests.golden.data.folders import pack  # noqa: E402
+from tests.support.postgres import Postgres, Session  # noqa: E402
+from tests.support.server import Server, leat, until  # noqa: E402
+
+FOREVER = "return { topics = { %s } }" % ", ".join(
+    f"{topic} = {{ partitions = 1, retention = 'forever' }}" for topic in ("sales", "out"))
+SALES = """job "sales" { version = %d }
+local sales = from "sales" { idle = false }
+  :map(function(v) assert(v.n ~= %d, "refused") return v end)
+sales :by "shop" :aggregate { total = sum "n" } :into "totals"
+sales :where "n ~= %d" :select { "n" } :to "out"
+"""
+# Version 1 parks 4 and leaves 1 out. Version 2 takes both.
+VERSIONS = {1: SALES % (1, 4, 1), 2: SALES % (2, 0, 0)}
+RELAY = """job "relay" { version = 1 }
+from.outbox { name = "shop", postgres = "env:SHOP", table = "outbox" }
+  :select { n = "payload.n" } :to "out"
+from.table { postgres = "env:SHOP", table = "shops" }
+  :into(table "shops" [[ id integer primary key, name text ]])
+"""
+TABLES = """create table outbox (id text primary key, aggregatetype text, aggregateid text,
+                                 type text, payload jsonb);
+            create table shops (id int primary key, name text)"""
+
+
+def server(data: Path, job: str, **env: str) -> Server:
+    s = Server(data=str(data), settings=FOREVER, env=env)
+    s.args.append(s.file("job.lua", job))
+    return s
+
+
+def sell(s: Server, *numbers: int) -> None:
+    s.produce("sales", *({"shop": "a", "n": n} for n in numbers), key="shop")
+    s.settled("sales")
+
+
+def write(app: Session, n: int) -> None:
+    app.sql(f"""insert into outbox values ('e{n}', 'sale', 'a', 'Sold', '{{"n": {n}}}');
+                insert into shops values ({n}, 'shop {n}')""")
+
+
+def published(s: Server) -> list[int]:
+    return [record["n"] for record in s.consume("out")]
+
+
+def column(s: Server, job: str, sql: str) -> list[object]:
+    rows = s.leat("query", job, sql, "--format", "ndjson").out.splitlines()
+    return [value for row in rows for value in json.loads(row).values()]
+
+
+def leave_rebuild(folder: Path) -> None:
+    with server(folder / "rebuild", VERSIONS[1]) as s:
+        sell(s, 1, 2, 4)
+        s.file("job.lua", VERSIONS[2])
+        leat("switch", "sales", "--data", s.data, code=4)
+        leat("backup", folder / "vault", "--data", s.data)
+
+
+def finish_rebuild(data: Path) -> None:
+    why = leat("why", "sales", "totals", "a", "--data", data).out
+    assert "sales:0@1" in why and "total 1 -> 3" in why, why
+    with server(data, VERSIONS[2]) as s:
+        said = leat("switch", "sales", "--data", data, code=4)
+        assert 'version 2: {"n":1}' in said.out + said.err, said
+        assert (published(s), column(s, "sales", "select total from totals")) == ([2], [3])
+        leat("switch", "sales", "--accept", "--data", data)
+        sell(s, 8)
+        assert (published(s), column(s, "sales", "select total from totals")) == ([2, 4, 8], [15])
+
+
+def leave_spool(folder: Path) -> None:
+    with Postgres() as pg:
+        app = pg.database()
+        app.sql(TABLES)
+        write(app, 1)
+        with server(folder / "postgres", RELAY, SHOP=app.url) as s:
+            until("the first rows are read", lambda: published(s) == [1] and s.settled("relay"))
+            s.terminate()
+            write(app, 2)
+            s.env["LEAT_FAIL"] = "before_commit=sleep"
+            s.start()
+            with contextlib.closing(sqlite3.connect(f"{s.data}/jobs/relay/postgres.db")) as spool:
+                until("both rows are in the spool",
+                      lambda: spool.execute("select min(next) from lanes").fetchone() == (3,))
+            s.kill()
+
+
+def finish_spool(data: Path) -> None:
+    """The database that the rows came from is gone, and another one has taken its place."""
+    with Postgres() as pg:
+        app = pg.database()
+        app.sql(TABLES)
+        write(app, 3)
+        with server(data, RELAY, SHOP=app.url) as s:
+            job = s.wait_job("relay", lambda j: j["state"] == "stopped")
+            assert "another database" in job["why"], job
+            assert column(s, "relay", "select id from shops") == [1, 2]
+            leat("inputs", "resume", "relay", "shop", "shops", "--reason", "moved", "--data", data)
+            until("the job follows the new database", lambda: published(s) == [1, 2, 3] and
+                  column(s, "relay", "select id from shops") == [3])
+
+
+def check_and_go_on(path: Path) -> None:
+    with tempfile.TemporaryDirectory() as name, tarfile.open(path) as tar:
+        folder = Path(name)
+        tar.extractall(folder)
+        finish_rebuild(folder / "rebuild")
+        leat("backup", "verify", folder / "vault")
+        leat("restore", folder / "vault", "--data", folder / "restored")
+        finish_rebuild(folder / "restored")
+        finish_spool(folder / "postgres")
+
+
+def make(name: str) -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        leave_rebuild(Path(folder))
+        leave_spool(Path(folder))
+        pack(folder, f"pipelines-{name}")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    os.environ["LEAT"] = sys.argv[1]
+    make(sys.argv[2])
