@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 cmake_minimum_required(VERSION 3.22)
-project(leat VERSION 0.1.0 LANGUAGES C)
+project(leat VERSION 0.2.0 LANGUAGES C)
 
 option(LEAT_TESTING "Failpoints, fault injection and negative controls (never in a release)" OFF)
 option(LEAT_WERROR "Warnings are errors" OFF)
