@@ -87,6 +87,7 @@ leat_layer(app
         cli/output.c
         cli/plot.c
         cli/scratch.c
+        cli/shell.c
         cli/synopsis.c
         cli/table.c
         cli/temporary.c

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "runtime/app/cli/shell.h"
 #include "runtime/app/commands.h"
 #include "runtime/base/arena.h"
 #include "runtime/record/value.h"
@@ -124,8 +125,13 @@ static void print_text(const char *dir)
     for (size_t i = 0; i < ARRAY_LEN(files); i++)
         printf("  %s%s%s\n", here ? "" : dir, here ? "" : "/", files[i].path);
     printf("\nNow:\n");
-    if (!here)
-        printf("  cd %s\n", dir);
+    if (!here) {
+        struct buf word = BUF_EMPTY;
+
+        shell_append_word(&word, dir);
+        printf("  cd%s\n", buf_cstr(&word));
+        buf_deinit(&word);
+    }
     printf("  leat test jobs/*.lua\n  leat run leat.lua\n");
 }
 

@@ -3,6 +3,7 @@
 """`leat init`: a project that works as made."""
 import json
 import os
+import shlex
 import shutil
 import sys
 import tempfile
@@ -32,6 +33,11 @@ class Init(unittest.TestCase):
                       leat("test", "jobs/pageviews.lua", cwd=self.project).out)
         leat("check", "--strict", "jobs/pageviews.lua", cwd=self.project)
         json.loads(Path(self.project, ".luarc.json").read_text())
+
+    def test_the_printed_cd_can_be_pasted(self) -> None:
+        for name in "My Shop", "ann's $hop":
+            lines = leat("init", name, cwd=self.folder).out.splitlines()
+            self.assertEqual(shlex.split(lines[lines.index("Now:") + 1]), ["cd", name])
 
     def test_its_server_runs_and_answers(self):
         """leat.lua is good, and what the README says works."""

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/app/torture/torture_report.h"
 
+#include "runtime/app/cli/shell.h"
 #include "runtime/app/terminal.h"
 #include "runtime/record/json_put.h"
 
@@ -104,24 +105,6 @@ void torture_report_begin(struct torture_report *r)
 
 // --- a failure ---
 
-// Appends a blank and the word, as a POSIX shell must be given it.
-static void append_word(struct buf *out, const char *word)
-{
-    static const char plain[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=.,:/@";
-
-    if (*word != 0 && word[strspn(word, plain)] == 0) {
-        buf_printf(out, " %s", word);
-    } else if (strpbrk(word, "\"$`\\!") == NULL) {
-        buf_printf(out, " \"%s\"", word);
-    } else {
-        buf_append_str(out, " '");
-        for (; *word != 0; word++)
-            buf_append_bytes(out, *word == '\'' ? BYTES_LIT("'\\''") : bytes_of(word, 1));
-        buf_append_byte(out, '\'');
-    }
-}
-
 static void append_command(const struct torture_report *r, struct buf *out)
 {
     const struct args *a = r->args;
@@ -129,24 +112,24 @@ static void append_command(const struct torture_report *r, struct buf *out)
     struct buf text = BUF_EMPTY;
 
     buf_append_str(out, "leat torture");
-    append_word(out, a->positional[0]);
+    shell_append_word(out, a->positional[0]);
     for (size_t i = 0; i < a->n_values; i++) {
         const struct option *o = a->values[i].option;
 
         if (strcmp(o->name, "--seed") == 0 || strcmp(o->name, "--seeds") == 0 ||
             strcmp(o->name, "--repeat") == 0 || strcmp(o->name, "--json") == 0)
             continue;
-        append_word(out, o->name);
+        shell_append_word(out, o->name);
         if (o->argument != NULL)
-            append_word(out, a->values[i].value);
+            shell_append_word(out, a->values[i].value);
     }
     if ((s->n == 0 || s->n > MOVES_SHOWN) && r->seed >= 0) {
         buf_printf(out, " --seed %lld", (long long)r->seed);
         return;
     }
     schedule_write(s, &text);
-    append_word(out, "--repeat");
-    append_word(out, buf_cstr(&text));
+    shell_append_word(out, "--repeat");
+    shell_append_word(out, buf_cstr(&text));
     buf_deinit(&text);
 }
 
