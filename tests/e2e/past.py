@@ -110,7 +110,13 @@ class Past(unittest.TestCase):
         said = json.loads(self.leat("replay", "--after", "in:0@0", "--to", "in:0@1", "--json").out)
         self.assertEqual([(x["position"], x["rows"][-1]["row"], len(x["outputs"]))
                           for x in said["events"]], [("in:0@1", {"k": "a", "total": 30}, 1)])
-        self.refused(1, "has not read in:0@5", "replay", "--to", "in:0@5")
+        self.expect("in/0@1", 30, "each as it was logged")
+        for position, says in (("in:0@5", "up to in:0@4"), ("in:1@0", "nothing of that partition"),
+                               ("inn:0@0", "nothing of that topic (did you mean 'in'?)")):
+            self.refused(1, f"has not read {position}; it has read {says}",
+                         "replay", "--to", position)
+        self.refused(1, "cannot make a file in", "replay", "--into", f"{self.server.data}/no/a.db")
+        self.refused(1, "name a folder of `leat backup`", "replay", "--backup", self.server.folder)
         self.refused(2, "is no moment", "query", TOTAL, "--at", "in:0@")
         self.refused(2, "the key of brief is n", "why", "brief", "x")
         self.refused(1, "exists already", "replay", "--into", self.path)
@@ -132,6 +138,7 @@ class Past(unittest.TestCase):
         remove_before(self.server, "in", 2)
         self.expect("in:0@2", 60, "from the backup", "--backup", vault)
         self.assertEqual(len(self.why("totals", "a", "--backup", f"{vault}@1")), 2)
+        self.assertIn("since the backup", self.leat("why", "totals", "a", "--backup", vault).out)
         self.refused(1, "old enough", "query", TOTAL, "--at", "in:0@0", "--backup", vault)
 
     def test_removed_records_need_a_backup(self) -> None:

@@ -2,6 +2,8 @@
 //
 // leat replay: the job runs again, and the events of a stretch are listed with the rows that they
 // wrote and the records that they published.
+#include <errno.h>
+#include <libgen.h>
 #include <unistd.h>
 
 #include "projections/past/past_rows.h"
@@ -168,14 +170,27 @@ static void put_answer(struct replay *y, struct buf *out)
     buf_append_str(out, "}\n");
 }
 
+// A run may take long, so a file that cannot be made is refused before it.
+static int check_into(const char *into, struct arena *a, struct err *e)
+{
+    const char *folder = dirname(arena_strdup(a, into));
+
+    if (access(into, F_OK) == 0)
+        return err_set(e, LEAT_EEXISTS, "%s exists already: give --into a new file", into);
+    if (access(folder, W_OK | X_OK) != 0)
+        return err_errno(e, errno, "--into: cannot make a file in %s", folder);
+    return 0;
+}
+
 static int replay(struct replay *y, const struct args *a, struct err *e)
 {
     const char *into = args_get(a, "--into", NULL);
     struct past *p = &y->past;
+    int rc = into != NULL ? check_into(into, &y->tmp, e) : 0;
 
-    if (into != NULL && access(into, F_OK) == 0)
-        return err_set(e, LEAT_EEXISTS, "%s exists already", into);
-    int rc = past_open(p, a, a->positional[0], e);
+    if (rc != 0)
+        return rc;
+    rc = past_open(p, a, a->positional[0], e);
     if (rc == 0)
         rc = moment_parse(&p->file, args_get(a, "--after", NULL), &y->run.after, e);
     if (rc == 0)

@@ -259,7 +259,11 @@ static void check(struct why *y, struct buf *stored)
     rerun_tell(p, &y->run);
     if (p->base.path != NULL)
         past_say(p, PAST_BASIS, "What happened to the row before the backup is not listed.");
-    if (y->account.n == 0)
+    if (y->account.n == 0 && p->base.path != NULL && !value_is_nil(&y->stored))
+        past_say(p, PAST_BASIS,
+                 "No record has written the row since the backup. Ask without --backup, or with "
+                 "an earlier one.");
+    else if (y->account.n == 0)
         past_say(
             p, PAST_BASIS,
             "None of these records wrote the row. `leat try` says why a record had no effect.");

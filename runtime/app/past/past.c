@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/app/past/past.h"
 
+#include <errno.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -95,6 +96,11 @@ int past_open_base(struct past *p, struct err *e)
                      ? job_version_path(given, p->file.plan->job, p->file.plan->version)
                      : heap_strdup(given);
     int rc = open_from_vault(p, given, e);
+    if (rc == 1 && stat(path, &st) != 0 && errno == ENOENT)
+        rc = err_set(e, LEAT_ENOTFOUND,
+                     "there is no %s: name a folder of `leat backup`, or a copy of the data "
+                     "folder or of the job's file",
+                     path);
     if (rc == 1)
         rc = open_copy(p, path, "base.db", &p->base, e);
     heap_free(path);
