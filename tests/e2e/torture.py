@@ -182,6 +182,11 @@ class Samples(Torture):
         self.assertEqual(report["sample"], {"moves": {"records": 20, "partitions": 1}})
         self.assertEqual(report["undisturbed"]["tables"], {"t": 10})
 
+    def test_a_blank_may_follow_a_comma_of_without(self) -> None:
+        self.given(STOCK.replace("CURE", ""))
+        report = self.report("-i", "moves", "-n", "1", "--without", "kills, power")
+        self.assertTrue(report["passed"])
+
     def test_what_would_test_nothing_is_refused(self) -> None:
         self.given(STOCK.replace("CURE", ""), empty=[], alien=[{"item": "a", "n": 1}],
                    mixed=[{"topic": "moves", "value": MOVES[0]}, MOVES[1]])
@@ -190,6 +195,8 @@ class Samples(Torture):
                 ("-i empty", 1, "no records"), ("-i alien", 1, "parks the whole sample"),
                 ("-i mixed", 1, "mixed:2: "), ("-i moves --same stok", 2, "did you mean 'stock'"),
                 ("-i moves --without kills,oder", 2, "did you mean 'order'"),
+                ("-i moves --invariant n>=0", 2, "select * from TABLE"),
+                ("-i moves --holds n>=0", 2, "select count(*) = 0 from TABLE"),
                 ("-i moves --repeat 21", 2, "from 1 to 20"),
                 ("-i moves --repeat 2+1", 2, "overtakes")):
             self.assertIn(said, self.refusal(*line.split(), code=code))

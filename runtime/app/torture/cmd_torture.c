@@ -31,6 +31,7 @@ struct campaign {
 static int read_without(const char *list, bool without[DISTURBANCES], struct err *e)
 {
     do {
+        list += strspn(list, " ");
         int n = (int)strcspn(list, ",");
         char name[32];
 

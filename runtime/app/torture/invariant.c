@@ -11,6 +11,8 @@
 //   true for each row     fails, with a hint           refused: no row on them
 #include "runtime/app/torture/invariant.h"
 
+#include <string.h>
+
 enum { ROWS_SHOWN = 5, DEADLINE_MS = 60000 };
 
 const char *const invariant_options[] = {"--invariant", "--holds", "--finally"};
@@ -63,6 +65,9 @@ static int admit(const struct invariant *v, const struct query_answer *a, struct
 int invariant_admit(const struct invariant *v, struct query_reader *empty, struct arena *a,
                     struct err *e)
 {
+    static const char *const examples[] = {
+        ". Give a whole query for the rows that are wrong: select * from TABLE where …",
+        ". Give a whole query for one true or false: select count(*) = 0 from TABLE where …"};
     struct query_answer answer;
     struct buf sql = BUF_EMPTY;
     struct err why = {0};
@@ -70,7 +75,8 @@ int invariant_admit(const struct invariant *v, struct query_reader *empty, struc
     if (ask(v, empty, a, &answer, &why) == 0 && admit(v, &answer, &why) == 0)
         return 0;
     buf_append_cut(&sql, bytes_str(v->sql), 48);
-    err_set(e, LEAT_EUSAGE, "%s \"%s\": %s", invariant_options[v->kind], buf_cstr(&sql), why.text);
+    err_set(e, LEAT_EUSAGE, "%s \"%s\": %s%s", invariant_options[v->kind], buf_cstr(&sql), why.text,
+            strcasestr(v->sql, "select") == NULL ? examples[v->kind == INVARIANT_TRUE] : "");
     buf_deinit(&sql);
     return LEAT_EUSAGE;
 }
