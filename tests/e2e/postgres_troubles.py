@@ -20,14 +20,30 @@ class Setup(RelayTest):
         self.app.sql(re.findall(begins + pattern, self.says("waiting", begins))[0])
 
     def test_each_missing_right_is_named_with_its_statement(self) -> None:
-        self.app.sql("create role reader login")
+        self.app.sql("create role reader login; alter table outbox enable row level security")
         self.server.env["SHOP"] = self.app.url.replace("postgres@", "reader@")
         self.insert(1)
         self.define().start()
-        for begins in ("alter role", "grant select", "grant delete", "create publication"):
+        for begins in ("alter role", "grant select", "grant delete", "create publication",
+                       'alter role "reader" bypassrls'):
             self.obey(begins, "[^;]*")
         self.expect(1)
         self.await_cleaned()
+
+    def test_the_time_limits_of_a_database_do_not_hold_for_the_job(self) -> None:
+        """A trigger notes the limits of the session that deletes the row."""
+        names = """('statement_timeout', 'idle_in_transaction_session_timeout',
+                    'idle_session_timeout', 'transaction_timeout')"""
+        database = self.app.one("select current_database()")
+        for (name,) in self.app.sql(f"select name from pg_settings where name in {names}"):
+            self.app.sql(f"alter database {database} set {name} = '1h'")
+        self.app.sql(f"""create table limits (setting text);
+            create function note() returns trigger language plpgsql as $$ begin insert into limits
+                select setting from pg_settings where name in {names}; return null; end $$;
+            create trigger note after delete on outbox execute function note()""")
+        self.relay_one()
+        self.await_cleaned()
+        self.assertEqual(self.app.sql("select distinct setting from limits"), [("0",)])
 
     def test_polling_needs_neither_replication_nor_a_logical_wal_level(self) -> None:
         self.use(self.enterContext(Postgres(wal_level="replica")))

@@ -18,7 +18,8 @@
     X(PQerrorMessage) X(PQfinish) X(PQflush) X(PQfreemem) X(PQgetCopyData) X(PQgetResult) \
     X(PQgetisnull) X(PQgetlength) X(PQgetvalue) X(PQisBusy) X(PQnfields) X(PQntuples) \
     X(PQputCopyData) X(PQresultErrorField) X(PQresultStatus) X(PQsendQuery) X(PQserverVersion) \
-    X(PQsetNoticeProcessor) X(PQsetSingleRowMode) X(PQsetnonblocking) X(PQsocket) X(PQstatus)
+    X(PQsetNoticeProcessor) X(PQsetSingleRowMode) X(PQsetnonblocking) X(PQsocket) X(PQstatus) \
+    X(PQuser)
 // clang-format on
 
 enum { ADDRESS_SIZE = 8192, COLUMNS_MAX = 1664 }; // PostgreSQL allows no more columns
@@ -34,13 +35,17 @@ struct pg_link {
 };
 
 // With row_security off, a policy that would hide rows is an error. The keepalives let the server
-// free the slot and the locks of a client whose machine has died.
+// free the slot and the locks of a client whose machine has died. During a first read one
+// connection is idle and the other is in one long transaction. The limits on those two are not in
+// every version.
 static const char session_settings[] =
     "set datestyle = 'ISO'; set timezone = 'UTC'; set intervalstyle = 'iso_8601';"
     "set bytea_output = 'hex'; set extra_float_digits = 3; set lc_monetary = 'C';"
     "set row_security = off; set statement_timeout = 0; set lock_timeout = 0; set jit = off;"
     "set idle_in_transaction_session_timeout = 0; set tcp_keepalives_idle = 30;"
-    "set tcp_keepalives_interval = 5; set default_transaction_isolation = 'read committed'";
+    "set tcp_keepalives_interval = 5; set default_transaction_isolation = 'read committed';"
+    "select set_config(name, '0', false) from pg_settings"
+    " where name in ('idle_session_timeout', 'transaction_timeout')";
 
 // --- errors and waiting ---
 
@@ -67,6 +72,15 @@ static int lost(struct pg_link *l, struct err *e)
     return say(e, LEAT_ECONNECT, l->PQerrorMessage(l->conn), NULL);
 }
 
+// The server's sentence about row security names no way on. It shares its code with all missing
+// rights and may be translated, so it is known by the function that has raised it.
+static bool is_row_security(struct pg_link *l, const PGresult *r)
+{
+    const char *function = l->PQresultErrorField(r, PG_DIAG_SOURCE_FUNCTION);
+
+    return function != NULL && strcmp(function, "check_enable_rls") == 0;
+}
+
 static int refused(struct pg_link *l, const PGresult *r, struct err *e)
 {
     const char *text = l->PQresultErrorField(r, PG_DIAG_MESSAGE_PRIMARY);
@@ -74,6 +88,9 @@ static int refused(struct pg_link *l, const PGresult *r, struct err *e)
 
     if (text == NULL || severity == NULL)
         return lost(l, e);
+    if (is_row_security(l, r))
+        return err_set(e, LEAT_ESQL, "%s; a right is missing: alter role \"%s\" bypassrls", text,
+                       l->PQuser(l->conn));
     return say(e, strcmp(severity, "ERROR") == 0 ? LEAT_ESQL : LEAT_ECONNECT, text,
                l->PQresultErrorField(r, PG_DIAG_MESSAGE_HINT));
 }
