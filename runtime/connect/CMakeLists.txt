@@ -16,6 +16,7 @@ leat_layer(connect
         postgres/polling.c
         postgres/replication.c
         postgres/source.c
+        postgres/spelling.c
         postgres/spool.c
         postgres/values.c
         postgres/visit.c

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A job that follows tables of PostgreSQL with from.table ends up with the rows that they have."""
 import json
+import re
 import sys
 import unittest
 from pathlib import Path
@@ -203,6 +204,34 @@ class Capture(unittest.TestCase):
         self.app.sql("update t set id = id + 1")
         self.app.sql("alter table part replica identity default")
         self.expect_copies("t")
+
+    def test_a_generated_column_in_the_replica_identity_leaves_the_table_writable(self) -> None:
+        if int(self.app.one("show server_version_num")) < 180000:
+            self.skipTest("such a table's updates are refused from PostgreSQL 18 on")
+        self.app.sql("""create table t (id int, n int, twice int generated always as (n * 2) stored,
+                                        primary key (id) include (twice)) partition by list (id);
+            create table part partition of t default; insert into t values (1, 1)""")
+        self.app.sql("alter table part replica identity full")
+        self.start('rows "t" :into(table "t" "id integer primary key, n integer")')
+        for n in (2, 3):  # before the table is published, and after
+            self.expect_reason("alter table part replica identity default")
+            self.app.sql(f"update t set n = {n}")
+            self.app.sql("alter table part replica identity default")
+            self.expect("select n as row from t", [n])
+            self.app.sql("alter table part replica identity full")
+
+    def test_names_with_capitals(self) -> None:
+        self.app.sql("""create schema "Shop"; create table plain (id int primary key);
+            create table "Shop"."User" ("Id" int primary key, "Name" text, "Age" int, "Town" text);
+            insert into "Shop"."User" values (1, 'Ada', 36); insert into plain values (2)""")
+        self.start("""local users = rows "Shop.User"
+            users :into(table "users" "id integer primary key, name text, Town text")
+            users :where "age > 18" :to "out"
+            rows "PUBLIC.Plain" :into(table "plain" "id integer primary key")""")
+        self.expect("select id as row from users union select id from plain", [1, 2])
+        self.assertEqual(re.findall(r"reads '(\w+)' .* is written (\w+)", self.server.trace())[:2],
+                         [("name", "Name"), ("age", "Age")])
+        self.assertNotIn("written Town", self.server.trace())
 
     def test_a_lost_slot_a_new_table_and_a_new_version_lose_no_change(self) -> None:
         self.app.sql("""create table t (id int primary key, n int);

@@ -4,8 +4,9 @@
 //
 // A publication that fits is never touched, so an administrator can make it for a role that may
 // not. One that publishes updates makes PostgreSQL refuse the application's updates of a table
-// without a replica identity. Hence outboxes alone get a publication of insertions only, and no
-// such table is put or left in any other.
+// without a replica identity, and from version 18 on of one whose identity has a generated column.
+// Hence outboxes alone get a publication of insertions only, and no such table is put or left in
+// any other.
 #include "runtime/connect/postgres/visit.h"
 
 #include <stdlib.h>
@@ -75,11 +76,27 @@ enum table_cell {
     FILTERED,
     PUBLISHED,
     IDENTIFIED,
+    GENERATING,
     READABLE,
     USER,
     FILE_NODE,
     TABLE_CELLS
 };
+
+// The table `c` and its partitions.
+#define FAMILY_SQL                                                                                 \
+    " (with recursive f(id) as (select c.oid union select inhrelid from f, pg_inherits"            \
+    " where inhparent = id and c.relkind = 'p') table f)"
+
+// The value of visit_table.generating, for the table `c` and the publication `p`.
+#define GENERATING_SQL                                                                             \
+    "(select min(l.oid::regclass::text) from pg_class l join pg_attribute on attrelid = l.oid"     \
+    " where current_setting('server_version_num')::int >= 180000 and l.relkind = 'r'"              \
+    " and l.oid in" FAMILY_SQL " and not attisdropped"                                             \
+    " and attgenerated::text not in ('', coalesce(to_jsonb(p)->>'pubgencols', ''))"                \
+    " and (l.relreplident = 'f' or exists (select from pg_index where indrelid = l.oid"            \
+    " and attnum = any(indkey[:indnkeyatts - 1])"                                                  \
+    " and (indisreplident or indisprimary and l.relreplident = 'd'))))"
 
 // A table that is rewritten looks empty to older snapshots. It gets another file node by that.
 #define TABLE_SQL                                                                                  \
@@ -90,14 +107,13 @@ enum table_cell {
     " and schemaname = n.nspname and tablename = c.relname),"                                      \
     " (select bool_and(l.relreplident = 'f' or exists (select from pg_index"                       \
     " where indrelid = l.oid and indimmediate and"                                                 \
-    " (indisreplident or indisprimary and l.relreplident = 'd'))) from pg_class l where l.oid in"  \
-    " (with recursive f(id) as (select c.oid union select inhrelid from f, pg_inherits"            \
-    " where inhparent = id and c.relkind = 'p') table f)),"                                        \
+    " (indisreplident or indisprimary and l.relreplident = 'd'))) from pg_class l"                 \
+    " where l.oid in" FAMILY_SQL "), " GENERATING_SQL ","                                          \
     " has_table_privilege(c.oid, 'select'), quote_ident(current_user), c.relfilenode"              \
     " from pg_class c join pg_namespace n on n.oid = c.relnamespace"                               \
     " left join pg_publication p on p.pubname = '%s'"                                              \
     " left join pg_publication_rel r on r.prpubid = p.oid and r.prrelid = c.oid"                   \
-    " where c.oid = coalesce(to_regclass(quote_ident(%s)), to_regclass(%s))"
+    " where c.oid = coalesce(to_regclass(quote_ident(%s)), to_regclass(%s), to_regclass(%s))"
 
 static int check_table(struct visit *v, const char **c, struct err *e)
 {
@@ -116,10 +132,23 @@ static int check_table(struct visit *v, const char **c, struct err *e)
     return 0;
 }
 
+// Quotes both parts of "schema.table", so that PostgreSQL keeps their capitals.
+static const char *quoted_parts(struct arena *a, const char *given)
+{
+    const char *dot = strchr(given, '.');
+
+    if (dot == NULL)
+        return pg_link_identifier(a, given);
+    return arena_printf(a, "%s.%s",
+                        pg_link_identifier(a, arena_printf(a, "%.*s", (int)(dot - given), given)),
+                        pg_link_identifier(a, dot + 1));
+}
+
 static int read_table(struct visit *v, struct visit_table *t, struct err *e)
 {
     const char *given = t->table.plan->postgres.table, *name = pg_link_literal(&v->arena, given);
-    const char *sql = arena_printf(&v->arena, TABLE_SQL, publication_name(v), name, name);
+    const char *parts = pg_link_literal(&v->arena, quoted_parts(&v->arena, given));
+    const char *sql = arena_printf(&v->arena, TABLE_SQL, publication_name(v), name, parts, name);
     const char *c[TABLE_CELLS];
     int rc = pg_link_row(v->link, sql, &v->arena, c, TABLE_CELLS, e);
 
@@ -133,6 +162,7 @@ static int read_table(struct visit *v, struct visit_table *t, struct err *e)
     t->partitioned = *c[KIND] == 'p';
     t->published = *c[PUBLISHED] == 't';
     t->identified = *c[IDENTIFIED] == 't';
+    t->generating = c[GENERATING];
     t->tie = arena_printf(&v->arena, "%s %s %s", c[OID], c[PUBLISHED], c[ENTRY]);
     rc = check_table(v, c, e);
     return rc == 0 ? read_columns(v, &t->table, (int)strtol(c[N_COLUMNS], NULL, 10), e) : rc;
@@ -153,7 +183,8 @@ static int check_kind(struct visit *v, struct visit_table *t, struct err *e)
 
 static int check_fitness(struct visit *v, struct visit_table *t, struct err *e)
 {
-    bool harmed = !t->identified && (v->n_keyed > 0 || v->publication.has_changes);
+    bool harmed =
+        (!t->identified || t->generating[0] != 0) && (v->n_keyed > 0 || v->publication.has_changes);
     int rc = 0;
 
     if (harmed && t->published && v->publication.has_changes)
@@ -163,6 +194,12 @@ static int check_fitness(struct visit *v, struct visit_table *t, struct err *e)
                          e);
     if (rc == 0 || rc == LEAT_ESQL) // the publication may be somebody else's
         rc = check_kind(v, t, e);
+    if (rc == 0 && harmed && t->identified)
+        return err_set(e, LEAT_EINVAL,
+                       "the replica identity of %s has a generated column, so publication %s would "
+                       "make its updates and deletions fail; it needs a primary key without one, "
+                       "and: alter table %s replica identity default",
+                       t->generating, v->plan->slot, t->generating);
     if (rc == 0 && harmed)
         return err_set(e, LEAT_EINVAL,
                        "%s has no replica identity, so publication %s would make its updates and "

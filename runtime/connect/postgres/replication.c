@@ -80,6 +80,8 @@ static int read_whole(struct visit *v, struct visit_table *t, const char *lsn, s
     int rc = l->keyed && !has_same_key(t) ? spool_delete_older(l, first, v->time_ms, e) : 0;
 
     feeder_tell(v->feeder, FEEDER_WORKING, arena_printf(&v->scratch, "reading %s", t->table.name));
+    if (l->keyed)
+        spelling_warn(v->feeder->plan, &t->table);
     if (rc == 0)
         rc = visit_read(v, t, v->stream, "true", e);
     if (rc == 0 && l->keyed)

@@ -9,6 +9,7 @@
 //   arrival.c       compares the server with the spool's notes, and makes the slot
 //   replication.c   reads new tables at a known position, and then the stream
 //   polling.c       reads what has become visible between two snapshots
+//   spelling.c      warns of columns that the job writes in another case
 //
 // LEAT_EAGAIN ends a visit without a complaint, LEAT_ESTOPPED until a person resumes the input.
 #ifndef LEAT_CONNECT_POSTGRES_VISIT_H
@@ -51,7 +52,10 @@ struct visit_table {
     // What the catalog says:
     bool partitioned;
     bool published;
-    bool identified;   // it has a replica identity, without which published updates are refused
+    bool identified; // it has a replica identity, without which published updates are refused
+    // The table or partition whose replica identity has a generated column that is not published;
+    // "": there is none. From version 18 on, its published updates are refused too.
+    const char *generating;
     const char *tie;   // its oid, and that of its entry in the publication
     const char *shape; // from its kind's check
 };
@@ -127,6 +131,10 @@ int catalog_publish(struct visit *v, struct err *e) LEAT_CHECKED;
 // Afterwards the slot goes on at visit.lsn, and each table either goes on or is to be read.
 int arrival_run(struct visit *v, struct err *e) LEAT_CHECKED;
 int arrival_find_slot(struct visit *v, struct pg_slot *out, struct err *e) LEAT_CHECKED;
+
+// --- spelling.c ---
+
+void spelling_warn(const struct plan *p, const struct pg_table *t);
 
 // --- replication.c and polling.c: neither returns 0 ---
 
