@@ -118,8 +118,14 @@ static int home_start(struct home *h, struct err *e)
     struct embedded_home *own = container_of(h, struct embedded_home, home);
     int rc = topics_make(h->broker, own->config->topics, own->config->n_topics, e);
 
-    if (rc == 0)
-        rc = broker_start(h->broker, e);
+    if (rc != 0)
+        return rc;
+    rc = broker_start(h->broker, e);
+    if (rc == LEAT_EBUSY) {
+        struct err taken = *e;
+
+        return err_set(e, rc, "%s. Choose another port with --kafka-listen", taken.text);
+    }
     if (rc != 0)
         return rc;
     own->address = address_text(own->config->kafka_host, broker_port(h->broker));

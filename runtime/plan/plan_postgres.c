@@ -61,6 +61,9 @@ static const char *fault_of(struct plan *p, const struct plan_postgres *s)
         return "the address has a password, which would be stored and shown with the job. Write "
                "\"env:DATABASE_URL\" or \"file:PATH\" to take the address from there, or leave the "
                "password to PGPASSWORD or ~/.pgpass";
+    if (strpbrk(s->address, ":=") == NULL)
+        return "postgres takes an address, such as \"postgres://shop@db/shop\", or \"env:NAME\" "
+               "for the environment variable NAME that holds one";
     if (n == 0 || n > SLOT_NAME_MAX || strspn(s->slot, SLOT_LETTERS) != n)
         return "the name of a slot has up to 63 small letters, digits and underscores";
     if (!is_mapping(p, &s->columns))

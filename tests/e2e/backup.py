@@ -150,7 +150,7 @@ class Backup(unittest.TestCase):
     def test_no_backup_yet_is_told_from_a_wrong_name(self) -> None:
         server = self.new_server()
         vault = Vault(server)
-        vault.restore(server, code=1)
+        self.assertIn("does not exist", vault.restore(server, code=1).err)
         vault.path.mkdir()
         self.assertIn("no finished backup", vault.restore(server, code=5).err)
         self.assertIn(f"{vault.path} 1",

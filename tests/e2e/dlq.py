@@ -140,6 +140,7 @@ class Looking(Parked):
                 (("skip", "bookings", "--all"), 2, "skip wants --reason TEXT"),
                 (("show", "bookings"), 2, "show wants ids"),
                 (("edit", "bookings"), 2, "edit wants an id"),
+                (("edit", "bookings", "m2"), 1, "neither a file nor an id"),
                 (("frob", "bookings"), 2, '"frob" is none of list, show'),
                 (("list", "bookings", "--class", "odd"), 2, 'there is no class "odd"'),
                 (("list", "other"), 1, 'no job "other" has run')):

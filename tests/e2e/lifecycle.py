@@ -95,6 +95,7 @@ class Starts(Lifecycle):
             r = leat("serve", "--data", self.server.folder + "/other", "--kafka-listen",
                      f"127.0.0.1:{port}", "--http-listen", "127.0.0.1:0", code=1)
             self.assertIn(f"127.0.0.1:{port}", r.err)
+            self.assertIn("--kafka-listen", r.err)
             r = leat("serve", "--data", self.server.folder + "/other", "--kafka-listen",
                      "127.0.0.1:0", "--http-listen", f"127.0.0.1:{port}", code=1)
             self.assertIn(f"cannot listen for HTTP on 127.0.0.1:{port}", r.err)

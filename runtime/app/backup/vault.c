@@ -75,7 +75,9 @@ int vault_open(struct vault *s, const char *dir, enum vault_use use, struct err 
             ARRAY_PUSH(s->seals, s->n_seals, s->seals_cap, seal);
     }
     if (rc == 0 && s->n_seals == 0 && use != VAULT_ADD)
-        return err_set(e, LEAT_ENOTFOUND, "%s has no finished backup of `leat backup`", dir);
+        return err_set(e, LEAT_ENOTFOUND, "%s %s", dir,
+                       access(dir, F_OK) == 0 ? "has no finished backup of `leat backup`"
+                                              : "does not exist: name a folder of `leat backup`");
     return rc;
 }
 

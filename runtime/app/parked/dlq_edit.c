@@ -186,6 +186,10 @@ int dlq_edit(struct dlq *d, struct err *e)
         rc = take_one(d, &text, e);
     } else {
         rc = read_all(d->args->positional[2], FILE_MAX, &text, e);
+        if (rc == LEAT_ENOTFOUND)
+            rc =
+                err_set(e, rc, "\"%s\" is neither a file nor an id: leat dlq list %s shows the ids",
+                        d->args->positional[2], d->args->positional[1]);
         if (rc == 0)
             rc = take_file(d, buf_bytes(&text), e);
     }

@@ -128,6 +128,8 @@ static const struct refused refusals[] = {
      "jobs/t.lua:2: in from.outbox: the address has a password, ..."},
     {JOB "from.outbox { name = 'a', postgres = 'postgres://me:x/y@db', table = 'b' }",
      "jobs/t.lua:2: in from.outbox: the address has a password, ..."},
+    {JOB "from.outbox { name = 'a', postgres = '$SHOP', table = 'b' }",
+     "jobs/t.lua:2: in from.outbox: postgres takes an address, ..."},
     {JOB "from.outbox { name = 'a', postgres = 'env:A', table = 'b', slot = 'A-1' }",
      "jobs/t.lua:2: in from.outbox: the name of a slot has ..."},
     {JOB "from.outbox { name = 'a', postgres = 'env:A', table = 'b', columns = { key = 'k' } }",
