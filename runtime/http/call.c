@@ -6,6 +6,7 @@
 
 #include "runtime/base/number.h"
 #include "runtime/base/suggest.h"
+#include "runtime/http/cursor.h"
 #include "runtime/http/internal.h"
 
 enum { LIMIT_DEFAULT = 100, LIMIT_MAX = 1000 };
@@ -102,6 +103,11 @@ const char *http_text(struct http_call *c, const char *name)
     if (v.type != VALUE_TEXT)
         return NULL;
     return v.s.n > 0 ? (const char *)arena_copy(&c->arena, v.s).p : "";
+}
+
+struct bytes http_after(const struct http_call *c)
+{
+    return arg_text(c, "after");
 }
 
 int64_t http_int(struct http_call *c, const char *name, int64_t fallback)
@@ -233,6 +239,16 @@ void http_route_params(const struct http_route *r, struct http_field out[HTTP_PA
     out[n] = (struct http_field){0};
 }
 
+// Only one value of a parameter is read, so an answer would silently leave out the other.
+static bool check_once(struct http_call *c, size_t i)
+{
+    if (bytes_eq(c->texts[i], arg_text(c, (const char *)c->names[i].p)))
+        return true;
+    http_answer_problem(&c->answer, 400, in_query.code, "parameter %.*s is given twice",
+                        BYTES_FMT(c->names[i]));
+    return false;
+}
+
 static bool check_params(struct http_call *c, size_t n_in_path)
 {
     struct http_field fields[HTTP_PARAMS_MAX];
@@ -240,7 +256,7 @@ static bool check_params(struct http_call *c, size_t n_in_path)
 
     http_route_params(c->route, fields);
     for (size_t i = n_in_path; i < c->n_args; i++)
-        if (!check_name(c, &in_query, fields, c->names[i]))
+        if (!check_name(c, &in_query, fields, c->names[i]) || !check_once(c, i))
             return false;
     for (const struct http_field *f = fields; f->name != NULL; f++)
         if (!check_value(c, &in_query, f, field_value(c, f->name, f->type)))
@@ -288,6 +304,8 @@ static enum MHD_Result collect_arg(void *cls, enum MHD_ValueKind kind, const cha
     if (c->n_args == HTTP_ARGS_MAX)
         return MHD_NO;
     c->names[c->n_args] = bytes_str(name);
+    if (c->route != NULL && c->route->list && strcmp(name, "after") == 0)
+        text = http_cursor_read(text, &c->arena);
     c->texts[c->n_args++] = text;
     return MHD_YES;
 }

@@ -102,6 +102,8 @@ bool http_abandoned(const struct http_call *c);
 const char *http_text(struct http_call *c, const char *name);
 int64_t http_int(struct http_call *c, const char *name, int64_t fallback);
 bool http_bool(struct http_call *c, const char *name);
+// The cursor of a list with all its bytes, or BYTES_NULL for the first page.
+struct bytes http_after(const struct http_call *c);
 // A member of the body, or VALUE_MISSING.
 struct value http_member(struct http_call *c, const char *name);
 // Checks an object within the body as the body itself was checked. `fields` ends with a NULL name.

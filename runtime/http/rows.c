@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "runtime/http/cursor.h"
 #include "runtime/record/csv_put.h"
 
 enum { COLUMNS_MAX = 128 };
@@ -167,7 +168,7 @@ static int list_write(struct http_call *c, struct bytes json, struct err *e)
     if (items.type != VALUE_DOC_ARRAY)
         return err_set(e, LEAT_EINVAL, "this answer is not a list: ask for application/json");
     if (next.type == VALUE_TEXT)
-        http_answer_header(&c->answer, "Leat-Next", "%.*s", BYTES_FMT(next.s));
+        http_cursor_header(c, next.s);
     n = c->format == HTTP_CSV ? find_columns(&items, &c->arena, columns) : 0;
     http_rows_heading(columns, n, &c->answer.body);
     return http_rows_write(c->format, items.s, columns, n, &c->answer.body, e);

@@ -5,6 +5,7 @@ import json
 import sys
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
@@ -45,6 +46,21 @@ class Groups(ServerTest):
         self.assertEqual(self.server.get("/v1/groups?after=laf").json["items"][0]["group"], "lag")
         self.assertIn("there is no group nobody", self.groups("nobody", code=1).err)
 
+    def test_pages_of_the_list_have_each_group_once_whatever_its_name(self) -> None:
+        self.given("pages")
+        for name in (b"p", b"p ", b"p\0", b"p\n", "p\u00fc".encode(), b"p\xfe", b"p\xff", b"~70",
+                     b"~~"):
+            self.assertEqual(self.kafka.offset_commit(name, "pages", 0, 1), 0)
+        names = [g["group"] for g in self.server.get("/v1/groups").json["items"]]
+        for lines in (False, True):
+            seen, path = [], "/v1/groups?limit=1"
+            for _ in names:
+                page = self.server.get(path, {"Accept": "application/x-ndjson"} if lines else {})
+                seen.append((page.json if lines else page.json["items"][0])["group"])
+                after = page.headers["Leat-Next"] if lines else page.json["next"]
+                path = "/v1/groups?limit=1&after=" + quote(after or "")
+            self.assertEqual((seen, after), (names, None))
+
     def test_a_dry_run_shows_each_target_and_changes_nothing(self) -> None:
         self.given("dry")
         commit(self.kafka, "dry", "dry", 0, 2)
@@ -61,6 +77,9 @@ class Groups(ServerTest):
                          "x": "goes to"}.items():
             self.assertIn(text, self.reset(to=to).json["detail"])
         self.assertEqual(self.reset(to="oldest", partitions=[]).status, 400)
+        twice = self.reset(to="oldest", dry_run=True, partitions=[
+            {"topic": "dry"}, {"topic": "dry", "partition": 0, "to": "1"}]).json["partitions"]
+        self.assertEqual([(p["partition"], p["new"]) for p in twice], [(0, 1), (1, 0)])
         self.assertIn("dry would read 2 records again and skip 1",
                       self.groups("reset", "dry", "--to", "-1h", "--dry-run").out)
         self.assertEqual(self.committed(), [2, 5])

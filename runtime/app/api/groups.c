@@ -8,6 +8,7 @@
 #include "runtime/app/topics/bound.h"
 #include "runtime/app/topics/desk.h"
 #include "runtime/base/array.h"
+#include "runtime/http/cursor.h"
 #include "runtime/wire/messages.h"
 
 #define OTHER_GROUP "group:"
@@ -80,7 +81,7 @@ static void put_group(struct desk *d, const struct census_group *g, bool each)
 
 static int list(struct desk *d, struct err *e)
 {
-    struct bytes after = bytes_str(http_text(d->call, "after"));
+    struct bytes after = http_after(d->call);
     struct census_groups *all;
     size_t i = 0;
     int rc = census_groups(d->broker, BYTES_NULL, &all, e);
@@ -93,7 +94,7 @@ static int list(struct desk *d, struct err *e)
     for (size_t n = 0; i < all->n && n < d->call->limit; n++)
         put_group(d, &all->groups[i++], false);
     buf_append_byte(d->out, ']');
-    json_put_bytes(d->out, "next", i < all->n ? all->groups[i - 1].id : BYTES_NULL);
+    http_cursor_put(d->out, i < all->n ? all->groups[i - 1].id : BYTES_NULL);
     buf_append_byte(d->out, '}');
     census_groups_free(all);
     return 0;
@@ -144,6 +145,7 @@ struct reset {
     int64_t now_ms;
     struct move *moves;
     size_t n, cap;
+    size_t n_asked; // partitions that the request names, counting each time that it does
 };
 
 static int64_t committed_of(const struct census_group *g, const struct move *m)
@@ -190,6 +192,18 @@ static int read_target(struct reset *r, const char *to, const struct move *m, st
     return 0;
 }
 
+// A partition that is named again moves once, to its last target.
+static void note_move(struct reset *r, struct move m)
+{
+    for (size_t i = 0; i < r->n; i++) {
+        if (r->moves[i].partition == m.partition && strcmp(r->moves[i].topic, m.topic) == 0) {
+            r->moves[i] = m;
+            return;
+        }
+    }
+    ARRAY_PUSH(r->moves, r->n, r->cap, m);
+}
+
 static int plan_move(struct reset *r, struct uuid topic, struct move m, const char *to,
                      struct err *e)
 {
@@ -197,7 +211,7 @@ static int plan_move(struct reset *r, struct uuid topic, struct move m, const ch
     struct slot *slot;
     int64_t from = 0;
 
-    if (r->n == MOVES_MAX)
+    if (r->n_asked++ == MOVES_MAX)
         return err_set(e, LEAT_ETOOBIG, "a reset takes %d partitions", MOVES_MAX);
     m.old = committed_of(r->own->groups, &m);
     if (read_target(r, to, &m, &target, e) != 0)
@@ -215,7 +229,7 @@ static int plan_move(struct reset *r, struct uuid topic, struct move m, const ch
     if (slot != NULL)
         broker_slot_release(slot);
     m.distance = m.new - from;
-    ARRAY_PUSH(r->moves, r->n, r->cap, m);
+    note_move(r, m);
     return err_wrap(e, rc, "%s/%d", m.topic, m.partition);
 }
 

@@ -6,6 +6,7 @@
 #include "projections/report.h"
 #include "runtime/app/api/api.h"
 #include "runtime/engine/job_tally.h"
+#include "runtime/http/cursor.h"
 #include "runtime/plan/setting_text.h"
 #include "runtime/plan/word.h"
 
@@ -37,7 +38,7 @@ static void list_jobs(struct http_call *c)
         after = j->file;
     }
     buf_append_byte(out, ']');
-    json_put_text(out, "next", j != NULL ? after : NULL);
+    http_cursor_put(out, j != NULL ? bytes_str(after) : BYTES_NULL);
     buf_append_byte(out, '}');
     server_jobs_unlock(api_server(c));
 }
