@@ -159,6 +159,7 @@ class Topics(unittest.TestCase):
         for rest, status, text in (
                 ("?from=soon", 400, "from wants"), ("?partition=3", 400, "its last is 2"),
                 ("?after=0@999", 400, "made anew"), ("?after=x", 400, "not the `next`"),
+                ("?partition=0&partition=1", 400, "parameter partition is given twice"),
                 ("?as=xml", 400, "as wants"), ("?scan=0", 400, "above 0"),
                 ("?follow=true&until=3", 400, "no end"), ("?key_base64=*", 400, "not base64"),
                 ("/0/200", 404, "numbers:0@200"), (f"/9/{2**63 - 1}", 404, "no committed record")):
@@ -166,6 +167,14 @@ class Topics(unittest.TestCase):
         self.refused(self.server.get("/v1/topics/numbrs"), 404, "did you mean 'numbers'")
         self.assertEqual(self.server.get(path + "?where=n+%3E+%3E").json["column"], 5)
         self.assertIn("no field 'total'", self.page("numbers", where="total > 1")["notes"][0])
+
+    def test_a_search_of_whole_values_tells_of_escapes_that_hide_a_word(self) -> None:
+        create(self.kafka, "escaped")
+        put(self.kafka, "escaped", 0, (None, b'{"n":1,"city":"Troms\\u00f8"}'))
+        self.assertIn("search in a field",
+                      self.page("escaped", where="contains(text($value), 'Tromsø')")["notes"][0])
+        self.assertEqual(self.page("escaped", where="contains(text($value), 'Oslo')")["notes"], [])
+        self.assertEqual(numbers(self.find("escaped", where="contains(city, 'Tromsø')")), [1])
 
     def test_decoding_goes_by_a_fixed_order_and_never_ends_a_search(self) -> None:
         create(self.kafka, "mixed")

@@ -63,13 +63,14 @@ struct search {
     struct broker_topic topic;
     struct search_query q; // limit and scan count down
     bool backwards;
+    bool seeks_unicode; // the expression has text($value) and a character beyond ASCII
     struct fieldplan *fields;
     struct expr *where;
     struct fields_wanted wanted;
     struct lane *lanes;
     size_t n_lanes, cap_lanes;
     int64_t total;
-    struct err damage, held, removed; // the latest note of each kind
+    struct err damage, held, removed, escaped; // the latest note of each kind
     struct scan scan;
     struct arena texts, record;
 };
@@ -216,6 +217,15 @@ static int resume(struct search *s, const char *cursor, struct err *e)
                    cursor);
 }
 
+static bool seeks_unicode(const char *where)
+{
+    if (where == NULL || strstr(where, "text($value)") == NULL)
+        return false;
+    while (*where != 0 && (uint8_t)*where < 0x80)
+        where++;
+    return *where != 0;
+}
+
 int search_open(struct search **out, struct broker *b, const struct broker_topic *t,
                 const struct search_query *q, struct err *e)
 {
@@ -226,6 +236,7 @@ int search_open(struct search **out, struct broker *b, const struct broker_topic
     ASSERT(q->partition < t->n_partitions && q->scan > 0);
     *s = (struct search){.broker = b, .topic = *t, .q = *q, .fields = fieldplan_new()};
     s->backwards = q->from.kind == BOUND_NEWEST && !q->follow;
+    s->seeks_unicode = seeks_unicode(q->where);
     s->q.where = s->q.after = NULL;
     scan_init(&s->scan);
     arena_init(&s->texts);
@@ -284,6 +295,17 @@ int search_event(const char *topic, int32_t partition, const struct batch_record
 
 enum verdict { VERDICT_NO, VERDICT_YES, VERDICT_UNDECIDED };
 
+// Many producers write each character beyond ASCII as an escape. A search in the whole text of such
+// a record misses a word that every display of the record shows.
+static void note_escapes(struct search *s, struct bytes value)
+{
+    if (s->seeks_unicode && s->escaped.code == 0 && value.n > 0 &&
+        memmem(value.p, value.n, "\\u", 2) != NULL)
+        err_set(&s->escaped, LEAT_ENOTFOUND,
+                "some records have escapes such as \\u00f8, which text($value) does not read as "
+                "characters; search in a field instead: contains(FIELD, '…')");
+}
+
 // Decodes the record and asks the expression. `problem` has a code if either has failed.
 static enum verdict judge(struct search *s, int32_t partition, const struct batch_record *r,
                           struct event *ev, struct err *problem)
@@ -304,8 +326,10 @@ static enum verdict judge(struct search *s, int32_t partition, const struct batc
         fields_look(&s->wanted, &ev->view.root, &s->record);
     if (expr_eval(s->where, &env, &fits, problem) != 0)
         return VERDICT_UNDECIDED;
-    if (!value_truthy(&fits))
+    if (!value_truthy(&fits)) {
+        note_escapes(s, r->value);
         return VERDICT_NO;
+    }
     fields_look(&s->wanted, &ev->view.root, &s->record);
     return VERDICT_YES;
 }
@@ -535,7 +559,7 @@ void search_cursor(const struct search *s, struct buf *out)
 
 void search_put_state(struct search *s, struct buf *out)
 {
-    const struct err *notes[] = {&s->damage, &s->held, &s->removed};
+    const struct err *notes[] = {&s->damage, &s->held, &s->removed, &s->escaped};
     struct search_progress p = search_progress(s);
     struct buf text = BUF_EMPTY;
 
