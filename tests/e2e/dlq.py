@@ -88,6 +88,10 @@ class Looking(Parked):
         self.assertEqual([r["id"] for r in self.parked("--key", "m2")], [3])
         self.assertEqual([r["id"] for r in self.parked("--id", "2")], [2])
         self.assertEqual(self.parked("--key", "m9"), [])
+        self.assertEqual([r["id"] for r in self.parked("2", "--key", "m1")], [2])
+        self.assertIn("record 3 does not fit the filter",
+                      self.dlq("skip", "1", "3", "--key", "m1", "--reason", "no", code=1).err)
+        self.assertEqual([r["id"] for r in self.parked()], [1, 3])
 
     def test_list_has_whole_reasons_at_80_columns(self) -> None:
         self.given_a_sequence()
@@ -142,6 +146,7 @@ class Looking(Parked):
                 (("edit", "bookings"), 2, "edit wants an id"),
                 (("frob", "bookings"), 2, '"frob" is none of list, show'),
                 (("list", "bookings", "--class", "odd"), 2, 'there is no class "odd"'),
+                (("retry", "bookings", "-k", "m1", "-k", "m2"), 2, "--key is given twice"),
                 (("list", "other"), 1, 'no job "other" has run')):
             r = leat("dlq", *args, "--data", self.server.data, code=code)
             self.assertIn(message, r.err)

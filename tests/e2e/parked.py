@@ -254,6 +254,8 @@ class Outboxes(unittest.TestCase):
         self.assertEqual(leat("outbox", "drop", "pay", "--dry-run", "-d", server.data).out,
                          "would drop 2 records\n")
         self.assertEqual(leat("outbox", "-t", "other", "-d", server.data).out, "nothing waits\n")
+        self.assertIn("--topic is given twice",
+                      leat("outbox", "-t", "paid", "-t", "other", "-d", server.data, code=2).err)
         self.assertIn("reason", rule("drop")["detail"])
         self.assertEqual(rule("accept", reason="x")["results"], [])
         self.assertEqual(rule("drop", topic="other", reason="x")["results"], [])

@@ -136,6 +136,9 @@ static bool is_id(const char *text)
 
 static int dlq_run(struct args *a)
 {
+    static const char *const once[] = {"--key",  "--class",   "--cause", "--state",
+                                       "--find", "--replace", NULL};
+    const char *twice = dlq_given_twice(a, once);
     const struct verb *v = NULL;
     size_t behind = a->n_positional - 2, ids;
     struct err e = {0};
@@ -149,6 +152,8 @@ static int dlq_run(struct args *a)
         return usage_error(a,
                            "\"%s\" is none of list, show, causes, retry, edit, undo, skip, export",
                            a->positional[0]);
+    if (twice != NULL)
+        return usage_error(a, "%s is given twice, and takes one value", twice);
     ids = behind < v->ids_max ? behind : v->ids_max;
     if (v->run == dlq_edit && behind == 1 && !is_id(a->positional[2]))
         ids = 0; // a file of several
@@ -209,7 +214,7 @@ const struct command command_dlq = {
                 {"--reason", 'r', "TEXT", "skip: the reason, which is stored"},
                 {"--dry-run", 0, NULL, "only count the records that would be decided"},
                 {"--rate", 0, "N", "decide at most N records a second"},
-                {"--find", 0, "TEXT", "edit: a text in the original values"},
+                {"--find", 0, "TEXT", "edit: a text in the original values, as `show` prints them"},
                 {"--replace", 0, "TEXT", "edit: what takes the place of that text"},
                 {"--retry", 0, NULL, "edit, undo: also try the record again"},
                 {"--force", 0, NULL, "edit: allow another type or key than the original's"},

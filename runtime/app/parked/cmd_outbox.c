@@ -11,6 +11,7 @@
 #include "runtime/app/http_get.h"
 #include "runtime/app/job_path.h"
 #include "runtime/app/parked/backlog.h"
+#include "runtime/app/parked/dlq.h"
 #include "runtime/app/rule.h"
 #include "runtime/base/datetime.h"
 #include "runtime/record/json_put.h"
@@ -305,11 +306,14 @@ static int decide(struct args *a, enum ruling_kind kind, struct arena *arena, st
 
 static int outbox_run(struct args *a)
 {
+    static const char *const once[] = {"--topic", NULL};
     enum ruling_kind kind;
     bool decides = a->n_positional > 1 && backlog_ruling_named(a->positional[0], &kind);
     struct err e = {0};
     struct arena arena;
 
+    if (dlq_given_twice(a, once) != NULL)
+        return usage_error(a, "--topic is given twice; send and drop take several after the job");
     if (!decides && !args_has(a, "--in"))
         return list(a);
     arena_init(&arena);

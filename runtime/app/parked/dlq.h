@@ -25,6 +25,9 @@ struct dlq {
 // are chosen, and none that only waits behind another.
 int dlq_load(struct dlq *d, struct args *a, size_t ids_end, struct err *e) LEAT_CHECKED;
 void dlq_free(struct dlq *d);
+// The first of the options that has two different values, or NULL. A NULL ends `options`. Only the
+// last value would count, so a decision would silently leave out records that were meant.
+const char *dlq_given_twice(const struct args *a, const char *const *options);
 bool dlq_by_id(const struct dlq *d);
 bool dlq_narrowed(const struct dlq *d); // whether ids or options choose among the records
 // LEAT_EUSAGE unless the records are narrowed down, or --all says that all are meant.

@@ -35,9 +35,22 @@ static int choose(struct dlq *d, struct err *e)
         rc = choose_id(d, a->positional[i], e);
     for (size_t i = 0; rc == 0 && (text = args_nth(a, "--id", i)) != NULL; i++)
         rc = choose_id(d, text, e);
-    if (rc == 0 && !dlq_by_id(d))
+    if (rc == 0 && dlq_by_id(d))
+        return letters_check_fit(&d->all, &f, e);
+    if (rc == 0)
         letters_choose(&d->all, &f);
     return rc;
+}
+
+const char *dlq_given_twice(const struct args *a, const char *const *options)
+{
+    const char *value;
+
+    for (; *options != NULL; options++)
+        for (size_t i = 1; (value = args_nth(a, *options, i)) != NULL; i++)
+            if (strcmp(value, args_nth(a, *options, 0)) != 0)
+                return *options;
+    return NULL;
 }
 
 bool dlq_by_id(const struct dlq *d)

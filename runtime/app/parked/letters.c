@@ -212,6 +212,21 @@ void letters_choose(struct letters *l, const struct letter_filter *f)
         l->rows[i].chosen = fits(&l->rows[i].row, f, &l->arena);
 }
 
+int letters_check_fit(struct letters *l, const struct letter_filter *f, struct err *e)
+{
+    for (size_t i = 0; i < l->n; i++) {
+        const struct parked_row *row = &l->rows[i].row;
+        struct letter_filter own = *f;
+
+        own.state = f->state != NULL ? f->state : parked_state_name(row->state);
+        if (l->rows[i].chosen && !fits(row, &own, &l->arena))
+            return err_set(e, LEAT_EINVAL,
+                           "record %lld does not fit the filter: choose by ids or by a filter",
+                           (long long)row->id);
+    }
+    return 0;
+}
+
 int letters_check_turn(const struct letters *l, struct err *e)
 {
     int rc = 0;

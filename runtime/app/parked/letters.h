@@ -58,6 +58,8 @@ struct letter_filter {
 // LEAT_EUSAGE: there is no such class or state.
 int letter_filter_check(const struct letter_filter *f, struct err *e) LEAT_CHECKED;
 void letters_choose(struct letters *l, const struct letter_filter *f);
+// LEAT_EINVAL: a chosen record does not meet a condition. Any state fits if none is given.
+int letters_check_fit(struct letters *l, const struct letter_filter *f, struct err *e) LEAT_CHECKED;
 // LEAT_EINVAL: one of the chosen records waits for another, and so cannot be tried.
 int letters_check_turn(const struct letters *l, struct err *e) LEAT_CHECKED;
 
