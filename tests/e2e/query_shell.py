@@ -229,12 +229,14 @@ class Completion(unittest.TestCase):
             "query weather warmest -p ": "n= station=", "query --pl": "--plot",
             "query --format t": "table tsv", "query --color=n": "--color=never",
             "docs dedu": "dedupe", "consume -d /nowhere ": "", "nothing ": "",
-            "groups show ": "billing",
+            "groups show b": "billing",
         }.items():
             r = leat("completion", "--words", "--", *line.split(" "), cwd=server.folder)
             self.assertEqual((r.out.split(), r.err), (offers.split(), ""), line)
 
     def complete_in(self, load: str, *shell: str) -> None:
+        with server.connect() as c:
+            commit(c, "night shift:1", "levels", 0, 0)
         path = f"{Path(binary()).parent}:{os.environ['PATH']}"
         with Screen(*shell, env={"LEAT_DATA": server.data, "PATH": path, "HISTFILE": ""}) as s:
             s.shows(r"[$#%>]$")
@@ -244,6 +246,10 @@ class Completion(unittest.TestCase):
             s.shows("leat query weather warmest -p station=x --format=markdown")
             s.type("\x15leat prod\tre\tmi\t")
             s.shows("leat produce readings mine.lua")
+            s.type("\x15leat consume -w 'a > 1' \"le\t")
+            s.shows("leat consume -w 'a > 1' \"levels\"")
+            s.type("\x15leat groups show night\\ s\t")
+            s.shows(r"leat groups show night\\ shift:1")
 
     def test_bash(self) -> None:
         self.complete_in("source <(leat completion bash)", "bash", "--norc")
