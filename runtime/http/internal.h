@@ -71,7 +71,8 @@ struct request {
     struct MHD_Connection *connection;
     int fd;
     enum request_state state;
-    bool has_nul; // the path contains %00, where it would be cut off
+    bool has_nul;         // the path contains %00, where it would be cut off
+    struct buf sent_path; // the path before it was decoded; empty unless it contains %2F
     struct buf body;
     struct crew_task task;
     int64_t began_ns;

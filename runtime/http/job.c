@@ -157,12 +157,30 @@ static const struct http_path *path_at(const struct http_paths *s, const char *p
     return NULL;
 }
 
+// An encoded slash belongs to the value of a parameter, so such a path is divided before it is
+// decoded. Returns NULL for any other path.
+static const struct http_path *path_as_sent(struct http_call *c, struct route_match *m)
+{
+    struct buf *sent = &request_of(c)->sent_path;
+    const struct http_path *p = sent->n > 0 ? path_at(&c->server->named, buf_cstr(sent), m) : NULL;
+
+    for (size_t i = 0; p != NULL && i < m->n; i++) {
+        char *text = arena_zalloc(&c->arena, m->params[i].text.n + 1);
+
+        memcpy(text, m->params[i].text.p, m->params[i].text.n);
+        m->params[i].text = bytes_of(text, MHD_http_unescape(text));
+    }
+    return p;
+}
+
 bool paths_find(struct http_call *c, struct http_path *out, struct route_match *m)
 {
     const struct http_path *p;
 
     pthread_mutex_lock(&c->server->paths_lock);
-    p = path_at(&c->server->named, c->path, m);
+    p = path_as_sent(c, m);
+    if (p == NULL)
+        p = path_at(&c->server->named, c->path, m);
     if (p != NULL) {
         *out = (struct http_path){NULL, http_job_hold(p->job), p->query, p->figures};
         for (size_t i = 0; i < m->n; i++)

@@ -97,17 +97,21 @@ static const char *target_path(const char *url, char *host, size_t size)
     return *path ? path : "/";
 }
 
-// Sees the target as it was sent, before %00 in a path ends it.
+// Sees the target as it was sent, before %00 in a path ends it and %2F divides it.
 static void *on_target(void *cls, const char *target, struct MHD_Connection *c)
 {
     struct request *r = heap_zalloc(sizeof *r);
-    const char *nul = strstr(target, "%00");
+    char authority[256];
+    const char *path = target_path(target, authority, sizeof authority);
+    const char *nul = strstr(target, "%00"), *slash = strcasestr(path, "%2f");
 
     r->call.server = cls;
     r->connection = c;
     r->fd = MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     r->task.run = request_run;
     r->has_nul = nul != NULL && nul < target + strcspn(target, "?");
+    if (slash != NULL && slash < path + strcspn(path, "?"))
+        buf_append(&r->sent_path, path, strcspn(path, "?"));
     return r;
 }
 
@@ -224,6 +228,7 @@ static void on_completed(void *cls, struct MHD_Connection *c, void **state,
     if (r->response != NULL)
         MHD_destroy_response(r->response);
     body_drop(r);
+    buf_deinit(&r->sent_path);
     http_answer_deinit(&r->call.answer);
     heap_free(r);
     *state = NULL;

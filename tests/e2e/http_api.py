@@ -125,6 +125,11 @@ class Port(unittest.TestCase):
         self.assertEqual(self.server.get("/v2/session").json, [{"k": "v2"}])
         self.assertEqual(self.server.get("/v1/session").json, {"may_change": False})
 
+    def test_an_encoded_slash_belongs_to_the_parameter_of_a_path(self) -> None:
+        for sent, value in (("a%2Fb+c%20d", "a/b+c d"), ("%2f%252F", "/%2F"),
+                            ("b%2Fc%2Fd%2Fe%2Ff%2Fg", "b/c/d/e/f/g")):
+            self.assertEqual(self.server.get(f"/{sent}/session").json, [{"k": value}])
+
     def test_queries_as_csv_and_ndjson(self) -> None:
         for query, accept, body in (
                 ("rows", "text/csv",
