@@ -3,7 +3,7 @@ leat_layer(http
         access.c
         answer.c
         call.c
-    cursor.c
+        cursor.c
         dispatch.c
         figures.c
         job.c
