@@ -4,7 +4,7 @@
 #include "runtime/base/heap.h"
 
 // Of two columns with one name a reader of JSON keeps the last: that one has the name, those before
-// it are name_1, name_2.
+// it are name_1, name_2. A number is passed over if another column has that name.
 static size_t others(const struct query_answer *a, size_t from, size_t to, struct bytes name)
 {
     size_t n = 0;
@@ -19,8 +19,15 @@ void query_answer_name(const struct query_answer *a, size_t k, struct buf *out)
     struct buf name = BUF_EMPTY;
 
     buf_append_bytes(&name, a->columns[k]);
-    if (others(a, k + 1, a->n_columns, a->columns[k]) > 0)
-        buf_printf(&name, "_%zu", 1 + others(a, 0, k, a->columns[k]));
+    if (others(a, k + 1, a->n_columns, a->columns[k]) > 0) {
+        size_t left = 1 + others(a, 0, k, a->columns[k]);
+
+        for (size_t number = 1; left > 0; number++) {
+            name.n = a->columns[k].n;
+            buf_printf(&name, "_%zu", number);
+            left -= others(a, 0, a->n_columns, buf_bytes(&name)) == 0;
+        }
+    }
     json_write_text(buf_bytes(&name), out);
     buf_deinit(&name);
 }

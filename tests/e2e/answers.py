@@ -145,6 +145,8 @@ class Forms(Answers):
         out = server.leat("query", "shop", "select 1 as a, 2 as a, 9007199254740993 as big, "
                                "'a' || char(0) || 'b' as nul", "--json").out
         self.assertEqual(out, '[{"a_1":1,"a":2,"big":9007199254740993,"nul":"a\\u0000b"}]\n')
+        out = server.leat("query", "shop", "select 1 a, 2 a, 3 a, 4 a_1", "--json").out
+        self.assertEqual(out, '[{"a_2":1,"a_3":2,"a":3,"a_1":4}]\n')
         self.assertIn("column i: a number that is not finite has no JSON",
                       server.leat("query", "shop", "select 1e999 as i", "--json", code=1).err)
 
