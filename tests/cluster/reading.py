@@ -380,6 +380,22 @@ def made_again_between_two_fetches(r: Rig) -> None:
 
 
 @among(SHARED)
+def made_again_with_fewer_partitions(r: Rig) -> None:
+    """The job's consumer has to end while it holds a partition that is no longer there."""
+    r.create(2)
+    r.send(range(5), partition=1)
+    r.start()
+    r.expect(range(5))
+    r.cluster.delete(r.topic)
+    r.waits("it is gone")
+    r.create()
+    r.send(range(5, 10))
+    r.stops(ANOTHER_LOG, rows=5)
+    r.resume()
+    r.expect(range(10))
+
+
+@among(SHARED)
 def the_library_changes(r: Rig) -> None:
     """Runs take turns between the system's library and the chosen one. An id, once known, stays."""
     r.create()
@@ -458,6 +474,16 @@ def a_record_of_10_mb(r: Rig) -> None:
     r.server.start()
     r.expect(range(3))
     assert r.sql("select note from seen") == [0, 10_000_000, 1]
+
+
+@among(SHARED)
+def a_batch_beyond_the_limit_of_the_client(r: Rig) -> None:
+    r.create()
+    r.send([0], pad="x" * 1_020_000)
+    r.prepare(job_with()).args += ["--client", "fetch.max.bytes=1000000",
+                                   "--client", "receive.message.max.bytes=1010000"]
+    r.server.start()
+    r.waits("at offset 0: .*receive.message.max.bytes")
 
 
 @among(SHARED)
