@@ -4,6 +4,8 @@
 // addresses, and everything else is done there. Where none of them can be reached (a mapped port, a
 // tunnel, a container's name) librdkafka waits without end and without a word; so they are tried
 // once, by a plain connection, before anything else is asked.
+#include "runtime/kafka/reach.h"
+
 #include <errno.h>
 #include <netdb.h>
 #include <poll.h>
@@ -18,7 +20,7 @@
 enum { SLICE_MS = 1000, LOOK_MS = 100 }; // one address of several may be silent
 
 // 0, or why not.
-static int connect_within(const struct kafka_client *c, int fd, const struct addrinfo *ai)
+static int connect_within(const struct reach *r, int fd, const struct addrinfo *ai)
 {
     struct pollfd p = {.fd = fd, .events = POLLOUT};
     int why = 0, n = 0;
@@ -28,26 +30,26 @@ static int connect_within(const struct kafka_client *c, int fd, const struct add
         return 0;
     if (errno != EINPROGRESS)
         return errno;
-    for (int ms = 0; ms < SLICE_MS && n <= 0 && !kafka_stopped(c); ms += LOOK_MS)
+    for (int ms = 0; ms < r->patience_ms && n <= 0 && !r->stopped(r->arg); ms += LOOK_MS)
         n = poll(&p, 1, LOOK_MS);
     if (n <= 0)
         return ETIMEDOUT;
     return getsockopt(fd, SOL_SOCKET, SO_ERROR, &why, &size) == 0 ? why : errno;
 }
 
-static int try_address(const struct kafka_client *c, const struct addrinfo *ai)
+static int try_address(const struct reach *r, const struct addrinfo *ai)
 {
     int fd = socket(ai->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), why;
 
     if (fd < 0)
         return errno;
-    why = connect_within(c, fd, ai);
+    why = connect_within(r, fd, ai);
     (void)close(fd);
     return why;
 }
 
 // NULL, or why not.
-static const char *try_broker(const struct kafka_client *c, const char *host, int port)
+static const char *try_broker(const struct reach *r, const char *host, int port)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list;
     char service[16];
@@ -57,13 +59,14 @@ static const char *try_broker(const struct kafka_client *c, const char *host, in
     rc = getaddrinfo(host, service, &hints, &list);
     if (rc != 0)
         return gai_strerror(rc);
-    for (struct addrinfo *ai = list; ai != NULL && why != 0 && !kafka_stopped(c); ai = ai->ai_next)
-        why = try_address(c, ai);
+    for (struct addrinfo *ai = list; ai != NULL && why != 0 && !r->stopped(r->arg);
+         ai = ai->ai_next)
+        why = try_address(r, ai);
     freeaddrinfo(list);
     return why == 0 ? NULL : strerror(why);
 }
 
-static int try_all(struct kafka_client *c, const struct rd_kafka_metadata *md, struct err *e)
+int reach_any(const struct reach *r, const struct rd_kafka_metadata *md, struct err *e)
 {
     const char *why = NULL;
     struct address first;
@@ -73,7 +76,7 @@ static int try_all(struct kafka_client *c, const struct rd_kafka_metadata *md, s
         struct address told = address_text(b->host, b->port);
         // It has just answered there.
         const char *reason =
-            strcmp(told.text, c->access.brokers) == 0 ? NULL : try_broker(c, b->host, b->port);
+            strcmp(told.text, r->brokers) == 0 ? NULL : try_broker(r, b->host, b->port);
         if (reason == NULL)
             return 0;
         if (why == NULL) {
@@ -87,11 +90,17 @@ static int try_all(struct kafka_client *c, const struct rd_kafka_metadata *md, s
                    "%s answers, but sends clients on to %s%s, which cannot be reached from here "
                    "(%s); the server's --kafka-advertise says where clients are sent "
                    "(advertised.listeners in Apache Kafka)",
-                   c->access.brokers, first.text, md->broker_cnt > 1 ? " and others" : "", why);
+                   r->brokers, first.text, md->broker_cnt > 1 ? " and others" : "", why);
+}
+
+static bool client_stopped(void *c)
+{
+    return kafka_stopped(c);
 }
 
 int kafka_reach(struct kafka_client *c, struct err *e)
 {
+    struct reach r = {c->access.brokers, SLICE_MS, client_stopped, c};
     const struct rd_kafka_metadata *md;
     int64_t start = clock_mono_ms(clock_system());
     int rc;
@@ -99,7 +108,7 @@ int kafka_reach(struct kafka_client *c, struct err *e)
     if (c->rdk.rd_kafka_metadata(c->rk, 0, NULL, &md, KAFKA_TIMEOUT_MS) !=
         RD_KAFKA_RESP_ERR_NO_ERROR)
         return 0; // it has gone; who asks next is told
-    while ((rc = try_all(c, md, e)) != 0 && !kafka_stopped(c) &&
+    while ((rc = reach_any(&r, md, e)) != 0 && !kafka_stopped(c) &&
            clock_mono_ms(clock_system()) - start < c->wait_ms)
         poll(NULL, 0, LOOK_MS);
     c->rdk.rd_kafka_metadata_destroy(md);

@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import signal
+import socket
 import sys
 import unittest
 import uuid
@@ -168,6 +169,15 @@ class Serving(unittest.TestCase):
         self.add(server, 40)
         self.assertEqual(self.total(server), 75)
         self.expect_published(server, [10, 20, 40])
+
+    def test_an_advertised_address_that_is_out_of_reach_is_named(self) -> None:
+        closed = self.enterContext(socket.socket())
+        closed.bind(("127.0.0.1", 0))
+        advertised = f"127.0.0.1:{closed.getsockname()[1]}"
+        broker = self.enterContext(Server("--kafka-advertise", advertised))
+        server = self.on(broker.address).start()
+        server.wait_job("sums", lambda j: advertised in j["why"])
+        self.assertEqual(server.get("/status").json["cluster"]["state"], "unreachable")
 
     def test_a_cluster_that_is_replaced_under_a_running_job(self) -> None:
         node, = self.enterContext(kafka.LeatBroker()).nodes
