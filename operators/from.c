@@ -213,7 +213,8 @@ static const struct setting settings[] = {
      .example = "from \"orders\" { changelog = true } :aggregate { total = sum \"amount\" }"},
     {SETTING("from", CHOICE, struct plan_node, source.from_latest),
      .flags = SETTING_WHEN | SETTING_ALWAYS | SETTING_QUIET, .choices = start_names, .only = "from",
-     .about = "Where a new job begins to read.",
+     .about = "Where a new job begins to read. A topic that is made while the job waits for it is "
+              "read from its start.",
      .example = "from \"orders\" { from = \"latest\" }"},
     {SETTING("on_gap", CHOICE, struct plan_node, source.skip_gaps),
      .flags = SETTING_WHEN | SETTING_UNSTORED | SETTING_QUIET, .choices = gap_names, .only = "from",

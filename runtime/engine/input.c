@@ -298,7 +298,9 @@ static int start_new(struct inputs *in, struct input_part *p, bool known, struct
             follow_limit(in->lead, s->topic, &in->sources[p->source].topic, p->partition);
         stable = limit < start ? start : limit < stable ? limit : stable;
     }
-    p->next = p->first = s->from_latest && !known ? stable : start; // all in a new one is news
+    // All records of a new partition are news, and so are those of a topic that the job waited for.
+    bool is_new = known || (in->sources[p->source].was_absent && in->lead == NULL);
+    p->next = p->first = s->from_latest && !is_new ? stable : start;
     p->stored = *wm_of(in, p);
     return 0;
 }
@@ -384,23 +386,32 @@ static int waits(const struct input_source *s, const char *for_what, int rc, str
     return err_set(e, rc, "waits for topic %s %s", s->plan->topic, for_what);
 }
 
+static int find_topic(struct inputs *in, struct input_source *s, struct err *e)
+{
+    int rc = in->source->ops->topic(in->source, s->plan->topic, &s->topic, e);
+
+    if (rc != LEAT_ENOTFOUND)
+        return rc;
+    s->was_absent = s->was_absent || !s->topic.hidden;
+    return waits(s, s->topic.remote ? "to exist, or for the right to read it" : "to exist", rc, e);
+}
+
 // No partition is opened before all topics are there: while the job waits for one topic, another
-// may be deleted and made anew.
+// may be deleted and made anew. All are asked for each time, so that each absence is noticed.
 static int open_parts(struct inputs *in, struct err *e)
 {
+    int first = 0;
+
     for (int i = 0; i < in->n_sources; i++) {
         struct input_source *s = &in->sources[i];
-        int rc = in->source->ops->topic(in->source, s->plan->topic, &s->topic, e);
+        struct err later = {0};
+        int rc = find_topic(in, s, first == 0 ? e : &later);
 
-        if (rc == LEAT_ENOTFOUND)
-            return waits(s, s->topic.remote ? "to exist, or for the right to read it" : "to exist",
-                         rc, e);
-        if (rc != 0)
-            return rc;
+        first = first != 0 ? first : rc;
     }
-    for (int i = 0; i < in->n_sources; i++)
+    for (int i = 0; i < in->n_sources && first == 0; i++)
         add_new_parts(in, i);
-    return 0;
+    return first;
 }
 
 int inputs_open(struct inputs *in, struct err *e)

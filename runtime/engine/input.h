@@ -59,6 +59,7 @@ struct input_source {
     uint64_t entry; // hash of the node's id, for flight_id.entry
     struct source_topic topic;
     struct bytes topic_name;
+    bool was_absent;     // the job has waited for the topic to be made, so all in it is news
     struct watermark wm; // the source's watermark, with one part for each partition
     bool *drained;       // by partition: nothing is left to read
 };

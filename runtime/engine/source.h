@@ -24,6 +24,8 @@ struct source_topic {
     // The topic is on an external cluster. Its id may then be zero, for "not known". This field is
     // set with LEAT_ENOTFOUND too.
     bool remote;
+    // With LEAT_ENOTFOUND: the topic may well exist, but the job has no right to know.
+    bool hidden;
     // The job reads the partitions first, first + stride and so on. A stride of 0 counts as 1.
     int32_t first, stride;
 };

@@ -31,7 +31,7 @@ from tests.support.raw_kafka import TRANSACTIONAL, batch
 from tests.support.server import Server, binary, leat, until
 
 WAIT_S = 120
-NOT_LEADER, NOT_AUTHORIZED = 6, 29
+UNKNOWN_TOPIC, NOT_LEADER, NOT_AUTHORIZED = 3, 6, 29
 ANOTHER_LOG = "is not the log that the job has read|was deleted and made anew"
 JOB = """job "j" { version = 1 }
 local seen = table "seen" [[ place integer primary key, n integer, note any ]]
@@ -430,6 +430,37 @@ def partitions_added(r: Rig) -> None:
     r.send([7])
     r.stops("/1: the partition is new")
     r.server.wait_job("plain", lambda j: j["records_in"] == 3 and j["lag"] == 0, WAIT_S)
+
+
+def begins_late(r: Rig, error: int, first: int) -> None:
+    """The job gets this error about a topic that has five records, and then the truth."""
+    def hide(call: Call) -> Fields:
+        answer = call.forward()
+        for topic in answer["topics"]:
+            if topic["name"] == r.topic:
+                topic.update(error_code=error, partitions=[])
+        return answer
+
+    r.create()
+    r.send(range(5))
+    proxy = r.proxy()
+    proxy.on("Metadata", hide)
+    r.start('from = "latest"')
+    r.waits("to exist, or for the right to read it")
+    proxy.heal()
+    r.wait(lambda j: j["commits"] > 0)
+    r.send([5])
+    r.expect(range(first, 6))
+
+
+@among(SHARED)
+def latest_reads_all_of_a_topic_that_was_missing(r: Rig) -> None:
+    begins_late(r, UNKNOWN_TOPIC, 0)
+
+
+@among(SHARED)
+def latest_reads_nothing_old_of_a_topic_that_was_forbidden(r: Rig) -> None:
+    begins_late(r, NOT_AUTHORIZED, 5)
 
 
 @among(SHARED)

@@ -90,6 +90,15 @@ class Topics(unittest.TestCase):
         self.assertEqual(server.settled("late")["records_in"], 1)
         self.assertEqual(server.consume("new"), [{"a": 3}])
 
+    def test_latest_misses_nothing_of_topics_that_the_job_has_waited_for(self):
+        server = self.serve('job "late" { version = 1 }\n'
+                            'from "a" { from = "latest" } :to "out"\n'
+                            'from "b" { from = "latest" } :to "out"\n')
+        server.wait_job("late", lambda job: "waits for topic a" in job["why"])
+        for topic in ("b", "a"):  # the job cannot begin before b has its record
+            server.leat("produce", topic, "--create", 1, stdin='{"a":1}\n')
+        server.wait_job("late", lambda job: job["records_in"] == 2)
+
     def test_a_reserved_path_stops_the_job_that_claims_it(self):
         server = self.serve('job "r" { version = 1 }\nfrom "in" :to "out"\nquery "q" { '
                             'sql = "select 1 as x", path = "/status" }\n', "--topic", "in=1")
