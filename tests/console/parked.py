@@ -12,7 +12,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.console.browser import ConsoleTest, Keys
-from tests.support.failing import KEYS, MANY, Payments, payment
+from tests.support.failing import JOB, KEYS, MANY, Payments, payment
 from tests.support.server import main, until
 
 # The ways in which a page can send a decision to the test's server. The last is a form, whose name
@@ -68,6 +68,11 @@ class Parked(ConsoleTest):
         b.see("ctx.db.currencies:get", ".panel mark")
         b.see("record 2 (Paid)", ".panel")
         self.enter("Mend")
+        b.see("no currency 'EURO'", "dialog")
+        self.assertNotIn("Original", b.text("dialog"))
+        b.press(Keys.ESCAPE)
+        b.wait("the focus is back in the panel", lambda: b.focused() == "Details")
+        self.enter("Mend")
         b.tab_to("New value")
         b.chord(Keys.CONTROL, Keys.END)
         b.press(Keys.LEFT, Keys.LEFT, Keys.BACKSPACE)
@@ -100,6 +105,24 @@ class Parked(ConsoleTest):
         until(b.text, lambda: "done" in b.text(".task"), 60 + MANY // 50)
         b.see("Nothing is parked.")
         server.expect_many_ran_once_in_order()
+
+    def test_a_mended_file_that_does_not_run_yet_is_pointed_out(self) -> None:
+        server, b = self.enterContext(Payments(limit=9)), self.browser
+        server.know_euros()
+        server.pay(payment(1, "ann", cents=-1))
+        server.file("pay.lua", (JOB % 9).replace("e.cents < 0", "e.cents < -5"))
+        b.open(server, "parked", login=True)
+        b.see("The saved file of pay has not been taken up")
+        b.click("See the changes")
+        b.click("Take up from now on")
+        b.see("parked ones that are tried again", "dialog")
+        b.press("pay", Keys.ENTER)
+        b.gone("Type pay to go on")
+        b.press("g", "p")
+        b.click("ann")
+        b.click("Try again")
+        b.see("record 1: cured")
+        self.assertNotIn("taken up", b.text("main"))
 
     def test_another_event_taking_back_and_groups(self) -> None:
         server, b = self.enterContext(Payments()), self.browser

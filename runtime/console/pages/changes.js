@@ -30,7 +30,8 @@ function saved(page, { plan, take_up }) {
         notice(done.rebuild ? "The new version is being built." : "The saved file runs now.");
     }
     const confirm = () => ask({ title: verb, verb, run, name: job, body: h("p", from_now
-        ? "The rows that are there keep the old meaning. Only new records follow the change."
+        ? "The rows that are there keep the old meaning. New records follow the change, and " +
+            "so do parked ones that are tried again."
         : cost) });
     return [differences("Differences", plan.differences,
         { name: "Line", minor: true, cell: (d) => d.line || "" }) ||

@@ -8,7 +8,7 @@ import { ago, clock, count, plural, time, visible } from "../parts/format.js";
 import { h } from "../parts/html.js";
 import { parse } from "../parts/json.js";
 import { table } from "../parts/table.js";
-import { badge, button, command, empty, facts, field, form, head, loaded, note,
+import { badge, button, command, empty, facts, field, form, head, link, loaded, note,
     panel, section } from "../parts/ui.js";
 import { hex, source, value } from "../parts/value.js";
 
@@ -96,6 +96,9 @@ function lists(page, where, { items, others }) {
         () => decideMany(page, { do: what, job: only, where }), { changes: true });
     const list = n > 0 && page.get("/v1/parked", { job, ...where, after, limit: 25 }, 3);
     return [items.length > 0 && causes(page, items), list ? section(plural(n, "record"),
+        only && page.get(at`/v1/jobs/${only}/changes`, {}, 5).data?.changed && note("warn",
+            `The saved file of ${only} has not been taken up, so these records would meet the ` +
+            "old code. ", link(at`jobs/${only}/changes`, "See the changes")),
         !only ? h("p.dim", "Choose a cause or a job to decide about many records at once.")
             : !["sequence", "skipped"].includes(where.state) && h("div.row",
                 bulk("retry", "Try all again"), bulk("edit", "Mend all"), bulk("skip", "Skip all"),

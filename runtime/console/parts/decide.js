@@ -41,12 +41,13 @@ const insisting = (f) => f(false).catch(async (error) => {
     throw error;
 });
 
-export function decideOne({ job, id, value, amended, behind }, what) {
+export function decideOne({ job, id, value, amended, behind, message }, what) {
     const body = { do: what, job, id }, title = `${VERBS[what]} record ${id}`;
     const text = amended ?? value ?? "";
     if (what === "edit") return ask({ title, verb: "Mend and try again",
-        body: (v) => [field("New value", "value", { value: text, rows: 5, mono: true }),
-            differences(value ?? "", v.value ?? text),
+        body: (v) => [message && note("bad", why({ message })),
+            field("New value", "value", { value: text, rows: 5, mono: true }),
+            (v.value ?? text) !== value && differences(value ?? "", v.value ?? text),
             command("dlq", "edit", job, id, "--retry"),
             h("p.dim.small", "The command reads the value from standard input.")],
         run: (v) => insisting((force) => send({ ...body, ...v, force })) });

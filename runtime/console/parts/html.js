@@ -93,10 +93,11 @@ export function redraw() {
     if (due) return;
     due = true;
     queueMicrotask(() => {
-        const focused = document.activeElement;
+        const focused = document.activeElement, panel = focused.closest(".panel");
         due = false;
         for (const [element, view] of views) patch(element, [view()]);
-        if (document.activeElement === document.body) focused.focus({ preventScroll: true });
+        for (const element of [focused, panel])
+            if (document.activeElement === document.body) element?.focus({ preventScroll: true });
     });
 }
 
