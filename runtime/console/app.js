@@ -52,7 +52,7 @@ async function visit() {
     const visited = (page = Object.assign(new Page(), { path, go }));
     notice("");
     [visited.view] = await Promise.all([load(visited), session]);
-    if (last && document.activeElement.matches("body, .menu a"))
+    if (last && !document.activeElement.closest("main, dialog"))
         find("main").focus({ preventScroll: true });
     redraw();
 }
@@ -121,6 +121,14 @@ function onStatus(status) {
     firstStatus.resolve();
 }
 
+// The row to which the down arrow leads: that of the next table, if it is in sight.
+const rowAfter = (element) => !element.closest("textarea, select, .editor, .panel") &&
+    [...document.querySelectorAll("tr[tabindex='0']")].find((row) => {
+        const { top } = row.getBoundingClientRect();
+        return element.compareDocumentPosition(row) & Node.DOCUMENT_POSITION_FOLLOWING &&
+            top > 0 && top < innerHeight;
+    });
+
 addEventListener("keydown", (event) => {
     const { key, target } = event, place = afterG && MENU.find((item) => item[2] === key);
     afterG = false;
@@ -128,8 +136,13 @@ addEventListener("keydown", (event) => {
     if (find("dialog[open]")) return;
     if (key === "Escape") {
         if (find(".panel")) find(".panel .close").click();
-        else page.onescape?.();
+        else if (target.matches(":read-write, select")) target.blur();
         return notice("");
+    }
+    const row = key === "ArrowDown" && rowAfter(target);
+    if (row) {
+        row.focus();
+        return event.preventDefault();
     }
     if (target.matches(":read-write, select") || localStorage.letters === "off") return;
     if (place) go(place[0]);

@@ -70,10 +70,10 @@ class Page:
                 title = text.lstrip("# ")
                 anchor = re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-")
                 entries.append({"page": name, "ids": [f"{name}-{anchor}", anchor],
-                                "body": [["h2", title]]})
+                                "body": [["h2", *self.inline(title)]]})
                 if len(entries) == 1:
                     listed = self.path.parent.name != "problems"
-                    entries[0].update(ids=[name], title=listed and title)
+                    entries[0].update(ids=[name], title=listed and title.replace("`", ""))
             elif entries and not text.startswith("<!--"):
                 entries[-1]["body"].append(self.block(text))
                 if text.startswith(("| code |", "| class |")):

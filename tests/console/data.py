@@ -160,6 +160,23 @@ class Data(ConsoleTest):
         b.click("Plot")
         b.see("total", ".plot")
 
+    def test_rows_that_begin_with_a_text_are_named_bars(self) -> None:
+        b, sql = self.browser, "select customer, count(*) as n from orders group by 1 order by 1"
+        b.open(self.server, "jobs/shop/data?plot=1#" + quote(sql))
+        b.see("By customer", ".plot")
+        self.assertEqual(b.text(".plot .mark").split(), [c["id"] for c in CUSTOMERS])
+        self.assertEqual(b.run("return document.querySelector('.bars').getAttribute('d')")
+                         .count("M"), len(CUSTOMERS))
+
+    def test_a_name_that_a_query_has_is_pointed_out(self) -> None:
+        b = self.browser
+        b.open(self.server, "jobs/tally/data#" + quote("select 1"))
+        b.click("Save as a named query")
+        b.fill("Name", "slots")
+        b.see("The job has a query of this name.", "dialog")
+        b.press("2")
+        b.gone("The job has a query of this name.", "dialog")
+
     def test_pages_have_each_row_once_in_any_order(self) -> None:
         b = self.browser
         b.open(self.server, "jobs/shop/data?table=orders")

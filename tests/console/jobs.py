@@ -85,6 +85,7 @@ class Jobs(ConsoleTest):
         b.press("/", "o1", Keys.ENTER)
         b.see("where in line 12 drops it", ANSWER)
         b.see("where cents > 0", ".trial .facts")
+        self.assertEqual(b.text(".beside h2"), "Try a record\nOperators", "the order of Tab")
         b.tab_to("where cents > 0")
         b.press(Keys.ENTER)
         b.see(':where "cents > 0"', ".panel mark")

@@ -129,6 +129,30 @@ class Shell(ConsoleTest):
         b.press("go")
         b.see("of 3 jobs run;", "h1")
 
+    def test_keys_lead_into_a_table_and_out_of_a_field(self) -> None:
+        b = self.browser
+        b.open(self.server)
+        b.tab_to("Help")
+        b.press("g", "g")
+        b.see("billing", "main td")
+        b.wait("the page has the focus", lambda: b.run("return !!document.querySelector("
+                                                       "'main:focus')"))
+        b.press(Keys.DOWN, Keys.ENTER)
+        b.see("Reset the ticked partitions")
+        b.press("/")
+        self.assertEqual(b.focused(), "Time (UTC)")
+        b.press(Keys.ESCAPE, "g", "t")
+        b.see("Topics", "h1")
+
+    def test_a_point_between_gaps_is_drawn_as_a_dot(self) -> None:
+        self.browser.open(self.server)
+        dots = self.part("plot", """import("/console/parts/html.js").then(({ patch }) => {
+            const stage = document.createElement("div"), y = [1, 1, null, 0, null];
+            patch(stage, [m.plot({ x: [0, 1, 2, 3, 4], time: false, lines: [{ y }] })]);
+            return stage.querySelector(".dots").getAttribute("d");
+        })""")
+        self.assertEqual(dots, "M75 100h0")
+
     def test_the_first_page_is_small_and_a_session_ends_with_the_server(self) -> None:
         b, server = self.browser, self.enterContext(Server())
         b.open(server)
@@ -196,6 +220,7 @@ class Shell(ConsoleTest):
         b = self.browser
         b.open(self.server, "help#late-record")
         b.see("A record is late if")
+        self.assertNotIn("`", b.text(".help nav"))
         b.click("from")
         b.see("Reads a topic.")
         b.press("go?")

@@ -68,8 +68,8 @@ class Topics(ConsoleTest):
         create(self.kafka, "carts")
         put(self.kafka, "carts", 0,
             (b"c-7", b"{}"), (b"x", b'{"of":["c-7"]}'), (b"y", b"\x81\xa1n\x01"))
-        for way, position in (("as a key", "0@0"), ("in the values", "0@1")):
-            b.open(self.server, "topics/carts?where=c-7")
+        for typed, way, position in (("c-7", "as a key", "0@0"), ("'c-7'", "in the values", "0@1")):
+            b.open(self.server, f"topics/carts?where={typed}")
             b.click(way)
             b.see("Read 3 of 3, found 1\n")
             self.assertEqual(b.rows("Records")[0][1], position)
@@ -86,6 +86,7 @@ class Topics(ConsoleTest):
         b.see("Tick the partitions")
         b.tab_to("All partitions")
         b.press(" ")
+        b.gone("Tick the partitions")
         self.enter("Preview")
         b.see("reads 2 again", "dialog")
         self.assertEqual(b.rows("Preview"),

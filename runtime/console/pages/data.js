@@ -82,11 +82,13 @@ function tableRows({ page, run }, t, job) {
             ["> 5", "!= x", "ab*", "null"].map((text) => [h("code", text), " "]))] };
 }
 
-function saveAs({ status, params }, sql, values) {
+function saveAs({ status, params }, { queries }, sql, values) {
     const { file } = status.jobs.find((j) => j.job === params.job);
     const guessed = parameters(sql).map((p) => [p, guessType(values["p." + p]?.value)]);
     return ask({ title: "Save as a named query", body: (typed) => [
-        h("div.fields", field("Name", "name", { placeholder: "answer" }),
+        h("div.fields", field("Name", "name", { placeholder: "answer",
+            error: queries.some((q) => q.name === (typed.name || "answer")) &&
+                "The job has a query of this name." }),
             guessed.map(([p, type]) => field(`Type of ${p}`, "p." + p, { value: type }))),
         h("div.declaration", copyable(declaration(typed.name || "answer", sql,
             guessed.map(([p, type]) => [p, typed["p." + p] ?? type])))),
@@ -94,7 +96,7 @@ function saveAs({ status, params }, sql, values) {
             "file is saved, and otherwise `leat reload` does."))] });
 }
 
-function statement(visit) {
+function statement(visit, job) {
     const { page, sql, run } = visit, shelf = "sql " + page.params.job;
     const kept = listOf(localStorage[shelf]) ?? [], given = (p) => page.query["p." + p] ?? "";
     function submit(values) {
@@ -111,7 +113,7 @@ function statement(visit) {
             parameters(sql.text).map((p) => field(p, "p." + p, { value: given(p) })),
             h("div.row.whole", button("Run", null, { primary }),
                 button("Save as a named query",
-                    (e) => saveAs(page, sql.text, e.target.form.elements),
+                    (e) => saveAs(page, job, sql.text, e.target.form.elements),
                     { disabled: !sql.text.trim() }),
                 h("span.dim.small.minor", "Ctrl+Enter runs, Ctrl+Space completes"))),
         below: kept[0] && h("details.list", h("summary", "Earlier statements"),
@@ -156,7 +158,7 @@ function result(page, kind, question, answer) {
 function content(visit, job) {
     const { page } = visit, { query } = page, wanted = query.table ?? query.query;
     const found = (query.table ? job.schema : job.queries).find(({ name }) => name === wanted);
-    const kind = !wanted ? statement(visit)
+    const kind = !wanted ? statement(visit, job)
         : found ? (query.table ? tableRows : named)(visit, found, job)
         : { fields: empty(`${page.params.job} has no table or query ${line(wanted)}.`) };
     const { name, sql, params, address = at`/v1/jobs/${page.params.job}/sql` } = kind;

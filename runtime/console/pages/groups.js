@@ -63,8 +63,10 @@ function one(page) {
     let target = "a time", failure;
     const box = (label, partitions) => h("input", { type: "checkbox", "aria-label": label,
         checked: partitions.every((p) => ticked.has(place(p))),
-        onchange: (e) => partitions.forEach((p) =>
-            ticked[e.target.checked ? "add" : "delete"](place(p))) });
+        onchange(e) {
+            failure = null;
+            for (const p of partitions) ticked[e.target.checked ? "add" : "delete"](place(p));
+        } });
     return (g) => {
         const { x, y } = lagOf(page, g, { group: g.group, range: page.range });
         const chosen = g.partitions.filter((p) => ticked.has(place(p)));

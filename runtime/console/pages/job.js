@@ -79,12 +79,12 @@ export default function (page) {
         return [absent && empty(`Waits for ${absent}. Make the topic, then type a record:`,
                 command("topics", "create", absent), command("produce", absent)),
         h("div", { class: nodes[open] ? "split" : "beside" },
+            !nodes[open] && sources.length > 0 && trying.view(sources),
             h("section.stack", h("h2", "Operators"),
                 graph(nodes, describe, (i) => page.set({ open: i }), open),
                 busy_ns > sum && h("p.dim.small",
                     `Reading, committing: ${share(busy_ns - sum)} of its time`)),
-            nodes[open] ? details(page, nodes[open], operators[open], tried(open))
-                : sources.length > 0 && trying.view(sources)),
+            nodes[open] && details(page, nodes[open], operators[open], tried(open))),
         plots(page), command("job", job)];
     }
     return () => {

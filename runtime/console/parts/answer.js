@@ -2,7 +2,7 @@
 //
 // The answer to one question at a time, asked once or live, and its rows as a table or a plot.
 import { request, stream } from "../api.js";
-import { time, zone } from "./format.js";
+import { time, visible, zone } from "./format.js";
 import { h, redraw } from "./html.js";
 import { members, stringify } from "./json.js";
 import { plot } from "./plot.js";
@@ -76,18 +76,20 @@ export const rowsTable = (rows, columns, { leads, ...more }) => table({
 });
 
 // Across goes the first time, or else a first column of numbers, or else the number of the row.
+// A row that begins with a text is drawn as bars, with that text below them.
 export function rowsPlot(all, columns) {
     const when = columns.find((c) => c.type === "time");
     const numbers = columns.filter((c) => isNumber(c) ||
         (c.type === "any" && all.every((row) => isFinite(row[c.name]))));
     const across = when ?? (numbers[1] && numbers[0] === columns[0] && numbers.shift());
+    const naming = !across && !numbers.includes(columns[0]) && columns[0];
     const points = all.map((row, i) => [when ? Date.parse(row[when.name])
         : across ? +(row[across.name] ?? NaN) : i + 1, row])
         .filter(([x]) => !isNaN(x)).sort(([a], [b]) => a - b);
     if (!numbers[0]) return empty("A plot needs a column of numbers.");
     return plot({
-        label: `By ${across ? across.name : "row"}`, time: Boolean(when), height: 240,
-        x: points.map(([x]) => x),
+        label: `By ${(across || naming).name ?? "row"}`, time: Boolean(when), height: 240,
+        x: points.map(([x]) => x), bars: naming && all.map((row) => visible(`${row[naming.name]}`)),
         lines: numbers.slice(0, 5).map(({ name }) => ({ name, y: points.map((p) => p[1][name]) })),
     });
 }

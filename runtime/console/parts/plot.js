@@ -56,15 +56,21 @@ export function spark(values, label) {
 // The plot under the pointer, and where in it that is, in percent.
 let pointed = {};
 
-export function plot({ label, x, lines, time = true, format = rate, height = 120 }) {
+// With `bars`, which has a text for each x from 1 on, the values are bars instead of lines.
+export function plot({ label, x, lines, bars, time = true, format = rate, height = 120 }) {
     const all = known(lines.flatMap((line) => line.y));
     const figure = (remark, body) => h("figure.plot.card.pad",
         h("figcaption.row", h("b.grow", label), h("span.dim.small", remark)), body);
     if (!all.length) return figure("No figures yet");
-    const first = Math.min(...x), last = Math.max(...x), across = scale(first, last);
+    const margin = bars ? 0.5 : 0, first = Math.min(...x) - margin, last = Math.max(...x) + margin;
+    const across = scale(first, last), texts = (bars || []).map((text) => text.slice(0, 12));
+    // The plot has half of the window or more, and a letter takes about 7 pixels.
+    const letters = Math.max(...texts.map((text) => text.length + 1));
+    const every = Math.ceil(x.length * letters * 14 / innerWidth);
     const levels = ticks(Math.min(0, ...all), Math.max(0, ...all));
     const down = (v) => scale(-levels.at(-1), -levels[0])(-v);
-    const marks = time ? timeTicks(first, last) : ticks(first, last).map((v) => [v, v]);
+    const marks = bars ? x.map((v, i) => [v, texts[i]]).filter((_, i) => !(i % every))
+        : time ? timeTicks(first, last) : ticks(first, last).map((v) => [v, v]);
     const away = pointed.label === label ? x.map((v) => Math.abs(across(v) - pointed.at)) : [];
     const at = away.indexOf(Math.min(...away)), ends = lines.map(({ y }) => known(y).at(-1));
     const names = spread(ends.map((v) => down(v ?? 0)), Math.min(2800 / height, 100 / ends.length));
@@ -72,18 +78,25 @@ export function plot({ label, x, lines, time = true, format = rate, height = 120
         const { left, right } = currentTarget.getBoundingClientRect();
         pointed = { label, at: scale(left, right)(clientX) };
     };
+    function drawn({ y }, i) {
+        const edge = (j, k) => across(x[j] - 0.4 + 0.8 * k / lines.length);
+        const d = bars ? y.map((v, j) =>
+            `M${edge(j, i)} ${down(0)}V${down(known([v])[0] ?? 0)}H${edge(j, i + 1)}V${down(0)}`)
+            .join("") : path(y, (j) => across(x[j]), down);
+        return h(`g.c${i % 5}`, h("path", { d, class: bars && "bars" }),
+            h("path.dots", { d: d.match(/M[^ML]+h0(?!L)/g)?.join("") }));
+    }
     const said = lines.map(({ name }, i) => `${name} ends at ${format(ends[i])}`);
-    return figure([at >= 0 && (time ? timeText(x[at]) : x[at]), time && " " + zone()],
+    return figure([at >= 0 && (time ? timeText(x[at]) : (bars || x)[at]), time && " " + zone()],
         h("svg", { height, role: "img", "aria-label": `${label}: ${said.join(", ")}`,
             onpointermove, onpointerleave: () => (pointed = {}) },
         levels.map((v) => h("text.level", { x: -8, y: down(v) + "%", dy: 4 }, format(v))),
         marks.map(([v, text]) => v >= first && v <= last &&
-            h("text.mark", { x: across(v) + "%", y: height + 18 }, text)),
+            h("text.mark", { x: across(v) + "%", y: height + 21 }, text)),
         h("svg", SQUARE,
             h("path.rule", { d: levels.map((v) => `M0 ${down(v)}h100`).join("") }),
             at >= 0 && h("path.flat", { d: `M${across(x[at])} 0v100` }),
-            lines.map(({ y }, i) =>
-                h(`path.c${i % 5}`, { d: path(y, (j) => across(x[j]), down) }))),
+            lines.map(drawn)),
         lines.map(({ name, y }, i) => h(`text.c${i % 5}`, { x: "100%", dx: 8, y: names[i] + "%" },
             h("tspan", { dy: -3 }, name),
             h("tspan", { x: "100%", dx: 8, dy: 13 }, format(at < 0 ? ends[i] : y[at]))))));

@@ -72,11 +72,13 @@ function fields(t, q, error, submit) {
 }
 
 // An id that is typed alone is an expression too, but hardly the one that was meant.
-const instead = ({ where = "", ...filter }) => /^[\p{L}\d_@.:-]+$/u.test(where) &&
-    note(null, `To find ${where}, search for it `,
-        link(url("", { ...filter, key: where }), "as a key"), " or ",
-        link(url("", { ...filter, where: `contains(text($value), '${where}')` }), "in the values"),
+function instead({ where = "", ...filter }) {
+    const id = /^\s*(["']?)([\p{L}\d_@.:-]+)\1\s*$/u.exec(where)?.[2];
+    return id && note(null, `To find ${id}, search for it `,
+        link(url("", { ...filter, key: id }), "as a key"), " or ",
+        link(url("", { ...filter, where: `contains(text($value), '${id}')` }), "in the values"),
         ".");
+}
 
 function details(page, t, r, path, done) {
     const again = async () => done(await ask({
