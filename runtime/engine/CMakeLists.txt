@@ -13,6 +13,7 @@ leat_layer(engine
         input_lost.c
         input_remote.c
         input_status.c
+        input_time.c
         job.c
         job_park.c
         job_record.c
