@@ -140,9 +140,10 @@ static void print_what_to_do(const struct outlook *o)
                version, o->versions.other);
     } else if (outlook_is_rebuild(o)) {
         printf(" Set version = %d to build it anew beside version %d", version + 1, version);
-        printf(o->c.differences.from_now
-                   ? ", or start it with --from-now: what is there keeps the old meaning.\n"
-                   : ".\n");
+        printf(
+            o->c.differences.from_now
+                ? ", or start or reload it with --from-now: what is there keeps the old meaning.\n"
+                : ".\n");
     }
     if (outlook_same_version(o) && outlook_has_class(o, UPGRADE_REMOVED))
         printf(" Start it with --drop-removed to delete the data of what was removed.\n");
