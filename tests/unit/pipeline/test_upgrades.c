@@ -423,7 +423,7 @@ static void upstream_of_state(void **state)
             "from[events]/by/aggregate, which has kept the old meaning");
     refused(r, now, "the job has changed since its file was made: operator from[events]/where");
     assert_non_null(strstr(r->e.text, "Set version = 2 to build it anew beside version 1, or start "
-                                      "it with --from-now"));
+                                      "or reload it with --from-now"));
     r->options.from_now = true;
     started(r, now);
     r->options.from_now = false;
