@@ -13,7 +13,7 @@ static uint64_t mix(uint64_t a, uint64_t b)
 
 // The `n` bytes at `p`, 1 to 8, as a little-endian number. Loads of a fixed size overlap, because a
 // copy of a variable size stalls the processor when its result is read at once.
-static uint64_t load_tail(const uint8_t *p, size_t n)
+static inline uint64_t load_tail(const uint8_t *p, size_t n)
 {
     uint32_t low, high;
 
