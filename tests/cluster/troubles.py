@@ -68,9 +68,10 @@ def with_attributes(batch: bytes, attributes: int) -> bytes:
 
 
 def remarks(server: Server) -> list[str]:
-    """What it has written, without the periodic figures of a job that is well."""
+    """What it has written, without the periodic figures of a job that is well. The line about the
+    cluster is left out too, since it can come after the job has begun."""
     return [line for line in server.trace().splitlines()
-            if not re.fullmatch(r"weather running: [^:]*", line)]
+            if not re.fullmatch(r"weather running: [^:]*|cluster \S+  \d+ broker.*", line)]
 
 
 class Trouble(unittest.TestCase):

@@ -36,6 +36,10 @@ from tests.support.raw_kafka import Connection
 ROOT = Path(__file__).resolve().parents[2]
 READY_S = 60
 
+# Under nohup, servers would inherit that SIGHUP is ignored, and could not be told to reload.
+if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:
+    signal.signal(signal.SIGHUP, lambda *_: None)
+
 
 def binary():
     """The program to test, as an absolute path."""
