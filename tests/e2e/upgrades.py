@@ -126,8 +126,8 @@ x"   REBUILD (what it keeps has the old meaning)
 
     def test_from_now_and_yes_are_named(self):
         self.edit('"price * qty"', '"price + qty"')
-        self.assertIn("Set version = 2 to build it anew beside version 1, or start it with "
-                      "--from-now: what is there keeps the old meaning.", self.plan(code=2))
+        self.assertIn("Set version = 2 to build it anew beside version 1, or start or reload "
+                      "it with --from-now: what is there keeps the old meaning.", self.plan(code=2))
         self.save('job "shop" {}\nfrom "events" :to "seen"\n')
         out = self.plan(code=0)
         self.assertIn("table orders                         - is gone", out)
