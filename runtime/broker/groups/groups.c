@@ -328,6 +328,7 @@ int groups_open(struct groups *gs, struct broker *b, struct err *e)
     gs->broker = b;
     groups_configure(gs);
     gs->armed = INT64_MAX;
+    gs->opened_ms = clock_wall_ms(b->config.clock);
     hashmap_init(&gs->by_id, random_entropy_u64());
     list_init(&gs->timed);
     gs->timer = timer_new(b->loop, on_timer, gs);

@@ -50,6 +50,7 @@ struct groups {
     int64_t armed;            // when the timer fires; INT64_MAX: it is not armed
     struct topic_list topics; // what consumer groups last saw of the topics
     int64_t quiet_until;      // reaching max.groups is not logged again before this time
+    int64_t opened_ms;        // when this server read the groups, by the wall clock
     struct journal journal;
     struct pending pending;
 };

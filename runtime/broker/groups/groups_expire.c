@@ -6,6 +6,9 @@
 //   a group that only commits    when the commit is that old
 //   a working consumer group     when the commit is that old and no member reads the topic
 //
+// An offset without a topic id was committed under a leat that kept offsets for ever. Its time
+// counts from the server's start, so that an upgrade does not take it from a group that is resting.
+//
 // An empty group is deleted with its last offset. Otherwise the groups of programs that make up a
 // name for each run would add up for ever.
 #include "runtime/base/heap.h"
@@ -63,6 +66,8 @@ static bool is_past(const struct group_entry *entry, const struct committed *c, 
         return false;
     if (had_members && g->empty_since_ms > since)
         since = g->empty_since_ms;
+    if (uuid_is_zero(c->topic_id) && entry->groups->opened_ms > since)
+        since = entry->groups->opened_ms;
     return c->expire_ms >= 0 ? now >= c->expire_ms : keep_ms >= 0 && now - since >= keep_ms;
 }
 

@@ -258,6 +258,28 @@ static void append_to_journal(struct fixture *f, int32_t partition, struct journ
     journal_batch_deinit(b);
 }
 
+static void offsets_of_a_leat_without_expiry_count_from_the_start(void **state)
+{
+    struct fixture *f = *state;
+    struct committed c = {.topic = BYTES_LIT("t"),
+                          .offset = 7,
+                          .metadata = BYTES_LIT(""),
+                          .expire_ms = -1,
+                          .commit_ms = clock_wall_ms(f->config.clock)};
+    struct journal_batch b;
+
+    atomic_store(&ahead_ms, 0);
+    when_connected(f);
+    assert_int_equal(create_topic(f, BYTES_LIT("t")), 0);
+    assert_int_equal(commit(f, BYTES_LIT("witness"), BYTES_LIT("t"), 1), 0);
+    journal_batch_init(&b, c.commit_ms);
+    journal_add_offset(&b, BYTES_LIT("resting"), &c);
+    append_to_journal(f, 0, &b);
+    when_days_later(f, 30);
+    assert_gone(f, BYTES_LIT("witness"));
+    assert_int_equal(committed(f, BYTES_LIT("resting")), 7);
+}
+
 static void offsets_that_have_outlived_their_topic_go_at_the_start(void **state)
 {
     // A crash can come between the deletion of a topic and the removal of its offsets.
@@ -419,6 +441,7 @@ int offset_tests(void)
         T(offsets_of_a_deleted_topic_are_forgotten),
         T(any_offset_is_kept),
         T(offsets_that_nobody_needs_expire),
+        T(offsets_of_a_leat_without_expiry_count_from_the_start),
         T(offsets_of_members_stay),
         T(offsets_that_have_outlived_their_topic_go_at_the_start),
         T(offsets_expire_alike_with_the_consumer_protocol),
