@@ -18,7 +18,7 @@
 #include "operators/cache/pack.h"
 #include "operators/standing.h"
 
-#include "runtime/record/schema.h"
+#include "runtime/record/conform.h"
 
 struct to {
     struct operator op;
@@ -105,7 +105,7 @@ static int to_value(struct to *to, struct event *ev, struct bytes *value, struct
     if (!bytes_is_null(ev->view.raw) && n->in.value != NULL && n->to.schema != NULL)
         checked = type_eq(n->in.value, n->to.schema);
     if (!checked)
-        rc = schema_check(n->to.schema, &root, run_arena(to->op.run), e);
+        rc = conform_value(n->to.schema, &root, run_arena(to->op.run), e);
     if (rc != 0 || (!bytes_is_null(ev->view.raw) && same))
         return rc;
     return encode(to, f, &root, value, e);

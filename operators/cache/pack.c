@@ -4,6 +4,8 @@
 #include "runtime/base/endian.h"
 #include "runtime/base/varint.h"
 
+enum { STORED_FORMAT_STATE = 4 }; // the number that FORMAT_STATE has in job files
+
 void pack_u8(struct buf *out, uint8_t v)
 {
     buf_append_byte(out, v);
@@ -43,7 +45,7 @@ static int pack_built(struct buf *out, const struct value *v, struct err *e)
 
     if (rc == 0) {
         pack_u8(out, v->type == VALUE_OBJECT ? VALUE_DOC_OBJECT : VALUE_DOC_ARRAY);
-        pack_u8(out, FORMAT_STATE);
+        pack_u8(out, STORED_FORMAT_STATE);
         pack_run(out, buf_bytes(&doc));
     }
     buf_deinit(&doc);
@@ -78,7 +80,7 @@ int pack_value(struct buf *out, const struct value *v, struct err *e)
         return 0;
     case VALUE_DOC_ARRAY:
     case VALUE_DOC_OBJECT:
-        pack_u8(out, v->format);
+        pack_u8(out, v->format == FORMAT_STATE ? STORED_FORMAT_STATE : v->format);
         pack_run(out, v->s);
         return 0;
     case VALUE_ARRAY:
@@ -186,8 +188,10 @@ int unpack_value(struct bytes *in, struct value *v)
     case VALUE_DOC_ARRAY:
     case VALUE_DOC_OBJECT:
         rc = unpack_u8(in, &v->format);
-        if (rc < 0 || (v->format > FORMAT_MSGPACK && v->format != FORMAT_STATE))
+        if (rc < 0 || (v->format > FORMAT_MSGPACK && v->format != STORED_FORMAT_STATE))
             return LEAT_ECORRUPT;
+        if (v->format == STORED_FORMAT_STATE)
+            v->format = FORMAT_STATE;
         return unpack_run(in, &v->s);
     default:
         return LEAT_ECORRUPT;

@@ -115,6 +115,22 @@
 #define COMMIT_LOG_KEEP_MS (24 * 3600 * 1000)
 #define WAL_BYTES_MAX (64 * 1024 * 1024)
 
+// --- schemas ---
+#define SCHEMA_BYTES_MAX (1024 * 1024) // the text of one schema
+#define SCHEMA_NAMES_MAX 10000         // fields, named types and symbols of one schema
+#define SCHEMA_PARTS_MAX 100           // schemas that one refers to, directly or not
+#define SCHEMA_STEPS_MAX 1000000       // the work of one comparison, check or search for a branch
+#define SCHEMA_PROGRAMS_MAX 1000       // writers' schemas that one reader keeps compiled
+#define AVRO_EMPTY_ELEMENTS_MAX 10000  // elements of one value that take no bytes
+#define AVRO_VALUES_MAX 1500000        // fields and elements of one value, at all depths
+// One match of a JSON Schema's pattern; more is an error of class budget.
+#define PATTERN_STEPS_MAX 20000
+#define PATTERN_DEPTH_MAX 1000
+#define PATTERN_HEAP_BYTES_MAX (1024 * 1024)
+#define SUBJECT_BYTES_MAX 255
+#define REGISTRY_WAIT_MS_MAX 10000 // for a write of _schemas, and for another registry's answer
+#define REGISTRY_ANSWER_BYTES_MAX (10 * 1024 * 1024) // one answer of another registry
+
 // --- HTTP ---
 #define HTTP_CONN_MAX 256            // connections that streams always leave for other requests
 #define HTTP_WAITS_MAX 192           // connections that wait for a position

@@ -14,7 +14,7 @@
 #include "runtime/engine/job_parts.h"
 
 #include "runtime/engine/class.h"
-#include "runtime/record/schema.h"
+#include "runtime/record/conform.h"
 
 #define FINAL_SUFFIX "/final"
 #define TIMER_SUFFIX "/timer"
@@ -242,7 +242,7 @@ static void born_restore(const struct plan_node *n, struct view *v)
 {
     struct value root = v->root;
 
-    schema_restore(n->out.value, &root, v->arena);
+    conform_restored(n->out.value, &root, v->arena);
     if (root.type != v->root.type)
         view_of(v, n->out_fields, root, v->arena);
 }

@@ -24,4 +24,4 @@ leat_layer(plan
         setting_meaning.c
         setting_text.c
         word.c
-    USES base record expr)
+    USES base record schema expr)

@@ -7,7 +7,7 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/expr/expr.h"
-#include "runtime/record/schema.h"
+#include "runtime/record/conform.h"
 #include "runtime/plan/declarations.h"
 
 static const int64_t RETRY_DEFAULT_MS[] = {1000, 10 * 1000, 60 * 1000, 600 * 1000};
@@ -177,7 +177,7 @@ int plan_source_scan(const struct plan_source *s, const struct fieldplan *fields
     int rc = view_scan(v, fields, s->format, value, a, e);
 
     if (rc == 0 && s->schema != NULL)
-        rc = schema_check_view(s->schema, s->schema_slots, v, e);
+        rc = conform_view(s->schema, s->schema_slots, v, e);
     return rc;
 }
 

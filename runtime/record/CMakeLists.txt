@@ -3,6 +3,7 @@ leat_layer(record
         batch.c
         batch_build.c
         codec.c
+        conform.c
         csv_put.c
         json.c
         json_doc.c
@@ -15,7 +16,6 @@ leat_layer(record
         names.c
         partitioner.c
         row_record.c
-        schema.c
         tree.c
         type.c
         value.c

@@ -138,8 +138,8 @@ static int write_lazy(const struct writer *w, const struct value *v)
         buf_append_bytes(w->out, v->s);
         return 0;
     }
-    rc = msgpack_force(&copy, w->e);
-    ASSERT(rc != 0); // what MessagePack leaves lazy is what cannot be had
+    rc = value_force(&copy, NULL, w->e);
+    ASSERT(rc != 0); // what the other formats leave lazy is what cannot be had
     return rc;
 }
 

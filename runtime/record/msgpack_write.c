@@ -95,6 +95,8 @@ static int put_lazy(struct buf *out, enum format f, const struct value *v, struc
     struct value number = *v;
     int rc;
 
+    if (value_is_fault(v))
+        return value_force(&number, NULL, e);
     if (v->format != FORMAT_JSON && f == FORMAT_STATE && is_extension(v->s.p[0]))
         return msgpack_force(&number, e); // it could look like ours
     if (v->format != FORMAT_JSON) {

@@ -9,7 +9,8 @@
 #include "runtime/base/number.h"
 #include "runtime/record/fieldplan.h"
 
-const char *const format_names[] = {"json", "msgpack", "text", "bytes", NULL};
+const char *const format_names[] = {"json", "msgpack",     "text", "bytes",
+                                    "avro", "json-schema", NULL};
 
 enum { FLOAT_DIGITS = 15 }; // numbers of this many digits survive a float unchanged
 
@@ -62,6 +63,9 @@ int value_decode(enum format f, struct bytes raw, struct arena *a, struct value 
         return wrap("text", value_text(raw), a, out, e);
     case FORMAT_BYTES:
         return wrap("bytes", (struct value){.type = VALUE_BYTES, .s = raw}, a, out, e);
+    case FORMAT_AVRO:
+    case FORMAT_JSON_SCHEMA:
+        return err_set(e, LEAT_EDECODE, "%s cannot be read without its schema", format_names[f]);
     }
     return err_set(e, LEAT_EINVAL, "unknown format %d", (int)f);
 }
@@ -70,6 +74,8 @@ int value_force(struct value *v, struct arena *a, struct err *e)
 {
     if (v->type != VALUE_LAZY)
         return 0;
+    if (value_is_fault(v))
+        return err_set(e, -(int)v->scale, "%.*s", BYTES_FMT(v->s));
     return v->format == FORMAT_JSON ? json_force(v, a, e) : msgpack_force(v, e);
 }
 
@@ -249,7 +255,8 @@ bool value_digits(const struct value *v, struct arena *a, struct value *out)
 {
     struct value x = *v;
 
-    if (v->type == VALUE_LAZY && v->format == FORMAT_JSON && v->s.p[0] == '"')
+    if (value_is_fault(v) ||
+        (v->type == VALUE_LAZY && v->format == FORMAT_JSON && v->s.p[0] == '"'))
         return false;
     if (v->type == VALUE_LAZY && v->format != FORMAT_JSON && v->s.p[0] == 0xcf) {
         *out = value_text(

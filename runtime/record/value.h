@@ -17,9 +17,23 @@
 #include "runtime/base/decimal.h"
 #include "runtime/base/err.h"
 
-// FORMAT_STATE is what the engine keeps for itself: MessagePack with decimals as decimals (an
-// extension type), so that a value reads back as it was. It never leaves the job file.
-enum format { FORMAT_JSON, FORMAT_MSGPACK, FORMAT_TEXT, FORMAT_BYTES, FORMAT_STATE };
+// FORMAT_AVRO and FORMAT_JSON_SCHEMA begin with the id of a schema, and only runtime/schema reads
+// them. FORMAT_STATE is what the engine keeps for itself: MessagePack with decimals as decimals
+// (an extension type), so that a value reads back as it was. It never leaves the job file.
+enum format {
+    FORMAT_JSON,
+    FORMAT_MSGPACK,
+    FORMAT_TEXT,
+    FORMAT_BYTES,
+    FORMAT_AVRO,
+    FORMAT_JSON_SCHEMA,
+    FORMAT_STATE,
+};
+
+static inline bool format_has_id(enum format f)
+{
+    return f == FORMAT_AVRO || f == FORMAT_JSON_SCHEMA;
+}
 
 // The names of the formats that users can choose, by enum format; NULL-terminated.
 extern const char *const format_names[];
@@ -87,6 +101,19 @@ static inline struct value value_float(double f)
 static inline struct value value_text(struct bytes s)
 {
     return (struct value){.type = VALUE_TEXT, .s = s};
+}
+
+// Stands for a part of a record that cannot be had. Whoever forces or writes it gets the error
+// `class` with `message`, so the record fails only where that part matters.
+static inline struct value value_fault(int class, struct bytes message)
+{
+    return (struct value){
+        .type = VALUE_LAZY, .format = FORMAT_AVRO, .scale = (uint8_t)-class, .s = message};
+}
+
+static inline bool value_is_fault(const struct value *v)
+{
+    return v->type == VALUE_LAZY && v->format == FORMAT_AVRO;
 }
 
 static inline bool value_is_nil(const struct value *v)

@@ -75,6 +75,13 @@ int fieldplan_add(struct fieldplan *p, const struct path_step *steps, size_t n)
     return node->slot;
 }
 
+int fieldplan_member_slot(const struct fieldplan *p, struct bytes name)
+{
+    const struct field_node *node = plan_member(&p->root, name);
+
+    return node != NULL ? node->slot : -1;
+}
+
 void fieldplan_add_members(struct fieldplan *p)
 {
     p->members = true;
@@ -171,7 +178,7 @@ int view_scan(struct view *v, const struct fieldplan *plan, enum format f, struc
               struct arena *a, struct err *e)
 {
     const struct field_node *root;
-    bool built = f == FORMAT_TEXT || f == FORMAT_BYTES;
+    bool built = f == FORMAT_TEXT || f == FORMAT_BYTES || format_has_id(f);
     struct slots slots;
     int rc;
 
@@ -199,6 +206,19 @@ void view_of(struct view *v, const struct fieldplan *plan, struct value root, st
     v->slots = arena_alloc(a, n * (sizeof *v->slots + 1));
     v->known = (uint8_t *)(v->slots + n);
     memset(v->known, SLOT_UNRESOLVED, n);
+}
+
+void view_place_members(struct view *v, const int *slots)
+{
+    const struct value_object *o = v->root.object;
+
+    ASSERT(v->root.type == VALUE_OBJECT);
+    for (size_t i = 0; i < o->n; i++) {
+        if (slots[i] < 0)
+            continue;
+        v->slots[slots[i]] = o->values[i];
+        v->known[slots[i]] = SLOT_TOKEN;
+    }
 }
 
 // Walks from the root to the node.

@@ -28,6 +28,8 @@ int fieldplan_add(struct fieldplan *p, const struct path_step *steps, size_t n);
 // Announces that members of the record itself will be asked for by name (view_member).
 void fieldplan_add_members(struct fieldplan *p);
 int fieldplan_slots(const struct fieldplan *p);
+// The slot of a member of the record itself, or -1 if the plan has none for it.
+int fieldplan_member_slot(const struct fieldplan *p, struct bytes name);
 
 struct view {
     const struct fieldplan *plan; // NULL: no slots
@@ -48,6 +50,8 @@ int view_scan(struct view *v, const struct fieldplan *plan, enum format f, struc
               struct arena *a, struct err *e) LEAT_CHECKED;
 // Makes a view over a built value; `root` must live as long as the arena.
 void view_of(struct view *v, const struct fieldplan *plan, struct value root, struct arena *a);
+// Saves the search for members of a built root: slots[i] is the fieldplan_member_slot of the i-th.
+void view_place_members(struct view *v, const int *slots);
 
 // The planned field, forced. Missing paths and paths through nil give VALUE_MISSING; a step into a
 // scalar is LEAT_ETYPE.

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "runtime/expr/expr.h"
-#include "runtime/record/schema.h"
+#include "runtime/record/conform.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -81,7 +81,7 @@ static void run_typed(struct bytes text, unsigned pick)
         struct expr_env env = {&ev, 0, &arena};
         if (value_decode(FORMAT_JSON, bytes_str(records[pick % ARRAY_LEN(records)]), &arena, &root,
                          NULL) != 0 ||
-            schema_check(scope.value, &root, &arena, NULL) != 0)
+            conform_value(scope.value, &root, &arena, NULL) != 0)
             abort();
         view_of(&ev.view, NULL, root, &arena);
         if (expr_eval(x, &env, &v, NULL) == 0 && !is_of(&v, expr_type(x)))

@@ -10,7 +10,7 @@ enum { SCHEMA_PREFIX_BYTES = 5 }; // a zero and the id, as the clients of schema
 int record_format(const char *name, const char *option, int *format, struct err *e)
 {
     *format = RECORD_GUESS;
-    for (int i = 0; name != NULL && format_names[i] != NULL; i++)
+    for (int i = 0; name != NULL && i <= FORMAT_BYTES; i++)
         if (strcmp(name, format_names[i]) == 0)
             *format = i;
     if (name == NULL || *format != RECORD_GUESS || strcmp(name, "guess") == 0)

@@ -1,3 +1,3 @@
 leat_test(record_batch SOURCES test_batch.c USES record)
 leat_test(record_value SOURCES test_value.c test_json.c test_view.c USES record)
-leat_test(record_schema SOURCES test_schema.c USES record)
+leat_test(record_conform SOURCES test_conform.c USES record)

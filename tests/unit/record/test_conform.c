@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "runtime/record/schema.h"
+#include "runtime/record/conform.h"
 
 struct row {
     const char *type; // of the field x
@@ -81,7 +81,7 @@ static int check_scanned(const struct type *t, enum format f, struct bytes raw, 
     int rc = view_scan(&v, plan, f, raw, a, e);
 
     assert_int_equal(rc, 0);
-    rc = schema_check_view(t, &slot, &v, e);
+    rc = conform_view(t, &slot, &v, e);
     *root = v.root;
     if (rc == 0) {
         assert_int_equal(view_slot(&v, slot, &by_slot, NULL), 0);
@@ -104,7 +104,7 @@ static int check_way(const struct type *t, const char *json, enum way way, struc
     if (way == PLANNED || way == PLANNED_MSGPACK)
         return check_scanned(t, FORMAT_JSON, raw, a, root, e);
     assert_int_equal(value_decode(FORMAT_JSON, raw, a, root, NULL), 0);
-    return schema_check(t, root, a, e);
+    return conform_value(t, root, a, e);
 }
 
 static void expect_type(const struct type *t, const char *json, const char *want, struct arena *a)
@@ -307,7 +307,7 @@ static void test_planned_paths_below(void **state)
     assert_int_equal(view_scan(&v, plan, FORMAT_JSON,
                                BYTES_LIT("{\"x\":[{\"sku\":\"a\",\"price\":1.5}]}"), &a, NULL),
                      0);
-    assert_int_equal(schema_check_view(given_schema(type_array(&a, item), &a), &slot, &v, NULL), 0);
+    assert_int_equal(conform_view(given_schema(type_array(&a, item), &a), &slot, &v, NULL), 0);
     assert_int_equal(view_slot(&v, deep, &price, NULL), 0);
     assert_int_equal(price.type, VALUE_DECIMAL);
     assert_int_equal(price.i, 150);
@@ -327,7 +327,7 @@ static void test_tombstone(void **state)
     (void)state;
     arena_init(&a);
     assert_int_equal(view_scan(&v, plan, FORMAT_JSON, BYTES_NULL, &a, NULL), 0);
-    assert_int_equal(schema_check_view(given_schema(&type_text, &a), &slot, &v, NULL), 0);
+    assert_int_equal(conform_view(given_schema(&type_text, &a), &slot, &v, NULL), 0);
     arena_deinit(&a);
     fieldplan_free(plan);
 }

@@ -3,7 +3,7 @@
 // Checking tokens against types. A record's own fields are checked where view_scan has put them, as
 // tokens: for most types a look at the first byte decides, and nothing is decoded that nobody asks
 // for. Objects and arrays inside are walked once more.
-#include "runtime/record/schema.h"
+#include "runtime/record/conform.h"
 
 #include "runtime/base/datetime.h"
 #include "runtime/base/decimal.h"
@@ -360,7 +360,7 @@ static int check_value(const struct check *c, const struct type *t, struct value
     UNREACHABLE("not a kind");
 }
 
-int schema_check(const struct type *t, struct value *v, struct arena *a, struct err *e)
+int conform_value(const struct type *t, struct value *v, struct arena *a, struct err *e)
 {
     struct check c = {t, a, e};
     bool changed = false;
@@ -368,7 +368,7 @@ int schema_check(const struct type *t, struct value *v, struct arena *a, struct 
     return check_value(&c, t, v, NULL, &changed);
 }
 
-void schema_restore(const struct type *t, struct value *v, struct arena *a)
+void conform_restored(const struct type *t, struct value *v, struct arena *a)
 {
     struct check c = {NULL, a, NULL};
     bool changed = false;
@@ -377,7 +377,7 @@ void schema_restore(const struct type *t, struct value *v, struct arena *a)
     (void)rc; // out of memory, or a document that is none: as it was
 }
 
-int schema_check_view(const struct type *t, const int *slots, struct view *v, struct err *e)
+int conform_view(const struct type *t, const int *slots, struct view *v, struct err *e)
 {
     struct check c = {t, v->arena, e};
     int rc = 0;
@@ -386,7 +386,7 @@ int schema_check_view(const struct type *t, const int *slots, struct view *v, st
     if (v->root.type == VALUE_MISSING)
         return 0;
     if (v->root.type != VALUE_DOC_OBJECT)
-        return schema_check(t, &v->root, v->arena, e);
+        return conform_value(t, &v->root, v->arena, e);
     for (size_t i = 0; i < t->n_fields && rc == 0; i++) {
         struct where at = {.name = t->fields[i].name};
         struct value *slot = view_token(v, slots[i]), x = *slot;

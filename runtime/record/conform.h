@@ -14,24 +14,24 @@
 //   [...]      an array
 //
 // All but what is marked as optional must be there and not null.
-#ifndef LEAT_RECORD_SCHEMA_H
-#define LEAT_RECORD_SCHEMA_H
+#ifndef LEAT_RECORD_CONFORM_H
+#define LEAT_RECORD_CONFORM_H
 
 #include "runtime/record/type.h"
 #include "runtime/record/view.h"
 
 // Checks *v against `t`. LEAT_ESCHEMA with the field's path and what was found there, LEAT_ENUMBER
 // for a number that does not fit. *v is replaced where something was converted.
-int schema_check(const struct type *t, struct value *v, struct arena *a,
-                 struct err *e) LEAT_CHECKED;
+int conform_value(const struct type *t, struct value *v, struct arena *a,
+                  struct err *e) LEAT_CHECKED;
 
-// Like schema_check, for a record that was just scanned; slots are those of t's fields, in its
+// Like conform_value, for a record that was just scanned; slots are those of t's fields, in its
 // order. A tombstone has no fields to check. The original bytes stay as they are.
-int schema_check_view(const struct type *t, const int *slots, struct view *v,
-                      struct err *e) LEAT_CHECKED;
+int conform_view(const struct type *t, const int *slots, struct view *v,
+                 struct err *e) LEAT_CHECKED;
 
 // Restores a value that was written as JSON and read back: decimals that became text are decimals
 // again where the type says so. What does not fit stays as it is.
-void schema_restore(const struct type *t, struct value *v, struct arena *a);
+void conform_restored(const struct type *t, struct value *v, struct arena *a);
 
 #endif

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The small rules of Avro that several files need, and Avro's row in the table of kinds.
+#include "runtime/schema/avro/avro.h"
+
+#include <endian.h>
+
+#include "runtime/base/varint.h"
+
+enum { DESCRIBED_DEPTH_MAX = 4 };
+
+const struct schema_ops avro_ops = {
+    .parse = avro_parse,
+    .of_type = avro_of_type,
+    .print = avro_print,
+    .write = avro_write,
+    .compile = avro_compile,
+    .scan = avro_scan,
+};
+
+const char *const avro_kind_names[AVRO_KINDS] = {
+    "null",   "boolean", "int",  "long",  "float", "double", "bytes",
+    "string", "record",  "enum", "fixed", "array", "map",    "union",
+};
+
+int avro_find(const struct avro *t, struct bytes name)
+{
+    ASSERT(t->kind == AVRO_RECORD || t->kind == AVRO_ENUM);
+    return (int)*names_place(&t->index, t->names, name) - 1;
+}
+
+// Avro's Java library takes every letter, so all characters beyond ASCII pass.
+bool avro_is_name(struct bytes name)
+{
+    for (size_t i = 0; i < name.n; i++) {
+        uint8_t c = name.p[i];
+        bool letter = ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || c == '_' || c >= 0x80;
+
+        if (!letter && (i == 0 || c < '0' || c > '9'))
+            return false;
+    }
+    return name.n > 0;
+}
+
+bool avro_names_match(const struct avro *reader, const struct avro *writer)
+{
+    for (size_t i = 0; i < reader->n_aliases; i++)
+        if (bytes_eq(reader->aliases[i], writer->full))
+            return true;
+    return bytes_eq(reader->name, writer->name);
+}
+
+bool avro_promotes(enum avro_kind writer, enum avro_kind reader)
+{
+    if (writer >= AVRO_INT && writer <= AVRO_DOUBLE)
+        return reader > writer && reader <= AVRO_DOUBLE;
+    return (writer == AVRO_BYTES && reader == AVRO_STRING) ||
+           (writer == AVRO_STRING && reader == AVRO_BYTES);
+}
+
+static void describe(const struct avro *t, int depth, struct buf *out)
+{
+    if (avro_is_named(t)) {
+        buf_append_bytes(out, t->name);
+    } else if (t->kind == AVRO_UNION) {
+        for (size_t i = 0; i < t->n; i++) {
+            buf_append_str(out, i > 0 ? "|" : "");
+            describe(t->branches[i], depth, out);
+        }
+    } else {
+        buf_append_str(out, avro_kind_names[t->kind]);
+    }
+    if (t->element == NULL || depth == DESCRIBED_DEPTH_MAX)
+        return;
+    buf_append_byte(out, '<');
+    describe(t->element, depth + 1, out);
+    buf_append_byte(out, '>');
+}
+
+void avro_describe(const struct avro *t, struct buf *out)
+{
+    describe(t, 0, out);
+}
+
+void avro_put_long(struct buf *out, int64_t v)
+{
+    buf_reserve(out, VARINT64_MAX);
+    out->n += varint_put_z64(out->p + out->n, v);
+}
+
+void avro_put_real(struct buf *out, enum avro_kind kind, double v)
+{
+    uint64_t wide;
+    uint32_t narrow;
+
+    if (kind == AVRO_DOUBLE) {
+        memcpy(&wide, &v, sizeof wide);
+        wide = htole64(wide);
+        buf_append(out, &wide, sizeof wide);
+        return;
+    }
+    float f = (float)v;
+    memcpy(&narrow, &f, sizeof narrow);
+    narrow = htole32(narrow);
+    buf_append(out, &narrow, sizeof narrow);
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The logical types of Avro. One that is unknown, or does not fit the type that it annotates, is
+// ignored, as the specification asks.
+#include "runtime/schema/avro/avro.h"
+
+#include <math.h>
+
+#include "runtime/schema/members.h"
+
+#define ON(kind) (1u << AVRO_##kind)
+
+static const struct avro_logical logicals[] = {
+    {"decimal", AVRO_DECIMAL, ON(BYTES) | ON(FIXED), 0, 1, 1},
+    {"big-decimal", AVRO_BIG_DECIMAL, ON(BYTES), 0, 1, 1},
+    {"uuid", AVRO_UUID, ON(STRING) | ON(FIXED), 16, 1, 1},
+    {"date", AVRO_INSTANT, ON(INT), 0, 86400000, 1},
+    {"time-millis", AVRO_TIME_OF_DAY, ON(INT), 0, 1, 1},
+    {"time-micros", AVRO_TIME_OF_DAY, ON(LONG), 0, 1, 1000},
+    {"timestamp-millis", AVRO_INSTANT, ON(LONG), 0, 1, 1},
+    {"timestamp-micros", AVRO_INSTANT, ON(LONG), 0, 1, 1000},
+    {"timestamp-nanos", AVRO_INSTANT, ON(LONG), 0, 1, 1000000},
+    {"local-timestamp-millis", AVRO_INSTANT, ON(LONG), 0, 1, 1},
+    {"local-timestamp-micros", AVRO_INSTANT, ON(LONG), 0, 1, 1000},
+    {"local-timestamp-nanos", AVRO_INSTANT, ON(LONG), 0, 1, 1000000},
+    {"duration", AVRO_DURATION, ON(FIXED), 12, 1, 1},
+};
+
+// A fixed must have room for the largest number of that precision, and for its sign.
+static bool read_digits(struct avro *t)
+{
+    int64_t precision, scale = 0;
+
+    if (!members_int(&t->props, "precision", &precision) || precision < 1 || precision > INT32_MAX)
+        return false;
+    if (members_find(&t->props, "scale")->type != VALUE_MISSING &&
+        !members_int(&t->props, "scale", &scale))
+        return false;
+    if (scale < 0 || scale > precision)
+        return false;
+    if (t->kind == AVRO_FIXED && (double)precision > (8.0 * (double)t->size - 1) * log10(2))
+        return false;
+    t->precision = (int)precision;
+    t->scale = (int)scale;
+    return true;
+}
+
+void avro_logical_find(struct avro *t)
+{
+    struct bytes name = members_text(&t->props, "logicalType");
+
+    for (size_t i = 0; i < ARRAY_LEN(logicals); i++) {
+        const struct avro_logical *l = &logicals[i];
+
+        if (!bytes_eq_str(name, l->name) || (l->bases & 1u << t->kind) == 0)
+            continue;
+        if (t->kind == AVRO_FIXED && l->size != 0 && t->size != l->size)
+            return;
+        if (l->sense != AVRO_DECIMAL || read_digits(t))
+            t->logical = l;
+    }
+}

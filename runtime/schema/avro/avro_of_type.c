@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// An Avro schema for a type that a job has declared. An optional field is a union with null and has
+// null as its default, so that it can come and go in later versions. A nested record is named after
+// the path to it.
+#include "runtime/schema/avro/avro.h"
+
+#include "runtime/record/json_put.h"
+
+struct making {
+    struct buf path; // the name of the record that is being written
+    struct buf *out;
+    struct err *e;
+};
+
+static int put_type(struct making *m, const struct type *t);
+
+static int put_record(struct making *m, const struct type *t)
+{
+    size_t length = m->path.n;
+
+    buf_printf(m->out, "{\"type\":\"record\",\"name\":\"%s\",\"fields\":[", buf_cstr(&m->path));
+    for (size_t i = 0; i < t->n_fields; i++) {
+        const struct type_field *f = &t->fields[i];
+
+        if (!avro_is_name(f->name))
+            return err_set(
+                m->e, LEAT_EINVAL,
+                "Avro cannot have a field \"%.*s\": its names have letters, digits and _",
+                BYTES_FMT(f->name));
+        json_put_open(m->out, NULL, '{');
+        json_put_bytes(m->out, "name", f->name);
+        json_put_name(m->out, "type");
+        buf_printf(&m->path, "_%.*s", BYTES_FMT(f->name));
+        int rc = put_type(m, f->type);
+        m->path.n = length;
+        if (rc != 0)
+            return err_wrap(m->e, rc, "%.*s", BYTES_FMT(f->name));
+        buf_append_str(m->out, f->type->optional ? ",\"default\":null}" : "}");
+    }
+    buf_append_str(m->out, "]}");
+    return 0;
+}
+
+static int put_present(struct making *m, const struct type *t)
+{
+    static const char *const words[TYPE_KINDS] = {
+        [TYPE_BOOL] = "\"boolean\"",
+        [TYPE_INTEGER] = "\"long\"",
+        [TYPE_TIME] = "{\"type\":\"long\",\"logicalType\":\"timestamp-millis\"}",
+        [TYPE_NUMBER] = "\"double\"",
+        [TYPE_TEXT] = "\"string\"",
+    };
+    int rc = 0;
+
+    if (t->kind == TYPE_OBJECT)
+        return put_record(m, t);
+    if (t->kind == TYPE_ARRAY) {
+        buf_append_str(m->out, "{\"type\":\"array\",\"items\":");
+        rc = put_type(m, t->element);
+        buf_append_byte(m->out, '}');
+    } else if (t->kind == TYPE_DECIMAL) {
+        buf_printf(m->out,
+                   "{\"type\":\"bytes\",\"logicalType\":\"decimal\",\"precision\":%d,\"scale\":%d}",
+                   t->precision, t->scale);
+    } else if (words[t->kind] != NULL) {
+        buf_append_str(m->out, words[t->kind]);
+    } else {
+        rc = err_set(m->e, LEAT_EINVAL,
+                     "Avro has no type for `any` and `json`: declare what the field holds, or use "
+                     "format = \"json-schema\"");
+    }
+    return rc;
+}
+
+static int put_type(struct making *m, const struct type *t)
+{
+    buf_append_str(m->out, t->optional ? "[\"null\"," : "");
+    int rc = put_present(m, t);
+    buf_append_str(m->out, t->optional ? "]" : "");
+    return rc;
+}
+
+int avro_of_type(const char *name, const struct type *t, struct buf *out, struct err *e)
+{
+    struct making m = {.out = out, .e = e};
+
+    if (!avro_is_name(bytes_of(name, name[0] != 0)))
+        buf_append_byte(&m.path, '_');
+    for (const char *c = name; *c != 0; c++) {
+        char inside[] = {'_', *c};
+
+        buf_append_byte(&m.path, avro_is_name(bytes_of(inside, 2)) ? (uint8_t)*c : '_');
+    }
+    int rc = put_record(&m, t);
+    buf_deinit(&m.path);
+    return rc;
+}

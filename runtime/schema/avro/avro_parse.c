@@ -1,0 +1,461 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Reads an Avro schema's text. The parts come first, so that their types are known by name. A type
+// is defined before it is used; one that a part has defined may be defined again, since some
+// clients write out what they also refer to. Defaults are encoded last, when all records are whole.
+//
+// The JSON scanner bounds the depth, and SCHEMA_NAMES_MAX all that has a name.
+#include "runtime/schema/avro/avro.h"
+
+#include <strings.h>
+
+#include "runtime/base/array.h"
+#include "runtime/base/hashmap.h"
+#include "runtime/base/limits.h"
+#include "runtime/base/random.h"
+#include "runtime/schema/members.h"
+
+struct parser {
+    struct arena *arena;
+    enum schema_rigour rigour;
+    bool in_part;
+    struct hashmap named; // by full name
+    struct avro **records;
+    size_t n_records, cap_records;
+    size_t n_types, n_names;
+    struct err *e;
+};
+
+static int parse_type(struct parser *p, const struct value *json, struct bytes space,
+                      const struct avro **out);
+
+static struct avro *type_new(struct parser *p, enum avro_kind kind)
+{
+    struct avro *t = arena_zalloc(p->arena, sizeof *t);
+
+    t->kind = kind;
+    t->number = p->n_types++;
+    return t;
+}
+
+// The members whose names are not in `known`, which is a list of words with a blank around each.
+static struct value_object props_of(struct parser *p, const struct value_object *o,
+                                    const char *known)
+{
+    struct value_object props = {.names = arena_alloc(p->arena, (o->n + 1) * sizeof *o->names),
+                                 .values = arena_alloc(p->arena, (o->n + 1) * sizeof *o->values)};
+
+    for (size_t i = 0; i < o->n; i++) {
+        bool is_known = false;
+
+        for (const char *at = known + 1; *at != 0 && !is_known; at += strcspn(at, " ") + 1)
+            is_known = bytes_eq(o->names[i], bytes_of(at, strcspn(at, " ")));
+        if (is_known)
+            continue;
+        props.names[props.n] = o->names[i];
+        props.values[props.n++] = o->values[i];
+    }
+    return props;
+}
+
+// --- names ---
+
+static int check_name(struct parser *p, const char *of, struct bytes name)
+{
+    if (bytes_is_null(name))
+        return err_set(p->e, LEAT_EINVAL, "a %s has no name", of);
+    if (++p->n_names > SCHEMA_NAMES_MAX)
+        return err_set(p->e, LEAT_EINVAL, "it has more than %d fields, names and symbols",
+                       SCHEMA_NAMES_MAX);
+    if (p->rigour == SCHEMA_AS_STORED || p->in_part || avro_is_name(name))
+        return 0;
+    return err_set(p->e, LEAT_EINVAL,
+                   "\"%.*s\" cannot name a %s: a name has letters, digits and _, and begins with "
+                   "no digit",
+                   BYTES_FMT(name), of);
+}
+
+// A name with a dot has its namespace already. One that begins with its only dot has none.
+static struct bytes full_name(struct parser *p, struct bytes name, struct bytes space)
+{
+    const uint8_t *dot = name.n > 0 ? memrchr(name.p, '.', name.n) : NULL;
+
+    if (dot != NULL && dot == name.p)
+        return bytes_of(name.p + 1, name.n - 1);
+    if (dot != NULL || space.n == 0)
+        return name;
+    return bytes_str(arena_printf(p->arena, "%.*s.%.*s", BYTES_FMT(space), BYTES_FMT(name)));
+}
+
+static int parse_aliases(struct parser *p, const struct value_object *o, struct bytes **out,
+                         size_t *n)
+{
+    const struct value *json = members_find(o, "aliases");
+    struct value_object list = members_of(json, p->arena);
+
+    if (json->type != VALUE_MISSING && !value_is_array(json))
+        return err_set(p->e, LEAT_EINVAL, "\"aliases\" must be a list of names");
+    *out = list.names;
+    for (*n = 0; *n < list.n; ++*n) {
+        if (list.values[*n].type != VALUE_TEXT)
+            return err_set(p->e, LEAT_EINVAL, "\"aliases\" must be a list of names");
+        list.names[*n] = list.values[*n].s;
+    }
+    return 0;
+}
+
+static bool is_primitive(struct bytes name, enum avro_kind *kind)
+{
+    for (*kind = AVRO_NULL; *kind <= AVRO_STRING; ++*kind)
+        if (bytes_eq_str(name, avro_kind_names[*kind]))
+            return true;
+    return false;
+}
+
+static int define(struct parser *p, const struct value_object *o, struct bytes space,
+                  struct avro *t)
+{
+    struct bytes name = members_text(o, "name"), own = members_text(o, "namespace");
+    enum avro_kind primitive;
+
+    if (bytes_is_null(name))
+        return check_name(p, avro_kind_names[t->kind], name);
+    t->full = full_name(p, name, bytes_is_null(own) ? space : own);
+
+    const uint8_t *dot = t->full.n > 0 ? memrchr(t->full.p, '.', t->full.n) : NULL;
+    size_t skipped = dot != NULL ? (size_t)(dot - t->full.p) + 1 : 0;
+    t->space = bytes_of(t->full.p, skipped > 0 ? skipped - 1 : 0);
+    t->name = bytes_of(t->full.p + skipped, t->full.n - skipped);
+    t->doc = members_text(o, "doc");
+    t->imported = p->in_part;
+
+    int rc = check_name(p, avro_kind_names[t->kind], t->name);
+    if (rc == 0)
+        rc = parse_aliases(p, o, &t->aliases, &t->n_aliases);
+    if (rc != 0)
+        return rc;
+    for (size_t i = 0; i < t->n_aliases; i++)
+        t->aliases[i] = full_name(p, t->aliases[i], t->space);
+    if (is_primitive(t->full, &primitive))
+        return err_set(p->e, LEAT_EINVAL, "a type cannot be called %.*s", BYTES_FMT(t->full));
+
+    const struct avro *before = hashmap_put(&p->named, t->full, t);
+    if (before != NULL && !before->imported)
+        return err_set(p->e, LEAT_EINVAL, "%.*s is defined twice: the second time, only name it",
+                       BYTES_FMT(t->full));
+    return 0;
+}
+
+static int parse_name(struct parser *p, struct bytes name, struct bytes space,
+                      const struct avro **out)
+{
+    enum avro_kind kind;
+
+    if (is_primitive(name, &kind)) {
+        *out = type_new(p, kind);
+        return 0;
+    }
+    *out = hashmap_get(&p->named, full_name(p, name, space));
+    if (*out == NULL)
+        *out = hashmap_get(&p->named, name);
+    if (*out != NULL)
+        return 0;
+    return err_set(p->e, LEAT_EINVAL,
+                   "unknown type \"%.*s\": it is none of null, boolean, int, long, float, double, "
+                   "bytes and string, and neither an earlier type nor a reference has that name",
+                   BYTES_FMT(name));
+}
+
+// Makes room for the names of a record's fields or an enum's symbols.
+static void names_begin(struct parser *p, struct avro *t, size_t n)
+{
+    t->names = arena_alloc(p->arena, (n + 1) * sizeof *t->names);
+    names_init(&t->index, n, p->arena);
+}
+
+static int names_add(struct parser *p, struct avro *t, const char *of, struct bytes name)
+{
+    int rc = check_name(p, of, name);
+
+    if (rc != 0)
+        return rc;
+    uint32_t *place = names_place(&t->index, t->names, name);
+    if (*place != 0)
+        return err_set(p->e, LEAT_EINVAL, "%.*s has the %s %.*s twice", BYTES_FMT(t->name), of,
+                       BYTES_FMT(name));
+    t->names[t->n++] = name;
+    *place = (uint32_t)t->n;
+    return 0;
+}
+
+// --- the kinds ---
+
+static int parse_order(struct parser *p, const struct value_object *o, struct avro_field *f)
+{
+    static const char *const orders[] = {"ascending", "descending", "ignore"};
+    struct bytes given = members_text(o, "order");
+
+    for (size_t i = 0; i < ARRAY_LEN(orders); i++) {
+        if (given.n == strlen(orders[i]) &&
+            strncasecmp((const char *)given.p, orders[i], given.n) == 0) {
+            f->order = i > 0 ? bytes_str(orders[i]) : BYTES_NULL;
+            return 0;
+        }
+    }
+    if (members_find(o, "order")->type == VALUE_MISSING)
+        return 0;
+    return err_set(p->e, LEAT_EINVAL, "\"order\" is ascending, descending or ignore");
+}
+
+static int parse_field(struct parser *p, const struct value *json, struct avro *record)
+{
+    struct value_object o = members_of(json, p->arena);
+    struct avro_field *f = &record->fields[record->n];
+    struct bytes name = members_text(&o, "name");
+    int rc = names_add(p, record, "field", name);
+
+    if (rc != 0)
+        return rc;
+    f->doc = members_text(&o, "doc");
+    f->fallback = *members_find(&o, "default");
+    f->props = props_of(p, &o, " name type doc default order aliases ");
+    rc = parse_type(p, members_find(&o, "type"), record->space, &f->type);
+    if (rc == 0)
+        rc = parse_order(p, &o, f);
+    if (rc == 0)
+        rc = parse_aliases(p, &o, &f->aliases, &f->n_aliases);
+    return rc != 0 ? err_wrap(p->e, rc, "field %.*s", BYTES_FMT(name)) : 0;
+}
+
+static int parse_record(struct parser *p, const struct value_object *o, struct avro *t)
+{
+    const struct value *json = members_find(o, "fields");
+    struct value_object list = members_of(json, p->arena);
+    int rc = 0;
+
+    if (!value_is_array(json))
+        return err_set(p->e, LEAT_EINVAL, "record %.*s needs a list of \"fields\"",
+                       BYTES_FMT(t->name));
+    if (list.n > SCHEMA_NAMES_MAX)
+        list.n = SCHEMA_NAMES_MAX; // check_name refuses before these have been read
+    t->props = props_of(p, o, " type name namespace doc aliases fields ");
+    t->fields = arena_zalloc(p->arena, (list.n + 1) * sizeof *t->fields);
+    names_begin(p, t, list.n);
+    ARRAY_PUSH(p->records, p->n_records, p->cap_records, t);
+    for (size_t i = 0; i < list.n && rc == 0; i++)
+        rc = parse_field(p, &list.values[i], t);
+    return rc;
+}
+
+static int parse_enum(struct parser *p, const struct value_object *o, struct avro *t)
+{
+    const struct value *json = members_find(o, "symbols");
+    struct value_object list = members_of(json, p->arena);
+    int rc = 0;
+
+    if (!value_is_array(json))
+        return err_set(p->e, LEAT_EINVAL, "enum %.*s needs a list of \"symbols\"",
+                       BYTES_FMT(t->name));
+    t->props = props_of(p, o, " type name namespace doc aliases symbols default ");
+    names_begin(p, t, list.n);
+    for (size_t i = 0; i < list.n && rc == 0; i++)
+        rc = names_add(p, t, "symbol",
+                       list.values[i].type == VALUE_TEXT ? list.values[i].s : BYTES_NULL);
+    t->symbol_fallback = members_text(o, "default");
+    if (rc == 0 && !bytes_is_null(t->symbol_fallback) && avro_find(t, t->symbol_fallback) < 0)
+        return err_set(p->e, LEAT_EINVAL, "the default of enum %.*s, %.*s, is none of its symbols",
+                       BYTES_FMT(t->name), BYTES_FMT(t->symbol_fallback));
+    return rc;
+}
+
+static int parse_fixed(struct parser *p, const struct value_object *o, struct avro *t)
+{
+    t->props = props_of(p, o, " type name namespace doc aliases size ");
+    if (!members_int(o, "size", &t->size) || t->size < 0 || t->size > INT32_MAX)
+        return err_set(p->e, LEAT_EINVAL, "fixed %.*s needs a \"size\", a number of bytes",
+                       BYTES_FMT(t->name));
+    return 0;
+}
+
+static int parse_collection(struct parser *p, const struct value_object *o, struct bytes space,
+                            struct avro *t)
+{
+    const char *member = t->kind == AVRO_ARRAY ? "items" : "values";
+    const struct value *json = members_find(o, member);
+
+    if (json->type == VALUE_MISSING)
+        return err_set(p->e, LEAT_EINVAL, "the type %s needs \"%s\"", avro_kind_names[t->kind],
+                       member);
+    t->props = props_of(p, o,
+                        t->kind == AVRO_ARRAY ? " type name namespace doc aliases items "
+                                              : " type name namespace doc aliases values ");
+    return parse_type(p, json, space, &t->element);
+}
+
+static int parse_object(struct parser *p, const struct value *json, struct bytes space,
+                        const struct avro **out)
+{
+    struct value_object o = members_of(json, p->arena);
+    struct bytes word = members_text(&o, "type");
+    bool is_error = bytes_eq_str(word, "error");
+    enum avro_kind kind = is_error ? AVRO_RECORD : AVRO_NULL;
+    int rc = 0;
+
+    if (bytes_is_null(word))
+        return err_set(p->e, LEAT_EINVAL,
+                       "an object needs a \"type\" that is a word, such as \"record\"");
+    while (!is_error && kind < AVRO_UNION && !bytes_eq_str(word, avro_kind_names[kind]))
+        kind++;
+    if (kind == AVRO_UNION)
+        return parse_name(p, word, space, out);
+
+    struct avro *t = type_new(p, kind);
+    *out = t;
+    t->is_error = is_error;
+    if (avro_is_named(t))
+        rc = define(p, &o, space, t);
+    if (rc != 0)
+        return rc;
+    if (kind == AVRO_RECORD)
+        rc = parse_record(p, &o, t);
+    else if (kind == AVRO_ENUM)
+        rc = parse_enum(p, &o, t);
+    else if (kind == AVRO_FIXED)
+        rc = parse_fixed(p, &o, t);
+    else if (kind == AVRO_ARRAY || kind == AVRO_MAP)
+        rc = parse_collection(p, &o, space, t);
+    else
+        t->props = props_of(p, &o, " type name namespace doc aliases ");
+    avro_logical_find(t);
+    return rc;
+}
+
+static int parse_union(struct parser *p, const struct value *json, struct bytes space,
+                       const struct avro **out)
+{
+    struct value_object list = members_of(json, p->arena);
+    struct avro *t = type_new(p, AVRO_UNION);
+    struct names seen;
+
+    *out = t;
+    t->branches = arena_alloc(p->arena, (list.n + 1) * sizeof(const struct avro *));
+    names_init(&seen, list.n, p->arena);
+    for (; t->n < list.n; t->n++) {
+        int rc = parse_type(p, &list.values[t->n], space, &t->branches[t->n]);
+        const struct avro *branch = t->branches[t->n];
+
+        if (rc != 0)
+            return rc;
+        if (branch->kind == AVRO_UNION)
+            return err_set(p->e, LEAT_EINVAL, "a union cannot be a branch of a union");
+
+        struct bytes name =
+            avro_is_named(branch) ? branch->full : bytes_str(avro_kind_names[branch->kind]);
+        uint32_t *place = names_place(&seen, list.names, name);
+        if (*place != 0)
+            return err_set(p->e, LEAT_EINVAL, "a union has %.*s twice", BYTES_FMT(name));
+        list.names[t->n] = name;
+        *place = (uint32_t)t->n + 1;
+    }
+    return 0;
+}
+
+static int parse_type(struct parser *p, const struct value *json, struct bytes space,
+                      const struct avro **out)
+{
+    if (json->type == VALUE_TEXT)
+        return parse_name(p, json->s, space, out);
+    if (value_is_array(json))
+        return parse_union(p, json, space, out);
+    if (value_is_object(json))
+        return parse_object(p, json, space, out);
+    if (json->type == VALUE_MISSING)
+        return err_set(p->e, LEAT_EINVAL, "it has no \"type\"");
+    if (json->type == VALUE_NULL)
+        return err_set(p->e, LEAT_EINVAL, "the type null is written in quotes: \"null\"");
+    return err_set(p->e, LEAT_EINVAL, "a type is a name, a list or an object, not a %s",
+                   value_type_name(json));
+}
+
+// --- the whole ---
+
+static int parse_text(struct parser *p, struct bytes text, const struct avro **out)
+{
+    struct value json;
+    int rc = value_decode(FORMAT_JSON, text, p->arena, &json, p->e);
+
+    if (rc == 0)
+        rc = value_force(&json, p->arena, p->e);
+    if (rc != 0)
+        return err_wrap(p->e, LEAT_EINVAL, "it is not JSON");
+    return parse_type(p, &json, BYTES_LIT(""), out);
+}
+
+static int refuse_default(struct parser *p, const struct avro *record, size_t i, bool too_large)
+{
+    const struct avro_field *f = &record->fields[i];
+    struct buf text = BUF_EMPTY;
+
+    buf_append_cut(&text, members_canonical(&f->fallback, p->arena), 60);
+    buf_append_str(&text, too_large ? " is too large for " : " does not fit its type ");
+    avro_describe(f->type, &text);
+    int rc = err_set(p->e, LEAT_EINVAL, "field %.*s of %.*s: the default %s",
+                     BYTES_FMT(record->names[i]), BYTES_FMT(record->name), buf_cstr(&text));
+    buf_deinit(&text);
+    return rc;
+}
+
+static int encode_defaults(struct parser *p)
+{
+    struct buf raw = BUF_EMPTY;
+    int64_t steps = SCHEMA_STEPS_MAX;
+    int rc = 0;
+
+    for (size_t r = 0; r < p->n_records && rc == 0; r++) {
+        struct avro *record = p->records[r];
+
+        for (size_t i = 0; i < record->n && rc == 0; i++) {
+            struct avro_field *f = &record->fields[i];
+
+            buf_clear(&raw);
+            if (f->fallback.type == VALUE_MISSING)
+                continue;
+            if (avro_default_put(f->type, &f->fallback, &steps, &raw))
+                f->fallback_raw = arena_copy(p->arena, raw.n > 0 ? buf_bytes(&raw) : BYTES_LIT(""));
+            else if (p->rigour == SCHEMA_AS_NEW && !record->imported)
+                rc = refuse_default(p, record, i, steps <= 0);
+        }
+    }
+    buf_deinit(&raw);
+    return rc;
+}
+
+int avro_parse(const struct schema_text *t, enum schema_rigour rigour, struct arena *a,
+               struct schema **out, struct err *e)
+{
+    struct parser p = {.arena = a, .rigour = rigour, .in_part = true, .e = e};
+    struct avro_schema *s = arena_zalloc(a, sizeof *s);
+    int rc = 0;
+
+    hashmap_init(&p.named, random_entropy_u64());
+    for (size_t i = 0; i < t->n_parts && rc == 0; i++) {
+        rc = parse_text(&p, t->parts[i].text, &s->root);
+        if (rc != 0)
+            rc = err_wrap(e, rc, "reference %.*s", BYTES_FMT(t->parts[i].name));
+    }
+    p.in_part = false;
+    if (rc == 0)
+        rc = parse_text(&p, t->text, &s->root);
+    if (rc == 0)
+        rc = encode_defaults(&p);
+    hashmap_deinit(&p.named);
+    heap_free(p.records);
+    if (rc != 0)
+        return rc;
+    s->n_types = p.n_types;
+    if (avro_is_named(s->root))
+        s->schema.name = (const char *)arena_copy(a, s->root->full).p;
+    avro_outline(s, a);
+    *out = &s->schema;
+    return 0;
+}

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The canonical text of an Avro schema. It is what Avro's Java library prints, because the guid of
+// a schema is a hash of this text, and must be the same in every registry.
+//
+// A named type is written out where it first occurs, and named afterwards. One from a part is only
+// named, unless SCHEMA_RESOLVED is asked for.
+#include "runtime/schema/avro/avro.h"
+
+#include <stdlib.h>
+
+#include "runtime/record/json_put.h"
+#include "runtime/schema/members.h"
+
+struct printer {
+    unsigned style;
+    bool *written; // by the number of a type
+    struct arena tmp;
+    struct buf *out;
+};
+
+static void print_type(struct printer *p, const struct avro *t, struct bytes space);
+
+static int by_bytes(const void *a, const void *b)
+{
+    return bytes_cmp(**(const struct bytes *const *)a, **(const struct bytes *const *)b);
+}
+
+// Pointers to the names, in the order in which they are printed.
+static const struct bytes **in_order(struct printer *p, const struct bytes *names, size_t n)
+{
+    const struct bytes **order = arena_alloc(&p->tmp, (n + 1) * sizeof(const struct bytes *));
+
+    for (size_t i = 0; i < n; i++)
+        order[i] = &names[i];
+    if (p->style & SCHEMA_NORMALIZED)
+        qsort(order, n, sizeof(const struct bytes *), by_bytes);
+    return order;
+}
+
+static void print_props(struct printer *p, const struct value_object *props)
+{
+    const struct bytes **order = in_order(p, props->names, props->n);
+
+    for (size_t i = 0; i < props->n; i++) {
+        buf_append_byte(p->out, ',');
+        json_write_text(*order[i], p->out);
+        buf_append_byte(p->out, ':');
+        members_print(&props->values[order[i] - props->names], p->out);
+    }
+}
+
+// A full name as it is written inside of `space`.
+static struct bytes name_within(struct bytes full, struct bytes space)
+{
+    if (space.n == 0 || full.n <= space.n || !bytes_starts(full, space) || full.p[space.n] != '.')
+        return full;
+
+    struct bytes rest = bytes_of(full.p + space.n + 1, full.n - space.n - 1);
+    return memchr(rest.p, '.', rest.n) == NULL ? rest : full;
+}
+
+static void print_aliases(struct printer *p, const struct bytes *aliases, size_t n,
+                          struct bytes space)
+{
+    const struct bytes **order = in_order(p, aliases, n);
+
+    if (n == 0)
+        return;
+    json_put_open(p->out, "aliases", '[');
+    for (size_t i = 0; i < n; i++)
+        json_put_bytes(p->out, NULL, name_within(*order[i], space));
+    buf_append_byte(p->out, ']');
+}
+
+static void print_given(struct printer *p, const char *member, struct bytes text)
+{
+    if (!bytes_is_null(text))
+        json_put_bytes(p->out, member, text);
+}
+
+static void print_fields(struct printer *p, const struct avro *t)
+{
+    json_put_open(p->out, "fields", '[');
+    for (size_t i = 0; i < t->n; i++) {
+        const struct avro_field *f = &t->fields[i];
+
+        json_put_open(p->out, NULL, '{');
+        json_put_bytes(p->out, "name", t->names[i]);
+        json_put_name(p->out, "type");
+        print_type(p, f->type, t->space);
+        print_given(p, "doc", f->doc);
+        if (f->fallback.type != VALUE_MISSING) {
+            json_put_name(p->out, "default");
+            members_print(&f->fallback, p->out);
+        }
+        print_given(p, "order", f->order);
+        print_aliases(p, f->aliases, f->n_aliases, BYTES_NULL);
+        print_props(p, &f->props);
+        buf_append_byte(p->out, '}');
+    }
+    buf_append_byte(p->out, ']');
+}
+
+static void print_named(struct printer *p, const struct avro *t, struct bytes space)
+{
+    json_put_bytes(p->out, "name", t->name);
+    if (!bytes_eq(t->space, space))
+        json_put_bytes(p->out, "namespace", t->space);
+    print_given(p, "doc", t->doc);
+    if (t->kind == AVRO_RECORD) {
+        print_fields(p, t);
+    } else if (t->kind == AVRO_FIXED) {
+        json_put_int(p->out, "size", t->size);
+    } else {
+        json_put_open(p->out, "symbols", '[');
+        for (size_t i = 0; i < t->n; i++)
+            json_put_bytes(p->out, NULL, t->names[i]);
+        buf_append_byte(p->out, ']');
+        print_given(p, "default", t->symbol_fallback);
+    }
+}
+
+static void print_type(struct printer *p, const struct avro *t, struct bytes space)
+{
+    if (t->kind == AVRO_UNION) {
+        buf_append_byte(p->out, '[');
+        for (size_t i = 0; i < t->n; i++) {
+            buf_append_str(p->out, i > 0 ? "," : "");
+            print_type(p, t->branches[i], space);
+        }
+        buf_append_byte(p->out, ']');
+        return;
+    }
+    if (t->kind <= AVRO_STRING && t->props.n == 0) {
+        buf_printf(p->out, "\"%s\"", avro_kind_names[t->kind]);
+        return;
+    }
+    if (avro_is_named(t) &&
+        (p->written[t->number] || (t->imported && !(p->style & SCHEMA_RESOLVED)))) {
+        json_write_text(name_within(t->full, space), p->out);
+        return;
+    }
+    p->written[t->number] = true;
+    buf_append_byte(p->out, '{');
+    json_put_text(p->out, "type", t->is_error ? "error" : avro_kind_names[t->kind]);
+    if (avro_is_named(t))
+        print_named(p, t, space);
+    if (t->element != NULL) {
+        json_put_name(p->out, t->kind == AVRO_ARRAY ? "items" : "values");
+        print_type(p, t->element, space);
+    }
+    print_props(p, &t->props);
+    print_aliases(p, t->aliases, t->n_aliases, t->space);
+    buf_append_byte(p->out, '}');
+}
+
+void avro_print(const struct schema *s, unsigned style, struct buf *out)
+{
+    struct printer p = {.style = style, .out = out};
+
+    arena_init(&p.tmp);
+    p.written = arena_zalloc(&p.tmp, avro_of(s)->n_types * sizeof *p.written);
+    print_type(&p, avro_of(s)->root, BYTES_LIT(""));
+    arena_deinit(&p.tmp);
+}

@@ -1,0 +1,278 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Resolves a writer's schema against a reader's, by the rules of the Avro specification. Three
+// things are read beyond those rules, because the reader is a job that may be older than the writer:
+//
+//   - a long as an int, and a double as a float: a job has one type for both
+//   - a record under another name, where no union has to choose by it
+//   - a record without a field that has no default, if nobody needs that field
+//
+// Where both sides have a logical type of the same sense, the writer's gives the unit or scale: the
+// number was written in it.
+#include "runtime/schema/avro/avro_program.h"
+
+#include "runtime/base/hashmap.h"
+#include "runtime/base/limits.h"
+#include "runtime/base/random.h"
+
+enum { STEPS_MAX = 10 * SCHEMA_NAMES_MAX, NESTING_MAX = 4 * VALUE_DEPTH_MAX };
+
+struct compiler {
+    const struct decoding *how;
+    struct arena *arena;
+    struct hashmap made; // the steps of named types, by the addresses of the pair
+    int64_t work;        // how many steps, moves and symbols there are
+    int nesting;
+};
+
+static const struct avro_step *step_for(struct compiler *c, const struct avro *writer,
+                                        const struct avro *reader, struct bytes field);
+
+static void cannot_read(struct compiler *c, struct avro_step *s)
+{
+    struct buf why = BUF_EMPTY;
+
+    if (s->field.n > 0)
+        buf_printf(&why, "%.*s: ", BYTES_FMT(s->field));
+    avro_describe(s->writer, &why);
+    buf_append_str(&why, " cannot be read as ");
+    avro_describe(s->reader, &why);
+    s->op = AVRO_OP_FAULT;
+    s->fault = arena_strdup(c->arena, buf_cstr(&why));
+    buf_deinit(&why);
+}
+
+// --- scalars ---
+
+static bool is_integer(enum avro_kind k)
+{
+    return k == AVRO_INT || k == AVRO_LONG;
+}
+
+static bool can_convert(enum avro_kind writer, enum avro_kind reader)
+{
+    return avro_promotes(writer, reader) || (writer == AVRO_LONG && reader == AVRO_INT) ||
+           (writer == AVRO_DOUBLE && reader == AVRO_FLOAT);
+}
+
+static bool is_decimal(const struct avro *t)
+{
+    return avro_sense(t) == AVRO_DECIMAL || avro_sense(t) == AVRO_BIG_DECIMAL;
+}
+
+static enum avro_op scalar_op(const struct avro *reader)
+{
+    enum avro_sense sense = avro_sense(reader);
+
+    if (reader->kind <= AVRO_BOOLEAN)
+        return reader->kind == AVRO_NULL ? AVRO_OP_NULL : AVRO_OP_BOOLEAN;
+    if (is_integer(reader->kind))
+        return sense == AVRO_PLAIN ? AVRO_OP_INTEGER : AVRO_OP_TIME;
+    if (reader->kind <= AVRO_DOUBLE)
+        return AVRO_OP_REAL;
+    if (reader->kind == AVRO_STRING)
+        return AVRO_OP_TEXT;
+    return sense == AVRO_PLAIN ? AVRO_OP_BYTES : AVRO_OP_LOGICAL;
+}
+
+static void compile_scalar(struct compiler *c, struct avro_step *s)
+{
+    const struct avro *w = s->writer, *r = s->reader;
+    bool same_sense = avro_sense(w) == avro_sense(r) || (is_decimal(w) && is_decimal(r));
+
+    s->op = scalar_op(r);
+    s->logical = same_sense ? w : r;
+    s->scale = avro_sense(r) == AVRO_DECIMAL && r->precision <= DECIMAL_SCALE_MAX ? r->scale : -1;
+    // The bytes of a text are no number, whatever the specification lets pass.
+    if (w->size != r->size || (w->kind == AVRO_STRING && is_decimal(r)))
+        cannot_read(c, s);
+}
+
+static void compile_enum(struct compiler *c, struct avro_step *s)
+{
+    const struct avro *w = s->writer, *r = s->reader;
+    int *symbols = arena_alloc(c->arena, (w->n + 1) * sizeof *symbols);
+
+    for (size_t i = 0; i < w->n; i++) {
+        symbols[i] = avro_find(r, w->names[i]);
+        if (symbols[i] < 0 && !bytes_is_null(r->symbol_fallback))
+            symbols[i] = avro_find(r, r->symbol_fallback);
+    }
+    c->work += (int64_t)w->n;
+    s->op = AVRO_OP_ENUM;
+    s->symbols = symbols;
+}
+
+// --- records ---
+
+// The place of the writer's field that the reader's i-th is read from, or -1.
+static int source_of(const struct avro *writer, const struct avro *reader, size_t i)
+{
+    const struct avro_field *f = &reader->fields[i];
+    int at = avro_find(writer, reader->names[i]);
+
+    for (size_t k = 0; k < f->n_aliases && at < 0; k++)
+        if (avro_find(reader, f->aliases[k]) < 0)
+            at = avro_find(writer, f->aliases[k]);
+    return at;
+}
+
+// Returns why the record cannot be read at all, or NULL.
+static const char *move_field(struct compiler *c, struct avro_step *s, size_t i)
+{
+    const struct avro *w = s->writer, *r = s->reader;
+    const struct avro_field *f = &r->fields[i];
+    bool needed = schema_names_have(c->how->needed, r->names[i]);
+    int at = source_of(w, r, i);
+
+    if (at >= 0 && s->moves[at].step == NULL) {
+        const struct avro_step *step = step_for(c, w->fields[at].type, f->type, r->names[i]);
+
+        s->moves[at] = (struct avro_move){.step = step, .to = i};
+        return needed ? step->fault : NULL;
+    }
+    if (!bytes_is_null(f->fallback_raw)) {
+        s->moves[s->n_moves++] =
+            (struct avro_move){step_for(c, f->type, f->type, r->names[i]), i, f->fallback_raw};
+        return NULL;
+    }
+    s->has_gaps = true;
+    return needed ? arena_printf(c->arena, "%.*s is not written, and has no default",
+                                 BYTES_FMT(r->names[i]))
+                  : NULL;
+}
+
+static void compile_record(struct compiler *c, struct avro_step *s)
+{
+    size_t room = s->writer->n + s->reader->n + 1;
+
+    c->work += (int64_t)room;
+    s->op = AVRO_OP_RECORD;
+    s->moves = arena_zalloc(c->arena, room * sizeof *s->moves);
+    s->n_moves = s->writer->n;
+    for (size_t i = 0; i < s->reader->n && s->fault == NULL; i++)
+        s->fault = move_field(c, s, i);
+    if (s->fault != NULL)
+        s->op = AVRO_OP_FAULT;
+}
+
+// --- unions ---
+
+// How well a branch of the reader suits the writer's type: 0 is not at all.
+static int suitability(const struct avro *writer, const struct avro *branch)
+{
+    if (writer->kind != branch->kind)
+        return avro_promotes(writer->kind, branch->kind) ? 3
+                                                         : can_convert(writer->kind, branch->kind);
+    if (!avro_is_named(writer) || bytes_eq(writer->full, branch->full))
+        return 5;
+    return avro_names_match(branch, writer) ? 4 : 0;
+}
+
+// The first of the best branches, or NULL.
+static const struct avro *branch_for(struct compiler *c, const struct avro *writer,
+                                     const struct avro *reader)
+{
+    const struct avro *best = NULL;
+    int highest = 0;
+
+    c->work += (int64_t)reader->n / 64;
+    for (size_t i = 0; i < reader->n; i++) {
+        int x = suitability(writer, reader->branches[i]);
+
+        if (x > highest) {
+            highest = x;
+            best = reader->branches[i];
+        }
+    }
+    return best;
+}
+
+static void compile_union(struct compiler *c, struct avro_step *s)
+{
+    s->op = AVRO_OP_UNION;
+    s->branches = arena_alloc(c->arena, (s->writer->n + 1) * sizeof(const struct avro_step *));
+    for (size_t i = 0; i < s->writer->n; i++)
+        s->branches[i] = step_for(c, s->writer->branches[i], s->reader, s->field);
+}
+
+// --- any pair ---
+
+static void compile_step(struct compiler *c, struct avro_step *s)
+{
+    enum avro_kind w = s->writer->kind, r = s->reader->kind;
+
+    if (w == AVRO_UNION) {
+        compile_union(c, s);
+    } else if (w != r && !can_convert(w, r)) {
+        cannot_read(c, s);
+    } else if (w == AVRO_RECORD) {
+        compile_record(c, s);
+    } else if (w == AVRO_ENUM) {
+        compile_enum(c, s);
+    } else if (w == AVRO_ARRAY || w == AVRO_MAP) {
+        s->op = AVRO_OP_COLLECTION;
+        s->element = step_for(c, s->writer->element, s->reader->element, s->field);
+    } else {
+        compile_scalar(c, s);
+    }
+}
+
+static const struct avro_step *step_for(struct compiler *c, const struct avro *writer,
+                                        const struct avro *reader, struct bytes field)
+{
+    const struct avro *pair[2] = {writer, reader};
+
+    if (reader->kind == AVRO_UNION && writer->kind != AVRO_UNION) {
+        const struct avro *branch = branch_for(c, writer, reader);
+        pair[1] = branch != NULL ? branch : reader;
+    }
+
+    struct bytes key = bytes_of(pair, sizeof pair);
+    struct avro_step *s = avro_is_named(writer) ? hashmap_get(&c->made, key) : NULL;
+    if (s != NULL)
+        return s;
+    s = arena_zalloc(c->arena, sizeof *s);
+    *s = (struct avro_step){.writer = writer, .reader = pair[1], .field = field};
+    if (++c->work > STEPS_MAX || c->nesting == NESTING_MAX) {
+        s->op = AVRO_OP_FAULT;
+        s->fault = "the two schemas are too large or too deep to be resolved";
+        return s;
+    }
+    if (avro_is_named(writer))
+        hashmap_put(&c->made, key, s);
+    c->nesting++;
+    compile_step(c, s);
+    c->nesting--;
+    return s;
+}
+
+static const int *slots_of(const struct avro *record, const struct fieldplan *fields,
+                           struct arena *a)
+{
+    int *slots = arena_alloc(a, (record->n + 1) * sizeof *slots);
+
+    for (size_t i = 0; i < record->n; i++)
+        slots[i] = fieldplan_member_slot(fields, record->names[i]);
+    return slots;
+}
+
+int avro_compile(const struct schema *writer, const struct decoding *how, struct arena *a,
+                 const void **program, struct err *e)
+{
+    struct compiler c = {.how = how, .arena = a};
+    struct avro_program *p = arena_zalloc(a, sizeof *p);
+    const struct schema *reader = how->reader != NULL ? how->reader : writer;
+
+    hashmap_init(&c.made, random_entropy_u64());
+    p->root = step_for(&c, avro_of(writer)->root, avro_of(reader)->root, BYTES_LIT(""));
+    hashmap_deinit(&c.made);
+    if (p->root->op == AVRO_OP_FAULT)
+        return err_set(e, LEAT_ESCHEMA, "%s", p->root->fault);
+    p->fields = how->fields;
+    p->shows = how->shows;
+    if (p->root->op == AVRO_OP_RECORD && how->fields != NULL)
+        p->slots = slots_of(p->root->reader, how->fields, a);
+    *program = p;
+    return 0;
+}

@@ -1,0 +1,627 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Runs a program (avro_program.h) over a value's bytes. Texts point into those bytes, and the names
+// of fields into the reader's schema, so a record of scalars costs one allocation.
+//
+// The bytes are untrusted. Each length is compared with what is left, and three counts bound what
+// a few bytes can ask for: the depth, the elements that take no bytes, and all values together.
+#include "runtime/schema/avro/avro_program.h"
+
+#include <endian.h>
+#include <math.h>
+
+#include "runtime/base/limits.h"
+#include "runtime/base/varint.h"
+
+enum { DECIMAL_BYTES_MAX = 128, DECIMAL_DIGITS_MAX = 320 };
+
+struct scan {
+    struct bytes rest;
+    struct arena *arena;
+    bool shows;
+    int depth;
+    int64_t values_left, empty_left;
+    const char *damage; // what is wrong with the bytes, once a function has returned false
+    bool no_memory;
+};
+
+static bool read_value(struct scan *x, const struct avro_step *s, struct value *out);
+
+static bool damaged(struct scan *x, const char *what)
+{
+    x->damage = what;
+    return false;
+}
+
+// --- pieces of the encoding ---
+
+static inline bool take_long(struct scan *x, int64_t *v)
+{
+    size_t n = varint_z64_short(x->rest, v);
+
+    if (n == 0)
+        return damaged(x, x->rest.n < VARINT64_MAX ? "it is cut short" : "a number is too long");
+    x->rest = bytes_of(x->rest.p + n, x->rest.n - n);
+    return true;
+}
+
+static inline bool take_run(struct scan *x, int64_t n, struct bytes *out)
+{
+    if ((uint64_t)n > x->rest.n)
+        return damaged(x, n < 0 ? "a length is negative" : "it is cut short");
+    *out = bytes_of(x->rest.p, (size_t)n);
+    x->rest = bytes_of(x->rest.p + n, x->rest.n - (size_t)n);
+    return true;
+}
+
+// The bytes of a string, of bytes or of a fixed.
+static inline bool take_bytes(struct scan *x, const struct avro *t, struct bytes *out)
+{
+    int64_t n = t->size;
+
+    return (t->kind == AVRO_FIXED || take_long(x, &n)) && take_run(x, n, out);
+}
+
+static inline bool take_integer(struct scan *x, const struct avro *t, int64_t *v)
+{
+    if (!take_long(x, v))
+        return false;
+    return t->kind != AVRO_INT || *v == (int32_t)*v || damaged(x, "an int has more than 32 bits");
+}
+
+// Which of the type's symbols or branches comes.
+static inline bool take_choice(struct scan *x, const struct avro *t, int64_t *i)
+{
+    if (!take_long(x, i))
+        return false;
+    return (uint64_t)*i < t->n || damaged(x, t->kind == AVRO_ENUM ? "an enum has no such symbol"
+                                                                  : "a union has no such branch");
+}
+
+static bool take_boolean(struct scan *x, bool *b)
+{
+    struct bytes byte;
+
+    if (!take_run(x, 1, &byte))
+        return false;
+    *b = byte.p[0] == 1;
+    return byte.p[0] <= 1 || damaged(x, "a boolean is neither 0 nor 1");
+}
+
+static bool take_real(struct scan *x, const struct avro *t, double *v)
+{
+    struct bytes b;
+    uint64_t wide;
+    uint32_t narrow;
+    int64_t i;
+    float f;
+
+    if (t->kind == AVRO_INT || t->kind == AVRO_LONG) {
+        if (!take_integer(x, t, &i))
+            return false;
+        *v = (double)i;
+        return true;
+    }
+    if (!take_run(x, t->kind == AVRO_DOUBLE ? sizeof wide : sizeof narrow, &b))
+        return false;
+    if (t->kind == AVRO_DOUBLE) {
+        memcpy(&wide, b.p, sizeof wide);
+        wide = le64toh(wide);
+        memcpy(v, &wide, sizeof wide);
+        return true;
+    }
+    memcpy(&narrow, b.p, sizeof narrow);
+    narrow = le32toh(narrow);
+    memcpy(&f, &narrow, sizeof f);
+    *v = f;
+    return true;
+}
+
+static inline bool spend(struct scan *x, int64_t values)
+{
+    x->values_left -= values;
+    return x->values_left >= 0 || damaged(x, "it has too many fields and elements");
+}
+
+// The number of elements in the next block of an array or a map; 0 ends it. A negative count is
+// followed by the block's size, which is not trusted.
+static bool take_count(struct scan *x, int64_t *n)
+{
+    int64_t size;
+
+    if (!take_long(x, n) || (*n < 0 && !take_long(x, &size)))
+        return false;
+
+    uint64_t count = *n < 0 ? -(uint64_t)*n : (uint64_t)*n;
+    if (count > x->rest.n + (uint64_t)x->empty_left)
+        return damaged(x, "it counts more elements than it has bytes for");
+    *n = (int64_t)count;
+    return spend(x, *n);
+}
+
+// Called after each element, with what was left before it.
+static inline bool count_element(struct scan *x, size_t before)
+{
+    return x->rest.n < before || --x->empty_left >= 0 ||
+           damaged(x, "it has too many elements that take no bytes");
+}
+
+static inline bool descend(struct scan *x)
+{
+    return ++x->depth <= VALUE_DEPTH_MAX || damaged(x, "it is nested too deep");
+}
+
+static inline bool ascend(struct scan *x)
+{
+    x->depth--;
+    return true;
+}
+
+static inline void *room(struct scan *x, size_t n)
+{
+    void *p = arena_try_alloc(x->arena, n);
+
+    x->no_memory = p == NULL;
+    return p;
+}
+
+// --- passing over ---
+
+static bool pass(struct scan *x, const struct avro *t);
+
+static bool pass_collection(struct scan *x, const struct avro *t)
+{
+    struct bytes key;
+    int64_t n, length;
+
+    while (take_count(x, &n)) {
+        if (n == 0)
+            return true;
+        while (n-- > 0) {
+            size_t before = x->rest.n;
+
+            if (t->kind == AVRO_MAP && !(take_long(x, &length) && take_run(x, length, &key)))
+                return false;
+            if (!pass(x, t->element) || !count_element(x, before))
+                return false;
+        }
+    }
+    return false;
+}
+
+static bool pass_fields(struct scan *x, const struct avro *t)
+{
+    bool fine = spend(x, (int64_t)t->n);
+
+    for (size_t i = 0; i < t->n && fine; i++)
+        fine = pass(x, t->fields[i].type);
+    return fine;
+}
+
+static bool pass(struct scan *x, const struct avro *t)
+{
+    struct bytes run;
+    int64_t i;
+    double f;
+    bool b;
+
+    switch (t->kind) {
+    case AVRO_NULL:
+        return true;
+    case AVRO_BOOLEAN:
+        return take_boolean(x, &b);
+    case AVRO_INT:
+    case AVRO_LONG:
+        return take_integer(x, t, &i);
+    case AVRO_FLOAT:
+    case AVRO_DOUBLE:
+        return take_real(x, t, &f);
+    case AVRO_BYTES:
+    case AVRO_STRING:
+    case AVRO_FIXED:
+        return take_bytes(x, t, &run);
+    case AVRO_ENUM:
+        return take_choice(x, t, &i);
+    case AVRO_RECORD:
+        return descend(x) && pass_fields(x, t) && ascend(x);
+    case AVRO_ARRAY:
+    case AVRO_MAP:
+        return descend(x) && pass_collection(x, t) && ascend(x);
+    case AVRO_UNION:
+        return take_choice(x, t, &i) && pass(x, t->branches[i]);
+    case AVRO_KINDS:
+        break;
+    }
+    UNREACHABLE("not a kind");
+}
+
+// --- values that cannot be had ---
+
+// A message takes the memory of many values, and is counted so.
+static bool fault(struct scan *x, int class, const char *message, struct value *out)
+{
+    *out = value_fault(class, bytes_str(message));
+    return spend(x, (int64_t)(out->s.n / sizeof *out));
+}
+
+static bool unfit_number(struct scan *x, const struct avro_step *s, const char *digits,
+                         const char *why, struct value *out)
+{
+    if (x->shows) {
+        *out = value_text(bytes_str(digits));
+        return true;
+    }
+    return fault(x, LEAT_ENUMBER,
+                 arena_printf(x->arena, "%.*s is %.60s, %s",
+                              BYTES_FMT(s->field.n > 0 ? s->field : BYTES_LIT("the value")), digits,
+                              why),
+                 out);
+}
+
+// --- scalars ---
+
+static bool read_time(struct scan *x, const struct avro_step *s, struct value *out)
+{
+    const struct avro_logical *unit = s->logical->logical;
+    int64_t n, ms;
+
+    if (!take_integer(x, s->writer, &n))
+        return false;
+    if (unit->units_per_ms > 1)
+        n = n / unit->units_per_ms - (n % unit->units_per_ms < 0);
+    if (__builtin_mul_overflow(n, unit->ms_per_unit, &ms))
+        return unfit_number(x, s, arena_printf(x->arena, "%lld", (long long)n), "which is no date",
+                            out);
+    *out = value_int(ms);
+    return true;
+}
+
+static bool read_real(struct scan *x, const struct avro_step *s, struct value *out)
+{
+    double f;
+
+    if (!take_real(x, s->writer, &f))
+        return false;
+    if (!isfinite(f))
+        return unfit_number(x, s,
+                            isnan(f) ? "NaN"
+                            : f < 0  ? "-Infinity"
+                                     : "Infinity",
+                            "which is no number", out);
+    *out = value_float(f);
+    return true;
+}
+
+static bool read_text(struct scan *x, const struct avro_step *s, struct value *out)
+{
+    *out = (struct value){.type = VALUE_TEXT};
+    if (!take_bytes(x, s->writer, &out->s))
+        return false;
+    if (bytes_is_utf8(out->s))
+        return true;
+    out->type = VALUE_BYTES;
+    return s->writer->kind != AVRO_STRING || damaged(x, "a string is not UTF-8");
+}
+
+static bool read_symbol(struct scan *x, const struct avro_step *s, struct value *out)
+{
+    int64_t i;
+
+    if (!take_choice(x, s->writer, &i))
+        return false;
+    if (s->symbols[i] >= 0) {
+        *out = value_text(s->reader->names[s->symbols[i]]);
+        return true;
+    }
+    return fault(x, LEAT_ESCHEMA,
+                 arena_printf(x->arena, "the reader's enum %.*s has no symbol %.*s",
+                              BYTES_FMT(s->reader->name), BYTES_FMT(s->writer->names[i])),
+                 out);
+}
+
+// --- logical types over bytes ---
+
+// The text of a big-endian integer in two's complement, with `scale` digits after the point and
+// without zeros at the end of those.
+static const char *decimal_text(struct scan *x, struct bytes b, int64_t scale)
+{
+    uint8_t magnitude[DECIMAL_BYTES_MAX];
+    char digits[DECIMAL_DIGITS_MAX]; // the last digit comes first
+    bool negative = b.n > 0 && b.p[0] >= 0x80;
+    int n = 0;
+
+    ASSERT(b.n <= DECIMAL_BYTES_MAX);
+    for (unsigned carry = negative, i = (unsigned)b.n; i-- > 0; carry >>= 8) {
+        carry += negative ? (uint8_t)~b.p[i] : b.p[i];
+        magnitude[i] = (uint8_t)carry;
+    }
+    for (unsigned left = 1; left != 0;) {
+        unsigned remainder = 0;
+
+        left = 0;
+        for (size_t i = 0; i < b.n; i++) {
+            remainder = remainder << 8 | magnitude[i];
+            left |= magnitude[i] = (uint8_t)(remainder / 10);
+            remainder %= 10;
+        }
+        if (n == 0 && remainder == 0 && scale > 0 && left != 0)
+            scale--;
+        else
+            digits[n++] = (char)('0' + remainder);
+    }
+
+    struct buf text = BUF_EMPTY;
+    bool has_point = scale > 0 && scale < DECIMAL_DIGITS_MAX;
+    buf_append_str(&text, negative ? "-" : "");
+    for (int64_t i = has_point && scale >= n ? scale : n - 1; i >= 0; i--)
+        buf_printf(&text, has_point && i == scale ? "%c." : "%c", i < n ? digits[i] : '0');
+    if (!has_point && scale != 0)
+        buf_printf(&text, "e%lld", (long long)-scale);
+    const char *kept = arena_strdup(x->arena, buf_cstr(&text));
+    buf_deinit(&text);
+    return kept;
+}
+
+static bool make_decimal(struct scan *x, const struct avro_step *s, struct bytes b, int64_t scale,
+                         struct value *out)
+{
+    uint64_t bits = b.n > 0 && b.p[0] >= 0x80 ? UINT64_MAX : 0;
+    struct decimal d, rescaled;
+
+    while (b.n > sizeof bits && b.p[0] == (uint8_t)bits && (b.p[1] ^ b.p[0]) < 0x80)
+        b = bytes_of(b.p + 1, b.n - 1);
+    if (b.n > DECIMAL_BYTES_MAX)
+        return fault(x, LEAT_ENUMBER, "a decimal has more than 300 digits", out);
+    for (size_t i = 0; i < b.n && i < sizeof bits; i++)
+        bits = bits << 8 | b.p[i];
+    d = (struct decimal){(int64_t)bits, (int)scale};
+    if (b.n > sizeof bits || scale < 0 || scale > DECIMAL_SCALE_MAX ||
+        !decimal_fits(d, DECIMAL_SCALE_MAX, d.scale)) {
+        const char *text = decimal_text(x, b, scale);
+
+        if (decimal_parse(bytes_str(text), &d) != 0 || !decimal_fits(d, DECIMAL_SCALE_MAX, d.scale))
+            return unfit_number(x, s, text, "and a decimal has at most 18 digits", out);
+    }
+    if (s->scale >= 0 && s->scale != d.scale && decimal_rescale(d, s->scale, &rescaled) == 0)
+        d = rescaled;
+    *out = value_of_decimal(d);
+    return true;
+}
+
+// The bytes of a big-decimal hold those of the integer, and then the scale.
+static bool make_big_decimal(struct scan *x, const struct avro_step *s, struct bytes b,
+                             struct value *out)
+{
+    struct bytes after = x->rest, integer;
+    int64_t n, scale;
+
+    x->rest = b;
+    if (!take_long(x, &n) || !take_run(x, n, &integer) || !take_long(x, &scale))
+        return false;
+    if (x->rest.n > 0 || scale != (int32_t)scale)
+        return damaged(x, "a big-decimal is malformed");
+    x->rest = after;
+    return make_decimal(x, s, integer, scale, out);
+}
+
+static bool make_duration(struct scan *x, struct bytes b, struct value *out)
+{
+    struct duration {
+        struct value_object object;
+        struct bytes names[3];
+        struct value values[3];
+    } *d = room(x, sizeof *d);
+
+    if (d == NULL)
+        return false;
+    *d = (struct duration){.object = {3, d->names, d->values},
+                           .names = {BYTES_LIT("months"), BYTES_LIT("days"), BYTES_LIT("millis")}};
+    for (size_t i = 0; i < 3; i++) {
+        uint32_t part;
+
+        memcpy(&part, b.p + i * sizeof part, sizeof part);
+        d->values[i] = value_int(le32toh(part));
+    }
+    *out = (struct value){.type = VALUE_OBJECT, .object = &d->object};
+    return spend(x, sizeof *d / sizeof *out);
+}
+
+static bool read_logical(struct scan *x, const struct avro_step *s, struct value *out)
+{
+    char text[UUID_TEXT_SIZE];
+    struct uuid id;
+    struct bytes b;
+
+    if (!take_bytes(x, s->writer, &b))
+        return false;
+    switch (avro_sense(s->logical)) {
+    case AVRO_DECIMAL:
+        return make_decimal(x, s, b, s->logical->scale, out);
+    case AVRO_BIG_DECIMAL:
+        return make_big_decimal(x, s, b, out);
+    case AVRO_DURATION:
+        return make_duration(x, b, out);
+    default:
+        ASSERT(avro_sense(s->logical) == AVRO_UUID && b.n == sizeof id.b);
+        memcpy(id.b, b.p, sizeof id.b);
+        uuid_text(id, text);
+        *out = value_text(arena_copy(x->arena, bytes_str(text)));
+        return true;
+    }
+}
+
+// --- records, arrays and maps ---
+
+static bool read_default(struct scan *x, const struct avro_move *m, struct value *out)
+{
+    struct bytes after = x->rest;
+
+    x->rest = m->fallback;
+    bool fine = read_value(x, m->step, out);
+    x->rest = after;
+    return fine;
+}
+
+static bool read_record(struct scan *x, const struct avro_step *s, struct value *out)
+{
+    size_t n = s->reader->n;
+    struct value_object *o;
+    bool fine = true;
+
+    if (!spend(x, (int64_t)(n > s->n_moves ? n : s->n_moves) + 1) ||
+        (o = room(x, sizeof *o + n * sizeof *o->values)) == NULL)
+        return false;
+    *o = (struct value_object){n, s->reader->names, (struct value *)(o + 1)};
+    if (s->has_gaps)
+        memset(o->values, 0, n * sizeof *o->values);
+    for (size_t i = 0; i < s->n_moves && fine; i++) {
+        const struct avro_move *m = &s->moves[i];
+
+        if (m->step == NULL)
+            fine = pass(x, s->writer->fields[i].type);
+        else if (bytes_is_null(m->fallback))
+            fine = read_value(x, m->step, &o->values[m->to]);
+        else
+            fine = read_default(x, m, &o->values[m->to]);
+    }
+    *out = (struct value){.type = VALUE_OBJECT, .object = o};
+    return fine;
+}
+
+// Makes room for `more` elements. Most collections are one block, and get exactly their size. The
+// room that is not used yet counts as values too.
+static bool grow(struct scan *x, struct value_object *o, size_t *cap, size_t more, bool is_map)
+{
+    size_t need = o->n + more, size = sizeof *o->values + (is_map ? sizeof *o->names : 0);
+
+    if (need <= *cap)
+        return true;
+    *cap = need > 2 * *cap ? need : 2 * *cap;
+    if (!spend(x, (int64_t)(*cap * size / sizeof *o->values - more)))
+        return false;
+
+    struct value *values = room(x, *cap * size);
+    if (values == NULL)
+        return false;
+    struct bytes *names = is_map ? (struct bytes *)(void *)(values + *cap) : NULL;
+    if (o->n > 0)
+        memcpy(values, o->values, o->n * sizeof *values);
+    if (o->n > 0 && is_map)
+        memcpy(names, o->names, o->n * sizeof *names);
+    o->values = values;
+    o->names = names;
+    return true;
+}
+
+static bool read_key(struct scan *x, struct bytes *key)
+{
+    int64_t n;
+
+    if (!take_long(x, &n) || !take_run(x, n, key))
+        return false;
+    return bytes_is_utf8(*key) || damaged(x, "a key of a map is not UTF-8");
+}
+
+static bool read_elements(struct scan *x, const struct avro_step *s, struct value_object *o)
+{
+    bool is_map = s->writer->kind == AVRO_MAP;
+    size_t cap = 0;
+    int64_t n;
+
+    while (take_count(x, &n) && grow(x, o, &cap, (size_t)n, is_map)) {
+        if (n == 0)
+            return true;
+        for (; n > 0; n--, o->n++) {
+            size_t before = x->rest.n;
+
+            if ((is_map && !read_key(x, &o->names[o->n])) ||
+                !read_value(x, s->element, &o->values[o->n]) || !count_element(x, before))
+                return false;
+        }
+    }
+    return false;
+}
+
+static bool read_collection(struct scan *x, const struct avro_step *s, struct value *out)
+{
+    struct value_object all = {0};
+    union {
+        struct value_object object;
+        struct value_array array;
+    } *made;
+
+    if (!spend(x, 2) || !read_elements(x, s, &all) || (made = room(x, sizeof *made)) == NULL)
+        return false;
+    if (s->writer->kind == AVRO_MAP) {
+        made->object = all;
+        *out = (struct value){.type = VALUE_OBJECT, .object = &made->object};
+    } else {
+        made->array = (struct value_array){all.n, all.values};
+        *out = (struct value){.type = VALUE_ARRAY, .array = &made->array};
+    }
+    return true;
+}
+
+static bool read_value(struct scan *x, const struct avro_step *s, struct value *out)
+{
+    int64_t i;
+
+    switch (s->op) {
+    case AVRO_OP_NULL:
+        *out = VALUE_OF_NULL;
+        return true;
+    case AVRO_OP_BOOLEAN:
+        *out = value_bool(false);
+        return take_boolean(x, &out->b);
+    case AVRO_OP_INTEGER:
+        *out = value_int(0);
+        return take_integer(x, s->writer, &out->i);
+    case AVRO_OP_TIME:
+        return read_time(x, s, out);
+    case AVRO_OP_REAL:
+        return read_real(x, s, out);
+    case AVRO_OP_TEXT:
+        return read_text(x, s, out);
+    case AVRO_OP_BYTES:
+        *out = (struct value){.type = VALUE_BYTES};
+        return take_bytes(x, s->writer, &out->s);
+    case AVRO_OP_LOGICAL:
+        return read_logical(x, s, out);
+    case AVRO_OP_ENUM:
+        return read_symbol(x, s, out);
+    case AVRO_OP_RECORD:
+        return descend(x) && read_record(x, s, out) && ascend(x);
+    case AVRO_OP_COLLECTION:
+        return descend(x) && read_collection(x, s, out) && ascend(x);
+    case AVRO_OP_UNION:
+        return take_choice(x, s->writer, &i) && read_value(x, s->branches[i], out);
+    case AVRO_OP_FAULT:
+        return pass(x, s->writer) && fault(x, LEAT_ESCHEMA, arena_strdup(x->arena, s->fault), out);
+    }
+    UNREACHABLE("not an operation");
+}
+
+int avro_scan(const void *program, struct bytes payload, struct arena *a, struct view *v,
+              struct err *e)
+{
+    const struct avro_program *p = program;
+    struct scan x = {.rest = payload,
+                     .arena = a,
+                     .shows = p->shows,
+                     .values_left = AVRO_VALUES_MAX,
+                     .empty_left = AVRO_EMPTY_ELEMENTS_MAX};
+    struct value root;
+
+    if (!read_value(&x, p->root, &root))
+        return x.no_memory ? err_set(e, LEAT_ENOMEM, "out of memory for an Avro value")
+                           : err_set(e, LEAT_EDECODE, "bad Avro: %s", x.damage);
+    if (x.rest.n > 0)
+        return err_set(e, LEAT_EDECODE, "bad Avro: %zu of its %zu bytes are left over", x.rest.n,
+                       payload.n);
+    if (value_is_fault(&root))
+        return value_force(&root, a, e);
+    view_of(v, p->fields, root, a);
+    if (p->slots != NULL)
+        view_place_members(v, p->slots);
+    return 0;
+}

@@ -1,0 +1,497 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Writes values as Avro. Nothing is rounded or cut but a number that becomes a float: what the type
+// cannot hold exactly is an error with the path to the field.
+//
+// A missing field takes its default, or null if its type allows that. A union takes the first branch
+// that is of the value's own kind and fits, and else the first that fits at all. Trying branches
+// within branches can take exponential time, so failures are counted.
+#include "runtime/schema/avro/avro.h"
+
+#include <endian.h>
+#include <float.h>
+#include <math.h>
+
+#include "runtime/base/datetime.h"
+#include "runtime/base/limits.h"
+#include "runtime/base/suggest.h"
+
+enum { WIDE_DIGITS_MAX = 38, WIDE_BYTES = 16 }; // what an integer of 128 bits holds
+
+// The way to a value, for messages.
+struct path {
+    const struct path *up;
+    struct bytes name; // BYTES_NULL for an element of an array
+    size_t index;      // the element's place, from 1
+    int depth;
+};
+
+struct writer {
+    const struct schema_writing *how;
+    struct buf *out;
+    int64_t steps_left;
+    int trying; // how many unions are trying a branch; their errors are not worded
+    struct err *e;
+};
+
+static int put(struct writer *w, const struct avro *t, const struct value *v,
+               const struct path *at);
+
+// --- messages ---
+
+static void print_path(const struct path *at, struct buf *out)
+{
+    if (at->up == NULL)
+        return;
+    print_path(at->up, out);
+    if (bytes_is_null(at->name))
+        buf_printf(out, "[%zu]", at->index);
+    else
+        buf_printf(out, "%s%.*s", out->n > 0 ? "." : "", BYTES_FMT(at->name));
+}
+
+static int refuse(struct writer *w, int class, const struct path *at, const char *fmt, ...)
+    LEAT_PRINTF(4, 5);
+
+static int refuse(struct writer *w, int class, const struct path *at, const char *fmt, ...)
+{
+    struct buf b = BUF_EMPTY;
+    va_list ap;
+
+    if (w->trying > 0)
+        return class;
+    print_path(at, &b);
+    buf_append_str(&b, b.n > 0 ? " " : "the record ");
+    va_start(ap, fmt);
+    buf_vprintf(&b, fmt, ap);
+    va_end(ap);
+    (void)err_set(w->e, class, "%s", buf_cstr(&b));
+    buf_deinit(&b);
+    return class;
+}
+
+// "price must be WANTED, but is text "x"".
+static int misfit(struct writer *w, const char *wanted, const struct value *v,
+                  const struct path *at)
+{
+    struct buf json = BUF_EMPTY, found = BUF_EMPTY;
+
+    if (value_is_nil(v))
+        return refuse(w, LEAT_ESCHEMA, at, v->type == VALUE_NULL ? "is null" : "is missing");
+    if (w->trying > 0)
+        return LEAT_ESCHEMA;
+    buf_append_str(&found, value_type_name(v));
+    if (v->type <= VALUE_TEXT && value_write_json(v, &json, NULL) == 0) {
+        buf_append_byte(&found, ' ');
+        buf_append_cut(&found, buf_bytes(&json), 60);
+    }
+    int rc = refuse(w, LEAT_ESCHEMA, at, "must be %s, but is %s", wanted, buf_cstr(&found));
+    buf_deinit(&json);
+    buf_deinit(&found);
+    return rc;
+}
+
+static int wrong_type(struct writer *w, const struct avro *t, const struct value *v,
+                      const struct path *at)
+{
+    struct buf wanted = BUF_EMPTY;
+
+    if (w->trying > 0)
+        return LEAT_ESCHEMA;
+    if (avro_sense(t) == AVRO_DECIMAL)
+        buf_printf(&wanted, "decimal(%d,%d)", t->precision, t->scale);
+    else if (t->logical != NULL)
+        buf_printf(&wanted, "a %s", t->logical->name);
+    else if (t->kind == AVRO_FIXED)
+        buf_printf(&wanted, "%lld bytes", (long long)t->size);
+    else if (t->kind == AVRO_RECORD)
+        buf_append_str(&wanted, "an object");
+    else if (t->kind != AVRO_ENUM)
+        avro_describe(t, &wanted);
+    for (size_t i = 0; t->kind == AVRO_ENUM && i < t->n && i < 10; i++)
+        buf_printf(&wanted, "%s%.*s%s", i > 0 ? ", " : "one of ", BYTES_FMT(t->names[i]),
+                   i == 9 && t->n > 10 ? ", ..." : "");
+    int rc = misfit(w, buf_cstr(&wanted), v, at);
+    buf_deinit(&wanted);
+    return rc;
+}
+
+// --- scalars: each returns whether the value fits ---
+
+static bool is_string(const struct value *v)
+{
+    return v->type == VALUE_TEXT || v->type == VALUE_BYTES;
+}
+
+static void put_run(struct buf *out, struct bytes b)
+{
+    avro_put_long(out, (int64_t)b.n);
+    buf_append_bytes(out, b);
+}
+
+static bool whole_number(const struct value *v, int64_t *n)
+{
+    struct decimal d;
+
+    *n = v->i;
+    if (v->type == VALUE_INT)
+        return true;
+    if ((v->type != VALUE_FLOAT && v->type != VALUE_DECIMAL) || value_decimal(v, &d) != 0 ||
+        decimal_rescale(d, 0, &d) != 0)
+        return false;
+    *n = d.i;
+    return true;
+}
+
+static bool put_integer(struct buf *out, const struct avro *t, const struct value *v)
+{
+    const struct avro_logical *unit = t->logical;
+    bool is_instant = avro_sense(t) == AVRO_INSTANT;
+    int64_t n;
+
+    if (is_instant && v->type == VALUE_TEXT ? datetime_parse(v->s, &n) != 0 : !whole_number(v, &n))
+        return false;
+    if (is_instant && (n < DATETIME_MIN || n > DATETIME_MAX))
+        return false;
+    if (unit != NULL && (n % unit->ms_per_unit != 0 ||
+                         __builtin_mul_overflow(n / unit->ms_per_unit, unit->units_per_ms, &n)))
+        return false;
+    avro_put_long(out, n);
+    return t->kind == AVRO_LONG || n == (int32_t)n;
+}
+
+static bool put_real(struct buf *out, const struct avro *t, const struct value *v)
+{
+    double f = v->f;
+
+    if (v->type == VALUE_INT || v->type == VALUE_DECIMAL)
+        f = decimal_to_float((struct decimal){v->i, v->type == VALUE_DECIMAL ? v->scale : 0});
+    else if (v->type != VALUE_FLOAT)
+        return false;
+    if (t->kind == AVRO_FLOAT && fabs(f) > FLT_MAX)
+        return false;
+    avro_put_real(out, t->kind, f);
+    return true;
+}
+
+// Writes the shortest two's complement into the end of `to`, and returns it.
+static struct bytes twos_complement(__int128 n, uint8_t to[WIDE_BYTES])
+{
+    size_t first = 0;
+
+    for (size_t i = WIDE_BYTES; i-- > 0; n >>= 8)
+        to[i] = (uint8_t)(n & 0xff);
+    while (first + 1 < WIDE_BYTES && to[first] == (to[first + 1] < 0x80 ? 0 : 0xff))
+        first++;
+    return bytes_of(to + first, WIDE_BYTES - first);
+}
+
+static bool put_decimal(struct buf *out, const struct avro *t, struct decimal d)
+{
+    __int128 n, limit = 1;
+    uint8_t room[WIDE_BYTES];
+
+    if (d.scale > t->scale && decimal_rescale(d, t->scale, &d) != 0)
+        return false;
+    n = d.i;
+    for (int i = 0; i < t->precision && i < WIDE_DIGITS_MAX; i++)
+        limit *= 10;
+    for (int i = d.scale; i < t->scale && n != 0; i++, n *= 10)
+        if (n >= limit / 10 || n <= -limit / 10)
+            return false;
+    if (n >= limit || n <= -limit)
+        return false;
+
+    struct bytes b = twos_complement(n, room);
+    if (t->kind == AVRO_BYTES)
+        avro_put_long(out, (int64_t)b.n);
+    for (int64_t i = (int64_t)b.n; t->kind == AVRO_FIXED && i < t->size; i++)
+        buf_append_byte(out, n < 0 ? 0xff : 0);
+    buf_append_bytes(out, b);
+    return true;
+}
+
+// The length and the scale each take one byte, as they are below 64.
+static void put_big_decimal(struct buf *out, struct decimal d)
+{
+    uint8_t room[WIDE_BYTES];
+    struct bytes b = twos_complement(d.i, room);
+
+    avro_put_long(out, (int64_t)b.n + 2);
+    put_run(out, b);
+    avro_put_long(out, d.scale);
+}
+
+static bool put_duration(struct writer *w, const struct value *v)
+{
+    static const char *const parts[] = {"months", "days", "millis"};
+
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        struct value part;
+
+        if (value_member(v, bytes_str(parts[i]), w->how->arena, &part, NULL) != 0 ||
+            part.type != VALUE_INT || part.i != (uint32_t)part.i)
+            return false;
+
+        uint32_t bits = htole32((uint32_t)part.i);
+        buf_append(w->out, &bits, sizeof bits);
+    }
+    return true;
+}
+
+static bool put_bytes(struct writer *w, const struct avro *t, const struct value *v)
+{
+    enum avro_sense sense = avro_sense(t);
+    struct decimal d;
+    struct uuid id;
+
+    if (sense == AVRO_DURATION)
+        return put_duration(w, v);
+    if (sense == AVRO_DECIMAL)
+        return t->size <= TEXT_BYTES_MAX && value_decimal(v, &d) == 0 && put_decimal(w->out, t, d);
+    if (sense == AVRO_BIG_DECIMAL) {
+        if (value_decimal(v, &d) != 0)
+            return false;
+        put_big_decimal(w->out, d);
+    } else if (sense == AVRO_UUID) {
+        if (!is_string(v) || uuid_parse(v->s, &id) != 0)
+            return false;
+        buf_append(w->out, id.b, sizeof id.b);
+    } else if (!is_string(v) || (t->kind == AVRO_FIXED && (int64_t)v->s.n != t->size)) {
+        return false;
+    } else if (t->kind == AVRO_FIXED) {
+        buf_append_bytes(w->out, v->s);
+    } else {
+        put_run(w->out, v->s);
+    }
+    return true;
+}
+
+static bool put_scalar(struct writer *w, const struct avro *t, const struct value *v)
+{
+    int symbol;
+
+    switch (t->kind) {
+    case AVRO_NULL:
+        return value_is_nil(v);
+    case AVRO_BOOLEAN:
+        buf_append_byte(w->out, v->type == VALUE_BOOL && v->b);
+        return v->type == VALUE_BOOL;
+    case AVRO_INT:
+    case AVRO_LONG:
+        return put_integer(w->out, t, v);
+    case AVRO_FLOAT:
+    case AVRO_DOUBLE:
+        return put_real(w->out, t, v);
+    case AVRO_BYTES:
+    case AVRO_FIXED:
+        return put_bytes(w, t, v);
+    case AVRO_STRING:
+        if (!is_string(v) || !bytes_is_utf8(v->s))
+            return false;
+        put_run(w->out, v->s);
+        return true;
+    case AVRO_ENUM:
+        symbol = is_string(v) ? avro_find(t, v->s) : -1;
+        avro_put_long(w->out, symbol);
+        return symbol >= 0;
+    default:
+        return false;
+    }
+}
+
+// --- records, arrays, maps and unions ---
+
+static int unknown_field(struct writer *w, const struct avro *t, struct bytes name,
+                         const struct path *at)
+{
+    struct suggestion s = {.name = (const char *)arena_copy(w->how->arena, name).p};
+
+    for (size_t i = 0; i < t->n && w->trying == 0; i++)
+        suggest(&s, (const char *)arena_copy(w->how->arena, t->names[i]).p);
+    return refuse(w, LEAT_ESCHEMA, at, "has the field '%s', and the schema does not%s", s.name,
+                  suggest_text(&s));
+}
+
+// Puts each member of `v` at the place of its field.
+static int sort_members(struct writer *w, const struct avro *t, const struct value *v,
+                        struct value *sorted, const struct path *at)
+{
+    struct value_iter it;
+    struct value member;
+    struct bytes name;
+    int rc;
+
+    value_iter_init(&it, v, w->how->arena);
+    for (size_t i = 0; (rc = value_iter_token(&it, &name, &member, w->e)) == 1; i++) {
+        int place = i < t->n && bytes_eq_short(t->names[i], name) ? (int)i : avro_find(t, name);
+
+        if (place >= 0)
+            sorted[place] = member;
+        else if (!value_is_nil(&member) && !schema_names_have(w->how->spare, name))
+            return unknown_field(w, t, name, at);
+    }
+    return rc;
+}
+
+static int put_record(struct writer *w, const struct avro *t, const struct value *v,
+                      const struct path *up)
+{
+    struct value *sorted = arena_zalloc(w->how->arena, (t->n + 1) * sizeof *sorted);
+    int rc = sort_members(w, t, v, sorted, up);
+
+    if (w->trying > 0)
+        w->steps_left -= (int64_t)t->n;
+    for (size_t i = 0; i < t->n && rc == 0; i++) {
+        const struct avro_field *f = &t->fields[i];
+        struct path at = {.up = up, .name = t->names[i], .depth = up->depth + 1};
+
+        if (sorted[i].type == VALUE_MISSING && !bytes_is_null(f->fallback_raw))
+            buf_append_bytes(w->out, f->fallback_raw);
+        else
+            rc = put(w, f->type, &sorted[i], &at);
+    }
+    return rc;
+}
+
+static size_t count_present(const struct value *v)
+{
+    size_t n = value_count(v);
+
+    for (size_t i = 0; v->type == VALUE_OBJECT && i < v->object->n; i++)
+        n -= v->object->values[i].type == VALUE_MISSING;
+    return n;
+}
+
+static int put_collection(struct writer *w, const struct avro *t, const struct value *v,
+                          const struct path *up)
+{
+    struct path at = {.up = up, .depth = up->depth + 1};
+    size_t n = count_present(v);
+    struct value_iter it;
+    struct value element;
+    int rc;
+
+    if (n > 0)
+        avro_put_long(w->out, (int64_t)n);
+    value_iter_init(&it, v, w->how->arena);
+    while ((rc = value_iter_token(&it, &at.name, &element, w->e)) == 1) {
+        at.index++;
+        if (t->kind == AVRO_MAP && element.type == VALUE_MISSING)
+            continue;
+        if (t->kind == AVRO_MAP && !bytes_is_utf8(at.name))
+            return refuse(w, LEAT_ESCHEMA, up, "has a key that is not UTF-8");
+        if (t->kind == AVRO_MAP)
+            put_run(w->out, at.name);
+        rc = put(w, t->element, &element, &at);
+        if (rc != 0)
+            return rc;
+    }
+    avro_put_long(w->out, 0);
+    return rc;
+}
+
+// Whether values of this branch are read as values of the kind that `v` has.
+static bool is_own_kind(const struct avro *t, const struct value *v)
+{
+    enum avro_sense sense = avro_sense(t);
+
+    if (sense == AVRO_DECIMAL || sense == AVRO_BIG_DECIMAL)
+        return v->type == VALUE_DECIMAL;
+    switch (t->kind) {
+    case AVRO_INT:
+    case AVRO_LONG:
+        return v->type == VALUE_INT;
+    case AVRO_FLOAT:
+        return v->type == VALUE_FLOAT && fabs(v->f) <= FLT_MAX && (double)(float)v->f == v->f;
+    case AVRO_DOUBLE:
+        return v->type == VALUE_FLOAT;
+    case AVRO_STRING:
+    case AVRO_ENUM:
+        return v->type == VALUE_TEXT;
+    case AVRO_BYTES:
+    case AVRO_FIXED:
+        return sense != AVRO_PLAIN || v->type == VALUE_BYTES;
+    default:
+        return true;
+    }
+}
+
+static int put_branch(struct writer *w, const struct avro *t, size_t i, const struct value *v,
+                      const struct path *at)
+{
+    avro_put_long(w->out, (int64_t)i);
+    return put(w, t->branches[i], v, at);
+}
+
+static int put_union(struct writer *w, const struct avro *t, const struct value *v,
+                     const struct path *at)
+{
+    size_t start = w->out->n;
+
+    for (size_t i = 0; t->n == 2 && i < 2; i++)
+        if (t->branches[i]->kind == AVRO_NULL)
+            return put_branch(w, t, value_is_nil(v) ? i : 1 - i, v, at);
+    for (size_t k = 0; k < 2 * t->n && w->steps_left > 0; k++) {
+        size_t i = k % t->n;
+
+        if (is_own_kind(t->branches[i], v) != (k < t->n))
+            continue;
+        w->trying++;
+        int rc = put_branch(w, t, i, v, at);
+        w->trying--;
+        if (rc == 0)
+            return 0;
+        w->steps_left -= 1 + (int64_t)(w->out->n - start);
+        w->out->n = start;
+    }
+    if (w->steps_left <= 0)
+        return refuse(w, LEAT_ESCHEMA, at, "fits too many branches of its union halfway");
+    return wrong_type(w, t, v, at);
+}
+
+// A decimal is read from a number's own digits, which a float would round.
+static int force(struct writer *w, const struct avro *t, struct value *v, const struct path *at)
+{
+    bool exact = avro_sense(t) == AVRO_DECIMAL || avro_sense(t) == AVRO_BIG_DECIMAL;
+    struct err why;
+
+    if (t->kind == AVRO_UNION && !value_is_fault(v) && t->n == 2 &&
+        (t->branches[0]->kind == AVRO_NULL || t->branches[1]->kind == AVRO_NULL))
+        return 0; // the branch decides
+    if (exact && value_written(v, true, w->how->arena, v))
+        return 0;
+
+    int rc = value_force(v, w->how->arena, &why);
+    return rc != 0 ? refuse(w, rc, at, "cannot be written: %s", why.text) : 0;
+}
+
+static int put(struct writer *w, const struct avro *t, const struct value *v, const struct path *at)
+{
+    struct value x = *v;
+    int rc = x.type == VALUE_LAZY ? force(w, t, &x, at) : 0;
+    bool is_object = t->kind == AVRO_RECORD || t->kind == AVRO_MAP;
+
+    if (rc != 0)
+        return rc;
+    if (t->kind == AVRO_UNION)
+        return put_union(w, t, &x, at);
+    if (!is_object && t->kind != AVRO_ARRAY)
+        return put_scalar(w, t, &x) ? 0 : wrong_type(w, t, &x, at);
+    if (at->depth >= VALUE_DEPTH_MAX)
+        return refuse(w, LEAT_ESCHEMA, at, "is nested too deep");
+    // Lua has one empty table for an empty list and an empty object.
+    if (!value_is_object(&x) && !value_is_array(&x))
+        return wrong_type(w, t, &x, at);
+    if (is_object != value_is_object(&x) && (w->trying > 0 || value_count(&x) > 0))
+        return wrong_type(w, t, &x, at);
+    return t->kind == AVRO_RECORD ? put_record(w, t, &x, at) : put_collection(w, t, &x, at);
+}
+
+int avro_write(const struct schema *s, const struct value *v, const struct schema_writing *how,
+               struct buf *out, struct err *e)
+{
+    struct writer w = {.how = how, .out = out, .steps_left = SCHEMA_STEPS_MAX, .e = e};
+
+    return put(&w, avro_of(s)->root, v, &(struct path){0});
+}

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The programs of a decoder, by id. A writer that cannot be read is kept too, with the reason, so
+// that its records cost no more than others.
+//
+// Without a reader's schema, views point to the names in the writer's. Such programs are never
+// dropped; when there is no room for another, it is made anew for each record, in that record's
+// arena.
+#include "runtime/schema/decoder.h"
+
+#include <stdio.h>
+
+#include "runtime/base/hashmap.h"
+#include "runtime/base/heap.h"
+#include "runtime/base/limits.h"
+#include "runtime/base/list.h"
+#include "runtime/base/random.h"
+#include "runtime/schema/kind.h"
+
+struct writer {
+    struct link by_use;
+    struct arena arena;
+    int32_t id;
+    const struct schema_ops *ops;
+    enum format format;
+    const void *program;
+    const char *unreadable; // why there is no program; NULL if there is one
+};
+
+struct decoder {
+    struct catalog *catalog;
+    struct decoding how;
+    struct hashmap writers; // by the bytes of the id
+    struct link by_use;     // the writer that was used last is at the tail
+    struct writer *last;    // most records have the id of the one before
+    char trouble[ERR_TEXT_MAX];
+};
+
+struct decoder *decoder_new(struct catalog *c, const struct decoding *how)
+{
+    struct decoder *d = heap_zalloc(sizeof *d);
+
+    d->catalog = c;
+    d->how = *how;
+    hashmap_init(&d->writers, random_entropy_u64());
+    list_init(&d->by_use);
+    return d;
+}
+
+static void writer_free(struct writer *w)
+{
+    arena_deinit(&w->arena);
+    heap_free(w);
+}
+
+void decoder_free(struct decoder *d)
+{
+    if (d == NULL)
+        return;
+    for (struct link *l; (l = list_pop(&d->by_use)) != NULL;)
+        writer_free(container_of(l, struct writer, by_use));
+    hashmap_deinit(&d->writers);
+    heap_free(d);
+}
+
+static int compile(const struct decoder *d, const struct schema_text *text, struct arena *a,
+                   struct writer *w, struct err *e)
+{
+    const struct schema *reader = d->how.reader, *writer;
+    int rc;
+
+    if (reader != NULL && reader->source.kind != text->kind)
+        return err_set(e, LEAT_ESCHEMA, "its type is %s, and the reader's is %s",
+                       schema_kind_names[text->kind], schema_kind_names[reader->source.kind]);
+    rc = schema_parse(text, SCHEMA_AS_STORED, a, &writer, e);
+    if (rc != 0)
+        return rc;
+    w->ops = schema_ops_of(text->kind);
+    w->format = schema_format(writer);
+    return w->ops->compile(writer, &d->how, a, &w->program, e);
+}
+
+// Fills in the writer that has w->id.
+static int look_up(struct decoder *d, struct arena *a, struct writer *w, struct err *e)
+{
+    struct catalog_entry entry = {0};
+    struct err why = {0};
+    int rc = d->catalog->ops->by_id(d->catalog, w->id, a, &entry, e);
+
+    if (rc == LEAT_ENOTFOUND)
+        return err_wrap(e, LEAT_ESCHEMA, "unknown schema id %d", w->id);
+    if (rc != 0 || compile(d, &entry.text, a, w, &why) == 0)
+        return rc;
+    w->unreadable = entry.subject != NULL
+                        ? arena_printf(a, "version %d of %s (id %d) cannot be read: %s",
+                                       entry.version, entry.subject, w->id, why.text)
+                        : arena_printf(a, "schema id %d cannot be read: %s", w->id, why.text);
+    snprintf(d->trouble, sizeof d->trouble, "%s", w->unreadable);
+    return 0;
+}
+
+static void drop_oldest(struct decoder *d)
+{
+    struct writer *w = container_of(list_pop(&d->by_use), struct writer, by_use);
+
+    hashmap_remove(&d->writers, bytes_of(&w->id, sizeof w->id));
+    writer_free(w);
+}
+
+static int add_writer(struct decoder *d, int32_t id, struct writer **out, struct err *e)
+{
+    struct writer *w = heap_zalloc(sizeof *w);
+    int rc;
+
+    w->id = id;
+    list_init(&w->by_use);
+    arena_init(&w->arena);
+    rc = look_up(d, &w->arena, w, e);
+    if (rc != 0) {
+        writer_free(w);
+        return rc;
+    }
+    if (d->writers.n == SCHEMA_PROGRAMS_MAX)
+        drop_oldest(d);
+    hashmap_put(&d->writers, bytes_of(&id, sizeof id), w);
+    *out = w;
+    return 0;
+}
+
+static int find_writer(struct decoder *d, int32_t id, struct arena *a, struct writer **out,
+                       struct err *e)
+{
+    struct writer *w = hashmap_get(&d->writers, bytes_of(&id, sizeof id));
+    int rc = 0;
+
+    if (w == NULL && d->how.reader == NULL && d->writers.n == SCHEMA_PROGRAMS_MAX) {
+        *out = arena_zalloc(a, sizeof **out);
+        (*out)->id = id;
+        return look_up(d, a, *out, e);
+    }
+    if (w == NULL)
+        rc = add_writer(d, id, &w, e);
+    if (rc != 0)
+        return rc;
+    list_remove(&w->by_use);
+    list_push(&d->by_use, &w->by_use);
+    *out = d->last = w;
+    return 0;
+}
+
+static int resolve_guid(struct decoder *d, struct framing *f, struct err *e)
+{
+    char text[UUID_TEXT_SIZE];
+    int rc = d->catalog->ops->id_of(d->catalog, f->guid, &f->id, e);
+
+    if (rc != LEAT_ENOTFOUND)
+        return rc;
+    uuid_text(f->guid, text);
+    return err_wrap(e, LEAT_ESCHEMA, "unknown schema guid %s", text);
+}
+
+static struct bytes with_id_in_front(const struct framing *f, struct arena *a)
+{
+    struct buf b = BUF_EMPTY;
+
+    framing_put(&b, f->id);
+    buf_append_bytes(&b, f->payload);
+    struct bytes raw = arena_copy(a, buf_bytes(&b));
+    buf_deinit(&b);
+    return raw;
+}
+
+int decoder_scan(struct decoder *d, struct bytes value, struct bytes header, struct arena *a,
+                 struct view *v, struct err *e)
+{
+    struct writer *w = d->last;
+    struct framing f;
+    int rc = framing_read(value, header, &f, e);
+
+    ASSERT(!bytes_is_null(value));
+    if (rc == 0 && f.by_guid)
+        rc = resolve_guid(d, &f, e);
+    if (rc == 0 && (w == NULL || w->id != f.id))
+        rc = find_writer(d, f.id, a, &w, e);
+    if (rc != 0)
+        return rc;
+    if (w->unreadable != NULL)
+        return err_set(e, LEAT_ESCHEMA, "%s", w->unreadable);
+    rc = w->ops->scan(w->program, f.payload, a, v, e);
+    if (rc != 0)
+        return err_wrap(e, rc, "schema id %d", f.id);
+    v->raw = bytes_is_null(header) ? value : with_id_in_front(&f, a);
+    v->format = w->format;
+    return 0;
+}
+
+const char *decoder_trouble(const struct decoder *d)
+{
+    return d->trouble;
+}
