@@ -3,9 +3,9 @@
 // The server behind `leat serve` and `leat run`: the home of the topics (home.h), jobs and HTTP,
 // wired together, started and stopped in order.
 //
-//   start: jobs are loaded → the home locks the data folder → the home starts →
-//          jobs open their databases and run → HTTP listens → ready file
-//   stop:  HTTP, jobs, home: the reverse
+//   start: the home locks the data folder → the schemas are read → jobs are loaded → the home
+//          starts → jobs open their databases and run → HTTP and the registry listen → ready file
+//   stop:  the ports, jobs, registry, home: the reverse
 //
 // A job that cannot be loaded or started does not keep the server from starting: it is there, as
 // stopped, with the reason. Only a job file that is not there does, since that is a slip of
@@ -21,9 +21,21 @@
 #include "runtime/app/hosted_job.h"
 #include "runtime/app/topics_made.h"
 #include "runtime/broker/broker.h"
+#include "runtime/registry/rules.h"
 
 struct admin_cluster;
+struct catalog;
 struct external_config;
+struct registry;
+
+// What the settings say about the server's own schema registry.
+struct server_registry_config {
+    const char *host; // the address to listen on; NULL: the registry is off
+    int port;
+    bool port_given; // a port that is taken is an error, and no reason to take a free one
+    bool asked;      // the settings ask for the registry, so it takes `_schemas` from whoever has it
+    struct registry_rules rules;
+};
 
 struct server_config {
     const char *data_dir;
@@ -38,6 +50,7 @@ struct server_config {
     int http_port;
     const char *const *http_hosts; // names allowed in Host
     size_t n_http_hosts;
+    struct server_registry_config registry;
     bool no_console; // the web page is turned off
     bool auto_create;
     bool durable;
@@ -98,6 +111,14 @@ void server_tick(struct server *s);
 const struct server_config *server_settings(const struct server *s);
 struct http_server *server_http(struct server *s);
 int64_t server_uptime_ms(const struct server *s);
+
+// Where the server's jobs and routes look schemas up. It is there before jobs are loaded. Without a
+// registry it answers LEAT_ENOTFOUND, and says why.
+struct catalog *server_catalog(struct server *s);
+// The server's own registry (registry/registry.h). It is never NULL, but it may be off.
+struct registry *server_registry(struct server *s);
+// The address of the registry's port, as "127.0.0.1:8081"; NULL unless it listens.
+const char *server_registry_address(struct server *s);
 
 // Gives the list of jobs, and keeps all jobs from being started, ended or replaced until
 // server_jobs_unlock. Other threads than the main one need this lock for hosted_job_read and
