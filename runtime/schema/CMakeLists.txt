@@ -1,6 +1,7 @@
 leat_layer(schema
     SOURCES
         avro/avro.c
+        avro/avro_compat.c
         avro/avro_default.c
         avro/avro_logical.c
         avro/avro_of_type.c
@@ -10,9 +11,12 @@ leat_layer(schema
         avro/avro_program.c
         avro/avro_scan.c
         avro/avro_write.c
+        changes.c
         decoder.c
         findings.c
         framing.c
+        lineage.c
+        meaning.c
         members.c
         schema.c
     USES base record)

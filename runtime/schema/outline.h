@@ -7,7 +7,8 @@
 // Lists, maps and unions are looked through: a field that holds a list of records has those
 // records' fields below it, and one that holds a list of timestamps has their logical type. A type
 // that contains itself is spelled out once. Once SCHEMA_NAMES_MAX fields stand in an outline, only
-// the types that it does not have yet are spelled out.
+// the types that it does not have yet are spelled out. The logical types of a union's branches are
+// joined with "|".
 #ifndef LEAT_SCHEMA_OUTLINE_H
 #define LEAT_SCHEMA_OUTLINE_H
 
@@ -40,6 +41,8 @@ struct outline {
     struct bytes symbol_fallback; // what an unknown symbol is read as; BYTES_NULL: it is not read
     const struct outline *fields; // in the schema's order
     size_t n_fields;
+    bool abridged;       // it has more fields, which are not spelled out
+    struct bytes record; // Avro: the short name of the record that has this field
 };
 
 #endif

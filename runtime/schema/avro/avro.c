@@ -13,6 +13,7 @@ const struct schema_ops avro_ops = {
     .parse = avro_parse,
     .of_type = avro_of_type,
     .print = avro_print,
+    .reads = avro_reads,
     .write = avro_write,
     .compile = avro_compile,
     .scan = avro_scan,

@@ -6,7 +6,7 @@
 //   avro_default.c   defaults to bytes      avro_outline.c   what jobs and people see
 //   avro_logical.c   the logical types      avro_of_type.c   a schema for a job's own type
 //   avro_program.c   reader and writer to a program, which avro_scan.c runs
-//   avro_write.c     values to bytes
+//   avro_write.c     values to bytes        avro_compat.c    whether one schema reads another
 //
 // A named type is one node however often it is used, and may contain itself. Whatever walks the
 // graph therefore remembers where it has been, or has a budget.
@@ -140,6 +140,8 @@ int avro_parse(const struct schema_text *t, enum schema_rigour rigour, struct ar
 int avro_of_type(const char *name, const struct type *t, struct buf *out,
                  struct err *e) LEAT_CHECKED;
 void avro_print(const struct schema *s, unsigned style, struct buf *out);
+int avro_reads(const struct schema *reader, const struct schema *writer, enum schema_policy policy,
+               struct findings *f, struct err *e) LEAT_CHECKED;
 int avro_write(const struct schema *s, const struct value *v, const struct schema_writing *how,
                struct buf *out, struct err *e) LEAT_CHECKED;
 int avro_compile(const struct schema *writer, const struct decoding *how, struct arena *a,

@@ -4,8 +4,9 @@
 // afterwards readers and writers treat it like any other value.
 //
 // A default is of the base type, whatever logical type there is. Bytes are text whose characters
-// are below 256. The default of a union is one of any branch, as since Avro 1.12. A record's default
-// may leave out fields that have their own, so a short text can stand for very much: hence `steps`.
+// are below 256. The default of a union is one of any branch, as since Avro 1.12. A record's
+// default may leave out fields that have their own, so a short text can stand for very much: hence
+// `steps`.
 #include "runtime/schema/avro/avro.h"
 
 #include <math.h>

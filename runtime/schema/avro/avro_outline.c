@@ -9,6 +9,7 @@
 #include "runtime/schema/members.h"
 
 enum { UNSEEN, OPEN, SEEN };
+enum { LOGICAL_BYTES_MAX = 200 }; // a list of logical types is cut after this
 
 struct walk {
     struct arena *arena;
@@ -88,10 +89,14 @@ static void note_meaning(struct walk *w, const struct avro *t, struct outline *o
     bool is_decimal = avro_sense(t) == AVRO_DECIMAL;
 
     note_traits(w, &t->props, is_decimal, o);
-    if (o->logical == NULL && is_decimal)
-        o->logical = arena_printf(w->arena, "decimal(%d,%d)", t->precision, t->scale);
-    else if (o->logical == NULL && !bytes_is_null(logical))
-        o->logical = (const char *)arena_copy(w->arena, logical).p;
+    if (is_decimal)
+        logical = bytes_str(arena_printf(w->arena, "decimal(%d,%d)", t->precision, t->scale));
+    if (logical.n > 0 && bytes_str(o->logical).n < LOGICAL_BYTES_MAX)
+        o->logical =
+            arena_printf(w->arena, "%s%s%.*s", o->logical != NULL ? o->logical : "",
+                         o->logical != NULL ? "|" : "",
+                         (int)(logical.n < LOGICAL_BYTES_MAX ? logical.n : LOGICAL_BYTES_MAX),
+                         (const char *)logical.p);
     if (t->kind == AVRO_ENUM && o->symbols == NULL) {
         o->symbols = t->names;
         o->n_symbols = t->n;
@@ -123,8 +128,10 @@ static const struct type *look_at_record(struct walk *w, const struct avro *t, s
     uint8_t *state = &w->state[t->number];
 
     if (*state == OPEN || (*state == SEEN && w->n_fields + t->n > SCHEMA_NAMES_MAX) ||
-        w->depth == VALUE_DEPTH_MAX)
+        w->depth == VALUE_DEPTH_MAX) {
+        g->outline->abridged = true;
         return type_object(w->arena, NULL, 0, true);
+    }
 
     struct type_field *fields = arena_alloc(w->arena, (t->n + 1) * sizeof *fields);
     *state = OPEN;
@@ -137,7 +144,8 @@ static const struct type *look_at_record(struct walk *w, const struct avro *t, s
                             .n_aliases = f->n_aliases,
                             .required = f->fallback.type == VALUE_MISSING,
                             .fallback = members_canonical(&f->fallback, w->arena),
-                            .doc = f->doc};
+                            .doc = f->doc,
+                            .record = t->name};
 
         note_traits(w, &f->props, false, &o);
         outline_type(w, f->type, &o);

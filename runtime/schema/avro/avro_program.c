@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Resolves a writer's schema against a reader's, by the rules of the Avro specification. Three
-// things are read beyond those rules, because the reader is a job that may be older than the writer:
+// things are read beyond those rules, because the reader is a job that may be older than the
+// writer:
 //
 //   - a long as an int, and a double as a float: a job has one type for both
 //   - a record under another name, where no union has to choose by it

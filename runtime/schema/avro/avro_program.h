@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A program that reads the bytes of one writer's schema as values of one reader's. It has a step for
-// each pair of their types that can meet, so it has cycles where the types have.
+// A program that reads the bytes of one writer's schema as values of one reader's. It has a step
+// for each pair of their types that can meet, so it has cycles where the types have.
 //
 // What cannot be read is a step too. It passes over the writer's bytes and leaves a value_fault, so
 // that a record fails only if it has such a value and somebody asks for it.

@@ -3,9 +3,9 @@
 // Writes values as Avro. Nothing is rounded or cut but a number that becomes a float: what the type
 // cannot hold exactly is an error with the path to the field.
 //
-// A missing field takes its default, or null if its type allows that. A union takes the first branch
-// that is of the value's own kind and fits, and else the first that fits at all. Trying branches
-// within branches can take exponential time, so failures are counted.
+// A missing field takes its default, or null if its type allows that. A union takes the first
+// branch that is of the value's own kind and fits, and else the first that fits at all. Trying
+// branches within branches can take exponential time, so failures are counted.
 #include "runtime/schema/avro/avro.h"
 
 #include <endian.h>
