@@ -29,6 +29,7 @@ pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
 pkg_check_modules(MHD REQUIRED IMPORTED_TARGET libmicrohttpd)
 find_path(PQ_INCLUDE_DIR libpq-fe.h PATH_SUFFIXES postgresql REQUIRED)   # loaded at run time
 pkg_check_modules(RDKAFKA REQUIRED IMPORTED_TARGET rdkafka)   # headers only: loaded at run time
+pkg_check_modules(CURL REQUIRED libcurl)   # headers only: loaded at run time
 pkg_check_modules(EDIT REQUIRED libedit)   # headers only: loaded at run time
 pkg_search_module(MSGPACK REQUIRED IMPORTED_TARGET msgpack msgpack-c)
 

@@ -197,6 +197,7 @@ leat_layer(app
         rehearsal.c
         reloading.c
         rule.c
+        schemas/reach.c
         server.c
         settings_merge.c
         shell/inquiry.c
@@ -240,7 +241,7 @@ leat_layer(app
         ${embedded_c}
         ${revision_c}
     USES base record expr wire db log plan engine trial broker connect kafka http operators projections scripts
-         console editor_words)
+         registry console editor_words)
 target_include_directories(leat_app SYSTEM PRIVATE ${EDIT_INCLUDE_DIRS})
 
 add_executable(leat main.c)

@@ -1,39 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/app/cluster_settings.h"
 
-#include <errno.h>
 #include <limits.h>
-#include <stdio.h>
 #include <unistd.h>
 
 #include "runtime/app/client_options.h"
 #include "runtime/base/address.h"
+#include "runtime/base/secret.h"
 
-enum { EVERY_MS = 100, PREFIX_LENGTH_MAX = 64, VALUE_BYTES_MAX = 64 * 1024 };
+enum { EVERY_MS = 100, PREFIX_LENGTH_MAX = 64 };
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-
-// The file's text without the line ends after it. Its mode is not checked, because orchestrators
-// mount secrets with modes of their own.
-static int read_value(const char *path, struct arena *arena, const char **out, struct err *e)
-{
-    char *text = arena_zalloc(arena, VALUE_BYTES_MAX + 1);
-    FILE *f = fopen(path, "re");
-    size_t n = f != NULL ? fread(text, 1, VALUE_BYTES_MAX, f) : 0;
-    int rc = 0;
-
-    if (f == NULL || ferror(f))
-        rc = err_set(e, LEAT_ELOAD, "cannot read %s: %s", path, strerror(errno));
-    else if (n == 0 || n == VALUE_BYTES_MAX || strlen(text) != n)
-        rc = err_set(e, LEAT_ELOAD, "%s is empty, or no text of less than %d KiB", path,
-                     VALUE_BYTES_MAX / 1024);
-    if (f != NULL)
-        (void)fclose(f);
-    while (n > 0 && (text[n - 1] == '\n' || text[n - 1] == '\r'))
-        text[--n] = 0;
-    *out = text;
-    return rc;
-}
 
 int cluster_access(const struct settings_kafka *k, struct arena *arena, struct kafka_access *out,
                    struct err *e)
@@ -41,7 +18,7 @@ int cluster_access(const struct settings_kafka *k, struct arena *arena, struct k
     *out = (struct kafka_access){.brokers = k->brokers};
     for (size_t i = 0; i < k->n_client; i++) {
         struct kafka_property p = {k->client[i].name, k->client[i].value};
-        if (p.value == NULL && read_value(k->client[i].file, arena, &p.value, e) != 0)
+        if (p.value == NULL && secret_read(k->client[i].file, arena, &p.value, e) != 0)
             return err_wrap(e, LEAT_ELOAD, "%s: kafka: client: %s", k->file, p.name);
         kafka_access_add(out, arena, kafka_property_in_file(arena, p, k->file));
     }

@@ -211,14 +211,3 @@ int http_follow(const struct http_ask *how, struct bytes json,
     exchange_end(&x);
     return rc < 0 ? rc : 0;
 }
-
-void http_escape(struct bytes text, struct buf *out)
-{
-    for (size_t i = 0; i < text.n; i++) {
-        uint8_t c = text.p[i];
-        if (c != 0 && c < 0x80 && (isalnum(c) || strchr("-._~", c) != NULL))
-            buf_append_byte(out, c);
-        else
-            buf_printf(out, "%%%02X", c);
-    }
-}

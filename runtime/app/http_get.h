@@ -8,6 +8,7 @@
 #include "runtime/app/dial.h"
 #include "runtime/base/buf.h"
 #include "runtime/base/err.h"
+#include "runtime/base/http_escape.h"
 
 // Sends a GET to `authority`, such as "127.0.0.1:8080", and gives the status code and the body;
 // LEAT_ECONNECT when nobody answers within `ms`.
@@ -38,8 +39,5 @@ struct http_event {
 int http_follow(const struct http_ask *how, struct bytes json,
                 bool (*on)(void *arg, const struct http_event *event), void *arg,
                 struct err *e) LEAT_CHECKED;
-
-// Appends text as a segment of a path or as the value of a parameter.
-void http_escape(struct bytes text, struct buf *out);
 
 #endif

@@ -33,7 +33,7 @@ struct server_registry_config {
     const char *host; // the address to listen on; NULL: the registry is off
     int port;
     bool port_given; // a port that is taken is an error, and no reason to take a free one
-    bool asked;      // the settings ask for the registry, so it takes `_schemas` from whoever has it
+    bool asked; // the settings ask for the registry, so it takes `_schemas` from whoever has it
     struct registry_rules rules;
 };
 

@@ -18,11 +18,13 @@ leat_layer(base
         heap.c
         heap_trim.c
         histogram.c
+        http_escape.c
         letters.c
         lock.c
         lookalikes.c
         number.c
         random.c
+        secret.c
         sql_text.c
         suggest.c
         trace.c

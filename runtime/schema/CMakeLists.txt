@@ -11,6 +11,7 @@ leat_layer(schema
         avro/avro_program.c
         avro/avro_scan.c
         avro/avro_write.c
+        catalog_patient.c
         changes.c
         decoder.c
         findings.c

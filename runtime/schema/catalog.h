@@ -42,6 +42,9 @@ struct catalog_ops {
     // LEAT_ESCHEMA: the registry refuses it, and the error says why.
     int (*enroll)(struct catalog *c, const char *subject, const struct schema_text *t, int32_t *id,
                   struct err *e);
+    // Returns 0 if a version of the subject that is not deleted has this id. Only the catalog of
+    // another registry has this function; in all others it is NULL.
+    int (*holds)(struct catalog *c, const char *subject, int32_t id, struct err *e);
 };
 
 struct catalog {

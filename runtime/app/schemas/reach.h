@@ -17,7 +17,7 @@
 
 // A row for a command's table of options.
 // clang-format off
-#define REGISTRY_OPTION {"--registry", 0, "URL", "the schema registry (that of leat.lua, or the server's)"}
+#define REGISTRY_OPTION {"--registry", 0, "URL", "the schema registry (the server's)"}
 // clang-format on
 
 struct reach {

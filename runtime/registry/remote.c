@@ -1,0 +1,363 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/registry/remote.h"
+
+#include <curl/curl.h>
+#include <dlfcn.h>
+#include <errno.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "runtime/base/address.h"
+#include "runtime/base/blocking.h"
+#include "runtime/base/heap.h"
+#include "runtime/base/http_escape.h"
+#include "runtime/base/limits.h"
+#include "runtime/base/secret.h"
+#include "runtime/schema/members.h"
+
+// clang-format off
+#define CURL_FUNCTIONS(X) \
+    X(curl_easy_cleanup, cleanup) X(curl_easy_getinfo, getinfo) X(curl_easy_init, init) \
+    X(curl_easy_perform, perform) X(curl_easy_reset, reset) X(curl_easy_setopt, set) \
+    X(curl_easy_strerror, describe) X(curl_slist_append, append) X(curl_slist_free_all, free_all)
+// clang-format on
+
+#define MEDIA_TYPE "application/vnd.schemaregistry.v1+json"
+
+enum { FIRST_NOT_FOUND = 40401, LAST_NOT_FOUND = 40499 };
+
+struct remote {
+    struct arena arena;
+    struct remote_access access;
+    bool is_loopback;
+    atomic_bool canceled;
+    pthread_mutex_t lock; // guards the fields below, and is held during a request
+#define X(name, field) __typeof__(name) *field;
+    CURL_FUNCTIONS(X)
+#undef X
+    CURL *handle; // NULL until the library is loaded
+    struct curl_slist *headers;
+    char trouble[CURL_ERROR_SIZE];
+};
+
+// --- opening ---
+
+// The URL is never quoted, because a wrong one may hold a password.
+static int check_url(struct remote *r, struct err *e)
+{
+    const char *url = r->access.url;
+    size_t scheme = strncmp(url, "https://", 8) == 0 ? 8 : strncmp(url, "http://", 7) == 0 ? 7 : 0;
+    struct bytes authority = bytes_of(url + scheme, strcspn(url + scheme, "/"));
+    char host[ADDRESS_HOST_SIZE];
+    int port;
+
+    if (strchr(url, '@') != NULL)
+        return err_set(e, LEAT_EUSAGE,
+                       "a registry's URL must not hold a user or a password; in leat.lua, write "
+                       "registry = { url = ..., user = ..., password_file = ... }");
+    if (scheme == 0 || strpbrk(url, "?# \t\r\n") != NULL ||
+        address_parse((const char *)arena_copy(&r->arena, authority).p, host, &port, 80) != 0)
+        return err_set(e, LEAT_EUSAGE,
+                       "a registry's URL is http://HOST:PORT or https://HOST:PORT, perhaps with a "
+                       "path");
+    r->is_loopback = address_is_loopback(host);
+    return 0;
+}
+
+static int check_login(struct remote *r, struct err *e)
+{
+    const struct remote_access *x = &r->access;
+
+    if ((x->user != NULL) != (x->password_file != NULL))
+        return err_set(e, LEAT_EUSAGE,
+                       "the registry at %s needs both a user and a password file, "
+                       "or neither",
+                       x->url);
+    if (x->ca != NULL && strncmp(x->url, "https:", 6) != 0)
+        return err_set(e, LEAT_EUSAGE, "certificates are given, but %s is not https", x->url);
+    const char *files[] = {x->password_file, x->ca};
+    for (size_t i = 0; i < ARRAY_LEN(files); i++)
+        if (files[i] != NULL && access(files[i], R_OK) != 0)
+            return err_set(e, LEAT_EUSAGE, "the registry at %s: cannot read %s: %s", x->url,
+                           files[i], strerror(errno));
+    return 0;
+}
+
+static const char *kept(struct remote *r, const char *text)
+{
+    return text != NULL ? arena_strdup(&r->arena, text) : NULL;
+}
+
+int remote_open(struct remote **out, const struct remote_access *access, struct err *e)
+{
+    struct remote *r = heap_zalloc(sizeof *r);
+    struct bytes url = bytes_str(access->url);
+    int rc;
+
+    ASSERT(access->url != NULL);
+    arena_init(&r->arena);
+    pthread_mutex_init(&r->lock, NULL);
+    while (url.n > 0 && url.p[url.n - 1] == '/')
+        url.n--;
+    r->access = (struct remote_access){.url = (const char *)arena_copy(&r->arena, url).p,
+                                       .user = kept(r, access->user),
+                                       .password_file = kept(r, access->password_file),
+                                       .ca = kept(r, access->ca)};
+    rc = check_url(r, e);
+    if (rc == 0)
+        rc = check_login(r, e);
+    if (rc != 0)
+        remote_close(r);
+    *out = rc == 0 ? r : NULL;
+    return rc;
+}
+
+void remote_close(struct remote *r)
+{
+    if (r == NULL)
+        return;
+    if (r->handle != NULL) {
+        r->cleanup(r->handle);
+        r->free_all(r->headers);
+    }
+    pthread_mutex_destroy(&r->lock);
+    arena_deinit(&r->arena);
+    heap_free(r);
+}
+
+static int load(struct remote *r, struct err *e)
+{
+    static const char *const headers[] = {"Accept: " MEDIA_TYPE ", application/json",
+                                          "Content-Type: " MEDIA_TYPE, "Expect:"};
+    const char *path = getenv("LEAT_LIBCURL");
+    void *f = dlopen(path != NULL && path[0] != 0 ? path : "libcurl.so.4", RTLD_NOW), *library = f;
+
+#define X(name, field)                                                                             \
+    f = f != NULL ? dlsym(library, #name) : NULL;                                                  \
+    memcpy(&r->field, &f, sizeof f);
+    CURL_FUNCTIONS(X)
+#undef X
+    if (f == NULL)
+        return err_set(e, LEAT_EUNSUPPORTED,
+                       "cannot load libcurl (%s); on Debian: apt-get install libcurl4, or name its "
+                       "file in LEAT_LIBCURL",
+                       dlerror());
+    r->handle = r->init();
+    if (r->handle == NULL)
+        return err_set(e, LEAT_EUNSUPPORTED, "libcurl does not start");
+    for (size_t i = 0; i < ARRAY_LEN(headers); i++)
+        r->headers = r->append(r->headers, headers[i]);
+    return 0;
+}
+
+int remote_load(struct remote *r, struct err *e)
+{
+    pthread_mutex_lock(&r->lock);
+    int rc = r->handle != NULL ? 0 : load(r, e);
+    pthread_mutex_unlock(&r->lock);
+    return rc;
+}
+
+void remote_cancel(struct remote *r)
+{
+    atomic_store(&r->canceled, true);
+}
+
+const char *remote_url(const struct remote *r)
+{
+    return r->access.url;
+}
+
+const char *remote_escape(struct arena *a, const char *text)
+{
+    struct buf b = BUF_EMPTY;
+
+    http_escape(bytes_str(text), &b);
+    const char *escaped = arena_strdup(a, buf_cstr(&b));
+    buf_deinit(&b);
+    return escaped;
+}
+
+// --- one request ---
+
+static size_t on_body(char *p, size_t size, size_t n, void *arg)
+{
+    struct buf *body = arg;
+
+    if (size * n > REGISTRY_ANSWER_BYTES_MAX - body->n)
+        return 0;
+    buf_append(body, p, size * n);
+    return size * n;
+}
+
+// libcurl calls this at least once a second.
+static int on_progress(void *arg, curl_off_t to_get, curl_off_t got, curl_off_t to_send,
+                       curl_off_t sent)
+{
+    (void)to_get, (void)got, (void)to_send, (void)sent;
+    return atomic_load(&((struct remote *)arg)->canceled);
+}
+
+// libcurl follows no redirect and checks certificates unless it is told otherwise. The URL's scheme
+// has been checked, so no other protocol can come into play.
+static void set_connection(struct remote *r, const char *password)
+{
+    CURL *h = r->handle;
+
+    r->reset(h);
+    r->trouble[0] = 0;
+    r->set(h, CURLOPT_ERRORBUFFER, r->trouble);
+    r->set(h, CURLOPT_NOSIGNAL, 1L);
+    r->set(h, CURLOPT_TIMEOUT_MS, (long)REGISTRY_WAIT_MS_MAX);
+    r->set(h, CURLOPT_PATH_AS_IS, 1L); // a subject may be called ".."
+    r->set(h, CURLOPT_USERAGENT, "leat/" LEAT_VERSION);
+    r->set(h, CURLOPT_HTTPHEADER, r->headers);
+    r->set(h, CURLOPT_WRITEFUNCTION, on_body);
+    r->set(h, CURLOPT_XFERINFOFUNCTION, on_progress);
+    r->set(h, CURLOPT_XFERINFODATA, r);
+    r->set(h, CURLOPT_NOPROGRESS, 0L);
+    if (r->is_loopback)
+        r->set(h, CURLOPT_PROXY, "");
+    if (r->access.ca != NULL) {
+        r->set(h, CURLOPT_CAINFO, r->access.ca);
+        r->set(h, CURLOPT_CAPATH, NULL);
+    }
+    if (password != NULL) {
+        r->set(h, CURLOPT_USERNAME, r->access.user);
+        r->set(h, CURLOPT_PASSWORD, password);
+    }
+}
+
+static int not_answered(const struct remote *r, CURLcode code, struct err *e)
+{
+    const char *url = r->access.url;
+
+    if (code == CURLE_WRITE_ERROR)
+        return err_set(e, LEAT_ECONNECT, "an answer of the registry at %s has more than %d MiB",
+                       url, REGISTRY_ANSWER_BYTES_MAX >> 20);
+    if (code == CURLE_OPERATION_TIMEDOUT)
+        return err_set(e, LEAT_ECONNECT, "the registry at %s has not answered within %d s", url,
+                       REGISTRY_WAIT_MS_MAX / 1000);
+    if (code == CURLE_COULDNT_CONNECT) // libcurl's sentence has a time in it, so it never repeats
+        return err_set(e, LEAT_ECONNECT, "cannot connect to the registry at %s; is it running?",
+                       url);
+    return err_set(e, LEAT_ECONNECT, "cannot reach the registry at %s: %s%s", url,
+                   r->trouble[0] != 0 ? r->trouble : r->describe(code),
+                   code == CURLE_PEER_FAILED_VERIFICATION && r->access.ca == NULL
+                       ? "; `ca` names a file of certificates to trust"
+                       : "");
+}
+
+static int exchange(struct remote *r, const struct remote_request *q, struct arena *a,
+                    struct remote_answer *out, struct err *e)
+{
+    struct buf body = BUF_EMPTY;
+    CURL *h = r->handle;
+    long status = 0;
+
+    r->set(h, CURLOPT_URL, arena_printf(a, "%s%s", r->access.url, q->path));
+    r->set(h, CURLOPT_WRITEDATA, &body);
+    if (!bytes_is_null(q->body)) {
+        r->set(h, CURLOPT_POSTFIELDSIZE, (long)q->body.n);
+        r->set(h, CURLOPT_POSTFIELDS, q->body.p);
+    }
+    r->set(h, CURLOPT_CUSTOMREQUEST, q->method != NULL ? q->method : "GET");
+    CURLcode code = atomic_load(&r->canceled) ? CURLE_ABORTED_BY_CALLBACK : r->perform(h);
+    if (code == CURLE_OK && r->getinfo(h, CURLINFO_RESPONSE_CODE, &status) == CURLE_OK) {
+        out->status = (int)status;
+        out->body = arena_copy(a, buf_bytes(&body));
+    }
+    buf_deinit(&body);
+    return code == CURLE_OK ? 0 : not_answered(r, code, e);
+}
+
+static void read_body(struct remote_answer *x, struct arena *a)
+{
+    int64_t code;
+
+    if (value_decode(FORMAT_JSON, x->body, a, &x->json, NULL) != 0)
+        x->json = VALUE_OF_MISSING;
+    if (x->status < 400 || !value_is_object(&x->json))
+        return;
+    struct value_object o = members_of(&x->json, a);
+    if (members_int(&o, "error_code", &code) && code > 0 && code <= INT32_MAX)
+        x->error_code = (int)code;
+    x->message = (const char *)arena_copy(a, members_text(&o, "message")).p;
+}
+
+int remote_send(struct remote *r, const struct remote_request *q, struct arena *a,
+                struct remote_answer *out, struct err *e)
+{
+    const char *password = NULL;
+    struct arena tmp;
+    int rc = remote_load(r, e);
+
+    ASSERT_MAY_BLOCK();
+    ASSERT(q->path[0] == '/');
+    *out = (struct remote_answer){.message = ""};
+    arena_init(&tmp);
+    if (rc == 0 && r->access.user != NULL &&
+        secret_read(r->access.password_file, &tmp, &password, e) != 0) {
+        if (e != NULL)
+            e->code = LEAT_ECONNECT;
+        rc = err_wrap(e, LEAT_ECONNECT, "the password for the registry at %s", r->access.url);
+    }
+    if (rc == 0) {
+        pthread_mutex_lock(&r->lock);
+        set_connection(r, password);
+        rc = exchange(r, q, a, out, e);
+        pthread_mutex_unlock(&r->lock);
+    }
+    arena_deinit(&tmp);
+    if (rc == 0)
+        read_body(out, a);
+    return rc;
+}
+
+// --- what an answer means ---
+
+static int code_of(const struct remote_answer *x)
+{
+    if (x->status == 404 && x->error_code >= FIRST_NOT_FOUND && x->error_code <= LAST_NOT_FOUND)
+        return LEAT_ENOTFOUND;
+    if (x->error_code == 0)
+        return LEAT_ECONNECT;
+    return x->status == 409 ? LEAT_ESCHEMA : x->status == 422 ? LEAT_EINVAL : LEAT_ECONNECT;
+}
+
+// What to do about an answer that is no statement about schemas; NULL: the registry's message says.
+static const char *advice_for(const struct remote *r, const struct remote_answer *x)
+{
+    if (x->status == 401)
+        return r->access.user != NULL ? "it does not take this user and password"
+                                      : "it wants a user and a password";
+    if (x->status / 100 == 3)
+        return "leat follows no redirect, so name the URL that it leads to";
+    if (x->message[0] != 0)
+        return NULL;
+    if (x->status == 403)
+        return "a right is missing";
+    return x->status >= 500 ? "it has trouble of its own" : "is that the URL of a schema registry?";
+}
+
+int remote_ask(struct remote *r, const struct remote_request *q, struct arena *a,
+               struct remote_answer *out, struct err *e)
+{
+    struct buf said = BUF_EMPTY;
+    int rc = remote_send(r, q, a, out, e);
+
+    if (rc != 0 || (out->status / 100 == 2 && out->json.type != VALUE_MISSING))
+        return rc;
+    const char *advice = advice_for(r, out);
+    buf_append_cut(&said, bytes_str(advice != NULL ? advice : out->message), ERR_TEXT_MAX);
+    rc = code_of(out);
+    if (rc != LEAT_ECONNECT && advice == NULL)
+        (void)err_set(e, rc, "%s", buf_cstr(&said));
+    else
+        (void)err_set(e, rc, "the registry at %s answers %s with status %d: %s", r->access.url,
+                      q->path, out->status, buf_cstr(&said));
+    buf_deinit(&said);
+    return rc;
+}

@@ -1,0 +1,331 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Each distinct call has a slot with its last answer. A call that finds no answer that still holds
+// has the slot asked for. There is no timer: whatever is due happens at the next call.
+//
+//   an answer                                holds
+//   a schema by id, an id by guid            for as long as there is room
+//   "the subject has this id"                ten seconds, then until the registry denies it
+//   a subject's version, an enrolled id      a quarter of a second
+//   not found, refused, not reached          a second
+//
+// An answer that nobody has collected holds for five seconds, so that a slow caller gets one.
+#include "runtime/registry/remote_catalog.h"
+
+#include "runtime/base/crew.h"
+#include "runtime/base/hashmap.h"
+#include "runtime/base/heap.h"
+#include "runtime/base/lock.h"
+#include "runtime/base/random.h"
+#include "runtime/registry/remote_fetch.h"
+
+enum {
+    SLOTS_MAX = 4096,             // then the slot that was used longest ago goes
+    BYTES_MAX = 32 * 1024 * 1024, // what all slots may hold, with the same rule
+    ASKED_MAX = 256,              // further calls get LEAT_EAGAIN and no slot
+    CHANGING_MS = 250,
+    FAILURE_MS = 1000,
+    UNCOLLECTED_MS = 5000,
+    HOLDS_MS = 10000,
+};
+
+struct remote_catalog {
+    struct catalog base;
+    struct remote *remote;
+    struct clock *clock;
+    enum remote_manner manner;
+    struct crew crew;
+    pthread_mutex_t lock; // guards the fields below, and all slots
+    struct hashmap slots; // by their keys
+    struct link by_use;   // the slots that are not being asked for; the last used is at the tail
+    size_t n_asked, bytes;
+};
+
+struct slot {
+    struct crew_task task;
+    struct link by_use;
+    struct remote_catalog *owner;
+    struct buf key;
+    struct remote_question question; // points into the key
+    bool asked;                      // a request is queued or running
+    bool collected;                  // a call has returned the answer
+    bool doubted;                    // the id was unknown at the first asking
+    int rc;                          // the answer; LEAT_EAGAIN: there is none
+    char *why;                       // the sentence of an error
+    int64_t at_ms;                   // when the answer came
+    struct remote_finding *found;    // the last answer that was no error; may be NULL
+};
+
+// --- slots ---
+
+static void key_put(const struct remote_question *q, struct buf *key)
+{
+    buf_append_byte(key, (uint8_t)q->call);
+    buf_append_be32(key, (uint32_t)q->number);
+    buf_append(key, q->subject, strlen(q->subject) + 1);
+    buf_append_bytes(key, q->text);
+}
+
+static size_t slot_bytes(const struct slot *s)
+{
+    return s->key.n + (s->found != NULL ? s->found->arena.used : 0);
+}
+
+static void finding_free(struct remote_finding *f)
+{
+    if (f != NULL)
+        arena_deinit(&f->arena);
+    heap_free(f);
+}
+
+static void drop_oldest(struct remote_catalog *c)
+{
+    struct slot *s = container_of(list_pop(&c->by_use), struct slot, by_use);
+
+    c->bytes -= slot_bytes(s);
+    hashmap_remove(&c->slots, buf_bytes(&s->key));
+    finding_free(s->found);
+    buf_deinit(&s->key);
+    heap_free(s->why);
+    heap_free(s);
+}
+
+// Takes the answer to a slot, and `found` with it.
+static void slot_answer(struct slot *s, struct remote_finding *found, const struct err *e)
+{
+    struct remote_catalog *c = s->owner;
+    enum remote_call call = s->question.call;
+    bool may_lag =
+        c->manner == REMOTE_IN_BACKGROUND && (call == REMOTE_BY_ID || call == REMOTE_ID_OF);
+
+    ASSERT_LOCKED(&c->lock);
+    s->at_ms = clock_mono_ms(c->clock);
+    if (call == REMOTE_HOLDS && s->rc == 0 && e->code == LEAT_ECONNECT) {
+        finding_free(found);
+        return;
+    }
+    s->rc = e->code;
+    s->collected = false;
+    if (s->rc == LEAT_ENOTFOUND && may_lag && !s->doubted) {
+        s->doubted = true;
+        s->rc = LEAT_EAGAIN;
+    }
+    heap_free(s->why);
+    s->why = heap_strdup(e->text);
+    c->bytes -= slot_bytes(s);
+    finding_free(s->rc == 0 ? s->found : found);
+    if (s->rc == 0)
+        s->found = found;
+    c->bytes += slot_bytes(s);
+}
+
+// A slot that is being asked for is changed by nobody else, but for `rc` and `collected`.
+static void slot_ask(struct crew_task *t)
+{
+    struct slot *s = container_of(t, struct slot, task);
+    struct remote_catalog *c = s->owner;
+    struct remote_finding *found = heap_zalloc(sizeof *found);
+    struct err e = {0};
+
+    arena_init(&found->arena);
+    e.code = remote_fetch(c->remote, &s->question, s->found, found, &e);
+    pthread_mutex_lock(&c->lock);
+    slot_answer(s, found, &e);
+    s->asked = false;
+    c->n_asked--;
+    while (c->bytes > BYTES_MAX && !list_empty(&c->by_use))
+        drop_oldest(c);
+    list_push(&c->by_use, &s->by_use);
+    pthread_mutex_unlock(&c->lock);
+}
+
+// Finds or makes the slot of a question. NULL: too many are being asked for.
+static struct slot *slot_of(struct remote_catalog *c, const struct remote_question *q)
+{
+    struct buf key = BUF_EMPTY;
+
+    ASSERT_LOCKED(&c->lock);
+    key_put(q, &key);
+    struct slot *s = hashmap_get(&c->slots, buf_bytes(&key));
+    if (s != NULL || c->n_asked >= ASKED_MAX) {
+        buf_deinit(&key);
+        return s;
+    }
+    while (c->slots.n >= SLOTS_MAX && !list_empty(&c->by_use))
+        drop_oldest(c);
+    s = heap_alloc(sizeof *s);
+    *s = (struct slot){
+        .task.run = slot_ask, .owner = c, .key = key, .question = *q, .rc = LEAT_EAGAIN};
+    s->question.text.p = key.p + key.n - q->text.n;
+    s->question.subject = (const char *)s->question.text.p - strlen(q->subject) - 1;
+    list_init(&s->by_use);
+    hashmap_put(&c->slots, buf_bytes(&key), s);
+    c->bytes += slot_bytes(s);
+    return s;
+}
+
+// Whether the slot must be asked for. An answer that may no longer be given is forgotten.
+static bool slot_is_due(struct slot *s, int64_t age_ms)
+{
+    enum remote_call call = s->question.call;
+
+    if (s->rc == LEAT_EAGAIN)
+        return !s->doubted || age_ms >= FAILURE_MS;
+    if (s->rc == 0 && (call == REMOTE_BY_ID || call == REMOTE_ID_OF))
+        return false;
+    if (s->rc == 0 && call == REMOTE_HOLDS)
+        return age_ms >= HOLDS_MS;
+    if (age_ms < (!s->collected ? UNCOLLECTED_MS : s->rc == 0 ? CHANGING_MS : FAILURE_MS))
+        return false;
+    // Who keeps asking a registry that is away keeps hearing so, until it is back.
+    if (s->rc != LEAT_ECONNECT || age_ms >= UNCOLLECTED_MS)
+        s->rc = LEAT_EAGAIN;
+    return true;
+}
+
+// --- calls ---
+
+static void entry_copy(const struct catalog_entry *from, struct arena *a, struct catalog_entry *to)
+{
+    *to = *from;
+    if (a == NULL)
+        return;
+    to->text = schema_text_copy(&from->text, a);
+    if (from->subject != NULL)
+        to->subject = arena_strdup(a, from->subject);
+    if (from->n_ids > 0)
+        to->ids = memcpy(arena_alloc(a, from->n_ids * sizeof *to->ids), from->ids,
+                         from->n_ids * sizeof *to->ids);
+}
+
+// Gives what is known, and in `due` a slot that the caller must have asked for.
+static int look(struct remote_catalog *c, struct slot *s, struct slot **due, struct err *e)
+{
+    ASSERT_LOCKED(&c->lock);
+    if (s != NULL && !s->asked) {
+        list_remove(&s->by_use);
+        s->asked = slot_is_due(s, clock_mono_ms(c->clock) - s->at_ms) && c->n_asked < ASKED_MAX;
+        c->n_asked += s->asked;
+        if (s->asked)
+            *due = s;
+        else
+            list_push(&c->by_use, &s->by_use);
+    }
+    if (s == NULL || s->rc == LEAT_EAGAIN)
+        return err_set(e, LEAT_EAGAIN, "waiting for the registry at %s", remote_url(c->remote));
+    s->collected = true;
+    return s->rc == 0 ? 0 : err_set(e, s->rc, "%s", s->why);
+}
+
+// Without an arena, only the numbers of `out` may be used.
+static int call(struct catalog *base, struct remote_question q, struct arena *a,
+                struct catalog_entry *out, struct err *e)
+{
+    struct remote_catalog *c = container_of(base, struct remote_catalog, base);
+
+    if (q.subject == NULL)
+        q.subject = "";
+    for (;;) {
+        struct slot *due = NULL;
+
+        pthread_mutex_lock(&c->lock);
+        struct slot *s = slot_of(c, &q);
+        int rc = look(c, s, &due, e);
+        if (rc == 0)
+            entry_copy(&s->found->entry, a, out);
+        pthread_mutex_unlock(&c->lock);
+        if (due != NULL)
+            crew_submit(&c->crew, &due->task);
+        if (c->manner != REMOTE_WAITING || (due == NULL && rc != LEAT_EAGAIN))
+            return rc;
+        crew_drain(&c->crew);
+        err_clear(e);
+    }
+}
+
+static int no_such_id(struct err *e)
+{
+    return err_set(e, LEAT_ENOTFOUND, "ids count from 1");
+}
+
+static int remote_by_id(struct catalog *c, int32_t id, struct arena *a, struct catalog_entry *out,
+                        struct err *e)
+{
+    struct remote_question q = {.call = REMOTE_BY_ID, .number = id};
+
+    return id > 0 ? call(c, q, a, out, e) : no_such_id(e);
+}
+
+static int call_for_id(struct catalog *c, struct remote_question q, int32_t *id, struct err *e)
+{
+    struct catalog_entry entry = {0};
+    int rc = call(c, q, NULL, &entry, e);
+
+    *id = entry.id;
+    return rc;
+}
+
+static int remote_id_of(struct catalog *c, struct uuid guid, int32_t *id, struct err *e)
+{
+    char text[UUID_TEXT_SIZE];
+
+    uuid_text(guid, text);
+    return call_for_id(c, (struct remote_question){.call = REMOTE_ID_OF, .text = bytes_str(text)},
+                       id, e);
+}
+
+static int remote_by_subject(struct catalog *c, const char *subject, int32_t version,
+                             struct arena *a, struct catalog_entry *out, struct err *e)
+{
+    struct remote_question q = {.call = REMOTE_BY_SUBJECT, .number = version, .subject = subject};
+
+    return call(c, q, a, out, e);
+}
+
+static int remote_enroll(struct catalog *c, const char *subject, const struct schema_text *t,
+                         int32_t *id, struct err *e)
+{
+    return call_for_id(c, (struct remote_question){REMOTE_ENROLL, t->kind, subject, t->text}, id,
+                       e);
+}
+
+static int remote_holds(struct catalog *c, const char *subject, int32_t id, struct err *e)
+{
+    struct remote_question q = {.call = REMOTE_HOLDS, .number = id, .subject = subject};
+
+    return id > 0 ? call_for_id(c, q, &id, e) : no_such_id(e);
+}
+
+static const struct catalog_ops remote_ops = {.by_id = remote_by_id,
+                                              .id_of = remote_id_of,
+                                              .by_subject = remote_by_subject,
+                                              .enroll = remote_enroll,
+                                              .holds = remote_holds};
+
+struct catalog *remote_catalog_new(struct remote *r, enum remote_manner manner, struct clock *clock)
+{
+    struct remote_catalog *c = heap_alloc(sizeof *c);
+
+    *c = (struct remote_catalog){
+        .base.ops = &remote_ops, .remote = r, .clock = clock, .manner = manner};
+    crew_init(&c->crew, 1);
+    pthread_mutex_init(&c->lock, NULL);
+    hashmap_init(&c->slots, random_entropy_u64());
+    list_init(&c->by_use);
+    return &c->base;
+}
+
+void remote_catalog_free(struct catalog *base)
+{
+    if (base == NULL)
+        return;
+    struct remote_catalog *c = container_of(base, struct remote_catalog, base);
+    if (c->manner == REMOTE_IN_BACKGROUND)
+        remote_cancel(c->remote);
+    crew_deinit(&c->crew);
+    while (!list_empty(&c->by_use))
+        drop_oldest(c);
+    hashmap_deinit(&c->slots);
+    pthread_mutex_destroy(&c->lock);
+    heap_free(c);
+}

@@ -1,0 +1,327 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/registry/remote_fetch.h"
+
+#include <stdlib.h>
+
+#include "runtime/base/limits.h"
+#include "runtime/base/number.h"
+#include "runtime/record/json_put.h"
+#include "runtime/schema/members.h"
+
+struct fetch {
+    struct remote *remote;
+    struct arena tmp; // holds the answers
+    struct remote_finding *out;
+    struct err *e;
+    int error_code; // the registry's code in the last answer
+    // Each reference that has been met, as its name and its path. It is a part once its own
+    // references are.
+    const char *met[SCHEMA_PARTS_MAX];
+    struct schema_part parts[SCHEMA_PARTS_MAX];
+    size_t n_met, n_parts;
+};
+
+static int ask(struct fetch *f, const struct remote_request *q, struct value_object *out)
+{
+    struct remote_answer answer;
+    int rc = remote_ask(f->remote, q, &f->tmp, &answer, f->e);
+
+    f->error_code = answer.error_code;
+    *out = rc == 0 ? members_of(&answer.json, &f->tmp) : (struct value_object){0};
+    return rc;
+}
+
+static int get(struct fetch *f, const char *path, struct value_object *out)
+{
+    return ask(f, &(struct remote_request){.path = path}, out);
+}
+
+static int lacking(struct fetch *f, const char *member)
+{
+    return err_set(f->e, LEAT_ECONNECT,
+                   "an answer of %s has no valid \"%s\": is that the URL of a schema registry?",
+                   remote_url(f->remote), member);
+}
+
+// Ids and versions count from 1. Anything else gives 0.
+static int32_t counted(const struct value *v)
+{
+    int64_t n;
+
+    return v->type == VALUE_LAZY && number_parse_int(v->s, &n) == 0 && n > 0 && n <= INT32_MAX
+               ? (int32_t)n
+               : 0;
+}
+
+static int take_count(struct fetch *f, const struct value_object *o, const char *name, int32_t *out)
+{
+    *out = counted(members_find(o, name));
+    return *out != 0 ? 0 : lacking(f, name);
+}
+
+static const char *version_path(struct fetch *f, const char *subject, int32_t version)
+{
+    return arena_printf(&f->tmp, "/subjects/%s/versions/%s", remote_escape(&f->tmp, subject),
+                        version == CATALOG_LATEST ? "latest"
+                                                  : arena_printf(&f->tmp, "%d", version));
+}
+
+// --- a schema and its parts ---
+
+static int take_references(struct fetch *f, const struct value_object *schema);
+
+static int take_reference(struct fetch *f, const struct value_object *reference)
+{
+    struct bytes name = members_text(reference, "name"), text;
+    struct bytes subject = members_text(reference, "subject");
+    int32_t version = counted(members_find(reference, "version"));
+    struct value_object part;
+
+    if (bytes_is_null(name) || bytes_is_null(subject))
+        return lacking(f, "references");
+    const char *path = version_path(f, (const char *)arena_copy(&f->tmp, subject).p,
+                                    version != 0 ? version : CATALOG_LATEST);
+    const char *key = arena_printf(&f->tmp, "%.*s %s", BYTES_FMT(name), path);
+    for (size_t i = 0; i < f->n_met; i++)
+        if (strcmp(f->met[i], key) == 0)
+            return 0;
+    if (f->n_met == SCHEMA_PARTS_MAX || f->tmp.used > REGISTRY_ANSWER_BYTES_MAX * 2)
+        return err_set(f->e, LEAT_ENOTFOUND,
+                       "it refers to more than %d schemas, or to more than %d MiB of them",
+                       SCHEMA_PARTS_MAX, REGISTRY_ANSWER_BYTES_MAX >> 20);
+    f->met[f->n_met++] = key;
+    int rc = get(f, version != 0 ? arena_printf(&f->tmp, "%s?deleted=true", path) : path, &part);
+    if (rc == 0)
+        rc = take_references(f, &part);
+    if (rc != 0)
+        return rc == LEAT_ENOTFOUND ? err_wrap(f->e, rc, "its reference %.*s", BYTES_FMT(name))
+                                    : rc;
+    text = members_text(&part, "schema");
+    f->parts[f->n_parts++] = (struct schema_part){name, text};
+    return bytes_is_null(text) ? lacking(f, "schema") : 0;
+}
+
+static int take_references(struct fetch *f, const struct value_object *schema)
+{
+    struct value_object list = members_of(members_find(schema, "references"), &f->tmp);
+    int rc = 0;
+
+    for (size_t i = 0; i < list.n && rc == 0; i++) {
+        struct value_object reference = members_of(&list.values[i], &f->tmp);
+        rc = take_reference(f, &reference);
+    }
+    return rc;
+}
+
+static int take_schema(struct fetch *f, const struct value_object *o)
+{
+    struct bytes type = members_text(o, "schemaType");
+    struct schema_text t = {.text = members_text(o, "schema"), .parts = f->parts};
+
+    if (bytes_is_null(t.text))
+        return lacking(f, "schema");
+    while (type.n > 0 && !bytes_eq_str(type, schema_kind_names[t.kind]))
+        if (schema_kind_names[++t.kind] == NULL)
+            return err_set(f->e, LEAT_ENOTFOUND, "it is of a type that leat does not know");
+    int rc = take_references(f, o);
+    t.n_parts = f->n_parts;
+    if (rc == 0)
+        f->out->entry.text = schema_text_copy(&t, &f->out->arena);
+    return rc;
+}
+
+// --- the calls ---
+
+// Finds a version that has the id, in `subject` or, if that is NULL, in any.
+static int find_use(struct fetch *f, int32_t id, const char *subject)
+{
+    struct catalog_entry *entry = &f->out->entry;
+    struct value_object uses;
+    int rc = get(f, arena_printf(&f->tmp, "/schemas/ids/%d/versions", id), &uses);
+
+    for (size_t i = 0; i < uses.n; i++) {
+        struct value_object use = members_of(&uses.values[i], &f->tmp);
+        struct bytes has = members_text(&use, "subject");
+
+        if (has.n == 0 || (subject != NULL && !bytes_eq_str(has, subject)))
+            continue;
+        entry->subject = (const char *)arena_copy(&f->out->arena, has).p;
+        entry->version = counted(members_find(&use, "version"));
+        return 0;
+    }
+    return rc != 0 ? rc
+                   : err_set(f->e, LEAT_ENOTFOUND, "the subject has no version with id %d", id);
+}
+
+static int fetch_by_id(struct fetch *f, int32_t id)
+{
+    struct value_object o;
+    int rc = get(f, arena_printf(&f->tmp, "/schemas/ids/%d", id), &o);
+
+    f->out->entry.id = id;
+    if (rc == 0)
+        rc = take_schema(f, &o);
+    if (rc == 0)
+        (void)find_use(f, id, NULL); // only messages need it, and the right to it may be missing
+    return rc;
+}
+
+static int fetch_id_of(struct fetch *f, struct bytes guid)
+{
+    struct value_object ids;
+    int rc = get(f, arena_printf(&f->tmp, "/schemas/guids/%.*s/ids", BYTES_FMT(guid)), &ids);
+
+    if (f->error_code == 404) // a registry without this route has never given a guid
+        return err_set(f->e, LEAT_ENOTFOUND, "the registry at %s knows no guids",
+                       remote_url(f->remote));
+    for (size_t i = 0; i < ids.n; i++) {
+        struct value_object o = members_of(&ids.values[i], &f->tmp);
+
+        if (ids.n == 1 || bytes_eq_str(members_text(&o, "context"), "."))
+            return take_count(f, &o, "id", &f->out->entry.id);
+    }
+    return rc != 0 ? rc : err_set(f->e, LEAT_ENOTFOUND, "no schema has this guid");
+}
+
+static int compare_versions(const void *a, const void *b)
+{
+    return (*(const int32_t *)a > *(const int32_t *)b) -
+           (*(const int32_t *)a < *(const int32_t *)b);
+}
+
+// The id that a version had in an earlier finding, or 0.
+static int32_t id_before(const struct remote_finding *before, int32_t version)
+{
+    const int32_t *at = before == NULL ? NULL
+                                       : bsearch(&version, before->versions, before->entry.n_ids,
+                                                 sizeof version, compare_versions);
+
+    return at != NULL ? before->entry.ids[at - before->versions] : 0;
+}
+
+// A version that has been deleted since it was listed gives 0.
+static int id_of_version(struct fetch *f, int32_t version, int32_t *id)
+{
+    const struct catalog_entry *entry = &f->out->entry;
+    struct value_object o;
+
+    *id = version == entry->version ? entry->id : 0;
+    if (*id != 0)
+        return 0;
+    arena_reset(&f->tmp);
+    int rc = get(f, version_path(f, entry->subject, version), &o);
+    return rc == LEAT_ENOTFOUND ? 0 : rc != 0 ? rc : take_count(f, &o, "id", id);
+}
+
+// Each version's id costs a request. They are asked for from the newest down, and once one is as
+// it was before, the older ones are taken to be so too.
+static int take_ids(struct fetch *f, const struct remote_finding *before)
+{
+    struct catalog_entry *entry = &f->out->entry;
+    const char *subject = remote_escape(&f->tmp, entry->subject);
+    struct value_object list;
+    int rc = get(f, arena_printf(&f->tmp, "/subjects/%s/versions", subject), &list);
+    int32_t *versions = arena_alloc(&f->out->arena, (list.n + 1) * sizeof *versions);
+    int32_t *ids = arena_alloc(&f->out->arena, (list.n + 1) * sizeof *ids);
+    bool unchanged = false, listed = false;
+    size_t n = 0;
+
+    for (size_t i = 0; i < list.n; i++) {
+        versions[n] = counted(&list.values[i]);
+        listed = listed || versions[n] == entry->version;
+        n += versions[n] != 0;
+    }
+    if (!listed)
+        versions[n++] = entry->version;
+    qsort(versions, n, sizeof *versions, compare_versions);
+    size_t first = n;
+    for (size_t i = n; i-- > 0 && rc == 0 && n - first < SCHEMA_PROGRAMS_MAX;) {
+        int32_t known = id_before(before, versions[i]), id = known;
+
+        if (!unchanged || known == 0)
+            rc = id_of_version(f, versions[i], &id);
+        if (id == 0)
+            continue;
+        unchanged = unchanged || id == known;
+        versions[--first] = versions[i];
+        ids[first] = id;
+    }
+    f->out->versions = versions + first;
+    entry->ids = ids + first;
+    entry->n_ids = n - first;
+    return rc;
+}
+
+static int fetch_by_subject(struct fetch *f, const struct remote_question *q,
+                            const struct remote_finding *before)
+{
+    struct catalog_entry *entry = &f->out->entry;
+    struct value_object o;
+    int rc = get(f, version_path(f, q->subject, q->number), &o);
+
+    entry->subject = arena_strdup(&f->out->arena, q->subject);
+    if (rc == 0)
+        rc = take_count(f, &o, "id", &entry->id);
+    if (rc == 0)
+        rc = take_count(f, &o, "version", &entry->version);
+    if (rc == 0)
+        rc = take_schema(f, &o);
+    return rc != 0 ? rc : take_ids(f, before);
+}
+
+// The schema is looked up first, which needs no right to write and works in every mode.
+static int fetch_enroll(struct fetch *f, const struct remote_question *q)
+{
+    const char *path = arena_printf(&f->tmp, "/subjects/%s", remote_escape(&f->tmp, q->subject));
+    struct buf body = BUF_EMPTY;
+    struct value_object o;
+
+    json_put_open(&body, NULL, '{');
+    json_put_bytes(&body, "schema", q->text);
+    if (q->number != SCHEMA_AVRO)
+        json_put_text(&body, "schemaType", schema_kind_names[q->number]);
+    buf_append_byte(&body, '}');
+    struct remote_request request = {"POST", path, buf_bytes(&body)};
+    int rc = ask(f, &request, &o);
+    request.path = arena_printf(&f->tmp, "%s/versions", path);
+    if (rc == LEAT_ENOTFOUND)
+        rc = ask(f, &request, &o);
+    buf_deinit(&body);
+    return rc != 0 ? rc : take_count(f, &o, "id", &f->out->entry.id);
+}
+
+static int fetch(struct fetch *f, const struct remote_question *q,
+                 const struct remote_finding *before)
+{
+    switch (q->call) {
+    case REMOTE_BY_ID:
+        return fetch_by_id(f, q->number);
+    case REMOTE_ID_OF:
+        return fetch_id_of(f, q->text);
+    case REMOTE_BY_SUBJECT:
+        return fetch_by_subject(f, q, before);
+    case REMOTE_ENROLL:
+        return fetch_enroll(f, q);
+    case REMOTE_HOLDS:
+        return find_use(f, q->number, q->subject);
+    }
+    UNREACHABLE("a call that no catalog has");
+}
+
+int remote_fetch(struct remote *r, const struct remote_question *q,
+                 const struct remote_finding *before, struct remote_finding *out, struct err *e)
+{
+    struct fetch f = {.remote = r, .out = out, .e = e};
+
+    arena_init(&f.tmp);
+    int rc = fetch(&f, q, before);
+    arena_deinit(&f.tmp);
+    // A registry that refuses the name of a subject has no such subject.
+    if (rc == LEAT_EINVAL || rc == LEAT_ESCHEMA)
+        rc = q->call == REMOTE_ENROLL ? LEAT_ESCHEMA : LEAT_ENOTFOUND;
+    else if (rc != 0 && rc != LEAT_ENOTFOUND)
+        rc = LEAT_ECONNECT;
+    if (e != NULL)
+        e->code = rc;
+    return rc;
+}
