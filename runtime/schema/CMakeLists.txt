@@ -16,8 +16,15 @@ leat_layer(schema
         decoder.c
         findings.c
         framing.c
+        json/json_number.c
+        json/json_parse.c
+        json/json_pattern.c
+        json/json_schema.c
+        json/json_sites.c
+        json/json_tree.c
         lineage.c
         meaning.c
         members.c
         schema.c
-    USES base record)
+    USES base record
+    LIBS PkgConfig::PCRE2)

@@ -12,6 +12,7 @@ const struct schema_ops *schema_ops_of(enum schema_kind kind)
 {
     static const struct schema_ops *const kinds[SCHEMA_PROTOBUF + 1] = {
         [SCHEMA_AVRO] = &avro_ops,
+        [SCHEMA_JSON] = &json_schema_ops,
     };
 
     ASSERT(kind < ARRAY_LEN(kinds));
