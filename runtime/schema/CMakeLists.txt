@@ -16,6 +16,9 @@ leat_layer(schema
         decoder.c
         findings.c
         framing.c
+        json/json_compat.c
+        json/json_compat_keywords.c
+        json/json_compat_parts.c
         json/json_number.c
         json/json_parse.c
         json/json_pattern.c

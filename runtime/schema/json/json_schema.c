@@ -3,6 +3,8 @@
 // The small rules of JSON Schema that several files need, and its row in the table of kinds.
 #include "runtime/schema/json/json_schema.h"
 
+#include "runtime/schema/json/json_compat.h"
+
 const char *const json_sort_names[] = {"null",   "boolean", "object",  "array",
                                        "string", "number",  "integer", NULL};
 
@@ -66,4 +68,5 @@ static void print(const struct schema *s, unsigned style, struct buf *out)
 const struct schema_ops json_schema_ops = {
     .parse = parse,
     .print = print,
+    .reads = json_schema_reads,
 };

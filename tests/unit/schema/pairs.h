@@ -15,7 +15,7 @@
 
 #include "runtime/schema/schema.h"
 
-// Prints each pair that has another verdict, and then fails the test. Returns how many pairs it ran.
+// Prints each pair that has another verdict, and then fails the test. Returns the number of pairs.
 size_t pairs_check(const char *path, enum schema_kind kind);
 
 #endif

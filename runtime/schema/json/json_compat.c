@@ -1,0 +1,343 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Pairs the parts of two schemas. Branches are tried without findings; when none fits, the one that
+// was probably meant is compared again, for its reasons.
+//
+// The verdict on a pair is remembered. A pair that is met again while it is being compared is taken
+// to fit, which ends recursion. If it fails after all, the pairs that were found to fit meanwhile
+// are forgotten. A failure never rests on such an assumption, and is kept.
+#include "runtime/schema/json/json_compat.h"
+
+#include "runtime/base/heap.h"
+#include "runtime/base/limits.h"
+#include "runtime/base/random.h"
+
+enum { DEPTH_MAX = 4 * VALUE_DEPTH_MAX, STEPS_PER_PAIR = 8, NOBODY = -1 };
+
+struct json_pair {
+    enum { PAIR_NEW, PAIR_BUSY, PAIR_FITS, PAIR_FAILS, PAIR_REPORTED } state;
+    bool assumed;             // it was met while it was busy
+    struct json_pair *before; // the pair that was found to fit before this one
+};
+
+bool json_compat_refuse(struct json_comparison *c, const char *rule, const char *keyword,
+                        const char *fmt, ...)
+{
+    struct buf text = BUF_EMPTY;
+    size_t length = c->place.n;
+    va_list ap;
+
+    if (c->trying > 0 || !json_compat_spend(c, c->place.n + c->field.n))
+        return false;
+    if (c->field.n > 0)
+        buf_printf(&text, "field %s: ", buf_cstr(&c->field));
+    va_start(ap, fmt);
+    buf_vprintf(&text, fmt, ap);
+    va_end(ap);
+    if (keyword != NULL || length == 0)
+        buf_printf(&c->place, "/%s", keyword != NULL ? keyword : "");
+    findings_add(c->findings, FINDING_REFUSED, rule, buf_cstr(&c->place), "%s", buf_cstr(&text));
+    c->place.n = length;
+    buf_deinit(&text);
+    return false;
+}
+
+static bool mismatch(struct json_comparison *c, const char *rule, const struct json_part *r,
+                     const struct json_part *w, const char *advice)
+{
+    struct buf written = BUF_EMPTY, read = BUF_EMPTY;
+
+    if (c->trying > 0)
+        return false;
+    json_part_describe(w, &written);
+    json_part_describe(r, &read);
+    json_compat_refuse(c, rule, r->keyword, "the writer has %s, and the reader %s: %s",
+                       buf_cstr(&written), buf_cstr(&read), advice);
+    buf_deinit(&written);
+    buf_deinit(&read);
+    return false;
+}
+
+static bool try_pair(struct json_comparison *c, const struct json_part *r,
+                     const struct json_part *w)
+{
+    c->trying++;
+    bool fits = json_compat_reads(c, r, w);
+    c->trying--;
+    return fits;
+}
+
+// Reports why branch `i` of the reader does not read `w`. False if no reason was found.
+static bool explain_branch(struct json_comparison *c, const struct json_part *r, size_t i,
+                           const struct json_part *w)
+{
+    size_t length = c->place.n;
+
+    if (r->keyword != NULL)
+        buf_printf(&c->place, "/%s/%zu", r->keyword, r->branches[i].index);
+    bool fits = json_compat_reads(c, r->branches[i].part, w);
+    c->place.n = length;
+    return !fits;
+}
+
+// --- both sides have branches ---
+
+// Gives each branch of the side that has fewer, a seeker, a branch of the other side for itself.
+struct matching {
+    struct json_comparison *c;
+    const struct json_part *r, *w;
+    bool writer_seeks;
+    int n_seekers, n_offers;
+    int *offer_of, *queue;     // by seeker
+    int *seeker_of, *found_by; // by offer
+};
+
+static const struct json_part *seeker_part(const struct matching *m, int seeker)
+{
+    return (m->writer_seeks ? m->w : m->r)->branches[seeker].part;
+}
+
+static const struct json_part *offer_part(const struct matching *m, int offer)
+{
+    return (m->writer_seeks ? m->r : m->w)->branches[offer].part;
+}
+
+static bool suits(struct matching *m, int seeker, int offer)
+{
+    const struct json_part *a = seeker_part(m, seeker), *b = offer_part(m, offer);
+
+    return m->writer_seeks ? try_pair(m->c, b, a) : try_pair(m->c, a, b);
+}
+
+// Each search begins behind the last hit, so that lists in the same order take one try a branch.
+static void match_free(struct matching *m)
+{
+    int next = 0;
+
+    for (int seeker = 0; seeker < m->n_seekers; seeker++) {
+        for (int k = 0; k < m->n_offers && json_compat_spend(m->c, 0); k++) {
+            int offer = (next + k) % m->n_offers;
+
+            if (m->seeker_of[offer] != NOBODY || !suits(m, seeker, offer))
+                continue;
+            m->seeker_of[offer] = seeker;
+            m->offer_of[seeker] = offer;
+            next = offer + 1;
+            break;
+        }
+    }
+}
+
+// Looks for a chain of seekers who can each move on to another offer, the last to a free one.
+static bool make_room(struct matching *m, int first)
+{
+    int n_queued = 1;
+
+    m->queue[0] = first;
+    for (int offer = 0; offer < m->n_offers; offer++)
+        m->found_by[offer] = NOBODY;
+    for (int i = 0; i < n_queued; i++) {
+        for (int offer = 0; offer < m->n_offers && json_compat_spend(m->c, 0); offer++) {
+            if (m->found_by[offer] != NOBODY || !suits(m, m->queue[i], offer))
+                continue;
+            m->found_by[offer] = m->queue[i];
+            if (m->seeker_of[offer] != NOBODY) {
+                m->queue[n_queued++] = m->seeker_of[offer];
+                continue;
+            }
+            for (int vacant = offer; vacant != NOBODY;) {
+                int seeker = m->found_by[vacant], left = m->offer_of[seeker];
+
+                m->seeker_of[vacant] = seeker;
+                m->offer_of[seeker] = vacant;
+                vacant = left;
+            }
+            return true;
+        }
+    }
+    return false;
+}
+
+// The offer that was meant is taken to be the first free one of the seeker's kind.
+static void explain_seeker(struct matching *m, int seeker)
+{
+    for (int offer = 0; offer < m->n_offers; offer++) {
+        if (m->seeker_of[offer] != NOBODY ||
+            offer_part(m, offer)->kind != seeker_part(m, seeker)->kind)
+            continue;
+        if (explain_branch(m->c, m->r, (size_t)(m->writer_seeks ? offer : seeker),
+                           m->w->branches[m->writer_seeks ? seeker : offer].part))
+            return;
+        break;
+    }
+    mismatch(m->c, "branches", m->r, m->w,
+             "they cannot be paired one to one. Keep each of the writer's branches as it is");
+}
+
+static bool match(struct json_comparison *c, const struct json_part *r, const struct json_part *w)
+{
+    struct matching m = {.c = c, .r = r, .w = w, .writer_seeks = w->n <= r->n};
+    size_t n = r->n + w->n;
+    int seeker = 0;
+
+    c->steps_left -= (int64_t)n;
+    if (c->steps_left < 0)
+        return false;
+    m.n_seekers = (int)(m.writer_seeks ? w : r)->n;
+    m.n_offers = (int)n - m.n_seekers;
+    m.offer_of = heap_alloc(2 * n * sizeof(int));
+    m.seeker_of = m.offer_of + m.n_seekers;
+    m.queue = m.offer_of + n;
+    m.found_by = m.queue + m.n_seekers;
+    for (size_t i = 0; i < n; i++)
+        m.offer_of[i] = NOBODY;
+    match_free(&m);
+    while (seeker < m.n_seekers && (m.offer_of[seeker] != NOBODY || make_room(&m, seeker)))
+        seeker++;
+    if (seeker < m.n_seekers && c->trying == 0)
+        explain_seeker(&m, seeker);
+    heap_free(m.offer_of);
+    return seeker == m.n_seekers;
+}
+
+static bool reads_combination(struct json_comparison *c, const struct json_part *r,
+                              const struct json_part *w)
+{
+    bool r_single = r->n_written == 1, w_single = w->n_written == 1;
+
+    if (r->kind != w->kind && r->kind != PART_ANY && !(r_single && w_single) &&
+        !(w_single && r->kind == PART_ONE) && !(r_single && w->kind == PART_ALL))
+        return mismatch(c, "combination", r, w,
+                        "they combine their branches in different ways, so a written value may "
+                        "not fit. Keep the writer's way, or use anyOf");
+    if (r->n > w->n && r->kind == PART_ALL)
+        return mismatch(c, "branches", r, w,
+                        "a written value need not meet the added conditions. Leave them out");
+    if (r->n < w->n && w->kind != PART_ALL)
+        return mismatch(c, "branches", r, w,
+                        "values of the branches that are gone cannot be read. Keep all branches");
+    return match(c, r, w);
+}
+
+// --- at most one side has branches ---
+
+static bool reads_other_kind(struct json_comparison *c, const struct json_part *r,
+                             const struct json_part *w)
+{
+    bool r_chooses = r->kind != PART_ALL || r->n_written == 1;
+    bool w_chooses = w->kind == PART_ALL || w->n_written == 1;
+
+    if (r->connect_bytes && w->connect_bytes)
+        return true;
+    for (size_t i = 0; r_chooses && i < r->n && c->steps_left >= 0; i++)
+        if (try_pair(c, r->branches[i].part, w))
+            return true;
+    for (size_t i = 0; w_chooses && i < w->n && c->steps_left >= 0; i++)
+        if (try_pair(c, r, w->branches[i].part))
+            return true;
+    if (c->trying > 0)
+        return false;
+    for (size_t i = 0; r_chooses && i < r->n && json_compat_spend(c, 0); i++)
+        if (r->branches[i].part->kind == w->kind && explain_branch(c, r, i, w))
+            return false;
+    for (size_t i = 0; w_chooses && i < w->n && json_compat_spend(c, 0); i++)
+        if (w->branches[i].part->kind == r->kind && !json_compat_reads(c, r, w->branches[i].part))
+            return false;
+    return mismatch(c, "type", r, w,
+                    r_chooses
+                        ? "not every written value can be read. Keep the type, allow both "
+                          "with anyOf, or add a property under a new name"
+                        : "a written value need not meet the added conditions. Leave them out");
+}
+
+// --- any pair ---
+
+static bool compare(struct json_comparison *c, const struct json_part *r, const struct json_part *w)
+{
+    if (r->kind >= PART_ALL && w->kind >= PART_ALL)
+        return reads_combination(c, r, w);
+    if (r->kind != w->kind)
+        return reads_other_kind(c, r, w);
+    if (r->kind != PART_NOT)
+        return json_compat_keywords(c, r, w);
+    return try_pair(c, json_part_of(c, w->node->negated), json_part_of(c, r->node->negated)) ||
+           json_compat_refuse(c, "not", "not",
+                              "the reader's `not` may exclude values that the writer's allows. "
+                              "It may only get narrower");
+}
+
+static bool compare_once(struct json_comparison *c, const struct json_part *r,
+                         const struct json_part *w)
+{
+    const struct json_part *key[2] = {r, w};
+    struct json_pair *pair = hashmap_get(&c->pairs, bytes_of(key, sizeof key));
+    const struct json_pair *known = c->fitting;
+
+    if (pair == NULL) {
+        pair = arena_zalloc(&c->arena, sizeof *pair);
+        hashmap_put(&c->pairs, bytes_of(key, sizeof key), pair);
+        c->steps_left -= STEPS_PER_PAIR;
+    }
+    pair->assumed = pair->state == PAIR_BUSY;
+    if (pair->state != PAIR_NEW && (pair->state != PAIR_FAILS || c->trying > 0))
+        return pair->state == PAIR_BUSY || pair->state == PAIR_FITS;
+    pair->state = PAIR_BUSY;
+    if (compare(c, r, w)) {
+        *pair = (struct json_pair){.state = PAIR_FITS, .before = c->fitting};
+        c->fitting = pair;
+        return true;
+    }
+    for (; pair->assumed && c->fitting != known; c->fitting = c->fitting->before)
+        c->fitting->state = PAIR_NEW;
+    pair->state = c->trying > 0 ? PAIR_FAILS : PAIR_REPORTED;
+    return false;
+}
+
+static bool has_subschemas(const struct json_part *p)
+{
+    return p->kind == PART_OBJECT || p->kind == PART_ARRAY || p->kind >= PART_NOT;
+}
+
+bool json_compat_reads(struct json_comparison *c, const struct json_part *r,
+                       const struct json_part *w)
+{
+    bool may_be_long = r->n + w->n > 0 || (r->kind == w->kind && has_subschemas(r)) ||
+                       (r->kind == PART_ENUM && w->kind == PART_ENUM);
+
+    if (c->depth == DEPTH_MAX)
+        c->steps_left = -1;
+    if (!json_compat_spend(c, 0))
+        return false;
+    if (r->kind == PART_ANYTHING || w->kind == PART_NOTHING)
+        return true;
+    c->depth++;
+    bool fits = may_be_long ? compare_once(c, r, w) : compare(c, r, w);
+    c->depth--;
+    return fits;
+}
+
+int json_schema_reads(const struct schema *reader, const struct schema *writer,
+                      enum schema_policy policy, struct findings *f, struct err *e)
+{
+    struct json_comparison c = {.policy = policy, .findings = f, .steps_left = SCHEMA_STEPS_MAX};
+    size_t n_before = f->n[FINDING_REFUSED];
+
+    arena_init(&c.arena);
+    hashmap_init(&c.parts, random_entropy_u64());
+    hashmap_init(&c.pairs, c.parts.seed);
+    const struct json_part *r = json_part_of(&c, json_schema_of(reader)->root);
+    bool fits = json_compat_reads(&c, r, json_part_of(&c, json_schema_of(writer)->root));
+    json_matcher_deinit(&c.matcher);
+    hashmap_deinit(&c.pairs);
+    hashmap_deinit(&c.parts);
+    arena_deinit(&c.arena);
+    buf_deinit(&c.place);
+    buf_deinit(&c.field);
+    if (c.steps_left < 0)
+        return err_set(e, LEAT_ELIMIT,
+                       "comparing the two schemas takes more than %d steps or %d levels: use fewer "
+                       "or shallower anyOf, oneOf and allOf, and keep their branches in order",
+                       SCHEMA_STEPS_MAX, DEPTH_MAX);
+    ASSERT(fits == (f->n[FINDING_REFUSED] == n_before));
+    return 0;
+}
