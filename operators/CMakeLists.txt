@@ -36,6 +36,7 @@ leat_layer(operators
         every.c
         explode.c
         flatmap.c
+        framed.c
         from.c
         into.c
         into_rows.c

@@ -6,6 +6,7 @@
 #include "operators/operators.h"
 
 #include "runtime/plan/plan_postgres.h"
+#include "runtime/plan/plan_subject.h"
 
 static bool is_outbox(const void *node)
 {
@@ -54,6 +55,40 @@ static int check_captured(struct plan *p, struct plan_node *n, struct err *e)
     return plan_postgres_check(p, n, "from.table", e);
 }
 
+// A subject says what the format is.
+static int check_subjects(struct plan *p, struct plan_node *n, struct err *e)
+{
+    struct plan_source *s = &n->source;
+    const struct schema *schema = s->schema.subject != NULL ? s->schema.subject->schema : NULL;
+
+    if (s->key_schema.type != NULL && s->key_schema.subject == NULL)
+        return plan_refuse(p, n->line, e, "in from: key_schema is a subject, such as \"%s-key\"",
+                           s->topic);
+    if (schema == NULL)
+        return 0;
+    if (is_outbox(n) || is_captured(n))
+        return plan_refuse(p, n->line, e,
+                           "in %s: the rows of a database have no schema ids: declare the fields, "
+                           "local s = schema \"name\" { ... }",
+                           is_outbox(n) ? "from.outbox" : "from.table");
+    if (s->format != FORMAT_JSON && s->format != schema_format(schema))
+        return plan_refuse(
+            p, n->line, e,
+            "in from: subject %s has the format \"%s\", not \"%s\": leave `format` out",
+            s->schema.name, format_names[schema_format(schema)], format_names[s->format]);
+    s->format = schema_format(schema);
+    for (int k = 0; k < PLAN_SCHEMAS && !s->types_only; k++) {
+        const struct plan_schema *x = plan_node_schema(n, k);
+
+        if (x->subject != NULL && x->subject->schema->unchecked != NULL)
+            return plan_refuse(p, n->line, e,
+                               "in from: subject %s uses %s, which leat cannot check: with check = "
+                               "\"types\" the job reads it and checks only the types",
+                               x->name, x->subject->schema->unchecked);
+    }
+    return 0;
+}
+
 // Offsets and positions go by the source's name. Two readers of one name would move each other's
 // offsets, and a name that stood for an outbox and a topic would make positions ambiguous.
 static int from_check(struct plan *p, struct plan_node *n, struct err *e)
@@ -64,6 +99,8 @@ static int from_check(struct plan *p, struct plan_node *n, struct err *e)
                                "from \"%s\" stands on line %d already: keep that stream in a "
                                "local and use it twice",
                                n->source.topic, other->line);
+    if (check_subjects(p, n, e) != 0)
+        return LEAT_ELOAD;
     if (is_captured(n))
         return check_captured(p, n, e);
     if (!is_outbox(n))
@@ -89,9 +126,9 @@ static struct plan_types from_receives(struct plan *p, const struct plan_node *n
 {
     enum format f = n->source.format;
 
-    if (n->source.schema == NULL && (f == FORMAT_TEXT || f == FORMAT_BYTES))
+    if (n->source.schema.type == NULL && (f == FORMAT_TEXT || f == FORMAT_BYTES))
         return (struct plan_types){.value = text_or_bytes(p, f)};
-    return (struct plan_types){.value = n->source.schema};
+    return (struct plan_types){.value = n->source.schema.type};
 }
 
 static const char *from_id(struct plan *p, const struct plan_node *n)
@@ -102,8 +139,7 @@ static const char *from_id(struct plan *p, const struct plan_node *n)
 static void from_means(const struct plan *p, const struct plan_node *n, struct buf *out)
 {
     (void)p;
-    if (n->source.schema != NULL)
-        type_print(n->source.schema, out);
+    plan_schema_meaning(&n->source.schema, out);
     if (is_outbox(n))
         buf_printf(out, "outbox %s,", n->source.outbox.table);
 }
@@ -132,8 +168,10 @@ static void from_details(const struct plan *p, const struct plan_node *n, struct
         say_duration(out, "  idle=", s->idle_ms);
     if (s->format != FORMAT_JSON)
         buf_printf(out, "  format=%s", format_names[s->format]);
-    if (s->schema != NULL)
-        buf_printf(out, "  %s", s->schema->name);
+    if (s->schema.type != NULL)
+        buf_printf(out, "  %s", s->schema.type->name);
+    if (s->key_schema.type != NULL)
+        buf_printf(out, "  key=%s", s->key_schema.type->name);
     if (s->changelog)
         buf_append_str(out, "  changelog");
     if (s->from_latest)
@@ -143,6 +181,7 @@ static void from_details(const struct plan *p, const struct plan_node *n, struct
 static const char *const after_names[] = {"delete", "mark", "keep", NULL}; // enum outbox_after
 static const char *const start_names[] = {"earliest", "latest", NULL};
 static const char *const by_names[] = {"replication", "polling", NULL};
+static const char *const check_names[] = {"all", "types", NULL};
 static const char *const gap_names[] = {"stop", "skip", NULL};
 
 #define CAPTURED "from.table { postgres = \"env:SHOP\", table = "
@@ -199,12 +238,15 @@ static const struct setting settings[] = {
     {SETTING("format", CHOICE, struct plan_node, source.format),
      .flags = SETTING_ALWAYS | SETTING_QUIET, .choices = format_names, .only = "from",
      .about = "How values are read; `\"text\"` and `\"bytes\"` give a record with one field of "
-              "that name.",
+              "that name, and with `\"avro\"` or `\"json-schema\"` each record is read with the "
+              "schema whose id it carries.",
      .example = "from \"orders\" { format = \"msgpack\" } :select { \"id\" }"},
     {SETTING("schema", SCHEMA, struct plan_node, source.schema),
      .flags = SETTING_ALWAYS | SETTING_BY_MEANS,
-     .about = "The shape of the records: others are parked, and a job with a misspelt field does "
-              "not load.",
+     .about =
+         "The shape of the records, as an inline schema or a subject such as "
+         "`\"orders-value\"` or `\"orders-value@5\"`: others are parked, and a job with a misspelt "
+         "field does not load.",
      .example = "from \"orders\" { schema = order }"},
     {SETTING("changelog", FLAG, struct plan_node, source.changelog),
      .flags = SETTING_ALWAYS | SETTING_QUIET, .only = "from",
@@ -262,6 +304,16 @@ static const struct setting settings[] = {
      .type = "string",
      .about = "The name of the replication slot, as for `from.outbox`.",
      .example = CAPTURED "\"customers\", slot = \"staging\" }"},
+    {SETTING("key_schema", SCHEMA, struct plan_node, source.key_schema), .flags = SETTING_QUIET,
+     .only = "from", .type = "string",
+     .about = "The subject of the keys, which are then values and not text. The fields of a record "
+              "are the parts of the key.",
+     .example = "from \"orders\" { key_schema = \"orders-key\" }"},
+    {SETTING("check", CHOICE, struct plan_node, source.types_only), .choices = check_names,
+     .only = "from", .about = "How much of a JSON Schema is checked in each record.",
+     .example = "from \"orders\" { schema = order, check = \"types\" }"},
+    {SETTING("subject", TEXT, struct plan_node, source.schema.name),
+     .flags = SETTING_DERIVED | SETTING_WHEN | SETTING_QUIET},
     {0},
 };
 

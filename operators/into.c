@@ -245,13 +245,36 @@ int into_delete(struct into *in, const struct value *key, struct err *e)
     return t->ops->run(in->del, key, NULL, NULL, e);
 }
 
+// The parts of a key that has a schema are named. If those names are the primary key's, they decide
+// which part goes where: a deletion has no row that could.
+static struct value in_order_of_columns(struct into *in, const struct value *key)
+{
+    struct arena *a = run_arena(in->op.run);
+    struct value_array *sorted = arena_alloc(a, sizeof *sorted);
+
+    if (key->type != VALUE_ARRAY || key->array->n != (size_t)in->key.n ||
+        in->op.node->n_key_names != in->key.n)
+        return *key;
+    *sorted = (struct value_array){key->array->n, arena_alloc(a, key->array->n * sizeof *key)};
+    for (int i = 0; i < in->key.n; i++) {
+        int part = key_part_find(in->op.node, bytes_str(in->key.names[i]));
+
+        if (part < 0)
+            return *key;
+        sorted->items[i] = key->array->items[part];
+    }
+    return (struct value){.type = VALUE_ARRAY, .array = sorted};
+}
+
 static int delete_row(struct into *in, const struct event *ev, struct err *e)
 {
     struct value key[ROWKEY_PARTS_MAX];
     struct event named = *ev;
     int rc = 0;
 
-    if (!bytes_is_null(ev->key_raw)) // key_raw includes the start of a window
+    if (!in->told && in->op.node->n_key_names > 0)
+        named.key = in_order_of_columns(in, &ev->key);
+    else if (!bytes_is_null(ev->key_raw)) // key_raw includes the start of a window
         named.key = value_of_key(ev->key_raw);
     for (int way = 0; way < ROWKEY_WAYS && rc == 0; way++) {
         rc = rowkey_read(&in->key, &named, NULL, way, key, e);

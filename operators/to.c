@@ -6,7 +6,8 @@
 //            record that silently lost its key would lose its order
 //   value    the original bytes while nothing changed it; nil is a null value (a tombstone); else
 //            JSON, or the format that was asked for. With a schema it is checked, and what is
-//            written anew has the schema's form: class `schema` if it does not fit
+//            written anew has the schema's form: class `schema` if it does not fit. With a subject it
+//            has an id in front (framed.h)
 //   headers  the event's, then those of the expressions, which replace equal names; nil adds none
 //
 // The partition is picked by runtime/engine/outputs.c at the end of the step: by the hash of the
@@ -16,9 +17,12 @@
 // keys (standing.h). It publishes a deletion for exactly those keys that no row has any more.
 #include "operators/operators.h"
 #include "operators/cache/pack.h"
+#include "operators/framed.h"
 #include "operators/standing.h"
 
+#include "runtime/plan/plan_subject.h"
 #include "runtime/record/conform.h"
+#include "runtime/schema/framing.h"
 
 struct to {
     struct operator op;
@@ -35,22 +39,29 @@ struct record {
     size_t n_headers;
 };
 
+static int own_key(struct operator *o, const struct event *ev, struct value *key, struct err *e)
+{
+    *key = ev->key;
+    if (o->node->to.key_schema.subject != NULL)
+        return value_is_nil(key) ? 0 : framed_key(o, key, e);
+    if (!bytes_is_null(ev->key_raw))
+        *key = (struct value){.type = VALUE_BYTES, .s = ev->key_raw};
+    return 0;
+}
+
 static int to_key(struct operator *o, struct event *ev, struct value *key, struct err *e)
 {
     struct event before;
     int rc;
 
-    *key = ev->key;
-    if (!o->node->to.has_key && !bytes_is_null(ev->key_raw))
-        *key = (struct value){.type = VALUE_BYTES, .s = ev->key_raw};
     if (!o->node->to.has_key)
-        return 0;
+        return own_key(o, ev, key, e);
     rc = operator_eval(o, &o->node->to.key, event_or_old(o, ev, &before), key, e);
     if (rc < 0)
         return err_wrap(e, rc, "key");
     if (value_is_nil(key))
         return err_set(e, LEAT_EKEY, "the key for %s is nil", o->node->to.topic);
-    return 0;
+    return o->node->to.key_schema.subject != NULL ? framed_key(o, key, e) : 0;
 }
 
 // Finds the bytes for the formats "text" and "bytes": the value itself, or the only member of {text
@@ -96,16 +107,18 @@ static int to_value(struct to *to, struct event *ev, struct bytes *value, struct
     enum format f = n->to.has_format ? n->to.format : FORMAT_JSON;
     bool same = !n->to.has_format || ev->view.format == f;
     struct value root = ev->view.root;
-    bool checked = n->to.schema == NULL;
+    bool checked = n->to.schema.type == NULL;
     int rc = 0;
 
     *value = ev->view.raw;
     if (bytes_is_null(ev->view.raw) && value_is_nil(&root))
         return 0;
-    if (!bytes_is_null(ev->view.raw) && n->in.value != NULL && n->to.schema != NULL)
-        checked = type_eq(n->in.value, n->to.schema);
+    if (n->to.schema.subject != NULL)
+        return framed_value(&to->op, ev, &to->value, value, e);
+    if (!bytes_is_null(ev->view.raw) && n->in.value != NULL && n->to.schema.type != NULL)
+        checked = type_eq(n->in.value, n->to.schema.type);
     if (!checked)
-        rc = conform_value(n->to.schema, &root, run_arena(to->op.run), e);
+        rc = conform_value(n->to.schema.type, &root, run_arena(to->op.run), e);
     if (rc != 0 || (!bytes_is_null(ev->view.raw) && same))
         return rc;
     return encode(to, f, &root, value, e);
@@ -139,6 +152,13 @@ static void header_put(struct header *h, size_t *n, struct header add)
     *n = kept;
 }
 
+// A header that names the schema of what was read would be taken for that of what is written.
+static bool is_outdated(const struct plan_node *n, struct bytes name)
+{
+    return (n->to.schema.subject != NULL && bytes_eq_str(name, FRAMING_VALUE_HEADER)) ||
+           (n->to.key_schema.subject != NULL && bytes_eq_str(name, FRAMING_KEY_HEADER));
+}
+
 static int to_headers(struct operator *o, struct event *ev, const struct header **out, size_t *n,
                       struct err *e)
 {
@@ -148,11 +168,13 @@ static int to_headers(struct operator *o, struct event *ev, const struct header 
 
     *out = ev->headers;
     *n = ev->n_headers;
-    if (extra == 0)
+    if (extra == 0 && ev->n_headers == 0)
         return 0;
     h = arena_alloc(a, (ev->n_headers + extra) * sizeof(*h));
-    if (ev->n_headers > 0)
-        memcpy(h, ev->headers, ev->n_headers * sizeof(*h));
+    *n = 0;
+    for (size_t i = 0; i < ev->n_headers; i++)
+        if (!is_outdated(o->node, ev->headers[i].name))
+            h[(*n)++] = ev->headers[i];
     for (size_t i = 0; i < extra; i++) {
         const struct plan_field *f = &o->node->to.headers[i];
         struct header add = {.name = f->name};
@@ -275,10 +297,13 @@ static int arrive(struct to *to, const struct event *row, const struct standing_
 static int withdraw_unknown(struct to *to, const struct event *row, struct err *e)
 {
     struct event ev = *row;
+    struct value key;
 
     if (to->standing.index != NULL || value_is_nil(&row->key))
         return 0;
-    return run_output(to->op.run, to->op.node, &ev, row->key, BYTES_NULL, NULL, 0, e);
+
+    int rc = own_key(&to->op, row, &key, e);
+    return rc != 0 ? rc : run_output(to->op.run, to->op.node, &ev, key, BYTES_NULL, NULL, 0, e);
 }
 
 static int to_row(struct operator *o, const struct event *row, struct err *e)
@@ -358,23 +383,41 @@ static const struct operator_type operator_to = {
 
 static int to_check(struct plan *p, struct plan_node *n, struct err *e)
 {
-    return plan_check_topic(p, n, n->to.topic, e);
+    int rc = plan_check_topic(p, n, n->to.topic, e);
+
+    return rc != 0 ? rc : framed_check(p, n, e);
+}
+
+// Whether a field that the schema lacks may be in the value.
+static bool may_be_spare(const struct plan *p, const struct plan_node *n, struct bytes name)
+{
+    const struct plan_schema *s = &n->to.schema;
+
+    if (s->subject == NULL)
+        return plan_type_or_any(n->in.value)->name != NULL;
+    return s->type->open || schema_names_have(plan_source_fields(p), name);
 }
 
 // The value must have every field that the schema wants, in a type that can fit, and no other.
 static int to_check_types(struct plan *p, const struct plan_node *n, struct err *e)
 {
-    const struct type *have = plan_type_or_any(n->in.value), *want = n->to.schema;
+    const struct type *have = plan_type_or_any(n->in.value), *want = n->to.schema.type;
     const struct type_field *bad;
 
     if (want == NULL)
         return 0;
+    if (want->kind != TYPE_OBJECT)
+        return type_fits(have, want, NULL)
+                   ? 0
+                   : plan_refuse(p, n->line, e, "in to: %s wants %s, not %s", want->name,
+                                 type_kind_name(want->kind), type_kind_name(have->kind));
     if (have->kind != TYPE_OBJECT)
         return type_is_known(have) ? plan_refuse(p, n->line, e, "in to: %s wants an object, not %s",
                                                  want->name, type_kind_name(have->kind))
                                    : 0;
     for (size_t i = 0; i < have->n_fields && !type_eq(have, want); i++)
-        if (type_member(want, have->fields[i].name) == NULL && have->name == NULL)
+        if (type_member(want, have->fields[i].name) == NULL &&
+            !may_be_spare(p, n, have->fields[i].name))
             return plan_refuse(p, n->line, e, "in to: %s has no field '%.*s'%s", want->name,
                                BYTES_FMT(have->fields[i].name),
                                type_suggest(want, have->fields[i].name, &p->arena));
@@ -391,6 +434,15 @@ static const char *to_id(struct plan *p, const struct plan_node *n)
     return arena_printf(&p->arena, "to[%s]", n->to.topic);
 }
 
+static void to_details(const struct plan *p, const struct plan_node *n, struct buf *out)
+{
+    (void)p;
+    if (n->to.schema.subject != NULL)
+        buf_printf(out, "  subject %s", n->to.schema.name);
+    if (n->to.key_schema.subject != NULL)
+        buf_printf(out, "  key=subject %s", n->to.key_schema.name);
+}
+
 static const struct setting settings[] = {
     {SETTING("topic", TEXT, struct plan_node, to.topic),
      .flags = SETTING_ARGUMENT | SETTING_NEEDED | SETTING_ALWAYS,
@@ -405,13 +457,20 @@ static const struct setting settings[] = {
     {SETTING("format", CHOICE, struct plan_node, to.format),
      .given = SETTING_PLACE(struct plan_node, to.has_format), .flags = SETTING_QUIET,
      .choices = format_names,
-     .about =
-         "How values are written; without it as JSON, but an unchanged record keeps its bytes.",
+     .about = "How values are written; without it as JSON, but an unchanged record keeps its "
+              "bytes. With "
+              "`\"avro\"` or `\"json-schema\"` an inline schema is registered as `TOPIC-value`.",
      .example = ":to(\"out\", { format = \"msgpack\" })"},
     {SETTING("schema", SCHEMA, struct plan_node, to.schema), .flags = SETTING_ALWAYS,
-     .about = "The shape that every published value must have.",
+     .about = "The shape that every published value must have: an inline schema, or a subject, "
+              "whose id then stands in front of each value.",
      .example = ":to(\"out\", { schema = order })"},
     {.name = "delivery", .kind = SETTING_SPELLING, .flags = SETTING_LATER},
+    {SETTING("key_schema", SCHEMA, struct plan_node, to.key_schema), .type = "string",
+     .about = "The subject with which keys are written.",
+     .example = ":to(\"out\", { key = \"customer\", key_schema = \"orders-key\" })"},
+    {SETTING("subject", TEXT, struct plan_node, to.schema.name),
+     .flags = SETTING_DERIVED | SETTING_WHEN | SETTING_QUIET},
     {0},
 };
 
@@ -425,5 +484,6 @@ const struct word word_to = {
     .check = to_check,
     .check_types = to_check_types,
     .id = to_id,
+    .details = to_details,
     .runs = &operator_to,
 };

@@ -26,6 +26,7 @@ leat_layer(projections
         jobfile_statements.c
         jobtable.c
         journal.c
+        kept_schemas.c
         late_samples.c
         lead_file.c
         muted.c
@@ -33,7 +34,6 @@ leat_layer(projections
         offsets.c
         origin.c
         outbox.c
-        outline.c
         own_tables.c
         parked.c
         parked_file.c
@@ -49,6 +49,7 @@ leat_layer(projections
         rows_sql.c
         rulings.c
         scratch.c
+        sketch.c
         sql_calls.c
         sql_dates.c
         sql_expr.c

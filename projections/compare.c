@@ -29,7 +29,7 @@ static int each_row(struct db *db, const char *sql, int (*row)(void *arg, struct
 }
 
 struct reading {
-    struct outline *o;
+    struct sketch *o;
     struct arena *arena;
 };
 
@@ -38,10 +38,10 @@ static int statement_row(void *arg, struct db_stmt *s)
     struct reading *r = arg;
     const char *name = (const char *)arena_copy(r->arena, db_column_text(s, 0)).p,
                *create = (const char *)arena_copy(r->arena, db_column_text(s, 1)).p;
-    struct outline_table *t = outline_find_table(r->o, name);
+    struct sketch_table *t = sketch_find_table(r->o, name);
 
     if (t != NULL)
-        outline_statement(t, create, r->arena);
+        sketch_statement(t, create, r->arena);
     return 0;
 }
 
@@ -50,15 +50,15 @@ static int type_row(void *arg, struct db_stmt *s)
     struct reading *r = arg;
     const char *table = (const char *)arena_copy(r->arena, db_column_text(s, 0)).p,
                *name = (const char *)arena_copy(r->arena, db_column_text(s, 1)).p;
-    struct outline_table *t = outline_find_table(r->o, table);
-    struct outline_column *c = t != NULL ? outline_find_column(t, name) : NULL;
+    struct sketch_table *t = sketch_find_table(r->o, table);
+    struct sketch_column *c = t != NULL ? sketch_find_column(t, name) : NULL;
 
     if (c != NULL)
         c->type = (const char *)arena_copy(r->arena, db_column_text(s, 2)).p;
     return 0;
 }
 
-int outline_of_file(struct db *db, struct arena *a, struct outline *o, struct err *e)
+int sketch_of_file(struct db *db, struct arena *a, struct sketch *o, struct err *e)
 {
     struct reading r = {o, a};
     struct db_stmt *s;
@@ -70,7 +70,7 @@ int outline_of_file(struct db *db, struct arena *a, struct outline *o, struct er
     if (rc == 0)
         rc = err_set(e, LEAT_ECORRUPT, "the file holds no plan");
     else if (rc > 0)
-        rc = outline_read(o, db_column_text(s, 0), a, e);
+        rc = sketch_read(o, db_column_text(s, 0), a, e);
     db_stmt_free(s);
     if (rc == 0)
         rc = each_row(db, "SELECT name, content FROM _leat_parts WHERE kind = 'table'",
@@ -82,23 +82,23 @@ int outline_of_file(struct db *db, struct arena *a, struct outline *o, struct er
 
 // --- the plan ---
 
-int outline_of_plan(const struct plan *p, const struct ddl *d, struct arena *a, struct outline *o,
-                    struct err *e)
+int sketch_of_plan(const struct plan *p, const struct ddl *d, struct arena *a, struct sketch *o,
+                   struct err *e)
 {
     struct buf json = BUF_EMPTY;
     int rc;
 
     plan_write_json(p, &json);
-    rc = outline_read(o, buf_bytes(&json), a, e);
+    rc = sketch_read(o, buf_bytes(&json), a, e);
     buf_deinit(&json);
     for (int i = 0; i < p->n_nodes && rc == 0; i++)
         o->nodes[i].settings = p->nodes[i].word->settings;
     for (int i = 0; i < d->n_tables && rc == 0; i++) {
-        struct outline_table *t = outline_find_table(o, d->tables[i].name);
+        struct sketch_table *t = sketch_find_table(o, d->tables[i].name);
         ASSERT(t != NULL);
-        outline_statement(t, d->tables[i].create, a);
+        sketch_statement(t, d->tables[i].create, a);
         for (int k = 0; k < d->tables[i].n_columns; k++) {
-            struct outline_column *c = outline_find_column(t, d->tables[i].columns[k].name);
+            struct sketch_column *c = sketch_find_column(t, d->tables[i].columns[k].name);
             if (c != NULL)
                 c->type = d->tables[i].columns[k].type_text;
         }
@@ -143,15 +143,15 @@ static int64_t number_or(struct db *db, const char *sql, int64_t fallback)
 static int compare_with(struct db *db, const struct plan *p, struct arena *a,
                         struct jobfile_comparison *out, struct err *e)
 {
-    struct outline was, is;
+    struct sketch was, is;
     struct ddl ddl;
     bool unused = false;
     int rc = jf_scratch(p, a, &ddl, NULL, e);
 
     if (rc == 0)
-        rc = outline_of_file(db, a, &was, e);
+        rc = sketch_of_file(db, a, &was, e);
     if (rc == 0)
-        rc = outline_of_plan(p, &ddl, a, &is, e);
+        rc = sketch_of_plan(p, &ddl, a, &is, e);
     if (rc == 0)
         rc = file_is_unused(db, &unused, e);
     if (rc < 0)

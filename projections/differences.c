@@ -29,12 +29,12 @@ void finding_add(struct finding *f, const struct difference *d)
 
 static int line_of(const struct value *config)
 {
-    return (int)outline_int(config, "line", 0);
+    return (int)sketch_int(config, "line", 0);
 }
 
 // --- columns and constraints ---
 
-static void table_differs(struct finding *f, const struct outline_table *t, char sign,
+static void table_differs(struct finding *f, const struct sketch_table *t, char sign,
                           const char *text, const char *why)
 {
     enum upgrade_class class = why == NULL ? UPGRADE_IN_PLACE : UPGRADE_REBUILD;
@@ -79,7 +79,7 @@ static const char *not_addable(struct bytes line, struct arena *a)
     return not_null && (!fallback || null) ? "no default" : NULL;
 }
 
-static const char *column_text(struct finding *f, const struct outline_column *c)
+static const char *column_text(struct finding *f, const struct sketch_column *c)
 {
     struct sql_lexer l;
     struct sql_token t, before = {0};
@@ -99,14 +99,14 @@ static const char *column_text(struct finding *f, const struct outline_column *c
     return text;
 }
 
-static bool types_equal(const struct outline_column *a, const struct outline_column *b)
+static bool types_equal(const struct sketch_column *a, const struct sketch_column *b)
 {
     return a->type == NULL || b->type == NULL || strcmp(a->type, b->type) == 0;
 }
 
 // A column that is there on both sides.
-static void compare_column(struct finding *f, const struct outline_table *t,
-                           const struct outline_column *was, const struct outline_column *is)
+static void compare_column(struct finding *f, const struct sketch_table *t,
+                           const struct sketch_column *was, const struct sketch_column *is)
 {
     if (!types_equal(was, is))
         table_differs(f, t, '~',
@@ -116,13 +116,13 @@ static void compare_column(struct finding *f, const struct outline_table *t,
         table_differs(f, t, '~', column_text(f, is), "its constraints are others");
 }
 
-static void compare_columns(struct finding *f, const struct outline_table *was,
-                            const struct outline_table *is)
+static void compare_columns(struct finding *f, const struct sketch_table *was,
+                            const struct sketch_table *is)
 {
     int seen = 0; // old columns so far
 
     for (int i = 0; i < is->n_columns; i++) {
-        const struct outline_column *c = &is->columns[i], *old = outline_find_column(was, c->name);
+        const struct sketch_column *c = &is->columns[i], *old = sketch_find_column(was, c->name);
         const char *why;
         if (old != NULL) {
             compare_column(f, is, old, c);
@@ -135,7 +135,7 @@ static void compare_columns(struct finding *f, const struct outline_table *was,
         table_differs(f, is, '+', column_text(f, c), why);
     }
     for (int i = 0; i < was->n_columns; i++)
-        if (outline_find_column(is, was->columns[i].name) == NULL)
+        if (sketch_find_column(is, was->columns[i].name) == NULL)
             table_differs(f, is, '-', column_text(f, &was->columns[i]), "its values would go");
 }
 
@@ -147,8 +147,8 @@ static bool has_line(const struct bytes *lines, int n, struct bytes line)
     return false;
 }
 
-static void compare_constraints(struct finding *f, const struct outline_table *was,
-                                const struct outline_table *is)
+static void compare_constraints(struct finding *f, const struct sketch_table *was,
+                                const struct sketch_table *is)
 {
     for (int i = 0; i < is->n_constraints; i++)
         if (!has_line(was->constraints, was->n_constraints, is->constraints[i]))
@@ -162,12 +162,12 @@ static void compare_constraints(struct finding *f, const struct outline_table *w
 }
 
 // Old columns keep their order, or what is written by position would go elsewhere.
-static bool same_order(const struct outline_table *was, const struct outline_table *is)
+static bool same_order(const struct sketch_table *was, const struct sketch_table *is)
 {
     int at = -1;
 
     for (int i = 0; i < is->n_columns; i++) {
-        struct outline_column *old = outline_find_column(was, is->columns[i].name);
+        struct sketch_column *old = sketch_find_column(was, is->columns[i].name);
         if (old == NULL)
             continue;
         if ((int)(old - was->columns) < at)
@@ -177,8 +177,8 @@ static bool same_order(const struct outline_table *was, const struct outline_tab
     return true;
 }
 
-static void compare_statements(struct finding *f, const struct outline_table *was,
-                               const struct outline_table *is)
+static void compare_statements(struct finding *f, const struct sketch_table *was,
+                               const struct sketch_table *is)
 {
     int before = f->out->n;
 
@@ -207,7 +207,7 @@ static bool list_has(const struct value *list, const struct value *item, struct 
     return false;
 }
 
-static void indexes_only_in(struct finding *f, const struct outline_table *t, char sign,
+static void indexes_only_in(struct finding *f, const struct sketch_table *t, char sign,
                             const struct value *list, const struct value *other)
 {
     struct value_iter it;
@@ -220,11 +220,11 @@ static void indexes_only_in(struct finding *f, const struct outline_table *t, ch
             table_differs(f, t, sign, arena_printf(f->arena, "index %.*s", BYTES_FMT(v.s)), NULL);
 }
 
-static void compare_history(struct finding *f, const struct outline_table *was,
-                            const struct outline_table *is)
+static void compare_history(struct finding *f, const struct sketch_table *was,
+                            const struct sketch_table *is)
 {
-    const char *old = outline_text(&was->config, "history", f->arena),
-               *new = outline_text(&is->config, "history", f->arena);
+    const char *old = sketch_text(&was->config, "history", f->arena),
+               *new = sketch_text(&is->config, "history", f->arena);
     struct difference d = {
         .what = "history of table", .name = is->name, .why = "", .line = line_of(&is->config)};
 
@@ -242,12 +242,12 @@ static void compare_history(struct finding *f, const struct outline_table *was,
     finding_add(f, &d);
 }
 
-static void compare_options(struct finding *f, const struct outline_table *was,
-                            const struct outline_table *is)
+static void compare_options(struct finding *f, const struct sketch_table *was,
+                            const struct sketch_table *is)
 {
     struct arena *a = f->arena;
-    struct value old = outline_member(&was->config, "indexes", a),
-                 new = outline_member(&is->config, "indexes", a);
+    struct value old = sketch_member(&was->config, "indexes", a),
+                 new = sketch_member(&is->config, "indexes", a);
     const char *text;
 
     indexes_only_in(f, is, '+', &new, &old);
@@ -260,8 +260,7 @@ static void compare_options(struct finding *f, const struct outline_table *was,
 static void find_tables(struct finding *f)
 {
     for (int i = 0; i < f->is->n_tables; i++) {
-        const struct outline_table *t = &f->is->tables[i],
-                                   *old = outline_find_table(f->was, t->name);
+        const struct sketch_table *t = &f->is->tables[i], *old = sketch_find_table(f->was, t->name);
         if (old != NULL) {
             compare_statements(f, old, t);
             compare_options(f, old, t);
@@ -278,7 +277,7 @@ static void find_tables(struct finding *f)
                                             .line = line_of(&t->config)});
     }
     for (int i = 0; i < f->was->n_tables; i++)
-        if (outline_find_table(f->is, f->was->tables[i].name) == NULL)
+        if (sketch_find_table(f->is, f->was->tables[i].name) == NULL)
             finding_add(f, &(struct difference){.class = UPGRADE_REMOVED,
                                                 .sign = '-',
                                                 .what = "table",
@@ -301,7 +300,7 @@ static bool find_named(const struct value *list, const char *name, struct arena 
 
     value_iter_init(&it, list, a);
     while (value_iter_next(&it, &none, out, NULL) == 1) {
-        const char *is = outline_text(out, "name", a);
+        const char *is = sketch_text(out, "name", a);
         if (is != NULL && strcmp(is, name) == 0)
             return true;
     }
@@ -321,15 +320,15 @@ static void list_differs(struct finding *f, const struct list *l, char sign, con
 
 static void find_list(struct finding *f, const struct list *l)
 {
-    struct value was = outline_member(&f->was->whole, l->member, f->arena),
-                 is = outline_member(&f->is->whole, l->member, f->arena), item, old;
+    struct value was = sketch_member(&f->was->whole, l->member, f->arena),
+                 is = sketch_member(&f->is->whole, l->member, f->arena), item, old;
     struct value_iter it;
     struct bytes none;
     const char *name, *text;
 
     value_iter_init(&it, &is, f->arena);
     while (value_iter_next(&it, &none, &item, NULL) == 1) {
-        name = outline_text(&item, "name", f->arena);
+        name = sketch_text(&item, "name", f->arena);
         if (name == NULL)
             continue;
         if (!find_named(&was, name, f->arena, &old)) {
@@ -342,7 +341,7 @@ static void find_list(struct finding *f, const struct list *l)
     }
     value_iter_init(&it, &was, f->arena);
     while (value_iter_next(&it, &none, &item, NULL) == 1) {
-        name = outline_text(&item, "name", f->arena);
+        name = sketch_text(&item, "name", f->arena);
         if (name != NULL && !find_named(&is, name, f->arena, &old))
             list_differs(f, l, '-', name, "is gone");
     }
@@ -353,15 +352,15 @@ static void find_settings(struct finding *f)
     static const char *const members[] = {"errors", "commit", "rebuild"};
 
     for (size_t i = 0; i < ARRAY_LEN(members); i++) {
-        struct value was = outline_member(&f->was->whole, members[i], f->arena),
-                     is = outline_member(&f->is->whole, members[i], f->arena);
+        struct value was = sketch_member(&f->was->whole, members[i], f->arena),
+                     is = sketch_member(&f->is->whole, members[i], f->arena);
         const char *text = settings_text(f->arena, NULL, &was, &is, SETTINGS_MEANING);
         if (text[0] && !value_is_nil(&was))
             list_differs(f, &(struct list){members[i], "job"}, '~', members[i], text);
     }
 }
 
-void differences_find(const struct outline *was, const struct outline *is, struct arena *a,
+void differences_find(const struct sketch *was, const struct sketch *is, struct arena *a,
                       struct differences *out)
 {
     struct finding f = {.was = was, .is = is, .arena = a, .out = out};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // What has changed between the plan that a job file was made for and the plan at hand, and what
-// each change asks for. A pure function over two outlines: no file is looked at and nothing is
+// each change asks for. A pure function over two sketchs: no file is looked at and nothing is
 // done; upgrade.c does it, `leat plan` prints it.
 //
 //   in place    query, view, index, ttl, errors, commit and other settings that say when and not
@@ -17,7 +17,7 @@
 #ifndef LEAT_PROJECTIONS_DIFFERENCES_H
 #define LEAT_PROJECTIONS_DIFFERENCES_H
 
-#include "projections/outline.h"
+#include "projections/sketch.h"
 #include "runtime/base/buf.h"
 
 enum upgrade_class { // ordered from the most harmless to the most costly
@@ -46,8 +46,8 @@ struct differences {
     bool from_now;            // every rebuild can be taken from now on
 };
 
-// Everything in `out` lives in the arena or borrows from the outlines.
-void differences_find(const struct outline *was, const struct outline *is, struct arena *a,
+// Everything in `out` lives in the arena or borrows from the sketchs.
+void differences_find(const struct sketch *was, const struct sketch *is, struct arena *a,
                       struct differences *out);
 
 // The name of a class, such as "in place" or "rebuild".

@@ -11,23 +11,23 @@
 
 #include <string.h>
 
-static bool is_kind(const struct outline_node *n, const char *kind)
+static bool is_kind(const struct sketch_node *n, const char *kind)
 {
     return strcmp(n->kind, kind) == 0;
 }
 
 // Numbers of another format cannot be compared: then the texts are all there is to compare, and
 // functions count as the same.
-static bool means_the_same(struct finding *f, const struct outline_node *was,
-                           const struct outline_node *is)
+static bool means_the_same(struct finding *f, const struct sketch_node *was,
+                           const struct sketch_node *is)
 {
     if (f->was->format == f->is->format)
         return was->own == is->own;
     return settings_text(f->arena, is->settings, &was->config, &is->config, SETTINGS_TEXTS)[0] == 0;
 }
 
-static bool reads_the_same(struct finding *f, const struct outline_node *was,
-                           const struct outline_node *is)
+static bool reads_the_same(struct finding *f, const struct sketch_node *was,
+                           const struct sketch_node *is)
 {
     if (was->n_inputs != is->n_inputs)
         return false;
@@ -40,30 +40,30 @@ static bool reads_the_same(struct finding *f, const struct outline_node *was,
 }
 
 // The first operator after the one at `from` in `o` that keeps rows and stands in the other
-// outline too; NULL when there is none.
-static const struct outline_node *keeper_behind(struct finding *f, const struct outline *o,
-                                                const struct outline *other, int from)
+// sketch too; NULL when there is none.
+static const struct sketch_node *keeper_behind(struct finding *f, const struct sketch *o,
+                                               const struct sketch *other, int from)
 {
-    bool *reached = outline_reach(o, from, f->arena);
+    bool *reached = sketch_reach(o, from, f->arena);
 
     for (int i = from + 1; i < o->n_nodes; i++)
-        if (reached[i] && o->nodes[i].keeps && outline_find_node(other, o->nodes[i].id) >= 0)
+        if (reached[i] && o->nodes[i].keeps && sketch_find_node(other, o->nodes[i].id) >= 0)
             return &o->nodes[i];
     return NULL;
 }
 
-static bool feeds_any_of(struct finding *f, const struct outline *o, const struct outline *other,
+static bool feeds_any_of(struct finding *f, const struct sketch *o, const struct sketch *other,
                          int from)
 {
-    bool *reached = outline_reach(o, from, f->arena);
+    bool *reached = sketch_reach(o, from, f->arena);
 
     for (int i = from + 1; i < o->n_nodes; i++)
-        if (reached[i] && outline_find_node(other, o->nodes[i].id) >= 0)
+        if (reached[i] && sketch_find_node(other, o->nodes[i].id) >= 0)
             return true;
     return false;
 }
 
-static void node_differs(struct finding *f, const struct outline_node *n, struct difference d)
+static void node_differs(struct finding *f, const struct sketch_node *n, struct difference d)
 {
     d.what = "operator";
     d.name = n->id;
@@ -72,7 +72,7 @@ static void node_differs(struct finding *f, const struct outline_node *n, struct
     finding_add(f, &d);
 }
 
-static void feeds_keeper(struct difference *d, struct finding *f, const struct outline_node *keeper)
+static void feeds_keeper(struct difference *d, struct finding *f, const struct sketch_node *keeper)
 {
     d->class = UPGRADE_REBUILD;
     d->from_now = true;
@@ -83,7 +83,7 @@ static void feeds_keeper(struct difference *d, struct finding *f, const struct o
 
 static void new_node(struct finding *f, int i)
 {
-    const struct outline_node *n = &f->is->nodes[i], *keeper = keeper_behind(f, f->is, f->was, i);
+    const struct sketch_node *n = &f->is->nodes[i], *keeper = keeper_behind(f, f->is, f->was, i);
     struct difference d = {.class = UPGRADE_FROM_NOW, .sign = '+', .text = "is new", .why = ""};
     bool ends = is_kind(n, "to"), starts = n->n_inputs == 0;
 
@@ -105,11 +105,11 @@ static void new_node(struct finding *f, int i)
 // --- changed ---
 
 // Of an operator that keeps rows and means something else.
-static void changed_keeper(struct finding *f, struct difference *d, const struct outline_node *was,
-                           const struct outline_node *is)
+static void changed_keeper(struct finding *f, struct difference *d, const struct sketch_node *was,
+                           const struct sketch_node *is)
 {
     bool process = is_kind(is, "process");
-    struct value upgrade = outline_member(&is->config, "upgrade", f->arena);
+    struct value upgrade = sketch_member(&is->config, "upgrade", f->arena);
 
     d->class = UPGRADE_REBUILD;
     d->from_now = was->shape == is->shape;
@@ -126,9 +126,9 @@ static void changed_keeper(struct finding *f, struct difference *d, const struct
     }
 }
 
-static void changed_node(struct finding *f, const struct outline_node *was, int i)
+static void changed_node(struct finding *f, const struct sketch_node *was, int i)
 {
-    const struct outline_node *is = &f->is->nodes[i], *keeper = keeper_behind(f, f->is, f->was, i);
+    const struct sketch_node *is = &f->is->nodes[i], *keeper = keeper_behind(f, f->is, f->was, i);
     struct difference d = {.class = UPGRADE_FROM_NOW, .sign = '~', .why = ""};
 
     d.text = settings_text(f->arena, is->settings, &was->config, &is->config, SETTINGS_MEANING);
@@ -143,8 +143,8 @@ static void changed_node(struct finding *f, const struct outline_node *was, int 
     node_differs(f, is, d);
 }
 
-static void changed_timing(struct finding *f, const struct outline_node *was,
-                           const struct outline_node *is)
+static void changed_timing(struct finding *f, const struct sketch_node *was,
+                           const struct sketch_node *is)
 {
     const char *text =
         settings_text(f->arena, is->settings, &was->config, &is->config, SETTINGS_TIMING);
@@ -156,12 +156,12 @@ static void changed_timing(struct finding *f, const struct outline_node *was,
 }
 
 // An earlier leat took the versions of a row for events.
-static void begins_to_remember(struct finding *f, const struct outline_node *was,
-                               const struct outline_node *is)
+static void begins_to_remember(struct finding *f, const struct sketch_node *was,
+                               const struct sketch_node *is)
 {
     bool counts = is_kind(is, "aggregate");
 
-    if (!outline_remembers(is) || outline_remembers(was))
+    if (!sketch_remembers(is) || sketch_remembers(was))
         return;
     node_differs(f, is,
                  (struct difference){
@@ -177,7 +177,7 @@ static void begins_to_remember(struct finding *f, const struct outline_node *was
 
 static void gone_node(struct finding *f, int i)
 {
-    const struct outline_node *n = &f->was->nodes[i], *keeper = keeper_behind(f, f->was, f->is, i);
+    const struct sketch_node *n = &f->was->nodes[i], *keeper = keeper_behind(f, f->was, f->is, i);
     struct difference d = {.class = UPGRADE_FROM_NOW, .sign = '-', .text = "is gone", .why = ""};
 
     if (keeper != NULL)
@@ -200,14 +200,14 @@ static void gone_node(struct finding *f, int i)
 
 static bool is_covered(struct finding *f, const char *id, int from)
 {
-    int at = outline_find_node(f->is, id);
+    int at = sketch_find_node(f->is, id);
 
     for (int i = from; i < f->out->n; i++) {
         const struct difference *d = &f->out->items[i];
-        const struct outline *o = d->sign == '-' ? f->was : f->is;
-        int cause = outline_find_node(o, d->name), here = outline_find_node(o, id);
+        const struct sketch *o = d->sign == '-' ? f->was : f->is;
+        int cause = sketch_find_node(o, d->name), here = sketch_find_node(o, id);
         if (d->class == UPGRADE_REBUILD && cause >= 0 && here >= 0 &&
-            outline_reach(o, cause, f->arena)[here])
+            sketch_reach(o, cause, f->arena)[here])
             return true;
     }
     return at < 0;
@@ -216,8 +216,8 @@ static bool is_covered(struct finding *f, const char *id, int from)
 static void check_inputs(struct finding *f, int from)
 {
     for (int i = 0; i < f->is->n_nodes; i++) {
-        const struct outline_node *n = &f->is->nodes[i];
-        int old = outline_find_node(f->was, n->id);
+        const struct sketch_node *n = &f->is->nodes[i];
+        int old = sketch_find_node(f->was, n->id);
         bool own = old >= 0 && f->was->nodes[old].own == n->own;
         if (old < 0 || !n->keeps || f->was->nodes[old].fingerprint == n->fingerprint ||
             f->was->format != f->is->format)
@@ -239,7 +239,7 @@ void find_nodes(struct finding *f)
     int from = f->out->n;
 
     for (int i = 0; i < f->is->n_nodes; i++) {
-        int old = outline_find_node(f->was, f->is->nodes[i].id);
+        int old = sketch_find_node(f->was, f->is->nodes[i].id);
         if (old < 0) {
             new_node(f, i);
         } else {
@@ -250,7 +250,7 @@ void find_nodes(struct finding *f)
         }
     }
     for (int i = 0; i < f->was->n_nodes; i++)
-        if (outline_find_node(f->is, f->was->nodes[i].id) < 0)
+        if (sketch_find_node(f->is, f->was->nodes[i].id) < 0)
             gone_node(f, i);
     check_inputs(f, from);
 }

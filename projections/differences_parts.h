@@ -7,7 +7,7 @@
 #include "projections/differences.h"
 
 struct finding {
-    const struct outline *was, *is;
+    const struct sketch *was, *is;
     struct arena *arena;
     struct differences *out;
     int cap;

@@ -6,7 +6,7 @@
 #define LEAT_PROJECTIONS_HISTORY_H
 
 #include "projections/jobfile_internal.h"
-#include "projections/outline.h"
+#include "projections/sketch.h"
 #include "runtime/base/datetime.h"
 
 // The valid_to of a row's current version. It is part of the file's format.
@@ -18,7 +18,7 @@ int history_build(struct db *scratch, const struct plan *p, struct arena *a, str
                   struct err *e) LEAT_CHECKED;
 // These make the history tables in a new file, and adapt them in a file whose plan has changed.
 int history_create(struct jobfile *jf, struct err *e) LEAT_CHECKED;
-int history_upgrade(struct jobfile *jf, const struct outline *was, struct err *e) LEAT_CHECKED;
+int history_upgrade(struct jobfile *jf, const struct sketch *was, struct err *e) LEAT_CHECKED;
 // The name, in the arena, of the row of _leat_numbers that says since when the history is complete.
 const char *history_number(const struct jobtable *t, struct arena *a);
 

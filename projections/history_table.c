@@ -275,8 +275,8 @@ static int drop(struct jobfile *jf, const char *table, struct err *e)
 }
 
 // The columns that the table has got, with what its old rows were given.
-static int add_columns(struct jobfile *jf, const struct jobtable *t,
-                       const struct outline_table *was, struct err *e)
+static int add_columns(struct jobfile *jf, const struct jobtable *t, const struct sketch_table *was,
+                       struct err *e)
 {
     struct buf sql = BUF_EMPTY;
     int rc = 0;
@@ -284,7 +284,7 @@ static int add_columns(struct jobfile *jf, const struct jobtable *t,
     for (int i = 0; i < t->n_columns && rc == 0; i++) {
         const struct column *c = &t->columns[i];
 
-        if (outline_find_column(was, c->name) != NULL)
+        if (sketch_find_column(was, c->name) != NULL)
             continue;
         buf_clear(&sql);
         buf_append_str(&sql, "ALTER TABLE ");
@@ -314,7 +314,7 @@ static int keep(struct jobfile *jf, const struct jobtable *t, const char *was, s
     return put_since(jf, t, since, e);
 }
 
-static int go_on(struct jobfile *jf, const struct jobtable *t, const struct outline_table *was,
+static int go_on(struct jobfile *jf, const struct jobtable *t, const struct sketch_table *was,
                  const char *history, struct err *e)
 {
     int rc = add_columns(jf, t, was, e);
@@ -330,13 +330,13 @@ static const struct jobtable *find(const struct jobfile *jf, const char *name)
     return NULL;
 }
 
-int history_upgrade(struct jobfile *jf, const struct outline *was, struct err *e)
+int history_upgrade(struct jobfile *jf, const struct sketch *was, struct err *e)
 {
     int rc = 0;
 
     for (int i = 0; i < was->n_tables && rc == 0; i++) {
-        const struct outline_table *old = &was->tables[i];
-        const char *history = outline_text(&old->config, "history", &jf->arena);
+        const struct sketch_table *old = &was->tables[i];
+        const char *history = sketch_text(&old->config, "history", &jf->arena);
         const struct jobtable *t = find(jf, old->name);
 
         if (history != NULL && (t == NULL || t->history == NULL))
@@ -349,7 +349,7 @@ int history_upgrade(struct jobfile *jf, const struct outline *was, struct err *e
     for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++) {
         const struct jobtable *t = &jf->ddl.tables[i];
 
-        if (t->history != NULL && outline_find_table(was, t->name) == NULL)
+        if (t->history != NULL && sketch_find_table(was, t->name) == NULL)
             rc = db_exec(jf->db, t->history->create, e);
     }
     return err_wrap(e, rc, "history");

@@ -282,6 +282,7 @@ struct parked_row parked_read(struct db_stmt *s);
 
 // late_samples.c
 int late_add(struct store *s, const struct late_row *r, struct err *e);
+int schema_keep(struct store *s, const struct store_schema *x, struct err *e);
 
 // numbers.c
 int number_get(struct store *s, const char *name, int64_t *v, struct err *e);
@@ -289,17 +290,17 @@ int number_put(struct store *s, const char *name, int64_t v, struct err *e);
 int number_drop(struct store *s, const char *name, struct err *e);
 
 // compare.c
-int outline_of_file(struct db *db, struct arena *a, struct outline *o, struct err *e) LEAT_CHECKED;
+int sketch_of_file(struct db *db, struct arena *a, struct sketch *o, struct err *e) LEAT_CHECKED;
 // trial.c: a new column whose checks the existing rows would fail cannot be added in place.
 struct column_trial {
     struct db *file;
     const struct plan *plan;
-    const struct outline *was, *is;
+    const struct sketch *was, *is;
 };
 int trial_new_columns(const struct column_trial *t, struct differences *d, struct arena *a,
                       struct err *e) LEAT_CHECKED;
-int outline_of_plan(const struct plan *p, const struct ddl *d, struct arena *a, struct outline *o,
-                    struct err *e) LEAT_CHECKED;
+int sketch_of_plan(const struct plan *p, const struct ddl *d, struct arena *a, struct sketch *o,
+                   struct err *e) LEAT_CHECKED;
 // Opens a job's file for reading, without a policy, and begins a transaction. Its owner may be
 // running. LEAT_ENOTFOUND also for a file that is empty or whose creation did not commit.
 int file_open_made(const char *path, struct db **out, struct err *e) LEAT_CHECKED;

@@ -227,6 +227,17 @@ static const struct own_column repeats[] = {
     {"n", "INTEGER", "", "A number that tells equal records apart."},
 };
 
+static const struct own_column schemas[] = {
+    {"id", "INTEGER", "PRIMARY KEY", "The schema's id in the registry."},
+    {"guid", "BLOB", "", "Its guid, if a record has named it by that."},
+    {"subject", "TEXT", "", "A subject that has the schema, if the registry has named one."},
+    {"version", "INTEGER", "", "Its version in that subject, or null."},
+    {"type", "TEXT", "NOT NULL", "`AVRO`, `JSON` or `PROTOBUF`."},
+    {"schema", "TEXT", "NOT NULL", "The schema's text."},
+    {"parts", "TEXT", "NOT NULL",
+     "The schemas that it refers to, as a JSON list of objects with `name` and `schema`."},
+};
+
 static const struct own_column columns[] = {
     {"table", "TEXT", "", "The name of the table."},
     {"name", "TEXT", "", "The name of the column."},
@@ -317,6 +328,11 @@ static const struct own_table tables[] = {
     {TABLE("_leat_repeats", repeats,
            "After `leat outbox match`, the published records that the job has yet to make again."),
      .key = "key, value, n", .made = OWN_WHEN_MISSING},
+    {TABLE(
+         "_leat_schemas", schemas,
+         "Every schema that the job has read or written records with. A rebuild and a replay find "
+         "them here when the registry does not have them."),
+     .made = OWN_WHEN_MISSING},
     {TABLE("_leat_columns", columns,
            "The type that each column of the job's tables was declared with. SQLite itself only "
            "knows how a column is stored."),

@@ -354,6 +354,7 @@ const struct store_ops jobfile_store_ops = {
     .park_count = parked,
     .decided = journal_decided,
     .late_add = late_add,
+    .schema_keep = schema_keep,
     .number_get = number_get,
     .number_put = number_put,
     .number_drop = number_drop,

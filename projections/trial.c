@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "projections/jobfile_internal.h"
-#include "projections/outline.h"
+#include "projections/sketch.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/base/limits.h"
 
@@ -27,17 +27,17 @@ static bool has_check(struct bytes line)
     return false;
 }
 
-static bool adds_check(const struct outline_table *was, const struct outline_table *is)
+static bool adds_check(const struct sketch_table *was, const struct sketch_table *is)
 {
     for (int i = 0; i < is->n_columns; i++)
-        if (outline_find_column(was, is->columns[i].name) == NULL && has_check(is->columns[i].line))
+        if (sketch_find_column(was, is->columns[i].name) == NULL && has_check(is->columns[i].line))
             return true;
     return false;
 }
 
 // "INSERT INTO t (a, b) VALUES (?, ?)" and "SELECT a, b FROM t", of the columns on both sides.
-static int write_texts(const struct jobtable *t, const struct outline_table *was,
-                       struct buf *select, struct buf *insert)
+static int write_texts(const struct jobtable *t, const struct sketch_table *was, struct buf *select,
+                       struct buf *insert)
 {
     int n = 0;
 
@@ -46,7 +46,7 @@ static int write_texts(const struct jobtable *t, const struct outline_table *was
     sql_append_name(insert, t->name);
     for (int i = 0; i < t->n_columns; i++) {
         const struct column *c = &t->columns[i];
-        if (c->generated || outline_find_column(was, c->name) == NULL)
+        if (c->generated || sketch_find_column(was, c->name) == NULL)
             continue;
         buf_append_str(select, n ? ", " : "");
         buf_append_str(insert, n++ ? ", " : " (");
@@ -101,7 +101,7 @@ static int try_rows(struct db_stmt *rows, struct db_stmt *insert, struct db_stmt
 }
 
 static int try_table(struct db *file, struct db *scratch, const struct jobtable *t,
-                     const struct outline_table *was, struct err *e)
+                     const struct sketch_table *was, struct err *e)
 {
     struct buf select = BUF_EMPTY, insert = BUF_EMPTY, empty = BUF_EMPTY;
     struct db_stmt *rows = NULL, *put = NULL, *drop = NULL;
@@ -126,15 +126,15 @@ static int try_table(struct db *file, struct db *scratch, const struct jobtable 
     return rc;
 }
 
-static void refuse(struct differences *d, const char *table, const struct outline_table *was,
-                   const struct outline_table *is, struct arena *a)
+static void refuse(struct differences *d, const char *table, const struct sketch_table *was,
+                   const struct sketch_table *is, struct arena *a)
 {
     for (int i = 0; i < d->n; i++) {
         struct difference *x = &d->items[i];
         bool adds = false;
         for (int k = 0; k < is->n_columns; k++)
             adds = adds ||
-                   (outline_find_column(was, is->columns[k].name) == NULL &&
+                   (sketch_find_column(was, is->columns[k].name) == NULL &&
                     has_check(is->columns[k].line) &&
                     bytes_starts(bytes_str(x->text),
                                  bytes_str(arena_printf(a, "column %s ", is->columns[k].name))));
@@ -154,8 +154,8 @@ int trial_new_columns(const struct column_trial *t, struct differences *d, struc
     int rc = 0;
 
     for (int i = 0; i < t->is->n_tables && rc == 0; i++) {
-        const struct outline_table *now = &t->is->tables[i],
-                                   *then = outline_find_table(t->was, now->name);
+        const struct sketch_table *now = &t->is->tables[i],
+                                  *then = sketch_find_table(t->was, now->name);
         if (then == NULL || d->class == UPGRADE_REBUILD || !adds_check(then, now))
             continue;
         if (scratch == NULL)

@@ -138,13 +138,13 @@ static int add_column(struct jobfile *jf, const char *table, struct bytes line, 
     return rc;
 }
 
-static int add_columns(struct jobfile *jf, const struct outline_table *was,
-                       const struct outline_table *is, struct err *e)
+static int add_columns(struct jobfile *jf, const struct sketch_table *was,
+                       const struct sketch_table *is, struct err *e)
 {
     int rc = 0;
 
     for (int i = 0; i < is->n_columns && rc == 0; i++)
-        if (outline_find_column(was, is->columns[i].name) == NULL)
+        if (sketch_find_column(was, is->columns[i].name) == NULL)
             rc = add_column(jf, is->name, is->columns[i].line, e);
     return err_wrap(e, rc, "table %s", is->name);
 }
@@ -171,7 +171,7 @@ static int forget_table(struct jobfile *jf, const char *name, struct err *e)
 
 // Tables that refer to each other go in the order that their foreign keys allow: whoever cannot go
 // yet is tried again after the others.
-static int drop_tables(struct jobfile *jf, const struct outline *was, const struct outline *is,
+static int drop_tables(struct jobfile *jf, const struct sketch *was, const struct sketch *is,
                        struct err *e)
 {
     bool *gone = arena_zalloc(&jf->arena, ((size_t)was->n_tables + 1) * sizeof *gone);
@@ -183,7 +183,7 @@ static int drop_tables(struct jobfile *jf, const struct outline *was, const stru
         for (int i = 0; i < was->n_tables; i++) {
             const char *name = was->tables[i].name;
             int one;
-            if (gone[i] || outline_find_table(is, name) != NULL)
+            if (gone[i] || sketch_find_table(is, name) != NULL)
                 continue;
             one = drop_table(jf, name, e);
             if (one == 0)
@@ -196,18 +196,18 @@ static int drop_tables(struct jobfile *jf, const struct outline *was, const stru
     return rc;
 }
 
-static int make_tables(struct jobfile *jf, const struct outline *was, const struct outline *is,
+static int make_tables(struct jobfile *jf, const struct sketch *was, const struct sketch *is,
                        struct err *e)
 {
     int rc = 0;
 
     for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++) {
         const struct jobtable *t = &jf->ddl.tables[i];
-        const struct outline_table *old = outline_find_table(was, t->name);
+        const struct sketch_table *old = sketch_find_table(was, t->name);
         if (old == NULL)
             rc = db_exec(jf->db, t->create, e);
         else
-            rc = add_columns(jf, old, outline_find_table(is, t->name), e);
+            rc = add_columns(jf, old, sketch_find_table(is, t->name), e);
     }
     return rc;
 }
@@ -293,26 +293,26 @@ static int begins_to_remember(struct jobfile *jf, const char *id, struct err *e)
                     texts, e);
 }
 
-static int apply_rows(struct jobfile *jf, const struct outline *was, const struct outline *is,
+static int apply_rows(struct jobfile *jf, const struct sketch *was, const struct sketch *is,
                       struct err *e)
 {
     int rc = 0;
 
     for (int i = 0; i < is->n_nodes && rc == 0; i++) {
-        int old = outline_find_node(was, is->nodes[i].id);
-        if (old >= 0 && outline_remembers(&is->nodes[i]) && !outline_remembers(&was->nodes[old]))
+        int old = sketch_find_node(was, is->nodes[i].id);
+        if (old >= 0 && sketch_remembers(&is->nodes[i]) && !sketch_remembers(&was->nodes[old]))
             rc = begins_to_remember(jf, is->nodes[i].id, e);
     }
     return rc;
 }
 
-static int apply_shapes(struct jobfile *jf, const struct outline *was, const struct outline *is,
+static int apply_shapes(struct jobfile *jf, const struct sketch *was, const struct sketch *is,
                         struct err *e)
 {
     int rc = 0;
 
     for (int i = 0; i < is->n_nodes && rc == 0; i++) {
-        int old = outline_find_node(was, is->nodes[i].id);
+        int old = sketch_find_node(was, is->nodes[i].id);
         if (old >= 0 && strcmp(is->nodes[i].kind, "process") == 0 &&
             was->nodes[old].shape != is->nodes[i].shape)
             rc = new_generation(jf, is->nodes[i].id, e);
@@ -377,7 +377,7 @@ int upgrade_allowed(const struct plan *p, const struct differences *d,
 // The state that the stages of an upgrade share.
 struct upgrading {
     struct jobfile *jf;
-    struct outline was, is;
+    struct sketch was, is;
     struct differences differences;
     bool unused; // the job has not read or made anything yet
 };
@@ -447,10 +447,10 @@ static int take_up(struct upgrading *u, struct err *e)
 int upgrade_apply(struct jobfile *jf, const struct jobfile_options *o, struct err *e)
 {
     struct upgrading u = {.jf = jf};
-    int rc = outline_of_file(jf->db, &jf->arena, &u.was, e);
+    int rc = sketch_of_file(jf->db, &jf->arena, &u.was, e);
 
     if (rc == 0)
-        rc = outline_of_plan(jf->plan, &jf->ddl, &jf->arena, &u.is, e);
+        rc = sketch_of_plan(jf->plan, &jf->ddl, &jf->arena, &u.is, e);
     if (rc == 0)
         rc = file_is_unused(jf->db, &u.unused, e);
     if (rc < 0)

@@ -39,18 +39,21 @@ leat_layer(scripts
         host/script.c
         host/settings.c
         host/source.c
+        host/subjects.c
         host/terms.c
         host/trial.c
         host/trial_diff.c
         host/trial_expect.c
         host/trial_hint.c
         host/trial_match.c
+        host/trial_schemas.c
         host/trial_upgrade.c
         host/trial_words.c
         host/values.c
         host/views.c
         host/watchdog.c
         host/words.c
+        schema_files.c
         ${prelude_c}
     USES base record expr plan engine trial
     LIBS PkgConfig::LUA)

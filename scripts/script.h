@@ -14,6 +14,13 @@ struct script_asked {
     int n;
 };
 
+struct catalog;
+
+// Gives the code with which a job has last run, or returns false.
+struct script_earlier {
+    bool (*code)(const struct script_earlier *self, const struct plan *p, struct buf *out);
+};
+
 struct script_options {
     const char *file;  // as shown in messages; read from disk unless text is given
     struct bytes text; // the source, or BYTES_NULL
@@ -23,6 +30,9 @@ struct script_options {
     struct script_asked *asked; // what the file asks for is added; NULL: not wanted
     const char *tests_of; // the file holds tests of the job in this file, and no job. NULL: a job
     const struct language *language; // the words and aggregate functions that the file may use
+    struct catalog *catalog;         // the registry; NULL: subjects are in the project's files only
+    const struct script_earlier *earlier; // subjects keep the schemas of that code; may be NULL
+    bool *awaits; // is set if the job does not load for want of a subject; may be NULL
 };
 
 // Runs the file in a fresh sandbox and finishes the plan. The plan owns the Lua state through

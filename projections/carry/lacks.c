@@ -34,12 +34,12 @@ int lacks_lineage(struct lineage *out, const struct plan *p, const char *old_pat
     *out = (struct lineage){.plan = p, .arena = a};
     if (rc != 0)
         return rc;
-    rc = outline_of_file(db, a, &out->was, e);
+    rc = sketch_of_file(db, a, &out->was, e);
     db_close(db);
     if (rc == 0)
         rc = jf_scratch(p, a, &out->ddl, NULL, e);
     if (rc == 0)
-        rc = outline_of_plan(p, &out->ddl, a, &out->is, e);
+        rc = sketch_of_plan(p, &out->ddl, a, &out->is, e);
     if (rc == 0)
         lineage_trace(out);
     return rc;

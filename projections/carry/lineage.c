@@ -6,7 +6,7 @@
 
 // One version's parts, beside the other version.
 struct side {
-    const struct outline *own, *other;
+    const struct sketch *own, *other;
     struct arena *arena;
     int n;
     bool *feeds, *changed;
@@ -21,20 +21,20 @@ static bool texts_equal(const char *a, const char *b)
 static int counterpart(const struct side *s, int part)
 {
     if (part < s->own->n_nodes)
-        return outline_find_node(s->other, s->own->nodes[part].id);
-    const struct outline_table *t =
-        outline_find_table(s->other, s->own->tables[part - s->own->n_nodes].name);
+        return sketch_find_node(s->other, s->own->nodes[part].id);
+    const struct sketch_table *t =
+        sketch_find_table(s->other, s->own->tables[part - s->own->n_nodes].name);
     return t != NULL ? s->other->n_nodes + (int)(t - s->other->tables) : -1;
 }
 
 // --- what has changed by itself ---
 
-static bool tables_equal(const struct outline_table *x, const struct outline_table *y,
+static bool tables_equal(const struct sketch_table *x, const struct sketch_table *y,
                          struct arena *a)
 {
     bool equal =
         texts_equal(x->create, y->create) &&
-        texts_equal(outline_text(&x->config, "history", a), outline_text(&y->config, "history", a));
+        texts_equal(sketch_text(&x->config, "history", a), sketch_text(&y->config, "history", a));
 
     for (int i = 0; equal && i < x->n_columns; i++)
         equal = texts_equal(x->columns[i].type, y->columns[i].type);
@@ -50,33 +50,33 @@ static bool is_equal(const struct side *s, int part)
     if (part >= s->own->n_nodes)
         return tables_equal(&s->own->tables[part - s->own->n_nodes],
                             &s->other->tables[other - s->other->n_nodes], s->arena);
-    const struct outline_node *x = &s->own->nodes[part], *y = &s->other->nodes[other];
+    const struct sketch_node *x = &s->own->nodes[part], *y = &s->other->nodes[other];
     return x->fingerprint == y->fingerprint && x->shape == y->shape &&
-           outline_remembers(x) == outline_remembers(y);
+           sketch_remembers(x) == sketch_remembers(y);
 }
 
 // --- who feeds whom ---
 
-static bool names_db(const struct outline_node *n, struct arena *a)
+static bool names_db(const struct sketch_node *n, struct arena *a)
 {
-    struct value writes = outline_member(&n->config, "writes", a);
+    struct value writes = sketch_member(&n->config, "writes", a);
 
     return value_truthy(&writes);
 }
 
-static bool has_action_on(const struct outline_node *n, const char *table, struct arena *a)
+static bool has_action_on(const struct sketch_node *n, const char *table, struct arena *a)
 {
-    struct value cases = outline_member(&n->config, "cases", a), one, action;
+    struct value cases = sketch_member(&n->config, "cases", a), one, action;
     struct value_iter each_case, each_action;
     struct bytes none;
 
     value_iter_init(&each_case, &cases, a);
     while (value_iter_next(&each_case, &none, &one, NULL) == 1) {
-        struct value actions = outline_member(&one, "actions", a);
+        struct value actions = sketch_member(&one, "actions", a);
 
         value_iter_init(&each_action, &actions, a);
         while (value_iter_next(&each_action, &none, &action, NULL) == 1)
-            if (texts_equal(outline_text(&action, "table", a), table))
+            if (texts_equal(sketch_text(&action, "table", a), table))
                 return true;
     }
     return false;
@@ -86,11 +86,11 @@ static bool has_action_on(const struct outline_node *n, const char *table, struc
 // table's rows is fed by that table, so that the two are never taken from different versions.
 static void link_table(struct side *s, int node, int part)
 {
-    const struct outline_node *n = &s->own->nodes[node];
-    const struct outline_table *t = &s->own->tables[part - s->own->n_nodes];
-    int64_t aggregate = outline_int(&t->config, "aggregate", -1);
+    const struct sketch_node *n = &s->own->nodes[node];
+    const struct sketch_table *t = &s->own->tables[part - s->own->n_nodes];
+    int64_t aggregate = sketch_int(&t->config, "aggregate", -1);
     bool named =
-        n->n_inputs > 0 && texts_equal(outline_text(&n->config, "table", s->arena), t->name);
+        n->n_inputs > 0 && texts_equal(sketch_text(&n->config, "table", s->arena), t->name);
     bool by_hand =
         names_db(n, s->arena) && aggregate < 0 && (s->changed[node] || counterpart(s, part) >= 0);
     bool writes = aggregate == node || (named && strcmp(n->kind, "into") == 0) ||
@@ -100,7 +100,7 @@ static void link_table(struct side *s, int node, int part)
     s->feeds[part * s->n + node] = by_hand || (writes ? n->shape != 0 : named);
 }
 
-static struct side side_of(const struct outline *own, const struct outline *other, struct arena *a)
+static struct side side_of(const struct sketch *own, const struct sketch *other, struct arena *a)
 {
     struct side s = {own, other, a, .n = own->n_nodes + own->n_tables};
 
@@ -192,29 +192,29 @@ bool lineage_keeps(const struct lineage *l, int part)
 // Such an id is a node's, or a node's with a suffix like "/timers".
 int lineage_owner(const struct lineage *l, const char *id)
 {
-    int node = outline_find_node(&l->is, id);
+    int node = sketch_find_node(&l->is, id);
     const char *slash = strrchr(id, '/');
 
-    if (node >= 0 || slash == NULL || outline_find_node(&l->was, id) >= 0)
+    if (node >= 0 || slash == NULL || sketch_find_node(&l->was, id) >= 0)
         return node;
-    return outline_find_node(&l->is, arena_printf(l->arena, "%.*s", (int)(slash - id), id));
+    return sketch_find_node(&l->is, arena_printf(l->arena, "%.*s", (int)(slash - id), id));
 }
 
 bool lineage_is_cleaned(const struct lineage *l, int node)
 {
     const struct plan_outbox *o = &l->plan->nodes[node].source.outbox;
-    int old = outline_find_node(&l->was, lineage_name(l, node));
+    int old = sketch_find_node(&l->was, lineage_name(l, node));
 
     if (o->table == NULL || old < 0)
         return false;
     return o->path == NULL ||
-           texts_equal(outline_text(&l->was.nodes[old].config, "after", l->arena), "delete");
+           texts_equal(sketch_text(&l->was.nodes[old].config, "after", l->arena), "delete");
 }
 
 static bool has_ticked(const struct lineage *l, int node)
 {
     return l->plan->nodes[node].kind == NODE_EVERY &&
-           outline_find_node(&l->was, lineage_name(l, node)) >= 0;
+           sketch_find_node(&l->was, lineage_name(l, node)) >= 0;
 }
 
 // Whether the part's result depends on more of a changelog than each row as it is now.

@@ -13,7 +13,7 @@
 #define LEAT_PROJECTIONS_CARRY_LINEAGE_H
 
 #include "projections/ddl.h"
-#include "projections/outline.h"
+#include "projections/sketch.h"
 
 // What an input can no longer give.
 enum input_loss {
@@ -26,7 +26,7 @@ enum input_loss {
 struct lineage {
     const struct plan *plan;
     struct ddl ddl;
-    struct outline was, is;
+    struct sketch was, is;
     struct arena *arena;
     int n;
     bool *feeds; // n times n: whether the row's part feeds the column's

@@ -197,6 +197,9 @@ leat_layer(app
         rehearsal.c
         reloading.c
         rule.c
+        schemas/impact.c
+        schemas/job_catalog.c
+        schemas/job_subjects.c
         schemas/reach.c
         server.c
         settings_merge.c

@@ -12,6 +12,7 @@
 #include "runtime/app/inputs_left.h"
 #include "runtime/app/job_params.h"
 #include "runtime/app/jobs/outlook.h"
+#include "runtime/app/schemas/reach.h"
 #include "runtime/app/terminal.h"
 #include "runtime/app/tool_access.h"
 #include "runtime/base/datetime.h"
@@ -232,11 +233,12 @@ static int plan_file(struct args *a, const struct site *site, struct script_opti
     return rc;
 }
 
-static int plan_files(struct args *a, const struct site *site)
+static int plan_files(struct args *a, const struct site *site, struct catalog *registry)
 {
     const char *params[JOB_PARAMS_MAX + 1];
     struct script_asked asked = {.n = 0};
-    struct script_options o = {.language = &job_language, .params = params, .asked = &asked};
+    struct script_options o = {
+        .language = &job_language, .params = params, .asked = &asked, .catalog = registry};
     int exit_code = EXIT_OK;
     bool rebuild = false;
     struct err e = {0};
@@ -259,11 +261,16 @@ static int plan_files(struct args *a, const struct site *site)
 static int plan_run(struct args *a)
 {
     struct site site = {.external = false};
+    struct reach reach = {0};
     struct err e = {0};
     int exit_code;
 
     settings_init(&site.settings);
-    exit_code = site_read(a, &site, &e) == 0 ? plan_files(a, &site) : command_failed(a, &e);
+    int rc = site_read(a, &site, &e);
+    if (rc == 0 && reach_open(&reach, a, &e) != 0 && e.code != LEAT_ENOTFOUND)
+        rc = e.code; // where no registry is known, subjects are in the project's files
+    exit_code = rc == 0 ? plan_files(a, &site, reach.catalog) : command_failed(a, &e);
+    reach_close(&reach);
     settings_deinit(&site.settings);
     return exit_code;
 }
@@ -292,6 +299,7 @@ const struct command command_plan = {
                 {"--param", 'p', "NAME=VALUE", "a parameter of the jobs; repeatable"},
                 {"--kafka", 0, "HOSTS", "also look at what the jobs need on this cluster"},
                 TOOL_ACCESS_OPTIONS,
+                REGISTRY_OPTION,
                 {"--prefix", 0, "NAME", "the prefix with which the jobs run there (leat)"}},
     .run = plan_run,
 };

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "operators/language.h"
 #include "operators/operators.h"
 #include "projections/jobfile.h"
 #include "projections/lead_file.h"
@@ -14,13 +15,14 @@
 #include "runtime/app/rebuild/rebuild.h"
 #include "runtime/app/rebuild/understudy.h"
 #include "runtime/app/rehearsal.h"
+#include "runtime/app/schemas/job_subjects.h"
 #include "runtime/app/watch.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
 #include "runtime/plan/plan_postgres.h"
-#include "operators/language.h"
+#include "runtime/schema/catalog_patient.h"
 
 // --- the read side, from HTTP's threads ---
 
@@ -58,6 +60,17 @@ static bool hosted_job_is_sound(const struct hosted_job *j)
     return j->standin == NULL || j->standin->version != j->http.version;
 }
 
+void hosted_job_unload(struct hosted_job *j)
+{
+    if (j->plan != NULL && --*j->plan_users == 0) {
+        plan_free(j->plan);
+        heap_free(j->plan_users);
+    }
+    j->plan = NULL;
+    j->http.name = NULL;
+    j->http.n_queries = 0;
+}
+
 static void destroy(struct http_job *h)
 {
     struct hosted_job *j = of_http(h);
@@ -70,10 +83,7 @@ static void destroy(struct http_job *h)
     if (j->standin != NULL)
         http_job_release(&j->standin->http);
     readers_deinit(&j->readers);
-    if (j->plan != NULL && --*j->plan_users == 0) {
-        plan_free(j->plan);
-        heap_free(j->plan_users);
-    }
+    hosted_job_unload(j);
     heap_free(j->file);
     heap_free(j->db);
     heap_free(j);
@@ -116,12 +126,16 @@ static void tell_misordered(struct plan *p)
 int hosted_job_load(struct hosted_job *j, const struct script_options *o, struct err *e)
 {
     struct script_options options = *o;
+    struct catalog_patient patient;
     int rc;
 
     ASSERT(j->plan == NULL);
     j->loaded = watch_state(j->file);
     options.file = j->file;
     options.language = &job_language;
+    options.catalog = catalog_patient(&patient, o->catalog);
+    options.awaits = &j->awaits;
+    j->awaits = false;
     rc = script_load(&j->plan, &options, e);
     if (rc == 0)
         rc = jobfile_check(j->plan, NULL, e);
@@ -317,6 +331,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
         sources_new(j->plan, j->ports->source,
                     &(struct sources_host){clock_system(), j->db, worker_wake, &j->worker});
     c.publisher = j->ports->publisher;
+    c.catalog = job_catalog_init(&j->schemas, host->catalog, host->data_dir, j->plan->job);
     c.gate = host->gate;
     c.flight = map_flight(j);
     j->opened = true;
@@ -462,7 +477,7 @@ void hosted_job_read(struct hosted_job *j, struct job_status *out)
     if (j->paused)
         snprintf(out->why, sizeof out->why,
                  "it only answers queries until the next version takes over");
-    if (j->passing || j->paused)
+    if (j->passing || j->paused || j->awaits)
         out->state = JOB_WAITING;
     if (hosted_job_cannot_publish(out)) {
         size_t n = strlen(out->why);
@@ -504,6 +519,7 @@ static void write_figures(const struct job_status *s, struct buf *out)
     text(out, "late_why", s->late_why);
     text(out, "time_why", s->time_why);
     text(out, "compacted_why", s->compacted_why);
+    text(out, "schema_why", s->schema_why);
     number(out, "skipped", s->skipped);
     number(out, "passed_over", s->passed_over);
     number(out, "outbox_waiting", s->outbox_waiting);
@@ -512,6 +528,15 @@ static void write_figures(const struct job_status *s, struct buf *out)
     number(out, "commit_p50_us", s->commit_p50_us);
     number(out, "commit_p99_us", s->commit_p99_us);
     write_hold(&s->hold, out);
+}
+
+static void write_newer(struct hosted_job *j, struct buf *out)
+{
+    struct buf newer = BUF_EMPTY;
+
+    job_subjects_tell_newer(j, &newer);
+    text(out, "schema_note", buf_cstr(&newer));
+    buf_deinit(&newer);
 }
 
 void hosted_job_members(struct hosted_job *j, const struct job_status *s, struct buf *out)
@@ -530,6 +555,7 @@ void hosted_job_members(struct hosted_job *j, const struct job_status *s, struct
     text(out, "why", s->why);
     text(out, "note", j->note);
     write_figures(s, out);
+    write_newer(j, out);
     if (j->plan != NULL)
         write_queries(j->plan, out);
 }

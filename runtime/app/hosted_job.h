@@ -17,6 +17,7 @@
 
 #include "runtime/connect/outbox_source.h"
 #include "runtime/app/readers.h"
+#include "runtime/app/schemas/job_catalog.h"
 #include "runtime/app/standin.h"
 #include "runtime/app/worker.h"
 #include "scripts/script.h"
@@ -30,12 +31,14 @@ struct hosted_job {
     struct store *store;
     struct ports *ports; // NULL unless the job is started
     struct source *sources;
-    struct flight *flight; // the page that says what the job does; NULL if not mapped
+    struct job_catalog schemas; // its table of functions is NULL until the job is started
+    struct flight *flight;      // the page that says what the job does; NULL if not mapped
     struct worker worker;
-    bool opened;             // `worker` is initialised
-    bool routed;             // the HTTP server has routes for the job's queries
-    char why[ERR_TEXT_MAX];  // why the job is not running; empty while it runs
-    bool passing;            // the reason in `why` may pass, so the start is tried again
+    bool opened;            // `worker` is initialised
+    bool routed;            // the HTTP server has routes for the job's queries
+    char why[ERR_TEXT_MAX]; // why the job is not running; empty while it runs
+    bool passing;           // the reason in `why` may pass, so the start is tried again
+    bool awaits; // it did not load for want of a subject, and is loaded when that is there
     char note[ERR_TEXT_MAX]; // why the last reload failed; empty if none did
     struct http_job http;    // its count of holds is the count for the whole job
     struct readers readers;
@@ -52,6 +55,7 @@ struct hosted_job {
 struct job_host {
     const char *data_dir; // jobs/<job>/<version>.db go below
     struct home *home;
+    struct catalog *catalog;
     pthread_mutex_t *gate; // see `gate` in struct job_config
     bool from_now, drop;   // how far a changed job may go: see struct jobfile_options
     void (*committed)(void *listener, const char *job); // see worker_init
@@ -61,6 +65,8 @@ struct job_host {
 struct hosted_job *hosted_job_new(const char *file);
 int hosted_job_load(struct hosted_job *j, const struct script_options *o,
                     struct err *e) LEAT_CHECKED;
+// Undoes hosted_job_load, for a job that has not been started.
+void hosted_job_unload(struct hosted_job *j);
 // Loads the code that a version's file has kept. `like` is a loaded job of the same name.
 int hosted_job_recall(struct hosted_job *j, const struct hosted_job *like, const char *data_dir,
                       int version, const struct script_options *o, struct err *e) LEAT_CHECKED;

@@ -38,6 +38,7 @@ leat_layer(engine
         run_time.c
         run_time_stored.c
         run_watermarks.c
+        schemas.c
         silence.c
         step.c
         suspect.c

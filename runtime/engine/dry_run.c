@@ -176,6 +176,12 @@ static int64_t newest_time(const struct job *j, const struct input_source *s, in
     return INT64_MIN;
 }
 
+// A record to try is a copy of a real one, which may name its schema in a header, or JSON by hand.
+static bool is_plain(const struct batch_record *r)
+{
+    return r->n_headers == 0 || (r->value.n > 0 && r->value.p[0] == '{');
+}
+
 static int enter(struct job *j, const struct input_source *s, struct dry_run *d, struct err *e)
 {
     const struct plan_node *n = &j->plan->nodes[s->node];
@@ -184,7 +190,8 @@ static int enter(struct job *j, const struct input_source *s, struct dry_run *d,
                             .partition = d->partition,
                             .now = d->now,
                             .arena = &j->arena,
-                            .near = newest_time(j, s, d->partition)};
+                            .near = newest_time(j, s, d->partition),
+                            .by_hand = is_plain(&d->record)};
     struct event ev;
     int rc = 0;
 

@@ -493,7 +493,8 @@ static int crash_of(const struct inputs *in, struct input_part *p, struct err *e
     return err_set(e, LEAT_ECRASH, "%s", suspect_sentence(in->suspect, text));
 }
 
-static void decode_head(struct inputs *in, struct input_part *p, int64_t now)
+// Returns as get_head.
+static int decode_head(struct inputs *in, struct input_part *p, int64_t now, struct err *why)
 {
     struct flight *flight = in->suspect->flight;
     enum flight_phase phase = (enum flight_phase)flight->phase;
@@ -516,10 +517,15 @@ static void decode_head(struct inputs *in, struct input_part *p, int64_t now)
         p->class = input_decode(s, &raw, &p->event, &e);
         flight_phase(flight, phase);
     }
-    p->has_head = true;
+    p->awaits = input_awaits(p->class);
+    p->has_head = !p->awaits;
+    if (p->class == LEAT_ECONNECT)
+        return err_set(why, p->class, "input %s/%d at offset %lld %s", topic_of(in, p),
+                       p->partition, (long long)p->record.offset, e.text);
     p->timed = p->class == 0 || !s->plan->has_time;
     p->time = p->class == 0 ? p->event.time : p->record.timestamp;
     p->message = p->class != 0 ? arena_strdup(&p->arena, e.text) : NULL;
+    return p->has_head;
 }
 
 static int fetch(struct inputs *in, struct input_part *p, struct err *e)
@@ -540,15 +546,13 @@ static int fetch(struct inputs *in, struct input_part *p, struct err *e)
 static int get_head(struct inputs *in, struct input_part *p, int64_t now, struct err *e)
 {
     while (!p->has_head) {
-        int rc = input_next_record(p, e);
+        int rc = p->awaits ? 1 : input_next_record(p, e);
 
         if (rc < 0)
             return err_wrap(e, rc, "input %s/%d at offset %lld", topic_of(in, p), p->partition,
                             (long long)p->next);
-        if (rc == 1 && p->record.offset < p->stable) {
-            decode_head(in, p, now);
-            return 1;
-        }
+        if (rc == 1 && p->record.offset < p->stable)
+            return decode_head(in, p, now, e);
         if (rc == 1 || p->next >= p->stable) {
             // Beyond what this step may see: read again by the next.
             p->in_batch = false;
@@ -599,8 +603,10 @@ int inputs_fill(struct inputs *in, int64_t now, struct err *e)
         struct input_part *p = &in->parts[i];
         int rc;
 
-        if (p->has_head && p->class == LEAT_EAHEAD)
-            decode_head(in, p, now); // the clock has moved since
+        if (p->has_head && p->class == LEAT_EAHEAD) { // the clock has moved since
+            p->has_head = false;
+            p->awaits = true;
+        }
         rc = get_head(in, p, now, e);
         if (rc < 0)
             return explain_damage(in, p, rc, e);
@@ -629,6 +635,8 @@ int inputs_advance(struct inputs *in, struct input_part *p, int64_t now, struct 
     p->epoch = p->iter.header.leader_epoch;
     p->has_head = false;
     rc = get_head(in, p, now, e);
+    if (p->awaits)
+        rc = 0;
     if (rc < 0 && (p->log->ops->past_damage != NULL || p->log->ops->remote != NULL)) {
         input_drop_fetched(p);
         in->met_gap = in->skips_gap = false;

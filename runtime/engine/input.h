@@ -8,6 +8,7 @@
 #include "runtime/base/clock.h"
 #include "runtime/engine/compacted.h"
 #include "runtime/engine/merge.h"
+#include "runtime/engine/schemas.h"
 #include "runtime/engine/source.h"
 #include "runtime/engine/store.h"
 #include "runtime/engine/suspect.h"
@@ -41,6 +42,7 @@ struct input_part {
     struct arena arena;       // the head, and what processing it makes
 
     bool has_head; // the head, the partition's next record, is in `record` and `event`
+    bool awaits;   // `record` is the next one, and becomes the head when its schema is known
     struct batch_record record;
     struct event event;
     int class;                    // the class of the error if the head cannot be decoded, else 0
@@ -56,7 +58,8 @@ struct input_source {
     int node; // index into plan.nodes
     const struct plan_source *plan;
     const struct fieldplan *fields;
-    uint64_t entry; // hash of the node's id, for flight_id.entry
+    struct schemas *schemas; // NULL for a plan without ids
+    uint64_t entry;          // hash of the node's id, for flight_id.entry
     struct source_topic topic;
     struct bytes topic_name;
     bool was_absent;     // the job has waited for the topic to be made, so all in it is news
@@ -130,10 +133,17 @@ struct input_raw {
     int64_t now;         // the step's clock
     int64_t near;        // event time of the records before it; INT64_MIN: not known
     struct arena *arena; // holds what the event points to
+    bool by_hand;        // a person has written its value or key, perhaps as plain JSON
 };
-// Makes an event of a record, with its event time. Returns 0 or the class of its error.
+// Makes an event of a record, with its event time. Returns 0, the class of its error, or one for
+// which input_awaits holds.
 int input_decode(const struct input_source *s, const struct input_raw *raw, struct event *ev,
                  struct err *e) LEAT_CHECKED;
+// Whether input_decode has failed because the registry has not answered (schemas.h).
+static inline bool input_awaits(int rc)
+{
+    return rc == LEAT_EBUSY || rc == LEAT_ECONNECT;
+}
 // Tells the sources' watermarks what is drained: before anybody asks them what the clock would do.
 void inputs_look(struct inputs *in, int64_t now);
 // Lets the clock move the sources' watermarks, at the start of a step.

@@ -74,7 +74,7 @@ void input_drop_fetched(struct input_part *p)
 {
     buf_clear(&p->data);
     p->pos = 0;
-    p->in_batch = false;
+    p->in_batch = p->awaits = false;
 }
 
 void input_part_deinit(struct input_part *p)

@@ -56,8 +56,10 @@ static void set_up_inputs(struct job *j)
         j->in.sources[i].wm.idle_ms = -1;
     j->moved_part = -1;
     j->run.source = NULL; // it pointed into the inputs that these replace
-    for (int i = 0; i < j->in.n_sources; i++)
+    for (int i = 0; i < j->in.n_sources; i++) {
+        j->in.sources[i].schemas = j->run.schemas;
         run_time_follow(j->time, j->in.sources[i].node, &j->in.sources[i].wm);
+    }
 }
 
 int job_open(struct job **out, const struct job_config *c, struct err *e)
@@ -84,6 +86,7 @@ int job_open(struct job **out, const struct job_config *c, struct err *e)
         if (c->plan->tables[i].aggregate >= 0 && c->plan->tables[i].constrained)
             j->constrained = true;
     rc = run_open(&j->run, c->plan, c->operators, c->store, e);
+    j->run.schemas = schemas_new(c->plan, c->catalog);
     if (c->cache_bytes > 0)
         j->run.memory.cache = c->cache_bytes;
     if (c->step_bytes > 0)
@@ -111,6 +114,7 @@ void job_close(struct job *j)
     relay_deinit(&j->relay);
     parking_deinit(&j->parking);
     run_time_free(j->time);
+    schemas_free(j->run.schemas);
     run_close(&j->run);
     inputs_deinit(&j->in);
     arena_deinit(&j->arena);
@@ -152,8 +156,10 @@ static int get_ready(struct job *j, struct err *e)
 {
     struct ruling_case about = {
         .plan = j->plan, .store = j->store, .source = j->config.source, .now = j->now};
-    int rc = j->in.lead == NULL ? get_outputs_ready(j, &about, e) : 0;
+    int rc = schemas_enroll(j->run.schemas, e);
 
+    if (rc == 0 && j->in.lead == NULL)
+        rc = get_outputs_ready(j, &about, e);
     if (rc == 0 && j->in.lead == NULL)
         rc = find_debts(j, e);
     if (rc == 0)
@@ -442,6 +448,7 @@ static void publish_status(struct job *j)
         if (compacted_tell(&j->in.parts[i].compacted, j->plan->job, s.compacted_why,
                            sizeof s.compacted_why))
             break;
+    snprintf(s.schema_why, sizeof s.schema_why, "%s", schemas_trouble(j->run.schemas));
     tell_hold(&j->in, &s.hold);
     s.looked = !j->uninformed || s.lag > 0;
     s.done = j->nothing_left && s.lag == 0 && s.hold.offsets == 0 && s.outbox_waiting == 0;

@@ -20,6 +20,7 @@
 #include "runtime/engine/source.h"
 #include "runtime/engine/store.h"
 
+struct catalog;
 struct job;
 struct follower;
 struct input_drained;
@@ -29,6 +30,7 @@ struct job_config {
     struct store *store;
     struct source *source;
     struct publisher *publisher;
+    struct catalog *catalog;   // where the ids of schemas are looked up; NULL in tests
     struct follower *follower; // NULL unless the job follows another version (follow.h)
     bool rests;                // it begins as after job_rest
     // An operator for each node, to run in the place of its word's. NULL: the words' own.
@@ -93,6 +95,7 @@ struct job_status {
     char watermark_by[128]; // topic:partition@offset of the record that last moved a watermark
     // A warning that compaction removed records before the job read them; "": none.
     char compacted_why[ERR_TEXT_MAX];
+    char schema_why[ERR_TEXT_MAX]; // a writer's schema that the job cannot read; "": none
     struct job_hold hold;
     int64_t missed_ms; // when the last repeated look for what is absent began; monotonic clock
     int64_t outbox_waiting;

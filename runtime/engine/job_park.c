@@ -229,7 +229,8 @@ static int source_again(struct job *j, int node, const struct parked_row *row, s
                             .partition = row->partition,
                             .now = j->now,
                             .arena = &j->arena,
-                            .near = row->time};
+                            .near = row->time,
+                            .by_hand = !bytes_is_null(row->edited)};
 
     for (int i = 0; i < j->in.n_sources; i++)
         if (j->in.sources[i].node == node)

@@ -268,6 +268,8 @@ static int write_all(struct job *j, struct err *e)
     }
     if (rc == 0)
         rc = run_write(&j->run, e);
+    if (rc == 0)
+        rc = schemas_write(j->run.schemas, j->store, e);
     return rc != 0 ? rc : suspect_write(&j->suspect, j->store, e);
 }
 
@@ -295,6 +297,7 @@ static void committed(struct job *j, int64_t commit_ns)
     j->records_out += (int64_t)j->run.out.n;
     inputs_committed(&j->in);
     run_committed(&j->run);
+    schemas_committed(j->run.schemas);
     run_time_committed(j->time);
     relay_marked(&j->relay);
     relay_committed(&j->relay);

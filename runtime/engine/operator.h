@@ -107,6 +107,8 @@ struct arena *run_arena(struct run *r); // memory of the record being processed
 struct tables *run_tables(struct run *r);
 struct states *run_states(struct run *r);
 const struct plan *run_plan(struct run *r);
+// The id of the schema with which a `to` that has a subject writes its values, or its keys.
+int32_t run_schema_id(struct run *r, const struct plan_node *to, bool key);
 int64_t run_now(struct run *r);           // the step's clock, ms
 bool run_is_careful(const struct run *r); // each record is flushed before the next
 

@@ -269,6 +269,7 @@ int retrace_open(struct retrace *t, const struct plan *p, struct store *s, struc
                            .store = s,
                            .source = source,
                            .publisher = &t->nowhere,
+                           .catalog = t->catalog,
                            .clock = &t->clock.base, // it stands still, and so ends no step
                            .inputs_may_grow = true,
                            .ends_step = look_ahead,

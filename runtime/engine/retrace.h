@@ -60,6 +60,7 @@ struct retrace_leg {
 struct retrace {
     // The caller sets these fields, and zeroes the others. All outlast retrace_close.
     struct retrace_witness *witness; // may be NULL
+    struct catalog *catalog;         // as in job_config
     struct retrace_position goal;    // no record runs once all of these offsets are reached
     int64_t until;                   // records of a later event time are "newer", others "older"
     bool skips_newer;

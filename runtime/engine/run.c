@@ -555,6 +555,11 @@ struct states *run_states(struct run *r)
     return r->store->states;
 }
 
+int32_t run_schema_id(struct run *r, const struct plan_node *to, bool key)
+{
+    return schemas_output_id(r->schemas, to, key);
+}
+
 const struct plan *run_plan(struct run *r)
 {
     return r->plan;

@@ -9,6 +9,7 @@
 #include "runtime/engine/operator.h"
 #include "runtime/engine/outputs.h"
 #include "runtime/engine/overrun.h"
+#include "runtime/engine/schemas.h"
 #include "runtime/engine/watermark.h"
 
 struct run_time;
@@ -85,6 +86,7 @@ struct run {
     struct store *store;
     struct run_memory memory;
     struct run_time *time;    // the run's event time, which the job owns (run_time.h)
+    struct schemas *schemas;  // the job owns them too; NULL for a plan without ids
     struct operator **ops;    // the operators, by node
     struct run_routes *ports; // the readers of each port, by node * OUT_PORTS + port
     struct meters meters;

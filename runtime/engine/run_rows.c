@@ -64,7 +64,12 @@ int run_old_row(struct run *r, int source, struct event *row, struct err *e)
 
     if (rc == 0 && !bytes_is_null(row->key_raw))
         rc = ops->get(st, &k, r->arena, &raw, e);
-    if (rc >= 0) // what could be read when it came can be read again
+    // What could be read when it came can be read again.
+    if (rc > 0 && format_has_id(n->source.format))
+        rc = schemas_value(r->schemas,
+                           &(struct schemas_input){source, raw, .by_hand = true, .arena = r->arena},
+                           old, e);
+    else if (rc >= 0)
         rc = plan_source_scan(&n->source, n->fields, rc > 0 ? raw : BYTES_NULL, r->arena, old, e);
     row->old = old;
     if (rc != 0 || bytes_is_null(row->key_raw))

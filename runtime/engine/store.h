@@ -18,6 +18,8 @@
 #include "runtime/engine/state.h"
 #include "runtime/engine/table.h"
 
+struct schema_text;
+
 // One input partition's position, as committed.
 struct store_offset {
     const char *topic;
@@ -90,6 +92,15 @@ struct late_row {
     int64_t offset, time, watermark;
     int64_t clock_at; // when the clock had moved the watermark there; INT64_MIN: records had
     struct bytes key, value;
+};
+
+// A schema that the job has read or written with.
+struct store_schema {
+    int32_t id;
+    struct uuid guid;    // all zero: not known
+    const char *subject; // NULL: not known
+    int32_t version;     // 0: not known
+    const struct schema_text *text;
 };
 
 // What a person has ruled about an input or an output: ruling.h.
@@ -199,6 +210,9 @@ struct store_ops {
 
     // A sample of late records, the newest LATE_SAMPLE_ROWS per operator. Inside a step.
     int (*late_add)(struct store *s, const struct late_row *r, struct err *e);
+
+    // Keeps a schema under its id. Inside a step.
+    int (*schema_keep)(struct store *s, const struct store_schema *x, struct err *e);
 
     // Small numbers that belong to the step: counters ("skipped", "late:<op>"), tick times
     // ("every:<op>"). Written inside a step.

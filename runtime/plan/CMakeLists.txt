@@ -15,8 +15,10 @@ leat_layer(plan
         plan_outbox.c
         plan_postgres.c
         plan_read.c
+        plan_subject.c
         plan_tables.c
         plan_types.c
+        plan_uses.c
         plan_writers.c
         refusal.c
         setting.c

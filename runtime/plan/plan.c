@@ -176,9 +176,17 @@ int plan_source_scan(const struct plan_source *s, const struct fieldplan *fields
 {
     int rc = view_scan(v, fields, s->format, value, a, e);
 
-    if (rc == 0 && s->schema != NULL)
-        rc = conform_view(s->schema, s->schema_slots, v, e);
+    if (rc == 0 && s->schema_slots != NULL)
+        rc = conform_view(s->schema.type, s->schema_slots, v, e);
     return rc;
+}
+
+void plan_schema_meaning(const struct plan_schema *s, struct buf *out)
+{
+    if (s->meaning != NULL)
+        buf_append_str(out, s->meaning);
+    else if (s->type != NULL)
+        type_print(s->type, out);
 }
 
 int plan_table_find(const struct plan *p, const char *name)

@@ -19,6 +19,7 @@
 
 struct agg_function;
 struct expr;
+struct plan_subject;
 struct word;
 
 // An expression, a function in its place, or a constant.
@@ -91,6 +92,15 @@ struct plan_postgres {
     struct value columns; // an outbox's own names for the usual columns; MISSING: it has none
 };
 
+// What a job says about the shape of values or keys: an inline schema, or a subject of a registry.
+struct plan_schema {
+    const struct type *type;      // NULL: it says nothing
+    const char *written;          // the subject as the job names it, such as "orders-value@5"
+    const char *name;             // the subject that is read or written; NULL: there is none
+    struct plan_subject *subject; // that subject's schema (plan_subject.h)
+    const char *meaning;          // what fingerprints hold of it; NULL: the whole type
+};
+
 struct plan_source {
     const char *topic;
     struct plan_outbox outbox;
@@ -102,10 +112,11 @@ struct plan_source {
     int64_t ahead_ms;    // how far an event time may lie in the future
     enum format format;  // the format of the values
     bool changelog;
-    bool from_latest;          // a new job begins at the end of the topic
-    bool skip_gaps;            // the job goes on when unread records are gone
-    const struct type *schema; // the type of the records; NULL: they are taken as they are
-    int *schema_slots; // where the schema's fields are in the field plan; set by plan_finish
+    bool from_latest; // a new job begins at the end of the topic
+    bool skip_gaps;   // the job goes on when unread records are gone
+    struct plan_schema schema, key_schema;
+    bool types_only;   // of a JSON Schema only the types are checked
+    int *schema_slots; // where an inline schema's fields are in the field plan; set by plan_finish
     bool tells_old;    // some expression reads $old of this changelog; set by plan_finish
 };
 
@@ -251,7 +262,7 @@ struct plan_node {
             int n_headers;
             bool has_format; // without a format, values are JSON or keep their original bytes
             enum format format;
-            const struct type *schema; // the type that published values must have; may be NULL
+            struct plan_schema schema, key_schema;
         } to;
     };
     // --- set by plan_finish ---
@@ -423,11 +434,14 @@ bool plan_node_writes(const struct plan_node *n, int table);
 bool plan_reads(const struct plan *p, struct bytes topic);
 // Whether the job writes to a topic; dead letters do not count.
 bool plan_has_outputs(const struct plan *p);
-// The value of a source's record, checked against its schema; `fields` are the source's. As
-// view_scan, and LEAT_ESCHEMA or LEAT_ENUMBER.
+// The value of a record without an id, checked against the source's inline schema; `fields` are the
+// source's. As view_scan, and LEAT_ESCHEMA or LEAT_ENUMBER.
 int plan_source_scan(const struct plan_source *s, const struct fieldplan *fields,
                      struct bytes value, struct arena *a, struct view *v,
                      struct err *e) LEAT_CHECKED;
+
+// Appends what fingerprints hold of a schema.
+void plan_schema_meaning(const struct plan_schema *s, struct buf *out);
 
 // Evaluates an expression, constant or function at a place that wants a value.
 struct expr_env;

@@ -38,10 +38,10 @@ static void assign(struct plan *p, struct plan_node *n)
         n->out_fields = n->fields;
 }
 
-// The fields of a schema are read whether an expression wants them or not.
+// The fields of an inline schema are read whether an expression wants them or not.
 static void assign_schema(struct plan *p, struct plan_node *n)
 {
-    const struct type *t = n->source.schema;
+    const struct type *t = n->source.schema.type;
 
     n->source.schema_slots = arena_alloc(&p->arena, (t->n_fields + 1) * sizeof(int));
     for (size_t i = 0; i < t->n_fields; i++) {
@@ -92,7 +92,7 @@ static int compile_node(struct plan *p, struct plan_node *n, struct err *e)
     int rc;
 
     assign(p, n);
-    if (n->kind == NODE_SOURCE && n->source.schema != NULL)
+    if (n->kind == NODE_SOURCE && n->source.schema.type != NULL && !format_has_id(n->source.format))
         assign_schema(p, n);
     if (n->word->receives != NULL)
         n->in = n->word->receives(p, n);

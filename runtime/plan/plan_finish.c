@@ -10,6 +10,7 @@
 //   names         operator ids
 //   tables        an aggregate and the table that shows it become one
 //   motion        how far the rows of changelog sources reach
+//   uses          which fields of its subjects the job uses
 //   fingerprints  what each node means, its inputs included
 //   lint          warnings
 //
@@ -139,6 +140,7 @@ int plan_finish(struct plan *p, struct err *e)
         rc = plan_pass_motion(p, e);
     if (rc != 0)
         return rc;
+    plan_pass_uses(p);
     plan_pass_fingerprints(p);
     plan_pass_lint(p);
     DEBUG_ASSERT(is_finished(p));

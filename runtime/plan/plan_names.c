@@ -10,6 +10,7 @@
 
 #include "runtime/base/hashmap.h"
 #include "runtime/expr/expr.h"
+#include "runtime/plan/plan_subject.h"
 
 static bool part_taken(const struct plan_node *n, int upto, struct bytes name)
 {
@@ -48,6 +49,23 @@ static void key_names_by(struct plan *p, struct plan_node *n, struct plan_node *
     }
 }
 
+// The parts of a key that has a schema are its fields. Any other value is one part, called key.
+static void key_names_of_schema(struct plan *p, struct plan_node *n)
+{
+    const struct outline *o = &n->source.key_schema.subject->schema->outline;
+    size_t count = o->n_fields > 0 ? o->n_fields : 1;
+
+    n->n_key_names = (int)count;
+    n->key_names = arena_alloc(&p->arena, count * sizeof *n->key_names);
+    n->key_types = arena_alloc(&p->arena, count * sizeof *n->key_types);
+    for (size_t i = 0; i < count; i++) {
+        const struct outline *part = o->n_fields > 0 ? &o->fields[i] : o;
+
+        n->key_names[i] = part != o ? (const char *)arena_copy(&p->arena, part->name).p : "key";
+        n->key_types[i] = part->type;
+    }
+}
+
 static void key_take(struct plan *p, struct plan_node *n, const struct plan_node *from, bool first)
 {
     const struct type **both;
@@ -82,6 +100,8 @@ int plan_key_names(struct plan *p, struct plan_node *n, struct err *e)
                                plan_node_word(n), n->n_key_names, got.n_key_names);
         key_take(p, n, &got, i == 0);
     }
+    if (n->kind == NODE_SOURCE && n->source.key_schema.subject != NULL)
+        key_names_of_schema(p, n);
     if (n->kind == NODE_BY)
         for (int i = 0; i < n->by.n; i++)
             name_part(p, n, i);

@@ -71,7 +71,7 @@ int plan_outbox_reads(struct plan *p, const struct plan_node *n, const struct pl
 
 int plan_outbox_schema(struct plan *p, const struct plan_node *n, struct err *e)
 {
-    const struct type *t = n->source.schema;
+    const struct type *t = n->source.schema.type;
     int rc = 0;
 
     for (size_t i = 0; n->rows_of != NULL && t != NULL && i < t->n_fields && rc == 0; i++)

@@ -28,6 +28,8 @@ int plan_pass_names(struct plan *p, struct err *e) LEAT_CHECKED;
 int plan_pass_tables(struct plan *p, struct err *e) LEAT_CHECKED;
 // Finds how far the rows of changelog sources reach, and refuses there what is for events only.
 int plan_pass_motion(struct plan *p, struct err *e) LEAT_CHECKED;
+// Finds the fields that the job uses of its sources' subjects.
+void plan_pass_uses(struct plan *p);
 // Hashes what each node means.
 void plan_pass_fingerprints(struct plan *p);
 // Warns of what is allowed and seldom meant.

@@ -111,7 +111,7 @@ static const char *untyped_table(const struct plan *p, const struct plan_node *n
     const char *table = NULL;
 
     if (n->kind == NODE_SOURCE && n->source.postgres.address != NULL &&
-        n->source.outbox.table == NULL && n->source.schema == NULL)
+        n->source.outbox.table == NULL && n->source.schema.type == NULL)
         return n->source.postgres.table;
     for (int i = 0; i < n->n_inputs && table == NULL; i++)
         table = untyped_table(p, &p->nodes[n->inputs[i].node]);

@@ -38,7 +38,7 @@ enum setting_kind {
     SETTING_TEXT,       // const char *
     SETTING_NAME,       // struct bytes: the name of a field
     SETTING_VALUE,      // struct value: a Lua table of constants
-    SETTING_SCHEMA,     // const struct type *
+    SETTING_SCHEMA,     // struct plan_schema
     SETTING_TABLE,      // int: an index into plan.tables, or -1
     SETTING_PART,       // a struct that `rows` describe; they count as settings of the word itself
     SETTING_LIST,       // an array of structs that `rows` describe
@@ -112,7 +112,7 @@ int64_t setting_int(struct setting_place place, const void *settings);
 void setting_set_int(struct setting_place place, void *settings, int64_t v);
 // The length of a setting that is an array.
 int setting_count(const struct setting *s, const void *settings);
-// What the setting's field points at: an array, a text, a function or a schema.
+// What the setting's field points at: an array, a text, a function or a schema's type.
 void *setting_items(const struct setting *s, const void *settings);
 // The struct at index i of a list.
 void *setting_element(const struct setting *s, const void *settings, int i);

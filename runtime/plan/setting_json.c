@@ -74,13 +74,12 @@ static void expr_json(const struct plan_expr *x, struct buf *out)
     }
 }
 
-static void schema_json(const struct type *t, struct buf *out)
+static void schema_json(const struct plan_schema *s, struct buf *out)
 {
     struct buf text = BUF_EMPTY;
 
-    if (t != NULL)
-        type_print(t, &text);
-    text_json(t != NULL ? buf_bytes(&text) : BYTES_NULL, out);
+    plan_schema_meaning(s, &text);
+    text_json(s->type != NULL ? buf_bytes(&text) : BYTES_NULL, out);
     buf_deinit(&text);
 }
 
@@ -186,7 +185,7 @@ static void setting_json(const struct plan *p, const struct setting *s, const vo
         constant_json(at, out);
         return;
     case SETTING_SCHEMA:
-        schema_json(setting_items(s, settings), out);
+        schema_json(at, out);
         return;
     case SETTING_SPELLING:
     case SETTING_PART:

@@ -63,8 +63,7 @@ static void add_setting(const struct plan *p, const struct setting *s, const voi
         meaning_of_value(out, setting_at(s, settings));
         return;
     case SETTING_SCHEMA:
-        if (setting_is_given(s, settings))
-            type_print(setting_items(s, settings), out);
+        plan_schema_meaning(setting_at(s, settings), out);
         return;
     case SETTING_PART:
         add_settings(p, s->rows, setting_at(s, settings), out);

@@ -58,8 +58,9 @@ static bool field_fits(const struct setting *s)
         return s->rows != NULL;
     case SETTING_FN:
     case SETTING_TEXT:
-    case SETTING_SCHEMA:
         return size == sizeof(void *);
+    case SETTING_SCHEMA:
+        return size == sizeof(struct plan_schema);
     case SETTING_DURATION:
     case SETTING_NUMBER:
         return size == sizeof(int64_t);

@@ -84,7 +84,7 @@ static const char *usual_type(const struct setting *s)
     case SETTING_NAME:
         return "string";
     case SETTING_SCHEMA:
-        return "leat.Schema";
+        return "leat.Schema|string";
     case SETTING_TABLE:
         return "leat.Table|string";
     case SETTING_AGGREGATES:

@@ -132,6 +132,8 @@ def run(leat: str, examples: list[str]) -> dict[str, dict[str, list[str]]]:
     with tempfile.TemporaryDirectory(prefix="leat-examples-") as folder:
         Path(folder, "lib").mkdir()
         Path(folder, "lib/money.lua").write_text(MODULE)
+        Path(folder, "schemas").mkdir()
+        Path(folder, "schemas/orders-key.avsc").write_text('"string"')
         Path(folder, "next.lua").write_text(job_of('from "orders" :into(totals)'))
         for name, example in files.items():
             Path(folder, name).write_text(file_of(example), encoding="utf-8")

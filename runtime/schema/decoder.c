@@ -33,6 +33,7 @@ struct decoder {
     struct hashmap writers; // by the bytes of the id
     struct link by_use;     // the writer that was used last is at the tail
     struct writer *last;    // most records have the id of the one before
+    struct writer own;      // the reader's schema as a writer, once decoder_scan_own has needed it
     char trouble[ERR_TEXT_MAX];
 };
 
@@ -60,6 +61,7 @@ void decoder_free(struct decoder *d)
     for (struct link *l; (l = list_pop(&d->by_use)) != NULL;)
         writer_free(container_of(l, struct writer, by_use));
     hashmap_deinit(&d->writers);
+    arena_deinit(&d->own.arena);
     heap_free(d);
 }
 
@@ -192,6 +194,23 @@ int decoder_scan(struct decoder *d, struct bytes value, struct bytes header, str
     v->raw = bytes_is_null(header) ? value : with_id_in_front(&f, a);
     v->format = w->format;
     return 0;
+}
+
+int decoder_scan_own(struct decoder *d, struct bytes value, struct arena *a, struct view *v,
+                     struct err *e)
+{
+    const struct schema *reader = d->how.reader;
+    const struct schema_ops *ops = schema_ops_of(reader->source.kind);
+    struct framing f;
+    int rc = framing_read(value, BYTES_NULL, &f, e);
+
+    if (rc == 0 && d->own.program == NULL)
+        rc = ops->compile(reader, &d->how, &d->own.arena, &d->own.program, e);
+    if (rc == 0)
+        rc = ops->scan(d->own.program, f.payload, a, v, e);
+    v->raw = value;
+    v->format = schema_format(reader);
+    return rc;
 }
 
 const char *decoder_trouble(const struct decoder *d)

@@ -28,8 +28,8 @@ struct decoder;
 struct decoder *decoder_new(struct catalog *c, const struct decoding *how);
 void decoder_free(struct decoder *d);
 
-// Makes a view of a value or key, which must not be null. `header` is its framing_header. The view's
-// `raw` has the id in front, wherever the record had it.
+// Makes a view of a value or key, which must not be null. `header` is its framing_header. The
+// view's `raw` has the id in front, wherever the record had it.
 //
 //   LEAT_EDECODE                   no id, or bytes that the writer's schema cannot have written
 //   LEAT_ESCHEMA                   an unknown id, or a writer or value that does not fit the reader
@@ -37,6 +37,11 @@ void decoder_free(struct decoder *d);
 //   LEAT_EAGAIN, LEAT_ECONNECT     the catalog has no answer yet, which is not the record's fault
 int decoder_scan(struct decoder *d, struct bytes value, struct bytes header, struct arena *a,
                  struct view *v, struct err *e) LEAT_CHECKED;
+
+// Like decoder_scan, but whatever id stands in front, the value was written with the reader's schema.
+// It needs no catalog.
+int decoder_scan_own(struct decoder *d, struct bytes value, struct arena *a, struct view *v,
+                     struct err *e) LEAT_CHECKED;
 
 // The last writer that could not be read at all, as a sentence; "" if there was none.
 const char *decoder_trouble(const struct decoder *d);

@@ -41,7 +41,7 @@ struct schema {
     const char *name;        // the full name of an Avro type, or the title; NULL: it has none
     const struct type *type; // what a job sees of its values
     struct outline outline;
-    // A keyword that is not checked in values, such as "unevaluatedProperties"; NULL: there is none.
+    // A keyword that is not checked in values, such as "unevaluatedItems"; NULL: there is none.
     const char *unchecked;
 };
 

@@ -119,7 +119,7 @@ bool decimal_code_is_ours(lua_State *L, int i)
 
 bool decimal_code_needed(struct bytes source)
 {
-    static const char *const words[] = {"dec", "schema", "require"};
+    static const char *const words[] = {"dec", "schema", "require", "avro"};
 
     for (size_t i = 0; i < ARRAY_LEN(words); i++)
         if (memmem(source.p, source.n, words[i], strlen(words[i])) != NULL)

@@ -44,17 +44,22 @@ static int parent_length(const char *file, int folder)
     return file[start] == '.' ? -1 : start; // "./" and "../" have no parent by name
 }
 
-// The first place, or the second.
-static const char *place(struct script *s, bool second, const char *name)
+const char *script_folder(struct script *s, bool beside, const char *name)
 {
     const char *file = s->host.file;
     int folder = folder_length(file), parent = parent_length(file, folder);
 
-    if (!second)
-        return arena_printf(&s->arena, "%.*slib/%s.lua", folder, file, name);
+    if (!beside)
+        return arena_printf(&s->arena, "%.*s%s", folder, file, name);
     if (parent < 0)
-        return arena_printf(&s->arena, "%.*s../lib/%s.lua", folder, file, name);
-    return arena_printf(&s->arena, "%.*slib/%s.lua", parent, file, name);
+        return arena_printf(&s->arena, "%.*s../%s", folder, file, name);
+    return arena_printf(&s->arena, "%.*s%s", parent, file, name);
+}
+
+// The first place, or the second.
+static const char *place(struct script *s, bool second, const char *name)
+{
+    return arena_printf(&s->arena, "%s/%s.lua", script_folder(s, second, "lib"), name);
 }
 
 // Finds and reads it. The room is Lua's, so that raising is fine.

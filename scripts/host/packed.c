@@ -7,15 +7,21 @@
 //   "job"      ""         its file   the source
 //   "module"   its name   its file   the source
 //   "param"    ""         ""         name=value; only those that the job has asked for
+//   "subject"  as named   numbers    the schema that it was loaded with
+//   "part"     its name   ""         a schema that the subject before it refers to
+//
+// The numbers of a subject have four bytes each: enum schema_kind, id, version, and all its ids.
 #include "runtime/base/endian.h"
+#include "runtime/base/limits.h"
 #include "scripts/host/script_host.h"
 
 enum { KIND, NAME, PATH, CONTENT, TEXTS };
+enum { SUBJECT_NUMBERS = 3 };
 
-static void put_item(struct buf *out, const char *kind, const char *name, const char *path,
+static void put_item(struct buf *out, const char *kind, struct bytes name, struct bytes path,
                      struct bytes content)
 {
-    struct bytes texts[TEXTS] = {bytes_str(kind), bytes_str(name), bytes_str(path), content};
+    struct bytes texts[TEXTS] = {bytes_str(kind), name, path, content};
 
     for (int i = 0; i < TEXTS; i++) {
         buf_append_be32(out, (uint32_t)texts[i].n);
@@ -23,16 +29,34 @@ static void put_item(struct buf *out, const char *kind, const char *name, const 
     }
 }
 
+static void put_subject(struct buf *out, const struct script_subject *s)
+{
+    const struct catalog_entry *x = &s->entry;
+    struct buf numbers = BUF_EMPTY;
+
+    buf_append_be32(&numbers, x->text.kind);
+    buf_append_be32(&numbers, (uint32_t)x->id);
+    buf_append_be32(&numbers, (uint32_t)x->version);
+    for (size_t i = 0; i < x->n_ids; i++)
+        buf_append_be32(&numbers, (uint32_t)x->ids[i]);
+    put_item(out, "subject", bytes_str(s->written), buf_bytes(&numbers), x->text.text);
+    buf_deinit(&numbers);
+    for (size_t i = 0; i < x->text.n_parts; i++)
+        put_item(out, "part", x->text.parts[i].name, BYTES_NULL, x->text.parts[i].text);
+}
+
 struct bytes packed_write(struct script *s)
 {
     struct buf out = BUF_EMPTY;
 
-    put_item(&out, "job", "", s->host.file, s->source);
+    put_item(&out, "job", BYTES_NULL, bytes_str(s->host.file), s->source);
     for (const struct script_module *m = s->modules; m != NULL; m = m->next)
-        put_item(&out, "module", m->name, m->path, m->source);
+        put_item(&out, "module", bytes_str(m->name), bytes_str(m->path), m->source);
     for (size_t i = 0; s->host.params[i] != NULL; i++)
         if (s->host.params_used[i])
-            put_item(&out, "param", "", "", bytes_str(s->host.params[i]));
+            put_item(&out, "param", BYTES_NULL, BYTES_NULL, bytes_str(s->host.params[i]));
+    for (const struct script_subject *x = s->subjects; x != NULL; x = x->next)
+        put_subject(&out, x);
     struct bytes code = arena_copy(&s->arena, buf_bytes(&out));
     buf_deinit(&out);
     return code;
@@ -49,6 +73,44 @@ static bool take_item(struct bytes *rest, struct arena *a, struct bytes texts[TE
     return true;
 }
 
+static struct script_subject *take_subject(const struct bytes t[TEXTS], struct arena *a)
+{
+    size_t n = t[PATH].n / sizeof(int32_t);
+    struct script_subject *s = arena_zalloc(a, sizeof *s);
+    int32_t *numbers = arena_alloc(a, (n + 1) * sizeof *numbers);
+
+    for (size_t i = 0; i < n; i++)
+        numbers[i] = (int32_t)load_be32(t[PATH].p + i * sizeof *numbers);
+    if (n < SUBJECT_NUMBERS || (uint32_t)numbers[0] > SCHEMA_PROTOBUF)
+        return NULL;
+    s->written = (const char *)t[NAME].p;
+    s->entry = (struct catalog_entry){.text = {(enum schema_kind)numbers[0], t[CONTENT]},
+                                      .id = numbers[1],
+                                      .version = numbers[2],
+                                      .ids = numbers + SUBJECT_NUMBERS,
+                                      .n_ids = n - SUBJECT_NUMBERS};
+    return s;
+}
+
+struct script_subject *packed_subjects(struct bytes code, struct arena *a)
+{
+    struct script_subject *first = NULL, **last = &first, *s = NULL;
+    struct schema_part *parts = NULL;
+    struct bytes t[TEXTS];
+
+    while (take_item(&code, a, t)) {
+        if (bytes_eq_str(t[KIND], "subject") && (s = take_subject(t, a)) != NULL) {
+            s->entry.text.parts = parts = arena_alloc(a, SCHEMA_PARTS_MAX * sizeof *parts);
+            *last = s;
+            last = &s->next;
+        } else if (bytes_eq_str(t[KIND], "part") && s != NULL &&
+                   s->entry.text.n_parts < SCHEMA_PARTS_MAX) {
+            parts[s->entry.text.n_parts++] = (struct schema_part){t[NAME], t[CONTENT]};
+        }
+    }
+    return first;
+}
+
 int packed_read(struct script *s, struct bytes code, struct err *e)
 {
     size_t n = 0, items_max = code.n / (TEXTS * sizeof(uint32_t));
@@ -57,6 +119,7 @@ int packed_read(struct script *s, struct bytes code, struct err *e)
     struct bytes t[TEXTS];
 
     s->host.params = params;
+    s->subjects = packed_subjects(code, &s->arena);
     while (code.n > 0 || bytes_is_null(s->source)) {
         if (!take_item(&code, &s->arena, t))
             return err_set(e, LEAT_ECORRUPT, "the stored code of the job cannot be read");
@@ -65,7 +128,7 @@ int packed_read(struct script *s, struct bytes code, struct err *e)
             s->source = t[CONTENT];
         } else if (bytes_eq_str(t[KIND], "param")) {
             params[n++] = (const char *)t[CONTENT].p;
-        } else {
+        } else if (bytes_eq_str(t[KIND], "module")) {
             *last = arena_alloc(&s->arena, sizeof **last);
             **last = (struct script_module){.name = (const char *)t[NAME].p,
                                             .path = (const char *)t[PATH].p,

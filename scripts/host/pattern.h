@@ -8,7 +8,7 @@
 #include "runtime/base/err.h"
 
 #define PATTERN_CAPTURES_MAX 32
-#define PATTERN_DEPTH_MAX 200
+#define LUA_PATTERN_DEPTH_MAX 200
 #define CAPTURE_OPEN (-1)     // not closed yet
 #define CAPTURE_POSITION (-2) // ()
 

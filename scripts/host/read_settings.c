@@ -112,13 +112,17 @@ int read_choice(const char *name, const char *const *choices)
     UNREACHABLE("the prelude has checked the choice");
 }
 
-static const struct type *read_schema(struct reading *r, int t)
+// A subject gets its type later, from subjects_find.
+static void read_schema(struct reading *r, int t, struct plan_schema *s)
 {
-    struct type *named = arena_alloc(&r->plan->arena, sizeof *named);
+    s->written = read_text(r, t, "subject");
+    if (s->written != NULL)
+        return;
 
+    struct type *named = arena_alloc(&r->plan->arena, sizeof *named);
     *named = *read_type(r, t);
     named->name = read_text(r, t, "name");
-    return named;
+    s->type = named;
 }
 
 static void read_field(struct reading *r, int t, struct plan_field *f)
@@ -210,7 +214,7 @@ static void read_setting(struct reading *r, int v, const struct setting *s, void
         value_take(L, v, &r->plan->arena, at);
         return;
     case SETTING_SCHEMA:
-        *(const struct type **)at = read_schema(r, v);
+        read_schema(r, v, at);
         return;
     case SETTING_TABLE:
         *(int *)at = plan_table_find(r->plan, lua_tostring(L, v));

@@ -3,7 +3,7 @@
 // Loading a job file:
 //
 //   source text -> fresh state, prelude -> the file runs once -> description (Lua tables)
-//     -> checked and frozen functions -> plan_read -> plan_finish
+//     -> checked and frozen functions -> plan_read -> subjects_find -> plan_finish
 //
 // Only text is loaded, never bytecode. After the file has run nothing in it may change: assignments
 // to outside variables in functions are refused with their line, tables they can reach are frozen.
@@ -167,6 +167,8 @@ int script_load(struct plan **out, const struct script_options *o, struct err *e
     rc = script_run_file(s, e);
     if (rc == 0)
         rc = plan_read(s, p, e);
+    if (rc == 0)
+        rc = subjects_find(s, o, p, e);
     if (rc == 0) {
         s->host.plan = p;
         rc = plan_finish(p, e);

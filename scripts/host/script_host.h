@@ -4,6 +4,7 @@
 #ifndef LEAT_SCRIPTS_SCRIPT_HOST_H
 #define LEAT_SCRIPTS_SCRIPT_HOST_H
 
+#include "runtime/schema/catalog.h"
 #include "scripts/host/host.h"
 #include "scripts/script.h"
 
@@ -13,6 +14,13 @@ struct script_module {
     struct script_module *next;
     const char *name, *path;
     struct bytes source;
+};
+
+// The schema that a subject had when the job was loaded.
+struct script_subject {
+    struct script_subject *next;
+    const char *written; // the subject as the job names it
+    struct catalog_entry entry;
 };
 
 struct script {
@@ -25,6 +33,7 @@ struct script {
     int n_functions;
     struct script_module *modules;
     int n_modules;
+    struct script_subject *subjects;
 };
 
 struct script_test {
@@ -42,6 +51,14 @@ void script_load_text(lua_State *L, struct bytes source, const char *file);
 // Makes plan.code in the script's arena, and fills a new script from it. In packed.c.
 struct bytes packed_write(struct script *s);
 int packed_read(struct script *s, struct bytes code, struct err *e) LEAT_CHECKED;
+// The subjects in a plan's code; NULL if it has none, or cannot be read. In packed.c.
+struct script_subject *packed_subjects(struct bytes code, struct arena *a);
+// Binds the plan's subjects to their schemas. LEAT_ELOAD. In subjects.c.
+int subjects_find(struct script *s, const struct script_options *o, struct plan *p,
+                  struct err *e) LEAT_CHECKED;
+// The path of the folder `name` in the folder of the job's file, or with `beside` next to that
+// folder. In modules.c.
+const char *script_folder(struct script *s, bool beside, const char *name);
 // Adds the word require. In modules.c.
 void modules_open(lua_State *L);
 // Fills the plan from the description at KEY_PLAN. In reader.c.

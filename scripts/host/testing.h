@@ -48,6 +48,16 @@ const char *test_hint(struct testing *t);
 
 extern const luaL_Reg test_expectations[]; // trial_expect.c
 
+// --- trial_schemas.c: each returns false if there is no subject, or the value does not fit ---
+
+bool test_frames(struct testing *t, const struct plan_schema *s, const struct value *v,
+                 struct bytes *out);
+bool test_unframes(struct testing *t, const struct plan_schema *s, struct bytes raw,
+                   struct value *out);
+// Reads a value or a key that the job has published to the topic.
+bool test_unframes_output(struct testing *t, const char *topic, bool is_key, struct bytes raw,
+                          struct value *out);
+
 // --- trial_match.c ---
 
 // Whether `got` is what is `want`ed: objects may have more fields, a list inside may be longer.

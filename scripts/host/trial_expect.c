@@ -81,7 +81,7 @@ static enum format format_of(const struct testing *t, const char *topic)
 }
 
 // The published record as one object: its fields, and $key and $header.x beside them.
-static struct value record_value(struct testing *t, const struct batch_record *r, enum format f)
+static struct value record_value(struct testing *t, const struct batch_record *r, const char *topic)
 {
     struct value root = VALUE_OF_NULL, x;
     struct header *headers = NULL;
@@ -89,7 +89,8 @@ static struct value record_value(struct testing *t, const struct batch_record *r
     struct value_iter it;
     struct bytes name, raw = arena_copy(&t->arena, r->value);
 
-    if (!bytes_is_null(r->value) && value_decode(f, raw, &t->arena, &root, NULL) != 0)
+    if (!bytes_is_null(r->value) && !test_unframes_output(t, topic, false, raw, &root) &&
+        value_decode(format_of(t, topic), raw, &t->arena, &root, NULL) != 0)
         root = text_or_null(t, raw);
     if (batch_record_headers(r, &t->arena, &headers, NULL) != 0)
         headers = NULL;
@@ -103,7 +104,9 @@ static struct value record_value(struct testing *t, const struct batch_record *r
     } else {
         object_add(o, "$value", root);
     }
-    object_add(o, "$key", text_or_null(t, r->key));
+    if (!test_unframes_output(t, topic, true, r->key, &x))
+        x = text_or_null(t, r->key);
+    object_add(o, "$key", x);
     for (int i = 0; headers != NULL && i < r->n_headers; i++) {
         const char *h = arena_printf(&t->arena, "$header.%.*s", BYTES_FMT(headers[i].name));
         object_add(o, h, text_or_null(t, headers[i].value));
@@ -157,7 +160,7 @@ static int test_expect(lua_State *L)
     if (n == 0)
         must_be_published(L, t, topic);
     for (size_t i = 0; i < n; i++)
-        list_add(t, &got, record_value(t, &records[i], format_of(t, topic)));
+        list_add(t, &got, record_value(t, &records[i], topic));
     have = list_value(&got);
     diff = test_diff(t, &want, &have, test_record_matches);
     if (diff != NULL)

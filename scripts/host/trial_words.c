@@ -125,7 +125,8 @@ static void must_be_read(lua_State *L, const struct testing *t, const char *topi
     luaL_error(L, "t:send: the job does not read \"%s\"%s", topic, suggest_text(&s));
 }
 
-// The bytes of the value as the topic's source reads them.
+// The bytes of the value as the topic's source reads them. What does not fit a subject is sent as
+// JSON, which the job parks with the reason.
 static struct bytes encode_value(lua_State *L, struct testing *t, const struct plan_node *source,
                                  const struct value *v)
 {
@@ -140,12 +141,27 @@ static struct bytes encode_value(lua_State *L, struct testing *t, const struct p
     if ((f == FORMAT_TEXT || f == FORMAT_BYTES) &&
         (v->type == VALUE_TEXT || v->type == VALUE_BYTES))
         return v->s;
+    if (source != NULL && test_frames(t, &source->source.schema, v, &copy))
+        return copy;
     rc = f == FORMAT_MSGPACK ? value_write_msgpack(v, &out, &e) : value_write_json(v, &out, &e);
     copy = arena_copy(&t->arena, buf_bytes(&out));
     buf_deinit(&out);
     if (rc != 0)
         luaL_error(L, "t:send: %s", e.text);
     return copy;
+}
+
+static bool scan(struct testing *t, const struct plan_node *source, struct bytes value,
+                 struct view *v)
+{
+    struct value root;
+
+    if (!format_has_id(source->source.format))
+        return plan_source_scan(&source->source, source->fields, value, &t->arena, v, NULL) == 0;
+    if (!test_unframes(t, &source->source.schema, value, &root))
+        return view_scan(v, source->fields, FORMAT_JSON, value, &t->arena, NULL) == 0;
+    view_of(v, source->fields, root, &t->arena);
+    return true;
 }
 
 // What the source's time expression gives for the value; -1 when it gives nothing.
@@ -156,8 +172,7 @@ static int64_t event_time(struct testing *t, const struct plan_node *source, str
     struct value v;
     int64_t ms = -1;
 
-    if (!source->source.has_time || bytes_is_null(value) ||
-        plan_source_scan(&source->source, source->fields, value, &t->arena, &ev.view, NULL) != 0 ||
+    if (!source->source.has_time || bytes_is_null(value) || !scan(t, source, value, &ev.view) ||
         plan_expr_eval(&source->source.time, &env, NULL, &v, NULL) != 0)
         return -1;
     if (v.type == VALUE_INT)
@@ -167,7 +182,7 @@ static int64_t event_time(struct testing *t, const struct plan_node *source, str
     return ms <= DATETIME_MAX ? ms : -1; // the record will say that this is no time
 }
 
-static struct bytes take_key(lua_State *L, struct testing *t, int i)
+static struct bytes take_key(lua_State *L, struct testing *t, const struct plan_node *source, int i)
 {
     struct buf out = BUF_EMPTY;
     struct bytes copy;
@@ -178,7 +193,12 @@ static struct bytes take_key(lua_State *L, struct testing *t, int i)
     value_take(L, i, &t->arena, &v);
     if (value_is_nil(&v))
         return BYTES_NULL;
-    rc = value_key_bytes(&v, &out, &e);
+    if (source != NULL && test_frames(t, &source->source.key_schema, &v, &copy))
+        return copy;
+    if (source != NULL && source->source.key_schema.subject != NULL)
+        rc = value_write_json(&v, &out, &e);
+    else
+        rc = value_key_bytes(&v, &out, &e);
     copy = arena_copy(&t->arena, buf_bytes(&out));
     buf_deinit(&out);
     if (rc != 0)
@@ -264,7 +284,7 @@ static void take_record(lua_State *L, struct testing *t, const struct plan_node 
 
     r->value = encode_value(L, t, source, v);
     (void)option(L, 4, "key");
-    r->key = take_key(L, t, lua_gettop(L));
+    r->key = take_key(L, t, source, lua_gettop(L));
     (void)option(L, 4, "headers");
     r->headers = headers;
     r->n_headers = take_headers(L, t, lua_gettop(L), headers);

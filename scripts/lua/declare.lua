@@ -273,13 +273,9 @@ end
 
 function schema_of(line, word, s)
   if s == nil then return nil end
-  if type(s) == "string" then
-    fail(line, "in %s: schema = \"%s\" is a subject of a schema registry, which this version does "
-        .. "not have: declare the fields, local s = schema \"%s\" { field = \"text\" }, and give "
-        .. "schema = s", word, s, s)
-  end
+  if type(s) == "string" then return { subject = text(line, "in " .. word, "the subject", s) } end
   if type(s) ~= "table" or not data[s] or data[s].kind ~= shape then
-    fail(line, "in %s: schema wants what schema \"name\" { ... } gives", word)
+    fail(line, "in %s: a schema is a subject, or what schema \"name\" { ... } gives", word)
   end
   return data[s].type
 end

@@ -89,7 +89,7 @@ static void put_outlook(struct outlook *o, const struct hosted_job *j,
 static void put_saved(const struct hosted_job *j, const struct server_config *c, struct buf *out)
 {
     struct err e = {0};
-    struct outlook o = {.file = j->file, .plan = outlook_load(j->file, c->script.params, &e)};
+    struct outlook o = {.file = j->file, .plan = outlook_load(j->file, &c->script, &e)};
 
     arena_init(&o.arena);
     json_put_text(out, "file", j->file);

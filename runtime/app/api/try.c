@@ -156,7 +156,7 @@ static void put_json(struct buf *out, const char *name, const char *json)
     buf_append_str(out, json != NULL ? json : "null");
 }
 
-static void put_finding(struct buf *out, const char *name, struct finding f)
+static void put_finding(struct buf *out, const char *name, struct verdict_finding f)
 {
     if (f.code == NULL) {
         put_json(out, name, NULL);
@@ -201,7 +201,7 @@ static void put_results(const struct dry_node *n, struct buf *out)
 
 static void put_operator(const struct evidence *ev, int node, struct buf *out)
 {
-    struct finding f = verdict_at(ev, node);
+    struct verdict_finding f = verdict_at(ev, node);
     struct buf what = BUF_EMPTY;
 
     say_what(ev->plan, &ev->plan->nodes[node], &what);
@@ -247,8 +247,7 @@ static void try_record(struct http_call *c)
                           .topic = http_text(c, "topic"),
                           .expect = http_text(c, "expect")};
     if (gather(c, j, &ev, &e) == 0) {
-        struct plan *saved =
-            outlook_load(j->file, server_settings(api_server(c))->script.params, &e);
+        struct plan *saved = outlook_load(j->file, &server_settings(api_server(c))->script, &e);
         ev.saved = saved;
         put_verdict(&ev, &c->answer.body);
         plan_free(saved);

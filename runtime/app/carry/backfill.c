@@ -179,6 +179,7 @@ static int run_job(struct backfill *b, struct err *e)
                            .store = b->config->store,
                            .source = b->config->source,
                            .publisher = b->config->publisher,
+                           .catalog = b->config->catalog,
                            .follower = &b->follower,
                            .operators = operators_of(b->lineage),
                            .clock = clock_system(),

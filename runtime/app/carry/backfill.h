@@ -22,6 +22,7 @@ struct backfill_config {
     struct store *store;
     struct source *source;
     struct publisher *publisher; // it is given nothing
+    struct catalog *catalog;
     // Called after each turn; it pauses if the turn did no work. An error ends the run.
     int (*turned)(void *arg, const struct job_status *s, bool worked, struct err *e);
     void *arg;

@@ -11,6 +11,7 @@
 #include "projections/jobfile.h"
 #include "runtime/app/carry/backfill.h"
 #include "runtime/app/job_path.h"
+#include "runtime/app/schemas/job_catalog.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
@@ -23,6 +24,7 @@ struct carrying {
     const struct plan *plan;
     int from;
     struct home *home;
+    struct job_catalog schemas;
     struct arena arena;
     const char *dir, *copy, *seed;
     char *old, *target;
@@ -125,7 +127,8 @@ static int stage_backfill(struct carrying *c, struct err *e)
     rc = await_admission(c, ports, e);
     if (rc == 0)
         rc = backfill_run(&(struct backfill_config){&c->lineage, c->copy, c->store, sources,
-                                                    ports->publisher, on_turn, c},
+                                                    ports->publisher, &c->schemas.catalog, on_turn,
+                                                    c},
                           e);
     sources_free(sources, ports->source);
     ports->ops->detach(ports);
@@ -178,12 +181,13 @@ static void *carrying_run(void *arg)
 }
 
 struct carrying *carrying_start(const char *data_dir, const struct plan *p, int from,
-                                struct home *home)
+                                struct home *home, struct catalog *registry)
 {
     struct carrying *c = heap_alloc(sizeof *c);
 
     ASSERT(from != p->version);
     *c = (struct carrying){.plan = p, .from = from, .home = home};
+    job_catalog_init(&c->schemas, registry, data_dir, p->job);
     arena_init(&c->arena);
     pthread_mutex_init(&c->lock, NULL);
     c->dir = arena_printf(&c->arena, "%s/jobs/%s", data_dir, p->job);

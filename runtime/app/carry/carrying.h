@@ -25,7 +25,7 @@ bool carrying_is_due(const char *data_dir, const struct plan *p);
 // Until it is over nobody else may open the version's file or run the plan. `from` is the old
 // version.
 struct carrying *carrying_start(const char *data_dir, const struct plan *p, int from,
-                                struct home *home);
+                                struct home *home, struct catalog *registry);
 // 0: the file is there. LEAT_EAGAIN: `e` says how far it has come. Any other error is final.
 int carrying_poll(struct carrying *c, struct err *e) LEAT_CHECKED;
 // Gives up what is not finished, and waits for the thread. NULL is fine.

@@ -5,11 +5,15 @@
 #include "runtime/app/job_path.h"
 #include "runtime/base/heap.h"
 #include "runtime/record/json_put.h"
-#include "scripts/script.h"
+#include "runtime/schema/catalog_patient.h"
 
-struct plan *outlook_load(const char *file, const char *const *params, struct err *e)
+struct plan *outlook_load(const char *file, const struct script_options *like, struct err *e)
 {
-    struct script_options o = {.file = file, .params = params, .language = &job_language};
+    struct catalog_patient patient;
+    struct script_options o = {.file = file,
+                               .params = like->params,
+                               .language = &job_language,
+                               .catalog = catalog_patient(&patient, like->catalog)};
     struct plan *p;
 
     return script_load(&p, &o, e) == 0 ? p : NULL;

@@ -10,6 +10,7 @@
 #include "runtime/app/inputs_left.h"
 #include "runtime/app/job_versions.h"
 #include "runtime/app/plan_cluster.h"
+#include "scripts/script.h"
 
 struct outlook {
     const char *file;
@@ -26,8 +27,9 @@ struct outlook {
     struct inspection found;               // what it would find there
 };
 
-// The plan of a file as it is saved now; NULL if it does not load.
-struct plan *outlook_load(const char *file, const char *const *params, struct err *e);
+// The plan of a file as it is saved now, with the parameters and the registry of `like`;
+// NULL if it does not load.
+struct plan *outlook_load(const char *file, const struct script_options *like, struct err *e);
 // Checks o->plan, and compares it with the version that ran last. The arena must be initialised.
 int outlook_look(struct outlook *o, const char *data_dir, struct err *e) LEAT_CHECKED;
 // If it is a rebuild, fills in `left` and `shortfall`. With a cluster, `found` must be there.

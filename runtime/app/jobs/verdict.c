@@ -21,11 +21,11 @@
 
 #include "runtime/base/datetime.h"
 
-static struct finding found(const struct evidence *ev, const char *code, int node, const char *fmt,
-                            ...) LEAT_PRINTF(4, 5);
+static struct verdict_finding found(const struct evidence *ev, const char *code, int node,
+                                    const char *fmt, ...) LEAT_PRINTF(4, 5);
 
-static struct finding found(const struct evidence *ev, const char *code, int node, const char *fmt,
-                            ...)
+static struct verdict_finding found(const struct evidence *ev, const char *code, int node,
+                                    const char *fmt, ...)
 {
     char text[2 * ERR_TEXT_MAX];
     va_list args;
@@ -33,10 +33,11 @@ static struct finding found(const struct evidence *ev, const char *code, int nod
     va_start(args, fmt);
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    return (struct finding){.code = code, .node = node, .sentence = arena_strdup(ev->arena, text)};
+    return (struct verdict_finding){
+        .code = code, .node = node, .sentence = arena_strdup(ev->arena, text)};
 }
 
-static bool is(struct finding f, const char *code)
+static bool is(struct verdict_finding f, const char *code)
 {
     return f.code != NULL && strcmp(f.code, code) == 0;
 }
@@ -63,7 +64,7 @@ static bool changes_nothing(const struct dry_note *x)
     return x->kind == DRY_ROW && strcmp(shown(x->old), shown(x->value)) == 0;
 }
 
-static struct finding of_note(const struct evidence *ev, int node, const struct dry_note *x)
+static struct verdict_finding of_note(const struct evidence *ev, int node, const struct dry_note *x)
 {
     switch (x->kind) {
     case DRY_FAILED:
@@ -103,7 +104,7 @@ static struct finding of_note(const struct evidence *ev, int node, const struct 
 
 // Of two findings, the one that explains more. An effect on one branch outweighs a filter on
 // another.
-static struct finding weightier(struct finding a, struct finding b)
+static struct verdict_finding weightier(struct verdict_finding a, struct verdict_finding b)
 {
     static const char *const order[] = {"parked",    "late",      "expired",   "effect",
                                         "duplicate", "unchanged", "other-key", "skipped-type",
@@ -115,11 +116,11 @@ static struct finding weightier(struct finding a, struct finding b)
     return a;
 }
 
-struct finding verdict_at(const struct evidence *ev, int node)
+struct verdict_finding verdict_at(const struct evidence *ev, int node)
 {
     const struct plan_node *n = &ev->plan->nodes[node];
     const struct dry_node *d = &ev->run.nodes[node];
-    struct finding f = {.node = node};
+    struct verdict_finding f = {.node = node};
 
     for (int i = 0; i < d->n_notes; i++)
         f = weightier(f, of_note(ev, node, &d->notes[i]));
@@ -151,16 +152,16 @@ static bool names_key(const struct evidence *ev, const char *json)
 }
 
 // A row that the record writes, if it is sure that none of them has the expected key.
-static struct finding other_row(const struct evidence *ev)
+static struct verdict_finding other_row(const struct evidence *ev)
 {
-    struct finding f = {0};
+    struct verdict_finding f = {0};
 
     for (int i = 0; i < ev->plan->n_nodes && ev->expect != NULL; i++)
         for (int k = 0; k < ev->run.nodes[i].n_notes; k++) {
             const struct dry_note *x = &ev->run.nodes[i].notes[k];
 
             if (k + 1 == DRY_NOTES_MAX || (x->kind == DRY_ROW && names_key(ev, shown(x->key))))
-                return (struct finding){0};
+                return (struct verdict_finding){0};
             if (x->kind == DRY_ROW && f.code == NULL)
                 f = found(ev, "other-key", i, "writes row %s of %s, and no row with the key %s",
                           shown(x->key), x->name, ev->expect);
@@ -173,9 +174,9 @@ static bool was_read(const struct evidence *ev)
     return ev->stored && ev->run.record.offset < ev->trace.next;
 }
 
-static struct finding find_now(const struct evidence *ev)
+static struct verdict_finding find_now(const struct evidence *ev)
 {
-    struct finding f = {0};
+    struct verdict_finding f = {0};
 
     if (ev->untried.code != 0)
         return found(ev, "untried", -1, "It cannot be tried: %s.", ev->untried.text);
@@ -192,7 +193,7 @@ static struct finding find_now(const struct evidence *ev)
     if (f.code == NULL)
         return found(ev, "filtered", -1, "No operator reads this source.");
     if (is(f, "effect") || is(f, "unchanged")) {
-        struct finding other = other_row(ev);
+        struct verdict_finding other = other_row(ev);
         f = other.code != NULL ? other : f;
     }
     const struct plan_node *n = &ev->plan->nodes[f.node];
@@ -201,7 +202,7 @@ static struct finding find_now(const struct evidence *ev)
 
 // --- the past ---
 
-static struct finding find_waiting(const struct evidence *ev)
+static struct verdict_finding find_waiting(const struct evidence *ev)
 {
     const struct job_status *s = &ev->status;
     const char *unread = ev->stored ? "The job has not read it yet" : "The job reads nothing now";
@@ -214,10 +215,10 @@ static struct finding find_waiting(const struct evidence *ev)
     return found(ev, "waiting", -1, "%s: its lag is %lld.", unread, (long long)s->lag);
 }
 
-static struct finding find_parked(const struct evidence *ev)
+static struct verdict_finding find_parked(const struct evidence *ev)
 {
     const struct record_trace *t = &ev->trace;
-    struct finding f;
+    struct verdict_finding f;
 
     if (strcmp(t->state, "skipped") == 0)
         f = found(ev, "given-up", -1, "It was parked, and then skipped: %s.", t->message);
@@ -233,7 +234,7 @@ static struct finding find_parked(const struct evidence *ev)
     return f;
 }
 
-static struct finding find_past(const struct evidence *ev)
+static struct verdict_finding find_past(const struct evidence *ev)
 {
     const struct record_trace *t = &ev->trace;
     bool gaps = t->gaps;
@@ -265,7 +266,7 @@ static struct finding find_past(const struct evidence *ev)
 
 // --- the answer ---
 
-static struct finding find_wrong_topic(const struct evidence *ev)
+static struct verdict_finding find_wrong_topic(const struct evidence *ev)
 {
     const char *topics = NULL;
 
@@ -293,7 +294,7 @@ static bool has_like(const struct plan *p, const struct plan_node *n)
 }
 
 // A record that was in time for a window whose row has gone since.
-static struct finding find_expired_window(const struct evidence *ev, int node)
+static struct verdict_finding find_expired_window(const struct evidence *ev, int node)
 {
     const struct plan_node *n = &ev->plan->nodes[node];
     const struct dry_note *x = ev->run.nodes[node].notes;
@@ -301,27 +302,27 @@ static struct finding find_expired_window(const struct evidence *ev, int node)
 
     if (n->kind != NODE_AGGREGATE || n->aggregate.table < 0 ||
         n->aggregate.window.kind == WINDOW_SESSION)
-        return (struct finding){0};
+        return (struct verdict_finding){0};
     while (x->kind != DRY_LATE)
         x++;
     const struct plan_table *t = &ev->plan->tables[n->aggregate.table];
     if (t->ttl == NULL || duration_parse(bytes_of(t->ttl, strcspn(t->ttl, " ")), &ttl_ms) != 0 ||
         ev->run.tables_time < x->time ||
         ev->run.tables_time - x->time - n->aggregate.window.size_ms <= ttl_ms)
-        return (struct finding){0};
+        return (struct verdict_finding){0};
     return found(ev, "expired", node,
                  "It was in time for its window, but rows of %s go %s, and event time is at %s.",
                  t->name, t->ttl, moment(ev, ev->run.tables_time));
 }
 
-static struct finding find_answer(const struct evidence *ev, const struct verdict *v)
+static struct verdict_finding find_answer(const struct evidence *ev, const struct verdict *v)
 {
     if (ev->stored && !is(v->past, "read"))
         return v->past;
     if (!ev->stored && ev->status.state != JOB_RUNNING)
         return find_waiting(ev);
     if (ev->stored && is(v->now, "late")) {
-        struct finding expired = find_expired_window(ev, v->now.node);
+        struct verdict_finding expired = find_expired_window(ev, v->now.node);
         return expired.code != NULL && !ev->trace.late_unknown ? expired : v->past;
     }
     if (ev->stored && (is(v->now, "parked") || is(v->now, "duplicate") || is(v->now, "untried")))

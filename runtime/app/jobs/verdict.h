@@ -21,7 +21,7 @@ struct evidence {
     struct err untried; // code != 0: why `run` has no results
 };
 
-struct finding {
+struct verdict_finding {
     const char *code; // NULL: there is no finding
     const char *sentence;
     int node;       // the operator that it is about, or -1
@@ -29,15 +29,15 @@ struct finding {
 };
 
 struct verdict {
-    struct finding past;   // what is on record
-    struct finding now;    // how the record would fare now
-    struct finding answer; // the one reason to give
-    bool known;            // the answer is on record, and no conclusion from `now`
-    const char *remark;    // that the job was or will be another one; may be NULL
+    struct verdict_finding past;   // what is on record
+    struct verdict_finding now;    // how the record would fare now
+    struct verdict_finding answer; // the one reason to give
+    bool known;                    // the answer is on record, and no conclusion from `now`
+    const char *remark;            // that the job was or will be another one; may be NULL
 };
 
 struct verdict verdict_of(const struct evidence *ev);
 // What an operator that the record has reached made of it. The sentence has no subject: "drops it".
-struct finding verdict_at(const struct evidence *ev, int node);
+struct verdict_finding verdict_at(const struct evidence *ev, int node);
 
 #endif

@@ -147,6 +147,8 @@ static void remark_on_job(struct remarks *r, const struct value *job)
     remark(r, "!", name, "", overview_text(o, job, "why"));
     remark(r, "!", name, "not reloaded: ", overview_text(o, job, "note"));
     remark(r, "!", name, "", overview_text(o, job, "compacted_why"));
+    remark(r, "!", name, "", overview_text(o, job, "schema_why"));
+    remark(r, "- schema:", name, "", overview_text(o, job, "schema_note"));
     remark(r, "-", name, "", overview_text(o, &rebuild, "sentence"));
     remark(r, "- held:", name, "", overview_text(o, job, "held_why"));
     remark(r, "- late:", name, "", overview_text(o, job, "late_why"));

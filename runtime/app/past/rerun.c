@@ -41,6 +41,7 @@ static int open_job(struct machine *m, struct err *e)
     struct jobfile_options o = {.path = r->path, .throwaway = true, .from_now = true, .drop = true};
 
     close_job(r);
+    r->retrace.catalog = job_catalog_init(&r->schemas, NULL, m->past->data, r->plan->job);
     int rc = jobfile_open(&r->store, r->plan, &o, e);
     return rc != 0 ? rc : retrace_open(&r->retrace, r->plan, r->store, &m->tape.source, e);
 }

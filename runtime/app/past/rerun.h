@@ -15,6 +15,7 @@
 #define LEAT_APP_PAST_RERUN_H
 
 #include "runtime/app/past/past.h"
+#include "runtime/app/schemas/job_catalog.h"
 
 struct rerun {
     // The caller sets these fields, and zeroes the others.
@@ -29,6 +30,7 @@ struct rerun {
     struct leg leg; // afterwards the last leg, without its offsets
 
     const char *path;
+    struct job_catalog schemas;
     int64_t older_to;    // the last commit that belongs to the event time `retrace.until`
     int64_t merged_to;   // the last commit that was not repeated singly; 0: none
     int64_t merged_wall; // its clock

@@ -276,7 +276,8 @@ static int ready_files(struct rebuild *r, const char *lead, struct err *e)
         rc = lineup_begin(r->host.data_dir, plan_of(r), r->from, e);
     if (rc != 0 || !carrying_is_due(r->host.data_dir, plan_of(r)))
         return rc;
-    r->carrying = carrying_start(r->host.data_dir, plan_of(r), r->from, r->host.home);
+    r->carrying =
+        carrying_start(r->host.data_dir, plan_of(r), r->from, r->host.home, r->host.catalog);
     return carrying_poll(r->carrying, e);
 }
 

@@ -251,10 +251,12 @@ static int read_file(struct sample *s, const struct plan *p, struct args a)
 // --- the whole ---
 
 // The later of the record's timestamp and its event time; -1 if it has neither.
-static int64_t time_of(const struct sample_record *r, struct arena *scratch)
+static int64_t time_of(const struct sample_record *r, const struct plan *p, struct schemas *schemas,
+                       struct arena *scratch)
 {
     const struct plan_node *n = r->topic->source;
-    struct input_source source = {.plan = &n->source, .fields = n->fields};
+    struct input_source source = {
+        .node = (int)(n - p->nodes), .plan = &n->source, .fields = n->fields, .schemas = schemas};
     struct batch_record record = {
         .key = r->record.key, .value = r->record.value, .timestamp = r->record.timestamp};
     struct input_raw raw = {
@@ -268,18 +270,20 @@ static int64_t time_of(const struct sample_record *r, struct arena *scratch)
     return ev.time > record.timestamp ? ev.time : record.timestamp;
 }
 
-static void set_times(struct sample *s)
+static void set_times(struct sample *s, const struct plan *p)
 {
+    struct schemas *schemas = schemas_new(p, NULL);
     struct arena scratch;
 
     arena_init(&scratch);
     for (size_t i = 0; i < s->n; i++) {
-        int64_t t = time_of(&s->records[i], &scratch);
+        int64_t t = time_of(&s->records[i], p, schemas, &scratch);
 
         s->now = t > s->now ? t : s->now;
         arena_reset(&scratch);
     }
     arena_deinit(&scratch);
+    schemas_free(schemas);
     if (s->now < RECORDS_MAX)
         s->now = DRIVER_START_MS + (int64_t)s->n;
     for (size_t i = 0; i < s->n; i++)
@@ -313,7 +317,7 @@ int sample_read(struct sample *s, const struct plan *p, const struct args *a)
         if (code != EXIT_OK)
             return code;
     }
-    set_times(s);
+    set_times(s, p);
     set_lanes(s);
     return EXIT_OK;
 }

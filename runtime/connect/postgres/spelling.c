@@ -55,7 +55,7 @@ static void search_plan(struct search *s, const struct plan *p, bool is_key)
     for (int i = 0; i < p->n_nodes; i++)
         if (p->nodes[i].kind == NODE_SOURCE && &p->nodes[i].source == s->table->plan)
             rows = p->nodes[i].fields;
-    search_type(s, s->table->plan->schema);
+    search_type(s, s->table->plan->schema.type);
     for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
         if (n->fields != rows)
             continue;

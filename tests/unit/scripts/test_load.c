@@ -48,10 +48,10 @@ static const struct refused refusals[] = {
      "jobs/t.lua:2: in from: format is \"json\", \"msgpack\", \"text\" or \"bytes\", not \"jsn\" "
      "(did you mean 'json'?)"},
     {JOB "from 'a' { schema = 's' }",
-     "jobs/t.lua:2: in from: schema = \"s\" is a subject of a schema registry, which this version "
-     "does not have: ..."},
+     "jobs/t.lua:2: in from: subject s: there is no schemas/s.avsc or .json: `leat schema pull s` "
+     "fetches it"},
     {JOB "from 'a' { schema = {} }",
-     "jobs/t.lua:2: in from: schema wants what schema \"name\" { ... } gives"},
+     "jobs/t.lua:2: in from: a schema is a subject, or what schema \"name\" { ... } gives"},
     {JOB "from 'a'\n  :wher 'x > 1'\n  :to 'b'",
      "jobs/t.lua:3: a stream has no method 'wher' (did you mean 'where'?)"},
     {JOB "from 'a'\n\n  :process {}", "jobs/t.lua:4: in process: on is missing, as in :process { "

@@ -222,11 +222,11 @@ static void test_outputs(void **state)
         {"orders:to('x', { schema = order })", NULL},
         {"free:to('x', { schema = order })", NULL},
         {"free:to('x', { schema = 'subject' })",
-         AT "to: schema = \"subject\" is a subject of a schema registry, which this version does "
-            "not have: declare the fields, local s = schema \"subject\" { field = \"text\" }, and "
-            "give schema = s"},
+         AT "to: subject subject: there is no schemas/subject.avsc or .json: `leat schema pull "
+            "subject` fetches it"},
         {"free:to('x', { format = 'xml' })",
-         AT "to: format is \"json\", \"msgpack\", \"text\" or \"bytes\", not \"xml\""},
+         AT "to: format is \"json\", \"msgpack\", \"text\", \"bytes\", \"avro\" or "
+            "\"json-schema\", not \"xml\""},
         {"free:where { 'a > ?', 5 } :by({ 'a .. ?', 'x' }):to('x', { key = { '? .. a', 'k' } })",
          NULL},
         {"free:select { b = { 'a > ? and ?', 5 } } :to 'x'",

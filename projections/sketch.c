@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "projections/outline.h"
+#include "projections/sketch.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -8,39 +8,39 @@
 
 // --- members ---
 
-struct value outline_member(const struct value *object, const char *name, struct arena *a)
+struct value sketch_member(const struct value *object, const char *name, struct arena *a)
 {
     struct value v = VALUE_OF_MISSING;
 
     return value_member(object, bytes_str(name), a, &v, NULL) == 0 ? v : VALUE_OF_MISSING;
 }
 
-const char *outline_text(const struct value *object, const char *name, struct arena *a)
+const char *sketch_text(const struct value *object, const char *name, struct arena *a)
 {
-    struct value v = outline_member(object, name, a);
+    struct value v = sketch_member(object, name, a);
 
     return v.type == VALUE_TEXT ? (const char *)arena_copy(a, v.s).p : NULL;
 }
 
-int64_t outline_int(const struct value *object, const char *name, int64_t fallback)
+int64_t sketch_int(const struct value *object, const char *name, int64_t fallback)
 {
-    struct value v = outline_member(object, name, NULL);
+    struct value v = sketch_member(object, name, NULL);
 
     return v.type == VALUE_INT ? v.i : fallback;
 }
 
 static uint64_t hash_of(const struct value *object, const char *name, struct arena *a)
 {
-    const char *text = outline_text(object, name, a);
+    const char *text = sketch_text(object, name, a);
 
     return text != NULL ? strtoull(text, NULL, 16) : 0;
 }
 
 // --- nodes ---
 
-static int read_inputs(struct outline_node *n, int before, struct arena *a, struct err *e)
+static int read_inputs(struct sketch_node *n, int before, struct arena *a, struct err *e)
 {
-    struct value list = outline_member(&n->config, "inputs", a), pair, node, port;
+    struct value list = sketch_member(&n->config, "inputs", a), pair, node, port;
     struct value_iter it;
     struct bytes none;
     int rc;
@@ -53,43 +53,43 @@ static int read_inputs(struct outline_node *n, int before, struct arena *a, stru
             port.type != VALUE_TEXT || node.i < 0 || node.i >= before)
             return err_set(e, LEAT_ECORRUPT, "operator %s has no readable inputs", n->id);
         n->inputs[n->n_inputs++] =
-            (struct outline_input){(int)node.i, (const char *)arena_copy(a, port.s).p};
+            (struct sketch_input){(int)node.i, (const char *)arena_copy(a, port.s).p};
     }
     return rc;
 }
 
 static bool has_actions(const struct value *config, struct arena *a)
 {
-    struct value list = outline_member(config, "cases", a), one, actions;
+    struct value list = sketch_member(config, "cases", a), one, actions;
     struct value_iter it;
     struct bytes none;
     bool has = false;
 
     value_iter_init(&it, &list, a);
     while (!has && value_iter_next(&it, &none, &one, NULL) == 1) {
-        actions = outline_member(&one, "actions", a);
+        actions = sketch_member(&one, "actions", a);
         has = value_count(&actions) > 0;
     }
     return has;
 }
 
-static bool node_keeps(const struct outline_node *n, struct arena *a)
+static bool node_keeps(const struct sketch_node *n, struct arena *a)
 {
-    struct value writes = outline_member(&n->config, "writes", a);
+    struct value writes = sketch_member(&n->config, "writes", a);
 
     return n->shape != 0 || value_truthy(&writes) || strcmp(n->kind, "into") == 0 ||
            (strcmp(n->kind, "match") == 0 && has_actions(&n->config, a));
 }
 
-static int read_node(struct outline_node *n, int before, struct arena *a, struct err *e)
+static int read_node(struct sketch_node *n, int before, struct arena *a, struct err *e)
 {
     int rc;
 
-    n->id = outline_text(&n->config, "id", a);
-    n->kind = outline_text(&n->config, "kind", a);
+    n->id = sketch_text(&n->config, "id", a);
+    n->kind = sketch_text(&n->config, "kind", a);
     if (n->id == NULL || n->kind == NULL)
         return err_set(e, LEAT_ECORRUPT, "an operator without a name");
-    n->line = (int)outline_int(&n->config, "line", 0);
+    n->line = (int)sketch_int(&n->config, "line", 0);
     n->own = hash_of(&n->config, "own", a);
     n->fingerprint = hash_of(&n->config, "fingerprint", a);
     n->shape = hash_of(&n->config, "shape", a);
@@ -98,9 +98,9 @@ static int read_node(struct outline_node *n, int before, struct arena *a, struct
     return rc;
 }
 
-static int read_nodes(struct outline *o, struct arena *a, struct err *e)
+static int read_nodes(struct sketch *o, struct arena *a, struct err *e)
 {
-    struct value list = outline_member(&o->whole, "nodes", a);
+    struct value list = sketch_member(&o->whole, "nodes", a);
     struct value_iter it;
     struct bytes none;
     int rc;
@@ -116,7 +116,7 @@ static int read_nodes(struct outline *o, struct arena *a, struct err *e)
     return rc;
 }
 
-bool outline_remembers(const struct outline_node *n)
+bool sketch_remembers(const struct sketch_node *n)
 {
     struct value v;
 
@@ -124,7 +124,7 @@ bool outline_remembers(const struct outline_node *n)
            value_truthy(&v);
 }
 
-int outline_find_node(const struct outline *o, const char *id)
+int sketch_find_node(const struct sketch *o, const char *id)
 {
     for (int i = 0; i < o->n_nodes; i++)
         if (strcmp(o->nodes[i].id, id) == 0)
@@ -132,7 +132,7 @@ int outline_find_node(const struct outline *o, const char *id)
     return -1;
 }
 
-bool *outline_reach(const struct outline *o, int from, struct arena *a)
+bool *sketch_reach(const struct sketch *o, int from, struct arena *a)
 {
     bool *reached = arena_zalloc(a, (size_t)o->n_nodes * sizeof *reached);
 
@@ -145,9 +145,9 @@ bool *outline_reach(const struct outline *o, int from, struct arena *a)
 
 // --- tables ---
 
-static int read_tables(struct outline *o, struct arena *a, struct err *e)
+static int read_tables(struct sketch *o, struct arena *a, struct err *e)
 {
-    struct value list = outline_member(&o->whole, "tables", a);
+    struct value list = sketch_member(&o->whole, "tables", a);
     struct value_iter it;
     struct bytes none;
     int rc;
@@ -155,15 +155,15 @@ static int read_tables(struct outline *o, struct arena *a, struct err *e)
     o->tables = arena_zalloc(a, (value_count(&list) + 1) * sizeof *o->tables);
     value_iter_init(&it, &list, a);
     while ((rc = value_iter_next(&it, &none, &o->tables[o->n_tables].config, e)) == 1) {
-        struct outline_table *t = &o->tables[o->n_tables++];
-        t->name = outline_text(&t->config, "name", a);
+        struct sketch_table *t = &o->tables[o->n_tables++];
+        t->name = sketch_text(&t->config, "name", a);
         if (t->name == NULL)
             return err_set(e, LEAT_ECORRUPT, "a table without a name");
     }
     return rc;
 }
 
-struct outline_table *outline_find_table(const struct outline *o, const char *name)
+struct sketch_table *sketch_find_table(const struct sketch *o, const char *name)
 {
     for (int i = 0; i < o->n_tables; i++)
         if (strcmp(o->tables[i].name, name) == 0)
@@ -171,7 +171,7 @@ struct outline_table *outline_find_table(const struct outline *o, const char *na
     return NULL;
 }
 
-struct outline_column *outline_find_column(const struct outline_table *t, const char *name)
+struct sketch_column *sketch_find_column(const struct sketch_table *t, const char *name)
 {
     for (int i = 0; i < t->n_columns; i++)
         if (strcmp(t->columns[i].name, name) == 0)
@@ -190,7 +190,7 @@ static struct bytes line_at(const char *p)
     return line;
 }
 
-void outline_statement(struct outline_table *t, const char *create, struct arena *a)
+void sketch_statement(struct sketch_table *t, const char *create, struct arena *a)
 {
     const char *p = strchr(create, '\n');
     size_t n = 1;
@@ -209,7 +209,7 @@ void outline_statement(struct outline_table *t, const char *create, struct arena
         } else if (line.n > 0 && line.p[0] == '"') {
             sql_lexer_init(&l, line);
             t->columns[t->n_columns++] =
-                (struct outline_column){.name = sql_name(sql_next(&l), a), .line = line};
+                (struct sketch_column){.name = sql_name(sql_next(&l), a), .line = line};
         } else {
             t->constraints[t->n_constraints++] = line;
         }
@@ -218,17 +218,17 @@ void outline_statement(struct outline_table *t, const char *create, struct arena
 
 // --- the whole ---
 
-int outline_read(struct outline *o, struct bytes json, struct arena *a, struct err *e)
+int sketch_read(struct sketch *o, struct bytes json, struct arena *a, struct err *e)
 {
     int rc;
 
-    *o = (struct outline){0};
+    *o = (struct sketch){0};
     rc = value_decode(FORMAT_JSON, arena_copy(a, json), a, &o->whole, e);
     if (rc != 0)
         return rc;
-    o->job = outline_text(&o->whole, "job", a);
-    o->version = (int)outline_int(&o->whole, "version", 0);
-    o->format = (int)outline_int(&o->whole, "fingerprint_format", 0);
+    o->job = sketch_text(&o->whole, "job", a);
+    o->version = (int)sketch_int(&o->whole, "version", 0);
+    o->format = (int)sketch_int(&o->whole, "fingerprint_format", 0);
     if (o->job == NULL)
         return err_set(e, LEAT_ECORRUPT, "the plan has no job");
     rc = read_tables(o, a, e);

@@ -1,0 +1,248 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Binding subjects to schemas, and judging a new schema by what a plan uses.
+#include "runtime/plan/plan_subject.h"
+
+#include "runtime/base/number.h"
+
+// --- binding ---
+
+const char *plan_subject_split(const char *written, struct arena *a, int32_t *version)
+{
+    const char *at = strrchr(written, '@');
+    int64_t n;
+
+    *version = CATALOG_LATEST;
+    if (at == NULL || number_parse_int(bytes_str(at + 1), &n) != 0 || n < 1 || n > INT32_MAX)
+        return arena_strdup(a, written);
+    *version = (int32_t)n;
+    return arena_printf(a, "%.*s", (int)(at - written), written);
+}
+
+static int parse(struct plan *p, struct plan_schema *s, const struct catalog_entry *entry,
+                 struct err *e)
+{
+    s->subject = arena_zalloc(&p->arena, sizeof *s->subject);
+    s->subject->entry = *entry;
+    return schema_parse(&entry->text, entry->id != 0 ? SCHEMA_AS_STORED : SCHEMA_AS_NEW, &p->arena,
+                        &s->subject->schema, e);
+}
+
+int plan_subject_bind(struct plan *p, struct plan_schema *s, const struct catalog_entry *entry,
+                      struct err *e)
+{
+    struct type *named = arena_alloc(&p->arena, sizeof *named);
+    int rc = parse(p, s, entry, e);
+
+    if (rc != 0)
+        return rc;
+    *named = *s->subject->schema->type;
+    named->name = arena_printf(&p->arena, "subject %s", s->name);
+    s->type = named;
+    s->meaning = s->name;
+    return 0;
+}
+
+int plan_subject_of_inline(struct plan *p, struct plan_schema *s, const char *name, enum format f,
+                           struct err *e)
+{
+    struct catalog_entry entry = {.text.kind = f == FORMAT_AVRO ? SCHEMA_AVRO : SCHEMA_JSON};
+    const char *own = strchr(s->type->name, ' ') + 1; // the name follows the word "schema"
+    struct buf text = BUF_EMPTY;
+    int rc = schema_of_type(entry.text.kind, own, s->type, &text, e);
+
+    entry.text.text = arena_copy(&p->arena, buf_bytes(&text));
+    buf_deinit(&text);
+    s->name = name;
+    return rc != 0 ? rc : parse(p, s, &entry, e);
+}
+
+struct plan_schema *plan_node_schema(const struct plan_node *n, int which)
+{
+    struct plan_node *node = (struct plan_node *)n;
+
+    if (n->kind == NODE_SOURCE)
+        return which == 0 ? &node->source.schema : &node->source.key_schema;
+    if (n->kind == NODE_TO)
+        return which == 0 ? &node->to.schema : &node->to.key_schema;
+    return NULL;
+}
+
+bool plan_has_ids(const struct plan *p)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        if (n->kind == NODE_SOURCE && format_has_id(n->source.format))
+            return true;
+        for (int k = 0; k < PLAN_SCHEMAS && plan_node_schema(n, k) != NULL; k++)
+            if (plan_node_schema(n, k)->subject != NULL)
+                return true;
+    }
+    return false;
+}
+
+// --- names ---
+
+static const struct plan_use *use_of(const struct plan_uses *u, struct bytes name)
+{
+    uint32_t number = u->n > 0 ? *names_place(&u->index, u->names, name) : 0;
+
+    return number > 0 ? &u->uses[number - 1] : NULL;
+}
+
+static bool is_used(const void *uses, struct bytes name)
+{
+    const struct plan_use *use = use_of(uses, name);
+
+    return use != NULL && use->node != NULL;
+}
+
+struct schema_names plan_subject_needed(const struct plan_subject *s)
+{
+    return (struct schema_names){is_used, &s->uses};
+}
+
+static bool is_of_a_source(const void *plan, struct bytes name)
+{
+    const struct plan *p = plan;
+
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        const struct plan_schema *s = &n->source.schema;
+
+        if (n->kind != NODE_SOURCE || s->type == NULL)
+            continue;
+        if (type_member(s->type, name) != NULL ||
+            (s->subject != NULL && use_of(&s->subject->uses, name) != NULL))
+            return true;
+    }
+    return false;
+}
+
+struct schema_names plan_source_fields(const struct plan *p)
+{
+    return (struct schema_names){is_of_a_source, p};
+}
+
+// --- a new schema ---
+
+struct hearing {
+    const struct plan *plan;
+    const struct plan_uses *uses;
+    struct findings *findings;
+    struct buf path;
+};
+
+// A reader finds a field by its name, or by one of its own aliases.
+static const struct outline *counterpart(const struct outline *field, const struct outline *within)
+{
+    for (size_t k = 0; k <= field->n_aliases; k++)
+        for (size_t i = 0; i < within->n_fields; i++)
+            if (bytes_eq(within->fields[i].name, k == 0 ? field->name : field->aliases[k - 1]))
+                return &within->fields[i];
+    return NULL;
+}
+
+// Whether expressions that were compiled for `had` can take every value of `has`. The fields of
+// objects are judged one by one.
+static bool can_take(const struct type *had, const struct type *has)
+{
+    if (had->kind == TYPE_ANY || had->kind == TYPE_JSON)
+        return true;
+    if ((has->optional || has->kind == TYPE_NIL) && !had->optional)
+        return had->kind == TYPE_NIL;
+    if (has->kind == TYPE_NIL || (had->kind == TYPE_NUMBER && has->kind == TYPE_INTEGER))
+        return true;
+    if (had->kind == TYPE_INTEGER && has->kind == TYPE_TIME) // a meaning that is declared later
+        return true;
+    if (had->kind == TYPE_ARRAY && has->kind == TYPE_ARRAY)
+        return can_take(had->element, has->element);
+    return had->kind == has->kind && (had->precision == 0 || had->scale == has->scale);
+}
+
+static void object(struct hearing *h, const struct plan_use *use, enum finding_verdict verdict,
+                   const char *what)
+{
+    const struct plan_node *n = use->node;
+    const char *goal = n->kind == NODE_INTO ? n->into.name
+                       : n->kind == NODE_TO ? n->to.topic
+                                            : NULL;
+
+    findings_add(h->findings, verdict, "job", buf_cstr(&h->path),
+                 "%s, and job %s uses it (%s:%d)%s%s", what, h->plan->job, h->plan->file, use->line,
+                 goal == NULL           ? ""
+                 : n->kind == NODE_INTO ? " for table "
+                                        : " for topic ",
+                 goal != NULL ? goal : "");
+}
+
+static void judge_symbols(struct hearing *h, const struct plan_use *use, const struct outline *had,
+                          const struct outline *has)
+{
+    for (size_t i = 0; i < has->n_symbols && had->n_symbols > 0; i++) {
+        size_t k = 0;
+
+        while (k < had->n_symbols && !bytes_eq(had->symbols[k], has->symbols[i]))
+            k++;
+        if (k < had->n_symbols)
+            continue;
+        object(h, use, FINDING_REPORTED,
+               arena_printf(h->findings->arena,
+                            "until the job is reloaded, the new symbol %.*s is unknown to it",
+                            BYTES_FMT(has->symbols[i])));
+        return;
+    }
+}
+
+static void judge_fields(struct hearing *h, const struct outline *had, const struct outline *has)
+{
+    size_t length = h->path.n;
+
+    for (const struct outline *f = had->fields; f < had->fields + had->n_fields; f++) {
+        const struct plan_use *use = use_of(h->uses, f->name);
+
+        if (use == NULL || use->node == NULL)
+            continue;
+
+        const struct outline *next = counterpart(f, has);
+        buf_printf(&h->path, "%s%.*s", length > 0 ? "." : "", BYTES_FMT(f->name));
+        if (next == NULL) {
+            object(h, use, FINDING_REFUSED, "it is no longer written");
+        } else if (!can_take(f->type, next->type)) {
+            object(h, use, FINDING_REFUSED,
+                   arena_printf(h->findings->arena, "its type changes from %s to %s", f->form,
+                                next->form));
+        } else {
+            judge_symbols(h, use, f, next);
+            judge_fields(h, f, next);
+        }
+        h->path.n = length;
+    }
+}
+
+static void judge(struct hearing *h, const struct plan_node *source, const struct schema *had,
+                  const struct schema *next)
+{
+    struct plan_use whole = {.node = source, .line = source->line};
+
+    if (had->source.kind != next->source.kind || !can_take(had->type, next->type))
+        object(h, &whole, FINDING_REFUSED, "the schema describes another kind of value");
+    else
+        judge_fields(h, &had->outline, &next->outline);
+}
+
+void plan_subject_bears(const struct plan *p, const char *subject, const struct schema *next,
+                        struct findings *f)
+{
+    struct hearing h = {.plan = p, .findings = f};
+
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        for (int k = 0; k < PLAN_SCHEMAS && n->kind == NODE_SOURCE; k++) {
+            const struct plan_schema *s = plan_node_schema(n, k);
+
+            if (s->subject == NULL || strcmp(s->name, subject) != 0)
+                continue;
+            h.uses = &s->subject->uses;
+            judge(&h, n, s->subject->schema, next);
+        }
+    }
+    buf_deinit(&h.path);
+}

@@ -1,0 +1,250 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Finds which fields of its subjects a job uses (plan_subject.h), and words what they mean for the
+// fingerprint.
+//
+// A field of the record itself reaches the nodes up to one that makes a new value of expressions.
+// A nested field may travel inside of such a value, so it reaches every node after the source.
+#include "runtime/plan/plan_passes.h"
+
+#include "runtime/expr/expr.h"
+#include "runtime/plan/plan_subject.h"
+
+enum reach { UNREACHED, NESTED_ONLY, WHOLE_RECORD };
+
+struct search {
+    struct plan *plan;
+    struct plan_uses *uses;
+    const struct type *record;
+    struct plan_node *node; // the node that is being searched
+    enum reach reach;       // what of the record reaches it
+    bool hands_on;          // it may hand the whole record on, although it makes a new value
+    struct buf text;
+};
+
+// --- the names ---
+
+static size_t count_fields(const struct outline *o)
+{
+    size_t n = o->n_fields;
+
+    for (size_t i = 0; i < o->n_fields; i++)
+        n += count_fields(&o->fields[i]);
+    return n;
+}
+
+static void list_fields(const struct outline *o, struct plan_uses *u)
+{
+    for (const struct outline *f = o->fields; f < o->fields + o->n_fields; f++) {
+        uint32_t *place = names_place(&u->index, u->names, f->name);
+
+        if (*place == 0) {
+            u->names[u->n++] = f->name;
+            *place = (uint32_t)u->n;
+        }
+        list_fields(f, u);
+    }
+}
+
+static void uses_init(struct plan *p, struct plan_subject *s)
+{
+    size_t n = count_fields(&s->schema->outline);
+
+    names_init(&s->uses.index, n, &p->arena);
+    s->uses.names = arena_alloc(&p->arena, (n + 1) * sizeof *s->uses.names);
+    s->uses.uses = arena_zalloc(&p->arena, (n + 1) * sizeof *s->uses.uses);
+    list_fields(&s->schema->outline, &s->uses);
+}
+
+// --- who names them ---
+
+static void note(struct search *x, struct bytes name, int line, bool passes_on)
+{
+    uint32_t number = *names_place(&x->uses->index, x->uses->names, name);
+
+    if (number == 0 || (x->reach == NESTED_ONLY && type_member(x->record, name) != NULL))
+        return;
+
+    struct plan_use *use = &x->uses->uses[number - 1];
+    if (use->node == NULL || (use->passes_on && !passes_on))
+        *use = (struct plan_use){x->node, line, passes_on};
+}
+
+static bool is_letter(uint8_t c)
+{
+    return ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c >= '0' && c <= '9') || c == '_' ||
+           c >= 0x80;
+}
+
+// Whether the name stands in the text, and not as a part of a longer one. In the description of a
+// function a constant follows its length, and anything may follow the constant.
+static bool stands_in(struct bytes text, struct bytes name, bool is_code)
+{
+    const uint8_t *end = text.p + text.n;
+
+    for (const uint8_t *at = text.p;
+         name.n > 0 && (at = memmem(at, (size_t)(end - at), name.p, name.n)) != NULL; at++) {
+        bool starts = at == text.p || !is_letter(at[-1]);
+        bool counted = is_code && (size_t)(at - text.p) >= sizeof name.n &&
+                       memcmp(at - sizeof name.n, &name.n, sizeof name.n) == 0;
+
+        if (counted || (starts && (at + name.n == end || !is_letter(at[name.n]))))
+            return true;
+    }
+    return false;
+}
+
+static void note_text(struct search *x, struct bytes text, int line, bool is_code)
+{
+    for (size_t i = 0; i < x->uses->n && text.n > 0; i++)
+        if (stands_in(text, x->uses->names[i], is_code))
+            note(x, x->uses->names[i], line, false);
+}
+
+static void search_fn(void *arg, struct fn *f)
+{
+    struct search *x = arg;
+
+    buf_clear(&x->text);
+    f->ops->fingerprint(f, &x->text);
+    note_text(x, buf_bytes(&x->text), x->node->line, true);
+    x->hands_on = true;
+}
+
+// What is read of $old and $value is no path, so such an expression is searched whole.
+static int search_expr(void *arg, struct plan_expr *expr)
+{
+    struct search *x = arg;
+
+    if (expr->fn != NULL)
+        search_fn(x, expr->fn);
+    if (expr->compiled == NULL)
+        return 0;
+    for (int i = 0; i < expr_paths(expr->compiled); i++)
+        note_text(x, expr_path(expr->compiled, i), expr->line, false);
+    if (strstr(expr->text, "$value") != NULL || expr_reads_old(expr->compiled)) {
+        note_text(x, bytes_str(expr->text), expr->line, false);
+        x->hands_on = true;
+    }
+    return 0;
+}
+
+static void note_fields(struct search *x, const struct type *t, bool required_only)
+{
+    for (size_t i = 0; t != NULL && i < t->n_fields; i++)
+        if (!required_only || !t->fields[i].type->optional)
+            note(x, t->fields[i].name, x->node->line, required_only);
+}
+
+static void search_node(struct search *x)
+{
+    struct plan_node *n = x->node;
+    int rc = plan_node_exprs(n, search_expr, x);
+
+    ASSERT(rc == 0);
+    plan_node_fns(n, search_fn, x);
+    if (n->kind == NODE_TO)
+        note_fields(x, n->to.schema.type, true);
+    if (n->kind == NODE_INTO && n->into.n == 0 && n->into.table >= 0)
+        note_fields(x, x->plan->tables[n->into.table].row, false);
+    for (int t = 0; t < x->plan->n_tables && plan_node_has_fn(n); t++) // it may put the record
+        if (x->plan->tables[t].aggregate < 0)
+            note_fields(x, x->plan->tables[t].row, false);
+}
+
+static void search_from(struct search *x, int source)
+{
+    struct plan *p = x->plan;
+    enum reach *gets = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof *gets);
+    enum reach *gives = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof *gives);
+
+    gets[source] = WHOLE_RECORD;
+    for (int i = source; i < p->n_nodes; i++) {
+        struct plan_node *n = x->node = &p->nodes[i];
+
+        for (const struct plan_input *in = n->inputs; in < n->inputs + n->n_inputs; in++) {
+            enum reach r = in->port == OUT_LATE ? gets[in->node] : gives[in->node];
+            gets[i] = r > gets[i] ? r : gets[i];
+        }
+        if (gets[i] == UNREACHED)
+            continue;
+        x->reach = gets[i];
+        x->hands_on = plan_node_has(n, TRAIT_SAME_VALUE | TRAIT_KEEPS_FIELDS);
+        search_node(x);
+        gives[i] = x->hands_on ? gets[i] : NESTED_ONLY;
+    }
+}
+
+// --- what they mean ---
+
+static void print_meaning(const struct outline *o, const struct plan_uses *u, struct buf *out);
+
+static void print_fields(const struct outline *o, const struct plan_uses *u, struct buf *out)
+{
+    struct bytes last = BYTES_NULL;
+
+    buf_append_byte(out, '{');
+    for (;;) { // by name, since the order of fields means nothing
+        const struct outline *next = NULL;
+
+        for (const struct outline *f = o->fields; f < o->fields + o->n_fields; f++) {
+            const struct plan_use *use = &u->uses[*names_place(&u->index, u->names, f->name) - 1];
+
+            if (use->node != NULL && !use->passes_on &&
+                (bytes_is_null(last) || bytes_cmp(f->name, last) > 0) &&
+                (next == NULL || bytes_cmp(f->name, next->name) < 0))
+                next = f;
+        }
+        if (next == NULL)
+            break;
+        buf_printf(out, "%s%.*s = ", bytes_is_null(last) ? "" : ", ", BYTES_FMT(next->name));
+        print_meaning(next, u, out);
+        last = next->name;
+    }
+    buf_append_byte(out, '}');
+}
+
+// The precision of a decimal is left out, as is the unit of a time: neither changes a value.
+static void print_meaning(const struct outline *o, const struct plan_uses *u, struct buf *out)
+{
+    static const char *const traits[] = {OUTLINE_TRAIT_NAMES};
+    const struct type *t = o->type;
+
+    for (; t->kind == TYPE_ARRAY; t = t->element)
+        buf_append_str(out, "list of ");
+    if (t->kind == TYPE_OBJECT || o->n_fields > 0)
+        print_fields(o, u, out);
+    else
+        buf_append_str(out, type_kind_name(t->kind));
+    if (t->precision > 0)
+        buf_printf(out, "(%d)", t->scale);
+    if (!bytes_is_null(o->fallback) && !bytes_eq_str(o->fallback, "null"))
+        buf_printf(out, " default %.*s", BYTES_FMT(o->fallback));
+    for (int i = 0; i < OUTLINE_TRAITS; i++)
+        if (!bytes_is_null(o->traits[i]))
+            buf_printf(out, " %s %.*s", traits[i], BYTES_FMT(o->traits[i]));
+}
+
+static void find_uses(struct plan *p, int source, struct plan_schema *s, bool is_key)
+{
+    struct plan_uses *uses = &s->subject->uses;
+    struct search x = {.plan = p, .uses = uses, .record = s->type};
+
+    uses_init(p, s->subject);
+    for (size_t i = 0; i < uses->n && is_key; i++)
+        uses->uses[i] = (struct plan_use){.node = &p->nodes[source], .line = p->nodes[source].line};
+    if (!is_key)
+        search_from(&x, source);
+    buf_clear(&x.text);
+    print_meaning(&s->subject->schema->outline, uses, &x.text);
+    s->meaning = arena_strdup(&p->arena, buf_cstr(&x.text));
+    buf_deinit(&x.text);
+}
+
+void plan_pass_uses(struct plan *p)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        for (int k = 0; k < PLAN_SCHEMAS && p->nodes[i].kind == NODE_SOURCE; k++)
+            if (plan_node_schema(&p->nodes[i], k)->subject != NULL)
+                find_uses(p, i, plan_node_schema(&p->nodes[i], k), k == 1);
+}

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Finds the schemas of the subjects that a job names. The first of these that has one counts:
+//
+//   1. the code that the job is loaded from, or that of script_options.earlier
+//   2. the registry
+//   3. schemas/ in the folder of the job's file, or beside that folder
+//
+// What is found becomes a part of the job's code, so that the job can run again as it was.
+#include "runtime/plan/plan_subject.h"
+#include "runtime/plan/refusal.h"
+#include "scripts/host/script_host.h"
+#include "scripts/schema_files.h"
+
+static const struct script_subject *find(const struct script_subject *list, const char *written)
+{
+    while (list != NULL && strcmp(list->written, written) != 0)
+        list = list->next;
+    return list;
+}
+
+static int read_file(struct script *s, const struct plan_schema *schema, int32_t version,
+                     struct catalog_entry *out, struct err *e)
+{
+    int rc = LEAT_ENOTFOUND;
+
+    for (int second = 0; second < 2 && rc == LEAT_ENOTFOUND; second++)
+        rc = schema_files_read(script_folder(s, second, "schemas"), schema->name, version,
+                               &s->arena, out, e);
+    return rc;
+}
+
+static int look_up(struct script *s, const struct script_options *o, struct plan_schema *schema,
+                   int32_t version, struct catalog_entry *out, struct err *e)
+{
+    struct catalog *c = o->catalog;
+    struct err why = {0};
+    int rc = c != NULL ? c->ops->by_subject(c, schema->name, version, &s->arena, out, &why)
+                       : LEAT_ENOTFOUND;
+
+    if (rc == 0)
+        return 0;
+    if (o->awaits != NULL)
+        *o->awaits = true;
+    if (rc != LEAT_ENOTFOUND)
+        return err_set(e, rc, "%s", why.text);
+    rc = read_file(s, schema, version, out, e);
+    if (rc == 0 && o->awaits != NULL)
+        *o->awaits = false;
+    if (rc != LEAT_ENOTFOUND)
+        return rc;
+
+    const char *stem = schema_files_path("schemas", schema->name, version, "", &s->arena);
+    if (c != NULL)
+        return err_set(e, rc, "%s, and there is no %s.avsc or .json", why.text, stem);
+    return err_set(e, rc, "there is no %s.avsc or .json: `leat schema pull %s` fetches it", stem,
+                   schema->written);
+}
+
+struct finding_subjects {
+    struct script *script;
+    const struct script_options *options;
+    struct plan *plan;
+    struct script_subject *earlier;
+};
+
+static int bind(struct finding_subjects *x, struct plan_schema *schema, struct err *e)
+{
+    struct script *s = x->script;
+    const struct script_subject *known = find(s->subjects, schema->written);
+    int32_t version;
+
+    schema->name = plan_subject_split(schema->written, &x->plan->arena, &version);
+    if (known != NULL)
+        return plan_subject_bind(x->plan, schema, &known->entry, e);
+
+    struct script_subject *made = arena_zalloc(&s->arena, sizeof *made), **last = &s->subjects;
+    int rc = 0;
+    known = find(x->earlier, schema->written);
+    if (known != NULL)
+        made->entry = known->entry;
+    else
+        rc = look_up(s, x->options, schema, version, &made->entry, e);
+    if (rc != 0)
+        return rc;
+    made->written = schema->written;
+    while (*last != NULL)
+        last = &(*last)->next;
+    *last = made;
+    return plan_subject_bind(x->plan, schema, &made->entry, e);
+}
+
+static void read_earlier(struct finding_subjects *x)
+{
+    const struct script_earlier *earlier = x->options->earlier;
+    struct buf code = BUF_EMPTY;
+
+    if (earlier != NULL && x->plan->job != NULL && earlier->code(earlier, x->plan, &code))
+        x->earlier = packed_subjects(buf_bytes(&code), &x->script->arena);
+    buf_deinit(&code);
+}
+
+int subjects_find(struct script *s, const struct script_options *o, struct plan *p, struct err *e)
+{
+    struct finding_subjects x = {s, o, p, NULL};
+
+    read_earlier(&x);
+    for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        for (int k = 0; k < PLAN_SCHEMAS && plan_node_schema(n, k) != NULL; k++) {
+            struct plan_schema *schema = plan_node_schema(n, k);
+            struct err why = {0};
+
+            if (schema->written != NULL && bind(&x, schema, &why) != 0)
+                return plan_refuse(p, n->line, e, "in %s: subject %s: %s", plan_node_word(n),
+                                   schema->written, why.text);
+        }
+    }
+    return 0;
+}

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "scripts/schema_files.h"
+
+#include <dirent.h>
+#include <stdlib.h>
+
+#include "runtime/base/heap.h"
+#include "runtime/base/limits.h"
+#include "scripts/host/source.h"
+
+const char *schema_files_path(const char *folder, const char *subject, int32_t version,
+                              const char *suffix, struct arena *a)
+{
+    struct buf b = BUF_EMPTY;
+
+    buf_printf(&b, "%s/", folder);
+    for (const char *c = subject; *c != 0; c++)
+        buf_printf(&b, *c == '%' || *c == '/' ? "%%%02X" : "%c", *c);
+    if (version != CATALOG_LATEST)
+        buf_printf(&b, "@%d", version);
+    buf_append_str(&b, suffix);
+
+    const char *path = arena_strdup(a, buf_cstr(&b));
+    buf_deinit(&b);
+    return path;
+}
+
+// One byte more than a schema may have is read, so that the parser refuses a larger one.
+static int read_text(const char *path, struct arena *a, struct bytes *out, struct err *e)
+{
+    static const struct bytes mark = BYTES_LIT("\xef\xbb\xbf"); // editors put it before UTF-8
+    uint8_t *room = heap_alloc(SCHEMA_BYTES_MAX + 1);
+    struct bytes text = {.p = room};
+    int rc = source_read(path, room, SCHEMA_BYTES_MAX + 1, &text.n, e);
+
+    if (rc == 0 && bytes_starts(text, mark))
+        text = bytes_of(text.p + mark.n, text.n - mark.n);
+    if (rc == 0)
+        *out = arena_copy(a, text);
+    heap_free(room);
+    return rc;
+}
+
+static struct bytes reference_of(const char *file, struct arena *a)
+{
+    uint8_t *name = arena_alloc(a, strlen(file) + 1);
+    size_t n = 0;
+
+    for (const char *c = file; *c != 0; c++) {
+        char digits[3] = {0};
+        bool encoded = *c == '%' && strspn(c + 1, "0123456789ABCDEFabcdef") >= 2;
+
+        if (encoded)
+            memcpy(digits, c + 1, 2);
+        name[n++] = (uint8_t)(encoded ? strtol(digits, NULL, 16) : *c);
+        c += encoded ? 2 : 0;
+    }
+    return bytes_of(name, n);
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return bytes_cmp(((const struct schema_part *)a)->name, ((const struct schema_part *)b)->name);
+}
+
+static int read_parts(const char *folder, struct arena *a, struct schema_text *t, struct err *e)
+{
+    DIR *d = opendir(folder);
+    struct schema_part *parts = arena_alloc(a, (SCHEMA_PARTS_MAX + 1) * sizeof *parts);
+    int rc = 0;
+
+    if (d == NULL)
+        return 0;
+    for (struct dirent *f; rc == 0 && t->n_parts <= SCHEMA_PARTS_MAX && (f = readdir(d)) != NULL;) {
+        if (strcmp(f->d_name, ".") == 0 || strcmp(f->d_name, "..") == 0)
+            continue;
+        parts[t->n_parts].name = reference_of(f->d_name, a);
+        rc =
+            read_text(arena_printf(a, "%s/%s", folder, f->d_name), a, &parts[t->n_parts++].text, e);
+    }
+    closedir(d);
+    if (rc == 0)
+        qsort(parts, t->n_parts, sizeof *parts, by_name);
+    t->parts = parts;
+    return rc;
+}
+
+int schema_files_read(const char *folder, const char *subject, int32_t version, struct arena *a,
+                      struct catalog_entry *out, struct err *e)
+{
+    struct schema_text *t = &out->text;
+
+    *out = (struct catalog_entry){.text.kind = SCHEMA_AVRO};
+    int rc = read_text(schema_files_path(folder, subject, version, ".avsc", a), a, &t->text, e);
+    if (rc != LEAT_ENOTFOUND)
+        return rc;
+    t->kind = SCHEMA_JSON;
+    rc = read_text(schema_files_path(folder, subject, version, ".json", a), a, &t->text, e);
+    return rc != 0 ? rc
+                   : read_parts(schema_files_path(folder, subject, version, ".refs", a), a, t, e);
+}
