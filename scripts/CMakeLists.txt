@@ -55,5 +55,5 @@ leat_layer(scripts
         host/words.c
         schema_files.c
         ${prelude_c}
-    USES base record expr plan engine trial
+    USES base record expr plan engine trial registry
     LIBS PkgConfig::LUA)

@@ -8,6 +8,7 @@
 #include "runtime/base/arena.h"
 #include "runtime/base/err.h"
 #include "runtime/base/term.h"
+#include "runtime/registry/rules.h"
 
 // Settings under Kafka's names, which only the broker can check.
 struct settings_named {
@@ -46,6 +47,7 @@ struct settings {
     const char *data;            // the data folder
     const char *kafka_listen;    // the address for Kafka clients, "host:port"
     const char *http_listen;     // the address for HTTP, "host:port"
+    const char *registry_listen; // the address of the registry, "host:port" or "none"
     const char *kafka_advertise; // the address that clients are told, "host:port" or "host"
     const char **jobs;           // the job files; the matches of each pattern are sorted
     size_t n_jobs;
@@ -59,6 +61,8 @@ struct settings {
     bool auto_create;
     bool no_console;
     bool all_metrics;
+    bool has_registry_rules; // whether `registry` is a table for the server's own registry
+    struct registry_rules registry_rules;
     struct settings_named broker;
     struct settings_kafka kafka;
 };

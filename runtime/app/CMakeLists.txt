@@ -200,7 +200,9 @@ leat_layer(app
         schemas/impact.c
         schemas/job_catalog.c
         schemas/job_subjects.c
+        schemas/own_registry.c
         schemas/reach.c
+        schemas/schemas_topic.c
         server.c
         settings_merge.c
         shell/inquiry.c

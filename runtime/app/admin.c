@@ -9,6 +9,7 @@
 
 #include "runtime/base/buf.h"
 #include "runtime/base/heap.h"
+#include "runtime/record/json_put.h"
 #include "runtime/record/value.h"
 
 enum { ADMIN_BYTES_MAX = 64 * 1024 };
@@ -48,6 +49,8 @@ int admin_write(const char *data_dir, const struct admin *admin, struct err *e)
     json_write_text(bytes_str(admin->http), &text);
     buf_append_str(&text, ",\"kafka\":");
     json_write_text(bytes_str(admin->kafka), &text);
+    if (admin->registry != NULL)
+        json_put_text(&text, "registry", admin->registry);
     if (admin->cluster != NULL)
         write_cluster(admin->cluster, &text);
     buf_printf(&text, ",\"token\":\"%s\"}\n", admin->token);
@@ -89,9 +92,19 @@ static const struct admin_cluster *parse_cluster(const struct value *root, struc
     return c;
 }
 
+// NULL if the member is not there, or is no text.
+static const char *optional_text(const struct value *root, const char *name, struct arena *a)
+{
+    struct value v;
+
+    if (value_member(root, bytes_str(name), a, &v, NULL) != 0 || v.type != VALUE_TEXT)
+        return NULL;
+    return (const char *)arena_copy(a, v.s).p;
+}
+
 static int parse(struct bytes text, struct arena *a, struct admin *out, struct err *e)
 {
-    struct value root, http, kafka = VALUE_OF_MISSING, token;
+    struct value root, http, token;
     int rc = value_decode(FORMAT_JSON, text, a, &root, e);
 
     if (rc == 0)
@@ -103,10 +116,8 @@ static int parse(struct bytes text, struct arena *a, struct admin *out, struct e
     if (rc != 0)
         return rc;
     out->http = (const char *)arena_copy(a, http.s).p;
-    out->kafka =
-        value_member(&root, BYTES_LIT("kafka"), a, &kafka, NULL) == 0 && kafka.type == VALUE_TEXT
-            ? (const char *)arena_copy(a, kafka.s).p
-            : NULL;
+    out->kafka = optional_text(&root, "kafka", a);
+    out->registry = optional_text(&root, "registry", a);
     out->token = (const char *)arena_copy(a, token.s).p;
     out->cluster = parse_cluster(&root, a);
     return 0;

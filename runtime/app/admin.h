@@ -19,8 +19,9 @@ struct admin_cluster {
 };
 
 struct admin {
-    const char *http;  // the HTTP address: "127.0.0.1:8080"
-    const char *kafka; // the Kafka address; NULL in the file of an older server
+    const char *http;     // the HTTP address: "127.0.0.1:8080"
+    const char *kafka;    // the Kafka address; NULL in the file of an older server
+    const char *registry; // the address of the server's own registry; NULL: it has none
     const char *token;
     const struct admin_cluster *cluster; // NULL: `kafka` is the server's own broker
     // Set by admin_read. A file that is not private may have come with a download. It must not

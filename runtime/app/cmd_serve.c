@@ -119,7 +119,7 @@ static void member(struct buf *out, const char *name, const char *value)
 
 static void greet(struct server *s, const struct server_config *c, bool json)
 {
-    const char *kafka = server_home(s)->address;
+    const char *kafka = server_home(s)->address, *registry = server_registry_address(s);
     struct address http = address_text(c->http_host, server_http_port(s));
     struct buf line = BUF_EMPTY;
 
@@ -127,11 +127,16 @@ static void greet(struct server *s, const struct server_config *c, bool json)
         member(&line, "leat", LEAT_VERSION);
         member(&line, "kafka", kafka);
         member(&line, "http", http.text);
+        if (registry != NULL)
+            member(&line, "registry", registry);
         member(&line, "data", c->data_dir);
         buf_append_byte(&line, '}');
     } else {
-        buf_printf(&line, "leat %s  kafka %s  http %s  data %s%s", LEAT_VERSION, kafka, http.text,
-                   c->data_dir, c->durable ? "" : "  (acks do not wait for the disk)");
+        buf_printf(&line, "leat %s  kafka %s  http %s", LEAT_VERSION, kafka, http.text);
+        if (registry != NULL)
+            buf_printf(&line, "  registry %s", registry);
+        buf_printf(&line, "  data %s%s", c->data_dir,
+                   c->durable ? "" : "  (acks do not wait for the disk)");
     }
     printf("%s\n", buf_cstr(&line));
     fflush(stdout);
@@ -278,6 +283,8 @@ static int run_run(struct args *a)
          "the address that clients are told (the one they connected to)"},                         \
         {"--http-listen", 0, "HOST:PORT", "the address for queries and metrics (127.0.0.1:8080)"}, \
         {"--http-host", 0, "NAME", "a host name to accept besides localhost; repeatable"},         \
+        {"--registry-listen", 0, "HOST:PORT",                                                      \
+         "the address of the schema registry (127.0.0.1:8081), or none"},                          \
         {"--topic", 't', "NAME=PARTITIONS", "make this topic at start; repeatable"},               \
         {"--param", 'p', "NAME=VALUE", "a parameter of the jobs; repeatable"},                     \
         {"--page-cache-acks", 0, NULL,                                                             \

@@ -9,6 +9,7 @@
 #include "runtime/app/api/queries.h"
 #include "runtime/app/api/routes.h"
 #include "runtime/app/job_params.h"
+#include "runtime/app/schemas/own_registry.h"
 #include "runtime/app/server_parts.h"
 #include "runtime/base/address.h"
 #include "runtime/base/heap.h"
@@ -119,6 +120,7 @@ struct job_host server_host(struct server *s)
 {
     return (struct job_host){.data_dir = s->config.data_dir,
                              .home = s->home,
+                             .catalog = server_catalog(s),
                              .gate = &s->gate,
                              .from_now = s->config.from_now,
                              .drop = s->config.drop,
@@ -141,6 +143,15 @@ static int check_others(const struct server *s, const struct hosted_job *j, size
         rc = outbox_sources_apart(j->plan, s->jobs[i]->plan, e);
     }
     return rc;
+}
+
+// A slip in a file's name must not leave a data folder behind.
+static int find_jobs(struct server *s, struct err *e)
+{
+    for (size_t i = 0; i < s->config.n_jobs; i++)
+        if (access(s->config.job_files[i], F_OK) != 0 && errno == ENOENT)
+            return err_errno(e, errno, "cannot open %s", s->config.job_files[i]);
+    return 0;
 }
 
 static int load_jobs(struct server *s, struct err *e)
@@ -171,6 +182,14 @@ static int open_home(struct server *s, struct err *e)
     if (s->config.cluster != NULL)
         return home_open_external(&s->home, &s->config, e);
     return home_open_embedded(&s->home, &s->config, e);
+}
+
+static int open_registry(struct server *s, struct err *e)
+{
+    int rc = own_registry_open(&s->registry, &s->config, s->home->broker, e);
+
+    s->config.script.catalog = registry_catalog(s->registry->registry);
+    return rc;
 }
 
 static int start_home(struct server *s, struct err *e)
@@ -236,11 +255,17 @@ static int open_http(struct server *s, struct err *e)
     return http_start(s->http, e);
 }
 
+static int open_registry_port(struct server *s, struct err *e)
+{
+    return own_registry_listen(s->registry, &s->config, e);
+}
+
 static int write_admin(struct server *s, struct err *e)
 {
     struct address http = address_text(s->config.http_host, server_http_port(s));
     struct admin admin = {.http = http.text,
                           .kafka = s->home->address,
+                          .registry = server_registry_address(s),
                           .token = s->token,
                           .cluster = s->config.cluster_files};
     int rc = admin_write(s->config.data_dir, &admin, e);
@@ -271,6 +296,8 @@ static int write_ready_file(struct server *s, struct err *e)
     ok = f != NULL &&
          fprintf(f, "kafka=%s\nhttp=%s\npid=%d\n", s->home->address,
                  address_text(s->config.http_host, server_http_port(s)).text, (int)getpid()) > 0;
+    if (ok && server_registry_address(s) != NULL)
+        ok = fprintf(f, "registry=%s\n", server_registry_address(s)) > 0;
     if (f != NULL)
         ok = fclose(f) == 0 && ok;
     ok = ok && rename(beside, s->config.ready_file) == 0;
@@ -283,8 +310,9 @@ int server_start(struct server **out, const struct server_config *c, struct err 
 {
     // The ready file of a server that runs is behind the lock of its folder.
     static int (*const steps[])(struct server *, struct err *) = {
-        load_jobs,  open_home, remove_ready_file, start_home,      start_parts,
-        start_jobs, open_http, write_admin,       write_ready_file};
+        find_jobs, open_home,          remove_ready_file, open_registry,
+        load_jobs, start_home,         start_parts,       start_jobs,
+        open_http, open_registry_port, write_admin,       write_ready_file};
     struct server *s = heap_zalloc(sizeof *s);
     int rc = 0;
 
@@ -328,6 +356,7 @@ void server_stop(struct server *s)
     s->stopping = true;
     pthread_cond_broadcast(&s->errand_done);
     pthread_mutex_unlock(&s->mail);
+    own_registry_stop(s->registry);
     http_stop(s->http);
     for (size_t i = s->n_parts; i-- > 0;)
         if (api_parts[i]->stop != NULL)
@@ -335,6 +364,7 @@ void server_stop(struct server *s)
     for (size_t i = 0; i < s->n_jobs; i++)
         server_discard(s->jobs[i]);
     http_free(s->http);
+    own_registry_free(s->registry);
     if (s->home != NULL)
         s->home->ops->free(s->home);
     pthread_rwlock_destroy(&s->lock);
@@ -596,6 +626,21 @@ struct http_server *server_http(struct server *s)
 int64_t server_uptime_ms(const struct server *s)
 {
     return clock_mono_ms(clock_system()) - s->started_ms;
+}
+
+struct catalog *server_catalog(struct server *s)
+{
+    return s->config.script.catalog;
+}
+
+struct registry *server_registry(struct server *s)
+{
+    return s->registry->registry;
+}
+
+const char *server_registry_address(struct server *s)
+{
+    return s->registry->listening;
 }
 
 size_t server_jobs_lock(struct server *s, struct hosted_job ***jobs)

@@ -14,6 +14,7 @@
 struct server {
     struct server_config config;
     struct home *home;
+    struct own_registry *registry;
     struct http_server *http;
     pthread_rwlock_t lock; // guards `jobs`: the main thread writes, other threads read
     struct hosted_job **jobs;

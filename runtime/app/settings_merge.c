@@ -220,6 +220,30 @@ static int listeners(const struct args *a, struct serve_settings *s, struct err 
     return rc;
 }
 
+// Without an address, a server whose HTTP port is any free one takes a free one here too.
+static int registry_listener(const struct args *a, struct serve_settings *s, struct err *e)
+{
+    struct server_registry_config *c = &s->config.registry;
+    const char *given = args_get(a, "--registry-listen", s->file.registry_listen), *text = given;
+
+    if (s->config.cluster != NULL || (given != NULL && strcmp(given, "none") == 0))
+        return 0;
+    if (given == NULL)
+        text = s->config.http_port == 0 ? "127.0.0.1:0" : "127.0.0.1:8081";
+    c->host = s->registry_host;
+    c->port_given = given != NULL;
+    c->asked = given != NULL || s->file.has_registry_rules;
+    c->rules = s->file.registry_rules;
+
+    int rc = parse_authority(text, "--registry-listen", s->registry_host, &c->port, e);
+    if (rc == 0 && !address_is_loopback(c->host))
+        rc = err_set(e, LEAT_EUSAGE,
+                     "the registry listens on loopback only, not on %s: it has no authentication "
+                     "yet, and whoever reaches it can delete schemas",
+                     c->host);
+    return rc;
+}
+
 // What Kafka clients are told, when that is not where they came to.
 static int advertise(const struct args *a, struct serve_settings *s, struct err *e)
 {
@@ -257,6 +281,8 @@ static void leave_broker_settings(struct settings *f)
         bool given;
     } all[] = {
         {"listen.kafka", f->kafka_listen != NULL},
+        {"listen.registry", f->registry_listen != NULL && strcmp(f->registry_listen, "none") != 0},
+        {"registry", f->has_registry_rules},
         {"advertise.kafka", f->kafka_advertise != NULL},
         {"partitions", f->default_partitions != 0},
         {"auto_create", f->auto_create},
@@ -274,8 +300,9 @@ static void leave_broker_settings(struct settings *f)
 
 static int choose_home(const struct args *a, struct serve_settings *s, struct err *e)
 {
-    static const char *const of_broker[] = {"--kafka-listen", "--kafka-advertise",
-                                            "--page-cache-acks", "--auto-create", NULL};
+    static const char *const of_broker[] = {"--kafka-listen",    "--kafka-advertise",
+                                            "--registry-listen", "--page-cache-acks",
+                                            "--auto-create",     NULL};
     static const char *const of_cluster[] = {"--client", "--prefix", "--accept-cluster", NULL};
     int rc;
 
@@ -321,6 +348,8 @@ static int options(const struct args *a, struct serve_settings *s, struct err *e
     size_t n = 0;
     int rc = listeners(a, s, e);
 
+    if (rc == 0)
+        rc = registry_listener(a, s, e);
     if (rc == 0)
         rc = advertise(a, s, e);
     for (size_t i = 0; rc == 0 && (text = args_nth(a, "--topic", i)) != NULL; i++)

@@ -22,7 +22,7 @@ struct serve_settings {
     const char *params[SERVE_PARAMS_MAX + 1];
     struct script_asked asked;
     char kafka_host[ADDRESS_HOST_SIZE], http_host[ADDRESS_HOST_SIZE];
-    char advertised_host[ADDRESS_HOST_SIZE];
+    char advertised_host[ADDRESS_HOST_SIZE], registry_host[ADDRESS_HOST_SIZE];
 };
 
 // Builds the server's settings. `development` is set for leat run: topics appear on first use,

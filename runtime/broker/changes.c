@@ -20,7 +20,9 @@ struct change {
 // Fills in what must be decided once, and not by each node that applies the command.
 static int complete_creation(struct broker *b, struct metadata_command *c, struct err *e)
 {
-    if (!c->internal && metadata_is_internal(c->name))
+    bool claimed = b->metadata.claimed != NULL && bytes_eq_str(c->name, b->metadata.claimed);
+
+    if (!c->internal && (claimed || metadata_is_internal(c->name)))
         return err_set(e, LEAT_EINVAL, "the topic %.*s is the server's own: it makes it by itself",
                        BYTES_FMT(c->name));
     pthread_mutex_lock(&b->slots.lock); // a client may change the default

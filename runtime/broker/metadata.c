@@ -121,6 +121,7 @@ static int topic_with(struct metadata *m, const struct metadata_command *c, stru
     struct topic *t = topic_new(m, name, c->id, n_partitions);
     const struct topic *old = hashmap_get(&m->by_id, id_bytes(&c->id));
 
+    t->internal = t->internal || c->internal;
     if (c->keep && old != NULL)
         config_list_change(&t->settings, &t->n_settings, old->settings, old->n_settings);
     for (int i = 0; i < c->n_settings; i++) {

@@ -55,7 +55,7 @@ struct topic {
     bool grave_said; // a failure to remove the files has been logged
     char name[TOPIC_NAME_MAX + 1];
     struct uuid id;
-    bool internal; // the name is one of the server's own, whoever made the topic
+    bool internal; // the name is one of the server's own, or the topic is claimed (claims.h)
     int32_t n_partitions;
     struct topic_partition *partitions;
     int64_t closed_removed;         // records that partitions removed before they were closed
@@ -110,6 +110,7 @@ struct metadata {
     int64_t next_producer_id; // first id of the next block
     struct hashmap by_name, by_id;
     _Atomic int64_t n_topic_changes; // counts the topics that were made, grown or deleted
+    const char *claimed;             // a name that only the server may give a topic, or NULL
     struct resources resources;
     struct link graves; // deleted topics with files
 };

@@ -3,6 +3,7 @@
 // Looking up, creating and configuring topics, for the rest of the process.
 #include "runtime/base/heap.h"
 #include "runtime/broker/census.h"
+#include "runtime/broker/claims.h"
 #include "runtime/broker/core.h"
 
 static void topic_copy(const struct topic *t, struct broker_topic *out)
@@ -40,22 +41,46 @@ size_t census_topics(struct broker *b, struct arena *a, struct broker_topic **ou
     return n;
 }
 
-int broker_topic_create(struct broker *b, struct bytes name, int32_t n_partitions,
-                        const struct broker_setting *settings, int n_settings, struct err *e)
+static int create_with(struct broker *b, struct metadata_command c,
+                       const struct broker_setting *settings, int n_settings, struct err *e)
 {
     struct topic_setting *list = heap_alloc((size_t)n_settings * sizeof *list);
-    struct metadata_command c = {.kind = METADATA_TOPIC_CREATE,
-                                 .name = name,
-                                 .n_partitions = n_partitions,
-                                 .settings = list,
-                                 .n_settings = n_settings};
     int rc;
 
+    c.kind = METADATA_TOPIC_CREATE;
+    c.settings = list;
+    c.n_settings = n_settings;
     for (int i = 0; i < n_settings; i++)
         list[i] = (struct topic_setting){bytes_str(settings[i].name), bytes_str(settings[i].value)};
     rc = broker_create(b, &c, e);
     heap_free(list);
     return rc;
+}
+
+int broker_topic_create(struct broker *b, struct bytes name, int32_t n_partitions,
+                        const struct broker_setting *settings, int n_settings, struct err *e)
+{
+    struct metadata_command c = {.name = name, .n_partitions = n_partitions};
+
+    return create_with(b, c, settings, n_settings, e);
+}
+
+int broker_create_claimed(struct broker *b, const char *topic,
+                          const struct broker_setting *settings, int n_settings, struct err *e)
+{
+    struct metadata_command c = {.name = bytes_str(topic), .n_partitions = 1, .internal = true};
+
+    return create_with(b, c, settings, n_settings, e);
+}
+
+void broker_claim(struct broker *b, const char *topic)
+{
+    struct topic *t = metadata_topic(&b->metadata, bytes_str(topic));
+
+    ASSERT(!b->started && b->metadata.claimed == NULL);
+    b->metadata.claimed = topic;
+    if (t != NULL)
+        t->internal = true;
 }
 
 int broker_topic_configure(struct broker *b, struct bytes name,

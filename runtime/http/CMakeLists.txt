@@ -9,6 +9,7 @@ leat_layer(http
         job.c
         openapi.c
         query_route.c
+        registry_route.c
         reply.c
         route.c
         rows.c
@@ -16,5 +17,5 @@ leat_layer(http
         sessions.c
         stream.c
         waits.c
-    USES base record engine
+    USES base record registry engine
     LIBS PkgConfig::MHD)

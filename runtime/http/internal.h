@@ -71,8 +71,10 @@ struct request {
     struct MHD_Connection *connection;
     int fd;
     enum request_state state;
-    bool has_nul;         // the path contains %00, where it would be cut off
-    struct buf sent_path; // the path before it was decoded; empty unless it contains %2F
+    bool has_nul; // the path contains %00, where it would be cut off
+    // The path before it was decoded, if it contains %2F. On a registry's port it is always there,
+    // with its query.
+    struct buf sent_path;
     struct buf body;
     struct crew_task task;
     int64_t began_ns;
@@ -127,6 +129,10 @@ bool paths_find(struct http_call *c, struct http_path *out, struct route_match *
 bool paths_claim(struct http_server *s, const char *path);
 // Holds all jobs. The list lives in the call's arena and ends with NULL.
 struct http_job **paths_hold_jobs(struct http_call *c);
+
+// registry_route.c. These take the place of dispatch_find, and give the answer its last form.
+void registry_route_find(struct http_call *c);
+void registry_route_finish(struct http_call *c);
 
 // reply.c. Makes r->response, which stays NULL without memory.
 void reply_make(struct request *r);

@@ -79,6 +79,8 @@ void reply_make(struct request *r)
 
     if (a->problem)
         buf_append_str(&a->body, "}\n");
+    if (r->call.server->config.registry != NULL)
+        registry_route_finish(&r->call);
     if (a->tagged && r->stream == NULL) {
         tag_of(buf_bytes(&a->body), tag);
         http_answer_header(a, "ETag", "%s", tag);

@@ -63,6 +63,8 @@ static void request_run(struct crew_task *t)
     call_begin(c);
     if (s->stopping)
         http_answer_problem(&c->answer, 503, NULL, "the server is stopping: ask again");
+    else if (s->config.registry != NULL)
+        c->route->handle(c);
     else
         dispatch_run(r);
     if (r->awaited == NULL)
@@ -110,7 +112,9 @@ static void *on_target(void *cls, const char *target, struct MHD_Connection *c)
     r->fd = MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     r->task.run = request_run;
     r->has_nul = nul != NULL && nul < target + strcspn(target, "?");
-    if (slash != NULL && slash < path + strcspn(path, "?"))
+    if (r->call.server->config.registry != NULL)
+        buf_append_str(&r->sent_path, path);
+    else if (slash != NULL && slash < path + strcspn(path, "?"))
         buf_append(&r->sent_path, path, strcspn(path, "?"));
     return r;
 }
@@ -128,7 +132,9 @@ static void request_begin(struct request *r, const char *url, const char *verb, 
     c->path = target_path(url, authority, sizeof authority);
     if (!access_host(c, authority, version))
         return;
-    if (r->has_nul)
+    if (c->server->config.registry != NULL)
+        registry_route_find(c);
+    else if (r->has_nul)
         http_answer_problem(&c->answer, 404, NULL, "nothing is at a path with a NUL in it");
     else
         dispatch_find(c);

@@ -8,6 +8,8 @@
 #include "runtime/http/call.h"
 #include "runtime/http/job.h"
 
+struct registry;
+
 // All that it points to must outlive the server.
 struct http_config {
     const char *host;         // an address to bind, "127.0.0.1"
@@ -20,7 +22,8 @@ struct http_config {
     // Handles a named query that is asked for as text/event-stream, once its minimum position is
     // reached. `q` lives until it returns; to keep `j`, it holds it. NULL: the answer is JSON.
     void (*live)(struct http_call *c, struct http_job *j, const struct query_request *q);
-    struct clock *clock; // for deadlines and sessions; NULL: the machine's
+    struct registry *registry; // the port serves this schema registry, and nothing else; or NULL
+    struct clock *clock;       // for deadlines and sessions; NULL: the machine's
     void *app;
 };
 

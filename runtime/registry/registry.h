@@ -37,6 +37,7 @@ struct registry_record {
 
 // Where the records are kept.
 struct registry_log {
+    const char *cluster_id; // the id of the Kafka cluster that has the log
     // Returns an error if the registry is off, with the reason. It must not wait for a disk.
     int (*check)(struct registry_log *log, struct err *e);
     // Appends all records or none, and returns when they are on disk. One call runs at a time.

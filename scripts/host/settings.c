@@ -101,11 +101,11 @@ static int read_http_listen(struct loading *x, void *into, const struct value *v
     return read_address(x, &x->out->http_listen, v);
 }
 
-static int read_later(struct loading *x, void *into, const struct value *v)
+static int read_registry_listen(struct loading *x, void *into, const struct value *v)
 {
     (void)into;
-    (void)v;
-    return refuse(x, "is not supported by this version");
+    x->out->registry_listen = v->type == VALUE_BOOL && !v->b ? "none" : text_of(x, v);
+    return x->out->registry_listen != NULL ? 0 : refuse(x, "must be \"host:port\" or false");
 }
 
 static int read_listen(struct loading *x, void *into, const struct value *v)
@@ -335,6 +335,40 @@ static int read_console(struct loading *x, void *into, const struct value *v)
     return v->type == VALUE_BOOL ? 0 : refuse(x, "must be true or false");
 }
 
+// --- the registry ---
+
+static int read_rule(struct loading *x, enum registry_rule rule, const struct value *v)
+{
+    uint8_t value = v->type == VALUE_TEXT ? rule_value(rule, v->s) : 0;
+
+    x->out->registry_rules.of[rule] = value;
+    return value != 0 ? 0 : err_set(x->e, LEAT_ELOAD, "must be %s", rule_words(rule).text);
+}
+
+static int read_compatibility(struct loading *x, void *into, const struct value *v)
+{
+    (void)into;
+    return read_rule(x, RULE_LEVEL, v);
+}
+
+static int read_meaning(struct loading *x, void *into, const struct value *v)
+{
+    (void)into;
+    return read_rule(x, RULE_MEANING, v);
+}
+
+static int read_json_policy(struct loading *x, void *into, const struct value *v)
+{
+    (void)into;
+    return read_rule(x, RULE_POLICY, v);
+}
+
+static int read_registry(struct loading *x, void *into, const struct value *v)
+{
+    x->out->has_registry_rules = true;
+    return read_members(x, v, "registry.", into);
+}
+
 // --- an external cluster ---
 
 static int read_brokers(struct loading *x, void *into, const struct value *v)
@@ -452,7 +486,11 @@ static const struct server_setting known[] = {
           .about =
               "The address for HTTP; without it, `127.0.0.1:8080`. `--http-listen` overrides it.",
           .example = "listen = { http = \"127.0.0.1:18080\" }"}},
-    {read_later, .term.name = "listen.registry", .later = true},
+    {read_registry_listen,
+     .term = {"listen.registry", "string|false",
+              .about = "The loopback address of the schema registry, or `false` for no registry; "
+                       "without it, `127.0.0.1:8081`. `--registry-listen` overrides it.",
+              .example = "listen = { registry = \"127.0.0.1:18081\" }"}},
     {read_advertise, .term = {"advertise", "table",
                               .about = "The addresses that clients are told, where they differ "
                                        "from those that the server listens on.",
@@ -515,6 +553,23 @@ static const struct server_setting known[] = {
                            .about = "Any settings of the broker, under Kafka's names. They "
                                     "override the three above and `--auto-create`.",
                            .example = "broker = { [\"log.retention.hours\"] = 24 }"}},
+    {read_registry,
+     .term = {"registry", "table",
+              .about = "The rules of the schema registry, wherever `PUT /config` has set none.",
+              .example = "registry = { compatibility = \"FULL\" }"}},
+    {read_compatibility, .term = {"registry.compatibility", "string",
+                                  .about = "The level of compatibility that a new version must "
+                                           "have; without it, `\"BACKWARD_TRANSITIVE\"`.",
+                                  .example = "registry = { compatibility = \"BACKWARD\" }"}},
+    {read_meaning, .term = {"registry.meaning", "string",
+                            .about = "What happens to a version that changes the meaning of a "
+                                     "field: `\"refuse\"`, the default, `\"report\"` or `\"off\"`.",
+                            .example = "registry = { meaning = \"report\" }"}},
+    {read_json_policy,
+     .term = {"registry.json_policy", "string",
+              .about = "How JSON Schemas are compared: `\"lenient\"`, the default, lets optional "
+                       "properties come and go, and `\"strict\"` does not.",
+              .example = "registry = { json_policy = \"strict\" }"}},
     {read_metrics, .term = {"metrics", "table", .about = "What `/metrics` shows.",
                             .example = "metrics = { topics = \"all\" }"}},
     {read_metrics_topics,

@@ -116,13 +116,16 @@ class Answer:
 
 
 class Server:
-    def __init__(self, *args, command="serve", data=None, env=None, settings=None, cluster=None):
-        """`cluster` is the address of an external cluster that the settings name."""
+    def __init__(self, *args, command="serve", data=None, env=None, settings=None, cluster=None,
+                 own_registry=True):
+        """`cluster` is the address of an external cluster that the settings name. Without
+        `own_registry`, the command line says nothing about the registry."""
         self.cluster = cluster
         self.args, self.verb, self.env = list(args), command, env or {}
         self.folder = tempfile.mkdtemp(prefix="leat-test-")
         self.data = data or os.path.join(self.folder, "data")
         self.kafka_port, self.http_port = free_port(), free_port()
+        self.registry_port = free_port() if own_registry else None
         self.trace_path = os.path.join(self.folder, "trace")
         self.process = None
         if settings is not None:
@@ -160,10 +163,19 @@ class Server:
     def http(self):
         return f"127.0.0.1:{self.http_port}"
 
+    @property
+    def registry(self) -> str:
+        """The address of its own registry."""
+        if self.registry_port is None:
+            return str(json.loads(Path(self.data, "admin.json").read_text())["registry"])
+        return f"127.0.0.1:{self.registry_port}"
+
     # --- life ---
 
     def command(self):
         listen = [] if self.external else ["--kafka-listen", self.address]
+        if listen and self.registry_port is not None:
+            listen += ["--registry-listen", self.registry]
         return [binary(), self.verb, *self.args, "--data", self.data,
                 *listen, "--http-listen", self.http,
                 "--ready-file", os.path.join(self.folder, "ready")]

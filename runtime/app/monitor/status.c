@@ -61,6 +61,7 @@ void status_write(struct monitor *m, const char *gap, struct buf *json)
     json_put_text(json, "kafka", home->address);
     json_put_text(json, "http",
                   address_text(server_settings(s)->http_host, server_http_port(s)).text);
+    json_put_text(json, "registry", server_registry_address(s));
     json_put_int(json, "uptime_ms", server_uptime_ms(s));
     home->ops->status(home, json);
     json_put_text(json, "name", gethostname(name, sizeof name - 1) == 0 ? name : "leat");

@@ -168,6 +168,9 @@ static int16_t add_part(struct request *r, const struct produce_request_topic *t
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     if (!broker_leads(r->broker))
         return KAFKA_NOT_LEADER;
+    if (t->internal && !metadata_is_internal(bytes_str(t->name)))
+        return intake_refuse(r, out, KAFKA_TOPIC_AUTHORIZATION_FAILED,
+                             "only the server's registry writes to this topic");
     if (t->internal)
         return intake_refuse(r, out, KAFKA_INVALID_TOPIC, "the topic is internal");
     error = intake_batch(r, t, &records, &h, out);

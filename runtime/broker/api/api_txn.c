@@ -12,7 +12,7 @@ static int16_t partition_error(struct request *r, struct bytes topic, int32_t in
 {
     const struct topic *t = metadata_topic(&r->broker->metadata, topic);
 
-    if (metadata_is_internal(topic))
+    if (metadata_is_internal(topic) || (t != NULL && t->internal))
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     return t == NULL || index < 0 || index >= t->n_partitions ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
                                                               : KAFKA_OK;

@@ -58,10 +58,10 @@ def server(folder: str, external: bool = False) -> Iterator[Server]:
     settings = f"return {{ topics = {{ {topics} }} }}"
     job, data = os.path.relpath(HERE / "job.lua"), f"{folder}/data"
     if not external:
-        with Server(job, data=data, settings=settings) as s:
+        with Server(job, data=data, settings=settings, own_registry=False) as s:
             yield s
         return
-    with (Server(data=f"{folder}/cluster", settings=settings) as cluster,
+    with (Server(data=f"{folder}/cluster", settings=settings, own_registry=False) as cluster,
           Server(job, "--kafka", cluster.address, data=data) as s):
         yield s
 

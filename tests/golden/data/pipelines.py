@@ -48,7 +48,7 @@ TABLES = """create table outbox (id text primary key, aggregatetype text, aggreg
 
 
 def server(data: Path, job: str, **env: str) -> Server:
-    s = Server(data=str(data), settings=FOREVER, env=env)
+    s = Server(data=str(data), settings=FOREVER, env=env, own_registry=False)
     s.args.append(s.file("job.lua", job))
     return s
 
