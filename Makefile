@@ -80,6 +80,7 @@ check-long: crash
 	@LEAT=build/crash/runtime/app/leat LEAT_COMMITS=10000 tests/console/data.py -k no_gap
 	@LEAT=build/crash/runtime/app/leat tests/e2e/past_model.py --seeds 10 --acts 60
 	@LEAT=build/crash/runtime/app/leat tests/crash/past_examples.py
+	@cmake --build --preset crash --target avro_compare && tests/interop/avro/run
 	@tests/crash/long
 	@tests/cluster/long
 

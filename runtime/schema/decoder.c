@@ -90,7 +90,7 @@ static int look_up(struct decoder *d, struct arena *a, struct writer *w, struct 
     int rc = d->catalog->ops->by_id(d->catalog, w->id, a, &entry, e);
 
     if (rc == LEAT_ENOTFOUND)
-        return err_wrap(e, LEAT_ESCHEMA, "unknown schema id %d", w->id);
+        return err_set(e, LEAT_ESCHEMA, "unknown schema id %d", w->id);
     if (rc != 0 || compile(d, &entry.text, a, w, &why) == 0)
         return rc;
     w->unreadable = entry.subject != NULL
@@ -158,7 +158,7 @@ static int resolve_guid(struct decoder *d, struct framing *f, struct err *e)
     if (rc != LEAT_ENOTFOUND)
         return rc;
     uuid_text(f->guid, text);
-    return err_wrap(e, LEAT_ESCHEMA, "unknown schema guid %s", text);
+    return err_set(e, LEAT_ESCHEMA, "unknown schema guid %s", text);
 }
 
 static struct bytes with_id_in_front(const struct framing *f, struct arena *a)

@@ -15,3 +15,6 @@ leat_outside_test(interop_markers ${CMAKE_CURRENT_SOURCE_DIR}/markers.py)
 leat_outside_test(interop_own_writes ${CMAKE_CURRENT_SOURCE_DIR}/own_writes.py)
 leat_outside_test(interop_openapi ${CMAKE_CURRENT_SOURCE_DIR}/with_newest_clients.py
                   --from openapi.txt ${CMAKE_CURRENT_SOURCE_DIR}/openapi.py)
+# Our side of the comparison with Apache Avro, which avro/run makes in `make check-long`.
+add_executable(avro_compare avro/compare.c)
+target_link_libraries(avro_compare PRIVATE leat_avro_dice)

@@ -7,7 +7,7 @@
 
 #include "runtime/base/varint.h"
 
-enum { DESCRIBED_DEPTH_MAX = 4 };
+enum { DESCRIBED_DEPTH_MAX = 4, DESCRIBED_BYTES_MAX = 1000 };
 
 const struct schema_ops avro_ops = {
     .parse = avro_parse,
@@ -59,28 +59,32 @@ bool avro_promotes(enum avro_kind writer, enum avro_kind reader)
            (writer == AVRO_STRING && reader == AVRO_BYTES);
 }
 
-static void describe(const struct avro *t, int depth, struct buf *out)
+// `end` is the length of `out` at which no further branch is begun.
+static void describe(const struct avro *t, int depth, size_t end, struct buf *out)
 {
     if (avro_is_named(t)) {
         buf_append_bytes(out, t->name);
     } else if (t->kind == AVRO_UNION) {
-        for (size_t i = 0; i < t->n; i++) {
+        size_t i = 0;
+
+        for (; i < t->n && out->n < end; i++) {
             buf_append_str(out, i > 0 ? "|" : "");
-            describe(t->branches[i], depth, out);
+            describe(t->branches[i], depth, end, out);
         }
+        buf_append_str(out, t->n == 0 ? "an empty union" : i < t->n ? "|…" : "");
     } else {
         buf_append_str(out, avro_kind_names[t->kind]);
     }
     if (t->element == NULL || depth == DESCRIBED_DEPTH_MAX)
         return;
     buf_append_byte(out, '<');
-    describe(t->element, depth + 1, out);
+    describe(t->element, depth + 1, end, out);
     buf_append_byte(out, '>');
 }
 
 void avro_describe(const struct avro *t, struct buf *out)
 {
-    describe(t, 0, out);
+    describe(t, 0, out->n + DESCRIBED_BYTES_MAX, out);
 }
 
 void avro_put_long(struct buf *out, int64_t v)

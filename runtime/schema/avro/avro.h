@@ -16,6 +16,9 @@
 #include "runtime/record/names.h"
 #include "runtime/schema/kind.h"
 
+// A full name is made for each type of a namespace, and messages repeat names, so they are bounded.
+enum { AVRO_NAME_BYTES_MAX = 512 };
+
 enum avro_kind {
     AVRO_NULL,
     AVRO_BOOLEAN,
@@ -120,7 +123,7 @@ bool avro_is_name(struct bytes name);
 bool avro_names_match(const struct avro *reader, const struct avro *writer);
 // Whether a reader takes a primitive of another kind: int as long, string as bytes, and so on.
 bool avro_promotes(enum avro_kind writer, enum avro_kind reader);
-// Appends the type in a few words, such as "null|array<Item>".
+// Appends the type in a few words, such as "null|array<Item>". A very long union is cut.
 void avro_describe(const struct avro *t, struct buf *out);
 void avro_put_long(struct buf *out, int64_t v);
 void avro_put_real(struct buf *out, enum avro_kind kind, double v);

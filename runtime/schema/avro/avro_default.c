@@ -89,6 +89,7 @@ static bool put_collection(struct encoding *x, const struct avro *t, const struc
 {
     struct value_object o = members_of(json, &x->tmp);
 
+    *x->steps -= (int64_t)o.n;
     if (o.n > 0)
         avro_put_long(x->out, (int64_t)o.n);
     for (size_t i = 0; i < o.n; i++) {
@@ -109,7 +110,7 @@ static bool put_record(struct encoding *x, const struct avro *t, const struct va
     struct value_object o = members_of(json, &x->tmp);
     const struct value **given = arena_zalloc(&x->tmp, (t->n + 1) * sizeof(const struct value *));
 
-    *x->steps -= (int64_t)t->n;
+    *x->steps -= (int64_t)(t->n + o.n);
     for (size_t i = 0; i < o.n; i++)
         given[avro_find(t, o.names[i]) + 1] = &o.values[i];
     for (size_t i = 0; i < t->n; i++)

@@ -2,13 +2,15 @@
 //
 // An Avro schema for a type that a job has declared. An optional field is a union with null and has
 // null as its default, so that it can come and go in later versions. A nested record is named after
-// the path to it.
+// the path to it, and gets a number too if another path reads the same.
 #include "runtime/schema/avro/avro.h"
 
+#include "runtime/base/hashmap.h"
 #include "runtime/record/json_put.h"
 
 struct making {
-    struct buf path; // the name of the record that is being written
+    struct buf path;      // the name of the record that is being written
+    struct hashmap taken; // the names that no further record can have
     struct buf *out;
     struct err *e;
 };
@@ -17,8 +19,14 @@ static int put_type(struct making *m, const struct type *t);
 
 static int put_record(struct making *m, const struct type *t)
 {
-    size_t length = m->path.n;
+    size_t plain = m->path.n;
 
+    for (int i = 2; hashmap_put(&m->taken, buf_bytes(&m->path), m) != NULL; i++) {
+        m->path.n = plain;
+        buf_printf(&m->path, "_%d", i);
+    }
+
+    size_t length = m->path.n;
     buf_printf(m->out, "{\"type\":\"record\",\"name\":\"%s\",\"fields\":[", buf_cstr(&m->path));
     for (size_t i = 0; i < t->n_fields; i++) {
         const struct type_field *f = &t->fields[i];
@@ -92,7 +100,11 @@ int avro_of_type(const char *name, const struct type *t, struct buf *out, struct
 
         buf_append_byte(&m.path, avro_is_name(bytes_of(inside, 2)) ? (uint8_t)*c : '_');
     }
+    hashmap_init(&m.taken, 0);
+    for (enum avro_kind k = AVRO_NULL; k <= AVRO_STRING; k++)
+        hashmap_put(&m.taken, bytes_str(avro_kind_names[k]), &m);
     int rc = put_record(&m, t);
+    hashmap_deinit(&m.taken);
     buf_deinit(&m.path);
     return rc;
 }

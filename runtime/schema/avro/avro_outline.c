@@ -10,11 +10,20 @@
 
 enum { UNSEEN, OPEN, SEEN };
 enum { LOGICAL_BYTES_MAX = 200 }; // a list of logical types is cut after this
+enum { BYTES_PER_STEP = 16 };
+
+// What a type's properties declare. They are read once, however often the type is used.
+struct declared {
+    struct bytes traits[OUTLINE_TRAITS];
+    struct bytes logical;
+};
 
 struct walk {
     struct arena *arena;
-    uint8_t *state; // by the number of a type
+    uint8_t *state;                   // by the number of a type
+    const struct declared **declared; // by the number of a type; NULL until it is needed
     size_t n_fields;
+    size_t steps, used_before; // the work so far, and what the arena held when it began
     int depth;
 };
 
@@ -67,36 +76,52 @@ static const struct type *optional(struct walk *w, const struct type *t)
 
 // The scale of a decimal is part of its logical type, and no trait.
 static void note_traits(struct walk *w, const struct value_object *props, bool is_decimal,
-                        struct outline *o)
+                        struct bytes traits[OUTLINE_TRAITS])
 {
     static const char *const names[] = {OUTLINE_TRAIT_NAMES};
 
+    w->steps += props->n;
     for (size_t i = 0; i < props->n; i++) {
         struct bytes name = props->names[i];
 
         if (bytes_starts(name, BYTES_LIT("x-")))
             name = bytes_of(name.p + 2, name.n - 2);
         for (int k = 0; k < OUTLINE_TRAITS; k++)
-            if (bytes_eq_str(name, names[k]) && bytes_is_null(o->traits[k]) &&
+            if (bytes_eq_str(name, names[k]) && bytes_is_null(traits[k]) &&
                 !(is_decimal && k == OUTLINE_SCALE))
-                o->traits[k] = members_canonical(&props->values[i], w->arena);
+                traits[k] = members_canonical(&props->values[i], w->arena);
     }
+}
+
+static const struct declared *declared_by(struct walk *w, const struct avro *t)
+{
+    bool is_decimal = avro_sense(t) == AVRO_DECIMAL;
+
+    if (w->declared[t->number] != NULL)
+        return w->declared[t->number];
+
+    struct declared *d = arena_zalloc(w->arena, sizeof *d);
+    note_traits(w, &t->props, is_decimal, d->traits);
+    d->logical = members_text(&t->props, "logicalType");
+    if (is_decimal)
+        d->logical = bytes_str(arena_printf(w->arena, "decimal(%d,%d)", t->precision, t->scale));
+    if (d->logical.n > LOGICAL_BYTES_MAX)
+        d->logical.n = bytes_utf8_prefix(bytes_of(d->logical.p, LOGICAL_BYTES_MAX));
+    w->declared[t->number] = d;
+    return d;
 }
 
 static void note_meaning(struct walk *w, const struct avro *t, struct outline *o)
 {
-    struct bytes logical = members_text(&t->props, "logicalType");
-    bool is_decimal = avro_sense(t) == AVRO_DECIMAL;
+    const struct declared *d = declared_by(w, t);
+    const char *before = o->logical != NULL ? o->logical : "";
 
-    note_traits(w, &t->props, is_decimal, o);
-    if (is_decimal)
-        logical = bytes_str(arena_printf(w->arena, "decimal(%d,%d)", t->precision, t->scale));
-    if (logical.n > 0 && bytes_str(o->logical).n < LOGICAL_BYTES_MAX)
-        o->logical =
-            arena_printf(w->arena, "%s%s%.*s", o->logical != NULL ? o->logical : "",
-                         o->logical != NULL ? "|" : "",
-                         (int)(logical.n < LOGICAL_BYTES_MAX ? logical.n : LOGICAL_BYTES_MAX),
-                         (const char *)logical.p);
+    for (int k = 0; k < OUTLINE_TRAITS; k++)
+        if (bytes_is_null(o->traits[k]))
+            o->traits[k] = d->traits[k];
+    if (d->logical.n > 0 && strlen(before) < LOGICAL_BYTES_MAX)
+        o->logical = arena_printf(w->arena, "%s%s%.*s", before, before[0] != 0 ? "|" : "",
+                                  BYTES_FMT(d->logical));
     if (t->kind == AVRO_ENUM && o->symbols == NULL) {
         o->symbols = t->names;
         o->n_symbols = t->n;
@@ -123,12 +148,18 @@ static void outline_type(struct walk *w, const struct avro *t, struct outline *o
     heap_free(g.fields);
 }
 
+// Whether there is room to spell out a record for a second time.
+static bool has_room(const struct walk *w, const struct avro *t)
+{
+    return w->n_fields + t->n <= SCHEMA_NAMES_MAX &&
+           w->steps + (w->arena->used - w->used_before) / BYTES_PER_STEP <= SCHEMA_STEPS_MAX;
+}
+
 static const struct type *look_at_record(struct walk *w, const struct avro *t, struct gathered *g)
 {
     uint8_t *state = &w->state[t->number];
 
-    if (*state == OPEN || (*state == SEEN && w->n_fields + t->n > SCHEMA_NAMES_MAX) ||
-        w->depth == VALUE_DEPTH_MAX) {
+    if (*state == OPEN || (*state == SEEN && !has_room(w, t)) || w->depth >= VALUE_DEPTH_MAX) {
         g->outline->abridged = true;
         return type_object(w->arena, NULL, 0, true);
     }
@@ -147,7 +178,8 @@ static const struct type *look_at_record(struct walk *w, const struct avro *t, s
                             .doc = f->doc,
                             .record = t->name};
 
-        note_traits(w, &f->props, false, &o);
+        w->steps += f->n_aliases;
+        note_traits(w, &f->props, false, o.traits);
         outline_type(w, f->type, &o);
         fields[i] = (struct type_field){o.name, o.required ? o.type : optional(w, o.type)};
         ARRAY_PUSH(g->fields, g->n, g->cap, o);
@@ -173,8 +205,19 @@ static const struct type *look_at_union(struct walk *w, const struct avro *t, st
     return nullable ? optional(w, type) : type;
 }
 
+static const struct type *look_at_collection(struct walk *w, const struct avro *t,
+                                             struct gathered *g)
+{
+    w->depth++;
+    const struct type *element = look(w, t->element, g);
+    w->depth--;
+    return t->kind == AVRO_ARRAY ? type_array(w->arena, element)
+                                 : type_object(w->arena, NULL, 0, true);
+}
+
 static const struct type *look(struct walk *w, const struct avro *t, struct gathered *g)
 {
+    w->steps++;
     note_meaning(w, t, g->outline);
     switch (t->kind) {
     case AVRO_RECORD:
@@ -182,10 +225,8 @@ static const struct type *look(struct walk *w, const struct avro *t, struct gath
     case AVRO_UNION:
         return look_at_union(w, t, g);
     case AVRO_ARRAY:
-        return type_array(w->arena, look(w, t->element, g));
     case AVRO_MAP:
-        (void)look(w, t->element, g);
-        return type_object(w->arena, NULL, 0, true);
+        return look_at_collection(w, t, g);
     default:
         return scalar_type(w, t);
     }
@@ -193,7 +234,13 @@ static const struct type *look(struct walk *w, const struct avro *t, struct gath
 
 void avro_outline(struct avro_schema *s, struct arena *a)
 {
-    struct walk w = {.arena = a, .state = arena_zalloc(a, s->n_types)};
+    struct walk w = {
+        .arena = a,
+        .state = arena_zalloc(a, s->n_types),
+        .declared = arena_zalloc(a, s->n_types * sizeof(const struct declared *)),
+    };
+
+    w.used_before = a->used;
 
     s->schema.outline = (struct outline){.required = true, .doc = s->root->doc};
     outline_type(&w, s->root, &s->schema.outline);

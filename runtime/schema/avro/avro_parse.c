@@ -23,6 +23,8 @@ struct parser {
     struct avro **records;
     size_t n_records, cap_records;
     size_t n_types, n_names;
+    const struct avro *primitives[AVRO_STRING + 1]; // those without properties are made once
+    struct buf full;                                // the result of full_name
     struct err *e;
 };
 
@@ -60,22 +62,34 @@ static struct value_object props_of(struct parser *p, const struct value_object 
 
 // --- names ---
 
-static int check_name(struct parser *p, const char *of, struct bytes name)
+static int count_name(struct parser *p, struct bytes name)
 {
-    if (bytes_is_null(name))
-        return err_set(p->e, LEAT_EINVAL, "a %s has no name", of);
     if (++p->n_names > SCHEMA_NAMES_MAX)
         return err_set(p->e, LEAT_EINVAL, "it has more than %d fields, names and symbols",
                        SCHEMA_NAMES_MAX);
+    if (name.n > AVRO_NAME_BYTES_MAX)
+        return err_set(p->e, LEAT_EINVAL, "a name has %zu bytes, and the limit is %d", name.n,
+                       AVRO_NAME_BYTES_MAX);
+    return 0;
+}
+
+// `name` is the last part of `full`.
+static int check_name(struct parser *p, const char *of, struct bytes name, struct bytes full)
+{
+    if (bytes_is_null(name))
+        return err_set(p->e, LEAT_EINVAL, "%s has no name", of);
+    if (count_name(p, full) != 0)
+        return LEAT_EINVAL;
     if (p->rigour == SCHEMA_AS_STORED || p->in_part || avro_is_name(name))
         return 0;
     return err_set(p->e, LEAT_EINVAL,
-                   "\"%.*s\" cannot name a %s: a name has letters, digits and _, and begins with "
+                   "\"%.*s\" cannot name %s: a name has letters, digits and _, and begins with "
                    "no digit",
                    BYTES_FMT(name), of);
 }
 
-// A name with a dot has its namespace already. One that begins with its only dot has none.
+// A name with a dot has its namespace already. One that begins with its only dot has none. The
+// result lasts until the next call.
 static struct bytes full_name(struct parser *p, struct bytes name, struct bytes space)
 {
     const uint8_t *dot = name.n > 0 ? memrchr(name.p, '.', name.n) : NULL;
@@ -84,7 +98,11 @@ static struct bytes full_name(struct parser *p, struct bytes name, struct bytes 
         return bytes_of(name.p + 1, name.n - 1);
     if (dot != NULL || space.n == 0)
         return name;
-    return bytes_str(arena_printf(p->arena, "%.*s.%.*s", BYTES_FMT(space), BYTES_FMT(name)));
+    buf_clear(&p->full);
+    buf_append_bytes(&p->full, space);
+    buf_append_byte(&p->full, '.');
+    buf_append_bytes(&p->full, name);
+    return buf_bytes(&p->full);
 }
 
 static int parse_aliases(struct parser *p, const struct value_object *o, struct bytes **out,
@@ -99,6 +117,8 @@ static int parse_aliases(struct parser *p, const struct value_object *o, struct 
     for (*n = 0; *n < list.n; ++*n) {
         if (list.values[*n].type != VALUE_TEXT)
             return err_set(p->e, LEAT_EINVAL, "\"aliases\" must be a list of names");
+        if (count_name(p, list.values[*n].s) != 0)
+            return LEAT_EINVAL;
         list.names[*n] = list.values[*n].s;
     }
     return 0;
@@ -116,11 +136,14 @@ static int define(struct parser *p, const struct value_object *o, struct bytes s
                   struct avro *t)
 {
     struct bytes name = members_text(o, "name"), own = members_text(o, "namespace");
+    const char *of = t->kind == AVRO_RECORD ? "a record"
+                     : t->kind == AVRO_ENUM ? "an enum"
+                                            : "a fixed";
     enum avro_kind primitive;
 
     if (bytes_is_null(name))
-        return check_name(p, avro_kind_names[t->kind], name);
-    t->full = full_name(p, name, bytes_is_null(own) ? space : own);
+        return check_name(p, of, name, name);
+    t->full = arena_copy(p->arena, full_name(p, name, bytes_is_null(own) ? space : own));
 
     const uint8_t *dot = t->full.n > 0 ? memrchr(t->full.p, '.', t->full.n) : NULL;
     size_t skipped = dot != NULL ? (size_t)(dot - t->full.p) + 1 : 0;
@@ -129,13 +152,13 @@ static int define(struct parser *p, const struct value_object *o, struct bytes s
     t->doc = members_text(o, "doc");
     t->imported = p->in_part;
 
-    int rc = check_name(p, avro_kind_names[t->kind], t->name);
+    int rc = check_name(p, of, t->name, t->full);
     if (rc == 0)
         rc = parse_aliases(p, o, &t->aliases, &t->n_aliases);
     if (rc != 0)
         return rc;
     for (size_t i = 0; i < t->n_aliases; i++)
-        t->aliases[i] = full_name(p, t->aliases[i], t->space);
+        t->aliases[i] = arena_copy(p->arena, full_name(p, t->aliases[i], t->space));
     if (is_primitive(t->full, &primitive))
         return err_set(p->e, LEAT_EINVAL, "a type cannot be called %.*s", BYTES_FMT(t->full));
 
@@ -152,7 +175,9 @@ static int parse_name(struct parser *p, struct bytes name, struct bytes space,
     enum avro_kind kind;
 
     if (is_primitive(name, &kind)) {
-        *out = type_new(p, kind);
+        if (p->primitives[kind] == NULL)
+            p->primitives[kind] = type_new(p, kind);
+        *out = p->primitives[kind];
         return 0;
     }
     *out = hashmap_get(&p->named, full_name(p, name, space));
@@ -175,13 +200,13 @@ static void names_begin(struct parser *p, struct avro *t, size_t n)
 
 static int names_add(struct parser *p, struct avro *t, const char *of, struct bytes name)
 {
-    int rc = check_name(p, of, name);
+    int rc = check_name(p, of, name, name);
 
     if (rc != 0)
         return rc;
     uint32_t *place = names_place(&t->index, t->names, name);
     if (*place != 0)
-        return err_set(p->e, LEAT_EINVAL, "%.*s has the %s %.*s twice", BYTES_FMT(t->name), of,
+        return err_set(p->e, LEAT_EINVAL, "%.*s has %s called %.*s twice", BYTES_FMT(t->name), of,
                        BYTES_FMT(name));
     t->names[t->n++] = name;
     *place = (uint32_t)t->n;
@@ -212,7 +237,7 @@ static int parse_field(struct parser *p, const struct value *json, struct avro *
     struct value_object o = members_of(json, p->arena);
     struct avro_field *f = &record->fields[record->n];
     struct bytes name = members_text(&o, "name");
-    int rc = names_add(p, record, "field", name);
+    int rc = names_add(p, record, "a field", name);
 
     if (rc != 0)
         return rc;
@@ -259,7 +284,7 @@ static int parse_enum(struct parser *p, const struct value_object *o, struct avr
     t->props = props_of(p, o, " type name namespace doc aliases symbols default ");
     names_begin(p, t, list.n);
     for (size_t i = 0; i < list.n && rc == 0; i++)
-        rc = names_add(p, t, "symbol",
+        rc = names_add(p, t, "a symbol",
                        list.values[i].type == VALUE_TEXT ? list.values[i].s : BYTES_NULL);
     t->symbol_fallback = members_text(o, "default");
     if (rc == 0 && !bytes_is_null(t->symbol_fallback) && avro_find(t, t->symbol_fallback) < 0)
@@ -382,12 +407,13 @@ static int parse_type(struct parser *p, const struct value *json, struct bytes s
 static int parse_text(struct parser *p, struct bytes text, const struct avro **out)
 {
     struct value json;
-    int rc = value_decode(FORMAT_JSON, text, p->arena, &json, p->e);
+    struct err why;
+    int rc = value_decode(FORMAT_JSON, text, p->arena, &json, &why);
 
     if (rc == 0)
-        rc = value_force(&json, p->arena, p->e);
+        rc = value_force(&json, p->arena, &why);
     if (rc != 0)
-        return err_wrap(p->e, LEAT_EINVAL, "it is not JSON");
+        return err_set(p->e, LEAT_EINVAL, "it is not JSON: %s", why.text);
     return parse_type(p, &json, BYTES_LIT(""), out);
 }
 
@@ -450,11 +476,12 @@ int avro_parse(const struct schema_text *t, enum schema_rigour rigour, struct ar
         rc = encode_defaults(&p);
     hashmap_deinit(&p.named);
     heap_free(p.records);
+    buf_deinit(&p.full);
     if (rc != 0)
         return rc;
     s->n_types = p.n_types;
     if (avro_is_named(s->root))
-        s->schema.name = (const char *)arena_copy(a, s->root->full).p;
+        s->schema.name = (const char *)s->root->full.p;
     avro_outline(s, a);
     *out = &s->schema;
     return 0;

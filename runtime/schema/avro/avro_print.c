@@ -7,8 +7,11 @@
 // named, unless SCHEMA_RESOLVED is asked for.
 #include "runtime/schema/avro/avro.h"
 
+#include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "runtime/base/number.h"
 #include "runtime/record/json_put.h"
 #include "runtime/schema/members.h"
 
@@ -79,6 +82,21 @@ static void print_given(struct printer *p, const char *member, struct bytes text
         json_put_bytes(p->out, member, text);
 }
 
+// A real number that is given as a text is printed as the number.
+static void print_default(struct printer *p, const struct avro_field *f)
+{
+    struct value v = f->fallback;
+    double real;
+
+    if (v.type == VALUE_MISSING)
+        return;
+    if ((f->type->kind == AVRO_FLOAT || f->type->kind == AVRO_DOUBLE) && v.type == VALUE_TEXT &&
+        number_parse_float(v.s, &real) == 0)
+        v = value_float(real);
+    json_put_name(p->out, "default");
+    members_print(&v, p->out);
+}
+
 static void print_fields(struct printer *p, const struct avro *t)
 {
     json_put_open(p->out, "fields", '[');
@@ -90,10 +108,7 @@ static void print_fields(struct printer *p, const struct avro *t)
         json_put_name(p->out, "type");
         print_type(p, f->type, t->space);
         print_given(p, "doc", f->doc);
-        if (f->fallback.type != VALUE_MISSING) {
-            json_put_name(p->out, "default");
-            members_print(&f->fallback, p->out);
-        }
+        print_default(p, f);
         print_given(p, "order", f->order);
         print_aliases(p, f->aliases, f->n_aliases, BYTES_NULL);
         print_props(p, &f->props);
@@ -155,12 +170,72 @@ static void print_type(struct printer *p, const struct avro *t, struct bytes spa
     buf_append_byte(p->out, '}');
 }
 
+// --- Java's spelling of JSON ---
+
+// Outside of 0.001 to 10,000,000, Java writes a real number as in 1.0E-4.
+static void respell_number(struct bytes token, struct buf *out)
+{
+    char text[NUMBER_TEXT_SIZE];
+    bool is_real = false;
+    double f;
+
+    for (size_t i = 0; i < token.n; i++)
+        is_real = is_real || token.p[i] == '.' || (token.p[i] | 0x20) == 'e';
+    if (!is_real || number_parse_float(token, &f) != 0 || f == 0 ||
+        (fabs(f) >= 1e-3 && fabs(f) < 1e7)) {
+        buf_append_bytes(out, token);
+        return;
+    }
+    for (int decimals = 1; decimals <= 16; decimals++) {
+        snprintf(text, sizeof text, "%.*E", decimals, f);
+        if (strtod(text, NULL) == f)
+            break;
+    }
+
+    const char *exponent = strchr(text, 'E') + 1;
+    buf_printf(out, "%.*s%ld", (int)(exponent - text), text, strtol(exponent, NULL, 10));
+}
+
+// Copies the text that begins at `at`, with capital hex digits in its escapes. Returns its end.
+static const char *respell_text(const char *at, struct buf *out)
+{
+    const char *end = at + 1;
+    size_t start = out->n;
+
+    for (; *end != '"'; end++)
+        end += *end == '\\';
+    buf_append(out, at, (size_t)(++end - at));
+    for (size_t i = start; i < out->n; i++)
+        if (out->p[i] == '\\' && out->p[++i] == 'u' && out->p[i + 4] >= 'a')
+            out->p[i + 4] -= 'a' - 'A'; // only control characters are escaped so
+    return end;
+}
+
+static void respell(const char *json, struct buf *out)
+{
+    while (*json != 0) {
+        size_t n = strcspn(json, "\",:[]{}");
+
+        if (*json == '"') {
+            json = respell_text(json, out);
+        } else if (n == 0) {
+            buf_append_byte(out, (uint8_t)*json++);
+        } else {
+            respell_number(bytes_of(json, n), out);
+            json += n;
+        }
+    }
+}
+
 void avro_print(const struct schema *s, unsigned style, struct buf *out)
 {
-    struct printer p = {.style = style, .out = out};
+    struct buf json = BUF_EMPTY;
+    struct printer p = {.style = style, .out = &json};
 
     arena_init(&p.tmp);
     p.written = arena_zalloc(&p.tmp, avro_of(s)->n_types * sizeof *p.written);
     print_type(&p, avro_of(s)->root, BYTES_LIT(""));
     arena_deinit(&p.tmp);
+    respell(buf_cstr(&json), out);
+    buf_deinit(&json);
 }

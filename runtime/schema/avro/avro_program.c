@@ -16,7 +16,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/random.h"
 
-enum { STEPS_MAX = 10 * SCHEMA_NAMES_MAX, NESTING_MAX = 4 * VALUE_DEPTH_MAX };
+enum { STEPS_MAX = 20 * SCHEMA_NAMES_MAX, BYTES_PER_STEP = 64, NESTING_MAX = 4 * VALUE_DEPTH_MAX };
 
 struct compiler {
     const struct decoding *how;
@@ -40,6 +40,7 @@ static void cannot_read(struct compiler *c, struct avro_step *s)
     avro_describe(s->reader, &why);
     s->op = AVRO_OP_FAULT;
     s->fault = arena_strdup(c->arena, buf_cstr(&why));
+    c->work += (int64_t)why.n / BYTES_PER_STEP;
     buf_deinit(&why);
 }
 
@@ -126,6 +127,7 @@ static const char *move_field(struct compiler *c, struct avro_step *s, size_t i)
     bool needed = schema_names_have(c->how->needed, r->names[i]);
     int at = source_of(w, r, i);
 
+    c->work += (int64_t)f->n_aliases;
     if (at >= 0 && s->moves[at].step == NULL) {
         const struct avro_step *step = step_for(c, w->fields[at].type, f->type, r->names[i]);
 

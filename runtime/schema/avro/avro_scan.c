@@ -13,7 +13,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/varint.h"
 
-enum { DECIMAL_BYTES_MAX = 128, DECIMAL_DIGITS_MAX = 320 };
+enum { DECIMAL_BYTES_MAX = 128, DECIMAL_DIGITS_MAX = 320, DEFAULT_BYTES_PER_VALUE = 32 };
 
 struct scan {
     struct bytes rest;
@@ -247,6 +247,8 @@ static bool fault(struct scan *x, int class, const char *message, struct value *
 static bool unfit_number(struct scan *x, const struct avro_step *s, const char *digits,
                          const char *why, struct value *out)
 {
+    if (!spend(x, (int64_t)(strlen(digits) / sizeof *out) + 1))
+        return false;
     if (x->shows) {
         *out = value_text(bytes_str(digits));
         return true;
@@ -350,6 +352,9 @@ static const char *decimal_text(struct scan *x, struct bytes b, int64_t scale)
             digits[n++] = (char)('0' + remainder);
     }
 
+    if (n == 1 && digits[0] == '0')
+        return "0";
+
     struct buf text = BUF_EMPTY;
     bool has_point = scale > 0 && scale < DECIMAL_DIGITS_MAX;
     buf_append_str(&text, negative ? "-" : "");
@@ -379,6 +384,8 @@ static bool make_decimal(struct scan *x, const struct avro_step *s, struct bytes
         !decimal_fits(d, DECIMAL_SCALE_MAX, d.scale)) {
         const char *text = decimal_text(x, b, scale);
 
+        if (!spend(x, (int64_t)b.n))
+            return false;
         if (decimal_parse(bytes_str(text), &d) != 0 || !decimal_fits(d, DECIMAL_SCALE_MAX, d.scale))
             return unfit_number(x, s, text, "and a decimal has at most 18 digits", out);
     }
@@ -446,18 +453,20 @@ static bool read_logical(struct scan *x, const struct avro_step *s, struct value
         memcpy(id.b, b.p, sizeof id.b);
         uuid_text(id, text);
         *out = value_text(arena_copy(x->arena, bytes_str(text)));
-        return true;
+        return spend(x, 2);
     }
 }
 
 // --- records, arrays and maps ---
 
+// A long default takes time to check, and no bytes of the record, so it counts as many values.
 static bool read_default(struct scan *x, const struct avro_move *m, struct value *out)
 {
     struct bytes after = x->rest;
 
     x->rest = m->fallback;
-    bool fine = read_value(x, m->step, out);
+    bool fine =
+        spend(x, (int64_t)(x->rest.n / DEFAULT_BYTES_PER_VALUE)) && read_value(x, m->step, out);
     x->rest = after;
     return fine;
 }

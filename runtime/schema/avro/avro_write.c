@@ -4,8 +4,10 @@
 // cannot hold exactly is an error with the path to the field.
 //
 // A missing field takes its default, or null if its type allows that. A union takes the first
-// branch that is of the value's own kind and fits, and else the first that fits at all. Trying
-// branches within branches can take exponential time, so failures are counted.
+// branch that fits, and tries those first that give the value back as it is. Trying branches within
+// branches can take exponential time, so failures are counted.
+//
+// Values are counted as avro_scan.c counts them, so that all that is written can be read again.
 #include "runtime/schema/avro/avro.h"
 
 #include <endian.h>
@@ -17,6 +19,9 @@
 #include "runtime/base/suggest.h"
 
 enum { WIDE_DIGITS_MAX = 38, WIDE_BYTES = 16 }; // what an integer of 128 bits holds
+
+enum { DOC_BYTES_PER_STEP = 64 };
+enum { FEW_FIELDS = 16 }; // the members of such a record are sorted on the stack
 
 // The way to a value, for messages.
 struct path {
@@ -30,6 +35,10 @@ struct writer {
     const struct schema_writing *how;
     struct buf *out;
     int64_t steps_left;
+    struct allowance {
+        int64_t values, empty_elements;
+        int64_t filling; // bytes that the schema adds: defaults, and the padding of decimals
+    } left;
     int trying; // how many unions are trying a branch; their errors are not worded
     struct err *e;
 };
@@ -236,7 +245,7 @@ static bool put_duration(struct writer *w, const struct value *v)
         uint32_t bits = htole32((uint32_t)part.i);
         buf_append(w->out, &bits, sizeof bits);
     }
-    return true;
+    return value_count(v) == ARRAY_LEN(parts);
 }
 
 static bool put_bytes(struct writer *w, const struct avro *t, const struct value *v)
@@ -248,7 +257,8 @@ static bool put_bytes(struct writer *w, const struct avro *t, const struct value
     if (sense == AVRO_DURATION)
         return put_duration(w, v);
     if (sense == AVRO_DECIMAL)
-        return t->size <= TEXT_BYTES_MAX && value_decimal(v, &d) == 0 && put_decimal(w->out, t, d);
+        return (w->left.filling -= t->size) >= 0 && value_decimal(v, &d) == 0 &&
+               put_decimal(w->out, t, d);
     if (sense == AVRO_BIG_DECIMAL) {
         if (value_decimal(v, &d) != 0)
             return false;
@@ -334,20 +344,46 @@ static int sort_members(struct writer *w, const struct avro *t, const struct val
     return rc;
 }
 
+static int spend(struct writer *w, size_t values, const struct path *at)
+{
+    w->left.values -= (int64_t)values;
+    if (w->left.values < 0)
+        return refuse(w, LEAT_ESCHEMA, at, "makes the record larger than %d fields and elements",
+                      AVRO_VALUES_MAX);
+    if (w->left.empty_elements < 0)
+        return refuse(w, LEAT_ESCHEMA, at, "is one of more than %d elements that take no bytes",
+                      AVRO_EMPTY_ELEMENTS_MAX);
+    if (w->left.filling < 0)
+        return refuse(w, LEAT_ESCHEMA, at, "makes the record's defaults larger than %d bytes",
+                      TEXT_BYTES_MAX);
+    return 0;
+}
+
+static int put_default(struct writer *w, struct bytes raw, const struct path *at)
+{
+    w->left.filling -= (int64_t)raw.n;
+    buf_append_bytes(w->out, raw);
+    return spend(w, 0, at);
+}
+
 static int put_record(struct writer *w, const struct avro *t, const struct value *v,
                       const struct path *up)
 {
-    struct value *sorted = arena_zalloc(w->how->arena, (t->n + 1) * sizeof *sorted);
-    int rc = sort_members(w, t, v, sorted, up);
+    struct value few[FEW_FIELDS], *sorted = few;
+    int rc = spend(w, t->n + 1, up);
 
-    if (w->trying > 0)
-        w->steps_left -= (int64_t)t->n;
+    if (rc != 0)
+        return rc;
+    if (t->n > FEW_FIELDS)
+        sorted = arena_alloc(w->how->arena, t->n * sizeof *sorted);
+    memset(sorted, 0, t->n * sizeof *sorted);
+    rc = sort_members(w, t, v, sorted, up);
     for (size_t i = 0; i < t->n && rc == 0; i++) {
         const struct avro_field *f = &t->fields[i];
         struct path at = {.up = up, .name = t->names[i], .depth = up->depth + 1};
 
         if (sorted[i].type == VALUE_MISSING && !bytes_is_null(f->fallback_raw))
-            buf_append_bytes(w->out, f->fallback_raw);
+            rc = put_default(w, f->fallback_raw, &at);
         else
             rc = put(w, f->type, &sorted[i], &at);
     }
@@ -370,12 +406,17 @@ static int put_collection(struct writer *w, const struct avro *t, const struct v
     size_t n = count_present(v);
     struct value_iter it;
     struct value element;
-    int rc;
+    size_t size = sizeof element + (t->kind == AVRO_MAP ? sizeof at.name : 0);
+    int rc = spend(w, 2 + n * size / sizeof element, up);
 
+    if (rc != 0)
+        return rc;
     if (n > 0)
         avro_put_long(w->out, (int64_t)n);
     value_iter_init(&it, v, w->how->arena);
     while ((rc = value_iter_token(&it, &at.name, &element, w->e)) == 1) {
+        size_t before = w->out->n;
+
         at.index++;
         if (t->kind == AVRO_MAP && element.type == VALUE_MISSING)
             continue;
@@ -384,6 +425,8 @@ static int put_collection(struct writer *w, const struct avro *t, const struct v
         if (t->kind == AVRO_MAP)
             put_run(w->out, at.name);
         rc = put(w, t->element, &element, &at);
+        if (rc == 0 && w->out->n == before && --w->left.empty_elements < 0)
+            rc = spend(w, 0, &at);
         if (rc != 0)
             return rc;
     }
@@ -391,7 +434,22 @@ static int put_collection(struct writer *w, const struct avro *t, const struct v
     return rc;
 }
 
-// Whether values of this branch are read as values of the kind that `v` has.
+// Whether the object has all fields of the record, and no others.
+static bool has_same_fields(struct writer *w, const struct avro *t, const struct value *v)
+{
+    struct value_iter it;
+    struct value member;
+    struct bytes name;
+    size_t n = 0;
+
+    value_iter_init(&it, v, w->how->arena);
+    for (; value_iter_token(&it, &name, &member, NULL) == 1; n++)
+        if (avro_find(t, name) < 0)
+            return false;
+    return n == t->n;
+}
+
+// Whether values of this scalar branch are read as values of the kind that `v` has.
 static bool is_own_kind(const struct avro *t, const struct value *v)
 {
     enum avro_sense sense = avro_sense(t);
@@ -413,7 +471,7 @@ static bool is_own_kind(const struct avro *t, const struct value *v)
     case AVRO_FIXED:
         return sense != AVRO_PLAIN || v->type == VALUE_BYTES;
     default:
-        return true;
+        return t->kind == AVRO_NULL ? value_is_nil(v) : v->type == VALUE_BOOL;
     }
 }
 
@@ -424,30 +482,73 @@ static int put_branch(struct writer *w, const struct avro *t, size_t i, const st
     return put(w, t->branches[i], v, at);
 }
 
-static int put_union(struct writer *w, const struct avro *t, const struct value *v,
-                     const struct path *at)
+enum { ROUND_EXACT, ROUND_ALIKE, ROUND_REST, ROUNDS };
+
+// In which round a branch is tried for the value.
+static int round_of(struct writer *w, const struct avro *t, const struct value *v)
 {
+    if (t->kind == AVRO_ARRAY)
+        return value_is_array(v) ? ROUND_EXACT : ROUND_REST;
+    if (t->kind != AVRO_RECORD && t->kind != AVRO_MAP)
+        return is_own_kind(t, v) ? ROUND_EXACT : ROUND_REST;
+    if (!value_is_object(v))
+        return ROUND_REST;
+    return t->kind == AVRO_RECORD && has_same_fields(w, t, v) ? ROUND_EXACT : ROUND_ALIKE;
+}
+
+static bool try_branch(struct writer *w, const struct avro *t, size_t i, const struct value *v,
+                       const struct path *at)
+{
+    struct allowance left = w->left;
     size_t start = w->out->n;
 
+    w->trying++;
+    int rc = put_branch(w, t, i, v, at);
+    w->trying--;
+    if (rc == 0)
+        return true;
+    w->steps_left -= 1 + (int64_t)(w->out->n - start) + left.values - w->left.values;
+    if (v->type == VALUE_DOC_OBJECT || v->type == VALUE_DOC_ARRAY)
+        w->steps_left -= (int64_t)(v->s.n / DOC_BYTES_PER_STEP);
+    w->out->n = start;
+    w->left = left;
+    return false;
+}
+
+// Says why no branch fits. If only one is meant for such a value, its own reason tells more.
+static int no_branch(struct writer *w, const struct avro *t, const struct value *v,
+                     const struct path *at)
+{
+    size_t meant = 0, n = 0;
+
+    if (w->steps_left <= 0)
+        return refuse(w, LEAT_ESCHEMA, at, "fits too many branches of its union halfway");
+    for (size_t i = 0; i < t->n && w->trying == 0 && (value_is_object(v) || value_is_array(v));
+         i++) {
+        const struct avro *branch = t->branches[i];
+
+        if ((branch->kind == AVRO_RECORD || branch->element != NULL) &&
+            round_of(w, branch, v) != ROUND_REST) {
+            meant = i;
+            n++;
+        }
+    }
+    return n == 1 ? put_branch(w, t, meant, v, at) : wrong_type(w, t, v, at);
+}
+
+// `v` is the value as it came, of which a decimal may need the digits; `forced` is the same
+// decoded.
+static int put_union(struct writer *w, const struct avro *t, const struct value *v,
+                     const struct value *forced, const struct path *at)
+{
     for (size_t i = 0; t->n == 2 && i < 2; i++)
         if (t->branches[i]->kind == AVRO_NULL)
             return put_branch(w, t, value_is_nil(v) ? i : 1 - i, v, at);
-    for (size_t k = 0; k < 2 * t->n && w->steps_left > 0; k++) {
-        size_t i = k % t->n;
-
-        if (is_own_kind(t->branches[i], v) != (k < t->n))
-            continue;
-        w->trying++;
-        int rc = put_branch(w, t, i, v, at);
-        w->trying--;
-        if (rc == 0)
-            return 0;
-        w->steps_left -= 1 + (int64_t)(w->out->n - start);
-        w->out->n = start;
-    }
-    if (w->steps_left <= 0)
-        return refuse(w, LEAT_ESCHEMA, at, "fits too many branches of its union halfway");
-    return wrong_type(w, t, v, at);
+    for (int round = 0; round < ROUNDS; round++)
+        for (size_t i = 0; i < t->n && w->steps_left > 0; i++)
+            if (round_of(w, t->branches[i], forced) == round && try_branch(w, t, i, v, at))
+                return 0;
+    return no_branch(w, t, forced, at);
 }
 
 // A decimal is read from a number's own digits, which a float would round.
@@ -475,7 +576,7 @@ static int put(struct writer *w, const struct avro *t, const struct value *v, co
     if (rc != 0)
         return rc;
     if (t->kind == AVRO_UNION)
-        return put_union(w, t, &x, at);
+        return put_union(w, t, v, &x, at);
     if (!is_object && t->kind != AVRO_ARRAY)
         return put_scalar(w, t, &x) ? 0 : wrong_type(w, t, &x, at);
     if (at->depth >= VALUE_DEPTH_MAX)
@@ -483,7 +584,7 @@ static int put(struct writer *w, const struct avro *t, const struct value *v, co
     // Lua has one empty table for an empty list and an empty object.
     if (!value_is_object(&x) && !value_is_array(&x))
         return wrong_type(w, t, &x, at);
-    if (is_object != value_is_object(&x) && (w->trying > 0 || value_count(&x) > 0))
+    if (is_object != value_is_object(&x) && value_count(&x) > 0)
         return wrong_type(w, t, &x, at);
     return t->kind == AVRO_RECORD ? put_record(w, t, &x, at) : put_collection(w, t, &x, at);
 }
@@ -491,7 +592,11 @@ static int put(struct writer *w, const struct avro *t, const struct value *v, co
 int avro_write(const struct schema *s, const struct value *v, const struct schema_writing *how,
                struct buf *out, struct err *e)
 {
-    struct writer w = {.how = how, .out = out, .steps_left = SCHEMA_STEPS_MAX, .e = e};
+    struct writer w = {.how = how,
+                       .out = out,
+                       .steps_left = SCHEMA_STEPS_MAX,
+                       .left = {AVRO_VALUES_MAX, AVRO_EMPTY_ELEMENTS_MAX, TEXT_BYTES_MAX},
+                       .e = e};
 
     return put(&w, avro_of(s)->root, v, &(struct path){0});
 }

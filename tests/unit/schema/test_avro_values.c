@@ -1,0 +1,413 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Writing and reading Avro values, and reading them with another schema. AVRO_SEED chooses the
+// first seed of the random tests.
+#include <stdlib.h>
+
+#include "runtime/schema/avro/avro.h"
+#include "tests/unit/schema/avro_dice.h"
+#include "tests/unit/schema/avro_rig.h"
+
+enum { SEEDS = 1500 };
+
+static const char *seen(struct rig *r, const char *writer, const char *hex)
+{
+    return rig_read(r, writer, NULL, rig_hex(r, hex));
+}
+
+static const char *resolved(struct rig *r, const char *writer, const char *json, const char *reader)
+{
+    return rig_read(r, writer, reader, rig_hex(r, rig_write(r, writer, json)));
+}
+
+static bool is_named(const void *arg, struct bytes name)
+{
+    return bytes_eq_str(name, arg);
+}
+
+static void each_type_has_the_bytes_that_the_specification_gives_it(void **state)
+{
+    static const char *const rows[][3] = {
+        {"null", "null", ""},
+        {"boolean", "true", "01"},
+        {"int", "-64", "7f"},
+        {"int", "64", "8001"},
+        {"int", "-2147483648", "ffffffff0f"},
+        {"long", "9223372036854775807", "feffffffffffffffff01"},
+        {"float", "1.5", "0000c03f"},
+        {"double", "-2.5", "00000000000004c0"},
+        {"string", "'é'", "04c3a9"},
+        {"E(A,B)", "'B'", "02"},
+        {"R{a:long,b:string}", "{'a':27,'b':'foo'}", "3606666f6f"},
+        {"array<long>", "[3,27]", "04063600"},
+        {"map<int>", "{'a':1}", "0202610200"},
+        {"[string,null]", "null", "02"},
+        {"[null,int,double,string]", "0.5", "04000000000000e03f"},
+        {"bytes/5.2", "'-1.29'", "04ff7f"},
+        {"bytes/5.2", "'1.28'", "040080"},
+        {"F#3/5.2", "'-0.01'", "ffffff"},
+        {"bytes/big-decimal", "'1.05'", "06026904"},
+        {"int/date", "-86400000", "01"},
+        {"long/timestamp-micros", "1", "d00f"},
+        {"long/time-micros", "1", "d00f"},
+        {"F#16/uuid", "'00112233-4455-6677-8899-aabbccddeeff'", "00112233445566778899aabbccddeeff"},
+        {"F#12/duration", "{'months':1,'days':2,'millis':4294967295}", "0100000002000000ffffffff"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        expect_text(rig_write(*state, rows[i][0], rows[i][1]), rows[i][2]);
+        expect_text(seen(*state, rows[i][0], rows[i][2]), rows[i][1]);
+    }
+}
+
+static void what_others_write_is_read_or_refused_by_its_class(void **state)
+{
+    static const char *const rows[][3] = {
+        {"array<int>", "0304 0204 02 06 00", "[1,2,3]"}, // a block with its size, then one without
+        {"map<int>", "02 026102 02 026204 00", "{'a':1,'b':2}"},
+        {"bytes", "04ff00", "'/wA='"},
+        {"long/timestamp-micros", "01", "-1"},
+        {"long/timestamp-nanos", "fe887a", "0"},
+        {"bytes/38.2", "14 ffffffffffffffffff9c", "'-1.00'"},
+        {"bytes/38.20", "12 056bc75e2d63100000", "'1'"},
+        {"bytes/38.20", "0200", "'0'"},
+        {"bytes/38.0", "10 0de0b6b3a763ffff", "'999999999999999999'"},
+        {"R{a:bytes/38.0}", "10 0de0b6b3a7640000", "number: a is 1000000000000000000, and*"},
+        {"bytes/big-decimal", "06 0205 03", "'500'"},
+        {"R{a:double}", "000000000000f87f", "number: a is NaN*"},
+        {"int", "", "decode: schema id 1: bad Avro: it is cut short"},
+        {"int", "0200", "decode: *1 of its 2 bytes are left over"},
+        {"int", "8080808010", "decode: *more than 32 bits"},
+        {"long", "8080808080808080808000", "decode: *a number is too long"},
+        {"boolean", "02", "decode: *neither 0 nor 1"},
+        {"string", "0461", "decode: *cut short"},
+        {"string", "01", "decode: *a length is negative"},
+        {"string", "02ff", "decode: *not UTF-8"},
+        {"map<null>", "0202ff00", "decode: *not UTF-8"},
+        {"E(A,B)", "04", "decode: *no such symbol"},
+        {"[null,int]", "01", "decode: *no such branch"},
+        {"bytes/big-decimal", "08 0205 0000", "decode: *malformed"},
+        {"array<int>", "808080808080808020",
+         "decode: *more elements than it has bytes for"}, // 2^60
+        {"array<null>", "808080808080808020", "decode: *more elements than it has bytes for"},
+        {"array<null>", "ffffffffffffffffff01 00", "decode: *more elements than it has bytes for"},
+        {"R{a:R}", "", "decode: *nested too deep"},
+    };
+    struct rig *r = *state;
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        expect_text(seen(r, rows[i][0], rows[i][1]), rows[i][2]);
+    r->how.shows = true;
+    expect_text(seen(r, "R{a:float,b:bytes/38.2}", "000080ff 12 ff0000000000000001"),
+                "{'a':'-Infinity','b':'-184467440737095516.15'}");
+}
+
+static void a_writer_is_resolved_by_the_rules_of_the_specification(void **state)
+{
+    static const char *const rows[][4] = {
+        {"R{a:int,b:int}", "{'a':1,'b':2}", "R{b:long,a:double}", "{'b':2,'a':1.0}"},
+        {"R{a:map<array<string>>,b:int}", "{'a':{'k':['x']},'b':2}", "R{b:int}", "{'b':2}"},
+        {"R{old:int}", "{'old':1}", "R{new~old:int=0}", "{'new':1}"},
+        {"R{old:int,new:int}", "{'old':1,'new':2}", "R{new~old:int}", "{'new':2}"},
+        {"R{}", "{}", "R{a:string='x',b:[null,int]=null,c:S{d:int=4}={},e:int/date=1}",
+         "{'a':'x','b':null,'c':{'d':4},'e':86400000}"},
+        {"bytes", "'ab'", "string", "'ab'"},
+        {"string", "'ab'", "bytes", "'YWI='"},
+        {"E(A,B,C)", "'C'", "E(C,A)", "'C'"},
+        {"E(A,B,C)", "'B'", "E(C,*A)", "'A'"},
+        {"E(A,B,C)", "'B'", "E(C,A)", "schema: *the reader's enum E has no symbol B"},
+        {"int", "1", "[double,int]", "1"},
+        {"int", "1", "[null,double,long]", "1.0"},
+        {"[A{x:int},B{y:int}]", "{'y':1}", "[A{y:int=0},B{y:int,z:int=2}]", "{'y':1,'z':2}"},
+        {"R{a:[null,int]}", "{'a':1}", "R{a:int}", "{'a':1}"},
+        {"R{a:[null,int]}", "{'a':null}", "R{a:int}", "schema: a: null cannot be read as int"},
+        {"L{v:int,next:[null,L]}", "{'v':1,'next':{'v':2}}", "L{next:[null,L],v:long}",
+         "{'next':{'next':null,'v':2},'v':1}"},
+        {"F#2", "'ab'", "F#3", "schema: *cannot be read*"},
+        // Beyond the specification:
+        {"Old{a:long}", "{'a':4294967296}", "New{a:int}", "{'a':4294967296}"},
+        {"long/timestamp-micros", "5", "long/timestamp-millis", "5"},
+        {"int/date", "86400000", "long/timestamp-micros", "86400000"},
+        {"long", "5000", "long/timestamp-micros", "5"},
+        {"bytes/10.2", "1.5", "bytes/10.4", "'1.5000'"},
+        {"bytes/10.4", "1.2345", "bytes/10.2", "'1.2345'"},
+        {"string", "'12'", "bytes/10.2", "schema: *cannot be read*"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        expect_text(resolved(*state, rows[i][0], rows[i][1], rows[i][2]), rows[i][3]);
+}
+
+static void a_field_that_cannot_be_had_fails_only_whoever_needs_it(void **state)
+{
+    struct rig *r = *state;
+    struct value v, member;
+
+    expect_text(resolved(r, "R{a:int}", "{'a':1}", "R{a:int,b:int}"), "{'a':1}");
+    r->how.needed = (struct schema_names){is_named, "b"};
+    expect_text(resolved(r, "R{a:int}", "{'a':1}", "R{a:int,b:int}"),
+                "schema: version 1 of orders-value (id 1) cannot be read: b is not written, and "
+                "has no default");
+    expect_text(resolved(r, "R{b:string}", "{'b':''}", "R{b:int}"),
+                "schema: version 1*b: string cannot be read as int");
+
+    assert_int_equal(dice_read(rig_schema(r, "R{a:E(A,B),b:int}"), rig_schema(r, "R{a:E(A),b:int}"),
+                               rig_hex(r, "0206"), &r->arena, &v, NULL),
+                     0);
+    assert_int_equal(value_member(&v, BYTES_LIT("b"), &r->arena, &member, NULL), 0);
+    assert_int_equal(member.i, 3);
+    assert_int_equal(value_member(&v, BYTES_LIT("a"), &r->arena, &member, NULL), LEAT_ESCHEMA);
+}
+
+static void a_value_is_written_exactly_or_refused_with_its_path(void **state)
+{
+    static const char *const rows[][3] = {
+        {"R{a:int=5,b:[int,null]}", "{'gone':null}", "0a02"},
+        {"int", "2.0", "04"},
+        {"long/timestamp-millis", "'1970-01-01T00:00:01Z'", "d00f"},
+        {"R{a:array<int>,b:map<int>}", "{'a':{},'b':[]}", "0000"},
+        {"[null,string,array<int>]", "{}", "0400"},
+        {"[array<int>,map<int>]", "{}", "0200"},
+        {"[double,long]", "1", "0202"},
+        {"[float,double]", "0.1", "029a9999999999b93f"},
+        {"[A{x:int,y:int=0},B{x:int}]", "{'x':1}", "0202"},
+        {"[A{x:[null,int]},B{y:[null,int]}]", "{'y':null}", "0200"},
+        {"[null,string,bytes/18.2]", "1234567890123456.78", "041001b69b4ba630f34e"},
+        {"bytes/38.20", "1", "12056bc75e2d63100000"},
+        {"R{a:int}", "{}", "schema: a is missing"},
+        {"R{a:int=1}", "{'a':null}", "schema: a is null"},
+        {"R{total:int}", "{'totl':1}",
+         "schema: the record has the field 'totl', and the schema does not (did you mean "
+         "'total'?)"},
+        {"R{a:array<S{b:int}>}", "{'a':[{'b':1},{'b':'x'}]}",
+         "schema: a[2].b must be int, but is text 'x'"},
+        {"R{a:[null,string,S{b:int}]}", "{'a':{'b':true}}", "schema: a.b must be int*"},
+        {"R{a:[int,string]}", "{'a':true}", "schema: a must be int|string*"},
+        {"int", "2147483648", "schema: the record must be int*"},
+        {"int", "1.5", "schema: *"},
+        {"long", "9223372036854775808", "number: *"},
+        {"float", "1e39", "schema: *"},
+        {"E(A,B)", "'C'", "schema: *must be one of A, B, but is text 'C'"},
+        {"F#2", "'abc'", "schema: *must be 2 bytes*"},
+        {"bytes/4.2", "1.005", "schema: *must be decimal(4,2)*"},
+        {"bytes/4.2", "100", "schema: *must be decimal(4,2)*"},
+        {"int/date", "1", "schema: *must be a date*"},
+        {"long/timestamp-nanos", "'2300-01-01T00:00:00Z'", "schema: *"},
+        {"F#12/duration", "{'months':1,'days':2,'millis':3,'years':4}", "schema: *a duration*"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        expect_text(rig_write(*state, rows[i][0], rows[i][1]), rows[i][2]);
+}
+
+static const char *list_of(struct rig *r, const char *element, int n)
+{
+    return arena_printf(&r->arena, "[%s]", rig_repeat(r, element, n, ","));
+}
+
+static const char *chain(struct rig *r, int n)
+{
+    return arena_printf(&r->arena, "%s00", rig_repeat(r, "02", n - 1, ""));
+}
+
+static void depth_and_empty_elements_are_bounded_exactly(void **state)
+{
+    struct rig *r = *state;
+
+    expect_text(seen(r, "L{n:[null,L]}", chain(r, VALUE_DEPTH_MAX)), "{'n':{'n':*");
+    expect_text(seen(r, "L{n:[null,L]}", chain(r, VALUE_DEPTH_MAX + 1)), "decode: *too deep");
+    expect_text(rig_read(r, "L{n:[null,L]}", "L{}", rig_hex(r, chain(r, VALUE_DEPTH_MAX + 1))),
+                "decode: *too deep");
+    expect_text(rig_write(r, "array<null>", list_of(r, "null", AVRO_EMPTY_ELEMENTS_MAX)),
+                "a09c0100");
+    expect_text(seen(r, "array<null>", "a09c0100"), "[null,*");
+    expect_text(rig_write(r, "array<null>", list_of(r, "null", AVRO_EMPTY_ELEMENTS_MAX + 1)),
+                "schema: [10001] is one of more than 10000 elements that take no bytes");
+    expect_text(seen(r, "array<null>", "a29c0100"), "decode: *elements that take no bytes");
+    expect_text(seen(r, "array<array<R{}>>", "04 a09c0100 0200 00"), "decode: *take no bytes");
+    expect_text(rig_read(r, "R{a:array<null>}", "R{}", rig_hex(r, "a29c0100")),
+                "decode: *take no bytes");
+}
+
+// Reads an array of n elements, each of which is that byte.
+static void expect_too_many(struct rig *r, const char *writer, const char *reader, int n, int byte)
+{
+    const struct schema *w = rig_schema(r, writer), *rd = rig_schema(r, reader);
+    struct buf raw = BUF_EMPTY;
+    struct arena a;
+    struct value v;
+
+    avro_put_long(&raw, n);
+    buf_reserve(&raw, (size_t)n + 1);
+    memset(raw.p + raw.n, byte, (size_t)n);
+    raw.n += (size_t)n;
+    buf_append_byte(&raw, 0);
+    arena_init(&a);
+    assert_int_equal(dice_read(w, rd, buf_bytes(&raw), &a, &v, &r->e), LEAT_EDECODE);
+    expect_text(r->e.text, "*too many fields and elements");
+    assert_in_range(a.used, 0, 48 << 20);
+    arena_deinit(&a);
+    buf_deinit(&raw);
+}
+
+static void a_few_bytes_cannot_ask_for_much_memory(void **state)
+{
+    struct rig *r = *state;
+    const char *records = "array<A{a:B{b:C{c:D{d:E{e:int}}}}}>";
+    const char *maps = "array<map<map<map<map<map<int>>>>>>";
+    const char *filled =
+        arena_printf(&r->arena, "array<R{a:int,b:string='%s'}>", rig_repeat(r, "x", 100000, ""));
+    const char *wide =
+        arena_printf(&r->arena, "array<R{%s}>", rig_repeat(r, "f%d:null=null", 2000, ","));
+
+    expect_too_many(r, records, records, 1000000, 0);
+    expect_too_many(r, maps, maps, 1000000, 0);
+    expect_too_many(r, "array<int>", "array<int>", AVRO_VALUES_MAX, 0);
+    expect_too_many(r, "array<E(A,B)>", "array<E(A)>", 1000000, 2);
+    expect_too_many(r, "array<R{a:int}>", filled, 1000, 0);
+    // Each level counts as many entries as there are bytes, and has only its first.
+    expect_text(seen(r, "M{m:map<M>}", rig_repeat(r, "a09c0100", 100000, "")), "decode: *");
+    expect_text(rig_write(r, filled, list_of(r, "{'a':1}", 200)),
+                "schema: [168].b makes the record's defaults larger*");
+    assert_in_range(r->arena.used, 0, 48 << 20);
+    expect_text(rig_write(r, wide, list_of(r, "{}", 1000)),
+                "schema: [750] makes the record larger than*");
+}
+
+static void trying_branches_within_branches_ends(void **state)
+{
+    struct rig *r = *state;
+    const char *json = arena_printf(&r->arena, "%s1%s", rig_repeat(r, "{'n':", 60, ""),
+                                    rig_repeat(r, "}", 60, ""));
+
+    expect_text(rig_write(r, "A{n:[A,B{n:[A,B]}]}", json), "schema: *too many branches*");
+}
+
+static void a_value_fails_alone_when_its_arena_is_full(void **state)
+{
+    struct rig *r = *state;
+    const void *program;
+    struct arena a;
+    struct view v;
+
+    assert_int_equal(
+        avro_ops.compile(rig_schema(r, "array<null>"), &r->how, &r->arena, &program, NULL), 0);
+    arena_init(&a);
+    a.limit = 1000;
+    assert_int_equal(avro_ops.scan(program, rig_hex(r, "a09c0100"), &a, &v, NULL), LEAT_ENOMEM);
+    arena_deinit(&a);
+}
+
+// --- random schemas and values ---
+
+static uint64_t first_seed(void)
+{
+    const char *given = getenv("AVRO_SEED");
+
+    return given != NULL ? strtoull(given, NULL, 10) : 0;
+}
+
+static struct bytes written(struct rig *r, const struct schema *s, const struct value *v,
+                            uint64_t seed)
+{
+    struct buf raw = BUF_EMPTY;
+
+    if (schema_write(s, v, &(struct schema_writing){.arena = &r->arena}, &raw, &r->e) != 0)
+        fail_msg("seed %llu: %s", (unsigned long long)seed, r->e.text);
+
+    struct bytes kept = arena_copy(&r->arena, buf_bytes(&raw));
+    buf_deinit(&raw);
+    return kept;
+}
+
+static void what_is_written_is_read_again_and_no_part_of_it_is(void **state)
+{
+    struct rig *r = *state;
+
+    for (uint64_t seed = first_seed(), end = seed + SEEDS; seed < end; seed++) {
+        const struct schema *s = dice_schema(seed, 0, &r->arena);
+        struct random dice = {seed};
+        struct value v = dice_value(s, &dice, false, &r->arena), again;
+        struct bytes raw = written(r, s, &v, seed);
+
+        if (dice_read(s, NULL, raw, &r->arena, &again, &r->e) != 0 ||
+            !value_eq(&v, &again, &r->arena))
+            fail_msg("seed %llu: %s", (unsigned long long)seed, rig_show(r, 0, &v));
+        if (raw.n > 0)
+            assert_int_equal(dice_read(s, NULL, bytes_of(raw.p, random_below(&dice, raw.n)),
+                                       &r->arena, &again, NULL),
+                             LEAT_EDECODE);
+        arena_reset(&r->arena);
+    }
+}
+
+// Whether all that both have is the same. An enum's default is "A".
+static bool agree(struct rig *r, const struct value *was, const struct value *now)
+{
+    struct value_iter it;
+    struct value member, other;
+    struct bytes name;
+
+    if (now->type == VALUE_TEXT || now->type == VALUE_BYTES)
+        return bytes_eq_str(now->s, "A") || (was->type >= VALUE_TEXT && bytes_eq(was->s, now->s));
+    if (!value_is_object(now) && !value_is_array(now))
+        return value_eq(was, now, &r->arena);
+    if (value_is_array(now) && value_count(was) != value_count(now))
+        return false;
+    value_iter_init(&it, now, &r->arena);
+    for (int64_t i = 1; value_iter_next(&it, &name, &member, NULL) == 1; i++) {
+        int rc = value_is_array(now) ? value_element(was, i, &r->arena, &other, NULL)
+                                     : value_member(was, name, &r->arena, &other, NULL);
+
+        if (rc != 0 || (other.type != VALUE_MISSING && !agree(r, &other, &member)))
+            return false;
+    }
+    return true;
+}
+
+static void a_compatible_reader_reads_every_value_and_keeps_what_it_shares(void **state)
+{
+    struct rig *r = *state;
+    int n_compatible = 0;
+
+    for (uint64_t seed = first_seed(), end = seed + SEEDS; seed < end; seed++) {
+        const struct schema *writer = dice_schema(seed, seed % 2, &r->arena);
+        const struct schema *reader = dice_schema(seed, 1 - seed % 2, &r->arena);
+        struct findings f = {.arena = &r->arena};
+        struct random dice = {seed};
+        struct value v = dice_value(writer, &dice, true, &r->arena), now;
+        int rc = dice_read(writer, reader, written(r, writer, &v, seed), &r->arena, &now, &r->e);
+
+        assert_true(rc == 0 || rc == LEAT_ESCHEMA);
+        assert_int_equal(schema_reads(reader, writer, SCHEMA_STRICT, &f, NULL), 0);
+        if (!findings_refuse(&f)) {
+            const char *json = rig_show(r, rc, &now);
+
+            if (strncmp(json, "schema:", 7) == 0 || !agree(r, &v, &now))
+                fail_msg("seed %llu: %s is read as %s", (unsigned long long)seed,
+                         rig_show(r, 0, &v), json);
+            n_compatible++;
+        }
+        arena_reset(&r->arena);
+    }
+    assert_in_range(n_compatible, SEEDS / 4, SEEDS * 9 / 10);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        RIG_TEST(each_type_has_the_bytes_that_the_specification_gives_it),
+        RIG_TEST(what_others_write_is_read_or_refused_by_its_class),
+        RIG_TEST(a_writer_is_resolved_by_the_rules_of_the_specification),
+        RIG_TEST(a_field_that_cannot_be_had_fails_only_whoever_needs_it),
+        RIG_TEST(a_value_is_written_exactly_or_refused_with_its_path),
+        RIG_TEST(depth_and_empty_elements_are_bounded_exactly),
+        RIG_TEST(a_few_bytes_cannot_ask_for_much_memory),
+        RIG_TEST(trying_branches_within_branches_ends),
+        RIG_TEST(a_value_fails_alone_when_its_arena_is_full),
+        RIG_TEST(what_is_written_is_read_again_and_no_part_of_it_is),
+        RIG_TEST(a_compatible_reader_reads_every_value_and_keeps_what_it_shares),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
