@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Writes a value as the JSON that its schema wants, and then checks that text as a reader would.
+// The shape decides what a job's values leave open: whether an integer is a time, whether a decimal
+// is a number or a text, whether nil is null or nothing, and whether an empty table is a list.
+#include "runtime/schema/json/json_shape.h"
+
+#include <math.h>
+
+#include "runtime/base/datetime.h"
+#include "runtime/base/number.h"
+#include "runtime/schema/json/json_check.h"
+#include "runtime/schema/json/json_walk.h"
+
+enum { DAY_MS = 86400000, DATE_BYTES = 10 };
+
+struct emitter {
+    struct json_walk walk;
+    struct schema_names spare;
+    struct buf *out;
+};
+
+static bool put(struct emitter *x, const struct json_shape *s, struct value v,
+                const struct json_way *at);
+
+static bool put_as_it_is(struct emitter *x, const struct value *v, const struct json_way *at)
+{
+    struct buf way = BUF_EMPTY;
+    int rc = value_write_json(v, x->out, x->walk.e);
+
+    if (rc == 0)
+        return true;
+    json_way_print(at, &way);
+    x->walk.rc = err_wrap(x->walk.e, rc, "%s", buf_cstr(&way));
+    buf_deinit(&way);
+    return false;
+}
+
+static bool put_time(struct emitter *x, enum json_clock clock, int64_t ms,
+                     const struct json_way *at)
+{
+    char text[DATETIME_TEXT_SIZE];
+
+    if (ms < DATETIME_MIN || ms > DATETIME_MAX)
+        return json_walk_fail(&x->walk, LEAT_ESCHEMA, at, "must be a time, but is %lld",
+                              (long long)ms);
+    datetime_format(ms, text);
+    if (clock == JSON_DATE && ms % DAY_MS != 0)
+        return json_walk_fail(&x->walk, LEAT_ESCHEMA, at,
+                              "must be a date, which is a midnight in UTC, but is %s", text);
+    json_write_text(clock == JSON_DATE ? bytes_of(text, DATE_BYTES) : bytes_str(text), x->out);
+    return true;
+}
+
+static bool put_scalar(struct emitter *x, const struct json_shape *s, struct value v,
+                       const struct json_way *at)
+{
+    bool numeric = s->sorts & JSON_INTEGER, whole = numeric && !(s->sorts & JSON_NUMBER);
+    char text[NUMBER_TEXT_SIZE];
+    struct value forced = v;
+
+    if (value_force(&forced, x->walk.arena, NULL) != 0)
+        return put_as_it_is(x, &v, at);
+    if (forced.type == VALUE_INT && s->clock != JSON_NO_TIME && !numeric)
+        return put_time(x, s->clock, forced.i, at);
+    if (v.type == VALUE_DECIMAL && numeric && s->sorts != JSON_ALL_SORTS) {
+        struct decimal d = {v.i, v.scale}, plain;
+
+        d = whole && decimal_rescale(d, 0, &plain) == 0 ? plain : d;
+        buf_append(x->out, text, number_format_decimal(d.i, d.scale, text));
+        return true;
+    }
+    if (v.type == VALUE_FLOAT && whole && fabs(v.f) < 0x1p53 && v.f == floor(v.f))
+        v = value_int((int64_t)v.f);
+    return put_as_it_is(x, &v, at);
+}
+
+static void put_name(struct emitter *x, struct bytes name)
+{
+    if (x->out->p[x->out->n - 1] != '{')
+        buf_append_byte(x->out, ',');
+    json_write_text(name, x->out);
+    buf_append_byte(x->out, ':');
+}
+
+// Whether an object has no place for a member that it does not list.
+static bool has_no_place(struct emitter *x, const struct json_shape *s, const struct json_way *at)
+{
+    for (size_t i = 0; s->closed && s->patterned != NULL && i < s->patterned->patterned.names.n; i++)
+        if (!bytes_is_utf8(at->name) ||
+            json_walk_match(&x->walk, s->patterned->name_patterns[i], at->name, at))
+            return false;
+    return s->closed;
+}
+
+// A required field that has no value gets its default, or else null if it may be that.
+static bool put_absent(struct emitter *x, const struct json_shape *s, const struct value_object *o)
+{
+    struct json_names names = json_walk_names(&x->walk, o, s->n_awaited);
+    ptrdiff_t last = -1;
+
+    for (size_t i = 0; i < s->n_awaited; i++) {
+        const struct json_field *f = &s->fields[s->awaited[i]];
+        struct bytes name = s->names.at[s->awaited[i]];
+        bool nullable = f->shape->sorts & JSON_NULL && f->shape->sorts != JSON_ALL_SORTS;
+        struct bytes text = f->filler.type != VALUE_MISSING ? f->fallback : BYTES_LIT("null");
+
+        if (!f->required || (f->filler.type == VALUE_MISSING && !nullable) ||
+            json_names_next(&names, name, &last) >= 0)
+            continue;
+        if (!json_walk_spend(&x->walk, 1 + (name.n + text.n) / 8))
+            return false;
+        put_name(x, name);
+        buf_append_bytes(x->out, text);
+    }
+    return json_walk_spend(&x->walk, s->n_awaited / 8);
+}
+
+// `members` is a list of its own, in which those that were written are kept.
+static bool put_object(struct emitter *x, const struct json_shape *s, struct value_object members,
+                       const struct json_way *up)
+{
+    size_t n_written = 0;
+    ptrdiff_t last = -1;
+
+    buf_append_byte(x->out, '{');
+    for (size_t i = 0; i < members.n; i++) {
+        struct json_way at = {up, members.names[i].n > 0 ? members.names[i] : BYTES_LIT(""), 0};
+        const struct value *v = &members.values[i];
+        ptrdiff_t k = json_names_next(&s->names, at.name, &last);
+        const struct json_shape *inner = k >= 0 ? s->fields[k].shape : s->rest;
+
+        if (v->type == VALUE_MISSING ||
+            (v->type == VALUE_NULL && inner != NULL && !(inner->sorts & JSON_NULL)) ||
+            (k < 0 && s->closed && (v->type == VALUE_NULL || schema_names_have(x->spare, at.name)) &&
+             has_no_place(x, s, &at)))
+            continue;
+        put_name(x, at.name);
+        if (!put(x, inner, *v, &at))
+            return false;
+        members.names[n_written++] = at.name;
+    }
+    members.n = n_written;
+    if (!put_absent(x, s, &members))
+        return false;
+    buf_append_byte(x->out, '}');
+    return true;
+}
+
+static bool put(struct emitter *x, const struct json_shape *s, struct value v,
+                const struct json_way *up)
+{
+    bool is_array = value_is_array(&v);
+
+    if (x->walk.rc != 0)
+        return false;
+    if (s == NULL)
+        return put_as_it_is(x, &v, up);
+    if (!is_array && !value_is_object(&v))
+        return put_scalar(x, s, v, up);
+    x->walk.rc = json_tree_list(&v, x->walk.arena, x->walk.e);
+    if (x->walk.rc != 0)
+        return false;
+    if (value_count(&v) == 0 && s->kind == (is_array ? TYPE_OBJECT : TYPE_ARRAY)) {
+        buf_append_str(x->out, is_array ? "" : "[]");
+        return !is_array || put_object(x, s, (struct value_object){0}, up);
+    }
+    if (!is_array)
+        return put_object(x, s, *v.object, up);
+    buf_append_byte(x->out, '[');
+    for (struct json_way at = {.up = up}; at.index < v.array->n; at.index++) {
+        buf_append_str(x->out, at.index > 0 ? "," : "");
+        if (!put(x, s->element, v.array->items[at.index], &at))
+            return false;
+    }
+    buf_append_byte(x->out, ']');
+    return true;
+}
+
+int json_emit(const struct schema *s, const struct value *v, const struct schema_writing *how,
+              struct buf *out, struct err *e)
+{
+    struct emitter x = {json_walk_start(how->arena, e), how->spare, out};
+    size_t start = out->n;
+    struct value written;
+
+    (void)put(&x, json_schema_of(s)->shape, *v, NULL);
+    int rc = json_walk_end(&x.walk);
+    if (rc != 0)
+        return rc;
+    if (value_decode(FORMAT_JSON, bytes_of(out->p + start, out->n - start), how->arena, &written,
+                     e) != 0)
+        return err_wrap(e, LEAT_ESCHEMA, "nobody could read the value");
+    return json_check(json_schema_of(s)->root, &written, how->arena, e);
+}

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What jobs and people see of a JSON Schema: its type and its outline.
+//
+// JSON Schema lets an object have members that it does not list. A job that names such a member has
+// most likely misspelt one, so the type of an object with `properties` is closed, as that of a
+// schema in a job's file is: other members pass through, and no expression can name them. A schema
+// that says in so many words that it expects others has an open type.
+#include "runtime/schema/json/json_shape.h"
+
+enum { DESCRIBED_DEPTH_MAX = 4 };
+
+static const struct type *optional(const struct type *t, struct arena *a)
+{
+    struct type *copy = arena_alloc(a, sizeof *copy);
+
+    *copy = *t;
+    copy->optional = true;
+    return copy;
+}
+
+static void describe(const struct json_shape *s, int depth, struct buf *out)
+{
+    if (s->sorts == JSON_ALL_SORTS || s->sorts == 0)
+        buf_append_str(out, s->sorts == 0 ? "nothing" : "any");
+    else
+        json_sorts_print(s->sorts, "|", out);
+
+    const struct json_shape *inner = s->kind == TYPE_ARRAY    ? s->element
+                                     : s->kind == TYPE_OBJECT ? s->rest
+                                                              : NULL;
+    if (inner == NULL || s->names.n > 0 || depth == DESCRIBED_DEPTH_MAX)
+        return;
+    buf_append_byte(out, '<');
+    describe(inner, depth + 1, out);
+    buf_append_byte(out, '>');
+}
+
+// Lists and maps are looked through.
+static size_t count_fields(const struct json_shape *s)
+{
+    return s != NULL ? s->names.n + count_fields(s->element) + count_fields(s->rest) : 0;
+}
+
+static void note_meaning(const struct json_notes *notes, struct outline *o)
+{
+    o->logical = o->logical != NULL ? o->logical : notes->logical;
+    for (int k = 0; k < OUTLINE_TRAITS; k++)
+        o->traits[k] = bytes_is_null(o->traits[k]) ? notes->traits[k] : o->traits[k];
+    if (o->symbols == NULL) {
+        o->symbols = notes->symbols;
+        o->n_symbols = notes->n_symbols;
+    }
+}
+
+static void outline_shape(const struct json_shape *s, struct outline *o, struct arena *a);
+
+// Adds the fields of the shape to `fields`, the list of the outline `o`.
+static const struct type *look_at_object(const struct json_shape *s, struct outline *o,
+                                         struct outline *fields, struct arena *a)
+{
+    struct type_field *all = arena_alloc(a, (s->names.n + 1) * sizeof *all);
+
+    for (size_t i = 0; i < s->names.n; i++) {
+        const struct json_field *f = &s->fields[i];
+        struct outline *field = &fields[o->n_fields++];
+
+        *field = (struct outline){
+            .name = s->names.at[i], .required = f->required, .fallback = f->fallback};
+        outline_shape(f->shape, field, a);
+        if (f->loose)
+            field->type = &type_any;
+        all[i] =
+            (struct type_field){field->name, f->required ? field->type : optional(field->type, a)};
+    }
+    return type_object(a, all, s->names.n, !json_shape_is_sealed(s) && (!s->lists || s->invites));
+}
+
+static const struct type *look(const struct json_shape *s, struct outline *o,
+                               struct outline *fields, struct arena *a)
+{
+    static const struct type *const plain[TYPE_KINDS] = {
+        [TYPE_ANY] = &type_any,         [TYPE_NIL] = &type_nil,   [TYPE_BOOL] = &type_bool,
+        [TYPE_INTEGER] = &type_integer, [TYPE_TIME] = &type_time, [TYPE_NUMBER] = &type_number,
+        [TYPE_TEXT] = &type_text,
+    };
+    const struct type *t = plain[s->kind], *object = NULL;
+
+    note_meaning(s->notes, o);
+    if (s->kind == TYPE_OBJECT || s->names.n > 0)
+        object = look_at_object(s, o, fields, a);
+
+    const struct type *element = s->element != NULL ? look(s->element, o, fields, a) : &type_any;
+    if (s->rest != NULL)
+        (void)look(s->rest, o, fields, a);
+    if (t == NULL)
+        t = object != NULL && s->kind == TYPE_OBJECT ? object : type_array(a, element);
+    return s->sorts & JSON_NULL && !t->optional ? optional(t, a) : t;
+}
+
+static void outline_shape(const struct json_shape *s, struct outline *o, struct arena *a)
+{
+    struct outline *fields = arena_alloc(a, count_fields(s) * sizeof *fields + 1);
+    struct buf form = BUF_EMPTY;
+
+    describe(s, 0, &form);
+    o->form = arena_strdup(a, buf_cstr(&form));
+    buf_deinit(&form);
+    o->doc = s->notes->doc;
+    o->fields = fields;
+    o->type = look(s, o, fields, a);
+}
+
+void json_outline(struct json_schema *s, struct arena *a)
+{
+    s->schema.outline = (struct outline){.required = true};
+    outline_shape(s->shape, &s->schema.outline, a);
+    s->schema.type = s->schema.outline.type;
+}
