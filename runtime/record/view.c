@@ -8,6 +8,7 @@
 
 #include "runtime/record/fieldplan.h"
 #include "runtime/record/names.h"
+#include "runtime/record/view_members.h"
 
 #include "runtime/base/heap.h"
 
@@ -194,6 +195,34 @@ int view_scan(struct view *v, const struct fieldplan *plan, enum format f, struc
     root = v->slots != NULL ? &plan->root : NULL;
     return f == FORMAT_JSON ? json_scan(raw, root, &slots, &v->root, e)
                             : msgpack_scan(f, raw, root, &slots, &v->root, e);
+}
+
+int view_scan_members(struct view *v, const struct fieldplan *plan, struct bytes raw,
+                      struct arena *a, struct err *e)
+{
+    *v = (struct view){.plan = plan, .arena = a, .raw = raw, .format = FORMAT_JSON};
+    int rc = slots_alloc(v, SLOT_TOKEN, e);
+
+    return rc != 0 ? rc : scan_members(v, raw, &(struct slots){v->slots, v->known, a, NULL}, e);
+}
+
+void view_member_changed(struct view *v, const struct value_object *members, size_t i)
+{
+    const struct field_node *node =
+        v->slots != NULL ? plan_member(&v->plan->root, members->names[i]) : NULL;
+
+    *v->members = *members;
+    v->root = (struct value){.type = VALUE_OBJECT, .object = v->members};
+    v->names = NULL;
+    if (v->slots != NULL && v->plan->root.slot >= 0)
+        v->known[v->plan->root.slot] = SLOT_UNRESOLVED;
+    if (node == NULL)
+        return;
+    plan_open(node, &(struct slots){v->slots, v->known, v->arena, NULL});
+    if (node->slot >= 0) {
+        v->slots[node->slot] = members->values[i];
+        v->known[node->slot] = SLOT_TOKEN;
+    }
 }
 
 void view_of(struct view *v, const struct fieldplan *plan, struct value root, struct arena *a)

@@ -16,15 +16,22 @@ leat_layer(schema
         decoder.c
         findings.c
         framing.c
+        json/json_check.c
         json/json_compat.c
         json/json_compat_keywords.c
         json/json_compat_parts.c
+        json/json_emit.c
         json/json_number.c
+        json/json_of_type.c
+        json/json_outline.c
         json/json_parse.c
         json/json_pattern.c
+        json/json_read.c
         json/json_schema.c
+        json/json_shape.c
         json/json_sites.c
         json/json_tree.c
+        json/json_walk.c
         lineage.c
         meaning.c
         members.c

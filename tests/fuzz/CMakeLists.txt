@@ -7,3 +7,4 @@ leat_fuzzer(host SOURCES host_fuzz.c USES scripts operators projections trial en
 leat_fuzzer(json_compat SOURCES json_compat_fuzz.c USES schema)
 leat_fuzzer(avro_schema SOURCES avro_schema_fuzz.c USES avro_dice)
 leat_fuzzer(avro_value SOURCES avro_value_fuzz.c USES avro_dice)
+leat_fuzzer(json_schema SOURCES json_schema_fuzz.c USES schema)

@@ -18,3 +18,8 @@ leat_outside_test(interop_openapi ${CMAKE_CURRENT_SOURCE_DIR}/with_newest_client
 # Our side of the comparison with Apache Avro, which avro/run makes in `make check-long`.
 add_executable(avro_compare avro/compare.c)
 target_link_libraries(avro_compare PRIVATE leat_avro_dice)
+# The JSON-Schema-Test-Suite.
+add_executable(json_schema_judge json_schema_judge.c)
+target_link_libraries(json_schema_judge PRIVATE leat_schema)
+leat_outside_test(interop_json_schema_suite ${CMAKE_CURRENT_SOURCE_DIR}/json_schema_suite.py
+                  $<TARGET_FILE:json_schema_judge>)

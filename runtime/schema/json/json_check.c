@@ -386,7 +386,8 @@ static bool keywords_fit(struct check *c, const struct json_node *n, struct valu
 static bool fits(struct check *c, const struct json_node *n, struct value *v,
                  const struct json_way *at)
 {
-    if (!json_walk_spend(&c->walk, 1 + (v->type == VALUE_LAZY && v->s.p[0] != '"' ? v->s.n / 32 : 0)))
+    if (!json_walk_spend(&c->walk,
+                         1 + (v->type == VALUE_LAZY && v->s.p[0] != '"' ? v->s.n / 32 : 0)))
         return false;
     if (c->depth == JSON_CHECK_DEPTH_MAX)
         return json_walk_fail(&c->walk, LEAT_EBUDGET, NULL,

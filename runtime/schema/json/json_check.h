@@ -11,7 +11,7 @@
 enum { JSON_CHECK_DEPTH_MAX = 400 };
 
 // `v` is a token of checked JSON, or an object of such tokens without repeated names. It is opened
-// as far as the schema looks into it. LEAT_ESCHEMA with the path of what does not fit; LEAT_EBUDGET.
+// as far as the schema looks into it. LEAT_ESCHEMA names what does not fit; LEAT_EBUDGET.
 int json_check(const struct json_node *schema, struct value *v, struct arena *a,
                struct err *e) LEAT_CHECKED;
 

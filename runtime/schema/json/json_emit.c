@@ -86,7 +86,8 @@ static void put_name(struct emitter *x, struct bytes name)
 // Whether an object has no place for a member that it does not list.
 static bool has_no_place(struct emitter *x, const struct json_shape *s, const struct json_way *at)
 {
-    for (size_t i = 0; s->closed && s->patterned != NULL && i < s->patterned->patterned.names.n; i++)
+    for (size_t i = 0; s->closed && s->patterned != NULL && i < s->patterned->patterned.names.n;
+         i++)
         if (!bytes_is_utf8(at->name) ||
             json_walk_match(&x->walk, s->patterned->name_patterns[i], at->name, at))
             return false;
@@ -132,7 +133,8 @@ static bool put_object(struct emitter *x, const struct json_shape *s, struct val
 
         if (v->type == VALUE_MISSING ||
             (v->type == VALUE_NULL && inner != NULL && !(inner->sorts & JSON_NULL)) ||
-            (k < 0 && s->closed && (v->type == VALUE_NULL || schema_names_have(x->spare, at.name)) &&
+            (k < 0 && s->closed &&
+             (v->type == VALUE_NULL || schema_names_have(x->spare, at.name)) &&
              has_no_place(x, s, &at)))
             continue;
         put_name(x, at.name);

@@ -36,22 +36,30 @@ static void supply_return(void *p, void *arg)
     (void)arg;
 }
 
-// In JavaScript the hyphen of [\w-.] is itself, where PCRE2 sees a bad range.
+// In JavaScript \s has the spaces of all scripts, and the hyphen of [\w-.] is itself, where PCRE2
+// sees a bad range.
 static void translate(struct bytes text, struct buf *out)
 {
+    const char *spaces = "\\p{Z}\\ufeff\\s";
     bool in_class = false;
 
     buf_reserve(out, text.n + 1);
     for (size_t i = 0; i < text.n; i++) {
         uint8_t c = text.p[i];
 
-        buf_append_byte(out, c);
         in_class = c == '[' || (in_class && c != ']');
-        if (c != '\\' || ++i == text.n)
+        if (c != '\\' || i + 1 == text.n) {
+            buf_append_byte(out, c);
             continue;
-        buf_append_byte(out, text.p[i]);
-        if (in_class && memchr("dDsSwW", text.p[i], 6) != NULL && i + 1 < text.n &&
-            text.p[i + 1] == '-')
+        }
+        c = text.p[++i];
+        if (in_class && c == 's')
+            buf_append_str(out, spaces);
+        else if (!in_class && (c == 's' || c == 'S'))
+            buf_printf(out, c == 's' ? "[%s]" : "[^%s]", spaces);
+        else
+            buf_append(out, text.p + i - 1, 2);
+        if (in_class && memchr("dDsSwW", c, 6) != NULL && i + 1 < text.n && text.p[i + 1] == '-')
             buf_append_byte(out, '\\');
     }
 }
@@ -105,7 +113,7 @@ int json_pattern_compile(struct bytes text, struct arena *a, size_t *bytes_left,
                        JSON_PATTERNS_BYTES_MAX);
     if (code == NULL) {
         pcre2_get_error_message(why, words, sizeof words);
-        return err_set(e, LEAT_EINVAL, "%s at byte %zu", (char *)words, pos);
+        return err_set(e, LEAT_EINVAL, "%s in %.*s", (char *)words, BYTES_FMT(text));
     }
     struct json_pattern *p = arena_alloc(a, sizeof *p);
     *p = (struct json_pattern){text, code, reach_of(text, code)};

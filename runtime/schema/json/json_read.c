@@ -95,8 +95,8 @@ static bool convert_integer(struct reading *r, const struct json_shape *s, struc
 static struct value_object *widened(struct reading *r, const struct value_object *o, size_t more)
 {
     size_t room = o->n + more;
-    struct value_object *wide =
-        arena_try_alloc(r->walk.arena, sizeof *wide + room * (sizeof *o->values + sizeof *o->names));
+    struct value_object *wide = arena_try_alloc(
+        r->walk.arena, sizeof *wide + room * (sizeof *o->values + sizeof *o->names));
 
     if (wide == NULL) {
         r->walk.rc = err_set(r->walk.e, LEAT_ENOMEM, "out of memory for %zu members", room);
@@ -195,7 +195,7 @@ static bool convert(struct reading *r, const struct json_shape *s, struct value 
     if (s->kind == TYPE_ANY || (v->type == VALUE_NULL && s->sorts & JSON_NULL))
         return true;
     if (!(json_sort_of(v) & (s->sorts == JSON_ALL_SORTS ? s->meant : s->sorts)))
-        return spoil(r, s, v, at, NULL);
+        return (at == NULL && s->sorts == JSON_ALL_SORTS) || spoil(r, s, v, at, NULL);
     switch (s->kind) {
     case TYPE_TIME:
         return convert_time(r, s, v, at);
@@ -229,7 +229,8 @@ static bool make_fillers(struct reading *r, const struct json_shape *s)
             return false;
         f->filler = value_is_fault(&v) ? VALUE_OF_MISSING : v;
     }
-    return s->element == NULL || make_fillers(r, s->element);
+    return (s->element == NULL || make_fillers(r, s->element)) &&
+           (s->rest == NULL || make_fillers(r, s->rest));
 }
 
 int json_fillers_make(const struct json_shape *shape, struct arena *a, struct err *e)

@@ -4,6 +4,7 @@
 #include "runtime/schema/json/json_schema.h"
 
 #include "runtime/schema/json/json_compat.h"
+#include "runtime/schema/json/json_shape.h"
 
 const char *const json_sort_names[] = {"null",   "boolean", "object",  "array",
                                        "string", "number",  "integer", NULL};
@@ -46,9 +47,10 @@ static int parse(const struct schema_text *t, enum schema_rigour rigour, struct 
 
     if (rc != 0)
         return rc;
-    s->schema.type = s->schema.outline.type = &type_any;
+    s->shape = json_shape_of(s, a);
+    json_outline(s, a);
     *out = &s->schema;
-    return 0;
+    return json_fillers_make(s->shape, a, e);
 }
 
 // Numbers keep their spelling, so that no limit is rounded.
@@ -67,6 +69,10 @@ static void print(const struct schema *s, unsigned style, struct buf *out)
 
 const struct schema_ops json_schema_ops = {
     .parse = parse,
+    .of_type = json_of_type,
     .print = print,
     .reads = json_schema_reads,
+    .write = json_emit,
+    .compile = json_compile,
+    .scan = json_read,
 };

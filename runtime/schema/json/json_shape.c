@@ -8,7 +8,7 @@
 #include "runtime/schema/members.h"
 
 enum {
-    VISITS_MAX = 3 * SCHEMA_NAMES_MAX, // a field takes a visit, and its $ref or its branches more
+    VISITS_MAX = 3 * SCHEMA_NAMES_MAX,  // a field takes a visit, and its $ref or its branches more
     MERGED_MAX = 10 * SCHEMA_NAMES_MAX, // fields and symbols that all merges may go over
     CALLS_MAX = 4 * VALUE_DEPTH_MAX,
     COMPARED_BYTES_MAX = 1024,
@@ -44,7 +44,8 @@ static const struct json_shape *merge(struct builder *b, struct merging m);
 
 static struct merging merging_new(struct builder *b, size_t room, bool either)
 {
-    return (struct merging){arena_alloc(&b->tmp, (room + 1) * sizeof(struct json_shape *)), 0, either};
+    return (struct merging){arena_alloc(&b->tmp, (room + 1) * sizeof(struct json_shape *)), 0,
+                            either};
 }
 
 static enum type_kind kind_of(const struct json_shape *s)

@@ -44,7 +44,9 @@ void json_token_print(const struct value *v, struct buf *out)
     } else if (v->type == VALUE_BOOL) {
         buf_append_str(out, v->b ? "true" : "false");
     } else {
-        buf_append_str(out, value_is_nil(v) ? "null" : value_is_array(v) ? "an array" : "an object");
+        buf_append_str(out, value_is_nil(v)     ? "null"
+                            : value_is_array(v) ? "an array"
+                                                : "an object");
     }
 }
 
