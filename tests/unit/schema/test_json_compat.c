@@ -174,6 +174,49 @@ static void test_a_change_in_a_referenced_schema_counts(void **state)
     expect_finding(f->findings.first, "type", "/items/type", "fraction");
 }
 
+// Each change is compatible. Before both versions stands one that lacks the property.
+static void test_compatible_changes_of_meaning_are_refused(void **state)
+{
+    static const struct {
+        const char *old, *new, *rule; // the properties of the two versions; NULL: nothing is found
+    } rows[] = {
+        {"{'v':{'type':'number','unit':'C'}}", "{'v':{'type':'number','unit':'F'}}", "unit"},
+        {"{'v':{'type':'number','x-unit':'C'}}", "{'v':{'type':'number','x-unit':'F'}}", "unit"},
+        {"{'v':{'type':'number','unit':'C'}}", "{'v':{'type':'number'}}", "unit"},
+        {"{'v':{'type':'number','unit':'C'}}", "{'v':{'type':'number','x-unit':'C'}}", NULL},
+        {"{'v':{'type':'number'}}", "{'v':{'type':'number','unit':'C'}}", NULL},
+        {"{'v':{'anyOf':[{'type':'null'},{'type':'number','currency':'EUR'}]}}",
+         "{'v':{'anyOf':[{'type':'null'},{'type':'number','currency':'USD'}]}}", "unit"},
+        {"{'v':{'$ref':'#/$defs/t'}},'$defs':{'t':{'type':'number','unit':'C'}}",
+         "{'v':{'$ref':'#/$defs/t'}},'$defs':{'t':{'type':'number','unit':'F'}}", "unit"},
+        {"{'v':{'type':'string','format':'date-time'}}", "{'v':{'type':'string','format':'date'}}",
+         "logical"},
+        {"{'v':{'type':'string','format':'date'}}", "{'v':{'type':'string'}}", "logical"},
+        {"{'v':{'type':'number','default':1}}", "{'v':{'type':'number','default':2}}", "default"},
+        {"{'v':{'type':'number','default':1}}", "{'v':{'type':'number','default':1.0}}", NULL},
+        {"{'v':{'type':'number','default':1}},'required':['v']", "{}", "required"},
+        {"{'v':{'type':'number'}}", "{}", NULL},
+    };
+    struct fixture *f = *state;
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const char *form = "{'type':'object','properties':";
+        const struct schema *new = given(f, arena_printf(&f->arena, "%s%s}", form, rows[i].new));
+        const struct schema *versions[] = {
+            given(f, arena_printf(&f->arena, "%s%s}", form, rows[i].old)),
+            given(f, "{'type':'object'}")};
+
+        assert_int_equal(when_changed(f, versions[0], new, SCHEMA_STRICT), 0);
+        assert_null(f->findings.first);
+        meaning_check(versions, ARRAY_LEN(versions), new, MEANING_REFUSE, &f->findings);
+        if (f->findings.n[FINDING_REFUSED] != (rows[i].rule != NULL))
+            fail_msg("from %s to %s: %zu refusals", rows[i].old, rows[i].new,
+                     f->findings.n[FINDING_REFUSED]);
+        if (rows[i].rule != NULL)
+            expect_finding(f->findings.first, rows[i].rule, "v", "");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -183,6 +226,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_pairs_are_compared_once, setup, teardown),
         cmocka_unit_test_setup_teardown(test_steps_and_depth_are_bounded, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_change_in_a_referenced_schema_counts, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_compatible_changes_of_meaning_are_refused, setup,
                                         teardown),
     };
 
