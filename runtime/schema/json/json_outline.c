@@ -8,6 +8,8 @@
 // that says in so many words that it expects others has an open type.
 #include "runtime/schema/json/json_shape.h"
 
+#include <stdlib.h>
+
 enum { DESCRIBED_DEPTH_MAX = 4 };
 
 static const struct type *optional(const struct type *t, struct arena *a)
@@ -55,6 +57,11 @@ static void note_meaning(const struct json_notes *notes, struct outline *o)
 
 static void outline_shape(const struct json_shape *s, struct outline *o, struct arena *a);
 
+static int by_field_name(const void *a, const void *b)
+{
+    return bytes_cmp(((const struct type_field *)a)->name, ((const struct type_field *)b)->name);
+}
+
 // Adds the fields of the shape to `fields`, the list of the outline `o`.
 static const struct type *look_at_object(const struct json_shape *s, struct outline *o,
                                          struct outline *fields, struct arena *a)
@@ -73,6 +80,7 @@ static const struct type *look_at_object(const struct json_shape *s, struct outl
         all[i] =
             (struct type_field){field->name, f->required ? field->type : optional(field->type, a)};
     }
+    qsort(all, s->names.n, sizeof *all, by_field_name); // type_object is slow to sort many
     return type_object(a, all, s->names.n, !json_shape_is_sealed(s) && (!s->lists || s->invites));
 }
 

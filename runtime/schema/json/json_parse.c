@@ -23,6 +23,7 @@ struct parser {
     size_t n_wanted, cap_wanted, n_filled;
     struct json_site *site; // the one that is being filled
     size_t pattern_bytes_left;
+    size_t n_required; // names in all `required` lists
     const char *unchecked;
     int rc; // the first error
 };
@@ -351,6 +352,10 @@ static void fill_object(struct parser *p, struct json_node *n)
     }
     if (required != NULL && !names_of(p, required, &n->required))
         malformed(p, "required", "a list of names, beside `properties`");
+    p->n_required += n->required.n;
+    if (p->n_required > JSON_NODES_MAX && p->rc == 0)
+        p->rc = json_sites_refuse(&p->sites, p->site, "the schema requires more than %d names",
+                                  JSON_NODES_MAX);
     get_count(p, "minProperties", &n->n_members.min);
     get_count(p, "maxProperties", &n->n_members.max);
     add_dependencies(p, n, "dependencies", JSON_DRAFT_4);

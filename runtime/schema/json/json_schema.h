@@ -15,7 +15,7 @@
 
 enum json_draft { JSON_DRAFT_4, JSON_DRAFT_6, JSON_DRAFT_7, JSON_DRAFT_2019, JSON_DRAFT_2020 };
 
-// The subschemas of one schema, with those of its parts.
+// The subschemas of one schema, with those of its parts; also the names that they require.
 enum { JSON_NODES_MAX = 30000 };
 
 // What `type` can name, as bits. JSON_NUMBER is never set without JSON_INTEGER.

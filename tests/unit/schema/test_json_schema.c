@@ -404,6 +404,8 @@ static void a_schema_has_bounds(void **state)
     expect_no_schema(r, repeated(r, "{'allOf':[", "{},", JSON_NODES_MAX, "{}]}"), "subschemas");
     expect_no_schema(r, repeated(r, "{'$defs':{", "'@':{'$ref':'#/$defs/>'},", 70, "'70':{}}}"),
                      "more than 64 schemas");
+    expect_no_schema(r, repeated(r, "{'required':[", "'@',", JSON_NODES_MAX, "'']}"),
+                     "requires more");
     expect_no_schema(r, repeated(r, "{'$id':'", "a", 1001, "'}"), "longer than 1000 bytes");
     expect_no_schema(r, repeated(r, "{'allOf':[", "{'pattern':'(?:abc){1000}'},", 400, "{}]}"),
                      "patterns of the schema take more");
