@@ -66,6 +66,7 @@ test: release dev crash
 bench: release
 	@tests/bench/run; broker=$$?; \
 	LEAT=build/leat tests/bench/search.py --records 10000000 --check || broker=1; \
+	tests/bench/formats.py || broker=1; \
 	tests/bench/peers && exit $$broker
 
 check-long: crash

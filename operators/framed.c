@@ -5,8 +5,8 @@
 #include "runtime/record/conform.h"
 #include "runtime/schema/framing.h"
 
-// The ids of a subject are those that it had when the job was loaded, so that a replay publishes the
-// same bytes. A source that reads the very same subject vouches for later versions too.
+// The ids of a subject are those that it had when the job was loaded, so that a replay publishes
+// the same bytes. A source that reads the very same subject vouches for later versions too.
 static bool is_of_subject(struct operator *o, const struct event *ev, int32_t own)
 {
     const struct plan_schema *to = &o->node->to.schema;

@@ -6,8 +6,8 @@
 //            record that silently lost its key would lose its order
 //   value    the original bytes while nothing changed it; nil is a null value (a tombstone); else
 //            JSON, or the format that was asked for. With a schema it is checked, and what is
-//            written anew has the schema's form: class `schema` if it does not fit. With a subject it
-//            has an id in front (framed.h)
+//            written anew has the schema's form: class `schema` if it does not fit. With a
+//            subject it has an id in front (framed.h)
 //   headers  the event's, then those of the expressions, which replace equal names; nil adds none
 //
 // The partition is picked by runtime/engine/outputs.c at the end of the step: by the hash of the

@@ -9,6 +9,8 @@
 #include "runtime/app/api/queries.h"
 #include "runtime/app/api/routes.h"
 #include "runtime/app/job_params.h"
+#include "runtime/app/schemas/impact.h"
+#include "runtime/app/schemas/job_subjects.h"
 #include "runtime/app/schemas/own_registry.h"
 #include "runtime/app/server_parts.h"
 #include "runtime/base/address.h"
@@ -141,6 +143,8 @@ static int check_others(const struct server *s, const struct hosted_job *j, size
             return err_set(e, LEAT_EEXISTS, "%s and %s are both named job \"%s\"", s->jobs[i]->file,
                            j->file, j->plan->job);
         rc = outbox_sources_apart(j->plan, s->jobs[i]->plan, e);
+        if (rc == 0)
+            rc = job_subjects_agree(j->plan, s->jobs[i]->plan, e);
     }
     return rc;
 }
@@ -156,13 +160,14 @@ static int find_jobs(struct server *s, struct err *e)
 
 static int load_jobs(struct server *s, struct err *e)
 {
+    struct job_host host = server_host(s);
     int n_failed = 0;
 
     s->jobs = heap_zalloc((s->config.n_jobs + 1) * sizeof *s->jobs);
     for (size_t i = 0; i < s->config.n_jobs; i++) {
         struct hosted_job *j = s->jobs[i] = hosted_job_new(s->config.job_files[i]);
         struct err why = {0};
-        int rc = hosted_job_load(j, &s->config.script, &why);
+        int rc = job_subjects_load(j, &s->config.script, &host, &why);
         if (rc == 0)
             rc = check_others(s, j, i, &why);
         s->n_jobs++;
@@ -189,6 +194,7 @@ static int open_registry(struct server *s, struct err *e)
     int rc = own_registry_open(&s->registry, &s->config, s->home->broker, e);
 
     s->config.script.catalog = registry_catalog(s->registry->registry);
+    registry_set_readers(s->registry->registry, (struct registry_readers){impact_ask, s});
     return rc;
 }
 
@@ -539,15 +545,35 @@ void server_tick(struct server *s)
             api_parts[i]->tick(s->parts[i]);
 }
 
+// A job that then fails for another reason is left as stopped, with that reason.
+static void load_when_there(struct server *s, size_t i)
+{
+    struct err e = {0};
+
+    if (!job_subjects_have_come(s->jobs[i], &s->config.script) ||
+        server_reload(s, i, false, &e) == 0)
+        return;
+    pthread_rwlock_wrlock(&s->lock);
+    s->jobs[i]->awaits = false;
+    s->jobs[i]->note[0] = 0;
+    hosted_job_failed(s->jobs[i], &e);
+    pthread_rwlock_unlock(&s->lock);
+}
+
 void server_look(struct server *s)
 {
     succession_sweep(s);
     for (size_t i = 0; i < s->n_jobs && !s->following; i++) {
         size_t at = (s->looked_at + 1 + i) % s->n_jobs;
-        if (!s->jobs[at]->passing)
+        struct hosted_job *j = s->jobs[at];
+
+        if (!j->passing && !j->awaits)
             continue;
         s->looked_at = at;
-        start_again(s, at);
+        if (j->awaits)
+            load_when_there(s, at);
+        else
+            start_again(s, at);
         return;
     }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The decoders ask the job's catalog through one of this file's own, which notes each answer for the
-// job's file, remembers guids, and turns the catalog's errors into those of schemas.h.
+// The decoders ask the job's catalog through one of this file's own, which notes each answer for
+// the job's file, remembers guids, and turns the catalog's errors into those of schemas.h.
 #include "runtime/engine/schemas.h"
 
 #include "runtime/base/array.h"
@@ -162,9 +162,12 @@ static int enroll(struct schemas *s, const struct plan_node *to, const struct pl
 
     if (entry.id == 0 && s->catalog != NULL)
         rc = s->catalog->ops->enroll(s->catalog, schema->name, &entry.text, &entry.id, e);
-    if (rc == LEAT_ESCHEMA || rc == LEAT_ENOTFOUND)
-        return err_wrap(e, LEAT_ESTOPPED, "%s:%d: the schema for %s cannot be registered as %s",
-                        s->plan->file, to->line, to->to.topic, schema->name);
+    if (rc == LEAT_ESCHEMA || rc == LEAT_ENOTFOUND) {
+        struct err why = *e;
+
+        return err_set(e, LEAT_ESTOPPED, "%s:%d: the schema for %s cannot be registered as %s: %s",
+                       s->plan->file, to->line, to->to.topic, schema->name, why.text);
+    }
     if (rc != 0)
         return of_catalog(rc, e);
     entry.subject = schema->name;
@@ -198,8 +201,9 @@ int32_t schemas_output_id(const struct schemas *s, const struct plan_node *to, b
 
 // --- inputs ---
 
-// Plain JSON is written with the job's own schema and read back, so that it is checked and converted
-// like any record. It keeps its JSON as its bytes if that schema has no id to go out with.
+// Plain JSON is written with the job's own schema and read back, so that it is checked and
+// converted like any record. It keeps its JSON as its bytes if that schema has no id to go out
+// with.
 static int scan_plain(struct schemas *s, const struct schemas_input *in, int which, struct view *v,
                       struct err *e)
 {

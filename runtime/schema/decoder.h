@@ -38,8 +38,8 @@ void decoder_free(struct decoder *d);
 int decoder_scan(struct decoder *d, struct bytes value, struct bytes header, struct arena *a,
                  struct view *v, struct err *e) LEAT_CHECKED;
 
-// Like decoder_scan, but whatever id stands in front, the value was written with the reader's schema.
-// It needs no catalog.
+// Like decoder_scan, but whatever id stands in front, the value was written with the reader's
+// schema. It needs no catalog.
 int decoder_scan_own(struct decoder *d, struct bytes value, struct arena *a, struct view *v,
                      struct err *e) LEAT_CHECKED;
 

@@ -11,7 +11,8 @@
 //
 // match_here(i, pos) runs item after item in a loop and recurses only where it may have to come
 // back (quantifiers and captures). Each recursion goes on with a higher item, so the depth is
-// bounded by the pattern, not by the subject; LUA_PATTERN_DEPTH_MAX bounds it again for the C stack.
+// bounded by the pattern, not by the subject; LUA_PATTERN_DEPTH_MAX bounds it again for the C
+// stack.
 #include "scripts/host/pattern.h"
 
 #include <ctype.h>

@@ -11,6 +11,7 @@
 //   bench_client scatter HOST:PORT TOPIC COUNT PARTITIONS produce 1 KB to each partition in turn
 //   bench_client gather HOST:PORT TOPIC COUNT PARTITIONS  consume from all of them
 //   bench_client telemetry HOST:PORT TOPIC COUNT KEYS     readings of KEYS devices, for the jobs
+//   bench_client avro HOST:PORT TOPIC COUNT KEYS          the same readings as Avro
 //   bench_client nexmark HOST:PORT TOPIC COUNT 0          NEXMark's persons, auctions and bids
 //   bench_client spread HOST:PORT TOPIC COUNT KEYS        small events: each key once, then random
 //
@@ -267,47 +268,96 @@ static void through(const char *brokers, const char *topic, long n, long per_sec
     rd_kafka_destroy(producer);
 }
 
-// One reading of about 150 bytes. Returns its length; the device is the record's key.
-static int reading_text(char *out, size_t cap, uint64_t *seed, unsigned device, int64_t time)
+struct reading {
+    char device[16], site[16], firmware[16];
+    int64_t time;
+    double temp, humidity;
+    const char *status;
+    unsigned seq;
+    int rssi;
+};
+
+static struct reading reading_of(uint64_t *seed, unsigned device, int64_t time)
 {
     static const char *const states[] = {"ok", "ok", "ok", "warn", "fault"};
-    double temp = 15 + (double)(bench_random(seed) % 2000) / 100;
-    double humidity = 30 + (double)(bench_random(seed) % 5000) / 100;
-    const char *status = states[bench_random(seed) % 5];
-    unsigned seq = (unsigned)(bench_random(seed) % 1000000);
+    struct reading r = {.time = time};
 
-    return snprintf(out, cap,
-                    "{\"device\":\"sensor-%07u\",\"site\":\"plant-%02u\",\"ts\":%lld,\"temp\":%.2f,"
-                    "\"hum\":%.2f,\"status\":\"%s\",\"seq\":%u,\"fw\":\"2.14.%u\",\"rssi\":-%u}",
-                    device, device % 50, (long long)time, temp, humidity, status, seq,
-                    (unsigned)(bench_random(seed) % 10), (unsigned)(40 + bench_random(seed) % 50));
+    r.temp = (double)(1500 + bench_random(seed) % 2000) / 100;
+    r.humidity = (double)(3000 + bench_random(seed) % 5000) / 100;
+    r.status = states[bench_random(seed) % 5];
+    r.seq = (unsigned)(bench_random(seed) % 1000000);
+    r.rssi = -(int)(40 + bench_random(seed) % 50);
+    snprintf(r.firmware, sizeof r.firmware, "2.14.%u", (unsigned)(bench_random(seed) % 10));
+    snprintf(r.device, sizeof r.device, "sensor-%07u", device % 10000000);
+    snprintf(r.site, sizeof r.site, "plant-%02u", device % 50);
+    return r;
 }
 
-static void enqueue_reading(rd_kafka_t *rk, const char *topic, uint64_t *seed, unsigned keys,
-                            int64_t time)
+// The two encodings of a reading return their lengths. JSON has about 150 bytes.
+static size_t reading_json(const struct reading *r, char *out, size_t cap)
 {
-    char text[512], key[32];
-    unsigned device = (unsigned)(bench_random(seed) % keys);
-    size_t n = (size_t)reading_text(text, sizeof text, seed, device, time);
-    size_t key_n = (size_t)snprintf(key, sizeof key, "sensor-%07u", device);
+    return (size_t)snprintf(out, cap,
+                            "{\"device\":\"%s\",\"site\":\"%s\",\"ts\":%lld,\"temp\":%.2f,"
+                            "\"hum\":%.2f,\"status\":\"%s\",\"seq\":%u,\"fw\":\"%s\",\"rssi\":%d}",
+                            r->device, r->site, (long long)r->time, r->temp, r->humidity, r->status,
+                            r->seq, r->firmware, r->rssi);
+}
+
+static char *avro_long(char *at, int64_t v)
+{
+    uint64_t zigzag = (uint64_t)v << 1 ^ (uint64_t)(v >> 63);
+
+    for (; zigzag >= 0x80; zigzag >>= 7)
+        *at++ = (char)(zigzag | 0x80);
+    *at++ = (char)zigzag;
+    return at;
+}
+
+static char *avro_string(char *at, const char *s)
+{
+    return mempcpy(avro_long(at, (int64_t)strlen(s)), s, strlen(s));
+}
+
+// The schema is that of formats.py, which registers it with the id 1.
+static size_t reading_avro(const struct reading *r, char *out, size_t cap)
+{
+    char *at = mempcpy(out, "\0\0\0\0\1", 5);
+
+    (void)cap;
+    at = avro_long(avro_string(avro_string(at, r->device), r->site), r->time);
+    at = mempcpy(mempcpy(at, &r->temp, sizeof r->temp), &r->humidity, sizeof r->humidity);
+    at = avro_long(avro_string(at, r->status), r->seq);
+    return (size_t)(avro_long(avro_string(at, r->firmware), r->rssi) - out);
+}
+
+typedef size_t (*encode_cb)(const struct reading *r, char *out, size_t cap);
+
+static void enqueue_reading(rd_kafka_t *rk, const char *topic, uint64_t *seed, unsigned keys,
+                            int64_t time, encode_cb encode)
+{
+    struct reading r = reading_of(seed, (unsigned)(bench_random(seed) % keys), time);
+    char text[512];
+    size_t n = encode(&r, text, sizeof text);
 
     while (rd_kafka_producev(rk, RD_KAFKA_V_TOPIC(topic), RD_KAFKA_V_PARTITION(0),
-                             RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_KEY(key, key_n),
-                             RD_KAFKA_V_VALUE(text, n), RD_KAFKA_V_TIMESTAMP(time),
+                             RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
+                             RD_KAFKA_V_KEY(r.device, strlen(r.device)), RD_KAFKA_V_VALUE(text, n),
+                             RD_KAFKA_V_TIMESTAMP(time),
                              RD_KAFKA_V_END) != RD_KAFKA_RESP_ERR_NO_ERROR)
         rd_kafka_poll(rk, 5);
 }
 
 // The same bytes for every server: 2,000 readings per second of event time, from yesterday's
 // midnight on, so that no server's retention takes them.
-static void telemetry(const char *brokers, const char *topic, long n, unsigned keys)
+static void telemetry(const char *brokers, const char *topic, long n, unsigned keys,
+                      encode_cb encode)
 {
     rd_kafka_t *rk = connect_as(RD_KAFKA_PRODUCER, brokers, "5");
     int64_t start = ((int64_t)time(NULL) / 86400 - 1) * 86400000;
     uint64_t seed = 77;
 
     for (long i = 0; i < n; i++) {
-        enqueue_reading(rk, topic, &seed, keys, start + i / 2);
+        enqueue_reading(rk, topic, &seed, keys, start + i / 2, encode);
         if (i % 256 == 0)
             rd_kafka_poll(rk, 0);
     }
@@ -491,6 +541,7 @@ int main(int argc, char **argv)
     else if (strcmp(argv[1], "spread") == 0)
         spread(argv[2], argv[3], n, (unsigned)size);
     else
-        telemetry(argv[2], argv[3], n, (unsigned)size);
+        telemetry(argv[2], argv[3], n, (unsigned)size,
+                  strcmp(argv[1], "avro") == 0 ? reading_avro : reading_json);
     return 0;
 }

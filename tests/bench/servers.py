@@ -101,6 +101,7 @@ class Leat(Process):
         with open(self.ready_file) as f:
             lines = dict(line.strip().split("=", 1) for line in f)
         self.kafka, self.http = lines["kafka"], lines["http"]
+        self.registry = lines.get("registry")
         return True
 
 

@@ -37,7 +37,9 @@ def tagged(job: Job) -> Job:
                         inputs={f"{TAG}.{topic}": sent for topic, sent in job.inputs.items()})
 
 
-JOBS = [tagged(determinism.example(name)) for name in determinism.examples()]
+# A server on a cluster has no registry of its own.
+JOBS = [tagged(determinism.example(name)) for name in determinism.examples()
+        if name not in determinism.SUBJECTS]
 
 
 def fill(cluster: kafka.Cluster) -> None:

@@ -36,6 +36,7 @@ each key and commit, which is a question of batch sizes; the other keeps its off
 transactions and is killed between the two.
 """
 import argparse
+import itertools
 import json
 import os
 import random
@@ -51,6 +52,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+from tests.support.avro_records import Registry, encode, framed
 from tests.support.raw_kafka import batch, parse_batches
 from tests.support.server import ROOT, Server, binary, free_port, leat
 
@@ -225,6 +227,14 @@ def rides(rnd):
          "at": disordered(rnd, i, 20000, 60000)} for i in range(RECORDS)])}
 
 
+def shop(rnd):
+    return {"orders": (2, "id", [
+        {"id": f"o{i}", "customer": f"c{rnd.randrange(25)}", "cents": rnd.randrange(100, 90000),
+         "weight": rnd.choice([0.25, 12.5, 620.0, 1e13]) if i % 9 == 0 else 2.0,
+         "at": T0 + i * 1000, "coupon": rnd.choice([None, None, "SPRING"])}
+        for i in range(RECORDS)])}
+
+
 def tariffs(rnd):
     """Half a year: readings come late, some later than the history of tariffs goes back."""
     def tariff(i):
@@ -273,7 +283,11 @@ def bakery(rnd, path):
 
 INPUTS = {f.__name__: f for f in (alerts, charts, ferries, freight, greenhouse, intersections,
                                   invoices, library, logs, lostproperty, menus, parcels, repairs,
-                                  rides, tariffs, tickets, weather)}
+                                  rides, shop, tariffs, tickets, weather)}
+# The versions of the subjects that an example has. The records of a topic take them in turn.
+SUBJECTS = {"shop": {"freight-value": ["schemas/freight-value.avsc"],
+                     "orders-value": ["schemas/orders-value.avsc", "changes/gift-note.avsc",
+                                      "changes/no-fax.avsc"]}}
 OUTBOXES = {"bakery": ("till", bakery)}  # the parameter that names the file
 
 
@@ -342,6 +356,16 @@ def send(connection, rnd, topic, n, records):
             found = found[size:]
 
 
+def as_avro(job, server, subject, records):
+    """Registers the subject's versions, and writes the records with them."""
+    registry, versions = Registry(server.registry), []
+    for file in SUBJECTS[job.name][subject]:
+        schema = json.loads((ROOT / "examples" / job.name / file).read_text())
+        versions.append((registry.register(subject, schema), schema))
+    return [(key, framed(schema_id, encode(schema, json.loads(value))), [])
+            for (key, value, _), (schema_id, schema) in zip(records, itertools.cycle(versions))]
+
+
 def fill(job, data):
     """Makes the topics and sends the input. What the job publishes has the times of long ago, which
     retention would end."""
@@ -350,9 +374,13 @@ def fill(job, data):
                        for name, n in sizes.items())
     rnd = random.Random(job.name)
     with Server(data=data, settings=f"return {{ topics = {{ {settings} }} }}") as server:
+        records = {topic: [sent(r, key) for r in x] for topic, (_, key, x) in job.inputs.items()}
+        for subject in SUBJECTS.get(job.name, {}):
+            topic = subject.removesuffix("-value")
+            records[topic] = as_avro(job, server, subject, records.get(topic, []))
         with server.connect() as connection:
-            for topic, (n, key, records) in job.inputs.items():
-                send(connection, rnd, topic, n, [sent(r, key) for r in records])
+            for topic, (n, _, _) in job.inputs.items():
+                send(connection, rnd, topic, n, records[topic])
     if job.outbox:
         job.outbox[1](rnd, os.path.join(data, "application.db"))
 

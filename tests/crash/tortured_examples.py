@@ -43,6 +43,7 @@ DEMANDS = {
                 "select * from orders where done_at is not null and minutes = 0"],
     "rides": ["--invariant", "select * from rides a join rides b using (bike) "
               "where a.window_start < b.window_start and a.window_end > b.window_start"],
+    "shop": ["--invariant", "select * from customers where coupons > orders"],
     "tariffs": ["--invariant", "select * from tariffs__history a join tariffs__history b "
                 "using (zone) where a.valid_from < b.valid_from and a.valid_to > b.valid_from"],
     "tickets": ["--holds", "select count(*) = coalesce(max(number), 0) from tickets"],

@@ -52,6 +52,7 @@ foreach(area
         service
         sql_model
         sql_route
+        subjects
         terminal
         testing
         times

@@ -5,6 +5,8 @@
 #include "runtime/app/server.h"
 #include "runtime/plan/plan_subject.h"
 
+#define UNTOUCHED "not touched"
+
 // A catalog in which one subject has another newest version. Loading a job needs no other call.
 struct supposed {
     struct catalog catalog;
@@ -29,7 +31,7 @@ static const char *words_of(const struct outlook *o)
     const struct differences *d = &o->c.differences;
 
     if (!outlook_same_version(o) || d->class < UPGRADE_REBUILD)
-        return "not touched";
+        return UNTOUCHED;
     return d->from_now ? "goes on; a reload needs a rebuild, or --from-now"
                        : "goes on; a reload needs a rebuild";
 }
@@ -85,7 +87,7 @@ void impact_of_schema(struct server *s, const char *subject, const struct schema
         struct hosted_job *j = server_job(s, x->job);
         size_t refused = f->n[FINDING_REFUSED];
 
-        x->outcome = "not touched";
+        x->outcome = UNTOUCHED;
         if (j != NULL && j->plan != NULL) {
             plan_subject_bears(j->plan, subject, next, f);
             x->breaks = f->n[FINDING_REFUSED] > refused;
@@ -96,4 +98,17 @@ void impact_of_schema(struct server *s, const char *subject, const struct schema
         }
         hosted_job_release(j);
     }
+}
+
+void impact_ask(void *server, const char *subject, const struct schema *next, bool verbose,
+                struct findings *f)
+{
+    struct impact impact = {.findings = *f};
+
+    impact_of_schema(server, subject, next, verbose, &impact);
+    *f = impact.findings;
+    for (size_t i = 0; i < impact.n_jobs && verbose; i++)
+        if (!impact.jobs[i].breaks && strcmp(impact.jobs[i].outcome, UNTOUCHED) != 0)
+            findings_add(f, FINDING_REPORTED, "job", "", "job %s %s", impact.jobs[i].job,
+                         impact.jobs[i].outcome);
 }

@@ -24,5 +24,9 @@ struct impact {
 // Any thread may call this, unless it holds the lock of the server's jobs.
 void impact_of_schema(struct server *s, const char *subject, const struct schema *next,
                       bool with_plans, struct impact *out);
+// The function of struct registry_readers, whose argument is the server. With `verbose` each job's
+// outcome is a finding too.
+void impact_ask(void *server, const char *subject, const struct schema *next, bool verbose,
+                struct findings *f);
 
 #endif

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Where a job looks up schemas: in the registry, and in the files of the job's versions for what the
-// registry does not have or cannot tell now. So a rebuild, a replay and a copied folder need none.
+// Where a job looks up schemas: in the registry, and in the files of the job's versions for what
+// the registry does not have or cannot tell now. So a rebuild, a replay and a copied folder need
+// none.
 #ifndef LEAT_APP_SCHEMAS_JOB_CATALOG_H
 #define LEAT_APP_SCHEMAS_JOB_CATALOG_H
 
