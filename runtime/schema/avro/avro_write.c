@@ -20,7 +20,7 @@
 
 enum { WIDE_DIGITS_MAX = 38, WIDE_BYTES = 16 }; // what an integer of 128 bits holds
 
-enum { DOC_BYTES_PER_STEP = 64 };
+enum { DOC_BYTES_PER_STEP = 64, BRANCHES_PER_STEP = 32 };
 enum { FEW_FIELDS = 16 }; // the members of such a record are sorted on the stack
 
 // The way to a value, for messages.
@@ -522,7 +522,7 @@ static int no_branch(struct writer *w, const struct avro *t, const struct value 
     size_t meant = 0, n = 0;
 
     if (w->steps_left <= 0)
-        return refuse(w, LEAT_ESCHEMA, at, "fits too many branches of its union halfway");
+        return refuse(w, LEAT_ESCHEMA, at, "has too many branches of unions to try");
     for (size_t i = 0; i < t->n && w->trying == 0 && (value_is_object(v) || value_is_array(v));
          i++) {
         const struct avro *branch = t->branches[i];
@@ -544,6 +544,7 @@ static int put_union(struct writer *w, const struct avro *t, const struct value 
     for (size_t i = 0; t->n == 2 && i < 2; i++)
         if (t->branches[i]->kind == AVRO_NULL)
             return put_branch(w, t, value_is_nil(v) ? i : 1 - i, v, at);
+    w->steps_left -= (int64_t)(t->n / BRANCHES_PER_STEP);
     for (int round = 0; round < ROUNDS; round++)
         for (size_t i = 0; i < t->n && w->steps_left > 0; i++)
             if (round_of(w, t->branches[i], forced) == round && try_branch(w, t, i, v, at))

@@ -12,7 +12,7 @@
   </properties>
   <dependencies>
     <dependency>
-      <groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>1.12.0</version>
+      <groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>1.12.1</version>
     </dependency>
   </dependencies>
   <build>

@@ -231,7 +231,9 @@ static const char *put_type(struct maker *m, struct place p)
         kind = roll(&p.drift, AVRO_RECORD);
     if (shape == 0 && p.depth < DEPTH_MAX)
         return put_union(m, &own);
-    if (shape == 1 && m->n_named > 0) {
+    // Inside of a namespace, a type that has none cannot be named.
+    if (shape == 1 && m->n_named > 0 &&
+        (p.space[0] == 0 || strchr(m->named[which % m->n_named], '.') != NULL)) {
         buf_printf(&m->text, "[\"null\",\"%s\"]", m->named[which % m->n_named]);
         return "null";
     }
