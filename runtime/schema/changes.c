@@ -7,13 +7,13 @@ enum { SHOWN_BYTES_MAX = 100 };
 
 struct listing {
     struct findings *findings;
-    const char *path;
+    const struct lineage *field;
     struct buf text;
 };
 
 static void tell(struct listing *l, enum finding_verdict verdict, const char *rule)
 {
-    findings_add(l->findings, verdict, rule, l->path, "%s", buf_cstr(&l->text));
+    findings_add(l->findings, verdict, rule, l->field->path, "%s", buf_cstr(&l->text));
     buf_clear(&l->text);
 }
 
@@ -36,10 +36,12 @@ static void tell_change(struct listing *l, const char *rule, const char *what, s
 static void tell_lost(struct listing *l, const char *verb, const struct outline *from,
                       const struct outline *to)
 {
-    buf_append_str(&l->text, verb);
-    if (lineage_put_lost(from, to, &l->text))
-        tell(l, FINDING_FINE, "symbol");
-    buf_clear(&l->text);
+    struct bytes lost = lineage_lost(l->field, from, to);
+
+    if (bytes_is_null(lost))
+        return;
+    buf_printf(&l->text, "%s%.*s", verb, BYTES_FMT(lost));
+    tell(l, FINDING_FINE, "symbol");
 }
 
 static void compare(struct listing *l, const struct outline *was, const struct outline *now)
@@ -78,7 +80,7 @@ static void list_field(void *arg, const struct lineage *field)
     const struct outline *was = field->was[0], *now = field->now;
     struct listing *l = arg;
 
-    l->path = field->path;
+    l->field = field;
     if (now == NULL)
         tell_words(l, "removed", "removed", BYTES_LIT(""));
     else if (was != NULL)

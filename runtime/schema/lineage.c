@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/schema/lineage.h"
 
+#include "runtime/base/hashmap.h"
+#include "runtime/base/random.h"
 #include "runtime/record/names.h"
 
 enum { SHOWN_BYTES_MAX = 100, SHOWN_SYMBOLS_MAX = 10 };
 
-struct walk {
+struct lineage_walker {
+    struct arena arena;
+    struct hashmap
+        lost; // what lineage_lost has said of two lists, since many fields may share an enum
     struct buf path;
     lineage_cb *visit;
     void *arg;
@@ -25,7 +30,7 @@ struct level {
     bool *kept; // for each field of the newest earlier version: it is still there
 };
 
-static void walk_field(struct walk *w, struct lineage *field);
+static void walk_field(struct lineage_walker *w, struct lineage *field);
 
 static bool has_several_records(const struct outline *o)
 {
@@ -85,8 +90,8 @@ static void trace(struct level *l, const struct lineage *up, size_t i, const str
     }
 }
 
-static void walk_member(struct walk *w, const struct lineage *up, const struct outline *now,
-                        const struct outline *const *was)
+static void walk_member(struct lineage_walker *w, const struct lineage *up,
+                        const struct outline *now, const struct outline *const *was)
 {
     size_t length = w->path.n;
 
@@ -96,7 +101,7 @@ static void walk_member(struct walk *w, const struct lineage *up, const struct o
     w->path.n = length;
 }
 
-static void walk_members(struct walk *w, const struct lineage *up)
+static void walk_members(struct lineage_walker *w, const struct lineage *up)
 {
     struct level l = {.by_record = has_several_records(up->now)};
     size_t n_before = up->was[0] != NULL ? up->was[0]->n_fields : 0;
@@ -124,8 +129,9 @@ static void walk_members(struct walk *w, const struct lineage *up)
     arena_deinit(&l.tmp);
 }
 
-static void walk_field(struct walk *w, struct lineage *field)
+static void walk_field(struct lineage_walker *w, struct lineage *field)
 {
+    field->walker = w;
     field->path = buf_cstr(&w->path);
     w->visit(w->arg, field);
     field->path = NULL; // the buffer moves on
@@ -138,18 +144,19 @@ static void walk_field(struct walk *w, struct lineage *field)
 void lineage_walk(const struct schema *const *newest_first, size_t n, const struct schema *next,
                   lineage_cb *visit, void *arg)
 {
-    struct walk w = {.visit = visit, .arg = arg};
-    struct arena tmp;
+    struct lineage_walker w = {.visit = visit, .arg = arg};
 
     if (n == 0)
         return;
-    arena_init(&tmp);
-    const struct outline **was = arena_alloc(&tmp, n * sizeof(const struct outline *));
+    arena_init(&w.arena);
+    hashmap_init(&w.lost, random_entropy_u64());
+    const struct outline **was = arena_alloc(&w.arena, n * sizeof(const struct outline *));
     for (size_t v = 0; v < n; v++)
         was[v] = &newest_first[v]->outline;
     walk_field(&w, &(struct lineage){.now = &next->outline, .was = was, .n = n});
     buf_deinit(&w.path);
-    arena_deinit(&tmp);
+    hashmap_deinit(&w.lost);
+    arena_deinit(&w.arena);
 }
 
 // --- comparing what two outlines say ---
@@ -180,14 +187,12 @@ void lineage_put_change(const char *what, struct bytes was, struct bytes now, st
     buf_append_cut(out, bytes_is_null(now) ? BYTES_LIT("none") : now, SHOWN_BYTES_MAX);
 }
 
-bool lineage_put_lost(const struct outline *from, const struct outline *to, struct buf *out)
+static void put_lost(const struct outline *from, const struct outline *to, struct buf *out)
 {
     struct names kept;
     struct arena tmp;
     size_t n = 0;
 
-    if (from->n_symbols == 0)
-        return false;
     arena_init(&tmp);
     names_init(&kept, to->n_symbols, &tmp);
     for (size_t i = 0; i < to->n_symbols; i++)
@@ -196,10 +201,30 @@ bool lineage_put_lost(const struct outline *from, const struct outline *to, stru
         if (*names_place(&kept, to->symbols, from->symbols[i]) != 0 || ++n > SHOWN_SYMBOLS_MAX)
             continue;
         buf_append_str(out, n > 1 ? ", " : "");
-        buf_append_cut(out, from->symbols[i], SHOWN_BYTES_MAX);
+        buf_append_cut(out, from->symbols[i].n > 0 ? from->symbols[i] : BYTES_LIT("\"\""),
+                       SHOWN_BYTES_MAX);
     }
     if (n > SHOWN_SYMBOLS_MAX)
         buf_printf(out, " and %zu more", n - SHOWN_SYMBOLS_MAX);
     arena_deinit(&tmp);
-    return n > 0;
+}
+
+struct bytes lineage_lost(const struct lineage *field, const struct outline *from,
+                          const struct outline *to)
+{
+    struct lineage_walker *w = field->walker;
+    const struct bytes *lists[2] = {from->symbols, to->symbols};
+    struct buf text = BUF_EMPTY;
+
+    if (from->n_symbols == 0)
+        return BYTES_NULL;
+
+    char *known = hashmap_get(&w->lost, bytes_of(lists, sizeof lists));
+    if (known == NULL) {
+        put_lost(from, to, &text);
+        known = arena_strdup(&w->arena, buf_cstr(&text));
+        hashmap_put(&w->lost, bytes_of(lists, sizeof lists), known);
+        buf_deinit(&text);
+    }
+    return known[0] != 0 ? bytes_str(known) : BYTES_NULL;
 }

@@ -11,6 +11,7 @@
 #include "runtime/schema/schema.h"
 
 struct lineage {
+    struct lineage_walker *walker;
     const char *path; // such as "customer.name"; empty for the schema itself
     const struct outline
         *now; // NULL: the newest of the earlier versions has it, and now it is gone
@@ -33,7 +34,9 @@ void lineage_walk(const struct schema *const *newest_first, size_t n, const stru
 bool lineage_same(struct bytes json, struct bytes other);
 // Appends "what OLD → NEW", with "none" for BYTES_NULL. Long texts are cut.
 void lineage_put_change(const char *what, struct bytes was, struct bytes now, struct buf *out);
-// Appends the first few symbols that `from` has and `to` lacks. Returns whether there are any.
-bool lineage_put_lost(const struct outline *from, const struct outline *to, struct buf *out);
+// The first few symbols that `from` has and `to` lacks, or BYTES_NULL if there are none. The text
+// lasts as long as the walk.
+struct bytes lineage_lost(const struct lineage *field, const struct outline *from,
+                          const struct outline *to);
 
 #endif

@@ -126,10 +126,12 @@ static void check_symbols(struct check *c, const struct lineage *field, const st
 {
     if (bytes_is_null(field->now->symbol_fallback))
         return;
-    buf_append_str(&c->change, "loses ");
-    if (lineage_put_lost(was, field->now, &c->change))
-        tell(c, "symbol", field, "old records would be read as the enum's default");
-    buf_clear(&c->change);
+
+    struct bytes lost = lineage_lost(field, was, field->now);
+    if (bytes_is_null(lost))
+        return;
+    buf_printf(&c->change, "loses %.*s", BYTES_FMT(lost));
+    tell(c, "symbol", field, "old records would be read as the enum's default");
 }
 
 static void check_field(void *arg, const struct lineage *field)

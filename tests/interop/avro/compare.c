@@ -112,7 +112,8 @@ static void judge(struct trial *t, char *line)
         differs(t, "the value after its way through Java", "another", part[SEEN]);
     // Java forgets the aliases of a record's fields when the record has moved to another namespace.
     const char *text = (const char *)t->reader->source.text.p;
-    if (!compatible || !t->tame || (strstr(text, "moved") != NULL && strstr(text, "aliases") != NULL))
+    if (!compatible || !t->tame ||
+        (strstr(text, "moved") != NULL && strstr(text, "aliases") != NULL))
         return;
     if (strcmp(part[RESOLVED], "-") == 0) {
         t->n_unresolved++;

@@ -105,6 +105,7 @@ static void symbols_and_required_fields_do_not_vanish(void **state)
     static const struct history rows[] = {
         {"symbol a", {"R{a:E(A,B)}", "R{a:E(*A)}"}},
         {"", {"R{a:E(A,B)}", "R{a:E(A)}"}}, // the level refuses this
+        {"symbol a, symbol b", {"R{a:E(A,B),b:E,c:F(A)}", "R{a:E(*A),b:E,c:F(*A)}"}},
         {"", {"R{a:E(A,B)}", "R{a:E(C,B,*A)}"}},
         {"required a", {"R{a:int,b:int=0}", "R{}"}},
         {"required s", {"R{s:S{a:int}}", "R{}"}},
