@@ -38,6 +38,7 @@ leat_layer(scripts
         host/sandbox.c
         host/script.c
         host/settings.c
+        host/settings_run.c
         host/source.c
         host/subjects.c
         host/terms.c

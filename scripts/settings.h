@@ -8,6 +8,7 @@
 #include "runtime/base/arena.h"
 #include "runtime/base/err.h"
 #include "runtime/base/term.h"
+#include "runtime/registry/remote.h"
 #include "runtime/registry/rules.h"
 
 // Settings under Kafka's names, which only the broker can check.
@@ -22,6 +23,7 @@ struct settings_topic {
     int64_t retention_ms;    // how long records are kept; -1: forever
     int64_t retention_bytes; // the size that each partition is kept under
     bool compact;
+    const char *schema; // "optional", "required" or "decoded"
     struct settings_named config;
 };
 
@@ -63,6 +65,7 @@ struct settings {
     bool all_metrics;
     bool has_registry_rules; // whether `registry` is a table for the server's own registry
     struct registry_rules registry_rules;
+    struct remote_access registry; // another registry; its `url` is NULL if there is none
     struct settings_named broker;
     struct settings_kafka kafka;
 };

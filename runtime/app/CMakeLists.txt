@@ -200,9 +200,11 @@ leat_layer(app
         schemas/impact.c
         schemas/job_catalog.c
         schemas/job_subjects.c
+        schemas/other_registry.c
         schemas/own_registry.c
         schemas/reach.c
         schemas/schemas_topic.c
+        schemas/validator.c
         server.c
         settings_merge.c
         shell/inquiry.c

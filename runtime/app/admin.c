@@ -11,6 +11,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/record/json_put.h"
 #include "runtime/record/value.h"
+#include "runtime/registry/remote.h"
 
 enum { ADMIN_BYTES_MAX = 64 * 1024 };
 
@@ -38,6 +39,16 @@ static void write_cluster(const struct admin_cluster *c, struct buf *text)
     buf_append_byte(text, ']');
 }
 
+static void write_other_registry(const struct remote_access *r, struct buf *text)
+{
+    json_put_open(text, "other_registry", '{');
+    json_put_text(text, "url", r->url);
+    json_put_text(text, "user", r->user);
+    json_put_text(text, "password_file", r->password_file);
+    json_put_text(text, "ca", r->ca);
+    buf_append_byte(text, '}');
+}
+
 // Made beside and renamed: whoever reads it reads it whole.
 int admin_write(const char *data_dir, const struct admin *admin, struct err *e)
 {
@@ -51,6 +62,8 @@ int admin_write(const char *data_dir, const struct admin *admin, struct err *e)
     json_write_text(bytes_str(admin->kafka), &text);
     if (admin->registry != NULL)
         json_put_text(&text, "registry", admin->registry);
+    if (admin->other_registry != NULL)
+        write_other_registry(admin->other_registry, &text);
     if (admin->cluster != NULL)
         write_cluster(admin->cluster, &text);
     buf_printf(&text, ",\"token\":\"%s\"}\n", admin->token);
@@ -102,6 +115,18 @@ static const char *optional_text(const struct value *root, const char *name, str
     return (const char *)arena_copy(a, v.s).p;
 }
 
+static const struct remote_access *parse_other_registry(const struct value *root, struct arena *a)
+{
+    struct remote_access *r = arena_alloc(a, sizeof *r);
+    struct value v;
+
+    if (value_member(root, BYTES_LIT("other_registry"), a, &v, NULL) != 0)
+        return NULL;
+    *r = (struct remote_access){optional_text(&v, "url", a), optional_text(&v, "user", a),
+                                optional_text(&v, "password_file", a), optional_text(&v, "ca", a)};
+    return r->url != NULL ? r : NULL;
+}
+
 static int parse(struct bytes text, struct arena *a, struct admin *out, struct err *e)
 {
     struct value root, http, token;
@@ -118,6 +143,7 @@ static int parse(struct bytes text, struct arena *a, struct admin *out, struct e
     out->http = (const char *)arena_copy(a, http.s).p;
     out->kafka = optional_text(&root, "kafka", a);
     out->registry = optional_text(&root, "registry", a);
+    out->other_registry = parse_other_registry(&root, a);
     out->token = (const char *)arena_copy(a, token.s).p;
     out->cluster = parse_cluster(&root, a);
     return 0;

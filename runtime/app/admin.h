@@ -10,6 +10,8 @@
 #include "runtime/base/arena.h"
 #include "runtime/base/err.h"
 
+struct remote_access;
+
 // The files that have the client properties of an external cluster, as absolute paths. The
 // properties themselves may be secrets, and are not copied.
 struct admin_cluster {
@@ -22,6 +24,7 @@ struct admin {
     const char *http;     // the HTTP address: "127.0.0.1:8080"
     const char *kafka;    // the Kafka address; NULL in the file of an older server
     const char *registry; // the address of the server's own registry; NULL: it has none
+    const struct remote_access *other_registry; // with absolute paths; NULL: the server uses none
     const char *token;
     const struct admin_cluster *cluster; // NULL: `kafka` is the server's own broker
     // Set by admin_read. A file that is not private may have come with a download. It must not

@@ -73,12 +73,11 @@ int cluster_settings(const struct args *a, const struct settings_kafka *k, struc
     return rc == 0 ? check_prefix(out->prefix, e) : rc;
 }
 
-// Links are not followed: paths in the file start from the folder in which it was named.
-static const char *absolute(const char *path, struct arena *arena)
+const char *cluster_absolute_path(const char *path, struct arena *arena)
 {
     char here[PATH_MAX];
 
-    return path[0] == '/' || getcwd(here, sizeof here) == NULL
+    return path == NULL || path[0] == '/' || getcwd(here, sizeof here) == NULL
                ? path
                : arena_printf(arena, "%s/%s", here, path);
 }
@@ -89,9 +88,9 @@ const struct admin_cluster *cluster_files(const struct args *a, const struct set
     struct admin_cluster *c = arena_zalloc(arena, sizeof *c);
     const char *file;
 
-    c->settings = k->n_client > 0 ? absolute(k->file, arena) : "";
+    c->settings = k->n_client > 0 ? cluster_absolute_path(k->file, arena) : "";
     c->client_files = arena_alloc(arena, COMMAND_VALUES_MAX * sizeof *c->client_files);
     while ((file = args_nth(a, "--client-file", c->n_client_files)) != NULL)
-        c->client_files[c->n_client_files++] = absolute(file, arena);
+        c->client_files[c->n_client_files++] = cluster_absolute_path(file, arena);
     return c;
 }

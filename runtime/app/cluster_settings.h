@@ -21,5 +21,8 @@ int cluster_access(const struct settings_kafka *k, struct arena *arena, struct k
 // The files from which cluster_settings takes client properties.
 const struct admin_cluster *cluster_files(const struct args *a, const struct settings_kafka *k,
                                           struct arena *arena);
+// The path as admin.json needs it; NULL stays NULL. Links are not followed: paths in a leat.lua
+// start from the folder in which it was named.
+const char *cluster_absolute_path(const char *path, struct arena *arena);
 
 #endif

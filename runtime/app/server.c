@@ -12,6 +12,7 @@
 #include "runtime/app/schemas/impact.h"
 #include "runtime/app/schemas/job_subjects.h"
 #include "runtime/app/schemas/own_registry.h"
+#include "runtime/app/schemas/validator.h"
 #include "runtime/app/server_parts.h"
 #include "runtime/base/address.h"
 #include "runtime/base/heap.h"
@@ -193,9 +194,19 @@ static int open_registry(struct server *s, struct err *e)
 {
     int rc = own_registry_open(&s->registry, &s->config, s->home->broker, e);
 
-    s->config.script.catalog = registry_catalog(s->registry->registry);
     registry_set_readers(s->registry->registry, (struct registry_readers){impact_ask, s});
-    return rc;
+    if (rc == 0 && s->config.other_registry != NULL)
+        rc = other_registry_open(&s->other_registry, s->config.other_registry, e);
+    if (rc != 0)
+        return rc;
+    s->config.script.catalog = s->config.other_registry != NULL
+                                   ? s->other_registry.catalog
+                                   : registry_catalog(server_registry(s));
+    if (s->home->broker != NULL) {
+        s->validator = validator_new(server_catalog(s), server_registry(s));
+        broker_set_inspector(s->home->broker, s->validator);
+    }
+    return 0;
 }
 
 static int start_home(struct server *s, struct err *e)
@@ -272,6 +283,7 @@ static int write_admin(struct server *s, struct err *e)
     struct admin admin = {.http = http.text,
                           .kafka = s->home->address,
                           .registry = server_registry_address(s),
+                          .other_registry = s->config.other_registry,
                           .token = s->token,
                           .cluster = s->config.cluster_files};
     int rc = admin_write(s->config.data_dir, &admin, e);
@@ -363,6 +375,7 @@ void server_stop(struct server *s)
     pthread_cond_broadcast(&s->errand_done);
     pthread_mutex_unlock(&s->mail);
     own_registry_stop(s->registry);
+    other_registry_stop(&s->other_registry);
     http_stop(s->http);
     for (size_t i = s->n_parts; i-- > 0;)
         if (api_parts[i]->stop != NULL)
@@ -370,6 +383,10 @@ void server_stop(struct server *s)
     for (size_t i = 0; i < s->n_jobs; i++)
         server_discard(s->jobs[i]);
     http_free(s->http);
+    if (s->validator != NULL) // the broker's loop uses it, and it uses the registries
+        broker_stop(s->home->broker);
+    validator_free(s->validator);
+    other_registry_close(&s->other_registry);
     own_registry_free(s->registry);
     if (s->home != NULL)
         s->home->ops->free(s->home);
@@ -662,6 +679,11 @@ struct catalog *server_catalog(struct server *s)
 struct registry *server_registry(struct server *s)
 {
     return s->registry->registry;
+}
+
+struct remote *server_remote(struct server *s)
+{
+    return s->other_registry.for_routes;
 }
 
 const char *server_registry_address(struct server *s)

@@ -27,6 +27,8 @@ struct admin_cluster;
 struct catalog;
 struct external_config;
 struct registry;
+struct remote;
+struct remote_access;
 
 // What the settings say about the server's own schema registry.
 struct server_registry_config {
@@ -51,7 +53,8 @@ struct server_config {
     const char *const *http_hosts; // names allowed in Host
     size_t n_http_hosts;
     struct server_registry_config registry;
-    bool no_console; // the web page is turned off
+    const struct remote_access *other_registry; // is used instead of the own one; may be NULL
+    bool no_console;                            // the web page is turned off
     bool auto_create;
     bool durable;
     bool sql;         // HTTP answers any `select`, besides named queries
@@ -117,6 +120,8 @@ int64_t server_uptime_ms(const struct server *s);
 struct catalog *server_catalog(struct server *s);
 // The server's own registry (registry/registry.h). It is never NULL, but it may be off.
 struct registry *server_registry(struct server *s);
+// The client of another registry, for routes; NULL unless the server uses one. Its calls wait.
+struct remote *server_remote(struct server *s);
 // The address of the registry's port, as "127.0.0.1:8081"; NULL unless it listens.
 const char *server_registry_address(struct server *s);
 

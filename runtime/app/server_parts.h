@@ -7,6 +7,7 @@
 
 #include "runtime/app/rebuild/lineup.h"
 #include "runtime/app/rebuild/rebuild.h"
+#include "runtime/app/schemas/other_registry.h"
 #include "runtime/app/server.h"
 #include "runtime/base/list.h"
 #include "runtime/http/sessions.h"
@@ -15,6 +16,8 @@ struct server {
     struct server_config config;
     struct home *home;
     struct own_registry *registry;
+    struct other_registry other_registry;
+    struct inspector *validator; // NULL without a broker
     struct http_server *http;
     pthread_rwlock_t lock; // guards `jobs`: the main thread writes, other threads read
     struct hosted_job **jobs;

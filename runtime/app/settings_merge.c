@@ -101,6 +101,26 @@ static struct broker_setting number_setting(struct arena *a, const char *name, i
     return (struct broker_setting){name, arena_printf(a, "%lld", (long long)value)};
 }
 
+static bool schema_is(const struct settings_topic *t, const char *word)
+{
+    return t->schema != NULL && strcmp(t->schema, word) == 0;
+}
+
+// Writes the settings that `schema` stands for, and returns how many there are. Most clusters know
+// none of them, so they get only those that ask for something.
+static int schema_settings(const struct settings_topic *t, bool external, struct broker_setting *to)
+{
+    bool decodes = schema_is(t, "decoded"), checks = decodes || schema_is(t, "required");
+    int n = 0;
+
+    if (t->schema != NULL && (checks || !external))
+        to[n++] =
+            (struct broker_setting){"confluent.value.schema.validation", checks ? "true" : "false"};
+    if (t->schema != NULL && (decodes || !external))
+        to[n++] = (struct broker_setting){"leat.schema.decode", decodes ? "true" : "false"};
+    return n;
+}
+
 // Refuses a topic whose `config` undoes what its other words say. Only an external cluster
 // itself knows which settings it has.
 static int check_agreement(const struct settings_topic *t, const struct broker_setting *list, int n,
@@ -120,6 +140,10 @@ static int check_agreement(const struct settings_topic *t, const struct broker_s
         clash = "retention contradicts retention.ms";
     else if (t->retention_bytes != 0 && t->retention_bytes != c.retention_bytes)
         clash = "retention_bytes contradicts retention.bytes";
+    else if (t->schema != NULL && schema_is(t, "optional") == c.schemas.value)
+        clash = "schema contradicts confluent.value.schema.validation";
+    else if (t->schema != NULL && schema_is(t, "decoded") != c.schemas.decode)
+        clash = "schema contradicts leat.schema.decode";
     else if ((t->retention_ms > 0 || t->retention_bytes > 0) &&
              !(c.cleanup_policy & CLEANUP_DELETE))
         clash = "a retention needs delete in cleanup.policy";
@@ -146,7 +170,7 @@ static int topic_of_file(struct serve_settings *s, const struct settings_topic *
                          struct server_topic *out, struct err *e)
 {
     struct arena *a = &s->arena;
-    struct broker_setting *list = arena_alloc(a, (t->config.n + 4) * sizeof *list);
+    struct broker_setting *list = arena_alloc(a, (t->config.n + 6) * sizeof *list);
     bool deletes = t->retention_ms > 0 || t->retention_bytes > 0;
     int n = 0;
 
@@ -159,6 +183,7 @@ static int topic_of_file(struct serve_settings *s, const struct settings_topic *
         list[n++] = number_setting(a, "retention.ms", t->retention_ms);
     if (t->retention_bytes != 0)
         list[n++] = number_setting(a, "retention.bytes", t->retention_bytes);
+    n += schema_settings(t, s->config.cluster != NULL, list + n);
     for (size_t i = 0; i < t->config.n; i++)
         list[n++] = (struct broker_setting){t->config.names[i], t->config.values[i]};
     n = keep_last(list, n);
@@ -220,12 +245,32 @@ static int listeners(const struct args *a, struct serve_settings *s, struct err 
     return rc;
 }
 
+static int other_registry(struct serve_settings *s, const char *listen, struct err *e)
+{
+    struct remote_access *other = &s->file.registry;
+    struct remote *tried;
+
+    if (listen != NULL && strcmp(listen, "none") != 0)
+        return err_set(e, LEAT_EUSAGE,
+                       "leat.lua names another registry, so the server's own does not listen: "
+                       "leave out listen.registry and --registry-listen");
+    other->password_file = cluster_absolute_path(other->password_file, &s->arena);
+    other->ca = cluster_absolute_path(other->ca, &s->arena);
+    if (remote_open(&tried, other, e) != 0)
+        return err_wrap(e, e->code = LEAT_ELOAD, "leat.lua: registry");
+    remote_close(tried);
+    s->config.other_registry = other;
+    return 0;
+}
+
 // Without an address, a server whose HTTP port is any free one takes a free one here too.
 static int registry_listener(const struct args *a, struct serve_settings *s, struct err *e)
 {
     struct server_registry_config *c = &s->config.registry;
     const char *given = args_get(a, "--registry-listen", s->file.registry_listen), *text = given;
 
+    if (s->file.registry.url != NULL)
+        return other_registry(s, given, e);
     if (s->config.cluster != NULL || (given != NULL && strcmp(given, "none") == 0))
         return 0;
     if (given == NULL)

@@ -38,6 +38,7 @@ leat_layer(broker
         api/api_write_txn_markers.c
         api/fetch_gather.c
         api/intake.c
+        api/screening.c
         api/txn_request.c
         broker.c
         broker_settings.c

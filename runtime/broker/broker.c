@@ -19,6 +19,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/core.h"
+#include "runtime/broker/inspector.h"
 #include "runtime/broker/scrubber.h"
 #include "runtime/broker/session.h"
 #include "runtime/broker/api/api.h"
@@ -419,6 +420,12 @@ int broker_lead(struct broker *b, int32_t epoch, struct err *e)
 }
 
 // --- what others ask ---
+void broker_set_inspector(struct broker *b, struct inspector *in)
+{
+    ASSERT(!b->started);
+    b->inspector = in;
+}
+
 int broker_port(const struct broker *b)
 {
     return b->config.port;

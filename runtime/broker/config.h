@@ -35,6 +35,7 @@ struct config_entry {
     int64_t unit_ms; // the value counts in this unit and the field in milliseconds; 0: no unit
     bool fixed;      // only the default is taken
     bool at_start;   // clients cannot change the setting
+    bool unlisted;   // Kafka has no such setting, so a list of all has it only where it is set
     const char *broker_name; // the broker's setting that gives a topic's setting its default
     const char *about;
 };

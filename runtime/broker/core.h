@@ -29,6 +29,7 @@
 enum { NO_LEADER = -1 };
 
 struct api_table;
+struct inspector;
 
 struct broker {
     struct broker_config config; // strings are owned copies below
@@ -64,6 +65,7 @@ struct broker {
     struct timer *housekeeping;
     int64_t expired_ms;           // when groups were last checked for expired offsets
     const struct api_table *apis; // what the sessions serve
+    struct inspector *inspector;  // may be NULL
     struct link sessions;
     struct quotas quotas;
     struct fetch_sessions fetch_sessions;

@@ -236,6 +236,7 @@ int session_opened(void *arg, struct conn *c)
         return LEAT_ENOMEM;
     s->broker = b;
     s->conn = c;
+    s->put_off_producer = -1;
     list_init(&s->requests);
     list_push(&b->sessions, &s->link);
     s->peer_host[0] = '/';

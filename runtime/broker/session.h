@@ -31,6 +31,7 @@ struct session {
     bool fetch_throttled;    // the last fetch was followed by a pause for the quota
     struct request *stalled; // see request_stall; NULL: none is
     bool pumping, paused;
+    int64_t put_off_producer; // the last one that was told to retry because the registry is away
     char peer_host[64];
     char local_host[CONN_HOST_SIZE]; // the address that the client connected to
     int local_port;

@@ -10,12 +10,20 @@
 
 #define FIELD(name) CONFIG_FIELD(struct topic_config, name)
 #define NO_LIMIT "9223372036854775807"
+#define JAVA_PACKAGE "io.confluent.kafka.serializers.subject."
 
 // The words are in the order of the enums that their fields hold.
 static const char *const policies[] = {"compact", "delete", NULL};
 static const char *const compressions[] = {"uncompressed", "gzip",     "snappy", "lz4",
                                            "zstd",         "producer", NULL};
 static const char *const timestamp_types[] = {"CreateTime", "LogAppendTime", NULL};
+static const char *const strategies[] = {"TopicNameStrategy",
+                                         "RecordNameStrategy",
+                                         "TopicRecordNameStrategy",
+                                         JAVA_PACKAGE "TopicNameStrategy",
+                                         JAVA_PACKAGE "RecordNameStrategy",
+                                         JAVA_PACKAGE "TopicRecordNameStrategy",
+                                         NULL};
 
 const struct config_entry topic_config_entries[] = {
     {"cleanup.policy", CONFIG_LIST, "delete", FIELD(cleanup_policy), .words = policies,
@@ -34,6 +42,18 @@ const struct config_entry topic_config_entries[] = {
     {"compression.zstd.level", CONFIG_INT, "3", -131072, 22, FIELD(compression_levels[CODEC_ZSTD]),
      .broker_name = "compression.zstd.level",
      .about = "The level at which the server compresses with zstd."},
+    {"confluent.key.schema.validation", CONFIG_BOOLEAN, "false", FIELD(schemas.key),
+     .unlisted = true,
+     .about = "Whether a client's keys must name a schema that is registered for their subject."},
+    {"confluent.key.subject.name.strategy", CONFIG_STRING, "TopicNameStrategy",
+     FIELD(schemas.key_strategy), .words = strategies, .unlisted = true,
+     .about = "How the subject of a key is named: after the topic, the record, or both."},
+    {"confluent.value.schema.validation", CONFIG_BOOLEAN, "false", FIELD(schemas.value),
+     .unlisted = true,
+     .about = "Whether a client's values must name a schema that is registered for their subject."},
+    {"confluent.value.subject.name.strategy", CONFIG_STRING, "TopicNameStrategy",
+     FIELD(schemas.value_strategy), .words = strategies, .unlisted = true,
+     .about = "How the subject of a value is named: after the topic, the record, or both."},
     {"delete.retention.ms", CONFIG_LONG, "86400000", 0, INT64_MAX, FIELD(delete_retention_ms),
      .broker_name = "log.cleaner.delete.retention.ms",
      .about = "How long compaction leaves a tombstone for readers to see."},
@@ -52,6 +72,8 @@ const struct config_entry topic_config_entries[] = {
      .about = "No effect: the server spaces the entries of its indexes itself."},
     {"leader.replication.throttled.replicas", CONFIG_LIST, "",
      .about = "No effect: there are no followers."},
+    {"leat.schema.decode", CONFIG_BOOLEAN, "false", FIELD(schemas.decode), .unlisted = true,
+     .about = "Whether a client's values must name a registered schema and also fit it."},
     {"local.retention.bytes", CONFIG_LONG, "-2", -2, INT64_MAX,
      .broker_name = "log.local.retention.bytes", .about = "No effect: there is no remote storage."},
     {"local.retention.ms", CONFIG_LONG, "-2", -2, INT64_MAX,

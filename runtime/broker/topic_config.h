@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The settings of a topic that Kafka clients can see and set: all that Kafka has. config.h explains
-// their kinds.
+// The settings of a topic that Kafka clients can see and set: all that Kafka has, and those about
+// schemas. config.h explains their kinds.
 #ifndef LEAT_BROKER_TOPIC_CONFIG_H
 #define LEAT_BROKER_TOPIC_CONFIG_H
 
@@ -11,6 +11,17 @@
 enum cleanup_policy { CLEANUP_COMPACT = 1, CLEANUP_DELETE = 2 };
 enum timestamp_type { TIMESTAMP_CREATE, TIMESTAMP_LOG_APPEND };
 enum { COMPRESSION_OF_PRODUCER = CODEC_ZSTD + 1 };
+
+// How the subject of a key or value is named: TOPIC-value, RECORD, or TOPIC-RECORD.
+enum subject_strategy { SUBJECT_OF_TOPIC, SUBJECT_OF_RECORD, SUBJECT_OF_BOTH, SUBJECT_STRATEGIES };
+
+// What a topic requires of clients' records (inspector.h).
+struct topic_schemas {
+    bool key, value; // must name a schema that is registered for their subject
+    bool decode;     // values, and keys if `key` is set, must also fit their schema
+    // Each strategy has two names, so the enum subject_strategy is this modulo SUBJECT_STRATEGIES.
+    int32_t key_strategy, value_strategy;
+};
 
 struct topic_config {
     int64_t retention_ms, retention_bytes; // negative: no limit
@@ -24,6 +35,7 @@ struct topic_config {
     int64_t timestamp_before_max_ms, timestamp_after_max_ms;
     int32_t compression; // an enum codec, or COMPRESSION_OF_PRODUCER
     int32_t compression_levels[CODEC_ZSTD + 1];
+    struct topic_schemas schemas;
 };
 
 extern const struct config_entry topic_config_entries[];

@@ -332,7 +332,8 @@ static const char *advice_for(const struct remote *r, const struct remote_answer
 {
     if (x->status == 401)
         return r->access.user != NULL ? "it does not take this user and password"
-                                      : "it wants a user and a password";
+                                      : "it wants a user and a password, as `registry` in leat.lua "
+                                        "gives them to a server, and to a command with --settings";
     if (x->status / 100 == 3)
         return "leat follows no redirect, so name the URL that it leads to";
     if (x->message[0] != 0)

@@ -96,7 +96,7 @@ static void slot_answer(struct slot *s, struct remote_finding *found, const stru
     struct remote_catalog *c = s->owner;
     enum remote_call call = s->question.call;
     bool may_lag =
-        c->manner == REMOTE_IN_BACKGROUND && (call == REMOTE_BY_ID || call == REMOTE_ID_OF);
+        c->manner == REMOTE_IN_BACKGROUND && call != REMOTE_BY_SUBJECT && call != REMOTE_ENROLL;
 
     ASSERT_LOCKED(&c->lock);
     s->at_ms = clock_mono_ms(c->clock);

@@ -14,6 +14,7 @@ struct fetch {
     struct remote_finding *out;
     struct err *e;
     int error_code; // the registry's code in the last answer
+    bool is_list;   // the last answer is an array
     // Each reference that has been met, as its name and its path. It is a part once its own
     // references are.
     const char *met[SCHEMA_PARTS_MAX];
@@ -27,6 +28,7 @@ static int ask(struct fetch *f, const struct remote_request *q, struct value_obj
     int rc = remote_ask(f->remote, q, &f->tmp, &answer, f->e);
 
     f->error_code = answer.error_code;
+    f->is_list = value_is_array(&answer.json);
     *out = rc == 0 ? members_of(&answer.json, &f->tmp) : (struct value_object){0};
     return rc;
 }
@@ -39,8 +41,18 @@ static int get(struct fetch *f, const char *path, struct value_object *out)
 static int lacking(struct fetch *f, const char *member)
 {
     return err_set(f->e, LEAT_ECONNECT,
-                   "an answer of %s has no valid \"%s\": is that the URL of a schema registry?",
+                   "an answer of %s has no valid %s: is that the URL of a schema registry?",
                    remote_url(f->remote), member);
+}
+
+static int get_list(struct fetch *f, const char *path, struct value_object *out)
+{
+    int rc = get(f, path, out);
+
+    if (rc != 0 || f->is_list)
+        return rc;
+    out->n = 0;
+    return lacking(f, "list");
 }
 
 // Ids and versions count from 1. Anything else gives 0.
@@ -137,7 +149,7 @@ static int find_use(struct fetch *f, int32_t id, const char *subject)
 {
     struct catalog_entry *entry = &f->out->entry;
     struct value_object uses;
-    int rc = get(f, arena_printf(&f->tmp, "/schemas/ids/%d/versions", id), &uses);
+    int rc = get_list(f, arena_printf(&f->tmp, "/schemas/ids/%d/versions", id), &uses);
 
     for (size_t i = 0; i < uses.n; i++) {
         struct value_object use = members_of(&uses.values[i], &f->tmp);
@@ -169,7 +181,7 @@ static int fetch_by_id(struct fetch *f, int32_t id)
 static int fetch_id_of(struct fetch *f, struct bytes guid)
 {
     struct value_object ids;
-    int rc = get(f, arena_printf(&f->tmp, "/schemas/guids/%.*s/ids", BYTES_FMT(guid)), &ids);
+    int rc = get_list(f, arena_printf(&f->tmp, "/schemas/guids/%.*s/ids", BYTES_FMT(guid)), &ids);
 
     if (f->error_code == 404) // a registry without this route has never given a guid
         return err_set(f->e, LEAT_ENOTFOUND, "the registry at %s knows no guids",
@@ -220,7 +232,7 @@ static int take_ids(struct fetch *f, const struct remote_finding *before)
     struct catalog_entry *entry = &f->out->entry;
     const char *subject = remote_escape(&f->tmp, entry->subject);
     struct value_object list;
-    int rc = get(f, arena_printf(&f->tmp, "/subjects/%s/versions", subject), &list);
+    int rc = get_list(f, arena_printf(&f->tmp, "/subjects/%s/versions", subject), &list);
     int32_t *versions = arena_alloc(&f->out->arena, (list.n + 1) * sizeof *versions);
     int32_t *ids = arena_alloc(&f->out->arena, (list.n + 1) * sizeof *ids);
     bool unchanged = false, listed = false;

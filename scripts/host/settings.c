@@ -14,17 +14,13 @@
 #include "runtime/base/datetime.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
-#include "scripts/host/host.h"
-#include "scripts/host/source.h"
 #include "runtime/base/suggest.h"
-#include "scripts/host/values.h"
+#include "scripts/host/settings_run.h"
 
 struct loading {
     struct settings *out;
     const char *file;
     const char *folder; // the file's folder with a '/' at the end; "" for the current one
-    struct bytes source;
-    struct value root;
     struct err *e;
 };
 
@@ -242,6 +238,18 @@ static int read_compact(struct loading *x, void *into, const struct value *v)
     return v->type == VALUE_BOOL ? 0 : refuse(x, "must be true or false");
 }
 
+static int read_topic_schema(struct loading *x, void *into, const struct value *v)
+{
+    static const char *const words[] = {"optional", "required", "decoded"};
+
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+        if (v->type == VALUE_TEXT && bytes_eq_str(v->s, words[i])) {
+            ((struct settings_topic *)into)->schema = words[i];
+            return 0;
+        }
+    return refuse(x, "must be \"required\", \"decoded\" or \"optional\"");
+}
+
 // A value as Kafka's settings have it, in text; NULL for a table.
 static const char *setting_text(struct loading *x, const struct value *v)
 {
@@ -363,10 +371,58 @@ static int read_json_policy(struct loading *x, void *into, const struct value *v
     return read_rule(x, RULE_POLICY, v);
 }
 
+static int read_text(struct loading *x, const char **into, const struct value *v)
+{
+    *into = text_of(x, v);
+    return *into != NULL ? 0 : refuse(x, "must be a text");
+}
+
+static int read_file_name(struct loading *x, const char **into, const struct value *v)
+{
+    if (read_text(x, into, v) != 0)
+        return LEAT_ELOAD;
+    *into = path_of(x, *into);
+    return check_path(x, *into);
+}
+
+static int read_url(struct loading *x, void *into, const struct value *v)
+{
+    return read_text(x, &((struct remote_access *)into)->url, v);
+}
+
+static int read_user(struct loading *x, void *into, const struct value *v)
+{
+    return read_text(x, &((struct remote_access *)into)->user, v);
+}
+
+static int read_password_file(struct loading *x, void *into, const struct value *v)
+{
+    return read_file_name(x, &((struct remote_access *)into)->password_file, v);
+}
+
+static int read_ca(struct loading *x, void *into, const struct value *v)
+{
+    return read_file_name(x, &((struct remote_access *)into)->ca, v);
+}
+
 static int read_registry(struct loading *x, void *into, const struct value *v)
 {
-    x->out->has_registry_rules = true;
-    return read_members(x, v, "registry.", into);
+    struct remote_access *other = &x->out->registry;
+    int rc;
+
+    (void)into;
+    if (v->type != VALUE_TEXT && v->type != VALUE_OBJECT)
+        return refuse(x, "must be the URL of another registry, or a table with names");
+    rc = v->type == VALUE_TEXT ? read_url(x, other, v) : read_members(x, v, "registry.", other);
+    x->out->has_registry_rules = other->url == NULL;
+    if (rc == 0 && other->url == NULL &&
+        (other->user != NULL || other->password_file != NULL || other->ca != NULL))
+        return refuse(x, "user, password_file and ca are for another registry, which needs a url");
+    for (int i = 0; i < RULES && rc == 0 && other->url != NULL; i++)
+        if (x->out->registry_rules.of[i] != 0)
+            return refuse(x, "the registry at a url has rules of its own, which `leat schema "
+                             "config` changes: leave them out here");
+    return rc;
 }
 
 // --- an external cluster ---
@@ -523,10 +579,16 @@ static const struct server_setting known[] = {
               .about = "Keeps only the last record of each key. Records also go by age or size if "
                        "the topic gives a `retention` or `retention_bytes`.",
               .example = "topics = { prices = { compact = true } }"}},
+    {read_topic_schema,
+     .term = {"topics.NAME.schema", "string",
+              .about = "`\"required\"` refuses values that name no schema of the subject "
+                       "`NAME-value`. `\"decoded\"` also refuses those that do not fit their "
+                       "schema. `\"optional\"` takes any again.",
+              .example = "topics = { orders = { schema = \"required\" } }"}},
     {read_topic_config,
      .term = {"topics.NAME.config", "table",
               .about =
-                  "Any settings of the topic, under Kafka's names. They override the three above.",
+                  "Any settings of the topic, under Kafka's names. They override the four above.",
               .example = "topics = { orders = { config = { [\"segment.ms\"] = 60000 } } }"}},
     {read_default_partitions,
      .term = {"partitions", "integer",
@@ -554,8 +616,9 @@ static const struct server_setting known[] = {
                                     "override the three above and `--auto-create`.",
                            .example = "broker = { [\"log.retention.hours\"] = 24 }"}},
     {read_registry,
-     .term = {"registry", "table",
-              .about = "The rules of the schema registry, wherever `PUT /config` has set none.",
+     .term = {"registry", "table|string",
+              .about = "The rules of the schema registry, wherever `PUT /config` has set none; or "
+                       "the URL of another registry to use instead.",
               .example = "registry = { compatibility = \"FULL\" }"}},
     {read_compatibility, .term = {"registry.compatibility", "string",
                                   .about = "The level of compatibility that a new version must "
@@ -570,6 +633,24 @@ static const struct server_setting known[] = {
               .about = "How JSON Schemas are compared: `\"lenient\"`, the default, lets optional "
                        "properties come and go, and `\"strict\"` does not.",
               .example = "registry = { json_policy = \"strict\" }"}},
+    {read_url, .term = {"registry.url", "string",
+                        .about = "Another registry, for jobs, commands and topics that require a "
+                                 "schema. The server's own is then off.",
+                        .example = "registry = { url = \"https://schemas.example\" }"}},
+    {read_user, .term = {"registry.user", "string",
+                         .about = "The user for basic authentication at that registry.",
+                         .example = "registry = { url = \"https://sr.example\", user = \"leat\", "
+                                    "password_file = \"sr.pw\" }"}},
+    {read_password_file,
+     .term = {"registry.password_file", "string",
+              .about = "The file with that user's password. It is read for each request.",
+              .example = "registry = { url = \"https://sr.example\", user = \"leat\", "
+                         "password_file = \"sr.pw\" }"}},
+    {read_ca,
+     .term = {"registry.ca", "string",
+              .about =
+                  "A file of certificates to trust for that registry, instead of the system's.",
+              .example = "registry = { url = \"https://schemas.example\", ca = \"ca.pem\" }"}},
     {read_metrics, .term = {"metrics", "table", .about = "What `/metrics` shows.",
                             .example = "metrics = { topics = \"all\" }"}},
     {read_metrics_topics,
@@ -685,43 +766,6 @@ static int read_members(struct loading *x, const struct value *v, const char *wi
     return 0;
 }
 
-// A plain value is a list or an object, but `kafka` is both. Its list becomes its member `brokers`.
-static void name_brokers(lua_State *L, const char *file)
-{
-    int root = lua_gettop(L), kafka = root + 1;
-
-    if (lua_getfield(L, root, "kafka") == LUA_TTABLE && lua_rawlen(L, kafka) > 0) {
-        if (lua_getfield(L, kafka, "brokers") != LUA_TNIL)
-            (void)luaL_error(L, "%s: kafka: has both a list of addresses and brokers", file);
-        lua_newtable(L); // [root, kafka, nil, list]
-        for (lua_Integer i = (lua_Integer)lua_rawlen(L, kafka); i > 0; i--) {
-            (void)lua_rawgeti(L, kafka, i);
-            lua_rawseti(L, -2, i);
-            lua_pushnil(L);
-            lua_rawseti(L, kafka, i);
-        }
-        lua_setfield(L, kafka, "brokers");
-    }
-    lua_settop(L, root);
-}
-
-static int run_settings(lua_State *L)
-{
-    struct loading *x = lua_touserdata(L, 1);
-
-    host_push_key(L, KEY_WORDS);
-    values_open(L);
-    source_load(L, x->source, x->file);
-    host_push_key(L, KEY_ENV);
-    (void)lua_setupvalue(L, -2, 1);
-    lua_call(L, 0, 1);
-    if (lua_type(L, -1) != LUA_TTABLE)
-        return luaL_error(L, "%s: must return a table: return { data = \"data\", ... }", x->file);
-    name_brokers(L, x->file);
-    value_take(L, -1, &x->out->arena, &x->root);
-    return 0;
-}
-
 static const char *folder_of(struct arena *a, const char *file)
 {
     const char *slash = strrchr(file, '/');
@@ -733,25 +777,11 @@ static const char *folder_of(struct arena *a, const char *file)
 
 int settings_load(struct settings *s, const char *file, struct err *e)
 {
-    struct loading x = {
-        .out = s, .file = file, .folder = folder_of(&s->arena, file), .root = VALUE_OF_MISSING};
-    struct host h = {.file = file};
     struct err own;
-    uint8_t *p = arena_alloc(&s->arena, JOB_SOURCE_BYTES_MAX);
-    int rc;
+    struct loading x = {
+        .out = s, .file = file, .folder = folder_of(&s->arena, file), .e = e != NULL ? e : &own};
+    struct value root;
+    int rc = settings_run(file, &s->arena, &root, x.e);
 
-    x.e = e != NULL ? e : &own;
-    x.source.p = p;
-    rc = source_read(file, p, JOB_SOURCE_BYTES_MAX, &x.source.n, x.e);
-    if (rc == 0)
-        rc = host_open(&h, LUA_TIME_MS_MAX, x.e);
-    if (rc != 0)
-        return rc;
-    rc = host_run(&h, run_settings, &x, 0, x.e);
-    host_close(&h);
-    if (rc == 0)
-        rc = read_members(&x, &x.root, "", NULL);
-    else
-        return x.e->code = LEAT_ELOAD;
-    return rc == 0 ? 0 : err_wrap(x.e, rc, "%s", file);
+    return rc != 0 ? rc : err_wrap(x.e, read_members(&x, &root, "", NULL), "%s", file);
 }

@@ -46,6 +46,7 @@ foreach(area
         rebuild
         records
         records_interrupted
+        registry_external
         routes
         rulings
         saved_files
@@ -65,6 +66,7 @@ foreach(area
         topics_of_jobs
         transactions
         upgrades
+        validation
         verify
         versions
     )

@@ -9,6 +9,7 @@
 #include "runtime/app/dial.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/datetime.h"
+#include "runtime/registry/remote.h"
 
 #define SYSTEM_DATA "/var/lib/leat"
 
@@ -56,6 +57,15 @@ static const char *reachable(const char *address, struct arena *arena)
     return arena_strdup(arena, address_text(strchr(host, ':') ? "::1" : "127.0.0.1", port).text);
 }
 
+static const struct remote_access *registry_of(const struct admin *admin, struct arena *arena)
+{
+    if (admin->registry == NULL)
+        return admin->other_registry;
+    struct remote_access *own = arena_zalloc(arena, sizeof *own);
+    own->url = arena_printf(arena, "http://%s", reachable(admin->registry, arena));
+    return own;
+}
+
 // Takes the server of a folder, unless another address is `wanted`.
 static int from_folder(const struct port *p, const char *folder, const char *wanted,
                        struct arena *arena, struct located *out)
@@ -72,7 +82,8 @@ static int from_folder(const struct port *p, const char *folder, const char *wan
         address = reachable(address, arena);
     if (wanted != NULL && strcmp(reachable(wanted, arena), address) != 0)
         return LEAT_EINVAL;
-    *out = (struct located){address, admin.token, wanted == NULL ? admin.cluster : NULL};
+    *out = (struct located){address, admin.token, wanted == NULL ? admin.cluster : NULL,
+                            registry_of(&admin, arena)};
     return 0;
 }
 

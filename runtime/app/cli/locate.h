@@ -24,6 +24,8 @@ struct located {
     const char *address; // "127.0.0.1:8080"
     const char *token;   // NULL unless admin.json can be read and names this address
     const struct admin_cluster *cluster; // not NULL if admin.json led to an external cluster
+    const struct remote_access
+        *registry; // not NULL if admin.json names this address and a registry
 };
 
 // The data folder: --data, LEAT_DATA, ./data if a server has used it, /var/lib/leat if it exists,

@@ -2,10 +2,10 @@
 //
 // Which schema registry a command talks to. The first of these that names one decides:
 //
-//   1. --registry, or LEAT_REGISTRY
+//   1. --registry, or LEAT_REGISTRY; with the login of 2 or 3, if that has the same URL
 //   2. `registry = URL` in the file of --settings
-//   3. `registry = URL` in ./leat.lua, unless the command was told which server it is for
-//   4. admin.json of the server that the command talks to (cli/locate.h)
+//   3. admin.json of the server that the command talks to (cli/locate.h)
+//   4. `registry = URL` in ./leat.lua, without its login, unless a server was named
 //
 // So for a --brokers or --http that is not a server of this machine, no registry is guessed.
 #ifndef LEAT_APP_SCHEMAS_REACH_H

@@ -81,6 +81,7 @@ int desk_refusal(int code, struct bytes message, struct err *e)
         {KAFKA_STORAGE_ERROR, LEAT_EIO, "the disk takes no more; `leat status` says why"},
         {KAFKA_COORDINATOR_NOT_AVAILABLE, LEAT_EIO, "offsets cannot be stored at the moment"},
         {KAFKA_TIMED_OUT, LEAT_EIO, "the disk is slow, and the change may still be made"},
+        {KAFKA_NOT_ENOUGH_REPLICAS, LEAT_EBUSY, "the schema registry is away"},
         {KAFKA_NOT_LEADER, LEAT_EBUSY, "this server does not lead"},
         {KAFKA_NOT_CONTROLLER, LEAT_EBUSY, "this server does not lead"},
         {KAFKA_NOT_COORDINATOR, LEAT_EBUSY, "this server does not lead"},

@@ -105,13 +105,16 @@ static int16_t check_name(struct request *r, const struct create_topics_request_
 static void fill_configs(struct request *r, const struct metadata_command *made,
                          struct create_topics_response_topic *out)
 {
-    out->configs.n = (int32_t)topic_config_n_entries;
+    out->configs.n = 0;
     out->configs.items = WIRE_NEW(&r->arena, create_topics_response_config, topic_config_n_entries);
     for (size_t i = 0; i < topic_config_n_entries; i++) {
-        struct create_topics_response_config *c = &out->configs.items[i];
+        struct create_topics_response_config *c = &out->configs.items[out->configs.n];
         struct config_origins o = broker_settings_topic_origins(
             r->broker, &topic_config_entries[i], made->settings, made->n_settings, &r->arena);
 
+        if (topic_config_entries[i].unlisted && o.items[0].source != CONFIG_SOURCE_TOPIC)
+            continue;
+        out->configs.n++;
         c->name = bytes_str(topic_config_entries[i].name);
         c->value = o.items[0].value;
         c->config_source = (int8_t)o.items[0].source;

@@ -63,6 +63,9 @@ static void describe_topic(struct request *r, const struct describe_configs_requ
         if (!is_asked(in, entry->name))
             continue;
         o = broker_settings_topic_origins(r->broker, entry, t->settings, t->n_settings, &r->arena);
+        if (entry->unlisted && o.items[0].source != CONFIG_SOURCE_TOPIC &&
+            in->configuration_keys.n <= 0)
+            continue;
         if (t->internal)
             origins_of_internal(&o);
         describe(r, entry, &o, &out->configs.items[out->configs.n++]);

@@ -7,8 +7,9 @@
 //   check every batch ──► append them in order ──► wait until they are safe ──► reply, or time out
 //                           │ ▲
 //                           ▼ │
-//                          stalled: a partition is being opened, synced or rolled, or
-//                          the coordinator is busy with the batch's transaction
+//                          stalled: a partition is being opened, synced or rolled, the
+//                          coordinator is busy with the batch's transaction, or the check
+//                          of its schemas needs another turn
 //
 // A stalled request holds back the later ones of its connection, which keeps their batches in
 // order. As in Kafka, the request's time-out begins after the appends.
@@ -16,6 +17,7 @@
 
 #include "runtime/base/failpoint.h"
 #include "runtime/broker/api/intake.h"
+#include "runtime/broker/api/screening.h"
 #include "runtime/broker/api/txn_request.h"
 #include "runtime/log/transactions.h"
 
@@ -28,7 +30,8 @@ struct produce_part {
     struct uuid topic;
     struct bytes records;
     struct batch_header header;
-    struct slot *slot; // NULL until the partition is open
+    struct slot *slot;           // NULL until the partition is open
+    struct screening *screening; // NULL unless its schemas have yet to be checked
     int64_t end_offset;
     struct produce_response_partition *out;
 };
@@ -79,19 +82,22 @@ static int16_t transaction_error(struct request *r, const struct produce_part *p
 
 // With KIP-890 each transaction counts from 0, so a later sequence of an unknown producer means
 // that records are missing, as after the topic was deleted and made again. Other producers count
-// on from earlier transactions, which the partition may have rightly forgotten.
+// on from earlier transactions, which the partition may have rightly forgotten. A producer whose
+// first batch was put off must not get its second one in before that.
 static int check_first_sequence(const struct request *r, const struct produce_part *part,
                                 struct err *e)
 {
     const struct batch_header *h = &part->header;
     struct producer_state known;
+    bool counts_anew = (h->attributes & BATCH_TRANSACTIONAL) && r->q.version >= ADDS_ITSELF_SINCE;
+    bool was_put_off = h->producer_id >= 0 && h->producer_id == r->session->put_off_producer;
 
-    if (!(h->attributes & BATCH_TRANSACTIONAL) || r->q.version < ADDS_ITSELF_SINCE ||
-        h->base_sequence == 0 ||
+    if ((!counts_anew && !was_put_off) || h->base_sequence == 0 ||
         partition_producer_state(part->slot->partition, h->producer_id, &known))
         return 0;
-    return err_set(e, LEAT_ESEQUENCE, "producer %lld: sequence %d begins a transaction; expected 0",
-                   (long long)h->producer_id, h->base_sequence);
+    return err_set(e, LEAT_ESEQUENCE, "producer %lld: sequence %d %s; expected 0",
+                   (long long)h->producer_id, h->base_sequence,
+                   counts_anew ? "begins a transaction" : "follows a batch that was put off");
 }
 
 // Returns false when it must be tried again later. An error is written into the part's answer.
@@ -135,14 +141,32 @@ static bool try_append(struct request *r, struct produce_part *part)
     return true;
 }
 
+// Returns false while the check goes on. An error is written into the part's answer.
+static bool try_screen(struct request *r, struct produce_part *part)
+{
+    if (part->screening == NULL || part->out->error_code != KAFKA_OK)
+        return true;
+    if (!screening_run(r, part->screening, part->records, part->out)) {
+        r->wait.deadline = part->screening->due_ms;
+        return false;
+    }
+    part->screening = NULL;
+    if (part->out->error_code == KAFKA_NOT_ENOUGH_REPLICAS && part->header.base_sequence == 0)
+        r->session->put_off_producer = part->header.producer_id;
+    return true;
+}
+
+// If it returns false, the deadline of the request's wait says when to try again at the latest.
 static bool try_append_all(struct request *r)
 {
     struct produce_op *op = r->op;
 
+    r->wait.deadline = INT64_MAX;
     for (; op->n_appended < op->n_parts; op->n_appended++) {
         struct produce_part *part = &op->parts[op->n_appended];
 
-        if (!try_open(r, part) || (part->out->error_code == KAFKA_OK && !try_append(r, part)))
+        if (!try_screen(r, part) || !try_open(r, part) ||
+            (part->out->error_code == KAFKA_OK && !try_append(r, part)))
             return false;
         op->failed |= part->out->error_code != KAFKA_OK;
     }
@@ -179,8 +203,11 @@ static int16_t add_part(struct request *r, const struct produce_request_topic *t
     if (op->places != NULL)
         op->places[op->n_parts] =
             (struct txn_partition){arena_copy(&r->arena, bytes_str(t->name)), in->index};
-    op->parts[op->n_parts] =
-        (struct produce_part){.topic = t->id, .records = records, .header = h, .out = out};
+    op->parts[op->n_parts] = (struct produce_part){.topic = t->id,
+                                                   .records = records,
+                                                   .header = h,
+                                                   .screening = screening_new(r, t),
+                                                   .out = out};
     try_open(r, &op->parts[op->n_parts++]); // so that the request's partitions open side by side
     return out->error_code;
 }
@@ -336,6 +363,5 @@ void api_produce(struct request *r)
     }
     request_stall(r);
     r->wait.check = stalled_check;
-    r->wait.deadline = INT64_MAX;
     waits_add(&r->broker->waits, &r->wait);
 }
