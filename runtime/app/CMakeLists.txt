@@ -57,6 +57,7 @@ leat_layer(app
         api/queries.c
         api/records.c
         api/routes.c
+        api/schemas.c
         api/status.c
         api/tasks.c
         api/topics.c
@@ -197,12 +198,17 @@ leat_layer(app
         rehearsal.c
         reloading.c
         rule.c
+        schemas/clerk.c
+        schemas/cmd_schema.c
+        schemas/cmd_schema_check.c
+        schemas/cmd_schema_pull.c
         schemas/impact.c
         schemas/job_catalog.c
         schemas/job_subjects.c
         schemas/other_registry.c
         schemas/own_registry.c
         schemas/reach.c
+        schemas/review.c
         schemas/schemas_topic.c
         schemas/validator.c
         server.c
@@ -243,6 +249,7 @@ leat_layer(app
         txn_survey.c
         version.c
         watch.c
+        whole_file.c
         wire_client.c
         worker.c
         ${embedded_c}

@@ -10,6 +10,7 @@ extern const struct command command_job, command_try, command_reload;
 extern const struct command command_switch, command_rollback;
 extern const struct command command_why, command_replay;
 extern const struct command command_backup, command_restore;
+extern const struct command command_schema;
 extern const struct command command_docs, command_completion, command_torture;
 
 extern const struct command command_run, command_serve, command_test, command_check,

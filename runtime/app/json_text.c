@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/app/json_text.h"
 
+#include "runtime/record/value.h"
+
+enum { LAYOUT_COLUMNS = 100, LAYOUT_INDENT = 2 };
+
 static bool is_blank(uint8_t c)
 {
     return c == ' ' || c == '\t' || c == '\n' || c == '\r';
@@ -144,4 +148,90 @@ void json_compact(struct bytes value, struct buf *out)
         if (!is_blank(value.p[from]))
             buf_append(out, value.p + from, i - from);
     }
+}
+
+// --- laying out ---
+
+// Appends the token at `i` of compact JSON, with a blank after a comma or colon. Returns its end.
+static size_t put_token(struct bytes in, size_t i, struct buf *out)
+{
+    bool open;
+    size_t end = in.p[i] == '"' ? skip_text(in, i + 1, &open) : i + 1;
+
+    buf_append(out, in.p + i, end - i);
+    if (in.p[i] == ',' || in.p[i] == ':')
+        buf_append_byte(out, ' ');
+    return end;
+}
+
+// Appends the object or array at `i` and returns its end, if it is empty or may stand on the line
+// that begins at `line` of the output. Otherwise it appends nothing and returns `i`.
+static size_t put_on_one_line(struct bytes in, size_t i, size_t line, struct buf *out)
+{
+    size_t before = out->n, at = i;
+    int depth = 0;
+
+    do {
+        uint8_t c = in.p[at];
+        bool too_much = i == 0 || out->n - line >= LAYOUT_COLUMNS - 1 ||
+                        (c == '{' && at > i && in.p[at - 1] == '[');
+
+        depth += (c == '{' || c == '[') - (c == '}' || c == ']');
+        if (too_much && at > i && (depth > 0 || at > i + 1)) {
+            out->n = before;
+            return i;
+        }
+        at = put_token(in, at, out);
+    } while (depth > 0);
+    return at;
+}
+
+static size_t put_line_break(int depth, struct buf *out)
+{
+    buf_printf(out, "\n%*s", depth * LAYOUT_INDENT, "");
+    return out->n - (size_t)depth * LAYOUT_INDENT;
+}
+
+static void put_lines(struct bytes in, size_t out_max, struct buf *out)
+{
+    size_t i = 0, line = out->n;
+    int depth = 0;
+
+    while (i < in.n && out->n <= out_max) {
+        uint8_t c = in.p[i];
+        bool opens = c == '{' || c == '[';
+        size_t end = opens ? put_on_one_line(in, i, line, out) : i;
+
+        if (end > i) {
+            i = end;
+        } else if (opens || c == ',') {
+            buf_append_byte(out, in.p[i++]);
+            line = put_line_break(depth += opens, out);
+        } else {
+            if (c == '}' || c == ']')
+                line = put_line_break(--depth, out);
+            i = put_token(in, i, out);
+        }
+    }
+    buf_append_byte(out, '\n');
+}
+
+void json_lay_out(struct bytes value, size_t bytes_max, struct buf *out)
+{
+    struct buf compact = BUF_EMPTY;
+    size_t before = out->n;
+    struct arena arena;
+    struct value v;
+
+    arena_init(&arena);
+    if (value_decode(FORMAT_JSON, value, &arena, &v, NULL) == 0) {
+        json_compact(value, &compact);
+        put_lines(buf_bytes(&compact), before + bytes_max, out);
+    }
+    if (out->n == before || out->n - before > bytes_max) {
+        out->n = before;
+        buf_append_bytes(out, value);
+    }
+    buf_deinit(&compact);
+    arena_deinit(&arena);
 }

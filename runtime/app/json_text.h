@@ -26,4 +26,9 @@ const char *json_mistake(struct bytes text, size_t *pos);
 // Appends the value without the blanks and line ends between its parts.
 void json_compact(struct bytes value, struct buf *out);
 
+// Appends the value for people: an object or array stands on one line if it fits and has no list of
+// objects, and else has a line for each part. Only blanks change. Text that is no JSON, or that
+// would grow beyond `bytes_max`, is appended as it is.
+void json_lay_out(struct bytes value, size_t bytes_max, struct buf *out);
+
 #endif

@@ -16,6 +16,7 @@ set(files
     pages/topic.js
     pages/topics.js
     pages/parked.js
+    pages/schemas.js
     parts/decide.js
     parts/dialog.js
     parts/editor.js

@@ -12,6 +12,7 @@ import { places } from "./places.js";
 const MENU = [
     ["", "Overview", "o"], ["topics", "Topics", "t"], ["groups", "Groups", "g"],
     ["jobs", "Jobs", "j"], ["parked", "Parked", "p"], ["outbox", "Outbox", "x"],
+    ["schemas", "Schemas", "s"],
 ];
 const SILENCE_MS = 5000;
 

@@ -12,6 +12,8 @@ export const places = [
     ["groups/:group", "groups"],
     ["parked", "parked"],
     ["outbox", "outbox"],
+    ["schemas", "schemas"],
+    ["schemas/:subject", "schemas"],
     ["help", "help"],
     ["jobs/:job/data", "data"],
 ];

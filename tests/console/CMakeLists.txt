@@ -7,6 +7,7 @@ foreach(area
         jobs
         topics
         parked
+        schemas
     )
     leat_outside_test(console_${area} ${CMAKE_CURRENT_SOURCE_DIR}/${area}.py)
 endforeach()

@@ -46,7 +46,7 @@ class Assets(unittest.TestCase):
 
     def test_the_budgets_of_size_hold(self) -> None:
         self.assertLessEqual(sum(map(len, OWN.values())), 160 * KIB)
-        self.assertLessEqual(sum(len(self.packed(name)) for name in OWN), 62 * KIB)
+        self.assertLessEqual(sum(len(self.packed(name)) for name in OWN), 65 * KIB)
         self.assertLessEqual(sum(len(self.packed(name)) for name in [*OWN, *MADE]), 220 * KIB)
 
     def test_every_address_of_a_page_gets_the_page_and_its_policy(self) -> None:

@@ -16,6 +16,7 @@ WITHOUT_ANYTHING = {
     "jobs": "No job runs here.",
     "topics": "There is no topic yet.",
     "groups": "No group has committed offsets.",
+    "schemas": "No schema is registered.",
     "parked": "Nothing is parked.",
     "outbox": "All that was made is published.",
 }
@@ -25,7 +26,7 @@ WITH_A_JOB_THAT_WAITS = {
     "jobs/weather/data": "This job keeps no tables.",
     "topics/workshop.orders": "Send one",
 }
-NEVER_EMPTY = ["groups/billing", "help"]
+NEVER_EMPTY = ["groups/billing", "schemas/workshop.orders-value", "help"]
 OF_THE_STATUS = ["", "jobs"]  # their error is a server that is gone, which shell.py tests
 
 REFUSE = """

@@ -23,15 +23,19 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.console.browser import Browser
 from tests.support.raw_kafka import batch
+from tests.support.schema_samples import reading, register
 from tests.support.server import ROOT, Server
 from tests.support.topic_samples import commit
 
 JOBS = ["examples/repairs/job.lua", "examples/weather/job.lua",
         "runtime/app/project/jobs/pageviews.lua"]
 TOPICS = ["workshop.bikes=1", "workshop.orders=3", "weather.readings=1"]
-NAMES = {":topic": "workshop.orders", ":group": "billing", ":job": "weather"}
+NAMES = {":topic": "workshop.orders", ":group": "billing", ":job": "weather",
+         ":subject": "workshop.orders-value"}
 LOOKS = {"light": (1280, False), "dark": (1280, True), "narrow": (400, False)}
 HOUR_MS = 3600_000
+FRAME = {"name": "frame", "type": "string"}
+MINUTES = {"name": "minutes", "type": "int", "default": 0, "unit": "min"}
 
 
 def send(server: Server, topic: str, key: str, records: list[Any], partition: int = 0) -> None:
@@ -62,6 +66,8 @@ def workshop() -> Iterator[Server]:
     with Server(*(str(ROOT / job) for job in JOBS), *topics, command="run") as server:
         send(server, "workshop.bikes", "frame",
              [{"frame": f"f{n}", "owner": name} for n, name in enumerate(("Ida", "Omar", "Lin"))])
+        for fields in ([FRAME], [FRAME, MINUTES]):
+            register(server, NAMES[":subject"], reading(*fields, name="Order"))
         server.settled("repairs")
         for n, minutes in enumerate((45, 3000, 30, 0, 90, 1200, 20, 75)):
             repair(server, n, minutes)

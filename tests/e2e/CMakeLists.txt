@@ -50,6 +50,7 @@ foreach(area
         routes
         rulings
         saved_files
+        schema_command
         service
         sql_model
         sql_route

@@ -19,7 +19,7 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from tests.support.server import ROOT, Server, main, until
+from tests.support.server import ROOT, Server, leat, main, until
 from tests.support.topic_samples import commit
 
 GOLDEN = ROOT / "tests/golden/v1"
@@ -40,7 +40,8 @@ WALK: list[tuple[str, Any]] = [
         /v1/jobs/shop/changes /v1/jobs/shop/source
         /v1/parked /v1/parked/causes /v1/parked/shop/1 /v1/outbox
         /v1/topics /v1/topics/in /v1/topics/in/records?key=a /v1/topics/in/records/0/0
-        /v1/topics/in/records/0/0/value /v1/groups /v1/groups/billing /v1/session""".split()],
+        /v1/topics/in/records/0/0/value /v1/groups /v1/groups/billing /v1/session
+        /v1/schemas /v1/schemas/in-value?against=1""".split()],
     ("POST /v1/jobs/shop/sql", {"sql": "select * from orders"}),
     ("POST /v1/jobs/shop/try", {"topic": "in", "offset": 0}),
     ("POST /jobs/shop/parked", {"decisions": [{"skip": 1, "reason": "a test"}]}),
@@ -51,6 +52,7 @@ WALK: list[tuple[str, Any]] = [
     ("POST /v1/outbox/decisions", {"do": "drop", "job": "shop", "dry_run": True}),
     ("POST /v1/jobs/shop/reload", {}),
     ("POST /v1/groups/billing/offsets", {"to": "oldest"}),
+    ("POST /v1/schemas/in-value/check", {"schema": '"double"'}),
     ("POST /v1/topics", {"topic": "new"}),
     ("PATCH /v1/topics/new", {"partitions": 2}),
     ("POST /v1/topics/new/records", {"key": "k", "value": "v"}),
@@ -127,6 +129,9 @@ class Routes(unittest.TestCase):
             server.settled("shop")
         with server.connect() as c:
             commit(c, "billing", "in", 0, 1)
+        for text in ('"int"', '"long"'):
+            leat("schema", "register", "-", "--type", "avro", "--subject", "in-value",
+                 "--data", server.data, stdin=text)
         if RECORD:
             until("there are samples", lambda: server.get("/v1/history").json["series"])
         return server

@@ -4,8 +4,8 @@
 //
 // The scripts know nothing about commands. At each Tab they pass what has been typed to --words,
 // which follows the command table. Names of topics and groups come from the server that the typed
-// command would use, and those of jobs and queries from its data folder. Nothing is said about a
-// failure, since it would land in the middle of the user's line.
+// command would use, and those of jobs and queries from its data folder. Subjects come from the
+// registry. Nothing is said about a failure, since it would land in the middle of the user's line.
 #include <signal.h>
 #include <unistd.h>
 
@@ -15,6 +15,8 @@
 #include "runtime/app/commands.h"
 #include "runtime/app/job_path.h"
 #include "runtime/app/manual/manual.h"
+#include "runtime/app/schemas/clerk.h"
+#include "runtime/app/schemas/reach.h"
 #include "runtime/app/shell/inquiry.h"
 #include "runtime/app/wire_client.h"
 #include "runtime/wire/messages.h"
@@ -66,6 +68,20 @@ static void offer_groups(struct completion *c)
     wire_client_close(&client);
 }
 
+static void offer_subjects(struct completion *c)
+{
+    struct reach r;
+    const char **names;
+
+    if (reach_open(&r, &c->typed, NULL) != 0)
+        return;
+    struct clerk clerk = clerk_of_remote(r.remote, r.catalog, &c->offers.arena);
+
+    if (clerk_subjects(&clerk, &names, NULL) == 0)
+        offers_add_all(&c->offers, names);
+    reach_close(&r);
+}
+
 static void offer_jobs(struct completion *c)
 {
     offers_add_all(&c->offers, job_names(locate_data(&c->typed), &c->offers.arena));
@@ -101,8 +117,9 @@ static void offer_next(struct completion *c, const char *synopsis, size_t n_give
         const char *word;
         void (*offer)(struct completion *c);
     } kinds[] = {
-        {"TOPIC", offer_topics},  {"GROUP", offer_groups},       {"JOB", offer_jobs},
-        {"QUERY", offer_queries}, {"NAME=VALUE", offer_queries}, {"WORD", offer_documented},
+        {"TOPIC", offer_topics},     {"GROUP", offer_groups},       {"JOB", offer_jobs},
+        {"QUERY", offer_queries},    {"NAME=VALUE", offer_queries}, {"WORD", offer_documented},
+        {"SUBJECT", offer_subjects},
     };
     struct offers next;
 
@@ -224,8 +241,9 @@ const struct command command_completion = {
     .name = "completion",
     .arguments = "bash|zsh|fish",
     .summary = "print the script with which a shell completes leat's words",
-    .details = "Tab then completes commands and options, and the names of topics, groups, jobs, "
-               "queries and their parameters.",
+    .details =
+        "Tab then completes commands and options, and the names of topics, groups, subjects, "
+        "jobs, queries and their parameters.",
     .examples = "  source <(leat completion bash)\n"
                 "  leat completion zsh > \"${fpath[1]}/_leat\"\n"
                 "  leat completion fish > ~/.config/fish/completions/leat.fish",

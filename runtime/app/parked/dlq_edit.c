@@ -3,40 +3,17 @@
 // leat dlq edit: another value for a record, for all that have some text, or for those of a file
 // that `leat dlq export` wrote. The original stays, and `undo` takes it again until the record is
 // cured.
-#include <errno.h>
 #include <stdio.h>
 
 #include "runtime/app/parked/dlq.h"
 #include "runtime/app/parked/mend.h"
+#include "runtime/app/whole_file.h"
 #include "runtime/base/limits.h"
 #include "runtime/record/value.h"
 
 enum { FILE_MAX = 256 * 1024 * 1024 };
 
 // --- the new value ---
-
-static int read_all(const char *path, size_t max, struct buf *out, struct err *e)
-{
-    FILE *f = path != NULL && strcmp(path, "-") != 0 ? fopen(path, "re") : stdin;
-    size_t n = 1;
-    bool failed;
-
-    if (f == NULL)
-        return err_errno(e, errno, "%s", path);
-    while (n > 0 && out->n <= max) {
-        buf_reserve(out, 65536);
-        n = fread(out->p + out->n, 1, 65536, f);
-        out->n += n;
-    }
-    failed = ferror(f) != 0;
-    if (f != stdin)
-        (void)fclose(f);
-    if (failed)
-        return err_set(e, LEAT_EIO, "%s cannot be read", path != NULL ? path : "standard input");
-    return out->n > max ? err_set(e, LEAT_ETOOBIG, "%s has more than %zu bytes",
-                                  path != NULL ? path : "standard input", max)
-                        : 0;
-}
 
 // What an editor puts at a file's end is not part of a JSON value.
 static int check_value(struct dlq *d, struct bytes *value, struct err *e)
@@ -148,8 +125,8 @@ static int take_file(struct dlq *d, struct bytes all, struct err *e)
 
 static int take_one(struct dlq *d, struct buf *text, struct err *e)
 {
-    int rc = read_all(d->args->n_positional > 3 ? d->args->positional[3] : NULL, TEXT_BYTES_MAX,
-                      text, e);
+    int rc = whole_file_read(d->args->n_positional > 3 ? d->args->positional[3] : NULL,
+                             TEXT_BYTES_MAX, text, e);
     struct bytes value = text->n > 0 ? buf_bytes(text) : BYTES_LIT("");
 
     if (rc == 0)
@@ -185,7 +162,7 @@ int dlq_edit(struct dlq *d, struct err *e)
     } else if (d->ids_end > 2) {
         rc = take_one(d, &text, e);
     } else {
-        rc = read_all(d->args->positional[2], FILE_MAX, &text, e);
+        rc = whole_file_read(d->args->positional[2], FILE_MAX, &text, e);
         if (rc == LEAT_ENOTFOUND)
             rc =
                 err_set(e, rc, "\"%s\" is neither a file nor an id: leat dlq list %s shows the ids",

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// What the pages of topics and of groups share.
+// What the pages of topics, groups and schemas share.
 import { at } from "../api.js";
 import { bytes, count, duration, visible } from "./format.js";
 import { h } from "./html.js";
@@ -22,10 +22,12 @@ export const keeps = (t) => [t.compacted && "last per key",
     t.retention_ms !== null && duration(t.retention_ms),
     t.retention_bytes !== null && bytes(t.retention_bytes)].filter(Boolean).join(", ") || "all";
 
-export function listed(page, label, nothing, columns) {
+export const listed = (page, label, ...more) => (page.status.broker ? paged(page, label, ...more)
+    : empty(`${label} are on the Kafka cluster ${page.status.kafka}. ` +
+        "This page shows them only when leat is the broker."));
+
+export function paged(page, label, nothing, columns) {
     const { after } = page.query;
-    if (!page.status.broker) return empty(`${label} are on the Kafka cluster ` +
-        `${page.status.kafka}. This page shows them only when leat is the broker.`);
     return loaded(page.get("/v1/" + label.toLowerCase(), { after }, 5), ({ items, next }) => [
         table({ label, rows: items, key: columns[0].sort, page, columns, empty: nothing }),
         (after || next) && h("div.row", after && button("First", () => page.set({ after: null })),
