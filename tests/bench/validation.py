@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """What it costs a producer that a topic requires a schema.
 
-    LEAT=build/leat /usr/bin/python3 tests/bench/validation.py [--records N] [--instructions]
+    LEAT=build/leat /usr/bin/python3 tests/bench/validation.py [--records N]
 
 The same batches of 1,000 Avro values go to topics without a check, with `schema = "required"` and
 with `schema = "decoded"`. The figure is the server's CPU time per record, the least of five rounds.
-With --instructions, valgrind counts instead what the produce handler runs, which also holds on a
-busy machine.
 """
 
 import argparse
@@ -29,15 +27,6 @@ SCHEMA = json.dumps({"type": "record", "name": "Reading", "fields": [
     {"name": "at", "type": "long"}, {"name": "temp", "type": "double"}]})
 
 
-class Counted(Server):
-    """Its count is complete when it has ended."""
-
-    def command(self) -> list[str]:
-        return ["valgrind", "-q", "--tool=callgrind", "--toggle-collect=api_produce",
-                "--toggle-collect=stalled_check", f"--callgrind-out-file={self.folder}/counts",
-                *super().command()]
-
-
 def reading(i: int) -> bytes:
     device = f"device-{i % 100}".encode()
     return bytes(varint(len(device)) + device + varint(2) + b"ok" + varint(1_700_000_000_000 + i)
@@ -55,35 +44,30 @@ def cpu_ns(server: Server) -> int:
                for task in Path(f"/proc/{server.process.pid}/task").glob("*/schedstat"))
 
 
-def cost(level: str, codec: str, records: int, counted: bool) -> float:
-    kind = Counted if counted else Server
+def cost(level: str, codec: str, records: int) -> float:
     settings = f'return {{ topics = {{ t = {{ schema = "{level}" }} }} }}'
-    with kind("--page-cache-acks", settings=settings) as s:
+    with Server("--page-cache-acks", settings=settings) as s:
         schema_id = ask(s, "POST", "/subjects/t-value/versions", {"schema": SCHEMA})["id"]
         data = batch([(None, framed(schema_id, reading(i))) for i in range(BATCH)])
         data = gzipped(data) if codec == "gzip" else data
         rounds = []
         with s.connect() as c:
-            for _ in range(1 if counted else 5):
+            for _ in range(5):
                 before = cpu_ns(s)
                 for _ in range(records // BATCH):
                     assert c.produce("t", 0, data)[0] == 0
                 rounds.append(cpu_ns(s) - before)
-        if not counted:
-            return min(rounds) / records
-        s.terminate()
-        return int(Path(s.folder, "counts").read_text().rpartition("totals:")[2]) / records
+    return min(rounds) / records
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--records", type=int, default=1_000_000)
-    parser.add_argument("--instructions", action="store_true")
     args = parser.parse_args()
-    print(f"validation, {'instructions' if args.instructions else 'ns of CPU'} per record")
+    print("validation, ns of CPU per record")
     print(f"{'':14}" + "".join(f"{level:>10}" for level in LEVELS))
     for codec in ("uncompressed", "gzip"):
-        costs = [cost(level, codec, args.records, args.instructions) for level in LEVELS]
+        costs = [cost(level, codec, args.records) for level in LEVELS]
         print(f"{codec:14}" + "".join(f"{c:10.0f}" for c in costs), flush=True)
 
 

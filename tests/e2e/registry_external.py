@@ -39,6 +39,10 @@ from tests.support.server import Result, Server, free_port, leat, main, until
 
 PASSWORD = "s3cret:with@odd/signs"
 IN_ORDERS = [{"subject": "orders-value", "version": 1}]
+JOB = """job "copy" { version = 1 }
+from "free" { schema = "free-value" }
+  :to ("orders", { schema = schema "out" { n = "integer" }, format = "avro" })
+"""
 OnOther = functools.partial(Server, own_registry=False)
 long = unittest.skipUnless(os.environ.get("LEAT_LONG"), "waits for a time-out")
 
@@ -76,6 +80,30 @@ class AnotherLeat(unittest.TestCase):
             elsewhere = leat("schema", "list", "--http", f"127.0.0.1:{free_port()}",
                              cwd=server.folder, code=3)
             self.assertIn("--registry", elsewhere.err)
+
+    def test_a_job_waits_for_new_ids_while_it_is_away(self) -> None:
+        def register(subject: str, name: str, **more: str) -> int:
+            schema = json.dumps(json.loads(record_schema(name)) | more)
+            return int(ask(other, "POST", f"/subjects/{subject}/versions", {"schema": schema})["id"])
+
+        other = self.enterContext(Server())
+        first = register("free-value", "Free")
+        server = OnOther(command="run", settings=settings(f'"http://{other.registry}"'))
+        server.args.append(server.file("job.lua", JOB))
+        with server, server.connect() as c:
+            offer(c, "free", [(None, framed(first))])
+            until(server.trace, lambda: c.records("orders", 0))
+            self.assertEqual(ask(other, "GET", "/subjects"), ["free-value", "orders-value"])
+            second = register("free-value", "Free", doc="changed")
+            other.terminate()
+            offer(c, "free", [(None, framed(n)) for n in (first, second, 999)])
+            until(lambda: f"the job says why it waits: {server.job('copy')}",
+                  lambda: "cannot connect to the registry" in json.dumps(server.job("copy")))
+            until("the known id goes on", lambda: len(c.records("orders", 0)) == 2)
+            self.assertEqual(server.job("copy")["parked"], 0)
+            other.start()
+            self.assertEqual(server.settled("copy")["parked"], 1)
+            self.assertEqual(len(c.records("orders", 0)), 3)
 
     def test_a_server_on_a_cluster_uses_it(self) -> None:
         with Server() as other:

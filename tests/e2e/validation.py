@@ -34,8 +34,7 @@ class Validation(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.server = Server(settings=SETTINGS).start()
-        cls.addClassCleanup(cls.server.close)
+        cls.server = cls.enterClassContext(Server(settings=SETTINGS))
 
     def register(self, subject: str, name: str) -> dict[str, Any]:
         return dict(ask(self.server, "POST", f"/subjects/{subject}/versions",
