@@ -201,7 +201,9 @@ leat_layer(app
         schemas/clerk.c
         schemas/cmd_schema.c
         schemas/cmd_schema_check.c
+        schemas/cmd_schema_import.c
         schemas/cmd_schema_pull.c
+        schemas/holdings.c
         schemas/impact.c
         schemas/job_catalog.c
         schemas/job_subjects.c

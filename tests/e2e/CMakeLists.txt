@@ -51,6 +51,7 @@ foreach(area
         rulings
         saved_files
         schema_command
+        schema_import
         service
         sql_model
         sql_route

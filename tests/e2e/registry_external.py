@@ -73,9 +73,9 @@ class AnotherLeat(unittest.TestCase):
             self.assertIn("left over",
                           offer(c, "orders", [(None, framed(made["id"], b"\2\2"))]).message)
             self.assertIn("orders-value", leat("schema", "list", "--data", server.data).out)
+            self.assertNotIn("registry=", Path(server.folder, "ready").read_text())
             server.terminate()
             self.assertIn("orders-value", leat("schema", "list", cwd=server.folder).out)
-            self.assertNotIn("registry=", Path(server.folder, "ready").read_text())
             # The file in this folder is not about the server that the command is sent to.
             elsewhere = leat("schema", "list", "--http", f"127.0.0.1:{free_port()}",
                              cwd=server.folder, code=3)
@@ -84,7 +84,8 @@ class AnotherLeat(unittest.TestCase):
     def test_a_job_waits_for_new_ids_while_it_is_away(self) -> None:
         def register(subject: str, name: str, **more: str) -> int:
             schema = json.dumps(json.loads(record_schema(name)) | more)
-            return int(ask(other, "POST", f"/subjects/{subject}/versions", {"schema": schema})["id"])
+            made = ask(other, "POST", f"/subjects/{subject}/versions", {"schema": schema})
+            return int(made["id"])
 
         other = self.enterContext(Server())
         first = register("free-value", "Free")

@@ -5,6 +5,7 @@
 #include "runtime/app/schemas/cmd_schema.h"
 
 #include "runtime/app/cli/output.h"
+#include "runtime/app/client_options.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/json_text.h"
 #include "runtime/base/limits.h"
@@ -310,6 +311,8 @@ static const struct verb {
     {"pull", schema_run_pull, 0, SIZE_MAX, "", "", false},
     {"config", config, 0, 1, "", "--level --meaning --reset", false},
     {"delete", delete_schema, 1, 1, "SUBJECT or SUBJECT@VERSION", "--permanent", false},
+    {"import", schema_run_import, 0, 1, "",
+     "--user --password-file --ca --topic --brokers --client --client-file", false},
 };
 
 // An option that the verb would ignore, or NULL. An option that no verb lists is for all of them.
@@ -377,7 +380,7 @@ static int schema_main(struct args *a)
 const struct command command_schema = {
     .name = "schema",
     .arguments = "[list | show|config|delete SUBJECT | check|register FILE | diff SUBJECT|FILE "
-                 "SUBJECT|FILE | pull [SUBJECT...]]",
+                 "SUBJECT|FILE | pull [SUBJECT...] | import [URL]]",
     .summary = "list, check and register the schemas of a registry",
     .details =
         "A subject has the versions of one schema; that of a topic's values is called TOPIC-value. "
@@ -392,7 +395,9 @@ const struct command command_schema = {
         "  pull      writes schemas into the folder schemas/, where jobs find them without a "
         "server; without a SUBJECT, the last version of each\n"
         "  config    shows or sets the rules of a subject, or without one those of the registry\n"
-        "  delete    deletes a version, or a subject with all of its versions",
+        "  delete    deletes a version, or a subject with all of its versions\n"
+        "  import    brings in all schemas of the registry at URL, or of a cluster's topic "
+        "_schemas, under the same ids",
     .examples = "  leat schema list\n"
                 "  leat schema show orders-value@2\n"
                 "  leat schema check order.avsc --subject orders-value\n"
@@ -401,9 +406,11 @@ const struct command command_schema = {
                 "  leat schema diff orders-value@1 orders-value\n"
                 "  leat schema pull orders-value\n"
                 "  leat schema config orders-value --level FULL_TRANSITIVE --meaning report\n"
-                "  leat schema delete orders-value@1",
+                "  leat schema delete orders-value@1\n"
+                "  leat schema import http://old-registry:8081\n"
+                "  leat schema import --topic --brokers kafka-1:9092",
     .exits = "0 ok, 1 the operation failed, 2 wrong usage, 3 cannot reach a registry, 4 check or "
-             "register: the schema is refused.",
+             "register: the schema is refused; import: there are conflicts.",
     .max_positional = -1,
     .options = {{"--subject", 's', "SUBJECT", "check, register: the subject (the file's name)"},
                 {"--type", 0, "avro|json", "the type of FILE, if its name does not tell"},
@@ -415,6 +422,12 @@ const struct command command_schema = {
                 {"--meaning", 0, "refuse|report|off", "config: what a change of meaning leads to"},
                 {"--reset", 0, NULL, "config: go back to the defaults"},
                 {"--permanent", 0, NULL, "delete: also forget the ids, which records may carry"},
+                {"--user", 0, "NAME", "import: the user at URL"},
+                {"--password-file", 0, "FILE", "import: that user's password"},
+                {"--ca", 0, "FILE", "import: the certificates to trust for URL"},
+                {"--topic", 0, NULL, "import: read the topic _schemas of the cluster at --brokers"},
+                {"--brokers", 'b', "HOST:PORT", "import: that cluster"},
+                CLIENT_OPTIONS,
                 YES_OPTION,
                 REGISTRY_OPTION,
                 {"--settings", 0, "FILE", "the leat.lua that names the registry"},

@@ -44,5 +44,7 @@ int schema_run_register(struct schema_run *s, struct err *e) LEAT_CHECKED;
 int schema_run_diff(struct schema_run *s, struct err *e) LEAT_CHECKED;
 // cmd_schema_pull.c
 int schema_run_pull(struct schema_run *s, struct err *e) LEAT_CHECKED;
+// cmd_schema_import.c
+int schema_run_import(struct schema_run *s, struct err *e) LEAT_CHECKED;
 
 #endif
