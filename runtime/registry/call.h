@@ -30,8 +30,8 @@ struct registry_call {
 bool call_refuse(struct registry_call *c, enum registry_error code, const char *fmt, ...)
     LEAT_PRINTF(3, 4);
 // Finds the next parameter of that name in `*rest`, which begins as the request's query, and moves
-// `*rest` behind it. BYTES_NULL: there is none, and the call is not refused.
-struct bytes call_next_parameter(struct registry_call *c, const char **rest, const char *name);
+// `*rest` behind it. BYTES_NULL: there is none.
+struct bytes call_next_parameter(const char **rest, const char *name, struct arena *a);
 struct bytes call_parameter(struct registry_call *c, const char *name);
 bool call_flag(struct registry_call *c, const char *name);
 // Counts an item of a list, and says whether it is among those that are asked for.

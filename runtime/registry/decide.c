@@ -119,7 +119,7 @@ static struct bytes unescape(struct bytes in, bool plus_is_space, struct arena *
     return bytes_of(out, n);
 }
 
-struct bytes call_next_parameter(struct registry_call *c, const char **rest, const char *name)
+struct bytes call_next_parameter(const char **rest, const char *name, struct arena *a)
 {
     size_t n_name = strlen(name);
 
@@ -129,7 +129,7 @@ struct bytes call_next_parameter(struct registry_call *c, const char **rest, con
 
         *rest += n + (one[n] != 0);
         if (strncmp(one, name, n_name) == 0 && one[n_name] == '=')
-            return unescape(bytes_of(one + n_name + 1, n - n_name - 1), true, c->arena);
+            return unescape(bytes_of(one + n_name + 1, n - n_name - 1), true, a);
     }
     return BYTES_NULL;
 }
@@ -138,7 +138,7 @@ struct bytes call_parameter(struct registry_call *c, const char *name)
 {
     const char *rest = c->request->query;
 
-    return call_next_parameter(c, &rest, name);
+    return call_next_parameter(&rest, name, c->arena);
 }
 
 bool call_flag(struct registry_call *c, const char *name)

@@ -8,7 +8,10 @@
 #include "runtime/registry/call.h"
 #include "runtime/schema/members.h"
 
-enum { SCHEMAS_LISTED = 1000 }; // how many GET /schemas gives without a limit
+enum {
+    SCHEMAS_LISTED = 1000,               // how many GET /schemas gives without a limit
+    LISTED_BYTES_MAX = 64 * 1024 * 1024, // many versions can share one large schema
+};
 
 // --- one schema ---
 
@@ -198,16 +201,15 @@ void reading_referenced_by(struct registry_call *c)
 static bool has_properties(const struct registry_call *c, struct bytes metadata, struct arena *a)
 {
     const char *keys = c->request->query, *values = keys;
-    struct registry_call own = {.arena = a};
     struct value doc, properties, found;
     struct bytes key;
 
     if (bytes_is_null(metadata) || value_decode(FORMAT_JSON, metadata, a, &doc, NULL) != 0 ||
         value_member(&doc, BYTES_LIT("properties"), a, &properties, NULL) != 0)
         return false;
-    while (!bytes_is_null(key = call_next_parameter(&own, &keys, "key")))
+    while (!bytes_is_null(key = call_next_parameter(&keys, "key", a)))
         if (value_member(&properties, key, a, &found, NULL) != 0 || found.type != VALUE_TEXT ||
-            !bytes_eq(found.s, call_next_parameter(&own, &values, "value")))
+            !bytes_eq(found.s, call_next_parameter(&values, "value", a)))
             return false;
     return true;
 }
@@ -253,6 +255,13 @@ void reading_schemas(struct registry_call *c)
             const struct image_version *v = (*s)->versions.items[i];
             if ((latest_only ? v == latest : deleted || !v->deleted) && call_lists(c))
                 put_version(c, v, false);
+            if (c->out.n > LISTED_BYTES_MAX) {
+                call_refuse(c, REGISTRY_TOO_LARGE,
+                            "the list is larger than %d MiB; ask for it in parts, with offset and "
+                            "limit",
+                            LISTED_BYTES_MAX >> 20);
+                return;
+            }
         }
     }
     buf_append_byte(&c->out, ']');

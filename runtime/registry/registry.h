@@ -40,7 +40,8 @@ struct registry_log {
     const char *cluster_id; // the id of the Kafka cluster that has the log
     // Returns an error if the registry is off, with the reason. It must not wait for a disk.
     int (*check)(struct registry_log *log, struct err *e);
-    // Appends all records or none, and returns when they are on disk. One call runs at a time.
+    // Appends all records or none, and returns when they are on disk. One call runs at a time,
+    // and `e` is never NULL.
     int (*append)(struct registry_log *log, const struct registry_record *records, size_t n,
                   struct err *e);
 };

@@ -148,12 +148,14 @@ static const struct image_version *any_live_version(struct registry_call *c)
     return v;
 }
 
+// A mode of null removes the mode.
 void ruling_put_mode(struct registry_call *c)
 {
-    uint8_t mode = records_rule_of(RULE_MODE, members_find(&c->body, "mode"));
+    const struct value *given = members_find(&c->body, "mode");
+    uint8_t mode = records_rule_of(RULE_MODE, given);
     const struct image_version *v = NULL;
 
-    if (mode == 0) {
+    if (mode == 0 && given->type != VALUE_NULL) {
         call_refuse(c, REGISTRY_BAD_MODE, "mode must be %s", rule_words(RULE_MODE).text);
         return;
     }

@@ -25,6 +25,8 @@ set_tests_properties(crash_tortured_examples PROPERTIES LABELS crash)
 
 leat_outside_test(crash_backups ${CMAKE_CURRENT_SOURCE_DIR}/backups.py 20000 2)
 set_tests_properties(crash_backups PROPERTIES LABELS crash)
+leat_outside_test(crash_registry ${CMAKE_CURRENT_SOURCE_DIR}/registry.py)
+set_tests_properties(crash_registry PROPERTIES LABELS crash)
 leat_outside_test(crash_rebuild ${CMAKE_CURRENT_SOURCE_DIR}/rebuild.py 40000)
 leat_outside_test(crash_rebuild_control ${CMAKE_CURRENT_SOURCE_DIR}/rebuild.py 20000 --control)
 set_tests_properties(crash_rebuild crash_rebuild_control PROPERTIES LABELS crash)

@@ -46,7 +46,9 @@ foreach(area
         rebuild
         records
         records_interrupted
+        registry
         registry_external
+        registry_unasked
         routes
         rulings
         saved_files

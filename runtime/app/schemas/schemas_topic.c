@@ -208,12 +208,12 @@ static int append_and_sync(struct schemas_topic *t, struct buf *batch, struct er
         rc = partition_append(p, batch->p, &h, &result, e);
     if (rc != 0)
         return rc;
-    (void)failpoint("registry_appended");
-    rc = partition_sync(p, &t->stopped);
+    rc = failpoint("registry_appended");
+    rc = rc != 0 ? err_set(e, rc, "injected") : partition_sync(p, e);
     flusher_tell(broker_flusher(t->broker), p);
-    if (rc == 0)
-        t->stopped.code = 0;
-    return rc != 0 ? err_set(e, rc, "%s", t->stopped.text) : 0;
+    if (rc != 0)
+        err_set(&t->stopped, rc, "a sync has failed, so the server must be restarted: %s", e->text);
+    return rc;
 }
 
 static int build(const struct registry_record *records, size_t n, struct buf *out, struct err *e)
