@@ -14,11 +14,11 @@ leat_once(exactly_once 10000 --seed 7)
 leat_once(exactly_once_control 3000 --seed 7 --control)
 # Examples whose operators keep most, and one with a clock; tests/crash/long takes them all.
 leat_outside_test(crash_determinism ${CMAKE_CURRENT_SOURCE_DIR}/determinism.py
-                  --brief charts greenhouse lostproperty parcels)
+                  --brief charts greenhouse lostproperty parcels shop)
 leat_outside_test(crash_determinism_control ${CMAKE_CURRENT_SOURCE_DIR}/determinism.py --control)
 set_tests_properties(crash_determinism crash_determinism_control PROPERTIES LABELS crash)
 leat_outside_test(crash_past_examples ${CMAKE_CURRENT_SOURCE_DIR}/past_examples.py
-                  bakery library rides)
+                  bakery library rides shop)
 set_tests_properties(crash_past_examples PROPERTIES LABELS crash)
 leat_outside_test(crash_tortured_examples ${CMAKE_CURRENT_SOURCE_DIR}/tortured_examples.py)
 set_tests_properties(crash_tortured_examples PROPERTIES LABELS crash)
