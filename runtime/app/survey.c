@@ -46,7 +46,7 @@ static void report(struct surveyor *s, const struct survey_finding *f)
 static void report_file(struct surveyor *s, enum survey_subject subject, const char *path,
                         const char *what)
 {
-    struct finding f = {.kind = FINDING_CORRUPT, .pos = -1, .offset = -1, .end_offset = -1};
+    struct verify_finding f = {.kind = FINDING_CORRUPT, .pos = -1, .offset = -1, .end_offset = -1};
 
     snprintf(f.what, sizeof f.what, "%s", what);
     report(s, &(struct survey_finding){subject, path, NULL, -1, &f});
@@ -184,7 +184,7 @@ static void note_topic(struct surveyor *s, const char *path, const char *name)
     s->at = NULL;
 }
 
-static void on_finding(struct verify *v, const struct finding *f)
+static void on_finding(struct verify *v, const struct verify_finding *f)
 {
     struct surveyor *s = container_of(v, struct surveyor, verify);
     struct peeked_partition known;

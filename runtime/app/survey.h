@@ -21,7 +21,7 @@ struct survey_finding {
     const char *path;
     const char *topic; // NULL unless the finding is about a topic
     int32_t partition; // -1 unless the finding is about a partition
-    const struct finding *finding;
+    const struct verify_finding *finding;
 };
 
 struct survey {

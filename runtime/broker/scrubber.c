@@ -155,7 +155,7 @@ static void note_damage(struct scrubber *s, const char *file, const char *what)
     heap_free(path);
 }
 
-static void on_finding(struct verify *v, const struct finding *f)
+static void on_finding(struct verify *v, const struct verify_finding *f)
 {
     struct buf what = BUF_EMPTY;
 

@@ -128,13 +128,13 @@ static int view_folder(struct check *c, struct err *e)
 
 // --- a segment in its place ---
 
-static struct finding *note_offsets(struct verify_look *l, int64_t base, int64_t from, int64_t to,
-                                    const char *what)
+static struct verify_finding *note_offsets(struct verify_look *l, int64_t base, int64_t from,
+                                           int64_t to, const char *what)
 {
     char name[SEGMENT_NAME_SIZE];
 
     segment_name(name, base, ".log");
-    struct finding *f = verify_note(l, FINDING_MISSING, name, what);
+    struct verify_finding *f = verify_note(l, FINDING_MISSING, name, what);
     f->offset = from;
     f->end_offset = to;
     return f;
@@ -274,10 +274,10 @@ static int look_at_small_files(struct check *c, struct verify_look *l, struct er
 
 // --- steps ---
 
-static bool has_found(const struct verify_look *l, const struct finding *f)
+static bool has_found(const struct verify_look *l, const struct verify_finding *f)
 {
     for (size_t i = 0; i < l->n; i++) {
-        const struct finding *g = &l->findings[i];
+        const struct verify_finding *g = &l->findings[i];
         if (g->kind == f->kind && g->pos == f->pos && g->offset == f->offset &&
             strcmp(g->file, f->file) == 0 &&
             (f->kind != FINDING_WRONG_INDEX || strcmp(g->what, f->what) == 0))
@@ -341,7 +341,7 @@ int verify_partition(struct verify *v, const char *dir, int64_t start_offset, st
     return rc;
 }
 
-void finding_describe(const struct finding *f, struct buf *out)
+void finding_describe(const struct verify_finding *f, struct buf *out)
 {
     if (f->pos >= 0 && f->bytes > 0)
         buf_printf(out, "%lld bytes ", (long long)f->bytes);

@@ -22,7 +22,7 @@ enum finding_kind {
     FINDING_DERIVED,     // a file that the server does without, or makes again
 };
 
-struct finding {
+struct verify_finding {
     enum finding_kind kind;
     char file[40];              // the name in the partition's folder
     int64_t pos, bytes;         // the place in the file; pos is -1 for the file as a whole
@@ -31,13 +31,13 @@ struct finding {
 };
 
 // Whether somebody has to act. Any crash may leave findings of the other kinds.
-static inline bool finding_is_damage(const struct finding *f)
+static inline bool finding_is_damage(const struct verify_finding *f)
 {
     return f->kind != FINDING_TORN && f->kind != FINDING_DERIVED;
 }
 
 // Appends where in its file the finding is, which offsets it concerns, and what is wrong.
-void finding_describe(const struct finding *f, struct buf *out);
+void finding_describe(const struct verify_finding *f, struct buf *out);
 
 struct verify_counts {
     int64_t segments, batches, records, bytes;
@@ -46,7 +46,7 @@ struct verify_counts {
 struct verify {
     struct fs *fs;
     bool records; // also inflate each batch and decode its records
-    void (*found)(struct verify *v, const struct finding *f);
+    void (*found)(struct verify *v, const struct verify_finding *f);
     // Is told of the bytes that were read, a megabyte or a batch at a time, and may sleep. False
     // ends the check with LEAT_ECANCELED.
     bool (*go_on)(struct verify *v, int64_t bytes);

@@ -31,10 +31,10 @@ struct scan {
     uint32_t n_met; // the entries of the index that the walk has met, in order
 };
 
-struct finding *verify_note(struct verify_look *l, enum finding_kind kind, const char *file,
-                            const char *what)
+struct verify_finding *verify_note(struct verify_look *l, enum finding_kind kind, const char *file,
+                                   const char *what)
 {
-    struct finding f = {.kind = kind, .pos = -1, .offset = -1, .end_offset = -1};
+    struct verify_finding f = {.kind = kind, .pos = -1, .offset = -1, .end_offset = -1};
 
     snprintf(f.file, sizeof f.file, "%s", file);
     snprintf(f.what, sizeof f.what, "%s", what);
@@ -125,8 +125,8 @@ static int pass_fault(struct scan *s, struct index_entry at, bool torn, const st
     struct walk *w = &s->walk;
     bool has_place = bytes_starts(bytes_str(why->text), bytes_str(s->name));
     const char *cause = has_place ? strstr(why->text, ": ") : NULL;
-    struct finding *f = verify_note(s->look, torn ? FINDING_TORN : FINDING_CORRUPT, s->name,
-                                    cause != NULL ? cause + 2 : why->text);
+    struct verify_finding *f = verify_note(s->look, torn ? FINDING_TORN : FINDING_CORRUPT, s->name,
+                                           cause != NULL ? cause + 2 : why->text);
     bool gives_up = torn || s->look->n >= VERIFY_FINDINGS_MAX;
     int rc = find_footing(s, gives_up ? w->end : at.pos + 1, at.offset, e);
 

@@ -18,15 +18,15 @@ struct verify_claim {
 };
 
 struct verify_look {
-    struct finding *findings;
+    struct verify_finding *findings;
     size_t n, cap;
     struct verify_counts sound;
     int64_t size, end_offset; // where the segment ends; the offset is -1 if damage hides it
 };
 
 // Adds a finding about a whole file and no offsets, and returns it to be filled in further.
-struct finding *verify_note(struct verify_look *l, enum finding_kind kind, const char *file,
-                            const char *what);
+struct verify_finding *verify_note(struct verify_look *l, enum finding_kind kind, const char *file,
+                                   const char *what);
 int verify_segment(struct verify *v, const struct verify_claim *c, struct verify_look *l,
                    struct err *e) LEAT_CHECKED;
 

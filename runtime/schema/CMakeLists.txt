@@ -32,9 +32,9 @@ leat_layer(schema
         json/json_sites.c
         json/json_tree.c
         json/json_walk.c
-        lineage.c
         meaning.c
         members.c
+        pairing.c
         schema.c
     USES base record
     LIBS PkgConfig::PCRE2)

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/schema/changes.h"
 
-#include "runtime/schema/lineage.h"
+#include "runtime/schema/pairing.h"
 
 enum { SHOWN_BYTES_MAX = 100 };
 
 struct listing {
     struct findings *findings;
-    const struct lineage *field;
+    const struct pairing *field;
     struct buf text;
 };
 
@@ -29,14 +29,14 @@ static void tell_change(struct listing *l, const char *rule, const char *what, s
 {
     if (bytes_eq(was, now))
         return;
-    lineage_put_change(what, was, now, &l->text);
+    pairing_put_change(what, was, now, &l->text);
     tell(l, strcmp(rule, "doc") == 0 ? FINDING_REPORTED : FINDING_FINE, rule);
 }
 
 static void tell_lost(struct listing *l, const char *verb, const struct outline *from,
                       const struct outline *to)
 {
-    struct bytes lost = lineage_lost(l->field, from, to);
+    struct bytes lost = pairing_lost(l->field, from, to);
 
     if (bytes_is_null(lost))
         return;
@@ -54,9 +54,9 @@ static void compare(struct listing *l, const struct outline *was, const struct o
     tell_change(l, "type", "type", bytes_str(was->form), bytes_str(now->form));
     tell_change(l, "logical", "logical type", bytes_str(was->logical), bytes_str(now->logical));
     for (int k = 0; k < OUTLINE_TRAITS; k++)
-        if (!lineage_same(was->traits[k], now->traits[k]))
+        if (!pairing_same(was->traits[k], now->traits[k]))
             tell_change(l, "unit", traits[k], was->traits[k], now->traits[k]);
-    if (!lineage_same(was->fallback, now->fallback))
+    if (!pairing_same(was->fallback, now->fallback))
         tell_change(l, "default", "default", was->fallback, now->fallback);
     // A field that gets a default, or loses it, has been told so already.
     if (was->required != now->required &&
@@ -75,7 +75,7 @@ static void compare(struct listing *l, const struct outline *was, const struct o
     tell_change(l, "doc", "doc", was->doc, now->doc);
 }
 
-static void list_field(void *arg, const struct lineage *field)
+static void list_field(void *arg, const struct pairing *field)
 {
     const struct outline *was = field->was[0], *now = field->now;
     struct listing *l = arg;
@@ -97,6 +97,6 @@ void changes_between(const struct schema *older, const struct schema *newer, str
 {
     struct listing l = {.findings = f};
 
-    lineage_walk(&older, 1, newer, list_field, &l);
+    pairing_walk(&older, 1, newer, list_field, &l);
     buf_deinit(&l.text);
 }

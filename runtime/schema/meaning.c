@@ -3,9 +3,7 @@
 
 #include <stdlib.h>
 
-#include "runtime/schema/lineage.h"
-
-const char *const meaning_mode_names[] = {"refuse", "report", "off", NULL};
+#include "runtime/schema/pairing.h"
 
 struct check {
     const struct schema *const *versions;
@@ -15,7 +13,7 @@ struct check {
     struct buf change; // the words for the change that is being looked at
 };
 
-static void tell(struct check *c, const char *rule, const struct lineage *field, const char *harm)
+static void tell(struct check *c, const char *rule, const struct pairing *field, const char *harm)
 {
     findings_add(c->findings, c->verdict, rule, field->path, "%s: %s", buf_cstr(&c->change), harm);
     buf_clear(&c->change);
@@ -61,7 +59,7 @@ static bool keeps_logical(const char *list, struct bytes was)
     return false;
 }
 
-static void check_logical(struct check *c, const struct lineage *field, const struct outline *was)
+static void check_logical(struct check *c, const struct pairing *field, const struct outline *was)
 {
     const struct outline *now = field->now;
     bool kept = true;
@@ -74,30 +72,30 @@ static void check_logical(struct check *c, const struct lineage *field, const st
         kept = keeps_logical(now->logical, next_logical(&list));
     if (kept)
         return;
-    lineage_put_change("logical type", bytes_str(was->logical), bytes_str(now->logical),
+    pairing_put_change("logical type", bytes_str(was->logical), bytes_str(now->logical),
                        &c->change);
     tell(c, "logical", field, "what is stored already would be read as other values");
 }
 
 // --- the other rules ---
 
-static void check_traits(struct check *c, const struct lineage *field, const struct outline *was)
+static void check_traits(struct check *c, const struct pairing *field, const struct outline *was)
 {
     static const char *const names[] = {OUTLINE_TRAIT_NAMES};
 
     for (int k = 0; k < OUTLINE_TRAITS; k++) {
-        if (bytes_is_null(was->traits[k]) || lineage_same(was->traits[k], field->now->traits[k]))
+        if (bytes_is_null(was->traits[k]) || pairing_same(was->traits[k], field->now->traits[k]))
             continue;
-        lineage_put_change(names[k], was->traits[k], field->now->traits[k], &c->change);
+        pairing_put_change(names[k], was->traits[k], field->now->traits[k], &c->change);
         tell(c, "unit", field, "old and new values could not be told apart");
     }
 }
 
 // Whether the records of version v get this field's default. If they lack the field that holds it
 // too, they do only if that one's default is an object.
-static bool takes_default(const struct lineage *field, size_t v)
+static bool takes_default(const struct pairing *field, size_t v)
 {
-    const struct lineage *up = field->up;
+    const struct pairing *up = field->up;
 
     if (field->was[v] != NULL)
         return false;
@@ -106,7 +104,7 @@ static bool takes_default(const struct lineage *field, size_t v)
     return bytes_starts(up->now->fallback, BYTES_LIT("{")) && takes_default(up, v);
 }
 
-static void check_default(struct check *c, const struct lineage *field)
+static void check_default(struct check *c, const struct pairing *field)
 {
     struct bytes was = BYTES_NULL, now = field->now->fallback;
     bool is_used = false;
@@ -116,25 +114,25 @@ static void check_default(struct check *c, const struct lineage *field)
             was = field->was[v]->fallback;
         is_used = is_used || takes_default(field, v);
     }
-    if (!is_used || bytes_is_null(was) || bytes_is_null(now) || lineage_same(was, now))
+    if (!is_used || bytes_is_null(was) || bytes_is_null(now) || pairing_same(was, now))
         return;
-    lineage_put_change("default", was, now, &c->change);
+    pairing_put_change("default", was, now, &c->change);
     tell(c, "default", field, "records from before the field would be read as another value");
 }
 
-static void check_symbols(struct check *c, const struct lineage *field, const struct outline *was)
+static void check_symbols(struct check *c, const struct pairing *field, const struct outline *was)
 {
     if (bytes_is_null(field->now->symbol_fallback))
         return;
 
-    struct bytes lost = lineage_lost(field, was, field->now);
+    struct bytes lost = pairing_lost(field, was, field->now);
     if (bytes_is_null(lost))
         return;
     buf_printf(&c->change, "loses %.*s", BYTES_FMT(lost));
     tell(c, "symbol", field, "old records would be read as the enum's default");
 }
 
-static void check_field(void *arg, const struct lineage *field)
+static void check_field(void *arg, const struct pairing *field)
 {
     struct check *c = arg;
     size_t v = 0;
@@ -167,6 +165,6 @@ void meaning_check(const struct schema *const *newest_first, size_t n, const str
                       .findings = f};
 
     if (mode != MEANING_OFF)
-        lineage_walk(newest_first, n, next, check_field, &c);
+        pairing_walk(newest_first, n, next, check_field, &c);
     buf_deinit(&c.change);
 }

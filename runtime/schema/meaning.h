@@ -19,7 +19,6 @@
 enum meaning_mode { MEANING_REFUSE, MEANING_REPORT, MEANING_OFF };
 
 // "refuse", "report" and "off", by enum meaning_mode; NULL-terminated.
-extern const char *const meaning_mode_names[];
 
 // Adds a finding for each broken rule: FINDING_REFUSED or FINDING_REPORTED, as the mode says. Its
 // place is the field's path, which is empty for the schema itself.

@@ -86,7 +86,7 @@ class Case(unittest.TestCase):
         return leat("plan", self.file, "--data", self.server.data, code=code).out
 
     def reload(self) -> None:
-        leat("job", "reload", "scale", "--data", self.server.data)
+        self.assertEqual(self.server.request("POST", "/v1/jobs/scale/reload", {}).status, 200)
 
 
 class Changes(Case):

@@ -7,6 +7,8 @@ foreach(client confluent administration consumer_protocol kafka_python)
     leat_outside_test(interop_${client}_newest ${CMAKE_CURRENT_SOURCE_DIR}/with_newest_clients.py
                       ${CMAKE_CURRENT_SOURCE_DIR}/${client}.py)
 endforeach()
+leat_outside_test(interop_shop ${CMAKE_CURRENT_SOURCE_DIR}/with_newest_clients.py
+                  --from serializers.txt ${CMAKE_CURRENT_SOURCE_DIR}/shop.py)
 # What a real Kafka said to the same requests.
 leat_outside_test(interop_same_answers ${CMAKE_CURRENT_SOURCE_DIR}/same_answers.py)
 # leat's own client reads what only other brokers write.

@@ -24,7 +24,7 @@ from tests.support.server import ROOT, Server, main, until
 SHOP = ROOT / "examples/shop"
 PROGRAMS = [[sys.executable, SHOP / "till.py"]]
 if os.environ.get("LEAT_LONG"):
-    PROGRAMS.append([*install.node()[:-1], SHOP / "till.js"])
+    PROGRAMS.append([*install.node("node/serializers")[:-1], SHOP / "till.js"])
 
 
 class Shop(unittest.TestCase):
@@ -80,7 +80,8 @@ class Shop(unittest.TestCase):
         self.assertEqual(self.server.get("/q/shop/customers").json["rows"], [
             {"customer": "ann", "orders": n, "cents": 100 * n, "kg": 600.5 * n, "coupons": n}])
         self.assertCountEqual(self.freight(), [
-            {"id": f"o{i + 1}", "customer": "ann", "weight": 600.5, "pallets": 2} for i in range(n)])
+            {"id": f"o{i + 1}", "customer": "ann", "weight": 600.5, "pallets": 2}
+            for i in range(n)])
 
 
 if __name__ == "__main__":

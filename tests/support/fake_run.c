@@ -211,6 +211,14 @@ const struct plan *run_plan(struct run *r)
     return &r->plan;
 }
 
+int32_t run_schema_id(struct run *r, const struct plan_node *to, bool key)
+{
+    (void)r;
+    (void)to;
+    (void)key;
+    UNREACHABLE("the plans of these tests have no subjects");
+}
+
 bool run_is_careful(const struct run *r)
 {
     return r->careful;

@@ -187,11 +187,12 @@ int json_emit(const struct schema *s, const struct value *v, const struct schema
     struct value written;
 
     (void)put(&x, json_schema_of(s)->shape, *v, NULL);
+    struct err why;
     int rc = json_walk_end(&x.walk);
     if (rc != 0)
         return rc;
     if (value_decode(FORMAT_JSON, bytes_of(out->p + start, out->n - start), how->arena, &written,
-                     e) != 0)
-        return err_wrap(e, LEAT_ESCHEMA, "nobody could read the value");
+                     &why) != 0)
+        return err_set(e, LEAT_ESCHEMA, "nobody could read the value: %s", why.text);
     return json_check(json_schema_of(s)->root, &written, how->arena, e);
 }

@@ -448,11 +448,12 @@ static int add_text(struct parser *p, struct schema_part part, enum json_draft d
                     struct value *document)
 {
     struct err *e = p->sites.e;
-    int rc = value_decode(FORMAT_JSON, part.text, p->arena, document, e);
+    struct err why;
+    int rc = value_decode(FORMAT_JSON, part.text, p->arena, document, &why);
 
     if (rc != 0)
-        return err_wrap(e, LEAT_EINVAL, "the schema%s%.*s is no JSON", part.name.n > 0 ? " " : "",
-                        BYTES_FMT(part.name));
+        return err_set(e, LEAT_EINVAL, "the schema%s%.*s is no JSON: %s",
+                       part.name.n > 0 ? " " : "", BYTES_FMT(part.name), why.text);
     rc = json_tree_open_all(document, p->arena, e);
     return rc != 0 ? rc : json_sites_add(&p->sites, document, part.name, draft);
 }

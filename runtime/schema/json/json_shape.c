@@ -321,6 +321,13 @@ static const struct json_shape *merge(struct builder *b, struct merging m)
 
 // --- one node ---
 
+// The other formats only say what a text looks like, and it means the same without them.
+static bool is_of_time(struct bytes format)
+{
+    return bytes_eq_str(format, "date-time") || bytes_eq_str(format, "date") ||
+           bytes_eq_str(format, "time") || bytes_eq_str(format, "duration");
+}
+
 // Annotations count also beside a $ref, in every draft.
 static const struct json_notes *notes_of(struct builder *b, const struct json_node *n)
 {
@@ -328,7 +335,7 @@ static const struct json_notes *notes_of(struct builder *b, const struct json_no
     const struct json_choices *choices = n->choices != NULL ? n->choices : n->constant;
     struct bytes format = members_text(&n->members, "format");
     struct json_notes notes = {
-        .logical = format.n > 0 ? (const char *)arena_copy(b->arena, format).p : NULL,
+        .logical = is_of_time(format) ? (const char *)arena_copy(b->arena, format).p : NULL,
         .doc = members_text(&n->members, "description"),
         .fallback = members_canonical(members_find(&n->members, "default"), b->arena)};
     bool any = format.n + notes.doc.n + notes.fallback.n > 0 || choices != NULL;

@@ -21,14 +21,14 @@
 struct fixture {
     struct rig rig;
     struct verify verify;
-    struct finding last;
+    struct verify_finding last;
     int n_found, n_damage, n_torn;
     int64_t bases[64]; // the segments of given_segments
     int n_bases;
     struct fs busy; // a file system on which the partition's owner works between any two calls
 };
 
-static void on_finding(struct verify *v, const struct finding *found)
+static void on_finding(struct verify *v, const struct verify_finding *found)
 {
     struct fixture *f = container_of(v, struct fixture, verify);
 

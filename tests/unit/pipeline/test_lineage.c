@@ -21,7 +21,7 @@
 #define JOINED " b:join(t, { as = 'row', on = 'id' }):into(u) "
 #define CHILD "local c = table 'c' [[ id text primary key references t ]] b:into(c) "
 
-static struct plan *load(const char *text, struct lineage *l, struct outline *o)
+static struct plan *load(const char *text, struct lineage *l, struct sketch *o)
 {
     struct script_options options = {.language = &job_language,
                                      .file = "j",
@@ -31,7 +31,7 @@ static struct plan *load(const char *text, struct lineage *l, struct outline *o)
     struct plan *p;
 
     if (script_load(&p, &options, &e) != 0 || jf_scratch(p, l->arena, &l->ddl, NULL, &e) != 0 ||
-        outline_of_plan(p, &l->ddl, l->arena, o, &e) != 0)
+        sketch_of_plan(p, &l->ddl, l->arena, o, &e) != 0)
         fail_msg("%s\n%s", e.text, text);
     return p;
 }

@@ -45,7 +45,8 @@ static const struct refused refusals[] = {
          "within = { '0s', '1h' } })",
      "jobs/t.lua:2: in join: a join of two streams is for events, ..."},
     {JOB "from 'a' { format = 'jsn' }",
-     "jobs/t.lua:2: in from: format is \"json\", \"msgpack\", \"text\" or \"bytes\", not \"jsn\" "
+     "jobs/t.lua:2: in from: format is \"json\", \"msgpack\", \"text\", \"bytes\", \"avro\" or "
+     "\"json-schema\", not \"jsn\" "
      "(did you mean 'json'?)"},
     {JOB "from 'a' { schema = 's' }",
      "jobs/t.lua:2: in from: subject s: there is no schemas/s.avsc or .json: `leat schema pull s` "

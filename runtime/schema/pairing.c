@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/schema/lineage.h"
+#include "runtime/schema/pairing.h"
 
 #include "runtime/base/hashmap.h"
 #include "runtime/base/random.h"
@@ -7,12 +7,12 @@
 
 enum { SHOWN_BYTES_MAX = 100, SHOWN_SYMBOLS_MAX = 10 };
 
-struct lineage_walker {
+struct pairing_walker {
     struct arena arena;
     struct hashmap
-        lost; // what lineage_lost has said of two lists, since many fields may share an enum
+        lost; // what pairing_lost has said of two lists, since many fields may share an enum
     struct buf path;
-    lineage_cb *visit;
+    pairing_cb *visit;
     void *arg;
 };
 
@@ -30,7 +30,7 @@ struct level {
     bool *kept; // for each field of the newest earlier version: it is still there
 };
 
-static void walk_field(struct lineage_walker *w, struct lineage *field);
+static void walk_field(struct pairing_walker *w, struct pairing *field);
 
 static bool has_several_records(const struct outline *o)
 {
@@ -69,7 +69,7 @@ static size_t roll_find(const struct roll *r, struct bytes key)
 }
 
 // Fills in what the i-th field of `up` was.
-static void trace(struct level *l, const struct lineage *up, size_t i, const struct outline **was)
+static void trace(struct level *l, const struct pairing *up, size_t i, const struct outline **was)
 {
     const struct outline *field = &up->now->fields[i];
 
@@ -90,18 +90,18 @@ static void trace(struct level *l, const struct lineage *up, size_t i, const str
     }
 }
 
-static void walk_member(struct lineage_walker *w, const struct lineage *up,
+static void walk_member(struct pairing_walker *w, const struct pairing *up,
                         const struct outline *now, const struct outline *const *was)
 {
     size_t length = w->path.n;
 
     buf_append_str(&w->path, length > 0 ? "." : "");
     buf_append_cut(&w->path, (now != NULL ? now : was[0])->name, SHOWN_BYTES_MAX);
-    walk_field(w, &(struct lineage){.now = now, .was = was, .n = up->n, .up = up});
+    walk_field(w, &(struct pairing){.now = now, .was = was, .n = up->n, .up = up});
     w->path.n = length;
 }
 
-static void walk_members(struct lineage_walker *w, const struct lineage *up)
+static void walk_members(struct pairing_walker *w, const struct pairing *up)
 {
     struct level l = {.by_record = has_several_records(up->now)};
     size_t n_before = up->was[0] != NULL ? up->was[0]->n_fields : 0;
@@ -129,7 +129,7 @@ static void walk_members(struct lineage_walker *w, const struct lineage *up)
     arena_deinit(&l.tmp);
 }
 
-static void walk_field(struct lineage_walker *w, struct lineage *field)
+static void walk_field(struct pairing_walker *w, struct pairing *field)
 {
     field->walker = w;
     field->path = buf_cstr(&w->path);
@@ -141,10 +141,10 @@ static void walk_field(struct lineage_walker *w, struct lineage *field)
         walk_members(w, field);
 }
 
-void lineage_walk(const struct schema *const *newest_first, size_t n, const struct schema *next,
-                  lineage_cb *visit, void *arg)
+void pairing_walk(const struct schema *const *newest_first, size_t n, const struct schema *next,
+                  pairing_cb *visit, void *arg)
 {
-    struct lineage_walker w = {.visit = visit, .arg = arg};
+    struct pairing_walker w = {.visit = visit, .arg = arg};
 
     if (n == 0)
         return;
@@ -153,7 +153,7 @@ void lineage_walk(const struct schema *const *newest_first, size_t n, const stru
     const struct outline **was = arena_alloc(&w.arena, n * sizeof(const struct outline *));
     for (size_t v = 0; v < n; v++)
         was[v] = &newest_first[v]->outline;
-    walk_field(&w, &(struct lineage){.now = &next->outline, .was = was, .n = n});
+    walk_field(&w, &(struct pairing){.now = &next->outline, .was = was, .n = n});
     buf_deinit(&w.path);
     hashmap_deinit(&w.lost);
     arena_deinit(&w.arena);
@@ -166,7 +166,7 @@ static bool decode(struct bytes json, struct arena *a, struct value *out)
     return value_decode(FORMAT_JSON, json, a, out, NULL) == 0 && value_force(out, a, NULL) == 0;
 }
 
-bool lineage_same(struct bytes json, struct bytes other)
+bool pairing_same(struct bytes json, struct bytes other)
 {
     struct value a, b;
     struct arena tmp;
@@ -179,7 +179,7 @@ bool lineage_same(struct bytes json, struct bytes other)
     return same;
 }
 
-void lineage_put_change(const char *what, struct bytes was, struct bytes now, struct buf *out)
+void pairing_put_change(const char *what, struct bytes was, struct bytes now, struct buf *out)
 {
     buf_printf(out, "%s ", what);
     buf_append_cut(out, bytes_is_null(was) ? BYTES_LIT("none") : was, SHOWN_BYTES_MAX);
@@ -209,10 +209,10 @@ static void put_lost(const struct outline *from, const struct outline *to, struc
     arena_deinit(&tmp);
 }
 
-struct bytes lineage_lost(const struct lineage *field, const struct outline *from,
+struct bytes pairing_lost(const struct pairing *field, const struct outline *from,
                           const struct outline *to)
 {
-    struct lineage_walker *w = field->walker;
+    struct pairing_walker *w = field->walker;
     const struct bytes *lists[2] = {from->symbols, to->symbols};
     struct buf text = BUF_EMPTY;
 
