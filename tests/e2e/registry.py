@@ -179,6 +179,15 @@ class Topic(unittest.TestCase):
             s.args = ["--registry-listen", "127.0.0.1:0"]
             self.assertIn("a registry needs exactly one", s.refused())
 
+    def test_damage_turns_the_registry_off_and_not_the_server(self) -> None:
+        with Server() as s:
+            fill(s)
+            s.terminate()
+            (segment,) = Path(s.data).rglob("*.log")
+            segment.write_bytes(segment.read_bytes().replace(b'"id":2', b'"id":1'))
+            self.assertIsNone(s.start().get("/status").json["registry"])
+            self.assertIn("the registry is off, because _schemas cannot be read", s.trace())
+
     def test_after_a_failed_sync_nothing_more_is_taken(self) -> None:
         with Server(env={"LEAT_FAIL": "registry_appended=eio@2"}) as s:
             register(s, "a", 1)
