@@ -18,8 +18,6 @@
 
 enum meaning_mode { MEANING_REFUSE, MEANING_REPORT, MEANING_OFF };
 
-// "refuse", "report" and "off", by enum meaning_mode; NULL-terminated.
-
 // Adds a finding for each broken rule: FINDING_REFUSED or FINDING_REPORTED, as the mode says. Its
 // place is the field's path, which is empty for the schema itself.
 void meaning_check(const struct schema *const *newest_first, size_t n, const struct schema *next,

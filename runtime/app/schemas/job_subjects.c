@@ -164,5 +164,5 @@ void job_subjects_tell_newer(struct hosted_job *j, struct buf *out)
                 tell_newer(j->schemas.registry, plan_node_schema(n, k), &a, out);
     arena_deinit(&a);
     if (out->n > start)
-        buf_append_str(out, "a reload takes the newest");
+        buf_printf(out, "`leat reload %s` takes the newest", p->job);
 }
