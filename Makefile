@@ -74,6 +74,7 @@ check-long: crash
 	@tests/tools/lint analyze
 	@LEAT=build/crash/runtime/app/leat tests/clients/run
 	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/registry_external.py
+	@LEAT=build/crash/runtime/app/leat tests/clients/serializers.py
 	@LEAT=build/crash/runtime/app/leat tests/e2e/live_crowd.py --subscribers 1000 --waves 20
 	@LEAT=build/crash/runtime/app/leat tests/interop/own_writes.py --rounds 10000
 	@LEAT=build/crash/runtime/app/leat tests/bench/watching.py streams

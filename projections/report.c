@@ -88,7 +88,7 @@ static const char *text_of(struct report *r, struct db_stmt *s, int i)
 }
 
 // `kinds` has a letter for each column that is written: i integer, t time, b boolean, s text (or
-// base64, if it is none).
+// base64, if it is none), k and v the key and the value of a record.
 static void put_row(struct report *r, struct db_stmt *s, const char *kinds, struct buf *out)
 {
     json_put_open(out, NULL, '{');
@@ -102,7 +102,10 @@ static void put_row(struct report *r, struct db_stmt *s, const char *kinds, stru
         } else if (kinds[i] == 'b') {
             json_put_bool(out, name, db_column_int(s, i) != 0);
         } else {
-            struct value v = value_of_key(db_column_blob(s, i));
+            struct bytes b = db_column_blob(s, i);
+            bool decodes = kinds[i] != 's' && r->legible != NULL;
+            struct value v = value_of_key(
+                decodes ? r->legible(r->legible_arg, b, kinds[i] == 'k', r->arena) : b);
             json_put_name(out, name);
             if (value_write_json(&v, out, &r->error) != 0)
                 break;
@@ -312,7 +315,7 @@ void report_late(struct report *r, const char *op, const char *after, size_t lim
         " ORDER BY cursor DESC LIMIT :x + 1";
 
     put_list(r, select_rows(r, sql, (struct bound){.a = after, .b = op, .x = (int64_t)limit}),
-             "ssiitttss", limit, out);
+             "ssiitttkv", limit, out);
 }
 
 // --- one record ---

@@ -15,6 +15,9 @@ struct report {
     struct db *db;
     struct arena *arena;
     struct err error;
+    // Gives the text that people see of a record's key or value; NULL: they see its bytes.
+    struct bytes (*legible)(void *arg, struct bytes raw, bool is_key, struct arena *a);
+    void *legible_arg;
 };
 
 void report_open(struct report *r, const char *path, struct arena *a); // `path` may be NULL
@@ -35,6 +38,7 @@ void report_operator(struct report *r, const struct plan *p, const struct plan_n
 // "items" and "next" of a list, newest first. `after` is an earlier "next" or NULL, and `op` an
 // operator's id or NULL.
 void report_steps(struct report *r, const char *after, size_t limit, struct buf *out);
+// Keys and values pass through r->legible.
 void report_late(struct report *r, const char *op, const char *after, size_t limit,
                  struct buf *out);
 

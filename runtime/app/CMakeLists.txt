@@ -203,10 +203,12 @@ leat_layer(app
         schemas/cmd_schema_check.c
         schemas/cmd_schema_import.c
         schemas/cmd_schema_pull.c
+        schemas/encoder.c
         schemas/holdings.c
         schemas/impact.c
         schemas/job_catalog.c
         schemas/job_subjects.c
+        schemas/lens.c
         schemas/other_registry.c
         schemas/own_registry.c
         schemas/reach.c

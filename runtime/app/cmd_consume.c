@@ -11,6 +11,7 @@
 #include "runtime/app/cli/output.h"
 #include "runtime/app/commands.h"
 #include "runtime/app/interrupt.h"
+#include "runtime/app/schemas/reach.h"
 #include "runtime/app/tail.h"
 #include "runtime/app/tool_access.h"
 #include "runtime/app/topics/bound.h"
@@ -386,8 +387,11 @@ const struct command command_consume = {
         "the first record of each partition that is not older. --key reads first the partitions "
         "that Java's client and librdkafka choose for the key, and then the others.\n"
         "\n"
+        "Values and keys that name a schema of the registry are decoded, and printed as JSON that "
+        "`leat produce --schema` takes. Expressions see them as a job does.\n"
+        "\n"
         "With --json, parts of a record that are not UTF-8 are also given as key_base64, "
-        "headers_base64 and value_base64.",
+        "headers_base64 and value_base64, and so are those that were decoded.",
     .examples = "  leat consume telemetry --where \"temperature > 90\"\n"
                 "  leat consume telemetry -f --select assetId --select temperature\n"
                 "  leat consume telemetry --from -500 --plot temperature\n"
@@ -406,6 +410,8 @@ const struct command command_consume = {
          {"--key", 'k', "KEY", "print only records with this key"},
          {"--as", 0, "ENCODING",
           "how expressions read values: json, msgpack, text, bytes or guess (json)"},
+         {"--raw", 0, NULL, "decode nothing with a schema: print the bytes"},
+         REGISTRY_OPTION,
          {"--max", 'n', "N", "stop after N records"},
          {"--partition", 'p', "N", "read only this partition"},
          {"--where", 'w', "EXPR", "print only records for which this is true"},

@@ -15,6 +15,7 @@
 #include "runtime/app/interrupt.h"
 #include "runtime/app/produce_input.h"
 #include "runtime/app/produce_wait.h"
+#include "runtime/app/schemas/reach.h"
 #include "runtime/app/shown.h"
 #include "runtime/app/terminal.h"
 #include "runtime/app/tool_access.h"
@@ -35,8 +36,11 @@ struct produce {
     const char *topic;
     struct input in;
     struct envelope envelope;
+    struct encoder encoder;
+    struct bytes deleted[COMMAND_VALUES_MAX]; // the keys of --delete, encoded
+    size_t n_deleted;
     struct kafka_options kafka;
-    struct arena arena; // holds what kafka.access points to
+    struct arena arena; // holds the schemas, and what kafka.access points to
     struct kafka_client *client;
     struct progress progress;
     int64_t partition;
@@ -64,9 +68,9 @@ static void pace(struct produce *p)
         kafka_poll(p->client, (int)((due_ns - now) / 1000000) + 1);
 }
 
-static int send_one(struct produce *p, struct kafka_record *r, struct err *e)
+static int send_one(struct produce *p, struct kafka_record *r, struct bytes json, struct err *e)
 {
-    int rc = envelope_apply(&p->envelope, r, e);
+    int rc = envelope_apply(&p->envelope, json, r, e);
 
     p->sent_keyless |= bytes_is_null(r->key);
     p->n_sent++;
@@ -84,7 +88,7 @@ static int send_record(struct produce *p, const struct input_record *r, struct e
         return 0;
     pace(p);
     progress_step(&p->progress, input_position(&p->in), p->n_sent + 1);
-    return send_one(p, &out, e);
+    return send_one(p, &out, r->plain, e);
 }
 
 // Compaction applies a deletion only within its partition. The note names the first key for which
@@ -99,8 +103,8 @@ static void note_other_partitioner(struct produce *p)
         kafka_topics(p->client, p->topic, &p->arena, &t, &n, NULL) != 0 || t->n_partitions < 2)
         return;
     for (size_t i = 0; (key = args_nth(p->args, "--delete", i)) != NULL; i++) {
-        int32_t ours = partitioner_murmur2(bytes_str(key), t->n_partitions);
-        int32_t theirs = partitioner_crc32(bytes_str(key), t->n_partitions);
+        int32_t ours = partitioner_murmur2(p->deleted[i], t->n_partitions);
+        int32_t theirs = partitioner_crc32(p->deleted[i], t->n_partitions);
 
         if (ours == theirs)
             continue;
@@ -115,12 +119,11 @@ static void note_other_partitioner(struct produce *p)
 // A record without a value: what deletes the row of its key behind a changelog source.
 static int send_deletions(struct produce *p, struct err *e)
 {
-    const char *key;
     int rc = 0;
 
-    for (size_t i = 0; rc == 0 && (key = args_nth(p->args, "--delete", i)) != NULL; i++) {
-        struct kafka_record out = {.key = bytes_str(key), .partition = (int32_t)p->partition};
-        rc = send_one(p, &out, e);
+    for (size_t i = 0; rc == 0 && i < p->n_deleted; i++) {
+        struct kafka_record out = {.key = p->deleted[i], .partition = (int32_t)p->partition};
+        rc = send_one(p, &out, BYTES_NULL, e);
     }
     return rc;
 }
@@ -144,7 +147,7 @@ static int send_again(struct produce *p, const char *position, struct err *e)
                                    .partition =
                                        p->partition >= 0 ? (int32_t)p->partition : m.partition};
 
-        rc = send_one(p, &out, e);
+        rc = send_one(p, &out, m.value, e);
     }
     kafka_close(reader);
     return rc;
@@ -391,6 +394,56 @@ static int connect_to_topic(struct produce *p, struct err *e)
     return kafka_open(&p->client, &p->kafka, e);
 }
 
+// --- schemas ---
+
+// A field that only gives the key or a header need not be in the value's schema.
+static bool is_used_otherwise(const void *arg, struct bytes field)
+{
+    const struct produce *p = arg;
+
+    return (p->in.options.key != NULL && bytes_eq_str(field, p->in.options.key)) ||
+           envelope_reads(&p->envelope, field);
+}
+
+static int find_schemas(struct produce *p, struct err *e)
+{
+    const char *value = args_get(p->args, "--schema", NULL);
+    const char *key = args_get(p->args, "--key-schema", NULL);
+    struct reach reach = {0};
+
+    if (value == NULL && key == NULL)
+        return 0;
+    if (args_has(p->args, "--again"))
+        return err_set(e, LEAT_EUSAGE, "--again sends a record as it is, so it takes no schema");
+    int rc = reach_open(&reach, p->args, e);
+    if (rc == 0)
+        rc = encoder_find(reach.catalog, value, &p->arena, &p->encoder.value, e);
+    if (rc == 0)
+        rc = encoder_find(reach.catalog, key, &p->arena, &p->encoder.key, e);
+    reach_close(&reach);
+    p->encoder.spare = (struct schema_names){is_used_otherwise, p};
+    return rc == LEAT_ENOTFOUND ? (e->code = LEAT_EUSAGE) : rc;
+}
+
+// The keys that options give are encoded once, and before anything is sent.
+static int prepare_encoding(struct produce *p, struct err *e)
+{
+    struct bytes none = BYTES_NULL;
+    const char *key;
+    int rc = find_schemas(p, e);
+
+    for (; rc == 0 && (key = args_nth(p->args, "--delete", p->n_deleted)) != NULL; p->n_deleted++) {
+        p->deleted[p->n_deleted] = bytes_str(key);
+        rc = encoder_apply(&p->encoder, &p->deleted[p->n_deleted], &none, &p->arena, e);
+    }
+    if (rc == 0 && !bytes_is_null(p->envelope.key)) {
+        rc = encoder_apply(&p->encoder, &p->envelope.key, &none, &p->arena, e);
+        p->encoder.key = (struct encoder_schema){0};
+    }
+    input_encode(&p->in, &p->encoder);
+    return rc;
+}
+
 // --- the command ---
 
 static int parse_options(struct produce *p, struct err *e)
@@ -438,6 +491,9 @@ static int produce_run(struct args *a)
     if (rc == 0)
         rc = connect_to_topic(&p, &e);
     p.wait.data_dir = locate_data(a); // a server that was starting has made its folder by now
+    if (rc == 0)
+        rc = prepare_encoding(&p, &e);
+    bool has_schemas = rc == 0;
     if (rc == 0 && has_input(a)) {
         mention_terminal(&p.in);
         rc = input_look(&p.in, p.topic, p.bytes_max, &e);
@@ -456,7 +512,7 @@ static int produce_run(struct args *a)
         print_notes(&p);
     }
     // librdkafka waits 5 s for a missing topic, which a shorter --timeout takes for silence.
-    if (rc == LEAT_ECONNECT && p.was_missing && !args_has(a, "--create"))
+    if (rc == LEAT_ECONNECT && has_schemas && p.was_missing && !args_has(a, "--create"))
         rc = LEAT_ENOTFOUND;
     if (rc == LEAT_ENOTFOUND && p.client != NULL)
         say_what_is_missing(&p, &e);
@@ -483,8 +539,13 @@ const struct command command_produce = {
         "Reads JSON (an object a line, or an array of them) or, for *.csv and *.tsv files and\n"
         "with --csv, rows below a line of names: each row becomes a JSON object. A column is a\n"
         "number when all of its cells are, else text; an empty cell is absent. Files are checked\n"
-        "whole before anything is sent. Works on any Kafka cluster.",
+        "whole before anything is sent. Works on any Kafka cluster.\n"
+        "\n"
+        "With --schema, each record is encoded with a registered Avro or JSON schema, whose types\n"
+        "also say how CSV is read. It takes values as `leat consume` prints them. With\n"
+        "--key-schema and no key, the key is made of the record's fields of the same names.",
     .examples = "  leat produce telemetry readings.ndjson --key assetId\n"
+                "  leat produce orders orders.csv --schema orders-value --key id\n"
                 "  leat produce telemetry pump-7.csv --set assetId=pump-7 --key assetId\n"
                 "  leat produce prices preise.csv --encoding windows-1252 --decimal ,\n"
                 "  echo '{\"assetId\":\"T1\",\"temperature\":95.5}' | leat produce telemetry",
@@ -500,6 +561,9 @@ const struct command command_produce = {
                 {"--again", 0, "POSITION",
                  "send a copy of the topic's record at PARTITION@OFFSET; repeatable"},
                 {"--delete", 0, "KEY", "send a record without a value for this key; repeatable"},
+                {"--schema", 0, "SUBJECT[@N]", "encode values with this schema, or its version N"},
+                {"--key-schema", 0, "SUBJECT[@N]", "encode keys with this schema"},
+                REGISTRY_OPTION,
                 INPUT_OPTIONS,
                 {"--skip", 0, "N", "leave out the first N records, to resume an earlier run"},
                 {"--partition", 0, "N", "send to this partition instead of by key"},

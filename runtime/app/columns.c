@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "runtime/base/datetime.h"
+#include "runtime/base/number.h"
 #include "runtime/base/suggest.h"
 #include "runtime/record/value.h"
 
@@ -27,6 +29,36 @@ static struct column *columns_find(struct columns *cs, struct bytes name)
     return c;
 }
 
+static enum column_type type_of_field(const struct outline *field)
+{
+    enum type_kind kind = field->type->kind;
+
+    if (kind == TYPE_OBJECT || kind == TYPE_ARRAY)
+        return COLUMN_JSON;
+    if (kind == TYPE_TIME)
+        return COLUMN_TIME;
+    if (field->logical != NULL && bytes_starts(bytes_str(field->logical), BYTES_LIT("time-")))
+        return COLUMN_CLOCK;
+    if (type_is_number(field->type))
+        return COLUMN_NUMBER;
+    return kind == TYPE_TEXT ? COLUMN_TEXT : kind == TYPE_BOOL ? COLUMN_BOOL : COLUMN_OPEN;
+}
+
+static void take_declared(const struct outline *schema, struct column *c)
+{
+    for (size_t i = 0; schema != NULL && !c->declared && i < schema->n_fields; i++) {
+        const struct outline *field = &schema->fields[i];
+        const char *last = strrchr(field->form, '|');
+
+        if (!bytes_eq(field->name, c->name))
+            continue;
+        c->type = type_of_field(field);
+        c->asked = c->declared = c->type != COLUMN_OPEN;
+        c->nullable = last != NULL && (strcmp(last, "|null") == 0 ||
+                                       bytes_starts(bytes_str(field->form), BYTES_LIT("null|")));
+    }
+}
+
 struct column *columns_get(struct columns *cs, struct bytes name)
 {
     struct column *c = columns_find(cs, name), **last = &cs->all;
@@ -38,6 +70,8 @@ struct column *columns_get(struct columns *cs, struct bytes name)
         last = &(*last)->next;
     *last = c = arena_alloc(&cs->arena, sizeof *c);
     *c = (struct column){.name = arena_copy(&cs->arena, name)};
+    for (size_t i = 0; i < ARRAY_LEN(cs->schemas); i++)
+        take_declared(cs->schemas[i], c);
     json_write_text(name, &json);
     buf_append_byte(&json, ':');
     c->json = arena_copy(&cs->arena, buf_bytes(&json));
@@ -165,6 +199,8 @@ static void forget(struct column *c)
                            .json = c->json,
                            .type = c->type,
                            .asked = c->asked,
+                           .declared = c->declared,
+                           .nullable = c->nullable,
                            .in_file = c->in_file,
                            .next = c->next};
 
@@ -379,6 +415,44 @@ int columns_decide(struct columns *cs, struct err *e)
 
 // --- the second reading ---
 
+static int misfit(const struct column *c, struct bytes cell, const char *wanted, struct err *e)
+{
+    return err_set(e, LEAT_EDECODE, "%.*s is \"%.*s\", and the schema wants %s", BYTES_FMT(c->name),
+                   (int)(cell.n < 40 ? cell.n : 40), (const char *)cell.p, wanted);
+}
+
+// Digits may be a day, or seconds by mistake. Text is read when the record is encoded.
+static int write_time(const struct column *c, struct bytes cell, struct buf *out, struct err *e)
+{
+    const char *why;
+    int64_t n;
+
+    if (number_parse_int(cell, &n) != 0) {
+        json_write_text(cell, out);
+        return 0;
+    }
+    why = c->type == COLUMN_TIME ? datetime_of_field(n, DATETIME_NOWHERE, &n) : NULL;
+    if (why != NULL)
+        return err_set(e, LEAT_EDECODE, "%.*s is %.*s: %s", BYTES_FMT(c->name), BYTES_FMT(cell),
+                       why);
+    buf_printf(out, "%lld", (long long)n);
+    return 0;
+}
+
+static int write_json(const struct column *c, struct bytes cell, struct buf *out, struct err *e)
+{
+    struct arena unused;
+    struct value v;
+
+    arena_init(&unused);
+    int rc = value_decode(FORMAT_JSON, cell, &unused, &v, NULL);
+    arena_deinit(&unused);
+    if (rc != 0)
+        return misfit(c, cell, "a list or an object, written as JSON", e);
+    buf_append_bytes(out, cell);
+    return 0;
+}
+
 static int write_number(const struct columns *cs, const struct column *c, struct bytes cell,
                         struct buf *out, struct err *e)
 {
@@ -397,6 +471,8 @@ static int write_number(const struct columns *cs, const struct column *c, struct
         return err_set(e, LEAT_EDECODE,
                        "%.*s is \"%.*s\": --decimal , says that numbers are written so",
                        BYTES_FMT(c->name), BYTES_FMT(cell));
+    if (n == 0 && c->declared)
+        return misfit(c, cell, "a number", e);
     if (n == 0)
         return err_set(
             e, LEAT_EDECODE,
@@ -417,6 +493,10 @@ int column_write(const struct columns *cs, struct column *c, struct bytes cell, 
         c->type = cell_class(cell, cs->point) == CELL_NUMBER ? COLUMN_NUMBER : COLUMN_TEXT;
     if (c->type == COLUMN_NUMBER)
         return write_number(cs, c, cell, out, e);
+    if (c->type == COLUMN_TIME || c->type == COLUMN_CLOCK)
+        return write_time(c, cell, out, e);
+    if (c->type == COLUMN_JSON)
+        return write_json(c, cell, out, e);
     if (c->type == COLUMN_TEXT) {
         json_write_text(cell, out);
         return 0;

@@ -19,8 +19,18 @@
 #include "runtime/app/cell.h"
 #include "runtime/app/csv.h"
 #include "runtime/base/buf.h"
+#include "runtime/schema/outline.h"
 
-enum column_type { COLUMN_OPEN, COLUMN_TEXT, COLUMN_NUMBER, COLUMN_BOOL };
+enum column_type {
+    COLUMN_OPEN,
+    COLUMN_TEXT,
+    COLUMN_NUMBER,
+    COLUMN_BOOL,
+    // Only a schema gives the remaining types.
+    COLUMN_TIME,  // text or a number
+    COLUMN_CLOCK, // a time of day: text, or milliseconds
+    COLUMN_JSON,  // an object or an array
+};
 
 enum { COLUMN_WORDS_MAX = 4, COLUMN_SAMPLE_SIZE = 32 };
 
@@ -34,8 +44,10 @@ struct column_sample {
 struct column {
     struct bytes name, json; // json: "name": as it stands in a record
     enum column_type type;
-    bool asked;   // the type was given on the command line
-    bool in_file; // some file has this column
+    bool asked;    // the type was given on the command line, or by a schema
+    bool declared; // a schema has given the type
+    bool nullable; // the schema allows null, which an empty cell then is
+    bool in_file;  // some file has this column
     struct column *next;
     // The remaining fields hold what the first reading found.
     int64_t seen[CELL_CLASSES];
@@ -55,6 +67,7 @@ struct columns {
     char point;               // the decimal sign, given or found; 0 if unknown
     const char *const *nulls; // --null: cells that mean "nothing here"
     size_t n_nulls;
+    const struct outline *schemas[2]; // those of value and key, which give types; each may be NULL
     // internal
     struct column *all;
     bool unquoted_numbers;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Records from CSV: the names of the columns, then a JSON object of each row. An empty cell is
-// absent; a row of empty cells is left out.
+// absent, or null where a schema allows that; a row of empty cells is left out.
 //
 // A file is refused for a cell without a name, two columns of one name, a row of another length, or
 // a last row that sums up the others. Other rows that look like sums are sent with a note. Repeated
@@ -364,12 +364,16 @@ static int write_row(struct lines *l, struct lines_call *c)
     buf_append_byte(out, '{');
     for (size_t i = 0; i < l->csv.n && rc == 0; i++) {
         struct column *column = l->csv.of[i];
-        if (column == NULL || columns_is_null(l->columns, row->cells[i].text))
+        bool is_empty = columns_is_null(l->columns, row->cells[i].text);
+        if (column == NULL || (is_empty && !column->nullable))
             continue;
         if (out->n > 1)
             buf_append_byte(out, ',');
         buf_append_bytes(out, column->json);
-        rc = column_write(l->columns, column, row->cells[i].text, out, c->e);
+        if (is_empty)
+            buf_append_str(out, "null");
+        else
+            rc = column_write(l->columns, column, row->cells[i].text, out, c->e);
     }
     if (l->options->n_sets > 0)
         lines_append_sets(l, out, out->n == 1);

@@ -163,6 +163,8 @@ static int check_options(const struct input *in)
         return usage_error(a, "--text is for CSV; --csv says that the input is");
     if (plain && args_has(a, "--csv"))
         return usage_error(a, "--lines and --csv exclude each other");
+    if (plain && args_has(a, "--schema"))
+        return usage_error(a, "--lines sends text as it is, so it excludes --schema");
     if (plain && (args_has(a, "--key") || args_has(a, "--set")))
         return usage_error(a, "--lines sends text as it is: --key and --set need fields");
     return EXIT_OK;
@@ -259,6 +261,16 @@ void input_deinit(struct input *in)
     arena_deinit(&in->record);
 }
 
+void input_encode(struct input *in, const struct encoder *x)
+{
+    if (x->value.spelling != NULL)
+        in->columns.schemas[0] = spelling_outline(x->value.spelling);
+    if (x->key.spelling != NULL)
+        in->columns.schemas[1] = spelling_outline(x->key.spelling);
+    if (x->value.spelling != NULL || x->key.spelling != NULL)
+        in->encoder = x;
+}
+
 // --- reading ---
 
 static void open_lines(struct input *in, struct input_file *f, bool looking)
@@ -269,6 +281,14 @@ static void open_lines(struct input *in, struct input_file *f, bool looking)
     in->lines.looking = looking;
     in->lines.unseen_from = f->unseen_from;
     in->open = true;
+}
+
+static int encode(struct input *in, struct input_record *r, struct err *e)
+{
+    int rc = encoder_apply(in->encoder, &r->r.key, &r->r.value, &in->record, e);
+
+    r->r.size = r->r.value.n;
+    return rc == 0 ? 1 : err_wrap(e, rc, "%s:%lld", r->file, (long long)r->line);
 }
 
 // The next record of one file. `held`: nothing more is read of it.
@@ -295,7 +315,8 @@ static int next_of(struct input *in, struct input_file *f, bool held, struct inp
     }
     out->file = t->name;
     out->line = in->lines.line;
-    return rc;
+    out->plain = out->r.value;
+    return rc == 1 && in->encoder != NULL && !in->lines.looking ? encode(in, out, e) : rc;
 }
 
 int input_check_size(const struct input_record *r, const char *topic, int64_t bytes_max,
@@ -351,16 +372,39 @@ static int look_at_all(struct input *in, const char *topic, int64_t bytes_max, s
     return rc;
 }
 
+// Encodes what has been looked at, to find the records that do not fit before any is sent.
+static int rehearse(struct input *in, struct input_file *f, const char *topic, int64_t bytes_max,
+                    struct err *e)
+{
+    bool held = !f->text.again;
+    struct input_record r;
+    int rc = 0;
+
+    if (held && f->format != LINES_CSV)
+        return 0;
+    open_lines(in, f, false);
+    while (rc == 0 && (rc = next_of(in, f, held, &r, e)) == 1)
+        rc = input_check_size(&r, topic, bytes_max, e);
+    close_lines(in);
+    in->pos = 0;
+    return rc == 0 && !held ? text_rewind(&f->text, e) : rc;
+}
+
 int input_look(struct input *in, const char *topic, int64_t bytes_max, struct err *e)
 {
-    int rc = look_at_all(in, topic, bytes_max, e);
+    int64_t plain_max = in->encoder != NULL ? INT64_MAX : bytes_max;
+    int rc = look_at_all(in, topic, plain_max, e);
 
     if (rc == 0 && columns_have_commas(&in->columns)) {
         size_t n_noted = in->columns.notes.n;
-        rc = look_at_all(in, topic, bytes_max, e);
+        rc = look_at_all(in, topic, plain_max, e);
         in->columns.notes.n = n_noted; // the second look has only repeated the notes
     }
-    return rc == 0 ? columns_decide(&in->columns, e) : rc;
+    if (rc == 0)
+        rc = columns_decide(&in->columns, e);
+    for (size_t i = 0; i < in->n_files && rc == 0 && in->encoder != NULL; i++)
+        rc = rehearse(in, &in->files[i], topic, bytes_max, e);
+    return rc;
 }
 
 int input_next(struct input *in, struct input_record *out, struct err *e)

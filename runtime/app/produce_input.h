@@ -8,6 +8,7 @@
 
 #include "runtime/app/command.h"
 #include "runtime/app/lines.h"
+#include "runtime/app/schemas/encoder.h"
 #include "runtime/app/text_source.h"
 
 enum { INPUT_SETS_MAX = 32, INPUT_TEXTS_MAX = 32 };
@@ -53,8 +54,9 @@ struct input {
     int64_t records; // records that input_look found; -1 if it could not see all
     int64_t bytes;   // bytes of all files; 0 if unknown
     // internal
-    size_t file; // index of the file that is being read
-    size_t pos;  // bytes of that file's buffered text that are used up
+    const struct encoder *encoder; // NULL: records stay as they are read
+    size_t file;                   // index of the file that is being read
+    size_t pos;                    // bytes of that file's buffered text that are used up
     struct lines lines;
     bool open;
     struct arena record;
@@ -63,6 +65,7 @@ struct input {
 // A record, and where it stands.
 struct input_record {
     struct lines_record r;
+    struct bytes plain; // the value before it was encoded
     const char *file;
     int64_t line;
 };
@@ -77,6 +80,9 @@ int input_init_file(struct input *in, const char *path, const char *key,
 void input_init_text(struct input *in, struct bytes text, enum lines_format format,
                      const char *key);
 void input_deinit(struct input *in);
+
+// Has all records encoded, and CSV read by the types of the schemas. Call it before input_look.
+void input_encode(struct input *in, const struct encoder *x);
 
 // Reads what can be read twice, and decides what the columns are. No record may be larger than
 // bytes_max; `topic` is for that message.

@@ -3,6 +3,7 @@ leat_layer(base
         address.c
         arena.c
         assert.c
+        base64.c
         blocking.c
         buf.c
         bytes.c

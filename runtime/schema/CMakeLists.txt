@@ -36,5 +36,6 @@ leat_layer(schema
         members.c
         pairing.c
         schema.c
+        spelling.c
     USES base record
     LIBS PkgConfig::PCRE2)

@@ -59,15 +59,21 @@ def kcat(newest: bool) -> list[str]:
     return ["env", f"LD_PRELOAD={with_newest_clients.librdkafka()}", *driver]
 
 
-def node() -> list[str]:
-    pins = HERE / "node/package.json"
+def serializers(packages: str) -> list[str]:
+    """`packages` is a list in tests/interop."""
+    environment = with_newest_clients.environment(with_newest_clients.HERE / packages)
+    return [str(environment / "bin/python"), "-B", str(HERE / "python/drive_serializers.py")]
+
+
+def node(folder: str = "node") -> list[str]:
+    pins = HERE / folder / "package.json"
 
     def fetch(where: Path) -> None:
         shutil.copy(pins, where)
         call(where, "npm", "install", "--ignore-scripts", "--no-audit", "--no-fund")
 
     modules = made("node", [pins], fetch) / "node_modules"
-    return ["env", f"NODE_PATH={modules}", "node", str(HERE / "node/driver.js")]
+    return ["env", f"NODE_PATH={modules}", "node", str(HERE / folder / "driver.js")]
 
 
 def go(driver: str) -> list[str]:

@@ -11,6 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from tests.console.browser import ConsoleTest, Keys
 from tests.support.raw_kafka import Connection
 from tests.support.server import Server, binary, main
+from tests.support.subjects import avro_record, register
 from tests.support.topic_samples import (
     HOSTILE_GROUP,
     HOSTILE_TOPIC,
@@ -143,6 +144,24 @@ class Topics(ConsoleTest):
         b.see("Read 0 of 0, showing 0")
         put(self.kafka, "readings", 0, (None, b"{}"), (None, b'{"at":{"n":501}}'))
         b.see("Read 2 of 2, showing 1")
+
+    def test_a_record_with_a_schema_is_checked_sent_and_shown(self) -> None:
+        b = self.browser
+        register(self.server, "typed-value", avro_record("Typed", n="long"))
+        create(self.kafka, "typed")
+        b.open(self.server, "topics/typed?tab=send", login=True)
+        b.expect_status(400)
+        b.fill("Value", '{"n":"seven"}')
+        b.fill("Schema", "typed-value")
+        b.see("n must be long")
+        b.fill("Value", '{"n":7}')
+        b.click("Send record")
+        b.see("typed:0@0")
+        self.run_shown()
+        self.assertEqual([r[3] for r in self.kafka.records("typed", 0)], [b"\0\0\0\0\1\16"] * 2)
+        b.click("typed:0@0")
+        b.see("typed-value@1 id 1")
+        b.see('{"n":7}')
 
     def test_a_topic_is_made_filled_changed_and_deleted(self) -> None:
         b = self.browser

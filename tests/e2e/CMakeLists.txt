@@ -45,6 +45,7 @@ foreach(area
         query_shell
         rebuild
         records
+        records_with_schemas
         records_interrupted
         registry
         registry_external

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/app/api/api.h"
 
+#include "runtime/app/schemas/lens.h"
 #include "runtime/base/suggest.h"
 
 struct hosted_job *api_job(struct http_call *c)
@@ -19,6 +20,14 @@ struct hosted_job *api_job(struct http_call *c)
     http_answer_problem(&c->answer, 404, NULL, "no job %s runs here%s", near.name,
                         suggest_text(&near));
     return NULL;
+}
+
+struct lens *api_lens(struct http_call *c, const struct hosted_job *j)
+{
+    struct server *s = api_server(c);
+
+    return lens_with_job(lens_new(server_catalog(s), NULL), server_settings(s)->data_dir,
+                         hosted_job_name(j));
 }
 
 size_t api_place_of(struct hosted_job **jobs, size_t n, const char *file)

@@ -46,6 +46,7 @@ struct append {
     size_t n_bytes;
     struct batch_builder batch;
     struct buf notes;
+    struct encoder encoder;
 };
 
 // clang-format off
@@ -178,6 +179,39 @@ static int read_destination(struct desk *d, const struct value *object, struct d
     return rc;
 }
 
+// A copy's header would name its old schema, and counts before the id in front.
+static void drop_header(struct desk *d, struct draft *r, const char *name)
+{
+    struct header *kept = arena_alloc(d->arena, (r->n_headers + 1) * sizeof *kept);
+    size_t n = 0;
+
+    for (size_t i = 0; i < r->n_headers; i++)
+        if (!bytes_eq_str(r->headers[i].name, name))
+            kept[n++] = r->headers[i];
+    r->headers = kept;
+    r->n_headers = n;
+}
+
+// Only what the request gives is encoded, and not what is copied from another record.
+static int encode(struct append *a, const struct value *object, struct draft *r, struct err *e)
+{
+    struct desk *d = a->desk;
+    struct encoder x = a->encoder;
+    struct value value = desk_member(d, object, "value");
+    bool is_copy = desk_text(d, object, "again") != NULL;
+
+    if (is_copy && value.type == VALUE_MISSING)
+        x.value.spelling = NULL;
+    if (desk_text(d, object, "key_base64") != NULL ||
+        (is_copy && desk_text(d, object, "key") == NULL))
+        x.key.spelling = NULL;
+    if (x.value.spelling != NULL)
+        drop_header(d, r, FRAMING_VALUE_HEADER);
+    if (x.key.spelling != NULL)
+        drop_header(d, r, FRAMING_KEY_HEADER);
+    return encoder_apply(&x, &r->key, &r->value, d->arena, e);
+}
+
 static int read_record(struct append *a, const struct value *object, struct err *e)
 {
     struct desk *d = a->desk;
@@ -199,6 +233,8 @@ static int read_record(struct append *a, const struct value *object, struct err 
         rc = read_headers(d, &headers, &r, e);
     if (rc == 0)
         rc = read_destination(d, object, &r, e);
+    if (rc == 0)
+        rc = encode(a, object, &r, e);
     return rc != 0 ? rc : enqueue(a, r, e);
 }
 
@@ -235,6 +271,7 @@ static int read_file(struct append *a, struct err *e)
 
     input_init_text(&in, d->call->raw, is_csv ? LINES_CSV : LINES_JSON,
                     http_text(d->call, "key_field"));
+    input_encode(&in, &a->encoder);
     int rc = input_look(&in, d->topic.name, d->topic.config.max_message_bytes, e);
 
     while (rc == 0 && (rc = input_next(&in, &r, e)) == 1) {
@@ -358,6 +395,21 @@ static int send_all(struct append *a, struct err *e)
     return 0;
 }
 
+static bool is_key_field(const void *field, struct bytes name)
+{
+    return field != NULL && bytes_eq_str(name, field);
+}
+
+static int find_schemas(struct desk *d, struct encoder *x, struct err *e)
+{
+    struct catalog *catalog = server_catalog(api_server(d->call));
+    int rc = encoder_find(catalog, http_text(d->call, "schema"), d->arena, &x->value, e);
+
+    x->spare = (struct schema_names){is_key_field, http_text(d->call, "key_field")};
+    return rc != 0 ? rc
+                   : encoder_find(catalog, http_text(d->call, "key_schema"), d->arena, &x->key, e);
+}
+
 static int append(struct desk *d, struct err *e)
 {
     size_t n = (size_t)d->topic.n_partitions;
@@ -367,11 +419,16 @@ static int append(struct desk *d, struct err *e)
                        .keyless = (int32_t)(random_entropy_u64() % n)};
 
     batch_builder_init(&a.batch);
-    int rc = value_is_object(&d->call->body) ? read_json(&a, e) : read_file(&a, e);
+    int rc = find_schemas(d, &a.encoder, e);
 
+    if (rc == 0)
+        rc = value_is_object(&d->call->body) ? read_json(&a, e) : read_file(&a, e);
     if (rc == 0 && a.n_drafts == 0)
         rc = err_set(e, LEAT_EINVAL, "the body has no record");
-    if (rc == 0)
+    if (rc == 0 && http_bool(d->call, "dry_run"))
+        buf_printf(d->out, "{\"positions\":\"\",\"records\":%lld%s}", (long long)a.n_drafts,
+                   buf_cstr(&a.notes));
+    else if (rc == 0)
         rc = send_all(&a, e);
     batch_builder_deinit(&a.batch);
     buf_deinit(&a.notes);
@@ -391,7 +448,11 @@ const struct http_route route_records_append = {
     .summary = "Appends one record, several, or a file of NDJSON or CSV. Answers with their "
                "positions when the broker has acknowledged them.",
     .params = {{"key_field", HTTP_TEXT, "the field of a file's rows that gives the key",
-                HTTP_OPTIONAL}},
+                HTTP_OPTIONAL},
+               {"schema", HTTP_TEXT,
+                "encode values, given as JSON, with SUBJECT or SUBJECT@VERSION", HTTP_OPTIONAL},
+               {"key_schema", HTTP_TEXT, "the same for keys", HTTP_OPTIONAL},
+               {"dry_run", HTTP_BOOL, "only check and count the records", HTTP_OPTIONAL}},
     .members = {RECORD_FIELDS,
                 {"records", HTTP_ARRAY, "several records, each with the other members",
                  HTTP_OPTIONAL}},

@@ -214,7 +214,7 @@ static int carry_out(struct http_call *c, struct hosted_job *j, struct bytes req
         hosted_job_release(j);
         return 0;
     }
-    int rc = job_sweep_new(&s, j, e);
+    int rc = job_sweep_new(&s, j, api_lens(c, j), e);
     if (rc == 0)
         rc = prepare(c, s, ids, e);
     if (rc == 0 && http_bool(c, "dry_run")) {

@@ -5,6 +5,7 @@
 // so the routes that serve such a job take a name with slashes.
 #include "projections/report.h"
 #include "runtime/app/api/api.h"
+#include "runtime/app/schemas/lens.h"
 #include "runtime/engine/job_tally.h"
 #include "runtime/http/cursor.h"
 #include "runtime/plan/setting_text.h"
@@ -131,10 +132,17 @@ static void put_job(struct http_call *c, struct hosted_job *j, struct report *r)
         readers_give_back(&j->readers, reader);
 }
 
+static struct bytes through_lens(void *lens, struct bytes raw, bool is_key, struct arena *a)
+{
+    return lens_text(lens, (struct lens_part){.raw = raw, .is_key = is_key}, a);
+}
+
 static void put_late(struct http_call *c, struct hosted_job *j, struct report *r)
 {
-    (void)j;
+    r->legible = through_lens;
+    r->legible_arg = api_lens(c, j);
     report_late(r, http_text(c, "operator"), http_text(c, "after"), c->limit, &c->answer.body);
+    lens_free(r->legible_arg);
 }
 
 static void put_steps(struct http_call *c, struct hosted_job *j, struct report *r)

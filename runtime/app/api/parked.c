@@ -4,7 +4,6 @@
 #include "runtime/app/api/filed_jobs.h"
 #include "runtime/app/parked/cause_group.h"
 #include "runtime/base/number.h"
-#include "runtime/record/batch.h"
 
 enum { CAUSES_MAX = 100, FOLLOWERS_MAX = 100 };
 
@@ -23,7 +22,7 @@ static int load_chosen(struct http_call *c, struct hosted_job *j, struct letters
                               .key = http_text(c, "key"),
                               .cause = http_text(c, "cause"),
                               .state = http_text(c, "state")};
-    int rc = letters_load(l, hosted_job_name(j), j->db, false, e);
+    int rc = letters_load(l, hosted_job_name(j), j->db, false, api_lens(c, j), e);
 
     if (rc == 0)
         rc = letter_filter_check(&f, e);
@@ -49,34 +48,32 @@ static void put_value(struct buf *out, const char *name, struct bytes b, struct 
 
 static void put_contents(const struct parked_row *row, struct arena *a, struct buf *out)
 {
-    struct batch_record r = {.headers = row->headers, .n_headers = row->n_headers};
     struct header *headers;
 
     put_value(out, "value", row->value, a);
     put_value(out, "amended", row->edited, a);
     json_put_open(out, "headers", '[');
-    if (row->n_headers > 0 && batch_record_headers(&r, a, &headers, NULL) == 0)
-        for (int i = 0; i < row->n_headers; i++) {
-            json_put_open(out, NULL, '{');
-            put_value(out, "name", headers[i].name, a);
-            put_value(out, "value", headers[i].value, a);
-            buf_append_byte(out, '}');
-        }
+    for (size_t i = 0, n = letter_headers(row, a, &headers); i < n; i++) {
+        json_put_open(out, NULL, '{');
+        put_value(out, "name", headers[i].name, a);
+        put_value(out, "value", headers[i].value, a);
+        buf_append_byte(out, '}');
+    }
     buf_append_byte(out, ']');
 }
 
-// Opens the record's object. `row` is the whole of r->row.
-static void put_summary(const char *job, const struct letter *r, const struct parked_row *row,
-                        struct buf *out)
+// Opens the record's object. `row` is the whole of r->row, decoded.
+static void put_summary(const struct letters *l, const struct letter *r,
+                        const struct parked_row *row, struct buf *out)
 {
     struct cause_id cause = cause_of(row);
     struct arena a;
 
     arena_init(&a);
     json_put_open(out, NULL, '{');
-    json_put_text(out, "job", job);
+    json_put_text(out, "job", l->job);
     json_put_int(out, "id", row->id);
-    json_put_bytes(out, "key", bytes_is_null(row->key) ? row->key : letter_key(row, &a));
+    json_put_bytes(out, "key", bytes_is_null(row->key) ? row->key : letter_key(l, row, &a));
     json_put_bytes(out, "type", letter_type(row, &a));
     json_put_text(out, "state", parked_state_name(row->state));
     json_put_text(out, "class", row->class != 0 ? err_name(row->class) : NULL);
@@ -103,15 +100,19 @@ static void put_summary(const char *job, const struct letter *r, const struct pa
 }
 
 // A record that has been cured since the list was read is left out.
-static int put_item(const char *job, const struct letter *r, struct parked_file *f, struct buf *out,
-                    struct err *e)
+static int put_item(const struct letters *l, const struct letter *r, struct parked_file *f,
+                    struct buf *out, struct err *e)
 {
     struct parked_row row;
+    struct arena a;
     int rc = parked_file_get(f, r->row.id, &row, e);
 
     if (rc != 1)
         return rc;
-    put_summary(job, r, &row, out);
+    arena_init(&a);
+    (void)letters_decode(l, &row, &a);
+    put_summary(l, r, &row, out);
+    arena_deinit(&a);
     buf_append_byte(out, '}');
     return 0;
 }
@@ -147,7 +148,7 @@ static int list_job(struct http_call *c, struct hosted_job *j, void *arg, struct
         if (at->more)
             break;
         *at = (struct listing){.job = job, .id = r->row.id, .n = at->n + 1};
-        rc = put_item(job, r, f, &c->answer.body, e);
+        rc = put_item(&l, r, f, &c->answer.body, e);
     }
     parked_file_close(f);
     letters_deinit(&l);
@@ -244,12 +245,14 @@ static int put_record(struct http_call *c, const struct letters *l, struct parke
     int rc = r != NULL ? parked_file_get(f, id, &row, e) : LEAT_ENOTFOUND;
     if (rc != 1)
         return rc < 0 ? rc : err_set(e, LEAT_ENOTFOUND, "record %lld is not parked", (long long)id);
-    put_summary(l->job, r, &row, out);
+    struct legible decoded = letters_decode(l, &row, &c->arena);
+    put_summary(l, r, &row, out);
+    legible_put_schema(&decoded, "", out);
     put_contents(&row, &c->arena, out);
     json_put_open(out, "followers", '[');
     for (int n = 0; n < FOLLOWERS_MAX && r->next != NULL && rc >= 0; n++) {
         r = r->next;
-        rc = put_item(l->job, r, f, out, e);
+        rc = put_item(l, r, f, out, e);
     }
     buf_append_str(out, "]}\n");
     return rc;
@@ -264,7 +267,7 @@ static void show(struct http_call *c)
 
     if (j == NULL)
         return;
-    if (letters_load(&l, hosted_job_name(j), j->db, false, &e) != 0 ||
+    if (letters_load(&l, hosted_job_name(j), j->db, false, api_lens(c, j), &e) != 0 ||
         parked_file_open(&f, l.path, &e) != 0 || put_record(c, &l, f, &e) < 0)
         http_answer_failed(&c->answer, &e);
     parked_file_close(f);
@@ -277,7 +280,7 @@ const struct http_route route_parked_record = {
     .path = "/v1/parked/:job/:id",
     .name = "get_parked",
     .scope = SCOPE_READ,
-    .summary =
-        "Gives a parked record with its values as text, and the first 100 that wait behind it.",
+    .summary = "Gives a parked record with its values as text, and the first 100 that wait behind "
+               "it. A value that has a schema is given as JSON.",
     .handle = show,
 };

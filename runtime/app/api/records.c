@@ -47,7 +47,9 @@ static int read_filter(struct desk *d, struct search_query *q, struct err *e)
     const char *binary = http_text(c, "key_base64");
     int64_t partition = http_int(c, "partition", -1);
 
-    *q = (struct search_query){.where = http_text(c, "where"), .partition = (int32_t)partition};
+    *q = (struct search_query){.where = http_text(c, "where"),
+                               .partition = (int32_t)partition,
+                               .catalog = server_catalog(api_server(c))};
     for (size_t i = 0; i < c->n_args; i++) // a key may have NULs, which http_text would end at
         if (bytes_eq_str(c->names[i], "key"))
             q->key = c->texts[i];
@@ -234,16 +236,18 @@ static int show(struct desk *d, struct err *e)
     struct batch_record r = {0};
     struct event ev;
     int32_t partition = 0;
-    int format;
+    struct record_reading how = {0};
 
-    if (record_format(http_text(d->call, "as"), "as", &format, e) != 0 ||
+    if (record_format(http_text(d->call, "as"), "as", &how.format, e) != 0 ||
         read_record(d, &partition, &r, e) != 0 ||
         search_event(d->topic.name, partition, &r, d->arena, &ev, e) != 0)
         return e->code;
-    bool decoded = record_decode(&ev.view, NULL, format, r.value, d->arena, e) == 0;
+    how.lens = lens_new(server_catalog(api_server(d->call)), NULL);
+    bool decoded = record_view(&how, &ev, r.value, d->arena, e) == 0;
 
     buf_append_byte(d->out, '{');
-    record_put(&ev, r.value, decoded ? NULL : e->text, false, d->out);
+    record_put(&how, &ev, r.value, decoded ? NULL : e->text, d->out);
+    lens_free(how.lens);
     if (r.value.n > RECORD_SHOWN_BYTES)
         r.value.n = RECORD_SHOWN_BYTES;
     record_put_base64("value_base64", r.value, d->out);
@@ -269,7 +273,7 @@ static int download(struct desk *d, struct err *e)
 
 // --- routes ---
 
-#define ABOUT_FORMAT "json, msgpack, text or bytes (the first that fits)"
+#define ABOUT_FORMAT "json, msgpack, text or bytes (the record's schema, else the first that fits)"
 
 static void on_find(struct http_call *c)
 {

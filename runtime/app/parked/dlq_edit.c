@@ -32,7 +32,8 @@ static int check_value(struct dlq *d, struct bytes *value, struct err *e)
 // Whether the value is JSON has been settled before.
 static int give(struct dlq *d, struct letter *r, struct bytes value, struct err *e)
 {
-    if (!args_has(d->args, "--force") && mend_check(&r->row, value, &d->arena, e) == LEAT_EEXISTS)
+    if (!args_has(d->args, "--force") &&
+        mend_check(&d->all, &r->row, value, &d->arena, e) == LEAT_EEXISTS)
         return LEAT_EEXISTS;
     r->chosen = true;
     r->mended = value;

@@ -6,8 +6,8 @@
 #include "runtime/app/cli/output.h"
 #include "runtime/app/parked/cause_group.h"
 #include "runtime/app/shown.h"
+#include "runtime/app/topics/record_json.h"
 #include "runtime/base/datetime.h"
-#include "runtime/record/batch.h"
 #include "runtime/record/value.h"
 
 enum { BEHIND_SHOWN = 5, TYPES_SHOWN = 5 };
@@ -105,7 +105,7 @@ static void list_row(struct dlq *d, struct table_print *t, const struct letter *
     snprintf(id, sizeof id, "%lld", (long long)r->row.id);
     table_print_cell(t, bytes_str(id), true);
     text_cell(t, origin(d, &r->row));
-    table_print_cell(t, letter_key(&r->row, &d->arena), false);
+    table_print_cell(t, letter_key(&d->all, &r->row, &d->arena), false);
     table_print_cell(t, bytes_is_null(r->type) ? BYTES_LIT("") : r->type, false);
     text_cell(t, r->row.class != 0 ? err_name(r->row.class) : "");
     text_cell(t, waits(d, &r->row));
@@ -234,18 +234,27 @@ static void append_value(struct buf *out, const char *label, struct bytes value)
 
 static void append_headers(struct dlq *d, const struct parked_row *row, struct buf *out)
 {
-    struct batch_record r = {.headers = row->headers, .n_headers = row->n_headers};
     struct header *h;
 
-    if (row->n_headers == 0 || batch_record_headers(&r, &d->arena, &h, NULL) != 0)
-        return;
-    for (int i = 0; i < row->n_headers; i++) {
+    for (size_t i = 0, n = letter_headers(row, &d->arena, &h); i < n; i++) {
         if (!bytes_is_utf8(h[i].value))
             continue;
         append_text(out, " ", h[i].name);
         append_text(out, ": ", h[i].value);
         buf_append_byte(out, '\n');
     }
+}
+
+static void append_schema(const struct legible *x, struct buf *out)
+{
+    if (bytes_is_null(x->text))
+        return;
+    buf_printf(out, " schema: id %d", x->id);
+    if (x->subject != NULL) {
+        append_text(out, ", ", bytes_str(x->subject));
+        buf_printf(out, "@%d", x->version);
+    }
+    buf_append_byte(out, '\n');
 }
 
 // A few are listed; of many the first and the last are told.
@@ -276,7 +285,7 @@ static void append_head(struct dlq *d, const struct letter *r, struct buf *out)
         datetime_format(row->parked_at, at);
     buf_printf(out, "%lld  %s", (long long)row->id, origin(d, row));
     if (!bytes_is_null(row->key))
-        append_text(out, "  key ", letter_key(row, &d->arena));
+        append_text(out, "  key ", letter_key(&d->all, row, &d->arena));
     if (!bytes_is_null(r->type))
         append_text(out, "  ", r->type);
     buf_printf(out, "  parked %s, %s", at, waits(d, row));
@@ -302,6 +311,7 @@ void dlq_print_one(struct dlq *d, const struct letter *r)
         buf_append_byte(&out, '\n');
     }
     append_headers(d, row, &out);
+    append_schema(&r->decoded, &out);
     append_value(&out, "", row->value);
     if (!bytes_is_null(row->edited))
         append_value(&out, "amended: ", row->edited);
@@ -356,10 +366,9 @@ static void value_member_of(struct buf *out, const char *name, struct bytes b, s
 
 static void headers_member(struct dlq *d, const struct parked_row *row, struct buf *out)
 {
-    struct batch_record r = {.headers = row->headers, .n_headers = row->n_headers};
     struct header *h;
 
-    if (row->n_headers == 0 || batch_record_headers(&r, &d->arena, &h, NULL) != 0)
+    if (letter_headers(row, &d->arena, &h) == 0)
         return;
     member(out, "headers");
     buf_append_byte(out, '[');
@@ -399,7 +408,7 @@ void dlq_row_json(struct dlq *d, const struct letter *r, struct buf *out)
     member(out, "job");
     json_write_text(bytes_str(d->job), out);
     bytes_member(out, "entry", row->entry);
-    bytes_member(out, "key", row->key);
+    bytes_member(out, "key", lens_text(d->all.lens, lens_key(row->key, NULL, 0), &d->arena));
     if (!bytes_is_null(r->type))
         bytes_member(out, "type", r->type);
     fate_members(row, out);
@@ -412,6 +421,9 @@ void dlq_row_json(struct dlq *d, const struct letter *r, struct buf *out)
     number(out, "time", row->time);
     headers_member(d, row, out);
     value_member_of(out, "value", row->value, &d->arena);
+    legible_put_schema(&r->decoded, "", out);
+    if (!bytes_is_null(r->decoded.text))
+        record_put_base64("value_text_base64", r->stored, out);
     if (!bytes_is_null(row->edited))
         value_member_of(out, "amended", row->edited, &d->arena);
     buf_append_byte(out, '}');

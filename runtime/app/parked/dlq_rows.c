@@ -84,7 +84,8 @@ int dlq_load(struct dlq *d, struct args *a, size_t ids_end, struct err *e)
     arena_init(&d->arena);
     rc = job_path(d->data, d->job, JOB_RUNS, &d->arena, &d->path, e);
     if (rc == 0)
-        rc = letters_load(&d->all, d->job, d->path, true, e);
+        rc = letters_load(&d->all, d->job, d->path, true,
+                          lens_with_job(lens_of_command(a, NULL), d->data, d->job), e);
     return rc == 0 ? choose(d, e) : rc;
 }
 

@@ -48,7 +48,7 @@ static int check(struct sweep *s, struct err *e)
     return rc;
 }
 
-int job_sweep_new(struct job_sweep **out, struct hosted_job *job, struct err *e)
+int job_sweep_new(struct job_sweep **out, struct hosted_job *job, struct lens *lens, struct err *e)
 {
     struct job_sweep *s = *out = heap_zalloc(sizeof *s);
 
@@ -58,7 +58,7 @@ int job_sweep_new(struct job_sweep **out, struct hosted_job *job, struct err *e)
                               .pace = {.patience_ms = SWEEP_PATIENCE_MS, .strict = true},
                               .decide = decide,
                               .check = check};
-    return letters_load(&s->letters, hosted_job_name(job), job->db, false, e);
+    return letters_load(&s->letters, hosted_job_name(job), job->db, false, lens, e);
 }
 
 void job_sweep_free(struct job_sweep *s)

@@ -16,9 +16,10 @@ struct job_sweep {
     void *owner; // for sweep.goes_on
 };
 
-// Takes the hold on `job`, which has a file, and reads its records. *out is to be freed after a
-// failure too.
-int job_sweep_new(struct job_sweep **out, struct hosted_job *job, struct err *e) LEAT_CHECKED;
+// Takes the lens and the hold on `job`, which has a file, and reads its records. *out is to be
+// freed after a failure too.
+int job_sweep_new(struct job_sweep **out, struct hosted_job *job, struct lens *lens,
+                  struct err *e) LEAT_CHECKED;
 void job_sweep_free(struct job_sweep *s); // NULL is fine
 
 // Stores decisions in a job, all or none. Any thread that holds the job may call these two.

@@ -18,14 +18,33 @@
 
 // --- one record ---
 
-static struct bytes event_type(const struct parked_row *row, struct arena *a)
+size_t letter_headers(const struct parked_row *row, struct arena *a, struct header **out)
 {
     struct batch_record r = {.headers = row->headers, .n_headers = row->n_headers};
+
+    *out = NULL;
+    if (row->n_headers == 0 || batch_record_headers(&r, a, out, NULL) != 0)
+        return 0;
+    return (size_t)row->n_headers;
+}
+
+struct legible letters_decode(const struct letters *l, struct parked_row *row, struct arena *a)
+{
+    struct header *headers;
+    size_t n = letter_headers(row, a, &headers);
+    struct legible value;
+
+    (void)lens_read(l->lens, lens_value(row->value, headers, n), a, &value, NULL);
+    row->value = legible_or(&value, row->value);
+    row->edited = lens_text(l->lens, lens_value(row->edited, NULL, 0), a);
+    return value;
+}
+
+static struct bytes event_type(const struct parked_row *row, struct arena *a)
+{
     struct header *headers;
 
-    if (row->n_headers == 0 || batch_record_headers(&r, a, &headers, NULL) != 0)
-        return BYTES_NULL;
-    for (int i = 0; i < row->n_headers; i++)
+    for (size_t i = 0, n = letter_headers(row, a, &headers); i < n; i++)
         if (bytes_eq_str(headers[i].name, "eventType"))
             return headers[i].value;
     return BYTES_NULL;
@@ -42,9 +61,9 @@ struct bytes letter_type(const struct parked_row *row, struct arena *a)
     return event_type(row, a);
 }
 
-struct bytes letter_key(const struct parked_row *row, struct arena *a)
+struct bytes letter_key(const struct letters *l, const struct parked_row *row, struct arena *a)
 {
-    struct value key = value_of_key(row->key);
+    struct value key = value_of_key(lens_text(l->lens, lens_key(row->key, NULL, 0), a));
     struct buf b = BUF_EMPTY;
     struct bytes out;
 
@@ -81,8 +100,11 @@ static int take(void *arg, const struct parked_row *row)
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         if (!bytes_is_null(*all[i]))
             *all[i] = arena_copy(&l->arena, *all[i]);
-    if (l->whole)
-        r->type = letter_type(&r->row, &l->arena);
+    if (!l->whole)
+        return 0;
+    r->stored = r->row.value;
+    r->decoded = letters_decode(l, &r->row, &l->arena);
+    r->type = letter_type(&r->row, &l->arena);
     return 0;
 }
 
@@ -134,9 +156,10 @@ static void link_sequences(struct letters *l)
     buf_deinit(&b);
 }
 
-int letters_load(struct letters *l, const char *job, const char *path, bool whole, struct err *e)
+int letters_load(struct letters *l, const char *job, const char *path, bool whole,
+                 struct lens *lens, struct err *e)
 {
-    *l = (struct letters){.job = job, .path = path, .whole = whole};
+    *l = (struct letters){.job = job, .path = path, .lens = lens, .whole = whole};
     arena_init(&l->arena);
     int rc = whole ? jobfile_parked(path, take, l, e) : parked_file_outline(path, take, l, e);
     if (rc == 0)
@@ -146,6 +169,7 @@ int letters_load(struct letters *l, const char *job, const char *path, bool whol
 
 void letters_deinit(struct letters *l)
 {
+    lens_free(l->lens);
     heap_free(l->rows);
     arena_deinit(&l->arena);
 }
@@ -193,13 +217,14 @@ int letter_filter_check(const struct letter_filter *f, struct err *e)
                    "there is no state \"%s\"; there are retry final sequence skipped", f->state);
 }
 
-static bool fits(const struct parked_row *row, const struct letter_filter *f, struct arena *a)
+static bool fits(struct letters *l, const struct parked_row *row, const struct letter_filter *f)
 {
     if (f->state != NULL ? strcmp(f->state, parked_state_name(row->state)) != 0
                          : row->state != PARKED_RETRY && row->state != PARKED_FINAL)
         return false;
-    if (f->key != NULL && (bytes_is_null(row->key) || (!bytes_eq_str(row->key, f->key) &&
-                                                       !bytes_eq_str(letter_key(row, a), f->key))))
+    if (f->key != NULL &&
+        (bytes_is_null(row->key) ||
+         (!bytes_eq_str(row->key, f->key) && !bytes_eq_str(letter_key(l, row, &l->arena), f->key))))
         return false;
     if (f->class != NULL && strcmp(f->class, err_name(row->class)) != 0)
         return false;
@@ -209,7 +234,7 @@ static bool fits(const struct parked_row *row, const struct letter_filter *f, st
 void letters_choose(struct letters *l, const struct letter_filter *f)
 {
     for (size_t i = 0; i < l->n; i++)
-        l->rows[i].chosen = fits(&l->rows[i].row, f, &l->arena);
+        l->rows[i].chosen = fits(l, &l->rows[i].row, f);
 }
 
 int letters_check_fit(struct letters *l, const struct letter_filter *f, struct err *e)
@@ -219,7 +244,7 @@ int letters_check_fit(struct letters *l, const struct letter_filter *f, struct e
         struct letter_filter own = *f;
 
         own.state = f->state != NULL ? f->state : parked_state_name(row->state);
-        if (l->rows[i].chosen && !fits(row, &own, &l->arena))
+        if (l->rows[i].chosen && !fits(l, row, &own))
             return err_set(e, LEAT_EINVAL,
                            "record %lld does not fit the filter: choose by ids or by a filter",
                            (long long)row->id);

@@ -6,6 +6,7 @@
 #define LEAT_APP_PARKED_LETTERS_H
 
 #include "projections/parked_file.h"
+#include "runtime/app/schemas/lens.h"
 #include "runtime/base/buf.h"
 
 // What became of a record that a decision was about.
@@ -23,10 +24,12 @@ enum letter_outcome {
 
 struct letter {
     struct parked_row row;
-    struct bytes type;   // the record's field `type`, else its header eventType, else BYTES_NULL
-    struct letter *head; // the record that this one waits for, or NULL
-    struct letter *next; // the next record that waits in the same sequence, or NULL
-    size_t n_behind;     // how many records wait for this one
+    struct legible decoded; // what letters_decode has said of the value
+    struct bytes stored;    // the value before that
+    struct bytes type;      // the record's field `type`, else its header eventType, else BYTES_NULL
+    struct letter *head;    // the record that this one waits for, or NULL
+    struct letter *next;    // the next record that waits in the same sequence, or NULL
+    size_t n_behind;        // how many records wait for this one
     bool chosen;
     struct bytes mended; // the value that an edit is to store; BYTES_NULL: the original
     enum letter_outcome outcome;
@@ -39,12 +42,13 @@ struct letters {
     const char *job, *path; // the job's name and its file
     struct letter *rows;    // ordered by id
     size_t n, cap;
-    bool whole; // the rows have their values, headers and types
+    struct lens *lens; // decodes values and keys that have a schema
+    bool whole;        // the rows have their values, headers and types
 };
 
-// Reads the records. Call letters_deinit after a failure too.
+// Reads the records, and takes the lens. Call letters_deinit after a failure too.
 int letters_load(struct letters *l, const char *job, const char *path, bool whole,
-                 struct err *e) LEAT_CHECKED;
+                 struct lens *lens, struct err *e) LEAT_CHECKED;
 void letters_deinit(struct letters *l);
 // Returns the record with that id, or NULL and LEAT_ENOTFOUND in `e`.
 struct letter *letters_find(const struct letters *l, int64_t id, struct err *e);
@@ -77,8 +81,13 @@ void letters_count_json(const struct letters_count *n, struct buf *out);
 // Leaves out what was parked after a count. LEAT_EEXISTS: the rest is not what was counted.
 int letters_confine(struct letters *l, const char *selection, struct err *e) LEAT_CHECKED;
 
+// Returns the number of headers, which is 0 if they cannot be read.
+size_t letter_headers(const struct parked_row *row, struct arena *a, struct header **out);
+// Replaces a value that has a schema by its JSON, which is what people see and edit. Rows that are
+// loaded whole are decoded already.
+struct legible letters_decode(const struct letters *l, struct parked_row *row, struct arena *a);
 struct bytes letter_type(const struct parked_row *row, struct arena *a);
 // The key as text; empty without one.
-struct bytes letter_key(const struct parked_row *row, struct arena *a);
+struct bytes letter_key(const struct letters *l, const struct parked_row *row, struct arena *a);
 
 #endif

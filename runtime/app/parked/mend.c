@@ -33,10 +33,10 @@ static struct bytes member_text(struct arena *a, const struct value *object, str
 
 // A field of the original that has the record's key, and whether the new value has it there too.
 // BYTES_NULL: none, or it has.
-static struct bytes lost_key(struct arena *a, const struct parked_row *row, const struct value *old,
+static struct bytes lost_key(struct arena *a, struct bytes shown_key, const struct value *old,
                              const struct value *new)
 {
-    struct value key = value_of_key(bytes_is_null(row->record_key) ? row->key : row->record_key);
+    struct value key = value_of_key(shown_key);
     struct bytes text = text_of(a, &key), name, lost = BYTES_NULL;
     struct value_iter it;
     struct value v;
@@ -54,7 +54,8 @@ static struct bytes lost_key(struct arena *a, const struct parked_row *row, cons
     return lost;
 }
 
-int mend_check(const struct parked_row *row, struct bytes value, struct arena *a, struct err *e)
+int mend_check(const struct letters *l, const struct parked_row *row, struct bytes value,
+               struct arena *a, struct err *e)
 {
     struct value old, new;
     struct bytes before, after, field;
@@ -73,7 +74,8 @@ int mend_check(const struct parked_row *row, struct bytes value, struct arena *a
             "record %lld has the type %.*s and the new value %.*s: is this the right id?",
             (long long)row->id, BYTES_FMT(before),
             BYTES_FMT(after.n > 0 ? after : BYTES_LIT("none")));
-    field = lost_key(a, row, &old, &new);
+    struct bytes key = bytes_is_null(row->record_key) ? row->key : row->record_key;
+    field = lost_key(a, lens_text(l->lens, lens_key(key, NULL, 0), a), &old, &new);
     if (bytes_is_null(field))
         return 0;
     before = member_text(a, &old, field);
@@ -110,20 +112,21 @@ static struct bytes replaced(struct bytes rest, const struct mend *m, struct are
     return out;
 }
 
-static int mend_one(struct letters *l, struct letter *r, const struct parked_row *row,
+static int mend_one(struct letters *l, struct letter *r, struct parked_row *row,
                     const struct mend *m, struct err *e)
 {
     struct arena scratch;
     int rc = 0;
 
+    arena_init(&scratch);
+    (void)letters_decode(l, row, &scratch);
     r->mended = bytes_is_null(m->find) ? m->value : replaced(row->value, m, &l->arena);
     r->chosen = !bytes_is_null(r->mended);
-    arena_init(&scratch);
     if (r->mended.n > TEXT_BYTES_MAX)
         rc = err_set(e, LEAT_ETOOBIG, "the new value of record %lld has more than %zu bytes",
                      (long long)row->id, (size_t)TEXT_BYTES_MAX);
     else if (r->chosen && !m->force)
-        rc = mend_check(row, r->mended, &scratch, e);
+        rc = mend_check(l, row, r->mended, &scratch, e);
     arena_deinit(&scratch);
     return rc;
 }

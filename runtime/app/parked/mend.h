@@ -11,9 +11,9 @@
 #include "runtime/app/parked/letters.h"
 
 // LEAT_EEXISTS: the value seems to be another event. LEAT_EDECODE: it is not JSON, as the original
-// is.
-int mend_check(const struct parked_row *row, struct bytes value, struct arena *a,
-               struct err *e) LEAT_CHECKED;
+// is. `row` has been through letters_decode.
+int mend_check(const struct letters *l, const struct parked_row *row, struct bytes value,
+               struct arena *a, struct err *e) LEAT_CHECKED;
 
 struct mend {
     struct bytes find;  // the text to replace in each original value; BYTES_NULL: the whole value

@@ -35,6 +35,8 @@ struct printer {
     bool follow, json;
     bool reads_fields; // an expression names a field of the value
     struct fieldplan *fields;
+    struct lens *lens;         // NULL with --raw
+    struct record_shown shown; // the record at hand
     struct fields_wanted wanted;
     struct expr *where, *plot, *by;
     struct selected selects[SELECTS_MAX];
@@ -148,6 +150,7 @@ int printer_open(struct printer **out, const struct args *a, struct err *e)
     p->follow = args_has(a, "--follow");
     p->json = args_has(a, "--json") || output_format(a) == TABLE_NDJSON;
     p->fields = fieldplan_new();
+    p->lens = args_has(a, "--raw") ? NULL : lens_of_command(a, p->fields);
     arena_init(&p->names);
     arena_init(&p->arena);
     if (record_format(args_get(a, "--as", "json"), "--as", &p->format, e) != 0 ||
@@ -180,6 +183,20 @@ static void event_of(const struct printer *p, const struct kafka_message *m, str
                          .n_headers = m->n_headers};
 }
 
+// A field that is selected as it is looks as it does in the whole record: a time is text.
+static int eval_shown(struct printer *p, const struct expr *x, const struct expr_env *env,
+                      struct value *out, struct err *e)
+{
+    struct expr_env spelled = *env;
+    struct event ev = *env->event;
+    struct bytes name;
+
+    if (!bytes_is_null(p->shown.value.text) && expr_is_path(x, &name) &&
+        view_scan(&ev.view, p->fields, FORMAT_JSON, p->shown.value.text, &p->arena, NULL) == 0)
+        spelled.event = &ev;
+    return expr_eval(x, &spelled, out, e);
+}
+
 static int select_value(struct printer *p, const struct expr_env *env, struct buf *out,
                         struct err *e)
 {
@@ -188,7 +205,7 @@ static int select_value(struct printer *p, const struct expr_env *env, struct bu
 
     buf_append_byte(out, '{');
     for (size_t i = 0; i < p->n_selects && rc == 0; i++) {
-        rc = expr_eval(p->selects[i].expr, env, &v, e);
+        rc = eval_shown(p, p->selects[i].expr, env, &v, e);
         if (rc != 0 || v.type == VALUE_MISSING)
             continue;
         if (out->p[out->n - 1] != '{')
@@ -219,13 +236,16 @@ static void append_value(struct printer *p, struct bytes value, struct buf *out)
 static void append_json(struct printer *p, const struct event *ev, struct bytes value,
                         struct buf *out)
 {
+    bool is_decoded = p->n_selects == 0 && !bytes_is_null(p->shown.value.text);
+
     buf_printf(out, "{\"topic\":\"%s\",\"partition\":%d,\"offset\":%lld,\"timestamp\":%lld",
                p->topic, ev->partition, (long long)ev->offset, (long long)ev->timestamp);
-    record_put_key_and_headers(ev, BYTES_LIT(""), out);
+    record_put_key_and_headers(ev, &p->shown, BYTES_LIT(""), out);
     buf_append_str(out, ",\"value\":");
-    append_value(p, value, out);
-    record_put_binary_parts(ev, out);
-    if (!bytes_is_utf8(value))
+    append_value(p, is_decoded ? p->shown.value.text : value, out);
+    legible_put_schema(&p->shown.value, "", out);
+    record_put_binary_parts(ev, &p->shown, out);
+    if (is_decoded || !bytes_is_utf8(value))
         record_put_base64("value_base64", value, out);
     buf_append_byte(out, '}');
 }
@@ -239,6 +259,8 @@ static int print_line(struct printer *p, const struct expr_env *env, struct byte
     if (p->n_selects > 0) {
         rc = select_value(p, env, &selected, e);
         value = buf_bytes(&selected);
+    } else if (!p->json) {
+        value = legible_or(&p->shown.value, value);
     }
     if (rc == 0 && p->json) {
         append_json(p, env->event, value, &out);
@@ -261,11 +283,12 @@ struct worded {
     bool is_number;
 };
 
-static int word(const struct expr *x, const struct expr_env *env, struct worded *out, struct err *e)
+static int word(struct printer *p, const struct expr *x, const struct expr_env *env,
+                struct worded *out, struct err *e)
 {
     struct buf json = BUF_EMPTY;
     struct value v;
-    int rc = expr_eval(x, env, &v, e);
+    int rc = eval_shown(p, x, env, &v, e);
 
     *out = (struct worded){0};
     if (rc != 0 || value_is_nil(&v))
@@ -293,7 +316,7 @@ static int add_row(struct printer *p, const struct expr_env *env, const struct k
     char time[DATETIME_TEXT_SIZE] = "";
 
     for (size_t i = 0; i < p->n_selects; i++)
-        if (word(p->selects[i].expr, env, &cells[i], e) != 0)
+        if (word(p, p->selects[i].expr, env, &cells[i], e) != 0)
             return e->code;
     for (size_t i = 0; i < p->n_selects; i++)
         add_cell(p, cells[i].text, cells[i].is_number);
@@ -304,8 +327,8 @@ static int add_row(struct printer *p, const struct expr_env *env, const struct k
     table_print_number(p->table, m->partition);
     table_print_number(p->table, m->offset);
     add_cell(p, bytes_str(time), false);
-    add_cell(p, m->key, false);
-    add_cell(p, m->value, false);
+    add_cell(p, legible_or(&p->shown.key, m->key), false);
+    add_cell(p, legible_or(&p->shown.value, m->value), false);
     return 0;
 }
 
@@ -355,7 +378,7 @@ static int add_point(struct printer *p, const struct expr_env *env, struct err *
     int rc = expr_eval(p->plot, env, &v, e);
 
     if (rc == 0 && p->by != NULL)
-        rc = word(p->by, env, &line, e);
+        rc = word(p, p->by, env, &line, e);
     if (rc != 0 || !(v.type == VALUE_INT || (v.type == VALUE_FLOAT && isfinite(v.f))))
         return rc;
     struct point *at = &p->points[p->n_points++ % PLOT_BY_MAX];
@@ -389,10 +412,15 @@ static int guess(struct printer *p, struct bytes value, struct view *v, struct e
     return p->reads_fields ? rc : 0;
 }
 
-static int decode(struct printer *p, struct bytes value, struct view *v, struct err *e)
+static int decode(struct printer *p, struct bytes value, struct event *ev, struct err *e)
 {
+    struct view *v = &ev->view;
     struct err why;
 
+    lens_view_key(p->lens, ev, &p->arena);
+    if ((p->format == RECORD_GUESS || p->format == FORMAT_JSON) &&
+        lens_view(p->lens, lens_value(value, ev->headers, ev->n_headers), &p->arena, v, NULL) == 1)
+        return 0;
     if (p->format == RECORD_GUESS)
         return guess(p, value, v, e);
     int rc = view_scan(v, p->fields, (enum format)p->format, value, &p->arena, e);
@@ -411,12 +439,12 @@ bool printer_take(struct printer *p, const struct kafka_message *m)
     struct err e = {0};
     int rc = 0;
 
-    if (!bytes_is_null(p->key) && (bytes_is_null(m->key) || !bytes_eq(m->key, p->key)))
-        return false;
     arena_reset(&p->arena);
     event_of(p, m, &ev);
+    if (!record_has_key(p->lens, &ev, p->key, &p->arena))
+        return false;
     if (p->where != NULL || p->plot != NULL || p->n_selects > 0) {
-        rc = decode(p, m->value, &ev.view, &e);
+        rc = decode(p, m->value, &ev, &e);
         if (rc == 0)
             fields_look(&p->wanted, &ev.view.root, &p->arena);
     }
@@ -424,6 +452,13 @@ bool printer_take(struct printer *p, const struct kafka_message *m)
         rc = expr_eval(p->where, &env, &keep, &e);
     if (rc == 0 && !value_truthy(&keep))
         return false;
+    p->shown = (struct record_shown){0};
+    if (rc == 0 && (p->json || p->table != NULL))
+        (void)lens_read(p->lens, lens_key(m->key, m->headers, m->n_headers), &p->arena,
+                        &p->shown.key, NULL);
+    if (rc == 0)
+        (void)lens_read(p->lens, lens_value(m->value, m->headers, m->n_headers), &p->arena,
+                        &p->shown.value, NULL);
     if (rc == 0)
         rc = p->plot != NULL    ? add_point(p, &env, &e)
              : p->table != NULL ? add_row(p, &env, m, &e)
@@ -449,6 +484,7 @@ static void printer_free(struct printer *p)
         expr_free(p->selects[i].expr);
     for (size_t i = 0; i < PLOT_BY_MAX; i++)
         buf_deinit(&p->points[i].line);
+    lens_free(p->lens);
     fieldplan_free(p->fields);
     arena_deinit(&p->arena);
     arena_deinit(&p->names);

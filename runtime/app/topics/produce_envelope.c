@@ -65,7 +65,15 @@ static int read_field(const struct value *record, struct bytes *field, struct ar
     return rc;
 }
 
-int envelope_apply(struct envelope *v, struct kafka_record *r, struct err *e)
+bool envelope_reads(const struct envelope *v, struct bytes field)
+{
+    for (size_t i = v->n_fixed; i < v->n_headers; i++)
+        if (bytes_eq(v->headers[i].value, field))
+            return true;
+    return false;
+}
+
+int envelope_apply(struct envelope *v, struct bytes json, struct kafka_record *r, struct err *e)
 {
     struct value record = VALUE_OF_MISSING;
     int rc = 0;
@@ -81,8 +89,8 @@ int envelope_apply(struct envelope *v, struct kafka_record *r, struct err *e)
     for (size_t i = 0; i < r->n_headers; i++)
         all[i] = r->headers[i];
     r->headers = all;
-    if (v->n_headers > v->n_fixed && !bytes_is_null(r->value))
-        rc = value_decode(FORMAT_JSON, r->value, &v->arena, &record, e);
+    if (v->n_headers > v->n_fixed && !bytes_is_null(json))
+        rc = value_decode(FORMAT_JSON, json, &v->arena, &record, e);
     for (size_t i = 0; i < v->n_headers && rc == 0; i++) {
         struct header h = v->headers[i];
 

@@ -19,7 +19,11 @@ struct envelope {
 void envelope_init(struct envelope *v);
 void envelope_deinit(struct envelope *v);
 int envelope_read(struct envelope *v, const struct args *a, struct err *e) LEAT_CHECKED;
-// A record that lacks a field gets no header for it.
-int envelope_apply(struct envelope *v, struct kafka_record *r, struct err *e) LEAT_CHECKED;
+// Whether a header is taken from this field.
+bool envelope_reads(const struct envelope *v, struct bytes field);
+// Fields are taken from `json`, the value before it was encoded. A record that lacks a field gets
+// no header for it.
+int envelope_apply(struct envelope *v, struct bytes json, struct kafka_record *r,
+                   struct err *e) LEAT_CHECKED;
 
 #endif

@@ -2,10 +2,9 @@
 #include "runtime/app/topics/record_json.h"
 
 #include "runtime/app/json_text.h"
+#include "runtime/base/base64.h"
 #include "runtime/base/endian.h"
 #include "runtime/record/json_put.h"
-
-enum { SCHEMA_PREFIX_BYTES = 5 }; // a zero and the id, as the clients of schema registries write it
 
 int record_format(const char *name, const char *option, int *format, struct err *e)
 {
@@ -33,9 +32,9 @@ int record_decode(struct view *v, const struct fieldplan *plan, int format, stru
 
     if (view_scan(v, plan, guess ? FORMAT_JSON : (enum format)format, raw, a, e) == 0)
         return 0;
-    if (guess && raw.n > SCHEMA_PREFIX_BYTES && raw.p[0] == 0 &&
-        scan_document(v, plan, FORMAT_JSON,
-                      bytes_of(raw.p + SCHEMA_PREFIX_BYTES, raw.n - SCHEMA_PREFIX_BYTES), a))
+    if (guess && raw.n > FRAMING_BYTES && raw.p[0] == 0 &&
+        scan_document(v, plan, FORMAT_JSON, bytes_of(raw.p + FRAMING_BYTES, raw.n - FRAMING_BYTES),
+                      a))
         return 0;
     if (guess && scan_document(v, plan, FORMAT_MSGPACK, raw, a))
         return 0;
@@ -44,6 +43,26 @@ int record_decode(struct view *v, const struct fieldplan *plan, int format, stru
         v->format = FORMAT_BYTES;
     }
     return LEAT_EDECODE;
+}
+
+int record_view(const struct record_reading *how, struct event *ev, struct bytes raw,
+                struct arena *a, struct err *e)
+{
+    struct lens_part part = lens_value(raw, ev->headers, ev->n_headers);
+    struct err why;
+    int found = how->format == RECORD_GUESS ? lens_view(how->lens, part, a, &ev->view, &why) : 0;
+    int rc = found == 1 ? 0 : record_decode(&ev->view, how->fields, how->format, raw, a, e);
+
+    lens_view_key(how->lens, ev, a);
+    return rc != 0 && found < 0 ? err_set(e, rc, "%s", why.text) : rc;
+}
+
+bool record_has_key(struct lens *l, const struct event *ev, struct bytes wanted, struct arena *a)
+{
+    if (bytes_is_null(wanted) || bytes_is_null(ev->key_raw))
+        return bytes_is_null(wanted);
+    return bytes_eq(ev->key_raw, wanted) ||
+           bytes_eq(lens_text(l, lens_key(ev->key_raw, ev->headers, ev->n_headers), a), wanted);
 }
 
 // --- writing ---
@@ -68,9 +87,10 @@ void record_put_base64(const char *name, struct bytes b, struct buf *out)
     append_base64(b, out);
 }
 
-void record_put_key_and_headers(const struct event *ev, struct bytes absent, struct buf *out)
+void record_put_key_and_headers(const struct event *ev, const struct record_shown *shown,
+                                struct bytes absent, struct buf *out)
 {
-    json_put_bytes(out, "key", ev->key_raw);
+    json_put_bytes(out, "key", legible_or(&shown->key, ev->key_raw));
     json_put_open(out, "headers", '{');
     for (size_t i = 0; i < ev->n_headers; i++) {
         struct bytes value = bytes_is_null(ev->headers[i].value) ? absent : ev->headers[i].value;
@@ -84,11 +104,13 @@ void record_put_key_and_headers(const struct event *ev, struct bytes absent, str
     buf_append_byte(out, '}');
 }
 
-void record_put_binary_parts(const struct event *ev, struct buf *out)
+void record_put_binary_parts(const struct event *ev, const struct record_shown *shown,
+                             struct buf *out)
 {
     size_t n_binary = 0;
 
-    if (!bytes_is_utf8(ev->key_raw))
+    legible_put_schema(&shown->key, "key_", out);
+    if (!bytes_is_null(shown->key.text) || !bytes_is_utf8(ev->key_raw))
         record_put_base64("key_base64", ev->key_raw, out);
     for (size_t i = 0; i < ev->n_headers; i++) {
         if (bytes_is_utf8(ev->headers[i].value))
@@ -103,14 +125,18 @@ void record_put_binary_parts(const struct event *ev, struct buf *out)
 }
 
 // A value lies three levels deep in an answer, where it must still be readable as JSON.
-static int put_document(const struct view *v, struct buf *out, struct err *e)
+static int put_document(const struct view *v, const struct legible *decoded, struct buf *out,
+                        struct err *e)
 {
+    bool is_decoded = !bytes_is_null(decoded->text);
     struct buf json = BUF_EMPTY;
     struct value again;
     int rc = 0;
 
     buf_append_str(&json, "[[[");
-    if (v->format == FORMAT_JSON)
+    if (is_decoded)
+        buf_append_bytes(&json, decoded->text);
+    else if (v->format == FORMAT_JSON)
         json_compact(v->raw, &json);
     else
         rc = value_write_json(&v->root, &json, e);
@@ -118,7 +144,10 @@ static int put_document(const struct view *v, struct buf *out, struct err *e)
     if (rc == 0 && value_decode(FORMAT_JSON, buf_bytes(&json), v->arena, &again, NULL) != 0)
         rc = err_set(e, LEAT_EDECODE, "the value is nested too deeply to be shown as JSON");
     if (rc == 0) {
-        json_put_text(out, "as", format_names[v->format]);
+        json_put_text(out, "as",
+                      !is_decoded                    ? format_names[v->format]
+                      : decoded->kind == SCHEMA_AVRO ? "avro"
+                                                     : "json");
         json_put_name(out, "value");
         buf_append(out, json.p + 3, json.n - 6);
     }
@@ -139,26 +168,37 @@ static void put_plain(struct bytes raw, bool is_text, bool cut, struct buf *out)
         record_put_base64("value", raw, out);
 }
 
-void record_put(const struct event *ev, struct bytes raw, const char *problem, bool whole,
-                struct buf *out)
+void record_put(const struct record_reading *how, const struct event *ev, struct bytes raw,
+                const char *problem, struct buf *out)
 {
     const struct view *v = &ev->view;
-    bool cut = !whole && raw.n > RECORD_SHOWN_BYTES;
-    bool is_document = v->format == FORMAT_JSON || v->format == FORMAT_MSGPACK;
+    struct record_shown shown = {0};
     struct err e = {0};
+
+    (void)lens_read(how->lens, lens_key(ev->key_raw, ev->headers, ev->n_headers), v->arena,
+                    &shown.key, NULL);
+    if (how->format == RECORD_GUESS)
+        (void)lens_read(how->lens, lens_value(raw, ev->headers, ev->n_headers), v->arena,
+                        &shown.value, format_has_id(v->format) ? &e : NULL);
+
+    struct bytes text = legible_or(&shown.value, raw);
+    bool is_decoded = !bytes_is_null(shown.value.text);
+    bool is_document = is_decoded || v->format == FORMAT_JSON || v->format == FORMAT_MSGPACK;
+    bool cut = !how->whole && text.n > RECORD_SHOWN_BYTES;
 
     json_put_int(out, "partition", ev->partition);
     json_put_int(out, "offset", ev->offset);
     json_put_time(out, "timestamp", ev->timestamp == -1 ? INT64_MIN : ev->timestamp);
-    record_put_key_and_headers(ev, BYTES_NULL, out);
+    record_put_key_and_headers(ev, &shown, BYTES_NULL, out);
     json_put_int(out, "size", (int64_t)raw.n);
     if (bytes_is_null(raw))
         buf_append_str(out, ",\"as\":null,\"value\":null");
-    else if (cut || !is_document || put_document(v, out, &e) != 0)
-        put_plain(raw, v->format != FORMAT_BYTES && bytes_is_utf8(raw), cut, out);
-    if (is_document && !bytes_is_null(raw) && v->raw.n < raw.n)
+    else if (cut || !is_document || put_document(v, &shown.value, out, &e) != 0)
+        put_plain(text, v->format != FORMAT_BYTES && bytes_is_utf8(text), cut, out);
+    legible_put_schema(&shown.value, "", out);
+    if (is_document && !is_decoded && !bytes_is_null(raw) && v->raw.n < raw.n)
         json_put_int(out, "schema_id", load_be32(raw.p + 1));
-    record_put_binary_parts(ev, out);
+    record_put_binary_parts(ev, &shown, out);
     if (problem != NULL || e.code != 0)
         json_put_text(out, "problem", problem != NULL ? problem : e.text);
 }
@@ -168,21 +208,5 @@ void record_put(const struct event *ev, struct bytes raw, const char *problem, b
 int record_read_base64(struct bytes text, const char *what, struct arena *a, struct bytes *out,
                        struct err *e)
 {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    uint8_t *to = arena_alloc(a, text.n + 1);
-    uint32_t bits = 0;
-
-    *out = bytes_of(to, 0);
-    while (text.n > 0 && text.p[text.n - 1] == '=')
-        text.n--;
-    for (size_t i = 0; i < text.n; i++) {
-        const char *digit = memchr(digits, text.p[i], sizeof digits - 1);
-
-        if (digit == NULL || text.n % 4 == 1)
-            return err_set(e, LEAT_EINVAL, "%s is not base64", what);
-        bits = (bits & 0xff) << 6 | (uint32_t)(digit - digits);
-        if (i % 4 != 0)
-            to[out->n++] = (uint8_t)(bits >> (6 - 2 * (i % 4)));
-    }
-    return 0;
+    return base64_read(text, a, out) ? 0 : err_set(e, LEAT_EINVAL, "%s is not base64", what);
 }

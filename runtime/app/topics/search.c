@@ -65,6 +65,7 @@ struct search {
     bool backwards;
     bool seeks_unicode; // the expression has text($value) and a character beyond ASCII
     struct fieldplan *fields;
+    struct record_reading reading;
     struct expr *where;
     struct fields_wanted wanted;
     struct lane *lanes;
@@ -236,6 +237,8 @@ int search_open(struct search **out, struct broker *b, const struct broker_topic
     ASSERT(q->partition < t->n_partitions && q->scan > 0);
     *s = (struct search){.broker = b, .topic = *t, .q = *q, .fields = fieldplan_new()};
     s->backwards = q->from.kind == BOUND_NEWEST && !q->follow;
+    s->reading =
+        (struct record_reading){lens_new(q->catalog, s->fields), s->fields, q->format, q->whole};
     s->seeks_unicode = seeks_unicode(q->where);
     s->q.where = s->q.after = NULL;
     scan_init(&s->scan);
@@ -266,6 +269,7 @@ void search_free(struct search *s)
         heap_free(s->lanes[i].hits);
     heap_free(s->lanes);
     expr_free(s->where);
+    lens_free(s->reading.lens);
     fieldplan_free(s->fields);
     scan_deinit(&s->scan);
     arena_deinit(&s->texts);
@@ -315,7 +319,7 @@ static enum verdict judge(struct search *s, int32_t partition, const struct batc
 
     arena_reset(&s->record);
     int rc = search_event(s->topic.name, partition, r, &s->record, ev, problem);
-    int decoded = record_decode(&ev->view, s->fields, s->q.format, r->value, &s->record, problem);
+    int decoded = record_view(&s->reading, ev, r->value, &s->record, problem);
 
     problem->code = rc != 0 ? rc : decoded;
     if (s->where == NULL)
@@ -334,12 +338,29 @@ static enum verdict judge(struct search *s, int32_t partition, const struct batc
     return VERDICT_YES;
 }
 
+// Most keys are plain, and are compared without a look at the rest of the record.
+static bool has_key(struct search *s, int32_t partition, const struct batch_record *r)
+{
+    struct event ev;
+
+    if (bytes_is_null(r->key) || bytes_eq(r->key, s->q.key))
+        return !bytes_is_null(r->key);
+    if (r->key.n == 0 ||
+        (r->key.p[0] != 0 &&
+         (r->n_headers == 0 || memmem(r->headers.p, r->headers.n, FRAMING_KEY_HEADER,
+                                      strlen(FRAMING_KEY_HEADER)) == NULL)))
+        return false;
+    arena_reset(&s->record);
+    return search_event(s->topic.name, partition, r, &s->record, &ev, NULL) == 0 &&
+           record_has_key(s->reading.lens, &ev, s->q.key, &s->record);
+}
+
 static bool is_hit(struct search *s, int32_t partition, const struct batch_record *r)
 {
     struct event ev;
     struct err problem;
 
-    if (!bytes_is_null(s->q.key) && (bytes_is_null(r->key) || !bytes_eq(r->key, s->q.key)))
+    if (!bytes_is_null(s->q.key) && !has_key(s, partition, r))
         return false;
     problem.text[0] = 0;
     return s->where == NULL || judge(s, partition, r, &ev, &problem) != VERDICT_NO;
@@ -353,7 +374,7 @@ static void put_hit(struct search *s, int32_t partition, const struct batch_reco
     enum verdict verdict = judge(s, partition, r, &ev, &problem);
 
     buf_append_byte(out, '{');
-    record_put(&ev, r->value, problem.code != 0 ? problem.text : NULL, s->q.whole, out);
+    record_put(&s->reading, &ev, r->value, problem.code != 0 ? problem.text : NULL, out);
     if (verdict == VERDICT_UNDECIDED)
         json_put_bool(out, "undecided", true);
     buf_append_byte(out, '}');

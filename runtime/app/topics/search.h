@@ -6,6 +6,7 @@
 #define LEAT_APP_TOPICS_SEARCH_H
 
 #include "runtime/app/topics/bound.h"
+#include "runtime/schema/catalog.h"
 
 struct search;
 
@@ -16,11 +17,12 @@ struct search_query {
     int format;        // an enum format, or RECORD_GUESS
     // From BOUND_NEWEST a search goes backwards, unless it follows. `until` itself is left out.
     struct bound from, until;
-    const char *after; // the cursor of an earlier search with the same query, or NULL
-    int64_t limit;     // how many records to find at most
-    int64_t scan;      // how many records to read at most
-    bool follow;       // the search takes in new records and partitions
-    bool whole;        // values are not cut
+    const char *after;       // the cursor of an earlier search with the same query, or NULL
+    int64_t limit;           // how many records to find at most
+    int64_t scan;            // how many records to read at most
+    bool follow;             // the search takes in new records and partitions
+    bool whole;              // values are not cut
+    struct catalog *catalog; // where schemas are looked up
 };
 
 struct search_progress {

@@ -16,12 +16,17 @@ enum member {
     KEY_BASE64,
     HEADERS_BASE64,
     VALUE_BASE64,
+    SCHEMA_ID,
+    SCHEMA,
+    KEY_SCHEMA_ID,
+    KEY_SCHEMA,
     FOREIGN
 };
 
 static const char *const names[] = {
-    "topic",   "partition", "offset",     "timestamp",      "key",
-    "headers", "value",     "key_base64", "headers_base64", "value_base64"};
+    "topic",     "partition", "offset",        "timestamp",      "key",
+    "headers",   "value",     "key_base64",    "headers_base64", "value_base64",
+    "schema_id", "schema",    "key_schema_id", "key_schema"};
 
 // Finds the members, of which numbers stay as they are written. False without topic or value.
 static bool split(struct bytes line, struct arena *a, struct value members[FOREIGN + 1])

@@ -130,7 +130,7 @@ static int take_plain(struct reading *r, struct sample_record *out, struct err *
         out->topic = &s->topics[0];
     if (is_outbox(out->topic))
         return take_row(&out->record, &s->arena, e);
-    int rc = envelope_apply(&r->envelope, &sent, e);
+    int rc = envelope_apply(&r->envelope, sent.value, &sent, e);
     struct header *headers = arena_alloc(&s->arena, (sent.n_headers + 1) * sizeof *headers);
 
     for (size_t i = 0; i < sent.n_headers; i++)

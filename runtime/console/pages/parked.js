@@ -7,6 +7,7 @@ import { decideMany, decideOne, flags, other, outcome, progress, VERBS, why }
 import { ago, clock, count, plural, time, visible } from "../parts/format.js";
 import { h } from "../parts/html.js";
 import { parse } from "../parts/json.js";
+import { schema } from "../parts/records.js";
 import { table } from "../parts/table.js";
 import { badge, button, command, empty, facts, field, form, head, link, loaded, note,
     panel, section } from "../parts/ui.js";
@@ -40,7 +41,7 @@ function record(page, r, decide) {
         shown(r.edited ? "Original value" : "Value", r.value, r.value_base64),
         facts([["Key", visible(r.key ?? "none")],
             ["From", r.topic && r.offset >= 0 ? `${r.topic}:${r.partition}@${r.offset}` : r.entry],
-            ["Parked", time(r.parked_at)],
+            schema("Schema", r.schema_id, r.schema), ["Parked", time(r.parked_at)],
             ["Tries", [count(r.tries), r.next_at && ", next " + ago(r.next_at)]],
             ...r.headers.map((x) => [visible(x.name), visible(x.value_base64 ?? x.value)])]),
         r.behind > 0 && [h("h3", `${count(r.behind)} behind it`), h("p", r.followers.map((f, i) =>

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // One topic: Records (parts/records.js), Send, Readers and Settings.
-import { at, change, request, url } from "../api.js";
+import { at, change, request, server, url } from "../api.js";
 import { ask } from "../parts/dialog.js";
 import { bytes, plural, readTime, zone } from "../parts/format.js";
-import { h } from "../parts/html.js";
+import { h, redraw } from "../parts/html.js";
 import { parse } from "../parts/json.js";
 import { figure, keeps, lagColumns, reader, upTo } from "../parts/readers.js";
 import { partitionField, records, sent } from "../parts/records.js";
@@ -17,45 +17,64 @@ const held = (t) => upTo(t) + plural(t.records, "record");
 const lines = (text) => text.split(/\r?\n/).filter(Boolean);
 
 function send(path) {
-    let typed = {}, result, failure;
+    let typed = {}, result, failure, misfit, timer;
     const attempt = (post) => async (values) => {
         result = failure = null;
         result = await post(values).catch((error) => void (failure = error));
     };
-    const one = attempt(async ({ value, as, key, headers, partition, time }) => {
+    async function post(how, { value, as, key, headers, partition, time, ...schemas }) {
         if (as === "json") parse(value); // only a check: the text is sent as it was typed
-        return change("POST", path, { value: as === "none" ? null : value, as: "text",
+        return how("POST", url(path, schemas), { value: as === "none" ? null : value, as: "text",
             key: key || null, partition: partition ? +partition : null, timestamp: when(time),
             headers: Object.fromEntries(lines(headers).map((l) => [...l.split(/=(.*)/), ""])) });
-    });
-    const many = attempt(async ({ file, key_field }) =>
-        (await request("POST", url(path, { key_field }), null, { body: file, headers: {
+    }
+    // With a schema, the server checks the value whenever the typing pauses.
+    function oninput(e) {
+        const now = typed = valuesOf(e.target.form);
+        clearTimeout(timer);
+        misfit = null;
+        if (now.value && now.schema && server.mayChange) timer = setTimeout(() =>
+            post(request, { ...now, dry_run: true }).catch((error) => {
+                if (now === typed) redraw(misfit = error.message);
+            }), 400);
+    }
+    const one = attempt((values) => post(change, values));
+    const many = attempt(async ({ file, ...query }) =>
+        (await request("POST", url(path, query), null, { body: file, headers: {
             "Content-Type": /\.[ct]sv$/i.test(file.name) ? "text/csv" : "application/x-ndjson",
             "Leat-Token": sessionStorage.token } })).data);
-    function typedCommand(topic, { value, as, key, headers = "", partition, time }) {
+    const schemaFields = ({ topic }) => [
+        field("Schema", "schema", { placeholder: "none", hint: topic + "-value" }),
+        field("Key's schema", "key_schema", { placeholder: "none" })];
+    const schemaFlags = () => [typed.schema && ["--schema", typed.schema],
+        typed.key_schema && ["--key-schema", typed.key_schema]];
+    function typedCommand(topic, { value, as, key, headers = "", partition, time, schema }) {
         const more = [partition && ["--partition", partition], time && ["--time", when(time)],
-            lines(headers).map((l) => ["--with-header", l])];
+            lines(headers).map((l) => ["--with-header", l]), schemaFlags()];
         if (as === "none") return key && command("produce", topic, "--delete", key, more);
         const isLine = /^.+$/.test(value ?? "");
         if (!isLine && (as !== "json" || value[0] !== "{")) return null;
         return copyable(`printf %s ${quote(value)} | leat ` + ["produce", topic,
-            isLine && "--lines", key && ["--with-key", key], more]
+            isLine && !schema && "--lines", key && ["--with-key", key], more]
             .flat(3).filter(Boolean).map(quote).join(" "));
     }
-    return (t) => h("div.stack", { oninput: (e) => (typed = valuesOf(e.target.form)) },
+    return (t) => h("div.stack", { oninput },
         problem(failure), result && sent(t, result),
-        form(one, field("Value", "value", { rows: 6, mono: true, placeholder: '{"id": "o1"}' }),
+        form(one, field("Value", "value", { rows: 6, mono: true, placeholder: '{"id": "o1"}',
+            error: misfit }),
             field("Headers", "headers", { rows: 2, mono: true, placeholder: "name=text" }),
             field("Key", "key", { mono: true, grow: true }),
             field("Format", "as", { options: ["json", "text", ["none", "no value"]] }),
+            schemaFields(t),
             partitionField(t, "by key"), field(`Time (${zone()})`, "time", { placeholder: "now" }),
             button("Send record", null, { primary: true, changes: true })),
         typedCommand(t.topic, typed),
         section("From a file", form(many,
             field("NDJSON or CSV", "file", { type: "file", required: true, grow: true }),
-            field("Key field", "key_field"), button("Send file", null, { changes: true }))),
+            field("Key field", "key_field"), schemaFields(t),
+            button("Send file", null, { changes: true }))),
         typed.file?.name && command("produce", t.topic, typed.file.name,
-            typed.key_field && ["--key", typed.key_field]));
+            typed.key_field && ["--key", typed.key_field], schemaFlags()));
 }
 
 const readers = (page) => (t) => [

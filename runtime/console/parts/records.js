@@ -80,6 +80,9 @@ function instead({ where = "", ...filter }) {
         ".");
 }
 
+export const schema = (name, id, { subject, version } = {}) => id && [name,
+    [subject && link(at`schemas/${subject}`, `${subject}@${version}`), ` id ${id}`]];
+
 function details(page, t, r, path, done) {
     const again = async () => done(await ask({
         title: "Send again", verb: "Send",
@@ -98,9 +101,10 @@ function details(page, t, r, path, done) {
     return [h("div.row", button("Send again", again, { changes: true }),
         jobsOf(t).map((job) => trial(t, job, position(r)))),
     facts([["Time", `${time(r.timestamp, true)} ${zone()}`],
-        ["Key", r.key_base64 ? hex(r.key_base64) : line(r.key)],
+        ["Key", r.key_base64 && !r.key_schema ? hex(r.key_base64) : line(r.key)],
         ["Size", `${bytes(r.size)} as ${r.as ?? "no value"}`],
-        r.schema_id && ["Schema", r.schema_id],
+        schema("Schema", r.schema_id, r.schema),
+        schema("Key's schema", r.key_schema_id, r.key_schema),
         r.key && ["Same key", h("div.row", same("All"),
             same("Earlier", { partition: r.partition, until: r.offset }),
             same("Later", { partition: r.partition, from: r.offset + 1 }))]]),
