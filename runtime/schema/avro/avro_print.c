@@ -13,6 +13,7 @@
 
 #include "runtime/base/number.h"
 #include "runtime/record/json_put.h"
+#include "runtime/schema/json/json_tree.h"
 #include "runtime/schema/members.h"
 
 struct printer {
@@ -49,7 +50,11 @@ static void print_props(struct printer *p, const struct value_object *props)
         buf_append_byte(p->out, ',');
         json_write_text(*order[i], p->out);
         buf_append_byte(p->out, ':');
-        members_print(&props->values[order[i] - props->names], p->out);
+
+        struct value v = props->values[order[i] - props->names];
+        if ((p->style & SCHEMA_NORMALIZED) && json_tree_open_all(&v, &p->tmp, NULL) == 0)
+            v = json_tree_sorted(&v, &p->tmp);
+        members_print(&v, p->out);
     }
 }
 

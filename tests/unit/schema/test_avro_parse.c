@@ -161,8 +161,9 @@ static void the_canonical_text_is_that_of_the_java_library(void **state)
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         expect_text(printed(r, rig_schema(r, rows[i][0]), 0), rows[i][1]);
-    expect_text(printed(r, rig_schema(r, "{'type':'int','z':1,'a':2}"), SCHEMA_NORMALIZED),
-                "{'type':'int','a':2,'z':1}");
+    expect_text(
+        printed(r, rig_schema(r, "{'type':'int','z':{'y':1,'x':2},'a':2}"), SCHEMA_NORMALIZED),
+        "{'type':'int','a':2,'z':{'x':2,'y':1}}");
 }
 
 static void a_type_of_a_part_is_named_unless_it_is_asked_for(void **state)
