@@ -129,8 +129,8 @@ void remote_close(struct remote *r)
 
 static int load(struct remote *r, struct err *e)
 {
-    static const char *const headers[] = {"Accept: " MEDIA_TYPE ", application/json",
-                                          "Content-Type: " MEDIA_TYPE, "Expect:"};
+    static const char *const headers[] = {("Accept: " MEDIA_TYPE ", application/json"),
+                                          ("Content-Type: " MEDIA_TYPE), "Expect:"};
     const char *path = getenv("LEAT_LIBCURL");
     void *f = dlopen(path != NULL && path[0] != 0 ? path : "libcurl.so.4", RTLD_NOW), *library = f;
 
@@ -287,8 +287,9 @@ static void read_body(struct remote_answer *x, struct arena *a)
     x->message = (const char *)arena_copy(a, members_text(&o, "message")).p;
 }
 
-int remote_send(struct remote *r, const struct remote_request *q, struct arena *a,
-                struct remote_answer *out, struct err *e)
+// Returns 0 for an answer of any status.
+static int remote_send(struct remote *r, const struct remote_request *q, struct arena *a,
+                       struct remote_answer *out, struct err *e)
 {
     const char *password = NULL;
     struct arena tmp;

@@ -49,17 +49,15 @@ struct remote_answer {
 // A subject as one piece of a path, or as the value of a parameter.
 const char *remote_escape(struct arena *a, const char *text);
 
-// Sends a request and waits. Returns 0 for an answer of any status, which is in the arena.
-// LEAT_ECONNECT: no whole answer came. LEAT_EUNSUPPORTED: there is no libcurl.
-int remote_send(struct remote *r, const struct remote_request *q, struct arena *a,
-                struct remote_answer *out, struct err *e) LEAT_CHECKED;
-// Like remote_send, but only an answer with status 2xx and JSON is a success. `out` is filled
-// whenever an answer came.
+// Sends a request and waits. Only an answer with status 2xx and JSON is a success, but `out` is
+// filled whenever an answer came. It lives in the arena.
 //
 //   LEAT_ENOTFOUND   404 with one of a registry's codes, 40401 and up
 //   LEAT_ESCHEMA     409, the schema is not compatible
 //   LEAT_EINVAL      422, the request is refused
-//   LEAT_ECONNECT    all else: a redirect, 401, 403, 5xx, or an answer that is not a registry's
+//   LEAT_ECONNECT    no whole answer, a redirect, 401, 403, 5xx, or not a registry's answer
+//
+// LEAT_EUNSUPPORTED: there is no libcurl.
 int remote_ask(struct remote *r, const struct remote_request *q, struct arena *a,
                struct remote_answer *out, struct err *e) LEAT_CHECKED;
 

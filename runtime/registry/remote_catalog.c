@@ -285,8 +285,8 @@ static int remote_by_subject(struct catalog *c, const char *subject, int32_t ver
 static int remote_enroll(struct catalog *c, const char *subject, const struct schema_text *t,
                          int32_t *id, struct err *e)
 {
-    return call_for_id(c, (struct remote_question){REMOTE_ENROLL, t->kind, subject, t->text}, id,
-                       e);
+    return call_for_id(
+        c, (struct remote_question){REMOTE_ENROLL, (int32_t)t->kind, subject, t->text}, id, e);
 }
 
 static int remote_holds(struct catalog *c, const char *subject, int32_t id, struct err *e)

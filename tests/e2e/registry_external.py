@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Servers and commands with another registry: a second leat, or a mock that misbehaves.
 
-With LEAT_LONG=1 it also waits for the time-outs, which takes a quarter of a minute.
+With LEAT_LONG=1 it also runs the cases that wait for retries and time-outs.
 """
 
 import base64
@@ -44,7 +44,7 @@ from "free" { schema = "free-value" }
   :to ("orders", { schema = schema "out" { n = "integer" }, format = "avro" })
 """
 OnOther = functools.partial(Server, own_registry=False)
-long = unittest.skipUnless(os.environ.get("LEAT_LONG"), "waits for a time-out")
+long = unittest.skipUnless(os.environ.get("LEAT_LONG"), "it takes seconds")
 
 
 def settings(registry: str, schema: str = "required") -> str:
@@ -81,6 +81,7 @@ class AnotherLeat(unittest.TestCase):
                              cwd=server.folder, code=3)
             self.assertIn("--registry", elsewhere.err)
 
+    @long
     def test_a_job_waits_for_new_ids_while_it_is_away(self) -> None:
         def register(subject: str, name: str, **more: str) -> int:
             schema = json.dumps(json.loads(record_schema(name)) | more)
@@ -217,6 +218,19 @@ class Client(unittest.TestCase):
             listed(f"{mock.url}/base/", 0,
                    env={"http_proxy": proxy.url, "no_proxy": "", "NO_PROXY": ""})
             self.assertEqual((mock.asked, proxy.asked), (["/base/subjects"], []))
+
+    def test_a_server_ends_while_it_waits_for_an_answer(self) -> None:
+        go = threading.Event()
+        self.addCleanup(go.set)
+        with MockRegistry() as mock, OnOther(settings=settings(f'"{mock.url}"')) as server:
+            mock.answers["/schemas/ids/1/versions"] = lambda: go.wait(60) and IN_ORDERS
+            with server.connect() as gone, server.connect() as waiting:
+                for c in (gone, waiting):
+                    send(c, "orders", [(None, framed(1))])
+                until("the registry is asked", lambda: mock.asked)
+                gone.close()
+                server.terminate()
+                self.assertTrue(waiting.is_closed())
 
     def test_urls_that_are_refused(self) -> None:
         with MockRegistry() as mock:

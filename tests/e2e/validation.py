@@ -113,6 +113,7 @@ class Validation(unittest.TestCase):
             errors: list[Any] = []
             producer = confluent_kafka.Producer({"bootstrap.servers": self.server.address,
                                                  "compression.type": codec})
+            producer.list_topics("packed", 60)
             for value in (good, b"{" * 500, good):
                 producer.produce("packed", value,
                                  on_delivery=lambda error, _, to=errors: to.append(error))

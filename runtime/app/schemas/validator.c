@@ -173,6 +173,11 @@ static int validator_check(struct inspector *in, const struct batch_record *reco
     return rc;
 }
 
+static enum subject_strategy strategy_of(int32_t setting)
+{
+    return (enum subject_strategy)(setting % SUBJECT_STRATEGIES);
+}
+
 static void validator_begin(struct inspector *in, const char *topic,
                             const struct topic_schemas *rules)
 {
@@ -181,9 +186,9 @@ static void validator_begin(struct inspector *in, const char *topic,
     v->topic = topic;
     v->decodes = rules->decode;
     v->sides[0] = (struct side){"key", FRAMING_KEY_HEADER, rules->key,
-                                .strategy = rules->key_strategy % SUBJECT_STRATEGIES};
+                                .strategy = strategy_of(rules->key_strategy)};
     v->sides[1] = (struct side){"value", FRAMING_VALUE_HEADER, rules->value || rules->decode,
-                                .strategy = rules->value_strategy % SUBJECT_STRATEGIES};
+                                .strategy = strategy_of(rules->value_strategy)};
 }
 
 struct inspector *validator_new(struct catalog *catalog, struct registry *own)
