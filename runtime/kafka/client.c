@@ -44,6 +44,10 @@ int kafka_topic_error(const struct kafka_client *c, rd_kafka_resp_err_t code, co
 {
     if (code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED)
         return err_set(e, LEAT_EBUSY, "needs %s on the topic", right);
+    // librdkafka does not pass on the broker's own sentence.
+    if (code == RD_KAFKA_RESP_ERR_INVALID_RECORD)
+        return err_wrap(e, kafka_error(c, code, text, e),
+                        "the topic may require a schema (--schema) or a key (--key)");
     return kafka_error(c, code, text, e);
 }
 

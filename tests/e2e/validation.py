@@ -129,6 +129,9 @@ class Validation(unittest.TestCase):
         answer = self.server.request("POST", path, {"value": good, "as": "bytes"})
         self.assertEqual(answer.status, 200)
 
+    def test_leat_produce_says_what_may_be_missing(self) -> None:
+        self.assertIn("--schema", self.server.leat("produce", "posted", stdin="{}\n", code=1).err)
+
     def test_the_settings_are_listed_where_they_are_set(self) -> None:
         name = "confluent.value.schema.validation"
         self.assertIn(name, self.server.leat("topics", "settings", "orders").out)
@@ -148,13 +151,16 @@ class Settings(unittest.TestCase):
             with server.start().connect() as c:
                 self.assertEqual(offer(c, "t", [(None, b"raw")]).error, 0)
 
-    def test_a_job_is_not_checked(self) -> None:
-        server = Server(settings='return { topics = { raw = {}, t = { schema = "required" } } }')
-        server.args.append(server.file(
-            "job.lua", 'job "copy" { version = 1 }\nfrom "raw" :to "t"\n'))
+    def test_outputs_and_dead_letters_of_a_job_are_not_checked(self) -> None:
+        server = Server(settings="""return { topics = {
+          raw = {}, t = { schema = "required" }, dead = { schema = "required" } } }""")
+        server.args.append(server.file("job.lua", """
+          job "copy" { version = 1, errors = { dead = "dead" } }
+          from "raw" :where "n > 0" :to "t" """))
         with server, server.connect() as c:
-            server.produce("raw", {"n": 1})
-            self.assertEqual(len(until("the output", lambda: c.records("t", 0))), 1)
+            offer(c, "raw", [(None, b'{"n":1}'), (None, b"no JSON")])
+            for topic in ("t", "dead"):
+                self.assertEqual(len(until(server.trace, lambda t=topic: c.records(t, 0))), 1)
 
     def test_mistakes(self) -> None:
         for topic, said in (
