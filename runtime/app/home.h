@@ -59,6 +59,8 @@ struct home_ops {
     struct ports *(*attach)(struct home *h, const struct ports_job *job);
     // Whether the topic is known to be compacted. May be NULL.
     bool (*is_compacted)(struct home *h, const char *topic);
+    // Whether the topic takes only keys, or values, that have the id of a schema. May be NULL.
+    bool (*requires_ids)(struct home *h, const char *topic, bool key);
     // These append the home's members of /status, each after a comma, and its metrics. Any thread
     // may call them.
     void (*status)(struct home *h, struct buf *json);

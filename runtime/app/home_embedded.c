@@ -87,6 +87,14 @@ static bool home_is_compacted(struct home *h, const char *topic)
            (t.config.cleanup_policy & CLEANUP_COMPACT);
 }
 
+static bool home_requires_ids(struct home *h, const char *topic, bool key)
+{
+    struct broker_topic t;
+
+    return broker_topic_info(h->broker, bytes_str(topic), &t, NULL) == 0 &&
+           (key ? t.config.schemas.key : t.config.schemas.value);
+}
+
 // --- reports ---
 
 static void home_status(struct home *h, struct buf *json)
@@ -147,6 +155,7 @@ static const struct home_ops home_ops = {.start = home_start,
                                          .check_file = home_check_file,
                                          .attach = home_attach,
                                          .is_compacted = home_is_compacted,
+                                         .requires_ids = home_requires_ids,
                                          .status = home_status,
                                          .metrics = home_metrics};
 

@@ -223,6 +223,8 @@ int hosted_job_check(struct hosted_job *j, const struct job_host *host, struct e
         rc = LEAT_EUNSUPPORTED;
     if (start == VERSION_BESIDE && j->understudy == NULL)
         rc = err_set(e, LEAT_EBUSY, "version %d has run meanwhile: reload the job", v.runs);
+    if (rc == 0)
+        rc = job_subjects_fit_topics(j->plan, host->home, e);
     if (rc != 0)
         return rc;
     heap_free(j->db);

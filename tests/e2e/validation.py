@@ -151,13 +151,17 @@ class Settings(unittest.TestCase):
             with server.start().connect() as c:
                 self.assertEqual(offer(c, "t", [(None, b"raw")]).error, 0)
 
-    def test_outputs_and_dead_letters_of_a_job_are_not_checked(self) -> None:
+    def test_a_job_must_publish_with_a_schema_but_its_dead_letters_pass(self) -> None:
         server = Server(settings="""return { topics = {
           raw = {}, t = { schema = "required" }, dead = { schema = "required" } } }""")
-        server.args.append(server.file("job.lua", """
-          job "copy" { version = 1, errors = { dead = "dead" } }
-          from "raw" :where "n > 0" :to "t" """))
+        job = """job "%s" { version = 1, errors = { dead = "dead" } }
+                 from "raw" :where "n > 0" :to("t", { %s })"""
+        server.args.append(server.file("plain.lua", job % ("plain", "")))
+        server.args.append(server.file("typed.lua", job % (
+            "typed", 'schema = schema "n" { n = "integer" }, format = "avro"')))
         with server, server.connect() as c:
+            self.assertIn('plain.lua:2: in to: topic t takes only values with a schema: add '
+                          'schema = "t-value"', server.job("plain")["why"])
             offer(c, "raw", [(None, b'{"n":1}'), (None, b"no JSON")])
             for topic in ("t", "dead"):
                 self.assertEqual(len(until(server.trace, lambda t=topic: c.records(t, 0))), 1)

@@ -119,6 +119,37 @@ int job_subjects_agree(const struct plan *a, const struct plan *b, struct err *e
     return rc != 0 ? rc : can_be_read(b, a, e);
 }
 
+// --- topics that require ids ---
+
+// What reaches a `to` untouched has the id that it was read with.
+static bool publishes_ids(const struct plan *p, const struct plan_node *to, bool key)
+{
+    const struct plan_node *from = plan_origin(p, to);
+
+    if (plan_node_schema(to, key)->subject != NULL)
+        return true;
+    if (from->kind != NODE_SOURCE)
+        return false;
+    if (key)
+        return from->source.key_schema.subject != NULL && !to->to.has_key &&
+               to->key_names == from->key_names && to->fields == from->fields;
+    return format_has_id(from->source.format) && !to->to.has_format && to->fields == from->fields;
+}
+
+int job_subjects_fit_topics(const struct plan *p, struct home *h, struct err *e)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        for (int key = 0; key < PLAN_SCHEMAS && n->kind == NODE_TO; key++)
+            if (h->ops->requires_ids != NULL && !publishes_ids(p, n, key) &&
+                h->ops->requires_ids(h, n->to.topic, key))
+                return err_set(e, LEAT_ELOAD,
+                               "%s:%d: in to: topic %s takes only %ss with a schema: add %s = "
+                               "\"%s-%s\"",
+                               p->file, n->line, n->to.topic, key ? "key" : "value",
+                               key ? "key_schema" : "schema", n->to.topic, key ? "key" : "value");
+    return 0;
+}
+
 // --- status ---
 
 static void tell_newer(struct catalog *c, const struct plan_schema *s, struct arena *a,

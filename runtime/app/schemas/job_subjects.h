@@ -16,6 +16,8 @@ int job_subjects_load(struct hosted_job *j, const struct script_options *o,
 bool job_subjects_have_come(const struct hosted_job *j, const struct script_options *o);
 // Refuses two jobs of which one would register a schema that the other cannot read.
 int job_subjects_agree(const struct plan *a, const struct plan *b, struct err *e) LEAT_CHECKED;
+// Refuses a job that would publish something without an id to a topic that requires one.
+int job_subjects_fit_topics(const struct plan *p, struct home *h, struct err *e) LEAT_CHECKED;
 // Appends a sentence if the job reads an older version of a subject than the newest, unpinned.
 void job_subjects_tell_newer(struct hosted_job *j, struct buf *out);
 
