@@ -28,8 +28,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.clients import install
 from tests.clients.driver import Driver, StepError
+from tests.support.avro_records import Registry
 from tests.support.server import Server, until
-from tests.support.subjects import register
 
 KINDS = ["AVRO", "JSON"]
 # The id is the one that registering gives, the subject's latest, or a guid in a header.
@@ -118,7 +118,7 @@ def read(server: Server, drivers: dict[Client, Driver], cell: Cell) -> None:
         if cell.way != "header" or ("header" in reader.ways and reader.reads_guids):
             found = driver("read", cell.topic, cell.kind, schema(cell.kind, 2), 2)
             expect(reader.name, [json.loads(record) for record in found], [old, NEW])
-    shown = server.consume(cell.topic, "--json", "--registry", f"http://{server.registry}")
+    shown = server.consume(cell.topic, "--json", "--data", server.data)
     expect("leat consume", [(r["value"], r["schema"]["type"], "__value_schema_id" in r["headers"])
                             for r in shown],
            [(record, cell.kind, cell.way == "header") for record in (OLD, NEW)])
@@ -128,7 +128,8 @@ def start_job(server: Server, cells: list[Cell]) -> None:
     lines = [f'from "{c.topic}" {{ schema = "{c.topic}-value" }}:select {{ "id", "n" }}'
              f':to("{c.topic}.out", {{ schema = "{c.topic}.out-value" }})' for c in cells]
     for cell in cells:
-        register(server, f"{cell.topic}.out-value", json.loads(schema(cell.kind, 2)), cell.kind)
+        Registry(server.registry).register(f"{cell.topic}.out-value",
+                                           json.loads(schema(cell.kind, 2)), cell.kind)
     server.terminate()
     server.args.append(server.file("copy.lua", "\n".join(['job "copy"', *lines])))
     server.start()

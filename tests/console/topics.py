@@ -9,9 +9,9 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.console.browser import ConsoleTest, Keys
+from tests.support.avro_records import Registry, record
 from tests.support.raw_kafka import Connection
 from tests.support.server import Server, binary, main
-from tests.support.subjects import avro_record, register
 from tests.support.topic_samples import (
     HOSTILE_GROUP,
     HOSTILE_TOPIC,
@@ -147,7 +147,7 @@ class Topics(ConsoleTest):
 
     def test_a_record_with_a_schema_is_checked_sent_and_shown(self) -> None:
         b = self.browser
-        register(self.server, "typed-value", avro_record("Typed", n="long"))
+        Registry(self.server.registry).register("typed-value", record(n="long"))
         create(self.kafka, "typed")
         b.open(self.server, "topics/typed?tab=send", login=True)
         b.expect_status(400)

@@ -12,46 +12,50 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+from tests.support.avro_records import Registry, framed, long, record
 from tests.support.server import Result, Server, leat, main, until
-from tests.support.subjects import avro_long, avro_record, avro_text, framed, register
 from tests.support.topic_samples import create, put
+
+
+def counted(data: bytes) -> bytes:
+    return long(len(data)) + data
 
 
 def logical(base: str, name: str, **more: int) -> dict[str, Any]:
     return {"type": base, "logicalType": name, **more}
 
 
-ORDER = avro_record("Order", id="string", zip="string", n="long",
-                    total=logical("bytes", "decimal", precision=18, scale=2),
-                    at=logical("long", "timestamp-millis"), paid="boolean")
+ORDER = record(id="string", zip="string", n="long",
+               total=logical("bytes", "decimal", precision=18, scale=2),
+               at=logical("long", "timestamp-millis"), paid="boolean")
 ORDER["fields"] += [{"name": "note", "type": ["string", "null"], "default": "none"},
                     {"name": "tags", "type": {"type": "array", "items": "string"}, "default": []}]
 ONE = {"id": "o1", "zip": "0150", "n": 1, "total": "12.50", "at": "2026-01-01T12:00:00.000Z",
        "paid": True, "note": None, "tags": []}
 NOON = 1_767_268_800_000
 MICROS = logical("long", "timestamp-micros")
-EVENT = [avro_record("Opened", at=MICROS), avro_record("Closed", at="long", why="string")]
+EVENT = [record(at=MICROS) | {"name": "Opened"}, record(at="long", why="string") | {"name": "Shut"}]
 # A type, a value in Avro's encoding, and how it is shown.
 SPELLED = [
-    (MICROS, avro_long(NOON * 1000 + 7), "2026-01-01T12:00:00.000007Z"),
-    (["null", MICROS], b"\2" + avro_long(-1), "1969-12-31T23:59:59.999999Z"),
-    (logical("long", "timestamp-nanos"), avro_long(NOON * 10**6 + 123456789),
+    (MICROS, long(NOON * 1000 + 7), "2026-01-01T12:00:00.000007Z"),
+    (["null", MICROS], b"\2" + long(-1), "1969-12-31T23:59:59.999999Z"),
+    (logical("long", "timestamp-nanos"), long(NOON * 10**6 + 123456789),
      "2026-01-01T12:00:00.123456789Z"),
-    (logical("long", "local-timestamp-millis"), avro_long(NOON), "2026-01-01T12:00:00.000"),
-    (logical("int", "date"), avro_long(20454), "2026-01-01"),
-    (logical("int", "time-millis"), avro_long(45_000_001), "12:30:00.001"),
-    (logical("long", "time-micros"), avro_long(1), "00:00:00.000001"),
-    (logical("bytes", "decimal", precision=9, scale=3), avro_text(b"\xff\x06"), "-0.250"),
-    ("long", avro_long(2**63 - 1), 2**63 - 1),
+    (logical("long", "local-timestamp-millis"), long(NOON), "2026-01-01T12:00:00.000"),
+    (logical("int", "date"), long(20454), "2026-01-01"),
+    (logical("int", "time-millis"), long(45_000_001), "12:30:00.001"),
+    (logical("long", "time-micros"), long(1), "00:00:00.000001"),
+    (logical("bytes", "decimal", precision=9, scale=3), counted(b"\xff\x06"), "-0.250"),
+    ("long", long(2**63 - 1), 2**63 - 1),
     ("float", struct.pack("<f", 0.1), 0.1),
     ("double", struct.pack("<d", float("-inf")), "-Infinity"),
-    ("bytes", avro_text(b"plain"), "plain"),
-    ("bytes", avro_text(b"\0\xff"), {"base64": "AP8="}),
-    (["string", "bytes"], b"\2" + avro_text(b"a"), {"base64": "YQ=="}),
+    ("bytes", counted(b"plain"), "plain"),
+    ("bytes", counted(b"\0\xff"), {"base64": "AP8="}),
+    (["string", "bytes"], b"\2" + counted(b"a"), {"base64": "YQ=="}),
     ({"type": "fixed", "name": "Two", "size": 2}, b"\1\2", {"base64": "AQI="}),
-    ({"type": "map", "values": MICROS}, b"\2" + avro_text(b"k") + b"\2\0",
+    ({"type": "map", "values": MICROS}, b"\2" + counted(b"k") + b"\2\0",
      {"k": "1970-01-01T00:00:00.000001Z"}),
-    ({"type": "array", "items": EVENT}, b"\4\0\6\2\6" + avro_text(b"x") + b"\0",
+    ({"type": "array", "items": EVENT}, b"\4\0\6\2\6" + counted(b"x") + b"\0",
      [{"at": "1970-01-01T00:00:00.000003Z"}, {"at": 3, "why": "x"}]),
 ]
 JOB = """job "sums" { errors = { park = "key" } }
@@ -67,22 +71,23 @@ def lines(*records: object) -> str:
 
 class Base(unittest.TestCase):
     server: Server
+    registry: Registry
     order: int
 
     @classmethod
     def setUpClass(cls) -> None:
         cls.server = Server().start()
         cls.addClassCleanup(cls.server.close)
-        cls.order = register(cls.server, "orders-value", ORDER)["id"]
-        register(cls.server, "text-key", "string")
+        cls.registry = Registry(cls.server.registry)
+        cls.order = cls.registry.register("orders-value", ORDER)
+        cls.registry.register("text-key", "string")
 
     def setUp(self) -> None:
         self.kafka = self.server.connect()
         self.addCleanup(self.kafka.close)
 
     def run_leat(self, *args: object, stdin: str = "", code: int = 0) -> Result:
-        return leat(*args, "--data", self.server.data, stdin=stdin, code=code,
-                    env={"LEAT_REGISTRY": f"http://{self.server.registry}"})
+        return leat(*args, "--data", self.server.data, stdin=stdin, code=code)
 
     def send(self, topic: str, *args: object, stdin: str = "", code: int = 0) -> Result:
         return self.run_leat("produce", topic, "--create", 1, *args, stdin=stdin, code=code)
@@ -100,8 +105,8 @@ class Base(unittest.TestCase):
 class Commands(Base):
     def test_what_is_shown_is_legible_and_is_sent_again_as_the_same_bytes(self) -> None:
         fields = {f"f{i}": case[0] for i, case in enumerate(SPELLED)}
-        made = register(self.server, "all", avro_record("All", **fields))
-        value = framed(made["id"], b"".join(case[1] for case in SPELLED))
+        made = self.registry.register("all", record(**fields))
+        value = framed(made, b"".join(case[1] for case in SPELLED))
         create(self.kafka, "all")
         put(self.kafka, "all", 0, (None, value))
         shown = self.show("all").out
@@ -142,7 +147,7 @@ class Commands(Base):
                       self.send("misfit", "--schema", "orders-value@2", stdin=text, code=1).err)
 
     def test_keys_are_encoded_found_and_deleted(self) -> None:
-        pair = register(self.server, "pair-key", avro_record("Pair", shop="int", id="string"))["id"]
+        pair = self.registry.register("pair-key", record(shop="int", id="string"))
         self.send("keys", "--schema", "orders-value", "--key-schema", "pair-key",
                   "--header-field", "origin", stdin=lines({**ONE, "shop": 3, "origin": "web"}))
         self.send("keys", "--key-schema", "pair-key", "--delete", '{"id":"o1","shop":3}')
@@ -162,18 +167,27 @@ class Commands(Base):
 
     def test_expressions_see_what_a_job_sees_wherever_the_id_stands(self) -> None:
         self.send("mixed", "--schema", "orders-value", stdin=lines(ONE, {**ONE, "total": 99}))
-        guid = b"\1" + uuid.UUID(register(self.server, "orders-value", ORDER)["guid"]).bytes
+        known = self.registry.call("GET", f"/schemas/ids/{self.order}")
+        guid = b"\1" + uuid.UUID(known["guid"]).bytes
         put(self.kafka, "mixed", 0,
             (None, self.stored("mixed")[1][1][5:], [(b"__value_schema_id", guid)]))
-        shape = register(self.server, "shape", {"type": "object", "required": ["id"]}, "JSON")["id"]
+        shape = self.registry.register("shape", {"type": "object", "required": ["id"]}, "JSON")
         put(self.kafka, "mixed", 0, (None, framed(shape, b'{"total":\n 50, "at": 0}')))
         self.assertEqual(self.values("mixed", "-w", f"total > 20 and at <= {NOON}", "-s", "at"),
                          [{"at": ONE["at"]}, {"at": ONE["at"]}, {"at": 0}])
         self.assertIn('{"total":50,"at":0}', self.show("mixed", "--format", "table").out)
 
+    def test_a_json_schema_types_cells_and_checks_values(self) -> None:
+        self.registry.register("town", {"type": "object", "required": ["zip"], "properties": {
+            "zip": {"type": "string"}, "n": {"type": ["integer", "null"], "minimum": 0}}}, "JSON")
+        self.send("towns", "--schema", "town", "--csv", stdin="zip,n\n1234,5\n77,\n")
+        self.assertEqual(self.values("towns"), [{"zip": "1234", "n": 5}, {"zip": "77", "n": None}])
+        refused = self.send("towns", "--schema", "town", stdin='{"zip":"1","n":-1}', code=1)
+        self.assertRegex(refused.err, r":1: does not fit town@1: .*\bn\b")
+
     def test_what_cannot_be_decoded_is_printed_as_it_is_and_the_reason_is_said_once(self) -> None:
         create(self.kafka, "odd")
-        known = framed(register(self.server, "text-key", "string")["id"], b"\2a")
+        known = framed(self.registry.register("text-key", "string"), b"\2a")
         values = [b'{"a": 1}', framed(99, b"x"), framed(99, b"y"), known + b"z", known]
         put(self.kafka, "odd", 0, *[(None, value) for value in values])
         raw = "".join(value.decode() + "\n" for value in values)
@@ -249,8 +263,9 @@ class Jobs(Base):
         rows = self.run_leat("query", "sums", "SELECT id, n FROM sums WHERE id < 'c' ORDER BY 1",
                              "--format", "csv").out
         self.assertEqual(rows.split()[1:], ["a,1", "b,2"])
-        for record in (["sales", json.dumps(bad[0])], ["sales:0@2"]):
-            self.assertIn("n is not positive", self.run_leat("try", "sums", *record).out)
+        for tried in (["sales", json.dumps(bad[0])], ["sales:0@2"]):
+            self.assertIn("n is not positive", self.run_leat("try", "sums", *tried).out)
+        self.assertIn('"zip":"0150"', self.run_leat("why", "sums", "sums", NOON, "a").out)
 
 
 if __name__ == "__main__":
