@@ -163,7 +163,8 @@ static void explain_seeker(struct matching *m, int seeker)
 {
     for (int offer = 0; offer < m->n_offers; offer++) {
         if (m->seeker_of[offer] != NOBODY ||
-            offer_part(m, offer)->kind != seeker_part(m, seeker)->kind)
+            (offer_part(m, offer)->kind != seeker_part(m, seeker)->kind &&
+             !json_compat_both_list(m->c, offer_part(m, offer), seeker_part(m, seeker))))
             continue;
         if (explain_branch(m->c, m->r, (size_t)(m->writer_seeks ? offer : seeker),
                            m->w->branches[m->writer_seeks ? seeker : offer].part))
@@ -200,11 +201,24 @@ static bool match(struct json_comparison *c, const struct json_part *r, const st
     return seeker == m.n_seekers;
 }
 
+static bool some_branch_reads(struct json_comparison *c, const struct json_part *r,
+                              const struct json_part *w)
+{
+    for (size_t i = 0; i < r->n && c->steps_left >= 0; i++)
+        if (try_pair(c, r->branches[i].part, w))
+            return true;
+    return false;
+}
+
 static bool reads_combination(struct json_comparison *c, const struct json_part *r,
                               const struct json_part *w)
 {
     bool r_single = r->n_written == 1, w_single = w->n_written == 1;
 
+    // Generators make a field optional by wrapping its schema, whatever that is, in an anyOf.
+    if (c->policy == SCHEMA_LENIENT && r->kind == PART_ANY && w->kind != PART_ANY &&
+        some_branch_reads(c, r, w))
+        return true;
     if (r->kind != w->kind && r->kind != PART_ANY && !(r_single && w_single) &&
         !(w_single && r->kind == PART_ONE) && !(r_single && w->kind == PART_ALL))
         return mismatch(c, "combination", r, w,
@@ -229,9 +243,8 @@ static bool reads_other_kind(struct json_comparison *c, const struct json_part *
 
     if (r->connect_bytes && w->connect_bytes)
         return true;
-    for (size_t i = 0; r_chooses && i < r->n && c->steps_left >= 0; i++)
-        if (try_pair(c, r->branches[i].part, w))
-            return true;
+    if (r_chooses && some_branch_reads(c, r, w))
+        return true;
     for (size_t i = 0; w_chooses && i < w->n && c->steps_left >= 0; i++)
         if (try_pair(c, r, w->branches[i].part))
             return true;
@@ -256,7 +269,7 @@ static bool compare(struct json_comparison *c, const struct json_part *r, const 
 {
     if (r->kind >= PART_ALL && w->kind >= PART_ALL)
         return reads_combination(c, r, w);
-    if (r->kind != w->kind)
+    if (r->kind != w->kind && !json_compat_both_list(c, r, w))
         return reads_other_kind(c, r, w);
     if (r->kind != PART_NOT)
         return json_compat_keywords(c, r, w);

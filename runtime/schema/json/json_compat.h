@@ -90,6 +90,15 @@ static inline bool json_compat_goes_on(const struct json_comparison *c, bool fit
     return c->steps_left >= 0 && (fits || c->trying == 0);
 }
 
+// Whether the two parts are compared as lists of values. Only the lenient policy takes a const for
+// an enum of one value.
+static inline bool json_compat_both_list(const struct json_comparison *c, const struct json_part *a,
+                                         const struct json_part *b)
+{
+    return c->policy == SCHEMA_LENIENT && (a->kind == PART_ENUM || a->kind == PART_CONST) &&
+           (b->kind == PART_ENUM || b->kind == PART_CONST);
+}
+
 // The part that stands for a whole node.
 const struct json_part *json_part_of(struct json_comparison *c, const struct json_node *n);
 // Appends a few words for the part, such as "null or string".
@@ -97,7 +106,7 @@ void json_part_describe(const struct json_part *p, struct buf *out);
 
 bool json_compat_reads(struct json_comparison *c, const struct json_part *r,
                        const struct json_part *w);
-// Compares two parts of one kind that has no branches.
+// Compares two parts of one kind that has no branches, or two that both list values.
 bool json_compat_keywords(struct json_comparison *c, const struct json_part *r,
                           const struct json_part *w);
 // Adds a refusal at `keyword` of the current place, or at the place itself if that is NULL. Returns

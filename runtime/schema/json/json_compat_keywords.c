@@ -100,7 +100,8 @@ static bool encloses(struct json_comparison *c, const struct json_number *r,
     return w != NULL && json_compat_spend(c, r->text.n) && side * json_number_cmp(r, w) >= gap;
 }
 
-// Draft 4 has one keyword for an inclusive and an exclusive bound, so there they are compared too.
+// Draft 4 has one keyword for an inclusive and an exclusive bound, so there they are compared too,
+// as they are under the lenient policy.
 static bool reads_bound(struct json_comparison *c, const struct json_node *r,
                         const struct json_node *w, int side)
 {
@@ -109,7 +110,9 @@ static bool reads_bound(struct json_comparison *c, const struct json_node *r,
     const struct json_number *r_ex = side > 0 ? r->below : r->above;
     const struct json_number *w_ex = side > 0 ? w->below : w->above;
     const char *advice = "A limit may only get wider";
-    bool mixes = r->draft == JSON_DRAFT_4 || w->draft == JSON_DRAFT_4, fits = true;
+    bool mixes =
+        r->draft == JSON_DRAFT_4 || w->draft == JSON_DRAFT_4 || c->policy == SCHEMA_LENIENT;
+    bool fits = true;
 
     if (r_in != NULL && !encloses(c, r_in, w_in, side, 0) &&
         !(mixes && encloses(c, r_in, w_ex, side, 0)))
@@ -151,6 +154,11 @@ static bool reads_string(struct json_comparison *c, const struct json_node *r,
                               "the writer does not have the reader's pattern %.*s, so a written "
                               "text may not match it. A pattern may only stay or go",
                               SHOWN(r->pattern->text));
+}
+
+static const struct json_choices *values_of(const struct json_part *p)
+{
+    return p->kind == PART_ENUM ? p->node->choices : p->node->constant;
 }
 
 static bool reads_choices(struct json_comparison *c, const char *keyword,
@@ -461,7 +469,7 @@ static bool reads_object(struct json_comparison *c, const struct json_part *r,
 bool json_compat_keywords(struct json_comparison *c, const struct json_part *r,
                           const struct json_part *w)
 {
-    ASSERT(r->kind == w->kind);
+    ASSERT(r->kind == w->kind || json_compat_both_list(c, r, w));
     switch (r->kind) {
     case PART_OBJECT:
         return reads_object(c, r, w);
@@ -472,9 +480,9 @@ bool json_compat_keywords(struct json_comparison *c, const struct json_part *r,
     case PART_NUMBER:
         return reads_number(c, r, w);
     case PART_ENUM:
-        return reads_choices(c, "enum", r->node->choices, w->node->choices);
+        return reads_choices(c, "enum", r->node->choices, values_of(w));
     case PART_CONST:
-        return reads_choices(c, "const", r->node->constant, w->node->constant);
+        return reads_choices(c, "const", r->node->constant, values_of(w));
     case PART_OPAQUE:
         return (json_compat_spend(c, r->text.n) && bytes_eq(r->text, w->text)) ||
                json_compat_refuse(c, "reference", NULL,
