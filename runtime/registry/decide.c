@@ -300,7 +300,10 @@ static const struct route *find_route(struct registry_call *c)
     if (other_method)
         call_refuse(c, REGISTRY_WRONG_METHOD, "%s is not served at %s", method, c->request->path);
     else
-        call_refuse(c, REGISTRY_NO_PATH, "nothing is at %s", c->request->path);
+        call_refuse(c, REGISTRY_NO_PATH, "nothing is at %s%s", c->request->path,
+                    p.n > 2 && bytes_eq_str(p.items[0], "subjects")
+                        ? "; a slash in the name of a subject is written %2F"
+                        : "");
     return NULL;
 }
 

@@ -172,6 +172,39 @@ static const struct image_version *find_version(struct registry_call *c, const s
     return NULL;
 }
 
+// The piece of a text around the byte `at`, cut between characters.
+static struct bytes around(struct bytes text, size_t at)
+{
+    enum { BEFORE = 30, AFTER = 50 };
+    size_t from = bytes_utf8_prefix(bytes_of(text.p, at > BEFORE ? at - BEFORE : 0));
+    size_t to = bytes_utf8_prefix(bytes_of(text.p, text.n < at + AFTER ? text.n : at + AFTER));
+
+    return bytes_of(text.p + from, to - from);
+}
+
+// A producer that may not register sends a text which a tool has generated and nobody has seen. So
+// the refusal shows where that text leaves the latest version.
+static void refuse_missing(struct registry_call *c, const struct offer *o)
+{
+    const struct image_version *v = image_version(c->known, IMAGE_LATEST, false);
+    struct bytes ours = o->canonical, theirs = ours;
+    const struct schema *stored;
+    size_t at = 0;
+
+    if (v != NULL && image_parse(c->image, v->schema, c->arena, &stored, NULL) == 0)
+        theirs = printed(stored, o->style | (o->contents.n_references == 0 ? SCHEMA_RESOLVED : 0),
+                         c->arena);
+    while (at < ours.n && at < theirs.n && ours.p[at] == theirs.p[at])
+        at++;
+    if (v == NULL || bytes_eq(ours, theirs))
+        call_refuse(c, REGISTRY_NO_SCHEMA, "schema not found in subject %s", c->subject.p);
+    else
+        call_refuse(c, REGISTRY_NO_SCHEMA,
+                    "schema not found in subject %s: it has `%.*s` where version %d has `%.*s`",
+                    c->subject.p, BYTES_FMT(around(ours, at)), v->number,
+                    BYTES_FMT(around(theirs, at)));
+}
+
 void registering_find(struct registry_call *c)
 {
     bool deleted = call_flag(c, "deleted");
@@ -186,7 +219,7 @@ void registering_find(struct registry_call *c)
     if (v != NULL)
         reading_put_version(c, v);
     else
-        call_refuse(c, REGISTRY_NO_SCHEMA, "schema not found in subject %s", c->subject.p);
+        refuse_missing(c, &o);
 }
 
 // --- registering it ---

@@ -111,8 +111,10 @@ static bool reads_symbols(struct comparison *c, const struct avro *r, const stru
     }
     if (!fits)
         refuse(c, "enum symbols", "/symbols",
-               "the reader's enum %.*s has no default and lacks %s%s", BYTES_FMT(r->name),
-               buf_cstr(&lacking), lacking.n > SHOWN_BYTES_MAX ? ", and maybe more" : "");
+               "the reader's enum %.*s has no default and lacks %s%s. Only a default beside "
+               "\"symbols\" stands in for them, not that of a field",
+               BYTES_FMT(r->name), buf_cstr(&lacking),
+               lacking.n > SHOWN_BYTES_MAX ? ", and maybe more" : "");
     buf_deinit(&lacking);
     return fits;
 }

@@ -34,7 +34,8 @@ static void each_refusal_has_a_rule_a_place_and_the_field(void **state)
         {"array<F#4>", "array<F#8>",
          "fixed size /items/size: the writer's F has 4 bytes, the reader's 8"},
         {"map<E(A,B,C)>", "map<E(B)>",
-         "enum symbols /values/symbols: the reader's enum E has no default and lacks A, C"},
+         "enum symbols /values/symbols: the reader's enum E has no default and lacks A, C. Only a "
+         "default beside \"symbols\" stands in for them, not that of a field"},
         {"R{a:[null,int,S{}]}", "R{a:[null,long]}",
          "union branch /fields/0/type: field a: the writer's record S cannot be read as null|long"},
         {"R{a:[null,S{b:long}]}", "R{a:[null,S{b:int}]}",
