@@ -77,7 +77,7 @@ class Shop(unittest.TestCase):
 
         job, n = self.server.settled("shop"), self.sent
         self.assertEqual((job["version"], job["parked"], n), (1, 0, 9 * len(PROGRAMS)))
-        self.assertEqual(self.server.get("/q/shop/customers").json["rows"], [
+        self.assertEqual(self.server.get("/q/shop/customers").json, [
             {"customer": "ann", "orders": n, "cents": 100 * n, "kg": 600.5 * n, "coupons": n}])
         self.assertCountEqual(self.freight(), [
             {"id": f"o{i + 1}", "customer": "ann", "weight": 600.5, "pallets": 2}
