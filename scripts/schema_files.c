@@ -6,6 +6,8 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/record/json_text.h"
+#include "runtime/schema/members.h"
 #include "scripts/host/source.h"
 
 const char *schema_files_path(const char *folder, const char *subject, int32_t version,
@@ -25,18 +27,52 @@ const char *schema_files_path(const char *folder, const char *subject, int32_t v
     return path;
 }
 
-// One byte more than a schema may have is read, so that the parser refuses a larger one.
-static int read_text(const char *path, struct arena *a, struct bytes *out, struct err *e)
+// As a JSON Schema, such an answer would be valid and take every value.
+static bool is_registry_answer(struct bytes text, struct arena *a)
+{
+    struct value json;
+
+    if (value_decode(FORMAT_JSON, text, a, &json, NULL) != 0)
+        return false;
+    struct value_object members = members_of(&json, a);
+
+    return members_text(&members, "schema").n > 0 &&
+           members_find(&members, "type")->type == VALUE_MISSING;
+}
+
+int schema_files_text(const char *path, struct bytes contents, struct arena *a, struct bytes *out,
+                      struct err *e)
 {
     static const struct bytes mark = BYTES_LIT("\xef\xbb\xbf"); // editors put it before UTF-8
+    size_t skip = bytes_starts(contents, mark) ? mark.n : 0;
+
+    if (contents.n == skip)
+        return err_set(e, LEAT_EINVAL, "%s is empty", path);
+    if (contents.n > SCHEMA_BYTES_MAX)
+        return err_set(e, LEAT_EINVAL, "%s is larger than the %zu bytes that a schema may have",
+                       path, (size_t)SCHEMA_BYTES_MAX);
+    if (source_is_utf16(contents))
+        return err_set(e, LEAT_EINVAL, "%s is saved as UTF-16: save it as UTF-8", path);
+    *out = arena_copy(a, bytes_of(contents.p + skip, contents.n - skip));
+    if (json_proofread(*out, a, e) != 0)
+        return err_wrap(e, LEAT_EINVAL, "%s", path);
+    if (is_registry_answer(*out, a))
+        return err_set(e, LEAT_EINVAL,
+                       "%s is a registry's request or answer, with the schema inside: "
+                       "`jq -r .schema` takes it out",
+                       path);
+    return 0;
+}
+
+// One byte more than a schema may have is read, so that a larger one is noticed.
+static int read_text(const char *path, struct arena *a, struct bytes *out, struct err *e)
+{
     uint8_t *room = heap_alloc(SCHEMA_BYTES_MAX + 1);
     struct bytes text = {.p = room};
     int rc = source_read(path, room, SCHEMA_BYTES_MAX + 1, &text.n, e);
 
-    if (rc == 0 && bytes_starts(text, mark))
-        text = bytes_of(text.p + mark.n, text.n - mark.n);
     if (rc == 0)
-        *out = arena_copy(a, text);
+        rc = schema_files_text(path, text, a, out, e);
     heap_free(room);
     return rc;
 }

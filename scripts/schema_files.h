@@ -16,6 +16,10 @@
 // "FOLDER/SUBJECT[@VERSION]" and the suffix, such as ".avsc". `version` may be CATALOG_LATEST.
 const char *schema_files_path(const char *folder, const char *subject, int32_t version,
                               const char *suffix, struct arena *a);
+// Copies the schema out of a file's contents. LEAT_EINVAL, with `path` and the cause, if they are
+// no JSON in UTF-8, or a registry's answer that has the schema inside.
+int schema_files_text(const char *path, struct bytes contents, struct arena *a, struct bytes *out,
+                      struct err *e) LEAT_CHECKED;
 // Reads a subject from that folder. LEAT_ENOTFOUND if it has no file.
 int schema_files_read(const char *folder, const char *subject, int32_t version, struct arena *a,
                       struct catalog_entry *out, struct err *e) LEAT_CHECKED;

@@ -136,7 +136,6 @@ leat_layer(app
         jobs/stored_record.c
         jobs/verdict.c
         json_lines.c
-        json_text.c
         lines.c
         live.c
         manual/cmd_docs.c

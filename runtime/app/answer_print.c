@@ -22,7 +22,7 @@
 #include <strings.h>
 
 #include "runtime/app/cli/plot.h"
-#include "runtime/app/json_text.h"
+#include "runtime/record/json_text.h"
 #include "runtime/app/shown.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/heap.h"

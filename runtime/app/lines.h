@@ -8,7 +8,7 @@
 #define LEAT_APP_LINES_H
 
 #include "runtime/app/columns.h"
-#include "runtime/app/json_text.h"
+#include "runtime/record/json_text.h"
 
 enum lines_format { LINES_PLAIN, LINES_JSON, LINES_CSV };
 

@@ -9,6 +9,7 @@ leat_layer(record
         json_doc.c
         json_index.c
         json_put.c
+        json_text.c
         json_write.c
         marker.c
         msgpack.c

@@ -61,7 +61,7 @@ int source_too_large(const char *path, size_t max, struct err *e)
 
 // --- encodings ---
 
-static bool is_utf16(struct bytes s)
+bool source_is_utf16(struct bytes s)
 {
     bool marked =
         s.n >= 2 && ((s.p[0] == 0xff && s.p[1] == 0xfe) || (s.p[0] == 0xfe && s.p[1] == 0xff));
@@ -140,7 +140,7 @@ static struct bytes plain_text(lua_State *L, struct bytes s, const char *file)
 {
     int line;
 
-    if (is_utf16(s))
+    if (source_is_utf16(s))
         luaL_error(L,
                    "%s: the file is saved as UTF-16, which some editors call Unicode: save it as "
                    "UTF-8",

@@ -13,6 +13,8 @@
 int source_read(const char *path, uint8_t *p, size_t max, size_t *n, struct err *e) LEAT_CHECKED;
 // Why a file of that name and size is not taken: it is no Lua file, or it is too large.
 int source_too_large(const char *path, size_t max, struct err *e) LEAT_CHECKED;
+// Whether the text begins as UTF-16 does, with a byte order mark or without.
+bool source_is_utf16(struct bytes s);
 
 // Pushes the text as a function, or raises what is wrong with it, with file and line. Only text is
 // taken, never bytecode.

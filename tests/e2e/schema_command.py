@@ -13,7 +13,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.schema_samples import HUMIDITY, SITE, TEMPERATURE, reading, register, start_job
-from tests.support.server import Result, Server, free_port, leat, main
+from tests.support.server import Result, Server, free_port, leat, main, until
 from tests.support.topic_samples import commit
 
 FAHRENHEIT = TEMPERATURE | {"unit": "°F"}
@@ -71,6 +71,21 @@ class OwnRegistry(InAProject):
         self.where = ("--registry", f"http://{self.server.registry}")  # which asks the jobs itself
         self.assertEqual(self.verdicts(self.file(file, reading(TEMPERATURE)), code=4),
                          {"humidity": "refused"})
+
+    def test_what_becomes_of_a_job_is_said_once(self) -> None:
+        server = Server("--topic", "readings=1")
+        server.args.append(server.file("sum.lua", 'job "sum" { version = 1 }\n'
+                                       'from "readings" { schema = "heat" } :by "humidity" '
+                                       ':aggregate { t = sum "temperature" } :into "sums"'))
+        with server:
+            register(server, "heat", reading(TEMPERATURE, HUMIDITY))
+            until("the job", lambda: server.get("/status").json["jobs"][0]["state"] == "running")
+            self.where = ("--data", server.data)
+            leat("produce", "readings", "--schema", "heat", "--wait", *self.where,
+                 stdin='{"temperature": 1}')
+            file = self.file("heat.avsc", reading(FAHRENHEIT, HUMIDITY))
+            out = self.schema("check", file, code=4).out
+        self.assertEqual(out.count("a reload needs a rebuild"), 1, out)
 
     def test_a_server_passes_on_to_the_registry_that_it_uses(self) -> None:
         settings = f'return {{ registry = "http://{self.server.registry}" }}'
@@ -195,6 +210,21 @@ class Elsewhere(InAProject):
         self.assertIn("no server was asked", self.schema("check", file).out)
         Lenient.verdict = {"is_compatible": False, "messages": ["not on a Friday"]}
         self.assertIn("the registry says: not on a Friday", self.schema("check", file, code=4).out)
+
+    def test_commands_and_jobs_say_what_is_wrong_with_a_file(self) -> None:
+        text, file = '{\r\n"type": "object",\r\n"title": "°C"}', "schemas/heat.json"
+        self.file("job.lua", 'job "j" { version = 1 }\nfrom "a" { schema = "heat" } :to "b"\n')
+        self.file(file, "\ufeff" + text)
+        leat("check", "job.lua", cwd=self.folder)
+        for saved, said in ((text.encode("utf-16"), " is saved as UTF-16"),
+                            (text.encode("cp1252"), ": line 3: not UTF-8"),
+                            (text.replace("}", ",}").encode(), ": line 3 has a comma before"),
+                            (text.replace(",", "").encode(), ": line 3: expected"),
+                            (b"", " is empty"),
+                            (json.dumps({"schema": text}).encode(), " is a registry's request")):
+            (self.folder / file).write_bytes(saved)
+            self.assertIn(file + said, self.schema("check", file, code=1).err)
+            self.assertIn(file + said, leat("check", "job.lua", cwd=self.folder, code=1).err)
 
     def test_without_a_registry_the_file_of_the_project_counts(self) -> None:
         file = self.file("heat.avsc", reading(TEMPERATURE, SITE))

@@ -4,7 +4,7 @@
 // answered with the outcomes. One about a filter becomes a task (parked/task.c).
 #include "runtime/app/api/filed_jobs.h"
 #include "runtime/app/decisions.h"
-#include "runtime/app/json_text.h"
+#include "runtime/record/json_text.h"
 #include "runtime/app/parked/mend.h"
 #include "runtime/app/parked/task.h"
 

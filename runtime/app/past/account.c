@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/app/past/account.h"
 
-#include "runtime/app/json_text.h"
+#include "runtime/record/json_text.h"
 #include "runtime/app/terminal.h"
 #include "runtime/base/array.h"
 #include "runtime/record/json_put.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "runtime/app/json_text.h"
+#include "runtime/record/json_text.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/suggest.h"
 #include "runtime/record/json_put.h"
@@ -289,29 +289,14 @@ static int add_reference(struct clerk *c, const struct value *reference, struct 
     return 0;
 }
 
-// People write these texts by hand, so the commonest slips are named with their line.
-static int find_slip(struct bytes text, struct err *e)
-{
-    size_t pos, line = 1;
-    const char *slip = json_mistake(text, &pos);
-
-    if (slip == NULL)
-        return 0;
-    for (size_t i = 0; i < pos; i++)
-        line += text.p[i] == '\n';
-    return err_set(e, LEAT_EINVAL, "the schema is no JSON: line %zu has %s", line, slip);
-}
-
 int clerk_parse(struct clerk *c, const struct clerk_schema *s, const struct schema **out,
                 struct err *e)
 {
     struct value_object references = members_of(&s->references, c->arena);
     struct parts parts = {.n = 0};
 
-    if (s->version == 0 && s->kind != SCHEMA_PROTOBUF &&
-        value_decode(FORMAT_JSON, s->text, c->arena, &(struct value){0}, NULL) != 0 &&
-        find_slip(s->text, e) != 0)
-        return LEAT_EINVAL;
+    if (s->version == 0 && s->kind != SCHEMA_PROTOBUF && json_proofread(s->text, c->arena, e) != 0)
+        return err_wrap(e, LEAT_EINVAL, "the schema is no JSON");
     if (references.n > SCHEMA_PARTS_MAX)
         return err_set(e, LEAT_EINVAL, "a schema has at most %d references", SCHEMA_PARTS_MAX);
     for (size_t i = 0; i < references.n; i++)

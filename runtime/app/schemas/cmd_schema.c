@@ -7,7 +7,7 @@
 #include "runtime/app/cli/output.h"
 #include "runtime/app/client_options.h"
 #include "runtime/app/commands.h"
-#include "runtime/app/json_text.h"
+#include "runtime/record/json_text.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
 #include "runtime/record/json_put.h"

@@ -79,7 +79,6 @@ static int read_references(struct schema_run *s, struct value *out, struct err *
 static int read_draft(struct schema_run *s, const char *file, struct clerk_schema *out,
                       struct err *e)
 {
-    struct bytes mark = BYTES_LIT("\xef\xbb\xbf"); // some editors put it before UTF-8
     const char *type = args_get(s->args, "--type", NULL);
     struct buf text = BUF_EMPTY;
     int rc = 0;
@@ -94,11 +93,8 @@ static int read_draft(struct schema_run *s, const char *file, struct clerk_schem
                      file);
     if (rc == 0)
         rc = whole_file_read(file, SCHEMA_BYTES_MAX, &text, e);
-    if (bytes_starts(buf_bytes(&text), mark))
-        buf_consume(&text, mark.n);
-    out->text = arena_copy(&s->lookup.arena, bytes_str(buf_cstr(&text)));
-    if (rc == 0 && (out->text.n != text.n || !bytes_is_utf8(out->text)))
-        rc = err_set(e, LEAT_EINVAL, "%s is not text in UTF-8", file);
+    if (rc == 0)
+        rc = schema_files_text(file, buf_bytes(&text), &s->lookup.arena, &out->text, e);
     buf_deinit(&text);
     return rc == 0 ? read_references(s, &out->references, e) : rc;
 }

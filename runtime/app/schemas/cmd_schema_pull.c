@@ -4,7 +4,7 @@
 // is replaced whole or not at all. What an earlier pull of the subject has left and would still be
 // read is removed: the file of the other kind, and parts that nothing refers to any more.
 #include "runtime/app/cli/output.h"
-#include "runtime/app/json_text.h"
+#include "runtime/record/json_text.h"
 #include "runtime/app/schemas/cmd_schema.h"
 #include "runtime/base/limits.h"
 #include "runtime/log/checkpoint.h"

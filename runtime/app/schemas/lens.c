@@ -7,7 +7,7 @@
 
 #include <time.h>
 
-#include "runtime/app/json_text.h"
+#include "runtime/record/json_text.h"
 #include "runtime/app/schemas/job_catalog.h"
 #include "runtime/app/schemas/reach.h"
 #include "runtime/app/terminal.h"

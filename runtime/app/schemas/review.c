@@ -99,8 +99,26 @@ static bool level_has(const struct review *r, const char *word)
     return strstr(r->subject.level, word) != NULL;
 }
 
+// The caller lists the jobs with their outcomes, so the registry's row about those is left out.
+static void drop_outcomes(struct review *r)
+{
+    r->last = NULL;
+    for (struct review_row **at = &r->first; *at != NULL;) {
+        struct review_row *row = *at;
+
+        if (row->field[0] == 0 && strcmp(row->rule, "job") == 0 &&
+            row->verdict != FINDING_REFUSED) {
+            *at = row->next;
+        } else {
+            r->last = row;
+            at = &row->next;
+        }
+    }
+}
+
 void review_add_readers(struct review *r, const struct findings *f)
 {
+    drop_outcomes(r);
     judge_all(r, f, !level_has(r, "NONE") && r->registered == 0);
 }
 

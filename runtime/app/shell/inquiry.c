@@ -8,7 +8,7 @@
 #include "runtime/app/cli/locate.h"
 #include "runtime/app/cli/output.h"
 #include "runtime/app/job_path.h"
-#include "runtime/app/json_text.h"
+#include "runtime/record/json_text.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/heap.h"

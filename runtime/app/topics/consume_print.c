@@ -9,7 +9,7 @@
 #include "runtime/app/cli/output.h"
 #include "runtime/app/cli/plot.h"
 #include "runtime/app/fields_wanted.h"
-#include "runtime/app/json_text.h"
+#include "runtime/record/json_text.h"
 #include "runtime/app/topics/record_json.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/datetime.h"

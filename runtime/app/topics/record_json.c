@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/app/topics/record_json.h"
 
-#include "runtime/app/json_text.h"
+#include "runtime/record/json_text.h"
 #include "runtime/base/base64.h"
 #include "runtime/base/endian.h"
 #include "runtime/record/json_put.h"

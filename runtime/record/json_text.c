@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/app/json_text.h"
+#include "runtime/record/json_text.h"
+
+#include <stdlib.h>
 
 #include "runtime/record/value.h"
 
@@ -132,6 +134,34 @@ const char *json_mistake(struct bytes text, size_t *pos)
         }
     }
     return NULL;
+}
+
+static size_t line_of(struct bytes text, size_t pos)
+{
+    size_t line = 1;
+
+    for (size_t i = 0; i < pos && i < text.n; i++)
+        line += text.p[i] == '\n';
+    return line;
+}
+
+int json_proofread(struct bytes text, struct arena *a, struct err *e)
+{
+    static const char at[] = "invalid JSON at byte ";
+    struct err why;
+    char *reason;
+    size_t pos;
+
+    if (value_decode(FORMAT_JSON, text, a, &(struct value){0}, &why) == 0)
+        return 0;
+    const char *slip = json_mistake(text, &pos);
+
+    if (slip != NULL)
+        return err_set(e, LEAT_EINVAL, "line %zu has %s", line_of(text, pos), slip);
+    if (!bytes_starts(bytes_str(why.text), bytes_str(at)))
+        return err_set(e, LEAT_EINVAL, "%s", why.text);
+    pos = strtoul(why.text + strlen(at), &reason, 10);
+    return err_set(e, LEAT_EINVAL, "line %zu%s", line_of(text, pos), reason);
 }
 
 void json_compact(struct bytes value, struct buf *out)

@@ -2,10 +2,12 @@
 //
 // Where one JSON value of a longer text ends, and in plain words what is wrong with one. Whether it
 // is right is for value_decode to say; here only as much is looked at as the two questions need.
-#ifndef LEAT_APP_JSON_TEXT_H
-#define LEAT_APP_JSON_TEXT_H
+#ifndef LEAT_RECORD_JSON_TEXT_H
+#define LEAT_RECORD_JSON_TEXT_H
 
+#include "runtime/base/arena.h"
 #include "runtime/base/buf.h"
+#include "runtime/base/err.h"
 
 // A walk that can stop where the input does and go on when there is more. Zeroed: at the beginning.
 struct json_extent {
@@ -22,6 +24,8 @@ int json_extent(struct json_extent *x, struct bytes in);
 // Names a common mistake in the text (a comment, a comma before }, NaN, single quotes) and sets
 // *pos to it. Returns NULL if it finds none.
 const char *json_mistake(struct bytes text, size_t *pos);
+// Checks a text that a person has written. LEAT_EINVAL names the line that is no JSON, and why.
+int json_proofread(struct bytes text, struct arena *a, struct err *e) LEAT_CHECKED;
 
 // Appends the value without the blanks and line ends between its parts.
 void json_compact(struct bytes value, struct buf *out);
