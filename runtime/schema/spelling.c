@@ -204,11 +204,16 @@ static void show_scalar(const struct spelling *s, const struct avro *t, struct v
         v->f = shortest_float(v->f);
 }
 
-// The reader gives a record the names of its type. NULL: the object is a duration.
+// The reader gives a record the names of its type, or a tag with its type's own name. NULL: the
+// object is a duration.
 static const struct avro *type_of_read(const struct avro *t, const struct value_object *o)
 {
+    const struct value *last = o->n > 0 ? &o->values[o->n - 1] : NULL;
+    const void *tag = last != NULL && last->type == VALUE_TEXT ? last->s.p : NULL;
+
     for (size_t i = 0; t->kind == AVRO_UNION && i < t->n; i++)
-        if (t->branches[i]->kind == AVRO_RECORD && t->branches[i]->names == o->names)
+        if (t->branches[i]->kind == AVRO_RECORD &&
+            (t->branches[i]->names == o->names || t->branches[i]->full.p == tag))
             return t->branches[i];
     return t->kind == AVRO_RECORD ? t : first_of(t, AVRO_MAP);
 }
@@ -221,7 +226,7 @@ static void show(const struct spelling *s, const struct avro *t, struct value *v
             show(s, t->element, &v->array->items[i], a);
     } else if (v->type == VALUE_OBJECT) {
         t = type_of_read(t, v->object);
-        for (size_t i = 0; t != NULL && i < v->object->n; i++)
+        for (size_t i = 0; t != NULL && i < (t->kind == AVRO_MAP ? v->object->n : t->n); i++)
             show(s, t->kind == AVRO_MAP ? t->element : t->fields[i].type, &v->object->values[i], a);
     } else {
         show_scalar(s, scalar_of(t), v, a);
@@ -374,7 +379,7 @@ static bool has_shape(const struct reading *r, const struct avro *t, const struc
     for (size_t i = 0; i < o->n; i++) {
         int place = avro_find(t, o->names[i]);
 
-        if (place < 0 && !value_is_nil(&o->values[i]) &&
+        if (place < 0 && !value_is_nil(&o->values[i]) && !bytes_eq_str(o->names[i], AVRO_TAG) &&
             !schema_names_have(r->how->spare, o->names[i]))
             return false;
         n_needed -= place >= 0 && is_needed(&t->fields[place]);
@@ -404,7 +409,10 @@ static struct value read_branch(struct reading *r, const struct avro *t, struct 
     struct value v = {.type = VALUE_OBJECT, .object = o};
     size_t n_objects = 0, n_shaped = 0, i = t->n;
     bool is_exact = false;
+    int64_t tagged = avro_tagged_branch(t, &v, r->arena);
 
+    if (tagged >= 0 && tagged < (int64_t)t->n)
+        return read_inside(r, t->branches[tagged], o);
     for (size_t k = 0; k < t->n; k++)
         n_objects += t->branches[k]->kind == AVRO_RECORD || t->branches[k]->kind == AVRO_MAP;
     for (size_t k = 0; k < t->n; k++) {

@@ -117,6 +117,11 @@ static inline enum avro_sense avro_sense(const struct avro *t)
 
 // The place of a field or symbol in t->names, or -1.
 int avro_find(const struct avro *t, struct bytes name);
+// The member by which an object names its record in a union. No field can have this name.
+#define AVRO_TAG "@type"
+// The branch of the union `t` that the object's AVRO_TAG names. -1: it has no tag. t->n: its tag
+// names none of the records.
+int64_t avro_tagged_branch(const struct avro *t, const struct value *v, struct arena *a);
 // Whether `name` may be that of a type, a field or a symbol.
 bool avro_is_name(struct bytes name);
 // Whether named types are the same for a reader: by their short names, or by an alias of `reader`.

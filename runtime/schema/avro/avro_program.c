@@ -21,8 +21,9 @@ enum { STEPS_MAX = 20 * SCHEMA_NAMES_MAX, BYTES_PER_STEP = 64, NESTING_MAX = 4 *
 struct compiler {
     const struct decoding *how;
     struct arena *arena;
-    struct hashmap made; // the steps of named types, by the addresses of the pair
-    int64_t work;        // how many steps, moves and symbols there are
+    // The steps of named types, by the addresses of the pair; and what has_twins has found.
+    struct hashmap made;
+    int64_t work; // how many steps, moves and symbols there are
     int nesting;
 };
 
@@ -191,6 +192,47 @@ static const struct avro *branch_for(struct compiler *c, const struct avro *writ
     return best;
 }
 
+static bool are_twins(struct compiler *c, const struct avro *a, const struct avro *b)
+{
+    size_t i = 0;
+
+    if (a->kind != AVRO_RECORD || b->kind != AVRO_RECORD || a->n != b->n)
+        return false;
+    while (i < a->n && avro_find(b, a->names[i]) >= 0)
+        i++;
+    c->work += (int64_t)i / 16;
+    return i == a->n;
+}
+
+// Whether two records of the union have the same names of fields, so that only a tag tells which of
+// them a value is.
+static bool has_twins(struct compiler *c, const struct avro *t)
+{
+    struct bytes key = bytes_of(&t, sizeof(const struct avro *));
+    const void *known = hashmap_get(&c->made, key);
+    bool found = false;
+
+    if (known != NULL)
+        return known == t;
+    for (size_t i = 1; i < t->n && !found && c->work <= STEPS_MAX; i++) {
+        for (size_t k = 0; k < i && !found; k++)
+            found = are_twins(c, t->branches[i], t->branches[k]);
+        c->work += (int64_t)i / 128;
+    }
+    hashmap_put(&c->made, key, found ? (void *)t : c);
+    return found;
+}
+
+static const struct bytes *names_with_tag(const struct avro *record, struct arena *a)
+{
+    struct bytes *names = arena_alloc(a, (record->n + 1) * sizeof *names);
+
+    for (size_t i = 0; i < record->n; i++)
+        names[i] = record->names[i];
+    names[record->n] = BYTES_LIT(AVRO_TAG);
+    return names;
+}
+
 static void compile_union(struct compiler *c, struct avro_step *s)
 {
     s->op = AVRO_OP_UNION;
@@ -224,11 +266,13 @@ static void compile_step(struct compiler *c, struct avro_step *s)
 static const struct avro_step *step_for(struct compiler *c, const struct avro *writer,
                                         const struct avro *reader, struct bytes field)
 {
-    const struct avro *pair[2] = {writer, reader};
+    const struct avro *pair[3] = {writer, reader}; // the third is the union, if it needs tags
 
     if (reader->kind == AVRO_UNION && writer->kind != AVRO_UNION) {
         const struct avro *branch = branch_for(c, writer, reader);
         pair[1] = branch != NULL ? branch : reader;
+        if (pair[1]->kind == AVRO_RECORD && has_twins(c, reader))
+            pair[2] = reader;
     }
 
     struct bytes key = bytes_of(pair, sizeof pair);
@@ -244,6 +288,8 @@ static const struct avro_step *step_for(struct compiler *c, const struct avro *w
     }
     if (avro_is_named(writer))
         hashmap_put(&c->made, key, s);
+    if (pair[2] != NULL)
+        s->tagged = names_with_tag(s->reader, c->arena);
     c->nesting++;
     compile_step(c, s);
     c->nesting--;
@@ -257,6 +303,7 @@ static const int *slots_of(const struct avro *record, const struct fieldplan *fi
 
     for (size_t i = 0; i < record->n; i++)
         slots[i] = fieldplan_member_slot(fields, record->names[i]);
+    slots[record->n] = fieldplan_member_slot(fields, BYTES_LIT(AVRO_TAG));
     return slots;
 }
 

@@ -46,6 +46,7 @@ struct avro_step {
     // The writer's fields in their order, and then the defaults for those that it lacks.
     struct avro_move *moves;
     size_t n_moves;
+    const struct bytes *tagged;        // the names of the fields and AVRO_TAG; NULL: it gets no tag
     bool has_gaps;                     // some of the reader's fields have no move
     const struct avro_step *element;   // the step for an array's items or a map's values
     const struct avro_step **branches; // the step for each branch of the writer's union

@@ -473,7 +473,7 @@ static bool read_default(struct scan *x, const struct avro_move *m, struct value
 
 static bool read_record(struct scan *x, const struct avro_step *s, struct value *out)
 {
-    size_t n = s->reader->n;
+    size_t n = s->reader->n + (s->tagged != NULL);
     struct value_object *o;
     bool fine = true;
 
@@ -483,6 +483,10 @@ static bool read_record(struct scan *x, const struct avro_step *s, struct value 
     *o = (struct value_object){n, s->reader->names, (struct value *)(o + 1)};
     if (s->has_gaps)
         memset(o->values, 0, n * sizeof *o->values);
+    if (s->tagged != NULL) {
+        o->names = (struct bytes *)s->tagged;
+        o->values[n - 1] = value_text(s->reader->full);
+    }
     for (size_t i = 0; i < s->n_moves && fine; i++) {
         const struct avro_move *m = &s->moves[i];
 

@@ -3,9 +3,10 @@
 // Writes values as Avro. Nothing is rounded or cut but a number that becomes a float: what the type
 // cannot hold exactly is an error with the path to the field.
 //
-// A missing field takes its default, or null if its type allows that. A union takes the first
-// branch that fits, and tries those first that give the value back as it is. Trying branches within
-// branches can take exponential time, so failures are counted.
+// A missing field takes its default, or null if its type allows that. A union takes the record that
+// the value's tag names, or else the first branch that fits, and tries those first that give the
+// value back as it is. Trying branches within branches can take exponential time, so failures are
+// counted.
 //
 // Values are counted as avro_scan.c counts them, so that all that is written can be read again.
 #include "runtime/schema/avro/avro.h"
@@ -338,7 +339,8 @@ static int sort_members(struct writer *w, const struct avro *t, const struct val
 
         if (place >= 0)
             sorted[place] = member;
-        else if (!value_is_nil(&member) && !schema_names_have(w->how->spare, name))
+        else if (!value_is_nil(&member) && !schema_names_have(w->how->spare, name) &&
+                 !bytes_eq_str(name, AVRO_TAG))
             return unknown_field(w, t, name, at);
     }
     return rc;
@@ -536,6 +538,37 @@ static int no_branch(struct writer *w, const struct avro *t, const struct value 
     return n == 1 ? put_branch(w, t, meant, v, at) : wrong_type(w, t, v, at);
 }
 
+int64_t avro_tagged_branch(const struct avro *t, const struct value *v, struct arena *a)
+{
+    struct value tag;
+    bool has_map = false;
+
+    if (!value_is_object(v) || value_member(v, BYTES_LIT(AVRO_TAG), a, &tag, NULL) != 0 ||
+        value_is_nil(&tag))
+        return -1;
+    for (size_t i = 0; i < t->n; i++) {
+        const struct avro *b = t->branches[i];
+
+        if (b->kind == AVRO_RECORD && tag.type == VALUE_TEXT && bytes_eq(b->full, tag.s))
+            return (int64_t)i;
+        has_map |= b->kind == AVRO_MAP;
+    }
+    return has_map ? -1 : (int64_t)t->n; // in a map it is a key like any other
+}
+
+static int unknown_tag(struct writer *w, const struct avro *t, const struct path *at)
+{
+    struct buf names = BUF_EMPTY;
+
+    for (size_t i = 0; i < t->n && names.n < ERR_TEXT_MAX; i++)
+        if (t->branches[i]->kind == AVRO_RECORD)
+            buf_printf(&names, "%s%.*s", names.n > 0 ? ", " : "", BYTES_FMT(t->branches[i]->full));
+    int rc = refuse(w, LEAT_ESCHEMA, at, "has an %s that is none of its union's records: %s",
+                    AVRO_TAG, buf_cstr(&names));
+    buf_deinit(&names);
+    return rc;
+}
+
 // `v` is the value as it came, of which a decimal may need the digits; `forced` is the same
 // decoded.
 static int put_union(struct writer *w, const struct avro *t, const struct value *v,
@@ -545,6 +578,11 @@ static int put_union(struct writer *w, const struct avro *t, const struct value 
         if (t->branches[i]->kind == AVRO_NULL)
             return put_branch(w, t, value_is_nil(v) ? i : 1 - i, v, at);
     w->steps_left -= (int64_t)(t->n / BRANCHES_PER_STEP);
+
+    int64_t tagged = avro_tagged_branch(t, forced, w->how->arena);
+    if (tagged >= 0)
+        return tagged < (int64_t)t->n ? put_branch(w, t, (size_t)tagged, v, at)
+                                      : unknown_tag(w, t, at);
     for (int round = 0; round < ROUNDS; round++)
         for (size_t i = 0; i < t->n && w->steps_left > 0; i++)
             if (round_of(w, t->branches[i], forced) == round && try_branch(w, t, i, v, at))

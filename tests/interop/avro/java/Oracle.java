@@ -59,6 +59,13 @@ public class Oracle {
         return JSON.textNode(x instanceof java.math.BigDecimal d ? d.toPlainString() : x.toString());
     }
 
+    // Whether two records of the union have the same names of fields.
+    static boolean hasTwins(Schema union) {
+        var shapes = union.getTypes().stream().filter(b -> b.getType() == Schema.Type.RECORD)
+            .map(b -> b.getFields().stream().map(Schema.Field::name).sorted().toList()).toList();
+        return shapes.stream().distinct().count() < shapes.size();
+    }
+
     static JsonNode seen(Schema s, Object datum) {
         ObjectNode object = JSON.objectNode();
 
@@ -75,7 +82,13 @@ public class Oracle {
             case STRING, ENUM -> JSON.textNode(datum.toString());
             case FIXED -> JSON.binaryNode(((GenericFixed) datum).bytes());
             case BYTES -> JSON.binaryNode(((ByteBuffer) datum).array(), 0, ((ByteBuffer) datum).limit());
-            case UNION -> seen(s.getTypes().get(GenericData.get().resolveUnion(s, datum)), datum);
+            case UNION -> {
+                Schema branch = s.getTypes().get(GenericData.get().resolveUnion(s, datum));
+                JsonNode value = seen(branch, datum);
+                if (branch.getType() == Schema.Type.RECORD && hasTwins(s))
+                    ((ObjectNode) value).put("@type", branch.getFullName());
+                yield value;
+            }
             case ARRAY -> JSON.arrayNode().addAll(
                 ((List<?>) datum).stream().map(x -> seen(s.getElementType(), x)).toList());
             case MAP -> {
