@@ -536,7 +536,7 @@ static void write_newer(struct hosted_job *j, struct buf *out)
 {
     struct buf newer = BUF_EMPTY;
 
-    job_subjects_tell_newer(j, &newer);
+    job_subjects_tell(j, &newer);
     text(out, "schema_note", buf_cstr(&newer));
     buf_deinit(&newer);
 }

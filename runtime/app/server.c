@@ -494,6 +494,8 @@ int server_reload(struct server *s, size_t i, bool from_now, struct err *e)
         return 0;
     if (rc == 0)
         rc = hosted_job_check(j, &host, e);
+    if (rc == 0 && s->jobs[i]->opened)
+        rc = job_subjects_enroll(j->plan, host.catalog, e);
     if (rc == 0) {
         pthread_rwlock_wrlock(&s->lock);
         rc = change_over(s, i, j, &host, e);

@@ -165,8 +165,11 @@ static int enroll(struct schemas *s, const struct plan_node *to, const struct pl
     if (rc == LEAT_ESCHEMA || rc == LEAT_ENOTFOUND) {
         struct err why = *e;
 
-        return err_set(e, LEAT_ESTOPPED, "%s:%d: the schema for %s cannot be registered as %s: %s",
-                       s->plan->file, to->line, to->to.topic, schema->name, why.text);
+        return err_set(
+            e, LEAT_ESTOPPED, "%s:%d: the schema for %s cannot be registered as %s%s: %s",
+            s->plan->file, to->line, to->to.topic, schema->name,
+            schema->written == NULL ? " (a new field is declared optional, as \"text?\")" : "",
+            why.text);
     }
     if (rc != 0)
         return of_catalog(rc, e);

@@ -82,6 +82,30 @@ static void key_take(struct plan *p, struct plan_node *n, const struct plan_node
     n->key_types = both;
 }
 
+static bool is_of_kind(const struct type *t, enum type_kind kind)
+{
+    return t != NULL && t->kind == kind;
+}
+
+// A text never equals an integer, so such a join would find nothing. Only a job with subjects is
+// refused for it, since others have always loaded.
+static int keys_can_meet(struct plan *p, const struct plan_node *n, const struct plan_node *other,
+                         struct err *e)
+{
+    for (int i = 0; i < n->n_key_names && !plan_node_has(n, TRAIT_MERGES); i++) {
+        const struct type *a = n->key_types[i], *b = other->key_types[i];
+
+        if (((is_of_kind(a, TYPE_TEXT) && is_of_kind(b, TYPE_INTEGER)) ||
+             (is_of_kind(a, TYPE_INTEGER) && is_of_kind(b, TYPE_TEXT))) &&
+            plan_has_ids(p))
+            return plan_refuse(p, n->line, e,
+                               "in %s: of the keys %s and %s one is a text and one an integer, "
+                               "which are never equal: convert one, as in :by \"text(id)\"",
+                               plan_node_word(n), n->key_names[i], other->key_names[i]);
+    }
+    return 0;
+}
+
 int plan_key_names(struct plan *p, struct plan_node *n, struct err *e)
 {
     bool of_table = n->kind == NODE_CHANGES && n->changes.name != NULL; // the table's key, unnamed
@@ -94,10 +118,21 @@ int plan_key_names(struct plan *p, struct plan_node *n, struct err *e)
             key_names_by(p, from, &got);
         else
             key_take(p, &got, from, true);
+        if (i > 0 && (got.n_key_names == 0) != (n->n_key_names == 0))
+            return plan_refuse(p, n->line, e,
+                               "in %s: one stream has the plain keys of its topic, and another has "
+                               "keys from :by or key_schema: give each its key with :by, such as "
+                               ":by \"id\"",
+                               plan_node_word(n));
         if (i > 0 && got.n_key_names != n->n_key_names)
             return plan_refuse(p, n->line, e,
-                               "in %s: the streams that meet here have keys of %d and %d parts",
+                               "in %s: the streams that meet here have keys of %d and %d parts: "
+                               "give them the same with :by",
                                plan_node_word(n), n->n_key_names, got.n_key_names);
+
+        int rc = i > 0 ? keys_can_meet(p, n, &got, e) : 0;
+        if (rc != 0)
+            return rc;
         key_take(p, n, &got, i == 0);
     }
     if (n->kind == NODE_SOURCE && n->source.key_schema.subject != NULL)

@@ -85,6 +85,9 @@ class Case(unittest.TestCase):
     def plan(self, code: int) -> str:
         return leat("plan", self.file, "--data", self.server.data, code=code).out
 
+    def refused_reload(self) -> str:
+        return leat("reload", "scale", "--data", self.server.data, code=1).err
+
     def reload(self) -> None:
         self.assertEqual(self.server.request("POST", "/v1/jobs/scale/reload", {}).status, 200)
 
@@ -221,12 +224,58 @@ class Outputs(Case):
                          [framed(made["id"], encode(json.loads(made["schema"]), row))])
         self.assertEqual([json.loads(r.value) for r in self.published("plain")], [row])
 
+        self.server.file("job.lua", OUTPUTS % ('kg = "number", n = "integer"', '"kg", n = "id"'))
+        self.assertRegex(self.refused_reload(), "optional.*field n")
+        self.assertEqual(self.write(V1, {"id": 2, "kg": 2.5})["state"], "running")
+        self.assertEqual(len(self.published("light")), 2)
+
         self.server.terminate()
         self.server.file("job.lua", OUTPUTS % ('kg = "text"', 'kg = "text(kg)"'))
         self.server.args.append("--from-now")
         self.server.start()
         stopped = self.server.wait_job("scale", lambda j: j["state"] == "stopped")
         self.assertRegex(stopped["why"], "job.lua:5: the schema for light cannot be registered.*kg")
+
+
+EVENTS = """job "scale" { version = 1 }
+local events = from "weights" { schema = "weights-value" }
+events:map(function(e) return with(e, { id = e.id + 1 }) end)
+  :to("next", { schema = "weights-value" })
+events:where "$value['@type'] == 'Closed'" :select { "id" } :to "closed"
+"""
+KEYED = """job "scale" { version = 1 }
+from "weights" { schema = "weights-value" %s }
+  :join(from "plain", { as = "o", within = { "0s", "1m" } })
+  :to "joined"
+"""
+
+
+class Ambiguities(Case):
+    def test_records_of_a_union_with_the_same_fields_stay_apart(self) -> None:
+        self.start(EVENTS, [record(id="int") | {"name": name} for name in ("Opened", "Closed")])
+        self.send(framed(self.id, long(0) + long(5)), framed(self.id, long(1) + long(7)))
+        where = ["--registry", f"http://{self.server.registry}"]
+        shown = self.server.leat("consume", "weights", *where).out.splitlines()
+        self.assertEqual(json.loads(shown[1]), {"id": 7, "@type": "Closed"})
+        produce = ["produce", "weights", "--schema", "weights-value", *where]
+        self.server.leat(*produce, self.server.file("again.ndjson", shown[1]))
+        self.server.settled("scale")
+        self.assertEqual([r.value for r in self.published("next")],
+                         [framed(self.id, long(b) + long(n)) for b, n in ((0, 6), (1, 8), (1, 8))])
+        self.assertEqual([r.value for r in self.published("closed")], [b'{"id":7}'] * 2)
+        slip = self.server.file("slip.ndjson", '{"id": 1, "@type": "Shut"}')
+        self.assertIn("records: Opened, Closed", self.server.leat(*produce, slip, code=1).err)
+
+    def test_keys_with_a_schema_do_not_meet_plain_ones_unnoticed(self) -> None:
+        self.start(KEYED % "")
+        self.assertNotIn("key_schema", self.server.leat("status").out)
+        self.registry.register("weights-key", "string")
+        self.assertIn('add key_schema = "weights-key"', self.server.leat("status").out)
+        self.server.file("job.lua", KEYED % ', key_schema = "weights-key"')
+        self.assertIn("give each its key with :by", self.refused_reload())
+        self.server.file("job.lua", (KEYED % ', key_schema = "weights-key"').replace(
+            '"plain"', '"plain" { schema = "weights-value" } :by "id"'))
+        self.assertIn("one is a text and one an integer", self.refused_reload())
 
 
 def logical(kind: str, name: str, **members: Any) -> Schema:

@@ -7,7 +7,9 @@
 #include "runtime/app/job_path.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
+#include "runtime/engine/schemas.h"
 #include "runtime/plan/plan_subject.h"
+#include "runtime/schema/catalog_patient.h"
 
 // --- loading ---
 
@@ -84,6 +86,17 @@ bool job_subjects_have_come(const struct hosted_job *j, const struct script_opti
     if (script_load(&p, &options, &(struct err){0}) == 0)
         plan_free(p);
     return !awaits;
+}
+
+int job_subjects_enroll(const struct plan *p, struct catalog *c, struct err *e)
+{
+    struct catalog_patient patient;
+    struct schemas *s = schemas_new(p, catalog_patient(&patient, c));
+    struct err why = {0};
+    int rc = schemas_enroll(s, &why);
+
+    schemas_free(s);
+    return rc == LEAT_ESTOPPED ? err_set(e, LEAT_ELOAD, "%s", why.text) : 0;
 }
 
 // --- two jobs ---
@@ -180,7 +193,42 @@ static void tell_newer(struct catalog *c, const struct plan_schema *s, struct ar
     buf_deinit(&ours);
 }
 
-void job_subjects_tell_newer(struct hosted_job *j, struct buf *out)
+// Whether something that keeps rows or state by key gets the keys of this source as they are.
+static bool goes_by_its_keys(const struct plan *p, const struct plan_node *source, struct arena *a)
+{
+    bool *has_them = arena_zalloc(a, (size_t)p->n_nodes * sizeof *has_them);
+
+    has_them[source - p->nodes] = true;
+    for (const struct plan_node *n = source + 1; n < p->nodes + p->n_nodes; n++) {
+        bool *has = &has_them[n - p->nodes];
+
+        for (int i = 0; i < n->n_inputs && n->kind != NODE_BY; i++)
+            *has |= has_them[n->inputs[i].node];
+        if (*has &&
+            (n->kind == NODE_AGGREGATE || (n->kind == NODE_INTO && source->source.changelog) ||
+             (n->n_inputs > 1 && !plan_node_has(n, TRAIT_MERGES))))
+            return true;
+    }
+    return false;
+}
+
+static void tell_raw_keys(struct catalog *c, const struct plan *p, const struct plan_node *n,
+                          struct arena *a, struct buf *out)
+{
+    if (n->kind != NODE_SOURCE || !format_has_id(n->source.format) ||
+        n->source.key_schema.subject != NULL || !goes_by_its_keys(p, n, a))
+        return;
+
+    const char *name = arena_printf(a, "%s-key", n->source.topic);
+    struct catalog_entry entry;
+    if (c->ops->by_subject(c, name, CATALOG_LATEST, a, &entry, &(struct err){0}) == 0)
+        buf_printf(out,
+                   "%sthe keys of %s have a schema, and the job goes by their bytes: add "
+                   "key_schema = \"%s\" (%s:%d)",
+                   out->n > 0 ? "; " : "", n->source.topic, name, p->file, n->line);
+}
+
+void job_subjects_tell(struct hosted_job *j, struct buf *out)
 {
     const struct plan *p = j->plan;
     size_t start = out->n;
@@ -193,7 +241,9 @@ void job_subjects_tell_newer(struct hosted_job *j, struct buf *out)
         for (int k = 0; k < PLAN_SCHEMAS && n->kind == NODE_SOURCE; k++)
             if (plan_node_schema(n, k)->subject != NULL)
                 tell_newer(j->schemas.registry, plan_node_schema(n, k), &a, out);
-    arena_deinit(&a);
     if (out->n > start)
         buf_printf(out, "`leat reload %s` takes the newest", p->job);
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        tell_raw_keys(j->schemas.registry, p, n, &a, out);
+    arena_deinit(&a);
 }

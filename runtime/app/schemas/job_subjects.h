@@ -18,7 +18,10 @@ bool job_subjects_have_come(const struct hosted_job *j, const struct script_opti
 int job_subjects_agree(const struct plan *a, const struct plan *b, struct err *e) LEAT_CHECKED;
 // Refuses a job that would publish something without an id to a topic that requires one.
 int job_subjects_fit_topics(const struct plan *p, struct home *h, struct err *e) LEAT_CHECKED;
-// Appends a sentence if the job reads an older version of a subject than the newest, unpinned.
-void job_subjects_tell_newer(struct hosted_job *j, struct buf *out);
+// Registers the schemas of the outputs ahead of the job's start, and fails only if one is refused.
+int job_subjects_enroll(const struct plan *p, struct catalog *c, struct err *e) LEAT_CHECKED;
+// Appends a sentence if the job reads an older version of a subject than the newest, unpinned, or
+// goes by the bytes of keys that have a subject.
+void job_subjects_tell(struct hosted_job *j, struct buf *out);
 
 #endif
