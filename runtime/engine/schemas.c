@@ -10,10 +10,12 @@
 #include "runtime/plan/plan_subject.h"
 #include "runtime/record/conform.h"
 #include "runtime/schema/decoder.h"
+#include "runtime/schema/spelling.h"
 
 // What a node has for its values, or for its keys.
 struct side {
     struct decoder *decoder;
+    const struct spelling *spelling; // made for the first record that is plain JSON
     int32_t id;
     bool settled; // the output's id is known, and noted
 };
@@ -27,6 +29,7 @@ struct schemas {
     struct arena arena;                 // holds what `met` points to
     struct store_schema *met;
     size_t n_met, cap_met;
+    struct arena spellings;
     struct buf encoded;
 };
 
@@ -131,6 +134,7 @@ struct schemas *schemas_new(const struct plan *p, struct catalog *c)
                           .sides = heap_zalloc((size_t)p->n_nodes * sizeof *s->sides)};
     hashmap_init(&s->guids, random_entropy_u64());
     arena_init(&s->arena);
+    arena_init(&s->spellings);
     for (int i = 0; i < p->n_nodes; i++)
         if (p->nodes[i].kind == NODE_SOURCE)
             open_source(s, i);
@@ -146,6 +150,7 @@ void schemas_free(struct schemas *s)
             decoder_free(s->sides[i][k].decoder);
     hashmap_deinit(&s->guids);
     arena_deinit(&s->arena);
+    arena_deinit(&s->spellings);
     buf_deinit(&s->encoded);
     heap_free(s->sides);
     heap_free(s->met);
@@ -212,6 +217,7 @@ static int scan_plain(struct schemas *s, const struct schemas_input *in, int whi
 {
     const struct plan_node *n = &s->plan->nodes[in->node];
     const struct plan_subject *subject = plan_node_schema(n, which)->subject;
+    struct side *side = &s->sides[in->node][which];
     struct value json;
 
     if (subject == NULL)
@@ -224,12 +230,14 @@ static int scan_plain(struct schemas *s, const struct schemas_input *in, int whi
     }
     buf_clear(&s->encoded);
     framing_put(&s->encoded, subject->entry.id);
+    if (rc == 0 && side->spelling == NULL)
+        rc = spelling_make(&subject->schema->source, &s->spellings, &side->spelling, e);
     if (rc == 0)
-        rc = schema_write(subject->schema, &json, &(struct schema_writing){.arena = in->arena},
-                          &s->encoded, e);
+        rc = spelling_write(side->spelling, &json, &(struct schema_writing){.arena = in->arena},
+                            &s->encoded, e);
     if (rc == 0)
-        rc = decoder_scan_own(s->sides[in->node][which].decoder,
-                              arena_copy(in->arena, buf_bytes(&s->encoded)), in->arena, v, e);
+        rc = decoder_scan_own(side->decoder, arena_copy(in->arena, buf_bytes(&s->encoded)),
+                              in->arena, v, e);
     if (rc == 0 && subject->entry.id == 0 && s->catalog != NULL) {
         v->raw = in->bytes;
         v->format = FORMAT_JSON;

@@ -185,7 +185,7 @@ int value_member(const struct value *v, struct bytes name, struct arena *a, stru
         return err_set(e, LEAT_ETYPE, "%s has no field %.*s", value_type_name(v), BYTES_FMT(name));
     o = v->object;
     for (size_t i = o->n; i-- > 0;) {
-        if (bytes_eq(o->names[i], name)) {
+        if (bytes_eq_short(o->names[i], name)) {
             *out = o->values[i];
             return value_force(out, a, e);
         }

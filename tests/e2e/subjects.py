@@ -140,7 +140,8 @@ class Changes(Case):
 
 class Records(Case):
     def test_bad_ones_are_parked_and_json_mends_them(self) -> None:
-        lists = record(**FIELDS, parts=field({"type": "array", "items": "null"}, default=[]))
+        lists = record(**FIELDS, opens=field(logical("int", "time-millis"), default=0),
+                       parts=field({"type": "array", "items": "null"}, default=[]))
         self.start(TABLE, lists)
         good = encode(lists, {"id": 1, "kg": 1.0})
         bad = {b'{"id":7,"kg":7}': ("decode", "looks like plain JSON"),
@@ -157,12 +158,13 @@ class Records(Case):
             self.assertIn(words, message)
 
         leat("dlq", "edit", "scale", "1", "--data", self.server.data,
-             stdin='{"id":7,"kg":7,"note":"by hand"}')
+             stdin='{"id":7,"kg":7,"note":"by hand","opens":"00:00:01.000"}')
         leat("dlq", "retry", "scale", "1", "--data", self.server.data)
         until("the edited record has run", lambda: self.sql("select 1 from rows where id = 7"))
         self.server.settled("scale")
         self.assertEqual([r.value for r in self.published("noted")],
-                         [framed(1, encode(lists, {"id": 7, "kg": 7, "note": "by hand"}))])
+                         [framed(1, encode(lists, {"id": 7, "kg": 7, "note": "by hand",
+                                                   "opens": 1000}))])
 
     def test_a_header_names_the_schema_and_no_registry_is_needed_again(self) -> None:
         self.start(TABLE)

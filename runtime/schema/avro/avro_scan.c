@@ -88,7 +88,7 @@ static bool take_boolean(struct scan *x, bool *b)
     return byte.p[0] <= 1 || damaged(x, "a boolean is neither 0 nor 1");
 }
 
-static bool take_real(struct scan *x, const struct avro *t, double *v)
+static inline bool take_real(struct scan *x, const struct avro *t, double *v)
 {
     struct bytes b;
     uint64_t wide;
@@ -278,7 +278,7 @@ static bool read_time(struct scan *x, const struct avro_step *s, struct value *o
     return true;
 }
 
-static bool read_real(struct scan *x, const struct avro_step *s, struct value *out)
+static inline bool read_real(struct scan *x, const struct avro_step *s, struct value *out)
 {
     double f;
 
@@ -294,7 +294,7 @@ static bool read_real(struct scan *x, const struct avro_step *s, struct value *o
     return true;
 }
 
-static bool read_text(struct scan *x, const struct avro_step *s, struct value *out)
+static inline bool read_text(struct scan *x, const struct avro_step *s, struct value *out)
 {
     *out = (struct value){.type = VALUE_TEXT};
     if (!take_bytes(x, s->writer, &out->s))
@@ -471,6 +471,20 @@ static bool read_default(struct scan *x, const struct avro_move *m, struct value
     return fine;
 }
 
+// Most fields are plain texts and numbers, for which the call of read_value is half of the work.
+static inline __attribute__((always_inline)) bool
+read_field(struct scan *x, const struct avro_step *s, struct value *out)
+{
+    if (s->op == AVRO_OP_TEXT)
+        return read_text(x, s, out);
+    if (s->op == AVRO_OP_REAL)
+        return read_real(x, s, out);
+    if (s->op != AVRO_OP_INTEGER)
+        return read_value(x, s, out);
+    *out = value_int(0);
+    return take_integer(x, s->writer, &out->i);
+}
+
 static bool read_record(struct scan *x, const struct avro_step *s, struct value *out)
 {
     size_t n = s->reader->n + (s->tagged != NULL);
@@ -493,7 +507,7 @@ static bool read_record(struct scan *x, const struct avro_step *s, struct value 
         if (m->step == NULL)
             fine = pass(x, s->writer->fields[i].type);
         else if (bytes_is_null(m->fallback))
-            fine = read_value(x, m->step, &o->values[m->to]);
+            fine = read_field(x, m->step, &o->values[m->to]);
         else
             fine = read_default(x, m, &o->values[m->to]);
     }
