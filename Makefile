@@ -84,7 +84,7 @@ check-long: crash
 	@LEAT=build/crash/runtime/app/leat LEAT_COMMITS=10000 tests/console/data.py -k no_gap
 	@LEAT=build/crash/runtime/app/leat tests/e2e/past_model.py --seeds 10 --acts 60
 	@LEAT=build/crash/runtime/app/leat tests/crash/past_examples.py
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/interop/with_newest_clients.py --from serializers.txt tests/interop/shop.py
+	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 /usr/bin/python3 tests/interop/with_newest_clients.py --from serializers.txt tests/interop/shop.py
 	@cmake --build --preset crash --target avro_compare && tests/interop/avro/run
 	@tests/crash/long
 	@tests/cluster/long

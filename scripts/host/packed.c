@@ -84,11 +84,12 @@ static struct script_subject *take_subject(const struct bytes t[TEXTS], struct a
     if (n < SUBJECT_NUMBERS || (uint32_t)numbers[0] > SCHEMA_PROTOBUF)
         return NULL;
     s->written = (const char *)t[NAME].p;
-    s->entry = (struct catalog_entry){.text = {(enum schema_kind)numbers[0], t[CONTENT]},
-                                      .id = numbers[1],
-                                      .version = numbers[2],
-                                      .ids = numbers + SUBJECT_NUMBERS,
-                                      .n_ids = n - SUBJECT_NUMBERS};
+    s->entry =
+        (struct catalog_entry){.text = {.kind = (enum schema_kind)numbers[0], .text = t[CONTENT]},
+                               .id = numbers[1],
+                               .version = numbers[2],
+                               .ids = numbers + SUBJECT_NUMBERS,
+                               .n_ids = n - SUBJECT_NUMBERS};
     return s;
 }
 

@@ -17,7 +17,7 @@ from urllib.parse import quote, urlencode
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.console.browser import ConsoleTest, Keys
-from tests.support.server import ROOT, Server, main, until
+from tests.support.server import ROOT, Server, leat, main, until
 
 SHOP = """
 job "shop"
@@ -48,6 +48,7 @@ FORMS = {"charts/chart": {"country": "no", "hour": "2026-03-01 20:00"},
          "invoices/total": {"invoice": "i1"},
          "library/loans_of_member": {"member": "m1"},
          "menus/cheapest": {"most": "1000"},
+         "shop/customers": {},
          "tariffs/tariff_at": {"zone": "north", "at": "2026-03-02"},
          "weather/days": {"station": "seattle", "to": "2010-01-03"},
          "weather/warmest": {"station": "seattle"}}
@@ -252,6 +253,10 @@ class Data(ConsoleTest):
         for topic, key, record in EXAMPLE_RECORDS:
             server.produce(topic, record, key=key)
         server.leat("produce", "library.events", ROOT / "examples/library/events.ndjson")
+        leat("schema", "register", ROOT / "examples/shop/schemas/orders-value.avsc",
+             "--data", server.data)
+        server.leat("produce", "orders", "--schema", "orders-value", "--data", server.data,
+                    stdin='{"id":"o1","customer":"ann","cents":450,"weight":1,"at":"2026-03-01"}')
         for form, values in FORMS.items():
             job, name = form.split("/")
             server.settled(job)

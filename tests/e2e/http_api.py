@@ -76,7 +76,8 @@ class Port(unittest.TestCase):
     def test_only_these_routes_take_a_body_without_the_right_to_change(self) -> None:
         found = {path for verb, path, route in self.routes()
                  if verb != "GET" and "security" not in route}
-        self.assertLessEqual(found, {"/v1/session", "/v1/jobs/x/sql", "/v1/jobs/x/try"})
+        self.assertLessEqual(found, {"/v1/session", "/v1/jobs/x/sql", "/v1/jobs/x/try",
+                                     "/v1/schemas/x/check"})
 
     def test_no_route_changes_anything_for_a_page_of_another_origin(self) -> None:
         page = self.log_in()

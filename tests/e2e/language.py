@@ -58,7 +58,9 @@ class Reference(InFolder):
             # The option overrides the addresses of an example.
             home = ["--kafka", cluster.address] if setting["name"].startswith("kafka") else []
             (self.folder / "leat.lua").write_text(f"return {{ {setting['example']} }}")
-            with self.subTest(setting["name"]), Server(f"{self.folder}/leat.lua", *home) as server:
+            server = Server(f"{self.folder}/leat.lua", *home,
+                            own_registry="url" not in setting["example"])
+            with self.subTest(setting["name"]), server:
                 self.assertEqual(server.get("/healthz").status, 200)
 
     def test_help_of_expr_has_all_functions_and_names(self) -> None:
