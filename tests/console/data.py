@@ -264,7 +264,7 @@ class Data(ConsoleTest):
             for label, text in values.items():
                 b.fill(label, text)
             b.click("Run")
-            b.see(f"http://{server.http}/q/{form}?")
+            b.see(f"http://{server.http}/q/{form}" + "?" * bool(values))
             self.assertTrue(rows := self.answer_of_command(server), form)
             self.expect_rows(rows)
         b.expect_status(403)

@@ -54,6 +54,8 @@ class Reference(InFolder):
     def test_a_server_starts_with_each_example_of_leat_lua(self) -> None:
         leat("init", self.folder)
         cluster = self.enterContext(Server())
+        for file in "sr.pw", "ca.pem":  # the examples of another registry name them
+            (self.folder / file).write_text("unused")
         for setting in TABLES["server"]:
             # The option overrides the addresses of an example.
             home = ["--kafka", cluster.address] if setting["name"].startswith("kafka") else []
