@@ -479,6 +479,10 @@ void hosted_job_read(struct hosted_job *j, struct job_status *out)
     if (j->paused)
         snprintf(out->why, sizeof out->why,
                  "it only answers queries until the next version takes over");
+    if (j->awaits) {
+        out->absent = true;
+        out->missed_ms = j->missed_ms;
+    }
     if (j->passing || j->paused || j->awaits)
         out->state = JOB_WAITING;
     if (hosted_job_cannot_publish(out)) {

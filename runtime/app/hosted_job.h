@@ -38,7 +38,8 @@ struct hosted_job {
     bool routed;            // the HTTP server has routes for the job's queries
     char why[ERR_TEXT_MAX]; // why the job is not running; empty while it runs
     bool passing;           // the reason in `why` may pass, so the start is tried again
-    bool awaits; // it did not load for want of a subject, and is loaded when that is there
+    bool awaits;       // it did not load for want of a subject, and is loaded when that is there
+    int64_t missed_ms; // when that subject was last looked for, as in struct job_status
     char note[ERR_TEXT_MAX]; // why the last reload failed; empty if none did
     struct http_job http;    // its count of holds is the count for the whole job
     struct readers readers;

@@ -569,6 +569,9 @@ static void load_when_there(struct server *s, size_t i)
 {
     struct err e = {0};
 
+    pthread_rwlock_wrlock(&s->lock);
+    s->jobs[i]->missed_ms = clock_mono_ms(clock_system());
+    pthread_rwlock_unlock(&s->lock);
     if (!job_subjects_have_come(s->jobs[i], &s->config.script) ||
         server_reload(s, i, false, &e) == 0)
         return;

@@ -401,7 +401,7 @@ def run(job, path, data, fail=None):
     """Whether it was killed. Without a kill it must reach the end."""
     command = [binary(), "run", path, "--data", data, "--until", "end",
                "--kafka-listen", f"127.0.0.1:{free_port()}",
-               "--http-listen", f"127.0.0.1:{free_port()}", "--registry-listen", "none"]
+               "--http-listen", f"127.0.0.1:{free_port()}", "--registry-listen", "127.0.0.1:0"]
     if job.outbox:
         command += ["-p", f"{job.outbox[0]}={data}/application.db"]
     done = subprocess.run(command, env={**os.environ, "LEAT_FAIL": fail or ""}, timeout=120,

@@ -128,6 +128,12 @@ class Changes(Case):
         self.assertEqual(self.sql("select count(*) from rows"), [(2,)])
         self.assertIn("with the schemas that it has last run with", self.server.trace())
 
+    def test_a_run_to_the_end_does_not_wait_for_a_subject_for_ever(self) -> None:
+        server = Server("--until", "end", command="run")
+        self.addCleanup(server.close)
+        server.args.append(server.file("job.lua", TABLE))
+        self.assertRegex(server.refused(), "subject weights-value.*no end to come to")
+
     def test_a_forced_change_parks_its_records_until_the_job_is_mended(self) -> None:
         self.start(TABLE)
         status = self.write(without("kg", grams="int"), {"id": 1, "grams": 1500}, force=True)
