@@ -2,6 +2,8 @@
 //
 // The scratch database: an empty database in memory in which the plan's tables are made, so that
 // SQLite checks them before any file is touched.
+#include <string.h>
+
 #include "projections/jobfile_internal.h"
 #include "projections/own_tables.h"
 
@@ -46,6 +48,24 @@ static int check_columns(const struct plan *p, const struct ddl *d, struct err *
     return rc;
 }
 
+static bool mentions_own(const char *text)
+{
+    return strcasestr(text, "_leat") != NULL;
+}
+
+// Views and queries may read leat's own tables. Few do, and making those tables takes longer than
+// all else here.
+static bool needs_own_tables(const struct plan *p)
+{
+    for (int i = 0; i < p->n_views; i++)
+        if (mentions_own(p->views[i].name) || mentions_own(p->views[i].sql))
+            return true;
+    for (int i = 0; i < p->n_queries; i++)
+        if (mentions_own(p->queries[i].sql))
+            return true;
+    return false;
+}
+
 int jf_scratch(const struct plan *p, struct arena *a, struct ddl *out, struct db **scratch,
                struct err *e)
 {
@@ -55,8 +75,8 @@ int jf_scratch(const struct plan *p, struct arena *a, struct ddl *out, struct db
 
     if (rc < 0)
         return rc;
-    // With our own tables, so that views and queries may read them.
-    rc = own_tables_create(db, e);
+    if (needs_own_tables(p))
+        rc = own_tables_create(db, e);
     if (rc == 0)
         rc = ddl_build(db, p, a, out, e);
     if (rc == 0)
