@@ -1,12 +1,21 @@
-# The prelude is part of the binary: a byte array made from its texts, which are one Lua chunk.
+# The prelude is part of the binary, as bytecode. Its texts are one Lua chunk.
 set(prelude lua/prelude.lua lua/settings.lua lua/windows.lua lua/streams.lua lua/declare.lua)
 list(JOIN prelude " " prelude_files)
-set(prelude_c ${CMAKE_CURRENT_BINARY_DIR}/prelude_lua.c)
-add_custom_command(OUTPUT ${prelude_c}
+set(embed ${CMAKE_SOURCE_DIR}/cmake/embed.cmake)
+set(prelude_text_c ${CMAKE_CURRENT_BINARY_DIR}/prelude_text.c)
+set(prelude_c ${CMAKE_CURRENT_BINARY_DIR}/prelude_code.c)
+add_custom_command(OUTPUT ${prelude_text_c}
     COMMAND ${CMAKE_COMMAND} "-DIN=${prelude_files}"
-            -DOUT=${prelude_c} -DNAME=prelude_lua -P ${CMAKE_SOURCE_DIR}/cmake/embed.cmake
-    DEPENDS ${prelude} ${CMAKE_SOURCE_DIR}/cmake/embed.cmake
+            -DOUT=${prelude_text_c} -DNAME=prelude_text -P ${embed}
+    DEPENDS ${prelude} ${embed}
     WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+    VERBATIM)
+add_executable(leat_compile_prelude compile_prelude.c ${prelude_text_c})
+target_link_libraries(leat_compile_prelude PRIVATE PkgConfig::LUA)
+add_custom_command(OUTPUT ${prelude_c} prelude.luac
+    COMMAND leat_compile_prelude prelude.luac
+    COMMAND ${CMAKE_COMMAND} -DIN=prelude.luac -DOUT=${prelude_c} -DNAME=prelude_code -P ${embed}
+    DEPENDS leat_compile_prelude ${embed}
     VERBATIM)
 
 leat_layer(scripts

@@ -5,8 +5,9 @@
 //   source text -> fresh state, prelude -> the file runs once -> description (Lua tables)
 //     -> checked and frozen functions -> plan_read -> subjects_find -> plan_finish
 //
-// Only text is loaded, never bytecode. After the file has run nothing in it may change: assignments
-// to outside variables in functions are refused with their line, tables they can reach are frozen.
+// A user's code is loaded only as text, never as bytecode. After the file has run nothing in it may
+// change: assignments to outside variables in functions are refused with their line, tables they
+// can reach are frozen.
 #include "scripts/script.h"
 
 #include "runtime/base/heap.h"

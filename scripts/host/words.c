@@ -17,8 +17,8 @@
 #include "runtime/base/suggest.h"
 #include "scripts/host/values.h"
 
-extern const unsigned char prelude_lua[];
-extern const size_t prelude_lua_size;
+extern const unsigned char prelude_code[]; // made by compile_prelude.c
+extern const size_t prelude_code_size;
 
 static int words_line(lua_State *L)
 {
@@ -139,7 +139,7 @@ void words_open(lua_State *L, const struct language *language)
     values_open(L);
     expr_words_open(L);
     context_open(L);
-    if (luaL_loadbufferx(L, (const char *)prelude_lua, prelude_lua_size, "=prelude", "t") != 0)
+    if (luaL_loadbufferx(L, (const char *)prelude_code, prelude_code_size, "=prelude", "b") != 0)
         lua_error(L);
     lua_pushvalue(L, -2);
     (void)lua_setupvalue(L, -2, 1); // its _ENV
