@@ -14,6 +14,9 @@ struct script_asked {
     int n;
 };
 
+// Adds the name unless it is there, or there is no room.
+void script_asked_add(struct script_asked *asked, const char *name);
+
 struct catalog;
 
 // Gives the code with which a job has last run, or returns false.

@@ -126,6 +126,7 @@ leat_layer(app
         http_get.c
         inputs_left.c
         interrupt.c
+        job_loads.c
         job_params.c
         job_path.c
         job_positions.c

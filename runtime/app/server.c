@@ -8,6 +8,7 @@
 #include "runtime/app/admin.h"
 #include "runtime/app/api/queries.h"
 #include "runtime/app/api/routes.h"
+#include "runtime/app/job_loads.h"
 #include "runtime/app/job_params.h"
 #include "runtime/app/schemas/impact.h"
 #include "runtime/app/schemas/job_subjects.h"
@@ -162,25 +163,29 @@ static int find_jobs(struct server *s, struct err *e)
 static int load_jobs(struct server *s, struct err *e)
 {
     struct job_host host = server_host(s);
-    int n_failed = 0;
+    struct job_load *loads =
+        job_loads_run(s->config.job_files, s->config.n_jobs, &s->config.script, &host);
+    int n_failed = 0, fatal = 0;
 
     s->jobs = heap_zalloc((s->config.n_jobs + 1) * sizeof *s->jobs);
     for (size_t i = 0; i < s->config.n_jobs; i++) {
-        struct hosted_job *j = s->jobs[i] = hosted_job_new(s->config.job_files[i]);
-        struct err why = {0};
-        int rc = job_subjects_load(j, &s->config.script, &host, &why);
-        if (rc == 0)
-            rc = check_others(s, j, i, &why);
+        struct hosted_job *j = s->jobs[i] = loads[i].job;
+        struct err *why = &loads[i].why;
+        int rc = loads[i].rc == 0 ? check_others(s, j, i, why) : loads[i].rc;
+
         s->n_jobs++;
-        if (rc == LEAT_ENOTFOUND || (rc != 0 && s->config.all_or_none)) {
-            *e = why;
-            return rc;
+        if (rc == 0 || fatal != 0)
+            continue;
+        n_failed++; // what those ask for is not known
+        if (rc == LEAT_ENOTFOUND || s->config.all_or_none) {
+            *e = *why;
+            fatal = rc;
+        } else {
+            hosted_job_failed(j, why);
         }
-        if (rc != 0)
-            hosted_job_failed(j, &why);
-        n_failed += rc != 0; // what those ask for is not known
     }
-    return n_failed == 0 ? job_params_fit(&s->config.script, e) : 0;
+    heap_free(loads);
+    return n_failed == 0 ? job_params_fit(&s->config.script, e) : fatal;
 }
 
 static int open_home(struct server *s, struct err *e)

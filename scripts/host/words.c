@@ -41,7 +41,7 @@ static int words_fn(lua_State *L)
     return 1;
 }
 
-static void note_param(struct script_asked *asked, const char *name)
+void script_asked_add(struct script_asked *asked, const char *name)
 {
     for (int i = 0; i < asked->n; i++)
         if (strcmp(asked->names[i], name) == 0)
@@ -57,7 +57,7 @@ static int words_param(lua_State *L)
     size_t n = strlen(name);
 
     if (host_of(L)->asked != NULL)
-        note_param(host_of(L)->asked, name);
+        script_asked_add(host_of(L)->asked, name);
     for (int i = 0; params != NULL && params[i] != NULL; i++) {
         if (strncmp(params[i], name, n) == 0 && params[i][n] == '=') {
             host_of(L)->params_used[i] = true;

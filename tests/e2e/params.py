@@ -50,6 +50,9 @@ class Parameters(unittest.TestCase):
         data = os.path.join(os.path.dirname(self.jobs[0]), "data")
         r = leat("run", *self.jobs, "-p", "limt=95", "--data", data, *nowhere, code=2)
         self.assertIn("there is no parameter 'limt' (did you mean 'limit'?)", r.err)
+        # Jobs are loaded side by side, but their parameters are named in the order of the files.
+        r = leat("run", *self.jobs, "-p", "zone=95", "--data", data, *nowhere, code=2)
+        self.assertIn("jobs ask for limit, other", r.err)
 
 
 if __name__ == "__main__":
