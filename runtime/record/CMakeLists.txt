@@ -7,6 +7,7 @@ leat_layer(record
         csv_put.c
         json.c
         json_doc.c
+        json_flat.c
         json_index.c
         json_put.c
         json_text.c

@@ -25,6 +25,7 @@ struct field_node {
     int slot;              // the path's slot; -1 if the node only leads to others
     struct field_node *parent;
     struct field_node *child, *sibling;
+    uint64_t names; // the name_bit of each child that is a member
 };
 
 struct fieldplan {
@@ -42,6 +43,15 @@ struct members {
 };
 
 int members_grow(struct members *m, struct arena *a) LEAT_CHECKED;
+
+// Adds a member, and returns the room for its value. NULL: there is no memory.
+static inline struct value *members_add(struct members *m, struct bytes name, struct arena *a)
+{
+    if (m->object.n == m->cap && members_grow(m, a) != 0)
+        return NULL;
+    m->object.names[m->object.n] = name;
+    return &m->object.values[m->object.n++];
+}
 
 // Where a scanner puts what it finds. May be NULL when there is no plan.
 struct slots {
@@ -63,10 +73,21 @@ static inline void token_set(struct value *out, enum value_type type, enum forma
     out->s.n = (size_t)(end - p);
 }
 
-static inline const struct field_node *plan_member(const struct field_node *node, struct bytes name)
+// One of 64 bits, by which most names that a plan lacks are told without a search.
+static inline uint64_t name_bit(struct bytes name)
 {
+    return UINT64_C(1) << (name.n > 0 ? (name.p[0] + 8 * name.n) % 64 : 0);
+}
+
+// The scanners ask for every member, and a call would cost them more than the answer does.
+static inline __attribute__((always_inline)) const struct field_node *
+plan_member(const struct field_node *node, struct bytes name)
+{
+    if ((node->names & name_bit(name)) == 0)
+        return NULL;
     for (const struct field_node *c = node->child; c != NULL; c = c->sibling)
-        if (bytes_eq_short(c->step.name, name) && c->step.name.p != NULL)
+        if (c->step.name.n == name.n && bytes_eq_short(c->step.name, name) &&
+            c->step.name.p != NULL)
             return c;
     return NULL;
 }
@@ -89,10 +110,16 @@ void plan_found(const struct field_node *node, const struct value *token, struct
 
 // --- formats ---
 
+#define JSON_BYTES_MAX (UINT32_MAX / 2)
+
 // Each scanner checks `raw` whole and gives the root's token; the slots below `root` (may be NULL)
 // are filled on the way. LEAT_EDECODE with the byte position.
 int json_scan(struct bytes raw, const struct field_node *root, struct slots *slots,
               struct value *out, struct err *e) LEAT_CHECKED;
+// Like json_scan, by the way that knows all of JSON. `from` is 0, or else the position after a
+// comma of the root object, up to which the members have been read.
+int json_scan_from(struct bytes raw, size_t from, const struct field_node *root,
+                   struct slots *slots, struct value *out, struct err *e) LEAT_CHECKED;
 // Like json_scan; `f` is FORMAT_MSGPACK or FORMAT_STATE.
 int msgpack_scan(enum format f, struct bytes raw, const struct field_node *root,
                  struct slots *slots, struct value *out, struct err *e) LEAT_CHECKED;

@@ -2,7 +2,7 @@
 //
 // Stage 2 of reading JSON: one walk over the token positions of stage 1 (json_index.h) that checks
 // the whole text and, beside it, walks down the field plan, so that each planned path's token ends
-// in its slot.
+// in its slot. The plain members at the front of a record take a shorter way (json_flat.c).
 //
 // Checked: structure, literals, number grammar, escapes (a lone surrogate is refused: it has no
 // UTF-8), control characters in strings, UTF-8, depth, nothing after the value. Not checked:
@@ -391,17 +391,6 @@ static inline void leave(struct json_scanner *s, uint32_t at, uint32_t close, en
     set_token(out, type, s->index.p + at, (size_t)close + 1 - at);
 }
 
-// Room for one more of the root's members, whose value is to be filled in; NULL: no memory.
-static inline struct value *note_member(struct json_scanner *s, struct bytes name)
-{
-    struct members *m = s->slots->members;
-
-    if (m->object.n == m->cap && members_grow(m, s->slots->arena) != 0)
-        return NULL;
-    m->object.names[m->object.n] = name;
-    return &m->object.values[m->object.n++];
-}
-
 static int note_scanned(struct json_scanner *s, const struct value *name, const struct value *value)
 {
     struct bytes plain = name->s;
@@ -412,7 +401,7 @@ static int note_scanned(struct json_scanner *s, const struct value *name, const 
         plain = p != NULL ? bytes_of(p, json_unescape(name->s, p)) : BYTES_NULL;
     }
     if (!bytes_is_null(plain))
-        to = note_member(s, plain);
+        to = members_add(s->slots->members, plain, s->slots->arena);
     if (to == NULL)
         return err_set(s->e, LEAT_ENOMEM, "out of memory for the members of a record");
     *to = *value;
@@ -473,7 +462,7 @@ static inline bool scan_flat_member(struct json_scanner *s, uint32_t at,
     if (child != NULL && child->child != NULL)
         return false;
     if (note) {
-        noted = note_member(s, name);
+        noted = members_add(s->slots->members, name, s->slots->arena);
         if (noted == NULL)
             return false; // scan_member says so
         set_token(noted, text ? VALUE_TEXT : VALUE_LAZY, value + text,
@@ -489,17 +478,15 @@ static inline bool scan_flat_member(struct json_scanner *s, uint32_t at,
     return true;
 }
 
-static int scan_object(struct json_scanner *s, uint32_t at, const struct field_node *node,
-                       struct value *out)
+// The members of the object that starts at `at`, from the one whose name starts at `next`.
+static inline __attribute__((always_inline)) int scan_members(struct json_scanner *s, uint32_t at,
+                                                              uint32_t next,
+                                                              const struct field_node *node,
+                                                              struct value *out)
 {
-    uint32_t next = json_index_next(&s->index);
     int rc = enter(s, at);
     bool note = s->depth == 1 && s->slots != NULL && s->slots->members != NULL;
 
-    if (rc == 0 && peek(s, next) == '}') {
-        leave(s, at, next, VALUE_DOC_OBJECT, out);
-        return 0;
-    }
     while (rc == 0) {
         if (!scan_flat_member(s, next, node, note, &next)) {
             rc = scan_member(s, next, node, note);
@@ -515,6 +502,20 @@ static int scan_object(struct json_scanner *s, uint32_t at, const struct field_n
             return bad(s, next, "expected ',' or '}'");
         next = json_index_next(&s->index);
     }
+    return rc;
+}
+
+static int scan_object(struct json_scanner *s, uint32_t at, const struct field_node *node,
+                       struct value *out)
+{
+    uint32_t next = json_index_next(&s->index);
+
+    if (peek(s, next) != '}')
+        return scan_members(s, at, next, node, out);
+
+    int rc = enter(s, at);
+    if (rc == 0)
+        leave(s, at, next, VALUE_DOC_OBJECT, out);
     return rc;
 }
 
@@ -546,8 +547,19 @@ static int scan_array(struct json_scanner *s, uint32_t at, const struct field_no
     return rc;
 }
 
-int json_scan(struct bytes raw, const struct field_node *root, struct slots *slots,
-              struct value *out, struct err *e)
+// The members of the root object from the one whose name starts at `next`.
+static int scan_rest(struct json_scanner *s, uint32_t next, const struct field_node *root,
+                     struct value *out)
+{
+    int rc = scan_members(s, 0, next, root, out);
+
+    if (rc == 0 && root != NULL)
+        plan_found(root, out, s->slots);
+    return rc;
+}
+
+int json_scan_from(struct bytes raw, size_t from, const struct field_node *root,
+                   struct slots *slots, struct value *out, struct err *e)
 {
     struct json_scanner s;
     uint32_t first, behind;
@@ -556,18 +568,20 @@ int json_scan(struct bytes raw, const struct field_node *root, struct slots *slo
     s.slots = slots;
     s.e = e;
     s.depth = 0;
-    if (raw.n > UINT32_MAX / 2)
+    if (raw.n > JSON_BYTES_MAX)
         return err_set(e, LEAT_EDECODE, "JSON of %zu bytes is too large", raw.n);
     json_index_init(&s.index, raw, json_kernel_best());
+    s.index.done = from;
     first = json_index_next(&s.index);
-    rc = scan_value(&s, first, root, out);
+    rc = from == 0 ? scan_value(&s, first, root, out) : scan_rest(&s, first, root, out);
     if (rc != 0)
         return rc;
     behind = json_index_next(&s.index);
     if (behind < raw.n)
         return bad(&s, behind, "something follows the value");
     if (s.index.control)
-        return bad(&s, first, "a string with a control character that is not escaped");
+        return bad(&s, from == 0 ? first : 0,
+                   "a string with a control character that is not escaped");
     if (s.index.high && !bytes_is_utf8(raw))
         return bad(&s, bytes_utf8_prefix(raw), "not UTF-8");
     return 0;

@@ -163,7 +163,38 @@ static bool is_real(struct bytes token)
     return false;
 }
 
-int json_force(struct value *v, struct arena *a, struct err *e)
+// Reads a checked number in one pass, if it is short and has no exponent. Up to 15 digits and their
+// power of ten are exact as doubles, so the one division rounds correctly.
+static inline bool force_short(struct value *v)
+{
+    const uint8_t *p = v->s.p, *end = p + v->s.n;
+    int64_t digits = 0, scale = 1;
+
+    if (v->s.n == 0 || v->s.n > 15)
+        return false;
+
+    bool negative = *p == '-';
+    for (p += negative; p < end && (uint8_t)(*p - '0') <= 9; p++)
+        digits = digits * 10 + (*p - '0');
+    if (p == end) {
+        *v = value_int(negative ? -digits : digits);
+        return true;
+    }
+    if (*p != '.')
+        return false;
+    for (p++; p < end && (uint8_t)(*p - '0') <= 9; p++) {
+        digits = digits * 10 + (*p - '0');
+        scale *= 10;
+    }
+    if (p < end)
+        return false;
+
+    double f = (double)digits / (double)scale;
+    *v = value_float(negative ? -f : f);
+    return true;
+}
+
+__attribute__((noinline)) static int force_any(struct value *v, struct arena *a, struct err *e)
 {
     struct bytes token = v->s;
     int64_t i;
@@ -188,4 +219,9 @@ int json_force(struct value *v, struct arena *a, struct err *e)
                        (int)(token.n < 40 ? token.n : 40), (const char *)token.p);
     *v = value_float(f);
     return 0;
+}
+
+int json_force(struct value *v, struct arena *a, struct err *e)
+{
+    return force_short(v) ? 0 : force_any(v, a, e);
 }

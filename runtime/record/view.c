@@ -50,8 +50,10 @@ static struct field_node *node_below(struct fieldplan *p, struct field_node *nod
         return *last;
     made = arena_zalloc(&p->arena, sizeof *made);
     made->step = *step;
-    if (!bytes_is_null(step->name))
+    if (!bytes_is_null(step->name)) {
         made->step.name = arena_copy(&p->arena, step->name);
+        node->names |= name_bit(step->name);
+    }
     made->slot = -1;
     made->parent = node;
     *last = made;
@@ -275,7 +277,7 @@ int view_slot(struct view *v, int slot, struct value *out, struct err *e)
     ASSERT(v->plan != NULL && slot >= 0 && slot < v->plan->n_slots);
     if (v->known[slot] == SLOT_UNRESOLVED)
         rc = resolve(v, v->plan->by_slot[slot], &v->slots[slot], e);
-    else if (v->known[slot] == SLOT_TOKEN)
+    else if (v->known[slot] == SLOT_TOKEN && v->slots[slot].type == VALUE_LAZY)
         rc = value_force(&v->slots[slot], v->arena, e);
     if (rc != 0)
         return rc;

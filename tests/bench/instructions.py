@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Instructions per record that the jobs of tests/bench/jobs take, in two release builds.
 
-    /usr/bin/python3 tests/bench/instructions.py OLD NEW [--records N] [--within PERCENT]
+    /usr/bin/python3 tests/bench/instructions.py OLD NEW [--records N] [--within PERCENT] [--whole]
 
 Valgrind counts what runs inside job_turn, so the figures hold on a busy machine, and show changes
 that are too small for a stopwatch. It fails if NEW takes more than OLD by the given percentage.
+Records have three members; with --whole they have the nine and the 1,000 keys of tests/bench/peers.
 """
 
 import argparse
@@ -21,6 +22,13 @@ from tests.support.server import ROOT, Server
 
 # Steps end by their number of records, and not by valgrind's pace.
 SETTINGS = 'version = 1, commit = { records = 10000, every = "1m" }'
+
+
+def reading(i: int, whole: bool) -> dict[str, object]:
+    used = {"device": f"d{i % 100}", "status": "ok" if i % 20 else "fault", "temp": i % 400 / 10}
+    rest = {"device": f"sensor-{i % 1000:07}", "site": f"plant-{i % 50:02}", "ts": 10**12 + i,
+            "hum": 30 + i % 200 / 4, "seq": i, "fw": f"2.14.{i % 10}", "rssi": -40 - i % 50}
+    return used | rest if whole else used
 
 
 def instructions(binary: str, job: Path, data: str) -> int:
@@ -41,13 +49,13 @@ def main() -> int:
     parser.add_argument("new")
     parser.add_argument("--records", type=int, default=50_000)
     parser.add_argument("--within", type=float, default=1)
+    parser.add_argument("--whole", action="store_true")
     args = parser.parse_args()
     os.environ["LEAT"] = args.old
     worst = 0.0
     with Server("--topic", "bench.readings=1") as server:
-        server.produce("bench.readings", *(
-            {"device": f"d{i % 100}", "status": "ok" if i % 20 else "fault", "temp": i % 400 / 10}
-            for i in range(args.records)), key="device")
+        server.produce("bench.readings", *(reading(i, args.whole) for i in range(args.records)),
+                       key="device")
         server.terminate()
         for job in sorted(ROOT.glob("tests/bench/jobs/*.lua")):
             old, new = (instructions(b, job, server.data) / args.records

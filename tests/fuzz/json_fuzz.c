@@ -4,7 +4,7 @@
 // same when it is written and read again.
 #include <stdlib.h>
 
-#include "runtime/record/view.h"
+#include "runtime/record/fieldplan.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -30,6 +30,18 @@ static void read_everything(struct bytes raw, enum format f, const struct fieldp
     buf_deinit(&text);
 }
 
+// The short way for plain members accepts and refuses as the general one does.
+static void compare_ways(struct bytes raw)
+{
+    struct err got = {0}, want = {0};
+    struct value root;
+
+    if (json_scan(raw, NULL, NULL, &root, &got) !=
+            json_scan_from(raw, 0, NULL, NULL, &root, &want) ||
+        strcmp(got.text, want.text) != 0)
+        abort();
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const struct path_step a = {BYTES_LIT("a"), 0}, b = {BYTES_LIT("b"), 0},
@@ -43,6 +55,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     (void)fieldplan_add(plan, (struct path_step[]){b, first, a}, 3);
     read_everything(bytes_of(data, size), FORMAT_JSON, plan, &arena);
     read_everything(bytes_of(data, size), FORMAT_MSGPACK, plan, &arena);
+    compare_ways(bytes_of(data, size));
     arena_deinit(&arena);
     fieldplan_free(plan);
     return 0;

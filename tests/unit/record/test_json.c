@@ -279,6 +279,149 @@ static void test_kernels_agree(void **state)
     }
 }
 
+static void random_record(struct random *r, struct buf *out)
+{
+    static const char *const names[] = {
+        "a", "b", "c", "", "other", "a name of more than 16 bytes", "\\u0061"};
+    static const char *const values[] = {"0",
+                                         "-0",
+                                         "7",
+                                         "-12.50",
+                                         "0.5",
+                                         "1700000000000",
+                                         "123456789012345",
+                                         "1234567890123456",
+                                         "12345678901234567",
+                                         "1234567890123456.5",
+                                         "123456789012345.5",
+                                         "0.12345678901234",
+                                         "1e5",
+                                         "true",
+                                         "false",
+                                         "null",
+                                         "\"\"",
+                                         "\"x\"",
+                                         "\"}\"",
+                                         "\"exactly 16 bytes\"",
+                                         "\"a text, that has: more than {32} bytes\"",
+                                         "\"a\\\"b\"",
+                                         "\"\xc3\xa5\"",
+                                         "{\"a\":1}",
+                                         "[1,2]"};
+    static const char damage[] = "\"\\{}[]:, \n\x01/019-.etfn\x7f\x80\xb9\xff";
+
+    buf_clear(out);
+    for (uint64_t i = 0, n = 1 + random_below(r, 8); i < n; i++)
+        buf_printf(out, "%c%s\"%s\":%s%s", i == 0 ? '{' : ',', random_below(r, 4) ? "" : " ",
+                   names[random_below(r, ARRAY_LEN(names))], random_below(r, 4) ? "" : " ",
+                   values[random_below(r, ARRAY_LEN(values))]);
+    if (random_below(r, 4) == 0)
+        out->n = 1 + random_below(r, out->n);
+    buf_append_byte(out, '}');
+    if (random_below(r, 2) == 0)
+        out->p[random_below(r, out->n)] = (uint8_t)damage[random_below(r, sizeof damage)];
+}
+
+static void tell_token(const struct value *v, struct buf *out)
+{
+    buf_printf(out, " %d:", v->type);
+    if (v->type == VALUE_BOOL)
+        buf_printf(out, "%d", v->b);
+    else if (!value_is_nil(v))
+        buf_printf(out, "%d:%p+%zu", v->format, (const void *)v->s.p, v->s.n);
+}
+
+// All that a scan leaves behind, as a text.
+static void tell_scan(struct bytes raw, const struct fieldplan *plan, bool short_way, bool noting,
+                      struct buf *out)
+{
+    struct value root,
+        values[4] = {VALUE_OF_MISSING, VALUE_OF_MISSING, VALUE_OF_MISSING, VALUE_OF_MISSING};
+    uint8_t known[4] = {SLOT_TOKEN, SLOT_TOKEN, SLOT_TOKEN, SLOT_TOKEN};
+    struct members members = {.cap = 0};
+    struct arena a;
+    struct slots slots = {values, known, &a, noting ? &members : NULL};
+    struct err e;
+
+    arena_init(&a);
+    buf_clear(out);
+    if ((short_way ? json_scan(raw, &plan->root, &slots, &root, &e)
+                   : json_scan_from(raw, 0, &plan->root, &slots, &root, &e)) != 0) {
+        buf_printf(out, "%d %s", e.code, e.text);
+        arena_deinit(&a);
+        return;
+    }
+    tell_token(&root, out);
+    for (size_t i = 0; i < ARRAY_LEN(values); i++) {
+        buf_printf(out, " %d", known[i]);
+        tell_token(&values[i], out);
+    }
+    for (size_t i = 0; i < members.object.n; i++) {
+        buf_printf(out, " %.*s", BYTES_FMT(members.object.names[i]));
+        tell_token(&members.object.values[i], out);
+    }
+    arena_deinit(&a);
+}
+
+// The short way for plain members finds the same tokens and the same errors as the general one.
+static void test_ways_agree(void **state)
+{
+    const struct path_step a = {BYTES_LIT("a"), 0}, b = {BYTES_LIT("b"), 0};
+    struct buf text = BUF_EMPTY, want = BUF_EMPTY, got = BUF_EMPTY;
+    struct fieldplan *plan = fieldplan_new();
+    struct random r;
+
+    (void)state;
+    (void)fieldplan_add(plan, &a, 1);
+    (void)fieldplan_add(plan, &(struct path_step){BYTES_LIT("c"), 0}, 1);
+    (void)fieldplan_add(plan, &(struct path_step){BYTES_LIT(""), 0}, 1);
+    (void)fieldplan_add(plan, (struct path_step[]){b, a}, 2);
+    random_seed(&r, test_seed);
+    for (int round = 0; round < 50000; round++) {
+        random_record(&r, &text);
+        uint8_t *copy = exact_copy(buf_bytes(&text));
+
+        tell_scan(bytes_of(copy, text.n), plan, false, round % 2, &want);
+        tell_scan(bytes_of(copy, text.n), plan, true, round % 2, &got);
+        assert_string_equal(buf_cstr(&got), buf_cstr(&want));
+        free(copy);
+    }
+    buf_deinit(&text);
+    buf_deinit(&want);
+    buf_deinit(&got);
+    fieldplan_free(plan);
+}
+
+// Short numbers have a way of their own, and come out as the C library reads them.
+static void test_numbers_agree(void **state)
+{
+    struct buf text = BUF_EMPTY;
+    struct random r;
+
+    (void)state;
+    random_seed(&r, test_seed);
+    for (int round = 0; round < 50000; round++) {
+        uint64_t whole = random_below(&r, 11), fraction = random_below(&r, 9);
+
+        buf_clear(&text);
+        buf_printf(&text, "%s%d", round % 2 ? "-" : "", whole ? 1 + (int)random_below(&r, 9) : 0);
+        for (uint64_t i = 0; i < whole + fraction; i++)
+            buf_printf(&text, "%s%d", i == whole ? "." : "", (int)random_below(&r, 10));
+        if (round % 7 == 0)
+            buf_append_str(&text, "e-2");
+
+        double want = strtod(buf_cstr(&text), NULL);
+        struct value v = {.type = VALUE_LAZY, .format = FORMAT_JSON, .s = buf_bytes(&text)};
+        assert_int_equal(json_force(&v, NULL, NULL), 0);
+        assert_int_equal(v.type, fraction > 0 || round % 7 == 0 ? VALUE_FLOAT : VALUE_INT);
+        if (v.type == VALUE_FLOAT)
+            assert_memory_equal(&v.f, &want, sizeof want);
+        else
+            assert_int_equal(v.i, (int64_t)want);
+    }
+    buf_deinit(&text);
+}
+
 // Whatever is written is read back as the same value, in both formats and across them.
 static void test_round_trip(void **state)
 {
@@ -351,11 +494,12 @@ static void test_write_text(void **state)
 int run_json_tests(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_conformance), cmocka_unit_test(test_every_alignment),
-        cmocka_unit_test(test_error_text),  cmocka_unit_test(test_depth),
-        cmocka_unit_test(test_truncation),  cmocka_unit_test(test_kernels_agree),
-        cmocka_unit_test(test_round_trip),  cmocka_unit_test(test_damage),
-        cmocka_unit_test(test_write_text),
+        cmocka_unit_test(test_conformance),   cmocka_unit_test(test_every_alignment),
+        cmocka_unit_test(test_error_text),    cmocka_unit_test(test_depth),
+        cmocka_unit_test(test_truncation),    cmocka_unit_test(test_kernels_agree),
+        cmocka_unit_test(test_round_trip),    cmocka_unit_test(test_damage),
+        cmocka_unit_test(test_write_text),    cmocka_unit_test(test_ways_agree),
+        cmocka_unit_test(test_numbers_agree),
     };
 
     return cmocka_run_group_tests_name("json", tests, NULL, NULL);

@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The short way through a JSON record. Most records are one object of plain members, and for those
+// an index of the tokens costs more than it saves. A member is plain if its name is ASCII without
+// escapes, and its value is such a text, a number without exponent of up to 16 bytes, true, false
+// or null. One space may follow a colon or a comma.
+//
+// Plain members are read here, 16 bytes at a time. At the first member that is anything else, right
+// or wrong, json_scan_from goes on. So nothing is refused here, and only that member is read twice.
+// Without SSE2 json_scan_from does it all; a test compares the two ways.
+#include "runtime/record/fieldplan.h"
+
+#if defined(__SSE2__)
+#include <emmintrin.h>
+
+enum { WINDOW = 16 };
+
+#define INLINE static inline __attribute__((always_inline))
+
+// In all that follows `brace` is the record's last byte, a '}', and at least WINDOW - 1 bytes come
+// before it. No token takes that byte in, so the byte after a token can always be read.
+
+typedef unsigned marks_fn(__m128i v);
+
+// A bit for each of the WINDOW bytes from p on. Bytes after the record are not read, and have 0.
+INLINE unsigned marks_at(const uint8_t *p, const uint8_t *brace, marks_fn *marks)
+{
+    const uint8_t *last = brace - (WINDOW - 1);
+
+    if (__builtin_expect(p <= last, 1))
+        return marks(_mm_loadu_si128((const __m128i *)(const void *)p));
+    return marks(_mm_loadu_si128((const __m128i *)(const void *)last)) >> (p - last);
+}
+
+// Quotes, backslashes, control characters and bytes beyond ASCII. The xor makes the quote and the
+// space change places, so that one signed comparison finds all but the backslash.
+INLINE unsigned text_stops(__m128i v)
+{
+    __m128i usual = _mm_cmpgt_epi8(_mm_xor_si128(v, _mm_set1_epi8('"' ^ ' ')), _mm_set1_epi8(' '));
+    __m128i backslash = _mm_cmpeq_epi8(v, _mm_set1_epi8('\\'));
+
+    return (unsigned)_mm_movemask_epi8(_mm_andnot_si128(backslash, usual)) ^ 0xffff;
+}
+
+// The addition makes the digits the ten largest signed bytes.
+INLINE unsigned digits(__m128i v)
+{
+    return (unsigned)_mm_movemask_epi8(_mm_cmpgt_epi8(
+        _mm_add_epi8(v, _mm_set1_epi8(INT8_MAX - '9')), _mm_set1_epi8(INT8_MAX - 10)));
+}
+
+// The first byte from p on that a plain text cannot hold, or else `brace`.
+INLINE const uint8_t *text_end(const uint8_t *p, const uint8_t *brace)
+{
+    unsigned stops;
+
+    while (__builtin_expect((stops = marks_at(p, brace, text_stops)) == 0, 0)) {
+        if (brace - p < WINDOW)
+            return brace;
+        p += WINDOW;
+    }
+    return p + (unsigned)__builtin_ctz(stops);
+}
+
+// The end of the digits at p, with their fraction, or NULL. Of a long number that is only the end
+// of the window, so the caller must look at what follows.
+INLINE const uint8_t *digits_end(const uint8_t *p, const uint8_t *brace)
+{
+    unsigned others = ~marks_at(p, brace, digits), whole = (unsigned)__builtin_ctz(others);
+
+    if (whole == 0 || (*p == '0' && whole > 1))
+        return NULL;
+    if (p[whole] != '.')
+        return p + whole;
+
+    unsigned all = (unsigned)__builtin_ctz(others & (others - 1));
+    return all > whole + 1 ? p + all : NULL;
+}
+
+INLINE const uint8_t *word_end(const uint8_t *p, const uint8_t *brace)
+{
+    if (brace - p >= 4 && (memcmp(p, "true", 4) == 0 || memcmp(p, "null", 4) == 0))
+        return p + 4;
+    return brace - p >= 5 && memcmp(p, "false", 5) == 0 ? p + 5 : NULL;
+}
+
+// The byte after the plain value at p, or NULL.
+INLINE const uint8_t *value_end(const uint8_t *p, const uint8_t *brace)
+{
+    if (*p == '"') {
+        p = text_end(p + 1, brace);
+        return *p == '"' ? p + 1 : NULL;
+    }
+    if (__builtin_expect(*p == '-', 0))
+        return digits_end(p + 1, brace);
+    return *p <= '9' ? digits_end(p, brace) : word_end(p, brace);
+}
+
+INLINE void put_token(struct value *out, const uint8_t *p, const uint8_t *end)
+{
+    if (*p == '"')
+        token_set(out, VALUE_TEXT, FORMAT_JSON, p + 1, end - 1);
+    else if (*p <= '9')
+        token_set(out, VALUE_LAZY, FORMAT_JSON, p, end);
+    else
+        *out = *p == 'n' ? VALUE_OF_NULL : value_bool(*p == 't');
+}
+
+// Reads the plain member after `before`, which is the '{' or a comma. Returns the comma or `brace`
+// that follows it, or NULL with nothing done.
+INLINE const uint8_t *take_member(const uint8_t *before, const uint8_t *brace,
+                                  const struct field_node *root, struct slots *slots,
+                                  struct members *members)
+{
+    const uint8_t *p = before + 1, *end;
+
+    if (__builtin_expect(*p != '"', 0) && (*p != ' ' || *++p != '"'))
+        return NULL;
+    end = text_end(++p, brace);
+    if (end[0] != '"' || end[1] != ':')
+        return NULL;
+
+    struct bytes name = bytes_of(p, (size_t)(end - p));
+    p = end + 2;
+    if (__builtin_expect(*p == ' ', 0))
+        p++;
+    end = value_end(p, brace);
+    if (end == NULL || (*end != ',' && end != brace))
+        return NULL;
+
+    const struct field_node *child = plan_member(root, name);
+    if (child != NULL && child->child != NULL)
+        return NULL;
+    if (members != NULL) {
+        struct value *noted = members_add(members, name, slots->arena);
+        if (noted == NULL)
+            return NULL;
+        put_token(noted, p, end);
+    }
+    if (child != NULL) {
+        put_token(&slots->values[child->slot], p, end);
+        slots->known[child->slot] = SLOT_TOKEN;
+    }
+    return end;
+}
+
+// Returns the position after the last comma that was reached, or raw.n if all is read.
+INLINE size_t take_members(struct bytes raw, const struct field_node *root, struct slots *slots,
+                           struct members *members)
+{
+    const uint8_t *at = raw.p, *brace = raw.p + raw.n - 1, *next;
+
+    while ((next = take_member(at, brace, root, slots, members)) != NULL) {
+        if (next == brace)
+            return raw.n;
+        at = next;
+    }
+    return at == raw.p ? 0 : (size_t)(at - raw.p) + 1;
+}
+
+static size_t scan_plain(struct bytes raw, const struct field_node *root, struct slots *slots)
+{
+    static const struct field_node nothing = {.slot = -1};
+
+    if (raw.n < WINDOW || raw.n > JSON_BYTES_MAX || raw.p[0] != '{' || raw.p[raw.n - 1] != '}')
+        return 0;
+    root = root != NULL ? root : &nothing;
+    if (slots != NULL && slots->members != NULL)
+        return take_members(raw, root, slots, slots->members);
+    return take_members(raw, root, slots, NULL);
+}
+#endif
+
+int json_scan(struct bytes raw, const struct field_node *root, struct slots *slots,
+              struct value *out, struct err *e)
+{
+    size_t from = 0;
+
+#if defined(__SSE2__)
+    from = scan_plain(raw, root, slots);
+#endif
+    if (from == 0 || from < raw.n)
+        return json_scan_from(raw, from, root, slots, out, e);
+    token_set(out, VALUE_DOC_OBJECT, FORMAT_JSON, raw.p, raw.p + raw.n);
+    if (root != NULL)
+        plan_found(root, out, slots);
+    return 0;
+}
