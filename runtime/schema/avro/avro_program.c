@@ -120,6 +120,15 @@ static int source_of(const struct avro *writer, const struct avro *reader, size_
     return at;
 }
 
+static enum avro_short short_way(const struct avro_step *s)
+{
+    if (s->op == AVRO_OP_TEXT)
+        return AVRO_SHORT_STRING;
+    if (s->op == AVRO_OP_REAL && s->writer->kind == AVRO_DOUBLE)
+        return AVRO_SHORT_DOUBLE;
+    return s->op == AVRO_OP_INTEGER ? AVRO_SHORT_INTEGER : AVRO_SHORT_NONE;
+}
+
 // Returns why the record cannot be read at all, or NULL.
 static const char *move_field(struct compiler *c, struct avro_step *s, size_t i)
 {
@@ -132,12 +141,14 @@ static const char *move_field(struct compiler *c, struct avro_step *s, size_t i)
     if (at >= 0 && s->moves[at].step == NULL) {
         const struct avro_step *step = step_for(c, w->fields[at].type, f->type, r->names[i]);
 
-        s->moves[at] = (struct avro_move){.step = step, .to = i};
+        s->moves[at] = (struct avro_move){.step = step, .to = i, .way = short_way(step)};
         return needed ? step->fault : NULL;
     }
     if (!bytes_is_null(f->fallback_raw)) {
         s->moves[s->n_moves++] =
-            (struct avro_move){step_for(c, f->type, f->type, r->names[i]), i, f->fallback_raw};
+            (struct avro_move){.step = step_for(c, f->type, f->type, r->names[i]),
+                               .to = i,
+                               .fallback = f->fallback_raw};
         return NULL;
     }
     s->has_gaps = true;

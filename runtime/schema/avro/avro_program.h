@@ -28,11 +28,15 @@ enum avro_op {
 
 struct avro_step;
 
+// The kinds of field that have a short way in avro_scan.c: they are read as they are written.
+enum avro_short { AVRO_SHORT_NONE, AVRO_SHORT_STRING, AVRO_SHORT_DOUBLE, AVRO_SHORT_INTEGER };
+
 // Where one of a record's values comes from.
 struct avro_move {
     const struct avro_step *step; // NULL: the writer's field is passed over
     size_t to;                    // the field's place in the reader's record
     struct bytes fallback;        // the bytes of a default; BYTES_NULL: the record's are read
+    enum avro_short way;
 };
 
 struct avro_step {

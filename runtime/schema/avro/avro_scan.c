@@ -88,7 +88,7 @@ static bool take_boolean(struct scan *x, bool *b)
     return byte.p[0] <= 1 || damaged(x, "a boolean is neither 0 nor 1");
 }
 
-static inline bool take_real(struct scan *x, const struct avro *t, double *v)
+static bool take_real(struct scan *x, const struct avro *t, double *v)
 {
     struct bytes b;
     uint64_t wide;
@@ -278,7 +278,7 @@ static bool read_time(struct scan *x, const struct avro_step *s, struct value *o
     return true;
 }
 
-static inline bool read_real(struct scan *x, const struct avro_step *s, struct value *out)
+static bool read_real(struct scan *x, const struct avro_step *s, struct value *out)
 {
     double f;
 
@@ -294,7 +294,7 @@ static inline bool read_real(struct scan *x, const struct avro_step *s, struct v
     return true;
 }
 
-static inline bool read_text(struct scan *x, const struct avro_step *s, struct value *out)
+static bool read_text(struct scan *x, const struct avro_step *s, struct value *out)
 {
     *out = (struct value){.type = VALUE_TEXT};
     if (!take_bytes(x, s->writer, &out->s))
@@ -471,18 +471,83 @@ static bool read_default(struct scan *x, const struct avro_move *m, struct value
     return fine;
 }
 
-// Most fields are plain texts and numbers, for which the call of read_value is half of the work.
-static inline __attribute__((always_inline)) bool
-read_field(struct scan *x, const struct avro_step *s, struct value *out)
+// The short ways take the usual field: a short ASCII text, a finite double, an integer that is not
+// huge. Each returns the byte after it, or NULL to leave the field to read_value, which alone
+// refuses.
+static inline const uint8_t *short_string(const uint8_t *p, const uint8_t *end, struct value *out)
 {
-    if (s->op == AVRO_OP_TEXT)
-        return read_text(x, s, out);
-    if (s->op == AVRO_OP_REAL)
-        return read_real(x, s, out);
-    if (s->op != AVRO_OP_INTEGER)
-        return read_value(x, s, out);
-    *out = value_int(0);
-    return take_integer(x, s->writer, &out->i);
+    if (p == end || (*p & 0x81) != 0 || (size_t)(*p >> 1) >= (size_t)(end - p))
+        return NULL;
+
+    size_t n = *p++ >> 1, i = 0;
+    uint64_t seen = 0, word;
+    for (; i + sizeof word <= n; i += sizeof word) {
+        memcpy(&word, p + i, sizeof word);
+        seen |= word;
+    }
+    if ((size_t)(end - p) >= i + sizeof word) {
+        memcpy(&word, p + i, sizeof word);
+        seen |= le64toh(word) & ((UINT64_C(1) << 8 * (n - i)) - 1);
+    } else {
+        while (i < n)
+            seen |= p[i++];
+    }
+    out->type = VALUE_TEXT;
+    out->format = out->scale = 0;
+    out->s = bytes_of(p, n);
+    return (seen & UINT64_C(0x8080808080808080)) == 0 ? p + n : NULL;
+}
+
+static inline const uint8_t *short_double(const uint8_t *p, const uint8_t *end, struct value *out)
+{
+    uint64_t bits;
+
+    if ((size_t)(end - p) < sizeof bits)
+        return NULL;
+    memcpy(&bits, p, sizeof bits);
+    bits = le64toh(bits);
+    out->type = VALUE_FLOAT;
+    out->format = out->scale = 0;
+    memcpy(&out->f, &bits, sizeof bits);
+    return isfinite(out->f) ? p + sizeof bits : NULL;
+}
+
+static inline const uint8_t *short_integer(const uint8_t *p, const uint8_t *end,
+                                           const struct avro *t, struct value *out)
+{
+    uint64_t zigzag = 0;
+
+    for (int shift = 0; p < end && shift < 63; shift += 7) {
+        zigzag |= (uint64_t)(*p & 0x7f) << shift;
+        if (*p++ >= 0x80)
+            continue;
+        out->type = VALUE_INT;
+        out->format = out->scale = 0;
+        out->i = (int64_t)(zigzag >> 1) ^ -(int64_t)(zigzag & 1);
+        return zigzag <= UINT32_MAX || t->kind == AVRO_LONG ? p : NULL;
+    }
+    return NULL;
+}
+
+// Does the moves from the i-th on for as long as the short ways take them. Returns the next one.
+static inline size_t read_short(struct scan *x, const struct avro_step *s, size_t i,
+                                struct value *values)
+{
+    const uint8_t *p = x->rest.p, *end = p + x->rest.n, *next;
+    const struct avro_move *m = s->moves + i, *last = s->moves + s->n_moves;
+
+    for (; m < last && m->way != AVRO_SHORT_NONE; m++, p = next) {
+        if (m->way == AVRO_SHORT_STRING)
+            next = short_string(p, end, &values[m->to]);
+        else if (m->way == AVRO_SHORT_DOUBLE)
+            next = short_double(p, end, &values[m->to]);
+        else
+            next = short_integer(p, end, m->step->writer, &values[m->to]);
+        if (next == NULL)
+            break;
+    }
+    x->rest = bytes_of(p, (size_t)(end - p));
+    return (size_t)(m - s->moves);
 }
 
 static bool read_record(struct scan *x, const struct avro_step *s, struct value *out)
@@ -501,13 +566,13 @@ static bool read_record(struct scan *x, const struct avro_step *s, struct value 
         o->names = (struct bytes *)s->tagged;
         o->values[n - 1] = value_text(s->reader->full);
     }
-    for (size_t i = 0; i < s->n_moves && fine; i++) {
+    for (size_t i = 0; fine && (i = read_short(x, s, i, o->values)) < s->n_moves; i++) {
         const struct avro_move *m = &s->moves[i];
 
         if (m->step == NULL)
             fine = pass(x, s->writer->fields[i].type);
         else if (bytes_is_null(m->fallback))
-            fine = read_field(x, m->step, &o->values[m->to]);
+            fine = read_value(x, m->step, &o->values[m->to]);
         else
             fine = read_default(x, m, &o->values[m->to]);
     }
