@@ -170,6 +170,7 @@ struct jobfile {
     struct jf_counts counts, committed;
     struct jf_savepoint saves[JF_SAVEPOINTS_MAX];
     int n_saves;
+    bool marking;          // outbox_marking will commit the marks
     bool outbox_undropped; // rows are marked as published and still there
     struct jf_added *added;
     size_t n_added, cap_added;
@@ -240,6 +241,8 @@ int outbox_scan(struct store *s, int64_t after, int max,
                 int (*each)(void *arg, const struct outbox_row *r), void *arg, struct err *e);
 int outbox_mark(struct store *s, struct uuid topic_id, int32_t partition, int64_t seq,
                 struct err *e);
+int outbox_marking(struct store *s, int (*marks)(void *arg, struct err *e), void *arg,
+                   struct err *e);
 
 int outbox_put_mark(struct jobfile *jf, const struct jf_mark *m, struct err *e) LEAT_CHECKED;
 // Loads the marks again after a ruling has changed the rows.

@@ -502,9 +502,7 @@ static void publish(struct jobfile *jf, struct jf_mark *m, int64_t seq)
     jf->outbox_undropped = true;
 }
 
-// A mark of its own when the job is idle. Losing it is harmless: the rows are sent again and
-// recognised.
-static int mark_alone(struct jobfile *jf, struct jf_mark *m, int64_t seq, struct err *e)
+static int write_marks(struct jobfile *jf, struct err *e)
 {
     int rc;
 
@@ -513,19 +511,43 @@ static int mark_alone(struct jobfile *jf, struct jf_mark *m, int64_t seq, struct
     rc = db_begin(jf->db, e);
     if (rc < 0)
         return jf_error(jf, rc, e);
-    publish(jf, m, seq);
     rc = outbox_flush(jf, e);
     if (rc == 0)
         rc = db_commit(jf->db, e);
+    if (rc != 0)
+        db_rollback(jf->db);
+    return jf_error(jf, rc, e);
+}
+
+// Commits marks by themselves when the job is idle. Losing them is harmless: the rows are sent
+// again and recognised.
+static int commit_marks(struct jobfile *jf, struct err *e)
+{
+    int rc = write_marks(jf, e);
+
     if (rc == 0) {
         outbox_committed(jf);
         jf->committed = jf->counts;
-        return 0;
+    } else {
+        outbox_aborted(jf);
+        jf->counts = jf->committed;
     }
-    db_rollback(jf->db);
-    outbox_aborted(jf);
-    jf->counts = jf->committed;
-    return jf_error(jf, rc, e);
+    return rc;
+}
+
+// What was marked before a failure is true all the same, and is committed.
+int outbox_marking(struct store *store, int (*marks)(void *arg, struct err *e), void *arg,
+                   struct err *e)
+{
+    struct jobfile *jf = jobfile_of(store);
+
+    jf->marking = true;
+    int rc = marks(arg, e);
+    jf->marking = false;
+    if (jf->in_step || jf->counts.waiting == jf->committed.waiting)
+        return rc;
+    int stored = commit_marks(jf, e);
+    return stored != 0 ? stored : rc;
 }
 
 int outbox_mark(struct store *store, struct uuid topic_id, int32_t partition, int64_t seq,
@@ -540,10 +562,9 @@ int outbox_mark(struct store *store, struct uuid topic_id, int32_t partition, in
     ASSERT(m != NULL && seq < m->was_next_seq && jf->n_saves == 0);
     if (seq <= m->published_seq)
         return 0;
-    if (jf->in_step)
-        publish(jf, m, seq);
-    else
-        rc = mark_alone(jf, m, seq, e);
+    publish(jf, m, seq);
+    if (!jf->in_step && !jf->marking)
+        rc = commit_marks(jf, e);
     if (rc < 0)
         return rc;
     rc = failpoint("after_mark");

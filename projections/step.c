@@ -334,6 +334,7 @@ const struct store_ops jobfile_store_ops = {
     .outbox_last = outbox_last,
     .outbox_scan = outbox_scan,
     .outbox_mark = outbox_mark,
+    .outbox_marking = outbox_marking,
     .outbox_marks = outbox_marks,
     .unmute = muted_end,
     .outbox_earlier = outbox_earlier,

@@ -24,6 +24,8 @@
 //
 // Order holds per output partition, by sending one batch after the other and stopping at the first
 // that is refused.
+//
+// With many output partitions, a turn visits only those that have rows on their way.
 #include "runtime/engine/relay.h"
 
 #include <stdio.h>
@@ -101,13 +103,17 @@ static bool relay_is_sound(const struct relay *r)
 void relay_init(struct relay *r, struct store *s, struct publisher *p, const struct outputs *out)
 {
     *r = (struct relay){.store = s, .publisher = p, .fresh = out, .unscanned = true};
+    hashmap_init(&r->known, 0);
     r->unclaimed = p->ops->claim != NULL || p->ops->count != NULL;
 }
 
 void relay_deinit(struct relay *r)
 {
-    for (int i = 0; i < r->n_dests; i++) {
-        struct relay_dest *d = r->dests[i];
+    struct bytes key;
+    void *value;
+
+    for (size_t i = 0; hashmap_next(&r->known, &i, &key, &value);) {
+        struct relay_dest *d = value;
         for (int k = 0; k < d->n; k++)
             heap_free((void *)(uintptr_t)d->batches[k].bytes.p);
         heap_free(d->batches);
@@ -116,6 +122,7 @@ void relay_deinit(struct relay *r)
         heap_free(d->topic);
         heap_free(d);
     }
+    hashmap_deinit(&r->known);
     heap_free(r->dests);
     if (r->publisher->ops->release != NULL)
         r->publisher->ops->release(r->publisher);
@@ -127,14 +134,11 @@ void relay_committed(struct relay *r)
     r->unscanned = true;
 }
 
-static struct relay_dest *dest_of(struct relay *r, const struct outbox_row *row)
+static struct relay_dest *new_dest(struct relay *r, struct bytes key, const struct outbox_row *row)
 {
     struct relay_dest *d;
 
-    for (int i = 0; i < r->n_dests; i++)
-        if (r->dests[i]->partition == row->partition && uuid_eq(r->dests[i]->id, row->topic_id))
-            return r->dests[i];
-    r->dests = heap_realloc(r->dests, ((size_t)r->n_dests + 1) * sizeof *r->dests);
+    r->dests = heap_realloc(r->dests, (r->known.n + 1) * sizeof *r->dests);
     d = heap_zalloc(sizeof *d);
     d->topic = heap_strndup((const char *)row->topic.p, row->topic.n);
     d->id = row->topic_id;
@@ -142,7 +146,26 @@ static struct relay_dest *dest_of(struct relay *r, const struct outbox_row *row)
     d->log = r->publisher->ops->open(r->publisher, d->topic, d->id, d->partition);
     d->durable = d->marked = -1;
     batch_builder_init(&d->open);
-    r->dests[r->n_dests++] = d;
+    hashmap_put(&r->known, key, d);
+    return d;
+}
+
+// The row's destination, which is active from now on.
+static struct relay_dest *dest_of(struct relay *r, const struct outbox_row *row)
+{
+    uint8_t key[sizeof row->topic_id + sizeof row->partition];
+    struct relay_dest *d = r->n_dests > 0 ? r->dests[0] : NULL;
+
+    if (d != NULL && d->partition == row->partition && uuid_eq(d->id, row->topic_id))
+        return d; // most jobs have one
+    memcpy(key, &row->topic_id, sizeof row->topic_id);
+    memcpy(key + sizeof row->topic_id, &row->partition, sizeof row->partition);
+    d = hashmap_get(&r->known, bytes_of(key, sizeof key));
+    if (d == NULL)
+        d = new_dest(r, bytes_of(key, sizeof key), row);
+    if (!d->active)
+        r->dests[r->n_dests++] = d;
+    d->active = true;
     return d;
 }
 
@@ -390,8 +413,10 @@ bool relay_has_marks(const struct relay *r)
     return false;
 }
 
-int relay_mark(struct relay *r, struct err *e)
+static int mark_all(void *relay, struct err *e)
 {
+    struct relay *r = relay;
+
     for (int i = 0; i < r->n_dests; i++) {
         struct relay_dest *d = r->dests[i];
         bool moved = false; // nobody asks
@@ -409,10 +434,27 @@ int relay_mark(struct relay *r, struct err *e)
     return 0;
 }
 
+int relay_mark(struct relay *r, struct err *e)
+{
+    const struct store_ops *ops = r->store->ops;
+
+    return ops->outbox_marking != NULL ? ops->outbox_marking(r->store, mark_all, r, e)
+                                       : mark_all(r, e);
+}
+
 void relay_marked(struct relay *r)
 {
-    for (int i = 0; i < r->n_dests; i++)
-        r->dests[i]->marked = r->dests[i]->durable;
+    int n = 0;
+
+    for (int i = 0; i < r->n_dests; i++) {
+        struct relay_dest *d = r->dests[i];
+
+        d->marked = d->durable;
+        d->active = d->n > 0 || d->open_rows > 0 || d->behind || d->catching_up;
+        if (d->active)
+            r->dests[n++] = d;
+    }
+    r->n_dests = n;
     DEBUG_ASSERT(relay_is_sound(r));
 }
 

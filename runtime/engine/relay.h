@@ -4,6 +4,7 @@
 #ifndef LEAT_ENGINE_RELAY_H
 #define LEAT_ENGINE_RELAY_H
 
+#include "runtime/base/hashmap.h"
 #include "runtime/engine/outputs.h"
 #include "runtime/engine/publisher.h"
 #include "runtime/engine/store.h"
@@ -23,6 +24,7 @@ struct relay_dest {
     char *topic;
     struct uuid id;
     int32_t partition;
+    bool active; // it is in relay.dests
     struct publisher_partition *log;
     struct relay_batch *batches; // oldest first
     int n, n_sent, cap;
@@ -46,7 +48,8 @@ struct relay {
     struct store *store;
     struct publisher *publisher;
     const struct outputs *fresh; // the last step's rows, as long as they are in memory
-    struct relay_dest **dests;
+    struct hashmap known;        // all destinations, by topic id and partition
+    struct relay_dest **dests;   // the active ones: they have rows that are not marked yet
     int n_dests;
     int64_t seen; // the row id that the current scan has reached
     // The highest row id that any scan has reached. Rows below it matter only to destinations that
@@ -70,7 +73,7 @@ void relay_committed(struct relay *r);
 // Sends what can be sent. *moved: something was appended or became durable. An error stops the job.
 int relay_turn(struct relay *r, int64_t now, bool *moved, struct err *e) LEAT_CHECKED;
 // Whether rows are durable that the store has not marked yet. relay_mark asks the log once more
-// what is durable and marks those rows, in the open step or in small transactions of their own.
+// what is durable and marks those rows, in the open step or in a transaction of their own.
 bool relay_has_marks(const struct relay *r);
 int relay_mark(struct relay *r, struct err *e) LEAT_CHECKED;
 void relay_marked(struct relay *r); // the marks were committed

@@ -179,6 +179,9 @@ struct store_ops {
     // In a step, or in a small transaction of its own when none is open.
     int (*outbox_mark)(struct store *s, struct uuid topic_id, int32_t partition, int64_t seq,
                        struct err *e);
+    // Calls `marks`, whose calls of outbox_mark then share one transaction. May be NULL.
+    int (*outbox_marking)(struct store *s, int (*marks)(void *arg, struct err *e), void *arg,
+                          struct err *e);
     int64_t (*outbox_waiting)(struct store *s); // rows not marked yet
     // The marks of all output partitions, between steps. The caller frees the array.
     struct publisher_mark *(*outbox_marks)(struct store *s, size_t *n);

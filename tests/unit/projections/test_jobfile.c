@@ -294,6 +294,31 @@ static void marked_rows_go(void **state)
     assert_int_equal(seen.seqs[0], 3);
 }
 
+static int mark_both(void *arg, struct err *e)
+{
+    struct fixture *fx = arg;
+
+    for (int32_t partition = 0; partition < 2; partition++)
+        ok(fx, fx->s->ops->outbox_mark(fx->s, topic_id(2), partition, 0, e));
+    assert_int_equal(ask(fx, "SELECT sum(published_seq + 1) FROM _leat_relay"), 0);
+    return 0;
+}
+
+static void marks_share_a_transaction(void **state)
+{
+    struct fixture *fx = *state;
+
+    open_file(fx);
+    begin(fx);
+    for (int i = 0; i < 3; i++)
+        ok(fx, add_out(fx, 2, i % 2, 0, "a"));
+    ok(fx, commit_to(fx, 1));
+    ok(fx, fx->s->ops->outbox_marking(fx->s, mark_both, fx, &fx->e));
+    reopen(fx);
+    assert_int_equal(ask(fx, "SELECT sum(published_seq + 1) FROM _leat_relay"), 2);
+    assert_int_equal(fx->s->ops->outbox_waiting(fx->s), 1);
+}
+
 static struct parked_row parked(const char *key, enum parked_state st, int64_t next_at)
 {
     return (struct parked_row){.entry = BYTES_LIT("from[events]"),
@@ -637,6 +662,7 @@ const struct CMUnitTest jobfile_tests[] = {
     T(foreign_checkpoint_does_not),
     T(sequences_have_no_gaps),
     T(marked_rows_go),
+    T(marks_share_a_transaction),
     T(new_rows_take_the_place_of_old),
     T(parked_records_wait),
     T(commits_are_kept_for_a_day),
