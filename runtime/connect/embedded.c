@@ -4,6 +4,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/log/cleaner.h"
 #include "runtime/log/damage.h"
+#include "runtime/log/deferred.h"
 #include "runtime/log/replica.h"
 #include "runtime/log/transactions.h"
 
@@ -269,8 +270,8 @@ int64_t embedded_stable_ends(struct embedded *em)
 
 // --- publisher ---
 
-static int writer_append(struct publisher_partition *p, struct bytes batch, int64_t *end,
-                         struct err *e)
+static int append(struct publisher_partition *p, struct bytes batch, bool deferred, int64_t *end,
+                  struct err *e)
 {
     struct handle *h = container_of(p, struct handle, writer);
     struct append_result result;
@@ -283,10 +284,31 @@ static int writer_append(struct publisher_partition *p, struct bytes batch, int6
     buf_append_bytes(&h->em->batch, batch);
     rc = batch_read(batch, &header, e);
     ASSERT(rc == 0); // the relay built it
-    rc = partition_append(log_of(h), h->em->batch.p, &header, &result, e);
+    rc = deferred ? partition_append_deferred(log_of(h), h->em->batch.p, &header, &result, e)
+                  : partition_append(log_of(h), h->em->batch.p, &header, &result, e);
     if (rc == 0)
         *end = result.end_offset;
     return rc;
+}
+
+static int writer_append(struct publisher_partition *p, struct bytes batch, int64_t *end,
+                         struct err *e)
+{
+    return append(p, batch, false, end, e);
+}
+
+static int writer_append_deferred(struct publisher_partition *p, struct bytes batch, int64_t *end,
+                                  struct err *e)
+{
+    return append(p, batch, true, end, e);
+}
+
+static void writer_hurry(struct publisher_partition *p)
+{
+    struct handle *h = container_of(p, struct handle, writer);
+
+    if (h->slot != NULL)
+        partition_hurry(log_of(h));
 }
 
 static int writer_durable(struct publisher_partition *p, int64_t *offset, struct err *e)
@@ -301,11 +323,15 @@ static int writer_durable(struct publisher_partition *p, int64_t *offset, struct
 
 static void writer_close(struct publisher_partition *p)
 {
+    writer_hurry(p);
     handle_free(container_of(p, struct handle, writer));
 }
 
-static const struct publisher_partition_ops writer_ops = {
-    .append = writer_append, .durable = writer_durable, .close = writer_close};
+static const struct publisher_partition_ops writer_ops = {.append = writer_append,
+                                                          .append_deferred = writer_append_deferred,
+                                                          .hurry = writer_hurry,
+                                                          .durable = writer_durable,
+                                                          .close = writer_close};
 
 static int publisher_topic(struct publisher *p, const char *topic, struct publisher_topic *out,
                            struct err *e)

@@ -290,6 +290,7 @@ static int turn_relay(struct job *j, bool stepped, bool *worked, struct err *e)
     bool moved = false;
     int rc = relay_turn(&j->relay, j->ran, &moved, e);
 
+    relay_pace(&j->relay, stepped ? inputs_lag(&j->in) : 0, j->ran);
     *worked = *worked || moved;
     if (rc != 0 || stepped || moved || !relay_has_marks(&j->relay))
         return rc;
@@ -567,6 +568,7 @@ static int stop(struct job *j, int rc, const struct err *e)
     if (job_abort(j, &second) != 0)
         trace_about(TRACE_WARN, (struct trace_subject){"engine", .job = j->plan->job},
                     "%s: after it stopped: %s", j->plan->job, second.text);
+    relay_pace(&j->relay, 0, j->ran);
     j->state = JOB_STOPPED;
     j->why = *e;
     j->why.code = rc;

@@ -58,6 +58,11 @@ struct publisher_partition_ops {
     //   LEAT_EAGAIN              full; the job is woken when there is room
     //   LEAT_ENOTFOUND           the topic was deleted, even if another has its name now
     int (*append)(struct publisher_partition *p, struct bytes batch, int64_t *end, struct err *e);
+    // Like append, but the log need not make the batch durable before `hurry` or `close` is
+    // called. A publisher has both of these or neither.
+    int (*append_deferred)(struct publisher_partition *p, struct bytes batch, int64_t *end,
+                           struct err *e);
+    void (*hurry)(struct publisher_partition *p);
     // Gives the first offset that is not durable yet. A batch is durable once that reaches its end.
     // LEAT_EFENCED stops the job; any other error says why the batches wait.
     int (*durable)(struct publisher_partition *p, int64_t *offset, struct err *e);

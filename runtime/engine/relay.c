@@ -25,16 +25,28 @@
 // Order holds per output partition, by sending one batch after the other and stopping at the first
 // that is refused.
 //
-// With many output partitions, a turn visits only those that have rows on their way.
+// With many output partitions, a turn visits only those that have rows on their way. Each of them
+// gets a small batch from a step, and a sync costs as much as a hundred records. So a job that is
+// far behind lets the batches of several steps share a sync: for up to DEFER_MS, while the outbox
+// has room. A job that keeps up puts nothing off.
 #include "runtime/engine/relay.h"
 
 #include <stdio.h>
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/limits.h"
 
 enum { SCAN_ROWS = 4096, SCAN_SKIP = 1, RETRY_FIRST_MS = 100, RETRY_MAX_MS = 10 * 1000 };
 enum { TURN_SCANS = 64 }; // the most scans in one turn, so that steps are not held up
+
+// Syncs are put off from this lag and this number of active destinations on.
+#if LEAT_TESTING
+enum { DEFER_LAG = 20, DEFER_DESTS = 2 };
+#else
+enum { DEFER_LAG = 2 * STEP_RECORDS_MAX, DEFER_DESTS = 32 };
+#endif
+enum { DEFER_MS = 1000, DEFER_ROWS = OUTBOX_ROWS_MAX / 2 };
 
 // --- decisions ---
 
@@ -326,12 +338,28 @@ static int scan(struct relay *r, struct err *e)
 
 // --- sending ---
 
-static int append(struct relay_dest *d, int64_t now, struct err *e)
+void relay_pace(struct relay *r, int64_t lag, int64_t now)
+{
+    bool defers = lag >= DEFER_LAG && r->n_dests >= DEFER_DESTS;
+    bool due = r->deferring && (!defers || now - r->deferring_since >= DEFER_MS ||
+                                r->store->ops->outbox_waiting(r->store) >= DEFER_ROWS);
+
+    for (int i = 0; due && i < r->n_dests; i++)
+        if (r->dests[i]->log->ops->hurry != NULL)
+            r->dests[i]->log->ops->hurry(r->dests[i]->log);
+    if (due || !r->deferring)
+        r->deferring_since = now;
+    r->deferring = defers;
+}
+
+static int append(struct relay_dest *d, bool deferred, int64_t now, struct err *e)
 {
     const struct relay_batch *b = &d->batches[d->n_sent];
     struct err why = {0};
     int64_t end = -1;
-    int rc = d->log->ops->append(d->log, b->bytes, &end, &why);
+    int rc = deferred && d->log->ops->append_deferred != NULL
+                 ? d->log->ops->append_deferred(d->log, b->bytes, &end, &why)
+                 : d->log->ops->append(d->log, b->bytes, &end, &why);
 
     if (rc == LEAT_EAGAIN)
         return rc;
@@ -374,11 +402,11 @@ static int ask(struct relay_dest *d, bool *moved, struct err *e)
     return 0;
 }
 
-static int turn_dest(struct relay_dest *d, int64_t now, bool *moved, struct err *e)
+static int turn_dest(struct relay_dest *d, bool deferred, int64_t now, bool *moved, struct err *e)
 {
     while (relay_next(d, now) == RELAY_APPEND) {
         int sent = d->n_sent;
-        int rc = append(d, now, e);
+        int rc = append(d, deferred, now, e);
         if (rc == LEAT_EAGAIN)
             break;
         if (rc != 0)
@@ -397,7 +425,7 @@ int relay_turn(struct relay *r, int64_t now, bool *moved, struct err *e)
     do {
         rc = scan(r, e);
         for (int i = 0; i < r->n_dests && rc == 0; i++)
-            rc = turn_dest(r->dests[i], now, moved, e);
+            rc = turn_dest(r->dests[i], r->deferring, now, moved, e);
     } while (rc == 0 && r->unscanned && ++scans < TURN_SCANS);
     if (r->unscanned)
         *moved = true;

@@ -58,6 +58,8 @@ struct relay {
     int n_catching_up;
     bool unclaimed; // nothing is read or sent until the job has claimed its outputs (claim.h)
     bool unscanned; // there may be rows beyond `seen`
+    bool deferring; // batches are appended without asking for a sync
+    int64_t deferring_since;
 };
 
 // --- decisions: no I/O ---
@@ -70,6 +72,9 @@ void relay_init(struct relay *r, struct store *s, struct publisher *p, const str
 void relay_deinit(struct relay *r);
 // A step was committed: there may be new rows.
 void relay_committed(struct relay *r);
+// Says after a turn how many records wait behind its step; 0 if it had none, or if the job stops.
+// Syncs are put off only while that is many.
+void relay_pace(struct relay *r, int64_t lag, int64_t now);
 // Sends what can be sent. *moved: something was appended or became durable. An error stops the job.
 int relay_turn(struct relay *r, int64_t now, bool *moved, struct err *e) LEAT_CHECKED;
 // Whether rows are durable that the store has not marked yet. relay_mark asks the log once more

@@ -43,6 +43,7 @@ struct flusher {
     pthread_cond_t sync_over;
     struct link dirty;   // partitions, by flush_link
     _Atomic int n_dirty; // partitions that are queued or busy
+    int n_deferred;      // partitions that have unsynced bytes and are not marked yet
     struct lane lanes[LANES];
     bool started;
 
@@ -193,9 +194,34 @@ void flusher_free(struct flusher *f)
     heap_free(f);
 }
 
+static void set_deferred(struct flusher *f, struct partition *p, bool deferred)
+{
+    ASSERT_LOCKED(&f->lock);
+    f->n_deferred += (int)deferred - (int)p->flush_deferred;
+    p->flush_deferred = deferred;
+}
+
+bool flusher_defer(struct flusher *f, struct partition *p)
+{
+    pthread_mutex_lock(&f->lock);
+    bool may = p->flush_deferred || f->n_deferred < f->dirty_max / 2;
+    set_deferred(f, p, may);
+    pthread_mutex_unlock(&f->lock);
+    return may;
+}
+
+bool flusher_is_deferred(struct flusher *f, const struct partition *p)
+{
+    pthread_mutex_lock(&f->lock);
+    bool deferred = p->flush_deferred;
+    pthread_mutex_unlock(&f->lock);
+    return deferred;
+}
+
 void flusher_mark(struct flusher *f, struct partition *p)
 {
     pthread_mutex_lock(&f->lock);
+    set_deferred(f, p, false);
     bool was_clean = !p->flush_queued && !p->flush_busy;
     p->flush_queued = true;
     if (was_clean) {
@@ -213,6 +239,7 @@ void flusher_forget(struct flusher *f, struct partition *p)
     pthread_mutex_lock(&f->lock);
     while (p->flush_busy)
         pthread_cond_wait(&f->sync_over, &f->lock);
+    set_deferred(f, p, false);
     list_remove(&p->flush_link);
     if (p->flush_queued)
         f->n_dirty--;

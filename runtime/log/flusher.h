@@ -31,6 +31,10 @@ bool flusher_is_crowded(const struct flusher *f);
 // waits if it is being synced. Any thread may call them.
 void flusher_mark(struct flusher *f, struct partition *p);
 void flusher_forget(struct flusher *f, struct partition *p);
+// Notes that the partition has unsynced bytes, and will be marked later. Returns false if it must
+// be marked now: at most half as many partitions are deferred as may be dirty.
+bool flusher_defer(struct flusher *f, struct partition *p);
+bool flusher_is_deferred(struct flusher *f, const struct partition *p);
 
 // Counts a sync of records, on whichever thread it was done.
 void flusher_count_sync(struct flusher *f, int64_t ns, bool failed);

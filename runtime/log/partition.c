@@ -33,6 +33,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/trace.h"
+#include "runtime/log/deferred.h"
 #include "runtime/log/flusher.h"
 #include "runtime/log/partition_impl.h"
 #include "runtime/log/storage.h"
@@ -696,8 +697,10 @@ static int check_stamped_repeat(uint8_t *batch, struct batch_header h,
                    (long long)h.producer_id, h.base_sequence);
 }
 
+enum append_way { APPEND_TRY, APPEND_WAIT, APPEND_DEFER };
+
 static int append_and_unlock(struct partition *p, uint8_t *batch, const struct batch_header *h,
-                             bool may_wait, struct append_result *r, struct err *e)
+                             enum append_way way, struct append_result *r, struct err *e)
 {
     ASSERT_LOCKED(&p->append_lock);
     struct producer_batch original;
@@ -719,7 +722,7 @@ static int append_and_unlock(struct partition *p, uint8_t *batch, const struct b
         r->append_time = original.base_offset >= 0 ? original.append_time : -1;
         rc = r->append_time >= 0 ? check_stamped_repeat(batch, *h, &original, &local) : 0;
     } else if (rc == PRODUCER_APPEND) {
-        rc = append_new(p, batch, h, may_wait, r, &local);
+        rc = append_new(p, batch, h, way != APPEND_TRY, r, &local);
     }
     r->start_offset = p->start;
     pthread_mutex_unlock(&p->append_lock);
@@ -730,7 +733,8 @@ static int append_and_unlock(struct partition *p, uint8_t *batch, const struct b
     if (rc != 0 && e != NULL)
         *e = local;
     if (rc == 0 && !r->duplicate && p->config.flusher != NULL) {
-        flusher_mark(p->config.flusher, p);
+        if (way != APPEND_DEFER || !flusher_defer(p->config.flusher, p))
+            flusher_mark(p->config.flusher, p);
         if (!p->config.durable)
             flusher_tell(p->config.flusher, p);
     }
@@ -742,7 +746,21 @@ int partition_append(struct partition *p, uint8_t *batch, const struct batch_hea
 {
     ASSERT_MAY_BLOCK();
     pthread_mutex_lock(&p->append_lock);
-    return append_and_unlock(p, batch, h, true, r, e);
+    return append_and_unlock(p, batch, h, APPEND_WAIT, r, e);
+}
+
+int partition_append_deferred(struct partition *p, uint8_t *batch, const struct batch_header *h,
+                              struct append_result *r, struct err *e)
+{
+    ASSERT_MAY_BLOCK();
+    pthread_mutex_lock(&p->append_lock);
+    return append_and_unlock(p, batch, h, APPEND_DEFER, r, e);
+}
+
+void partition_hurry(struct partition *p)
+{
+    if (p->config.flusher != NULL && flusher_is_deferred(p->config.flusher, p))
+        flusher_mark(p->config.flusher, p);
 }
 
 int partition_try_append(struct partition *p, uint8_t *batch, const struct batch_header *h,
@@ -755,7 +773,7 @@ int partition_try_append(struct partition *p, uint8_t *batch, const struct batch
         bool one_too_many = p->flushed == p->end && flusher_is_crowded(f);
 
         if (!one_too_many && pthread_mutex_trylock(&p->append_lock) == 0)
-            rc = append_and_unlock(p, batch, h, false, r, e);
+            rc = append_and_unlock(p, batch, h, APPEND_TRY, r, e);
         if (rc != LEAT_EBUSY)
             return rc;
         p->wanted = batch_size(h);

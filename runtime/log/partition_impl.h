@@ -34,9 +34,9 @@ struct read_place {
 };
 
 struct partition {
-    // The flusher owns these three fields and guards them with its mutex.
+    // The flusher owns these four fields and guards them with its mutex.
     struct link flush_link;
-    bool flush_queued, flush_busy;
+    bool flush_queued, flush_busy, flush_deferred;
     unsigned number; // the partition's place in a partition_set
     // The size of the batch for which partition_try_append has asked the flusher to prepare; 0:
     // none. Meanwhile no other try succeeds, so that small batches cannot starve a large one.

@@ -28,6 +28,7 @@ foreach(area
         live_crowd
         live_queries
         malformed_frames
+        many_partitions
         mistakes
         monitoring
         night_shift

@@ -17,6 +17,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/trace.h"
+#include "runtime/log/deferred.h"
 #include "runtime/log/flusher.h"
 #include "runtime/log/partition.h"
 
@@ -280,11 +281,43 @@ static void test_reopen_after_close(void **state)
     batch_builder_deinit(&b);
 }
 
+// Deferred batches stay invisible until they are hurried, and then share one sync. A partition
+// beyond the limit is synced at once.
+static void test_deferred(void **state)
+{
+    struct fixture *fx = *state;
+    struct append_result r;
+    struct batch_builder b;
+    struct batch_header h;
+    struct bytes out;
+    int64_t failed;
+
+    flusher_limit(fx->flusher, 2);
+    batch_builder_init(&b);
+    batch_builder_add(&b, 1700000000000, BYTES_NULL, BYTES_LIT("v"), NULL, 0);
+    assert_int_equal(batch_builder_finish(&b, CODEC_NONE, &out, NULL), 0);
+    assert_int_equal(batch_read(out, &h, NULL), 0);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(partition_append_deferred(fx->p[0], b.buf.p, &h, &r, NULL), 0);
+    assert_int_equal(partition_append_deferred(fx->p[1], b.buf.p, &h, &r, NULL), 0);
+    flusher_stop(fx->flusher);
+    assert_int_equal(partition_hw(fx->p[0]), 0);
+    assert_int_equal(partition_hw(fx->p[1]), 1);
+    flusher_start(fx->flusher);
+    partition_hurry(fx->p[0]);
+    await_hw(fx, fx->p[0], 3);
+    assert_int_equal(flusher_syncs(fx->flusher, &failed).count, 2);
+    assert_int_equal(partition_append_deferred(fx->p[1], b.buf.p, &h, &r, NULL), 0);
+    assert_true(flusher_is_deferred(fx->flusher, fx->p[1]));
+    batch_builder_deinit(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_threads, setup, teardown),
         cmocka_unit_test_setup_teardown(test_page_cache_mode, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_deferred, setup, teardown),
         cmocka_unit_test_setup_teardown(test_back_pressure, setup, teardown),
         cmocka_unit_test_setup_teardown(test_failure_ends_waiting, setup, teardown),
         cmocka_unit_test_setup_teardown(test_reopen_after_close, setup, teardown),
