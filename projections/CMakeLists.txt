@@ -34,6 +34,7 @@ leat_layer(projections
         offsets.c
         origin.c
         outbox.c
+        outbox_pack.c
         own_tables.c
         parked.c
         parked_file.c

@@ -4,9 +4,10 @@
 //
 // A new file has the newest format, which own_tables.c defines. An older file is brought up to it
 // format by format, in the transaction that opens it for writing. A file of a newer program is
-// refused. Tables and columns are public, so a new format only adds to them.
+// refused. Tables and columns are public, so a new format only adds to what can be read.
 #include "projections/jobfile_internal.h"
 
+#include "projections/own_tables.h"
 #include "runtime/base/trace.h"
 
 // steps[n] leads from format n to n + 1.
@@ -28,7 +29,17 @@ static const char *const steps[JF_FORMAT] = {
           "UPDATE _leat_offsets SET last_time = max(last_time, coalesce(watermark, last_time)),"
           " read_at = (SELECT wall FROM _leat_commits ORDER BY id DESC LIMIT 1)"
           " WHERE last_time IS NOT NULL;",
+    // _leat_outbox becomes a view of _leat_batches: batch_outbox has moved its rows there, and
+    // own_tables_complete makes the view.
+    [2] = "DROP TABLE _leat_outbox",
 };
+
+static int batch_outbox(struct jobfile *jf, struct err *e)
+{
+    int rc = own_tables_complete(jf->db, e);
+
+    return rc == 0 ? outbox_pack(jf, "_leat_outbox", e) : rc;
+}
 
 static int changes_case(void *arg, struct plan_expr *x)
 {
@@ -69,7 +80,11 @@ int formats_take_up(struct jobfile *jf, struct err *e)
         return 0;
     if (format == 1)
         tell_letters(jf->plan);
-    for (int64_t at = format < 0 ? 0 : format; at < JF_FORMAT && rc == 0; at++)
-        rc = db_exec(jf->db, steps[at], e);
+    for (int64_t at = format < 0 ? 0 : format; at < JF_FORMAT && rc == 0; at++) {
+        if (at == 2)
+            rc = batch_outbox(jf, e);
+        if (rc == 0)
+            rc = db_exec(jf->db, steps[at], e);
+    }
     return rc == 0 ? jf_meta_put_int(jf, "format", JF_FORMAT, e) : rc;
 }

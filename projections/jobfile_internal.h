@@ -43,23 +43,24 @@
     X(RULING_GET, "SELECT id, what, from_offset FROM _leat_rulings WHERE topic = ?1"               \
                   " AND done_at IS NULL AND (what = 'resume') = ?2")                               \
     X(RULING_DONE, "UPDATE OR ABORT _leat_rulings SET done_at = ?2, result = ?3 WHERE id = ?1")    \
-    X(OUTBOX_EARLIER, "SELECT id, key, partition, batch_no FROM _leat_outbox WHERE topic = ?1"     \
+    X(OUTBOX_EARLIER, "SELECT id, key, partition, batch_no FROM _leat_unbatched WHERE topic = ?1"  \
                       " AND topic_id <> ?2 AND id <= ?3 ORDER BY id")                              \
-    X(OUTBOX_MOVE, "UPDATE OR ABORT _leat_outbox SET id = ?2, topic_id = ?3, partition = ?4,"      \
+    X(OUTBOX_MOVE, "UPDATE OR ABORT _leat_unbatched SET id = ?2, topic_id = ?3, partition = ?4,"   \
                    " seq = ?5, batch_no = ?6 WHERE id = ?1")                                       \
-    X(OUTBOX_FORGET, "DELETE FROM _leat_outbox WHERE topic = ?1 AND topic_id <> ?2")               \
+    X(OUTBOX_UNBATCH, "INSERT OR ABORT INTO _leat_unbatched SELECT * FROM _leat_outbox"            \
+                      " WHERE topic = ?1 AND topic_id <> ?2")                                      \
+    X(OUTBOX_FORGET, "DELETE FROM _leat_batches WHERE topic = ?1 AND topic_id <> ?2")              \
     X(RELAY_FORGET, "DELETE FROM _leat_relay WHERE topic = ?1 AND topic_id <> ?2")                 \
     X(COMMIT_ADD, "INSERT OR ABORT INTO _leat_commits VALUES (?1, ?2, ?3, ?4, ?5, ?6)")            \
     X(COMMIT_TRIM, "DELETE FROM _leat_commits WHERE wall < ?1"                                     \
                    " AND id < (SELECT min(id) FROM _leat_commits) + 512")                          \
-    X(OUTBOX_ADD, "INSERT OR ABORT INTO _leat_outbox"                                              \
-                  " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13)")              \
-    X(OUTBOX_SCAN, "SELECT id, topic, topic_id, partition, seq, batch_no, key, value, headers,"    \
-                   " n_headers, time, commit_id, cause FROM _leat_outbox"                          \
-                   " WHERE id > ?1 AND id <= ?2 ORDER BY id LIMIT ?3")                             \
-    X(OUTBOX_IDS, "SELECT id, topic_id, partition, seq FROM _leat_outbox ORDER BY id")             \
-    X(OUTBOX_DROP, "DELETE FROM _leat_outbox WHERE id BETWEEN ?1 AND ?2")                          \
-    X(OUTBOX_EMPTY, "DELETE FROM _leat_outbox")                                                    \
+    X(OUTBOX_ADD, "INSERT OR ABORT INTO _leat_batches"                                             \
+                  " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)")                        \
+    X(OUTBOX_SCAN, "SELECT id, topic, topic_id, partition, seq, batch_no, records, batch"          \
+                   " FROM _leat_batches WHERE id > ?1 AND id <= ?2 ORDER BY id")                   \
+    X(OUTBOX_IDS, "SELECT id, topic_id, partition, seq, records FROM _leat_batches ORDER BY id")   \
+    X(OUTBOX_DROP, "DELETE FROM _leat_batches WHERE id BETWEEN ?1 AND ?2")                         \
+    X(OUTBOX_EMPTY, "DELETE FROM _leat_batches")                                                   \
     X(RELAY_LIST, "SELECT topic, topic_id, partition, published_seq, next_seq, last_batch"         \
                   " FROM _leat_relay")                                                             \
     X(RELAY_PUT, "INSERT OR ABORT INTO _leat_relay VALUES (?1, ?2, ?3, ?4, ?5, ?6)"                \
@@ -104,12 +105,17 @@ enum jf_statement {
         JF_N
 };
 
-#define JF_FORMAT 2          // the format that this program writes, and the newest it reads
+#define JF_FORMAT 3          // the format that this program writes, and the newest it reads
 #define JF_SAVEPOINTS_MAX 16 // how deeply savepoints can nest
 
 // A row of _leat_offsets as committed.
 struct jf_position {
     int64_t next;
+};
+
+// A row of _leat_batches: the id and the sequence of its first record, and how many it has.
+struct jf_span {
+    int64_t id, seq, n;
 };
 
 // A row of _leat_relay: the sequence of one output partition.
@@ -121,15 +127,14 @@ struct jf_mark {
     int64_t was_published_seq, was_next_seq, was_last_batch; // the committed values
     int64_t dropped_seq; // the rows up to this sequence number have been deleted
     bool dirty;
-    int64_t *ids; // the row ids for the sequence numbers from ids_from to before ids_to
-    int64_t ids_from, ids_to;
-    size_t cap_ids;
+    struct jf_span *spans; // the batches, oldest first; those before first_span are gone for good
+    size_t first_span, n_spans, cap_spans;
 };
 
-// An outbox row added inside a savepoint.
+// A batch added inside a savepoint.
 struct jf_added {
     struct jf_mark *mark;
-    int64_t last_batch; // the mark's last_batch before the row was added
+    int64_t last_batch; // the mark's last_batch before the batch was added
 };
 
 struct jf_counts {
@@ -233,12 +238,12 @@ int outbox_flush(struct jobfile *jf, struct err *e) LEAT_CHECKED;
 void outbox_committed(struct jobfile *jf);
 void outbox_aborted(struct jobfile *jf);
 void outbox_undo(struct jobfile *jf, size_t n_added);
-int outbox_add(struct store *s, struct outbox_row *r, struct err *e);
+int outbox_add(struct store *s, struct outbox_batch *b, struct err *e);
 int outbox_last(struct store *s, struct uuid topic_id, int32_t partition, int64_t *seq,
                 int64_t *batch_no, struct err *e);
 struct publisher_mark *outbox_marks(struct store *s, size_t *n);
 int outbox_scan(struct store *s, int64_t after, int max,
-                int (*each)(void *arg, const struct outbox_row *r), void *arg, struct err *e);
+                int (*each)(void *arg, const struct outbox_batch *b), void *arg, struct err *e);
 int outbox_mark(struct store *s, struct uuid topic_id, int32_t partition, int64_t seq,
                 struct err *e);
 int outbox_marking(struct store *s, int (*marks)(void *arg, struct err *e), void *arg,
@@ -247,6 +252,16 @@ int outbox_marking(struct store *s, int (*marks)(void *arg, struct err *e), void
 int outbox_put_mark(struct jobfile *jf, const struct jf_mark *m, struct err *e) LEAT_CHECKED;
 // Loads the marks again after a ruling has changed the rows.
 int outbox_reload(struct jobfile *jf, struct err *e) LEAT_CHECKED;
+
+int outbox_insert(struct jobfile *jf, const struct outbox_batch *b, struct err *e) LEAT_CHECKED;
+struct uuid outbox_column_uuid(struct db_stmt *s, int i);
+// The error for a sequence that is missing or out of place.
+int outbox_denied(const char *topic, int32_t partition, int64_t seq, struct err *e);
+
+// outbox_pack.c
+// Adds the rows of `table`, which has the columns of _leat_outbox, to _leat_batches. It changes
+// neither that table nor the marks, which must be loaded afterwards.
+int outbox_pack(struct jobfile *jf, const char *table, struct err *e) LEAT_CHECKED;
 
 // rulings.c
 int ruling_add(struct store *s, struct ruling *r, struct err *e);

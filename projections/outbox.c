@@ -1,19 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Rows that wait to be published, and per output partition how far the relay has come.
+// Records that wait to be published, and per output partition how far the relay has come.
 //
-// A row's sequence is given here, without gaps, inside the step; it never changes afterwards,
-// because the log that receives the row knows it by (producer, partition, sequence). So a savepoint
-// that is rolled back gives its sequences back. Ids ascend for ever, also when the table was empty
-// in between: the relay asks for "rows after id".
+// A row of _leat_batches is one batch, with the very bytes that the log gets: a row for each record
+// took nearly half of the time of a job that publishes all it reads. People read the view
+// _leat_outbox, which cuts the records out of those bytes in plain SQL (runtime/engine/packer.c).
+// Nothing is published from the view. A batch is added and deleted whole; a ruling that has to
+// change records takes them out of their batches and makes new ones (rulings.c).
 //
-//   _leat_relay   published_seq   all up to here are durable in the output partition; their rows
+// Sequences are given inside the step, without gaps, and never change afterwards, because the log
+// knows a batch by (producer, partition, sequence). So a savepoint that is rolled back gives its
+// sequences back. Ids count records, and a batch has that of its first. They ascend for ever, also
+// when the table was empty in between: the relay asks for "batches after id".
+//
+//   _leat_relay   published_seq   all up to here are durable in the output partition; their batches
 //                                 are gone
 //                 next_seq        the next one to be given out
 //
-// Rows have no index but their id. Which ids an output partition's sequences stand for is kept in
-// memory, eight bytes a row: what was published is deleted in runs of ids, all partitions together,
-// which costs a third of what an index by partition and sequence did.
+// Batches have no index but their id. Which ids an output partition's sequences stand for is kept
+// in memory: what was published is deleted in runs of ids, all partitions together.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,6 +27,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
+#include "runtime/record/batch.h"
 
 enum { MARK_KEY_BYTES = sizeof(struct uuid) + 4 };
 
@@ -67,7 +73,7 @@ static bool mark_is_sound(const struct jf_mark *m)
 {
     bool moved = m->published_seq != m->was_published_seq || m->next_seq != m->was_next_seq;
 
-    return m->ids_from <= m->was_published_seq + 1 && m->was_published_seq <= m->dropped_seq &&
+    return m->first_span <= m->n_spans && m->was_published_seq <= m->dropped_seq &&
            m->dropped_seq <= m->published_seq && m->published_seq < m->was_next_seq &&
            m->was_next_seq <= m->next_seq && m->was_last_batch <= m->last_batch &&
            (m->dirty || !moved);
@@ -84,43 +90,45 @@ static bool outbox_is_sound(const struct jobfile *jf, int64_t waiting)
     return waiting == 0;
 }
 
-// --- the ids of rows that wait ---
+// --- the ids of batches that wait ---
 
-static void note_id(struct jf_mark *m, int64_t seq, int64_t id)
+static void note_span(struct jf_mark *m, struct jf_span span)
 {
-    size_t i = (size_t)(seq - m->ids_from);
-
-    ASSERT(seq <= m->ids_to);
-    if (seq == m->ids_to)
-        m->ids_to++;
-    if (i == m->cap_ids) {
-        m->cap_ids = m->cap_ids ? 2 * m->cap_ids : 64;
-        m->ids = heap_realloc(m->ids, m->cap_ids * sizeof *m->ids);
+    if (m->n_spans == m->cap_spans) {
+        m->cap_spans = m->cap_spans ? 2 * m->cap_spans : 4;
+        m->spans = heap_realloc(m->spans, m->cap_spans * sizeof *m->spans);
     }
-    m->ids[i] = id;
+    m->spans[m->n_spans++] = span;
 }
 
-// Lets go of those whose rows are gone for good, when they are the larger part.
-static void forget_ids(struct jf_mark *m)
+// The sequence after those of the batches that are noted.
+static int64_t spans_end(const struct jf_mark *m)
 {
-    size_t gone = (size_t)(m->published_seq + 1 - m->ids_from);
-    size_t left = (size_t)(m->next_seq - 1 - m->published_seq);
+    if (m->n_spans == m->first_span)
+        return m->published_seq + 1;
+    return m->spans[m->n_spans - 1].seq + m->spans[m->n_spans - 1].n;
+}
 
-    if (gone <= left)
+// Lets go of those that are gone for good, and moves the rest when those are the larger part.
+static void forget_spans(struct jf_mark *m)
+{
+    while (m->first_span < m->n_spans && m->spans[m->first_span].seq <= m->published_seq)
+        m->first_span++;
+    if (m->first_span <= m->n_spans - m->first_span)
         return;
-    if (left > 0)
-        memmove(m->ids, m->ids + gone, left * sizeof *m->ids);
-    m->ids_from = m->published_seq + 1;
+    m->n_spans -= m->first_span;
+    memmove(m->spans, m->spans + m->first_span, m->n_spans * sizeof *m->spans);
+    m->first_span = 0;
 }
 
-static int compare_ids(const void *a, const void *b)
+static int compare_spans(const void *a, const void *b)
 {
-    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+    const struct jf_span *x = a, *y = b;
 
-    return (x > y) - (x < y);
+    return (x->id > y->id) - (x->id < y->id);
 }
 
-static struct uuid column_uuid(struct db_stmt *s, int i)
+struct uuid outbox_column_uuid(struct db_stmt *s, int i)
 {
     struct bytes b = db_column_blob(s, i);
     struct uuid id = {0};
@@ -130,7 +138,7 @@ static struct uuid column_uuid(struct db_stmt *s, int i)
     return id;
 }
 
-static int denied(const char *topic, int32_t partition, int64_t seq, struct err *e)
+int outbox_denied(const char *topic, int32_t partition, int64_t seq, struct err *e)
 {
     return err_set(e, LEAT_ECORRUPT,
                    "_leat_outbox and _leat_relay disagree about sequence %lld of %s/%d: somebody "
@@ -146,17 +154,16 @@ static int load_marks(struct jobfile *jf, struct err *e)
     if (rc < 0)
         return rc;
     while ((rc = db_next(s, e)) == 1) {
-        struct jf_mark *m =
-            mark_make(jf, db_column_text(s, 0), column_uuid(s, 1), (int32_t)db_column_int(s, 2));
+        struct jf_mark *m = mark_make(jf, db_column_text(s, 0), outbox_column_uuid(s, 1),
+                                      (int32_t)db_column_int(s, 2));
         if (db_column_int(s, 3) >= db_column_int(s, 4)) {
-            rc = denied(m->topic, m->partition, db_column_int(s, 3), e);
+            rc = outbox_denied(m->topic, m->partition, db_column_int(s, 3), e);
             db_reset(s);
             return rc;
         }
         m->published_seq = m->was_published_seq = m->dropped_seq = db_column_int(s, 3);
         m->next_seq = m->was_next_seq = db_column_int(s, 4);
         m->last_batch = m->was_last_batch = db_column_int(s, 5);
-        m->ids_from = m->ids_to = m->published_seq + 1;
     }
     return rc;
 }
@@ -171,18 +178,19 @@ static int load_ids(struct jobfile *jf, struct err *e)
     while ((rc = db_next(s, e)) == 1) {
         int32_t partition = (int32_t)db_column_int(s, 2);
         int64_t seq = db_column_int(s, 3);
-        struct jf_mark *m = mark_find(jf, column_uuid(s, 1), partition);
-        if (m == NULL || seq != m->ids_to || seq >= m->next_seq) {
-            rc = denied(m != NULL ? m->topic : "?", partition, seq, e);
+        struct jf_mark *m = mark_find(jf, outbox_column_uuid(s, 1), partition);
+        int64_t n = db_column_int(s, 4);
+        if (m == NULL || seq != spans_end(m) || n < 1 || n > m->next_seq - seq) {
+            rc = outbox_denied(m != NULL ? m->topic : "?", partition, seq, e);
             db_reset(s);
             return rc;
         }
-        note_id(m, seq, db_column_int(s, 0));
+        note_span(m, (struct jf_span){db_column_int(s, 0), seq, n});
     }
     for (size_t i = 0; i < jf->n_marks && rc == 0; i++)
-        if (jf->mark_list[i]->ids_to != jf->mark_list[i]->next_seq)
-            rc = denied(jf->mark_list[i]->topic, jf->mark_list[i]->partition,
-                        jf->mark_list[i]->ids_to, e);
+        if (spans_end(jf->mark_list[i]) != jf->mark_list[i]->next_seq)
+            rc = outbox_denied(jf->mark_list[i]->topic, jf->mark_list[i]->partition,
+                               spans_end(jf->mark_list[i]), e);
     return rc;
 }
 
@@ -203,7 +211,7 @@ void outbox_unload(struct jobfile *jf)
 {
     for (size_t i = 0; i < jf->n_marks; i++) {
         heap_free(jf->mark_list[i]->topic);
-        heap_free(jf->mark_list[i]->ids);
+        heap_free(jf->mark_list[i]->spans);
         heap_free(jf->mark_list[i]);
     }
     heap_free(jf->mark_list);
@@ -253,38 +261,38 @@ static int drop_run(struct jobfile *jf, int64_t first, int64_t last, struct err 
     return db_run(s, e);
 }
 
-// The ids of rows that are published and still there, of all partitions, ascending.
-static int64_t *published_ids(const struct jobfile *jf, size_t *n)
+// Finds the batches that are published and still there. `out` may be NULL, to count them.
+static size_t published_spans(const struct jobfile *jf, struct jf_span *out)
 {
-    int64_t *ids;
-    size_t k = 0;
+    size_t n = 0;
 
-    *n = 0;
-    for (size_t i = 0; i < jf->n_marks; i++)
-        *n += (size_t)(jf->mark_list[i]->published_seq - jf->mark_list[i]->dropped_seq);
-    ids = heap_alloc(*n * sizeof *ids);
     for (size_t i = 0; i < jf->n_marks; i++) {
         const struct jf_mark *m = jf->mark_list[i];
-        for (int64_t seq = m->dropped_seq + 1; seq <= m->published_seq; seq++)
-            ids[k++] = m->ids[seq - m->ids_from];
+        for (size_t k = m->first_span; k < m->n_spans && m->spans[k].seq <= m->published_seq; k++) {
+            if (m->spans[k].seq <= m->dropped_seq)
+                continue;
+            if (out != NULL)
+                out[n] = m->spans[k];
+            n++;
+        }
     }
-    qsort(ids, *n, sizeof *ids, compare_ids);
-    return ids;
+    return n;
 }
 
 static int drop_some(struct jobfile *jf, struct err *e)
 {
-    size_t n, run;
-    int64_t *ids = published_ids(jf, &n);
+    struct jf_span *spans = heap_alloc((published_spans(jf, NULL) + 1) * sizeof *spans);
+    size_t n = published_spans(jf, spans), end;
     int rc = 0;
 
-    for (size_t i = 0; i < n && rc == 0; i += run) {
-        run = 1;
-        while (i + run < n && ids[i + run] == ids[i] + (int64_t)run)
-            run++;
-        rc = drop_run(jf, ids[i], ids[i + run - 1], e);
+    qsort(spans, n, sizeof *spans, compare_spans);
+    for (size_t i = 0; i < n && rc == 0; i = end) {
+        end = i + 1;
+        while (end < n && spans[end].id == spans[end - 1].id + spans[end - 1].n)
+            end++;
+        rc = drop_run(jf, spans[i].id, spans[end - 1].id, e);
     }
-    heap_free(ids);
+    heap_free(spans);
     return rc;
 }
 
@@ -331,7 +339,8 @@ void outbox_committed(struct jobfile *jf)
         m->was_next_seq = m->next_seq;
         m->was_last_batch = m->last_batch;
         m->dirty = false;
-        forget_ids(m);
+        forget_spans(m);
+        ASSERT(spans_end(m) == m->next_seq);
     }
     DEBUG_ASSERT(outbox_is_sound(jf, jf->counts.waiting));
 }
@@ -344,6 +353,8 @@ void outbox_aborted(struct jobfile *jf)
         m->published_seq = m->dropped_seq = m->was_published_seq;
         m->next_seq = m->was_next_seq;
         m->last_batch = m->was_last_batch;
+        while (m->n_spans > m->first_span && m->spans[m->n_spans - 1].seq >= m->next_seq)
+            m->n_spans--;
         m->dirty = false;
     }
     DEBUG_ASSERT(outbox_is_sound(jf, jf->committed.waiting));
@@ -353,7 +364,7 @@ void outbox_undo(struct jobfile *jf, size_t n_added)
 {
     while (jf->n_added > n_added) {
         struct jf_added *a = &jf->added[--jf->n_added];
-        a->mark->next_seq--;
+        a->mark->next_seq = a->mark->spans[--a->mark->n_spans].seq;
         a->mark->last_batch = a->last_batch;
         DEBUG_ASSERT(mark_is_sound(a->mark));
     }
@@ -370,30 +381,28 @@ static void note_added(struct jobfile *jf, struct jf_mark *m)
     jf->added[jf->n_added++] = (struct jf_added){.mark = m, .last_batch = m->last_batch};
 }
 
-static int insert_row(struct jobfile *jf, const struct outbox_row *r, struct err *e)
+int outbox_insert(struct jobfile *jf, const struct outbox_batch *b, struct err *e)
 {
     struct db_stmt *s;
     int rc = jf_own(jf, JF_OUTBOX_ADD, &s, e);
 
     if (rc < 0)
         return rc;
-    db_bind_int(s, 1, r->id);
-    db_bind_text(s, 2, r->topic);
-    db_bind_blob(s, 3, bytes_of(r->topic_id.b, sizeof r->topic_id.b));
-    db_bind_int(s, 4, r->partition);
-    db_bind_int(s, 5, r->seq);
-    db_bind_int(s, 6, r->batch_no);
-    db_bind_blob(s, 7, r->key);
-    db_bind_blob(s, 8, r->value);
-    db_bind_blob(s, 9, r->headers);
-    db_bind_int(s, 10, r->n_headers);
-    db_bind_int(s, 11, r->time);
-    db_bind_int(s, 12, r->commit_id);
-    db_bind_text(s, 13, r->cause);
+    db_bind_int(s, 1, b->id);
+    db_bind_text(s, 2, b->topic);
+    db_bind_blob(s, 3, bytes_of(b->topic_id.b, sizeof b->topic_id.b));
+    db_bind_int(s, 4, b->partition);
+    db_bind_int(s, 5, b->seq);
+    db_bind_int(s, 6, b->batch_no);
+    db_bind_int(s, 7, b->n);
+    db_bind_int(s, 8, b->payload);
+    db_bind_int(s, 9, b->commit_id);
+    db_bind_text(s, 10, b->places);
+    db_bind_blob(s, 11, b->bytes);
     return db_run(s, e);
 }
 
-int outbox_add(struct store *store, struct outbox_row *r, struct err *e)
+int outbox_add(struct store *store, struct outbox_batch *b, struct err *e)
 {
     struct jobfile *jf = jobfile_of(store);
     struct jf_mark *m;
@@ -403,23 +412,22 @@ int outbox_add(struct store *store, struct outbox_row *r, struct err *e)
         rc = jf_error(jf, drop_published(jf, e), e); // so that the new ones take their place
     if (rc < 0)
         return rc;
-    m = mark_find(jf, r->topic_id, r->partition);
+    m = mark_find(jf, b->topic_id, b->partition);
     if (m == NULL)
-        m = mark_make(jf, r->topic, r->topic_id, r->partition);
-    ASSERT(r->batch_no >= m->last_batch);
-    r->id = jf->counts.outbox_id + 1;
-    r->seq = m->next_seq;
-    r->commit_id = jf->commit_id + 1;
-    rc = insert_row(jf, r, e);
+        m = mark_make(jf, b->topic, b->topic_id, b->partition);
+    ASSERT(b->n > 0 && b->seq == m->next_seq && b->batch_no > m->last_batch);
+    b->id = jf->counts.outbox_id + 1;
+    b->commit_id = jf->commit_id + 1;
+    rc = outbox_insert(jf, b, e);
     if (rc < 0)
         return jf_error(jf, rc, e);
     note_added(jf, m);
-    note_id(m, r->seq, r->id);
-    m->next_seq++;
-    m->last_batch = r->batch_no;
+    note_span(m, (struct jf_span){b->id, b->seq, b->n});
+    m->next_seq += b->n;
+    m->last_batch = b->batch_no;
     m->dirty = true;
-    jf->counts.outbox_id++;
-    jf->counts.waiting++;
+    jf->counts.outbox_id += b->n;
+    jf->counts.waiting += b->n;
     DEBUG_ASSERT(mark_is_sound(m));
     return 0;
 }
@@ -453,27 +461,32 @@ struct publisher_mark *outbox_marks(struct store *store, size_t *n)
     return marks;
 }
 
-static struct outbox_row read_row(struct db_stmt *s)
+// SQLite does not notice damage inside a blob. The batch's own checksum does.
+static int read_batch(struct db_stmt *s, struct outbox_batch *b, struct err *e)
 {
-    return (struct outbox_row){
+    struct batch_header h;
+
+    *b = (struct outbox_batch){
         .id = db_column_int(s, 0),
         .topic = db_column_text(s, 1),
-        .topic_id = column_uuid(s, 2),
+        .topic_id = outbox_column_uuid(s, 2),
         .partition = (int32_t)db_column_int(s, 3),
         .seq = db_column_int(s, 4),
         .batch_no = db_column_int(s, 5),
-        .key = db_column_blob(s, 6),
-        .value = db_column_blob(s, 7),
-        .headers = db_column_blob(s, 8),
-        .n_headers = (int32_t)db_column_int(s, 9),
-        .time = db_column_int(s, 10),
-        .commit_id = db_column_int(s, 11),
-        .cause = db_column_text(s, 12),
+        .n = (int32_t)db_column_int(s, 6),
+        .bytes = db_column_blob(s, 7),
     };
+    if (batch_read(b->bytes, &h, NULL) == 0 && batch_validate(b->bytes, &h, NULL) == 0 &&
+        h.n_records == b->n && h.base_sequence == (b->seq & INT32_MAX))
+        return 0;
+    return err_set(e, LEAT_ECORRUPT,
+                   "row %lld of _leat_batches, for %.*s/%d, is damaged: restore the job's file "
+                   "from a backup",
+                   (long long)b->id, BYTES_FMT(b->topic), b->partition);
 }
 
 int outbox_scan(struct store *store, int64_t after, int max,
-                int (*each)(void *arg, const struct outbox_row *r), void *arg, struct err *e)
+                int (*each)(void *arg, const struct outbox_batch *b), void *arg, struct err *e)
 {
     struct jobfile *jf = jobfile_of(store);
     struct db_stmt *s;
@@ -483,12 +496,13 @@ int outbox_scan(struct store *store, int64_t after, int max,
         return rc;
     db_bind_int(s, 1, after);
     db_bind_int(s, 2, jf->committed.outbox_id);
-    db_bind_int(s, 3, max);
-    while ((rc = db_next(s, e)) == 1) {
-        struct outbox_row r = read_row(s);
-        rc = each(arg, &r);
-        if (rc != 0)
-            break;
+    while (rc == 0 && max > 0 && (rc = db_next(s, e)) == 1) {
+        struct outbox_batch b;
+
+        rc = read_batch(s, &b, e);
+        if (rc == 0)
+            rc = each(arg, &b);
+        max -= b.n;
     }
     db_reset(s);
     return rc;
@@ -496,6 +510,11 @@ int outbox_scan(struct store *store, int64_t after, int max,
 
 static void publish(struct jobfile *jf, struct jf_mark *m, int64_t seq)
 {
+    size_t k = m->first_span;
+
+    while (k < m->n_spans && m->spans[k].seq + m->spans[k].n <= seq)
+        k++;
+    ASSERT(k < m->n_spans && m->spans[k].seq + m->spans[k].n - 1 == seq); // a batch goes whole
     jf->counts.waiting -= seq - m->published_seq;
     m->published_seq = seq;
     m->dirty = true;

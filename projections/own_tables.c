@@ -64,7 +64,7 @@ static const struct own_column timers[] = {
 
 static const struct own_column outbox[] = {
     {"id", "INTEGER", "PRIMARY KEY",
-     "The number of the row. Numbers ascend and are never used again."},
+     "The number of the record. Numbers ascend and are never used again."},
     {"topic", "TEXT", "NOT NULL", "The topic that the record goes to."},
     {"topic_id", "BLOB", "NOT NULL",
      "The 16 bytes that tell the topic from an earlier one with the same name."},
@@ -84,6 +84,41 @@ static const struct own_column outbox[] = {
      "The commit that made the record: an `id` of `_leat_commits`."},
     {"cause", "TEXT", "", "The input record that led to this one, as `topic:partition@offset`."},
 };
+
+// The large columns come last, so that reading the others does not read them.
+static const struct own_column batches[] = {
+    {"id", "INTEGER", "PRIMARY KEY", "The `id` of the batch's first record in `_leat_outbox`."},
+    {"topic", "TEXT", "NOT NULL", "As in `_leat_outbox`."},
+    {"topic_id", "BLOB", "NOT NULL", "As in `_leat_outbox`."},
+    {"partition", "INTEGER", "NOT NULL", "As in `_leat_outbox`."},
+    {"seq", "INTEGER", "NOT NULL", "The sequence number of its first record."},
+    {"batch_no", "INTEGER", "NOT NULL", "As in `_leat_outbox`."},
+    {"records", "INTEGER", "NOT NULL", "How many records it has."},
+    {"bytes", "INTEGER", "NOT NULL", "The size of their keys and values."},
+    {"commit_id", "INTEGER", "NOT NULL", "As in `_leat_outbox`."},
+    {"places", "TEXT", "NOT NULL",
+     "A JSON list with each record's cause, time and place in `batch`, for `_leat_outbox`."},
+    {"batch", "BLOB", "NOT NULL", "The Kafka record batch, as the topic gets it."},
+};
+
+// runtime/engine/packer.c describes `places`. An expression has no declared type, so LIKE_COLUMN
+// borrows that of a column. One UNION for the whole view would do that too, but SQLite would then
+// cut out every value even to count the rows.
+#define LIKE_COLUMN(c, x) "(SELECT " x " UNION ALL SELECT " #c " FROM _leat_batches WHERE 0)"
+#define PLACE(i) "json_extract(r.value, '$[" #i "]')"
+#define FIELD(at, n) "substr(b.batch, " PLACE(at) ", " PLACE(n) ")"
+// clang-format off
+static const char outbox_view[] =
+    "SELECT " LIKE_COLUMN(seq, "b.id + r.key") " AS id, b.topic, b.topic_id, b.partition, "
+    LIKE_COLUMN(seq, "b.seq + r.key") " AS seq, b.batch_no, "
+    LIKE_COLUMN(batch, FIELD(4, 5)) " AS key, "
+    LIKE_COLUMN(batch, FIELD(2, 3)) " AS value, "
+    LIKE_COLUMN(batch, "coalesce(" FIELD(6, 7) ", x'')") " AS headers, "
+    LIKE_COLUMN(seq, "coalesce(" PLACE(8) ", 0)") " AS n_headers, "
+    LIKE_COLUMN(seq, PLACE(1)) " AS time, b.commit_id, "
+    LIKE_COLUMN(topic, PLACE(0)) " AS cause"
+    " FROM _leat_batches AS b, json_each(b.places) AS r";
+// clang-format on
 
 static const struct own_column owed[] = {
     {"id", "INTEGER", "PRIMARY KEY", "The order in which the records were made."},
@@ -292,8 +327,16 @@ static const struct own_table tables[] = {
            "tables. It remains so that queries which name it keep working."),
      .key = "op, key, name", .indexes = "CREATE INDEX _leat_timers_at ON _leat_timers (at);"},
     {TABLE("_leat_outbox", outbox,
-           "Output records that are committed and wait to be published. A row is deleted after its "
-           "record is durable in the topic.")},
+           "Output records that are committed and wait to be published. A row goes after its "
+           "record is durable in the topic. This is a view of `_leat_batches`."),
+     .view = outbox_view, .made = OWN_WHEN_MISSING},
+    {TABLE("_leat_batches", batches,
+           "The records of `_leat_outbox` as they are stored, with one row for each batch."),
+     .made = OWN_WHEN_MISSING},
+    {TABLE("_leat_unbatched", outbox,
+           "Readers always find this table empty. It holds records of `_leat_outbox` while a "
+           "decision of `leat outbox` gives them other partitions or sequence numbers."),
+     .made = OWN_WHEN_MISSING},
     {TABLE("_leat_owed", owed,
            "Outputs of a version that is being built, for records that the running version has "
            "parked. They are published at the switch."),
@@ -357,6 +400,10 @@ static void append_create(const struct own_table *t, struct buf *sql)
 {
     bool key_is_rowid = t->key == NULL && strcmp(t->columns[0].type, "INTEGER") == 0;
 
+    if (t->view != NULL) {
+        buf_printf(sql, "CREATE VIEW IF NOT EXISTS %s AS %s;", t->name, t->view);
+        return;
+    }
     buf_printf(sql, "CREATE TABLE %s%s (", t->made == OWN_WHEN_MISSING ? "IF NOT EXISTS " : "",
                t->name);
     for (size_t i = 0; i < t->n_columns; i++) {

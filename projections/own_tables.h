@@ -30,6 +30,7 @@ struct own_table {
     size_t n_columns;
     const char *key;     // the columns of a key that has several; NULL when one column is the key
     const char *indexes; // statements that create its indexes, or NULL
+    const char *view;    // the SELECT of a view, which gives its columns; NULL for a table
     enum own_table_made made;
 };
 

@@ -8,6 +8,9 @@
 // gets a new place there: partition by that topic's number of them, the next sequence, and a new id
 // after all others, since rows of one partition must lie in the order of their sequences. Rows
 // that were one batch stay together as far as they go to one partition.
+//
+// A batch's bytes hold its sequence, so a ruling changes no batch in place. It moves the records to
+// _leat_unbatched, changes them there, and makes batches of them again, all in one transaction.
 #include <stdio.h>
 #include <string.h>
 
@@ -153,6 +156,13 @@ static void find_places(struct moving *m)
     }
 }
 
+static int batch_again(struct jobfile *jf, struct err *e)
+{
+    int rc = outbox_pack(jf, "_leat_unbatched", e);
+
+    return rc == 0 ? db_exec(jf->db, "DELETE FROM _leat_unbatched", e) : rc;
+}
+
 static int move_row(struct moving *m, struct db_stmt *rows, struct err *e)
 {
     struct bytes key = db_column_blob(rows, 1);
@@ -176,7 +186,6 @@ static int move_row(struct moving *m, struct db_stmt *rows, struct err *e)
     db_bind_int(s, 4, is);
     db_bind_int(s, 5, p->seq++);
     db_bind_int(s, 6, p->batch_no);
-    m->rows++;
     return db_run(s, e);
 }
 
@@ -225,10 +234,10 @@ static int send_rows(struct moving *m, struct err *e)
     if (rc == 0)
         rc = put_places(m, e);
     heap_free(m->places);
-    return rc == 0 ? jf_meta_put_int(m->jf, "outbox_id", m->last_id, e) : rc;
+    return rc == 0 ? batch_again(m->jf, e) : rc;
 }
 
-static int forget_rows(struct moving *m, enum jf_statement how, struct err *e)
+static int run_on_earlier(struct moving *m, enum jf_statement how, struct err *e)
 {
     struct db_stmt *s;
     int rc = jf_own(m->jf, how, &s, e);
@@ -237,20 +246,26 @@ static int forget_rows(struct moving *m, enum jf_statement how, struct err *e)
         return rc;
     db_bind_str(s, 1, m->to->topic);
     db_bind_blob(s, 2, bytes_of(m->to->id.b, sizeof m->to->id.b));
-    rc = db_run(s, e);
-    if (rc == 0 && how == JF_OUTBOX_FORGET)
-        m->rows = db_changes(m->jf->db);
-    return rc;
+    return db_run(s, e);
 }
 
 static int readdress(struct moving *m, struct err *e)
 {
     const struct ruling *r = m->to->ruling;
     char result[64];
-    int rc = r->kind == RULING_SEND ? send_rows(m, e) : forget_rows(m, JF_OUTBOX_FORGET, e);
+    int rc = r->kind == RULING_SEND ? run_on_earlier(m, JF_OUTBOX_UNBATCH, e) : 0;
 
+    for (size_t i = 0; i < m->jf->n_marks; i++) {
+        const struct jf_mark *mark = m->jf->mark_list[i];
+        if (is_earlier(mark, m->to->topic, m->to->id))
+            m->rows += mark->next_seq - 1 - mark->published_seq;
+    }
     if (rc == 0)
-        rc = forget_rows(m, JF_RELAY_FORGET, e);
+        rc = run_on_earlier(m, JF_OUTBOX_FORGET, e);
+    if (rc == 0 && r->kind == RULING_SEND)
+        rc = send_rows(m, e);
+    if (rc == 0)
+        rc = run_on_earlier(m, JF_RELAY_FORGET, e);
     if (rc < 0)
         return rc;
     snprintf(result, sizeof result, "%lld records %s", (long long)m->rows,
@@ -293,12 +308,13 @@ int outbox_readdress(struct store *store, const struct outbox_address *to, struc
 static int align_partition(struct jobfile *jf, const struct publisher_mark *count, struct err *e)
 {
     static const char *const steps[] = {
-        "DELETE FROM _leat_outbox" ITS_ROWS " AND seq < ?3",
-        "UPDATE OR ABORT _leat_outbox SET seq = seq + ?3 - 1 - (SELECT published_seq FROM "
+        "INSERT OR ABORT INTO _leat_unbatched SELECT * FROM _leat_outbox" ITS_ROWS " AND seq >= ?3",
+        "DELETE FROM _leat_batches" ITS_ROWS,
+        "UPDATE OR ABORT _leat_unbatched SET seq = seq + ?3 - 1 - (SELECT published_seq FROM "
         "_leat_relay" ITS_ROWS ")" ITS_ROWS,
         "INSERT OR ABORT INTO _leat_relay VALUES (?4, ?1, ?2, ?3 - 1, ?3, -1) ON CONFLICT DO "
         "UPDATE SET published_seq = ?3 - 1, next_seq = ?3 + (SELECT count(*) FROM "
-        "_leat_outbox" ITS_ROWS ")"};
+        "_leat_unbatched" ITS_ROWS ")"};
     int rc = 0;
 
     for (size_t i = 0; i < ARRAY_LEN(steps) && rc == 0; i++) {
@@ -309,7 +325,8 @@ static int align_partition(struct jobfile *jf, const struct publisher_mark *coun
             break;
         db_bind_blob(s, 1, bytes_of(count->id.b, sizeof count->id.b));
         db_bind_int(s, 2, count->partition);
-        db_bind_int(s, 3, count->made);
+        if (db_bind_count(s) >= 3)
+            db_bind_int(s, 3, count->made);
         if (db_bind_count(s) == 4)
             db_bind_str(s, 4, count->topic);
         rc = db_run(s, e);
@@ -344,6 +361,8 @@ static int align(struct jobfile *jf, const struct outbox_alignment *to, struct e
 
     for (size_t i = 0; i < to->n_counts && rc == 0; i++)
         rc = align_partition(jf, &to->counts[i], e);
+    if (rc == 0)
+        rc = batch_again(jf, e);
     if (rc == 0)
         rc = db_query_int(jf->db, "SELECT coalesce(max(n), 0) FROM _leat_repeats", &n, e);
     for (size_t i = 0; i < to->n_repeats && rc == 0; i++)

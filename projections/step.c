@@ -44,7 +44,7 @@ static bool step_is_sound(const struct jobfile *jf)
     if (save == NULL)
         return jf->n_added == 0 && now->outbox_id >= was->outbox_id;
     return save->counts.outbox_id >= was->outbox_id && save->n_added <= jf->n_added &&
-           now->outbox_id - save->counts.outbox_id == (int64_t)(jf->n_added - save->n_added);
+           now->outbox_id - save->counts.outbox_id >= (int64_t)(jf->n_added - save->n_added);
 }
 
 static void forget_step(struct jobfile *jf)

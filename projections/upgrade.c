@@ -221,7 +221,8 @@ static int drop_old(struct jobfile *jf, const char *type, struct err *e)
     bool views = strcmp(type, "view") == 0;
     int rc = db_prepare(jf->db,
                         "SELECT name, sql FROM sqlite_schema WHERE type = ?1 AND sql IS NOT NULL"
-                        " AND (type = 'view' OR name GLOB '_leat_index_*')",
+                        " AND (type = 'view' OR name GLOB '_leat_index_*')"
+                        " AND name <> '_leat_outbox'",
                         &s, e);
 
     if (rc < 0)

@@ -4,6 +4,10 @@
 #include "projections/jobfile_internal.h"
 
 static const char sql[] =
+    "SELECT topic, topic_id, partition, sum(records), sum(bytes), min(commit_id)"
+    " FROM _leat_batches GROUP BY topic, topic_id, partition ORDER BY topic, partition, topic_id";
+// A file keeps its older format until its job is started.
+static const char sql_without_batches[] =
     "SELECT topic, topic_id, partition, count(*),"
     " sum(coalesce(length(key), 0) + coalesce(length(value), 0)), min(commit_id)"
     " FROM _leat_outbox GROUP BY topic, topic_id, partition ORDER BY topic, partition, topic_id";
@@ -57,7 +61,8 @@ int jobfile_outbox(const char *path, int (*each)(void *arg, const struct jobfile
 
     if (rc < 0)
         return err_wrap(e, rc, "%s", path);
-    rc = db_prepare(db, sql, &rows, e);
+    if (db_prepare(db, sql, &rows, NULL) != 0)
+        rc = db_prepare(db, sql_without_batches, &rows, e);
     if (rc == 0)
         rc = db_prepare(db, "SELECT id, wall FROM _leat_commits WHERE id >= ?1 ORDER BY id LIMIT 1",
                         &commits, e);

@@ -202,7 +202,7 @@ int pastfile_export(const char *from, const char *to, struct err *e)
         return rc;
     rc = db_exec(db,
                  "UPDATE _leat_meta SET value = 'a replay of ' || value WHERE name = 'job';"
-                 " DELETE FROM _leat_outbox; DELETE FROM _leat_relay",
+                 " DELETE FROM _leat_batches; DELETE FROM _leat_relay",
                  e);
     db_close(db);
     return rc != 0 ? rc : pastfile_copy(from, to, e);
@@ -248,7 +248,7 @@ int pastfile_open(struct pastfile *f, const char *path, struct err *e)
         rc = db_open(&f->db, path, &throwaway, e);
     if (rc == 0)
         rc = db_exec(f->db,
-                     "DELETE FROM _leat_outbox; DELETE FROM _leat_relay;"
+                     "DELETE FROM _leat_batches; DELETE FROM _leat_relay;"
                      " DELETE FROM _leat_rulings WHERE done_at IS NULL",
                      e);
     if (rc == 0)

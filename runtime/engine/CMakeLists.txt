@@ -22,6 +22,7 @@ leat_layer(engine
         merge.c
         meter.c
         outputs.c
+        packer.c
         overrun.c
         parking.c
         query.c

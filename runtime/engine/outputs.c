@@ -8,10 +8,10 @@
 // stay with the partition they came from, which keeps their order) and its batch. The log finds
 // duplicates by whole batches, so the boundaries are fixed here, in the step's transaction, and not
 // by whoever sends them: rows of one step and one output partition share a batch up to 1000 rows or
-// 256 KiB.
+// 256 KiB. Each batch is built here, once, and the store keeps its bytes in one row.
 //
-// After the commit the rows stay until the next step begins: the relay, which sends what is in the
-// store, need not read them back from there.
+// After the commit the batches stay until the next step begins: the relay, which sends what is in
+// the store, need not read them back from there.
 #include "runtime/engine/outputs.h"
 
 #include "runtime/base/heap.h"
@@ -66,6 +66,7 @@ void outputs_init(struct outputs *o, const struct plan *p)
     int *kinds = heap_zalloc(((size_t)p->n_nodes + 1) * sizeof *kinds);
 
     *o = (struct outputs){0};
+    packer_init(&o->packer);
     for (int i = 0; i < p->n_nodes; i++) {
         kinds[i] = kinds_of(&p->nodes[i], kinds);
         if (p->nodes[i].kind == NODE_TO)
@@ -83,6 +84,9 @@ void outputs_deinit(struct outputs *o)
     heap_free(o->dests);
     heap_free(o->rows);
     buf_deinit(&o->bytes);
+    heap_free(o->batches);
+    buf_deinit(&o->packed);
+    packer_deinit(&o->packer);
 }
 
 int outputs_dest(const struct outputs *o, const char *topic)
@@ -239,32 +243,6 @@ void outputs_undo(struct outputs *o, struct outputs_mark m)
     DEBUG_ASSERT(outputs_are_sound(o));
 }
 
-static int slot_load(struct output_dest *d, int32_t partition, struct store *s, struct err *e)
-{
-    struct output_slot *slot = &d->slots[partition];
-    int64_t seq;
-    int rc;
-
-    if (slot->known)
-        return 0;
-    rc = s->ops->outbox_last(s, d->id, partition, &seq, &slot->batch_no, e);
-    slot->known = rc == 0;
-    slot->rows = 0;
-    return rc;
-}
-
-static int64_t batch_for(struct output_slot *slot, int64_t bytes)
-{
-    if (slot->rows == 0 || slot->rows >= BATCH_ROWS_MAX || slot->bytes + bytes > BATCH_BYTES_GOAL) {
-        slot->batch_no++;
-        slot->rows = 0;
-        slot->bytes = 0;
-    }
-    slot->rows++;
-    slot->bytes += bytes;
-    return slot->batch_no;
-}
-
 struct outbox_row outputs_row(const struct outputs *o, const struct output_row *r)
 {
     const struct output_dest *d = &o->dests[r->dest];
@@ -310,99 +288,134 @@ int outputs_sift(struct outputs *o,
     return rc < 0 ? rc : 0;
 }
 
-static int write_row(struct outputs *o, struct output_row *r, struct store *s, struct err *e)
+static void new_batch(struct outputs *o, size_t first, const struct outbox_row *row)
 {
+    if (o->n_batches == o->cap_batches) {
+        o->cap_batches = o->cap_batches ? o->cap_batches * 2 : 16;
+        o->batches = heap_realloc(o->batches, o->cap_batches * sizeof *o->batches);
+    }
+    o->batches[o->n_batches++] = (struct output_batch){
+        .first = first,
+        .stored = {.topic = row->topic, .topic_id = row->topic_id, .partition = row->partition}};
+}
+
+// Links the row to the open batch of its partition, or starts one with it.
+static void place_row(struct outputs *o, size_t i)
+{
+    struct output_row *r = &o->rows[i];
     struct output_dest *d = &o->dests[r->dest];
     struct outbox_row row = outputs_row(o, r);
-    int rc;
+    int64_t bytes = (int64_t)(r->key_n + r->value_n + r->headers_n) + 32;
+    struct output_slot *slot;
 
     row.partition = outputs_partition(&row, d->n_partitions);
-    rc = slot_load(d, row.partition, s, e);
+    slot = &d->slots[row.partition];
+    if (slot->rows == 0 || slot->rows >= BATCH_ROWS_MAX || slot->bytes + bytes > BATCH_BYTES_GOAL) {
+        new_batch(o, i, &row);
+        *slot = (struct output_slot){0};
+    } else {
+        o->rows[slot->last].next = i;
+    }
+    r->next = 0;
+    slot->last = i;
+    slot->rows++;
+    slot->bytes += bytes;
+}
+
+static int write_batch(struct outputs *o, struct output_batch *batch, struct store *s,
+                       struct err *e)
+{
+    struct outbox_batch *b = &batch->stored;
+    size_t i = batch->first;
+    int rc = s->ops->outbox_last(s, b->topic_id, b->partition, &b->seq, &b->batch_no, e);
+
     if (rc != 0)
         return rc;
-    row.batch_no =
-        batch_for(&d->slots[row.partition], (int64_t)(r->key_n + r->value_n + r->headers_n) + 32);
-    rc = s->ops->outbox_add(s, &row, e);
+    b->seq++;
+    b->batch_no++;
+    packer_reset(&o->packer);
+    do {
+        struct outbox_row row = outputs_row(o, &o->rows[i]);
+        packer_add(&o->packer, &row);
+        i = o->rows[i].next;
+    } while (i != 0);
+    rc = packer_finish(&o->packer, s->producer_id, b, e);
+    if (rc == 0)
+        rc = s->ops->outbox_add(s, b, e);
     if (rc != 0)
         return rc;
-    r->partition = row.partition;
-    r->seq = row.seq;
-    r->batch_no = row.batch_no;
-    if (r == o->rows)
-        o->first_id = row.id;
-    ASSERT(row.id == o->first_id + (r - o->rows));
+    batch->pos = o->packed.n;
+    buf_append_bytes(&o->packed, b->bytes);
+    b->bytes.p = NULL;
+    b->places = BYTES_NULL;
     return 0;
 }
 
 int outputs_write(struct outputs *o, struct store *s, struct err *e)
 {
-    for (size_t i = 0; i < o->n; i++) {
-        int rc = write_row(o, &o->rows[i], s, e);
-        if (rc != 0)
-            return rc;
+    int rc = 0;
+
+    ASSERT(o->n_batches == 0);
+    for (size_t i = 0; i < o->n; i++)
+        place_row(o, i);
+    for (size_t i = 0; i < o->n_batches; i++) { // the next step starts batches of its own
+        const struct output_batch *b = &o->batches[i];
+        o->dests[o->rows[b->first].dest].slots[b->stored.partition].rows = 0;
     }
+    for (size_t i = 0; i < o->n_batches && rc == 0; i++)
+        rc = write_batch(o, &o->batches[i], s, e);
     DEBUG_ASSERT(outputs_are_sound(o));
-    return 0;
+    return rc;
 }
 
 bool outputs_hold(const struct outputs *o, int64_t after)
 {
-    return o->committed && o->n > 0 && after >= o->first_id - 1;
+    return o->committed && o->n_batches > 0 && after >= o->batches[0].stored.id - 1;
+}
+
+static size_t first_batch_after(const struct outputs *o, int64_t id)
+{
+    size_t low = 0, high = o->n_batches;
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (o->batches[middle].stored.id > id)
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return low;
 }
 
 int outputs_scan(const struct outputs *o, int64_t after, int max,
-                 int (*each)(void *arg, const struct outbox_row *r), void *arg)
+                 int (*each)(void *arg, const struct outbox_batch *b), void *arg)
 {
-    size_t from = (size_t)(after + 1 - o->first_id);
+    int rc = 0;
 
-    for (size_t i = from; i < o->n && i - from < (size_t)max; i++) {
-        const struct output_row *r = &o->rows[i];
-        struct outbox_row row = outputs_row(o, r);
-        int rc;
+    for (size_t i = first_batch_after(o, after); i < o->n_batches && max > 0 && rc == 0; i++) {
+        struct outbox_batch b = o->batches[i].stored;
 
-        row.id = o->first_id + (int64_t)i;
-        row.partition = r->partition;
-        row.seq = r->seq;
-        row.batch_no = r->batch_no;
-        rc = each(arg, &row);
-        if (rc != 0)
-            return rc;
+        b.bytes.p = o->packed.p + o->batches[i].pos;
+        max -= b.n;
+        rc = each(arg, &b);
     }
-    return 0;
-}
-
-static void empty(struct outputs *o)
-{
-    o->n = 0;
-    o->bytes.n = 0;
-    o->committed = false;
-}
-
-// The next step starts batches of its own.
-static void end_batches(struct outputs *o, bool forget)
-{
-    for (int i = 0; i < o->n_dests; i++)
-        for (int32_t k = 0; o->dests[i].slots != NULL && k < o->dests[i].n_partitions; k++) {
-            o->dests[i].slots[k].rows = 0;
-            if (forget)
-                o->dests[i].slots[k].known = false;
-        }
+    return rc;
 }
 
 void outputs_begin(struct outputs *o)
 {
-    empty(o);
+    o->n = o->n_batches = 0;
+    o->bytes.n = o->packed.n = 0;
+    o->committed = false;
 }
 
 void outputs_committed(struct outputs *o)
 {
     o->committed = true;
-    end_batches(o, false);
     DEBUG_ASSERT(outputs_are_sound(o));
 }
 
 void outputs_aborted(struct outputs *o)
 {
-    empty(o);
-    end_batches(o, true);
+    outputs_begin(o);
 }

@@ -4,6 +4,7 @@
 #ifndef LEAT_ENGINE_OUTPUTS_H
 #define LEAT_ENGINE_OUTPUTS_H
 
+#include "runtime/engine/packer.h"
 #include "runtime/engine/publisher.h"
 #include "runtime/engine/store.h"
 
@@ -23,12 +24,11 @@ struct output_dest {
     struct output_slot *slots; // one per partition
 };
 
-// Where rows of one output partition have got to.
+// The batch that takes the next row of one output partition, while a step's rows are written.
 struct output_slot {
-    bool known;       // batch_no was read from the store
-    int64_t batch_no; // the batch of the partition's last row
-    int32_t rows;     // rows that the open step has put into batch_no; 0: the next starts a batch
+    int32_t rows; // how many it has; 0: the next row starts a batch
     int64_t bytes;
+    size_t last; // the index of its last row
 };
 
 struct output_row {
@@ -40,8 +40,13 @@ struct output_row {
     size_t pos; // where key, value, headers and cause start in outputs.bytes
     uint32_t key_n, headers_n, cause_n;
     size_t value_n;
-    int32_t partition; // partition, seq and batch_no are set when the row is written
-    int64_t seq, batch_no;
+    size_t next; // the index of the next row of its batch, once it is written; 0: none
+};
+
+struct output_batch {
+    size_t first;               // the index of its first row
+    size_t pos;                 // where its bytes start in outputs.packed
+    struct outbox_batch stored; // without places, and with only the length of its bytes
 };
 
 struct outputs {
@@ -50,9 +55,12 @@ struct outputs {
     struct output_row *rows;
     size_t n, cap;
     struct buf bytes;
-    int64_t first_id; // the store's id of the first row; the others follow without gaps
-    bool spent;       // another version has published the running record's events (lead.h)
-    bool committed;   // the rows are committed; they stay until the next step begins
+    struct output_batch *batches; // the rows as they were written, in the order of their ids
+    size_t n_batches, cap_batches;
+    struct buf packed;
+    struct packer packer;
+    bool spent;     // another version has published the running record's events (lead.h)
+    bool committed; // the rows are committed; they stay until the next step begins
 };
 
 struct outputs_mark {
@@ -98,10 +106,10 @@ void outputs_begin(struct outputs *o);
 int outputs_write(struct outputs *o, struct store *s, struct err *e) LEAT_CHECKED;
 void outputs_committed(struct outputs *o);
 void outputs_aborted(struct outputs *o);
-// Whether all committed rows with an id above `after` are still in memory. If so, outputs_scan
+// Whether all committed batches with an id above `after` are still in memory. If so, outputs_scan
 // gives them as the store's outbox_scan would.
 bool outputs_hold(const struct outputs *o, int64_t after);
 int outputs_scan(const struct outputs *o, int64_t after, int max,
-                 int (*each)(void *arg, const struct outbox_row *r), void *arg);
+                 int (*each)(void *arg, const struct outbox_batch *b), void *arg);
 
 #endif

@@ -3,13 +3,13 @@
 // Publishes outbox rows of committed steps, each once.
 //
 //   store --scan--> batches in memory --append--> in the log --durable--> marked in the store
-//                   (rows of one batch_no)        (n_sent)                (rows deleted)
+//                                                 (n_sent)                (rows deleted)
 //
-// Why once: a row's partition, sequence and batch were fixed in its step, and the bytes of a batch
-// are a function of its rows: uncompressed, timestamps from the rows. So whatever is sent again
-// after a crash is the same batch under the same sequence, and the log answers with the original's
-// place. Why not less: rows leave the store only when the log calls them durable. A mark is
-// therefore a hint about work done; forgetting one costs a repeat, never a record.
+// Why once: a batch's partition, sequence and bytes were fixed in its step, and the store has those
+// very bytes. So whatever is sent again after a crash is the same batch under the same sequence,
+// and the log answers with the original's place. Why not less: rows leave the store only when the
+// log calls them durable. A mark is therefore a hint about work done; forgetting one costs a
+// repeat, never a record.
 //
 //   full (EAGAIN)               no refusal: the batch is offered again in the next turn
 //   refused (no space, busy)    this destination waits and tries again, the others go on
@@ -91,7 +91,7 @@ void relay_durable(struct relay_dest *d, int64_t offset)
     memmove(d->batches, d->batches + done, (size_t)d->n * sizeof d->batches[0]);
 }
 
-// --- rows to batches ---
+// --- from the store to memory ---
 
 // Exactly the unsent batches have their bytes, and no row is marked before it is durable.
 static bool relay_is_sound(const struct relay *r)
@@ -129,7 +129,6 @@ void relay_deinit(struct relay *r)
         for (int k = 0; k < d->n; k++)
             heap_free((void *)(uintptr_t)d->batches[k].bytes.p);
         heap_free(d->batches);
-        batch_builder_deinit(&d->open);
         d->log->ops->close(d->log);
         heap_free(d->topic);
         heap_free(d);
@@ -146,7 +145,8 @@ void relay_committed(struct relay *r)
     r->unscanned = true;
 }
 
-static struct relay_dest *new_dest(struct relay *r, struct bytes key, const struct outbox_row *row)
+static struct relay_dest *new_dest(struct relay *r, struct bytes key,
+                                   const struct outbox_batch *row)
 {
     struct relay_dest *d;
 
@@ -157,13 +157,12 @@ static struct relay_dest *new_dest(struct relay *r, struct bytes key, const stru
     d->partition = row->partition;
     d->log = r->publisher->ops->open(r->publisher, d->topic, d->id, d->partition);
     d->durable = d->marked = -1;
-    batch_builder_init(&d->open);
     hashmap_put(&r->known, key, d);
     return d;
 }
 
-// The row's destination, which is active from now on.
-static struct relay_dest *dest_of(struct relay *r, const struct outbox_row *row)
+// The batch's destination, which is active from now on.
+static struct relay_dest *dest_of(struct relay *r, const struct outbox_batch *row)
 {
     uint8_t key[sizeof row->topic_id + sizeof row->partition];
     struct relay_dest *d = r->n_dests > 0 ? r->dests[0] : NULL;
@@ -195,38 +194,21 @@ static bool has_room(const struct relay_dest *d)
     return d->n - d->n_sent < RELAY_BATCHES_MAX;
 }
 
-// All rows of the batch are here: make its bytes.
-static int close_batch(struct relay *r, struct relay_dest *d, struct err *e)
+static void keep_batch(struct relay_dest *d, const struct outbox_batch *b)
 {
-    struct bytes bytes;
-    uint8_t *copy;
-    int rc;
+    uint8_t *copy = heap_alloc(b->bytes.n);
 
-    if (d->open_rows == 0)
-        return 0;
-    ASSERT(has_room(d));
-    batch_builder_producer(&d->open, r->store->producer_id, 0,
-                           (int32_t)(d->open_first & INT32_MAX));
-    rc = batch_builder_finish(&d->open, CODEC_NONE, &bytes, e);
-    if (rc != 0)
-        return rc;
-    copy = heap_alloc(bytes.n);
-    memcpy(copy, bytes.p, bytes.n);
-    *new_batch(d) = (struct relay_batch){.bytes = bytes_of(copy, bytes.n),
-                                         .batch_no = d->open_no,
-                                         .first_seq = d->open_first,
-                                         .last_seq = d->open_last,
+    memcpy(copy, b->bytes.p, b->bytes.n);
+    *new_batch(d) = (struct relay_batch){.bytes = bytes_of(copy, b->bytes.n),
+                                         .first_seq = b->seq,
+                                         .last_seq = b->seq + b->n - 1,
                                          .end = -1};
-    d->open_rows = 0;
-    batch_builder_reset(&d->open);
     if (fail_switch("mark_early"))
-        d->durable = d->open_last; // negative control: believes before it was told
-    return 0;
+        d->durable = b->seq + b->n - 1; // negative control: believes before it was told
 }
 
 struct scan {
     struct relay *relay;
-    struct err *err;
     int rows;
 };
 
@@ -253,38 +235,24 @@ static int caught_up(const struct relay *r)
     return r->seen < r->seen_last && r->n_catching_up == 0 ? SCAN_SKIP : 0;
 }
 
-static int scan_row(void *arg, const struct outbox_row *row)
+static int scan_batch(void *arg, const struct outbox_batch *b)
 {
     struct scan *s = arg;
     struct relay *r = s->relay;
-    struct relay_dest *d = dest_of(r, row);
-    int rc = 0;
+    struct relay_dest *d = dest_of(r, b);
+    int64_t last_id = b->id + b->n - 1;
 
-    s->rows++;
-    if (row->id > r->seen)
-        r->seen = row->id;
-    if (row->id <= d->cursor || d->behind)
+    s->rows += b->n;
+    if (last_id > r->seen)
+        r->seen = last_id;
+    if (last_id <= d->cursor || d->behind)
         return caught_up(r);
-    if (d->open_rows > 0 && d->open_no != row->batch_no)
-        rc = close_batch(r, d, s->err);
-    if (rc != 0)
-        return rc;
-    if (d->open_rows == 0 && !has_room(d)) {
+    if (!has_room(d)) {
         fall_behind(r, d);
         return caught_up(r);
     }
-    if (d->open_rows == 0) {
-        d->open_no = row->batch_no;
-        d->open_first = row->seq;
-    } else if (row->seq != d->open_last + 1) {
-        return err_set(
-            s->err, LEAT_ECORRUPT, "outbox: %s/%d: row %lld has sequence %lld after %lld", d->topic,
-            d->partition, (long long)row->id, (long long)row->seq, (long long)d->open_last);
-    }
-    batch_builder_add_raw(&d->open, row->time, row->key, row->value, row->headers, row->n_headers);
-    d->open_rows++;
-    d->open_last = row->seq;
-    d->cursor = row->id;
+    keep_batch(d, b);
+    d->cursor = last_id;
     return 0;
 }
 
@@ -308,16 +276,16 @@ static int64_t scan_start(struct relay *r)
 
 static int scan(struct relay *r, struct err *e)
 {
-    struct scan s = {.relay = r, .err = e};
+    struct scan s = {.relay = r};
     int64_t after = scan_start(r);
     int rc;
 
     if (!r->unscanned)
         return 0;
     if (outputs_hold(r->fresh, after))
-        rc = outputs_scan(r->fresh, after, SCAN_ROWS, scan_row, &s);
+        rc = outputs_scan(r->fresh, after, SCAN_ROWS, scan_batch, &s);
     else
-        rc = r->store->ops->outbox_scan(r->store, after, SCAN_ROWS, scan_row, &s, e);
+        rc = r->store->ops->outbox_scan(r->store, after, SCAN_ROWS, scan_batch, &s, e);
     if (rc == SCAN_SKIP) {
         r->seen = r->seen_last;
         return 0;
@@ -328,12 +296,8 @@ static int scan(struct relay *r, struct err *e)
         all_caught_up(r);
     if (r->seen > r->seen_last)
         r->seen_last = r->seen;
-    if (s.rows == SCAN_ROWS)
-        return 0; // a batch may go on after these
-    r->unscanned = false;
-    for (int i = 0; i < r->n_dests && rc == 0; i++)
-        rc = close_batch(r, r->dests[i], e);
-    return rc;
+    r->unscanned = s.rows >= SCAN_ROWS;
+    return 0;
 }
 
 // --- sending ---
@@ -478,7 +442,7 @@ void relay_marked(struct relay *r)
         struct relay_dest *d = r->dests[i];
 
         d->marked = d->durable;
-        d->active = d->n > 0 || d->open_rows > 0 || d->behind || d->catching_up;
+        d->active = d->n > 0 || d->behind || d->catching_up;
         if (d->active)
             r->dests[n++] = d;
     }

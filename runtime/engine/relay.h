@@ -14,7 +14,6 @@ enum { RELAY_BATCHES_MAX = 8 };
 
 struct relay_batch {
     struct bytes bytes; // owned; null once it is in the log
-    int64_t batch_no;
     int64_t first_seq, last_seq;
     int64_t end; // the offset after the batch in the log, once it is appended
 };
@@ -36,10 +35,6 @@ struct relay_dest {
     int64_t retry_at; // when to try again after a refusal
     int64_t wait_ms;  // the pause after the last refusal; it doubles each time
     char why[400];    // the reason of the last refusal; empty when all is well
-    // the batch being put together
-    struct batch_builder open;
-    int64_t open_no, open_first, open_last;
-    int32_t open_rows;
 };
 
 enum relay_do { RELAY_NOTHING, RELAY_APPEND, RELAY_ASK, RELAY_WAIT };

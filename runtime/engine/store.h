@@ -43,19 +43,32 @@ struct store_commit {
     struct bytes silence; // how time stood when the step began (silence.h)
 };
 
+// One output record.
 struct outbox_row {
-    int64_t id; // given by the store, ascending
+    int64_t id; // of a record that is owed (lead.h)
     struct bytes topic;
     struct uuid topic_id;
     int32_t partition;
-    int64_t seq;             // 64-bit, per (topic id, partition), from 0
-    int64_t batch_no;        // rows of one (topic id, partition) with equal batch_no are one batch
     struct bytes key, value; // BYTES_NULL when null
     struct bytes headers;    // encoded as in a record batch
     int32_t n_headers;
     int64_t time;
-    int64_t commit_id;
     struct bytes cause; // topic:partition@offset
+};
+
+// Records for one output partition that are published together (packer.h).
+struct outbox_batch {
+    int64_t id; // the first record's id, given by the store; the others follow without gaps
+    struct bytes topic;
+    struct uuid topic_id;
+    int32_t partition;
+    int32_t n;        // how many records it has
+    int64_t seq;      // the first record's sequence: 64-bit, per (topic id, partition), from 0
+    int64_t batch_no; // ascends per (topic id, partition)
+    int64_t commit_id;
+    int64_t payload;     // the bytes of its keys and values
+    struct bytes places; // where each record is in `bytes`, and its cause
+    struct bytes bytes;  // the record batch that the log gets
 };
 
 enum parked_state {
@@ -165,24 +178,26 @@ struct store_ops {
     int (*offsets)(struct store *s, int (*each)(void *arg, const struct store_offset *o), void *arg,
                    struct err *e);
 
-    // Outbox. add fills id, seq and commit_id; partition, topic_id and batch_no are the caller's.
-    // Inside a step.
-    int (*outbox_add)(struct store *s, struct outbox_row *r, struct err *e);
+    // Outbox. add fills id and commit_id. The batch's seq follows that of outbox_last. Inside a
+    // step.
+    int (*outbox_add)(struct store *s, struct outbox_batch *b, struct err *e);
     // The last batch_no and seq given out for a topic partition; -1 when none.
     int (*outbox_last)(struct store *s, struct uuid topic_id, int32_t partition, int64_t *seq,
                        int64_t *batch_no, struct err *e);
-    // Committed rows with id > after, in id order, at most `max`; memory dies after `each`.
+    // Committed batches with id > after, in id order, until they have `max` records or more. They
+    // come without commit_id, payload and places, and their memory dies after `each`.
     int (*outbox_scan)(struct store *s, int64_t after, int max,
-                       int (*each)(void *arg, const struct outbox_row *r), void *arg,
+                       int (*each)(void *arg, const struct outbox_batch *b), void *arg,
                        struct err *e);
-    // Rows of the topic partition up to seq were durably appended: delete them, remember the mark.
+    // The batches of the topic partition up to the one that ends with seq were durably appended:
+    // delete them, remember the mark.
     // In a step, or in a small transaction of its own when none is open.
     int (*outbox_mark)(struct store *s, struct uuid topic_id, int32_t partition, int64_t seq,
                        struct err *e);
     // Calls `marks`, whose calls of outbox_mark then share one transaction. May be NULL.
     int (*outbox_marking)(struct store *s, int (*marks)(void *arg, struct err *e), void *arg,
                           struct err *e);
-    int64_t (*outbox_waiting)(struct store *s); // rows not marked yet
+    int64_t (*outbox_waiting)(struct store *s); // records not marked yet
     // The marks of all output partitions, between steps. The caller frees the array.
     struct publisher_mark *(*outbox_marks)(struct store *s, size_t *n);
     // Gives `each` the outputs that the file owes from its time as a follower, and forgets that

@@ -61,7 +61,7 @@ FAILPOINTS = ["before_begin", "after_lua", "before_commit", "db_before_commit", 
               "after_mark"]
 OUTBOX_FAILPOINTS = ["outbox_clean", "outbox_cleaning", "db_settle"]
 PASSAGES = (1, 5)
-SKIPPED_TABLES = {"_leat_commits", "_leat_meta", "_leat_outbox", "_leat_relay", "_leat_upgrades",
+SKIPPED_TABLES = {"_leat_commits", "_leat_meta", "_leat_batches", "_leat_relay", "_leat_upgrades",
                   "_leat_journal"}
 CLOCKED_NUMBERS = "expiring$|every-watermark:|meeting:|leads$|lets:|silent:"
 SKIPPED_COLUMNS = {"_leat_parked": {"parked_at", "next_at"},

@@ -9,7 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from tests.golden.data import broker_state, folders, pipelines, schemas
+from tests.golden.data import broker_state, folders, pipelines, schemas, waiting
 from tests.support.server import main
 
 
@@ -50,6 +50,13 @@ class Golden(unittest.TestCase):
         for path in kept:
             with self.subTest(path.name):
                 schemas.check_and_go_on(path)
+
+    def test_records_that_wait_are_published_once(self) -> None:
+        kept = sorted(folders.HERE.glob("waiting-*.tar.gz"))
+        self.assertGreater(len(kept), 0)
+        for path in kept:
+            with self.subTest(path.name):
+                waiting.check_and_go_on(path)
 
     def same(self, got: dict[str, object], want: dict[str, object]) -> None:
         self.assertEqual(got.keys(), want.keys())

@@ -64,7 +64,7 @@ every "1s" :select { at = "$time", seen = "$now" } :into(ticks)
 BEGIN = 1_700_000_000_000
 KEYS = "abcd"
 # These tell of publishing, of the file and of its starts, which are not repeated.
-UNREPEATED = ("meta", "commits", "journal", "outbox", "relay", "numbers", "offsets", "parked",
+UNREPEATED = ("meta", "commits", "journal", "batches", "relay", "numbers", "offsets", "parked",
               "owed", "unmatched", "late")
 OWN = ("select topic, partition, next, watermark, last_time, idle, read_at from _leat_offsets",
        "select id, state, class, tries, next_at, offset, edited, reason from _leat_parked",

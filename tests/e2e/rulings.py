@@ -70,6 +70,10 @@ class Rulings(unittest.TestCase):
         self.orders(5)
         self.waits(4)  # what comes later does not pass
         self.assertEqual(self.server.consume("mails"), [])
+        asked = self.server.leat("query", "mails", "select cause, cast(value as text) as value"
+                                 " from _leat_outbox order by id", "--json").out
+        self.assertEqual([(r["cause"], json.loads(r["value"])["n"]) for r in json.loads(asked)],
+                         [(f"orders:0@{n - 1}", n) for n in (2, 3, 4, 5)])
         self.assertIn("made anew", self.command("outbox", "mails"))
         self.assertIn("`leat outbox send JOB", self.command("outbox", "mails"))
         self.server.wait_job("mails", lambda j: "(see `leat outbox`)" in j["why"])

@@ -184,28 +184,27 @@ static struct bytes keep(struct fake_store *s, struct bytes b)
     return bytes_is_null(b) ? b : arena_copy(&s->arena, b);
 }
 
-static int store_outbox_add(struct store *st, struct outbox_row *r, struct err *e)
+static int store_outbox_add(struct store *st, struct outbox_batch *r, struct err *e)
 {
     struct fake_store *s = self(st);
     struct fake_mark *m;
-    struct outbox_row *row;
+    struct outbox_batch *row;
     int rc = fault(s, "outbox_add", e);
 
     ASSERT(s->open);
     if (rc != 0)
         return rc;
     m = mark_of(s, r->topic_id, r->partition);
-    r->id = ++s->now.next_outbox;
-    r->seq = ++m->seq;
-    ASSERT(r->batch_no == m->batch_no || r->batch_no == m->batch_no + 1);
+    ASSERT(r->seq == m->seq + 1 && r->batch_no == m->batch_no + 1);
+    r->id = s->now.next_outbox + 1;
+    s->now.next_outbox += r->n;
+    m->seq += r->n;
     m->batch_no = r->batch_no;
     row = APPEND(s->now.outbox, s->now.n_outbox);
     *row = *r;
     row->topic = keep(s, r->topic);
-    row->key = keep(s, r->key);
-    row->value = keep(s, r->value);
-    row->headers = keep(s, r->headers);
-    row->cause = keep(s, r->cause);
+    row->places = BYTES_NULL;
+    row->bytes = keep(s, r->bytes);
     return 0;
 }
 
@@ -221,7 +220,7 @@ static int store_outbox_last(struct store *st, struct uuid id, int32_t partition
 }
 
 static int store_outbox_scan(struct store *st, int64_t after, int max,
-                             int (*each)(void *arg, const struct outbox_row *r), void *arg,
+                             int (*each)(void *arg, const struct outbox_batch *r), void *arg,
                              struct err *e)
 {
     struct fake_store *s = self(st);
@@ -232,7 +231,7 @@ static int store_outbox_scan(struct store *st, int64_t after, int max,
         if (s->now.outbox[i].id > after) {
             rc = each(arg, &s->now.outbox[i]);
             s->scanned++;
-            max--;
+            max -= s->now.outbox[i].n;
         }
     return rc;
 }
@@ -250,7 +249,7 @@ static int store_outbox_mark(struct store *st, struct uuid id, int32_t partition
         return rc;
     mark_of(s, id, partition)->marked = seq;
     for (size_t i = 0; i < s->now.n_outbox; i++) {
-        const struct outbox_row *r = &s->now.outbox[i];
+        const struct outbox_batch *r = &s->now.outbox[i];
         if (r->partition != partition || !uuid_eq(r->topic_id, id) || r->seq > seq)
             s->now.outbox[n++] = *r;
     }
@@ -260,7 +259,12 @@ static int store_outbox_mark(struct store *st, struct uuid id, int32_t partition
 
 static int64_t store_outbox_waiting(struct store *st)
 {
-    return (int64_t)self(st)->now.n_outbox;
+    const struct fake_contents *now = &self(st)->now;
+    int64_t n = 0;
+
+    for (size_t i = 0; i < now->n_outbox; i++)
+        n += now->outbox[i].n;
+    return n;
 }
 
 // --- parked ---

@@ -22,7 +22,7 @@ struct fake_mark {
 struct fake_contents {
     struct store_offset *offsets;
     size_t n_offsets;
-    struct outbox_row *outbox;
+    struct outbox_batch *outbox;
     size_t n_outbox;
     struct fake_mark *marks;
     size_t n_marks;

@@ -24,11 +24,12 @@ static struct db *open_file(const char *path)
 
 // --- jobs ---
 
-// If the commit of the oldest row has been deleted, the oldest that is left stands in for it.
+// If the commit of the oldest row has been deleted, the oldest that is left stands in for it. The
+// outbox gives its oldest row first; to order its rows would take every batch apart.
 static void read_outbox(struct job_sample *j, struct arena *a)
 {
     static const char oldest[] = "SELECT wall FROM _leat_commits WHERE id >= (SELECT commit_id"
-                                 " FROM _leat_outbox ORDER BY id LIMIT 1) ORDER BY id LIMIT 1";
+                                 " FROM _leat_outbox LIMIT 1) ORDER BY id LIMIT 1";
     static const char topics[] = "SELECT topic, sum(next_seq - 1 - published_seq), count(*) OVER ()"
                                  " FROM _leat_relay GROUP BY topic";
     int64_t now = clock_wall_ms(clock_system());

@@ -256,7 +256,7 @@ static void queries_views_and_indexes(void **state)
     rows(r, "select count(*) from sqlite_schema where name = 'small'", "0");
     rows(r, "select count(*) from sqlite_schema where name glob '_leat_index_orders_*'", "1");
     started(r, JOB ORDERS INTO);
-    rows(r, "select count(*) from sqlite_schema where type = 'view'", "0");
+    rows(r, "select group_concat(name) from sqlite_schema where type = 'view'", "_leat_outbox");
     rows(r, "select count(*) from sqlite_schema where name glob '_leat_index_orders_*'", "0");
     rows(r, "select id from orders", "a | b");
 }

@@ -7,6 +7,7 @@
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/engine/packer.h"
 #include "tests/support/words.h"
 
 static const char customers[] = "id text primary key,\n"
@@ -166,16 +167,32 @@ struct uuid topic_id(uint8_t n)
     return u;
 }
 
-int add_out(struct fixture *fx, uint8_t topic, int32_t partition, int64_t batch, const char *value)
+int add_batch(struct fixture *fx, uint8_t topic, int32_t partition, const struct outbox_row *rows,
+              size_t n)
 {
-    struct outbox_row r = {.topic = BYTES_LIT("out"),
-                           .topic_id = topic_id(topic),
-                           .partition = partition,
-                           .batch_no = batch,
-                           .key = BYTES_LIT("k"),
+    struct outbox_batch b = {
+        .topic = BYTES_LIT("out"), .topic_id = topic_id(topic), .partition = partition};
+    struct packer p;
+    int rc;
+
+    ok(fx, fx->s->ops->outbox_last(fx->s, b.topic_id, partition, &b.seq, &b.batch_no, &fx->e));
+    b.seq++;
+    b.batch_no++;
+    packer_init(&p);
+    for (size_t i = 0; i < n; i++)
+        packer_add(&p, &rows[i]);
+    ok(fx, packer_finish(&p, fx->s->producer_id, &b, &fx->e));
+    rc = fx->s->ops->outbox_add(fx->s, &b, &fx->e);
+    packer_deinit(&p);
+    return rc;
+}
+
+int add_out(struct fixture *fx, uint8_t topic, int32_t partition, const char *value)
+{
+    struct outbox_row r = {.key = BYTES_LIT("k"),
                            .value = bytes_str(value),
                            .time = 1,
                            .cause = BYTES_LIT("events:0@1")};
 
-    return fx->s->ops->outbox_add(fx->s, &r, &fx->e);
+    return add_batch(fx, topic, partition, &r, 1);
 }

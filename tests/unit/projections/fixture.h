@@ -42,12 +42,15 @@ void begin(struct fixture *fx);
 int commit_to(struct fixture *fx, int64_t next);
 int commit_on(struct fixture *fx, int64_t next, int64_t now);
 struct uuid topic_id(uint8_t n);
-int add_out(struct fixture *fx, uint8_t topic, int32_t partition, int64_t batch, const char *value);
+// Adds one batch for the topic "out". add_out makes one of a single record.
+int add_batch(struct fixture *fx, uint8_t topic, int32_t partition, const struct outbox_row *rows,
+              size_t n);
+int add_out(struct fixture *fx, uint8_t topic, int32_t partition, const char *value);
 
 extern const struct CMUnitTest ddl_tests[], history_tests[], jobfile_tests[], query_tests[],
-    sql_types_tests[], table_ttl_tests[], rows_tests[], state_tests[];
-extern const size_t n_ddl_tests, n_history_tests, n_jobfile_tests, n_query_tests, n_sql_types_tests,
-    n_table_ttl_tests, n_rows_tests, n_state_tests;
+    outbox_tests[], sql_types_tests[], table_ttl_tests[], rows_tests[], state_tests[];
+extern const size_t n_ddl_tests, n_history_tests, n_jobfile_tests, n_outbox_tests, n_query_tests,
+    n_sql_types_tests, n_table_ttl_tests, n_rows_tests, n_state_tests;
 
 #define T(f) cmocka_unit_test_setup_teardown(f, fixture_setup, fixture_teardown)
 

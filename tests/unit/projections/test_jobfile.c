@@ -107,12 +107,12 @@ static void step_is_all_or_nothing(void **state)
 
     open_file(fx);
     begin(fx);
-    ok(fx, add_out(fx, 2, 0, 0, "a"));
+    ok(fx, add_out(fx, 2, 0, "a"));
     ok(fx, fx->s->ops->number_put(fx->s, "skipped", 3, &fx->e));
     fx->s->ops->abort(fx->s);
     assert_int_equal(fx->s->ops->outbox_waiting(fx->s), 0);
     begin(fx);
-    ok(fx, add_out(fx, 2, 0, 0, "b"));
+    ok(fx, add_out(fx, 2, 0, "b"));
     ok(fx, commit_to(fx, 10));
     reopen(fx);
     assert_int_equal(stored_next(fx), 10);
@@ -218,15 +218,15 @@ static void sequences_have_no_gaps(void **state)
 
     open_file(fx);
     begin(fx);
-    ok(fx, add_out(fx, 2, 0, 0, "a"));
+    ok(fx, add_out(fx, 2, 0, "a"));
     ok(fx, fx->s->ops->savepoint(fx->s, &fx->e));
-    ok(fx, add_out(fx, 2, 0, 1, "lost"));
-    ok(fx, add_out(fx, 2, 1, 0, "lost"));
+    ok(fx, add_out(fx, 2, 0, "lost"));
+    ok(fx, add_out(fx, 2, 1, "lost"));
     ok(fx, fx->s->ops->rollback_to(fx->s, &fx->e));
     assert_int_equal(fx->s->ops->outbox_waiting(fx->s), 1);
     ok(fx, fx->s->ops->savepoint(fx->s, &fx->e));
-    ok(fx, add_out(fx, 2, 0, 0, "b"));
-    ok(fx, add_out(fx, 2, 1, 4, "c"));
+    ok(fx, add_out(fx, 2, 0, "b"));
+    ok(fx, add_out(fx, 2, 1, "c"));
     ok(fx, fx->s->ops->release(fx->s, &fx->e));
     ok(fx, commit_to(fx, 1));
     assert_int_equal(ask(fx, "SELECT group_concat(partition || '/' || seq || '/' || id, ' ') = "
@@ -235,7 +235,7 @@ static void sequences_have_no_gaps(void **state)
     reopen(fx);
     ok(fx, fx->s->ops->outbox_last(fx->s, topic_id(2), 1, &seq, &batch, &fx->e));
     assert_int_equal(seq, 0);
-    assert_int_equal(batch, 4);
+    assert_int_equal(batch, 0);
     ok(fx, fx->s->ops->outbox_last(fx->s, topic_id(3), 1, &seq, &batch, &fx->e));
     assert_int_equal(seq, -1);
 }
@@ -245,12 +245,10 @@ struct seen {
     int n;
 };
 
-static int see(void *arg, const struct outbox_row *r)
+static int see(void *arg, const struct outbox_batch *r)
 {
     struct seen *seen = arg;
 
-    assert_true(bytes_is_null(r->headers));
-    assert_true(bytes_eq_str(r->cause, "events:0@1"));
     seen->ids[seen->n] = r->id;
     seen->seqs[seen->n++] = r->seq;
     return 0;
@@ -266,8 +264,8 @@ static void marked_rows_go(void **state)
     open_file(fx);
     begin(fx);
     for (int i = 0; i < 3; i++) {
-        ok(fx, add_out(fx, 2, 0, 0, "a"));
-        ok(fx, add_out(fx, 2, 1, 0, "b"));
+        ok(fx, add_out(fx, 2, 0, "a"));
+        ok(fx, add_out(fx, 2, 1, "b"));
     }
     ok(fx, fx->s->ops->outbox_scan(fx->s, 0, 10, see, &seen, &fx->e));
     assert_int_equal(seen.n, 0); // not committed yet
@@ -285,7 +283,7 @@ static void marked_rows_go(void **state)
     assert_int_equal(fx->s->ops->outbox_waiting(fx->s), 0);
     assert_int_equal(ask(fx, "SELECT published_seq FROM _leat_relay WHERE partition = 0"), 2);
     begin(fx);
-    ok(fx, add_out(fx, 2, 0, 1, "d"));
+    ok(fx, add_out(fx, 2, 0, "d"));
     ok(fx, commit_to(fx, 3));
     seen.n = 0;
     ok(fx, fx->s->ops->outbox_scan(fx->s, 6, 10, see, &seen, &fx->e));
@@ -311,7 +309,7 @@ static void marks_share_a_transaction(void **state)
     open_file(fx);
     begin(fx);
     for (int i = 0; i < 3; i++)
-        ok(fx, add_out(fx, 2, i % 2, 0, "a"));
+        ok(fx, add_out(fx, 2, i % 2, "a"));
     ok(fx, commit_to(fx, 1));
     ok(fx, fx->s->ops->outbox_marking(fx->s, mark_both, fx, &fx->e));
     reopen(fx);
@@ -348,7 +346,7 @@ static void new_rows_take_the_place_of_old(void **state)
         if (step > 1)
             ok(fx, fx->s->ops->outbox_mark(fx->s, topic_id(2), 0, (step - 1) * ROWS - 1, &fx->e));
         for (int i = 0; i < ROWS; i++)
-            ok(fx, add_out(fx, 2, 0, step, "a row"));
+            ok(fx, add_out(fx, 2, 0, "a row"));
         assert_int_equal(ask(fx, "SELECT count(*) FROM _leat_outbox"), ROWS);
         ok(fx, commit_to(fx, step));
         pages = step == 1 ? ask(fx, "PRAGMA page_count") : pages;
@@ -356,7 +354,7 @@ static void new_rows_take_the_place_of_old(void **state)
     assert_in_range(ask(fx, "PRAGMA page_count"), 1, pages + 2);
     begin(fx);
     ok(fx, fx->s->ops->outbox_mark(fx->s, topic_id(2), 0, 5 * ROWS - 1, &fx->e));
-    ok(fx, add_out(fx, 2, 0, 6, "a row"));
+    ok(fx, add_out(fx, 2, 0, "a row"));
     assert_int_equal(ask(fx, "SELECT count(*) FROM _leat_outbox"), 1);
     fx->s->ops->abort(fx->s);
     reopen(fx);
@@ -452,8 +450,7 @@ static int step_with_rows(struct fixture *fx, int64_t next)
     int rc = fx->s->ops->begin(fx->s, 1, &fx->e);
 
     for (int i = 0; i < 20 && rc == 0; i++)
-        rc = add_out(fx, 2, i % 3, next,
-                     "0123456789012345678901234567890123456789012345678901234567890");
+        rc = add_out(fx, 2, i % 3, "0123456789012345678901234567890123456789012345678901234567890");
     if (rc == 0)
         return commit_to(fx, next);
     fx->s->ops->abort(fx->s);
@@ -574,7 +571,7 @@ static void crash_leaves_whole_steps(void **state)
     ok(fx, db_exec(jobfile_of(fx->s)->db, "PRAGMA cache_size=2", &fx->e)); // pages spill early
     begin(fx);
     for (int i = 0; i < 500; i++)
-        ok(fx, add_out(fx, 2, 0, 2, "0123456789012345678901234567890123456789"));
+        ok(fx, add_out(fx, 2, 0, "0123456789012345678901234567890123456789"));
     expect_after_crash(fx, 1);
     fx->s->ops->abort(fx->s);
     ok(fx, step_with_rows(fx, 2));
@@ -619,7 +616,7 @@ static void full_disk_empties_the_log_first(void **state)
     ok(fx, step_with_rows(fx, 1));
     ok(fx, db_open(&reader, fx->path, &o, &fx->e));
     ok(fx, db_begin(reader, &fx->e));
-    ok(fx, db_query_int(reader, "SELECT count(*) FROM _leat_outbox", &rows, &fx->e));
+    ok(fx, db_query_int(reader, "SELECT count(*) FROM _leat_batches", &rows, &fx->e));
     ok(fx, step_with_rows(fx, 2));
     db_fault_arm(jobfile_of(fx->s)->db, 0, LEAT_ENOSPC, false);
     assert_int_equal(step_with_rows(fx, 3), LEAT_ENOSPC);
