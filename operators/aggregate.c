@@ -9,7 +9,7 @@
 //              watermark has passed are late: counted, sampled, and once on OUT_LATE
 //   watermark  windows whose deadline passed are closed, first to last (close.c)
 //   flush      every dirty group is written once, in (window, key) order
-//   commit     clean groups may be evicted, if they were not used lately
+//   commit     clean groups may be evicted, if they were not used lately; all, if few were of use
 //   abort      everything is forgotten and found again in state
 //
 // Without windows a group may have a ttl: when the watermark is past its last touch + ttl it is not
@@ -31,6 +31,7 @@
 #include "operators/cache/pack.h"
 #include "operators/window.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/limits.h"
 
 #define BLOB_VERSION 2
 #if LEAT_TESTING
@@ -50,10 +51,10 @@ static bool aggregate_is_flushed(const struct aggregate *g)
     return g->n_closing == 0 && g->awaited.n == 0;
 }
 
-// The flush will find a group that is dirty, and one that waits for its row has not read it.
+// The flush will find a group that is dirty or waits for its row. One that waits has not read it.
 static bool group_is_sound(const struct aggregate *g, const struct group *group)
 {
-    return (!(group->flags & GROUP_DIRTY) || group->listed) &&
+    return (!(group->flags & (GROUP_DIRTY | GROUP_AWAITED)) || group->listed) &&
            (!(group->flags & GROUP_AWAITED) || !(group->flags & GROUP_STORED)) &&
            (!(group->flags & GROUP_ANEW) || g->of_rows);
 }
@@ -64,10 +65,7 @@ static void drop_group(void *arg, struct group *group)
 {
     struct aggregate *g = arg;
 
-    if (group->flags & GROUP_AWAITED)
-        awaited_drop(g, group);
-    else
-        functions_drop(&g->r.f, group->acc);
+    functions_drop(&g->r.f, group->acc);
 }
 
 static int aggregate_open(struct operator *o, struct err *e)
@@ -319,7 +317,7 @@ int aggregate_put_all(struct aggregate *g, const struct group_window *w,
 static int flush_window(struct aggregate *g, struct group_window *w, struct err *e)
 {
     const struct keysort_item *items;
-    size_t n = groups_collect(&g->groups, w, true, &items), k;
+    size_t n = awaited_collect(g, w, &items), k;
     int rc = 0;
 
     for (size_t i = 0; i < n && rc == 0; i += k) {
@@ -328,12 +326,16 @@ static int flush_window(struct aggregate *g, struct group_window *w, struct err 
         if (rc == 0)
             rc = aggregate_put_all(g, w, items + i, k, false, e);
     }
-    if (rc < 0)
-        return rc;
-    for (size_t i = 0; i < n; i++)
-        w->dirty[i]->listed = false;
-    w->n_dirty = 0;
-    return 0;
+    if (rc == 0)
+        groups_unlist(&g->groups, w);
+    return rc;
+}
+
+// Whether this step's keys, few of which were in memory, have filled much of a cache that is large.
+static bool has_missed(const struct aggregate *g)
+{
+    return g->awaited.n > g->n_counted / 4 * 3 && g->awaited.n > g->groups.n_groups / 4 &&
+           groups_bytes(&g->groups) > JOB_CACHE_BYTES / 4;
 }
 
 static int aggregate_flush(struct operator *o, struct err *e)
@@ -346,8 +348,10 @@ static int aggregate_flush(struct operator *o, struct err *e)
     for (size_t i = 0; i < g->groups.n_windows && rc == 0; i++)
         if (g->groups.windows[i]->n_dirty > 0)
             rc = flush_window(g, g->groups.windows[i], e);
+    g->cache_missed = has_missed(g);
+    g->n_counted = 0;
     if (rc == 0)
-        awaited_clear(g, false);
+        awaited_clear(g);
     DEBUG_ASSERT(rc != 0 || aggregate_is_flushed(g));
     return rc;
 }
@@ -367,9 +371,13 @@ static size_t aggregate_held(struct operator *o)
     return groups_bytes(&g->groups) + awaited_bytes(g);
 }
 
+// Where the keys are so many that the cache saves few reads, its memory does more as room for the
+// next step, which then writes each page of the table for more records.
 static void aggregate_shrink(struct operator *o, size_t bytes)
 {
-    groups_evict(&((struct aggregate *)o)->groups, bytes);
+    struct aggregate *g = (struct aggregate *)o;
+
+    groups_evict(&g->groups, g->cache_missed ? 0 : bytes);
 }
 
 static void aggregate_aborted(struct operator *o)
@@ -379,7 +387,8 @@ static void aggregate_aborted(struct operator *o)
     aggregate_drop_closing(g);
     lives_clear(g);
     groups_clear(&g->groups);
-    awaited_clear(g, true);
+    awaited_clear(g);
+    g->n_counted = 0;
     agg_env_clear(&g->r.f.env);
     g->stale = true;
 }
@@ -498,15 +507,15 @@ static int count_into(struct aggregate *g, int64_t start, uint64_t hash, const s
         return rc;
     if (told)
         old = aggregate_row_now(g, group, start);
-    run_undo_bytes(g->op.run, &group->flags, sizeof(group->flags) + g->groups.acc_bytes);
-    if (group->flags & GROUP_AWAITED)
-        rc = awaited_count(g, group, ev->time, e);
-    else
-        rc = functions_add(&g->r.f, group->acc, g->r.f.args, ev->time, e);
+    run_undo_bytes(g->op.run, &group->flags, groups_undo_bytes(&g->groups));
+    rc = functions_add(&g->r.f, group->acc, g->r.f.args, ev->time, e);
     if (rc < 0)
         return rc;
+    if (group->flags & GROUP_AWAITED)
+        awaited_keep(g, group, ev->time);
+    g->n_counted++;
     group->flags |= GROUP_PRESENT | GROUP_DIRTY;
-    group_list(w, group);
+    group_list(&g->groups, w, group);
     if (g->ttl_ms > 0)
         group_touch(g, group, ev->time, first);
     return told ? aggregate_changed(g, group, start, &old, ev, e) : 0;

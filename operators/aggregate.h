@@ -20,13 +20,15 @@ struct aggregate {
     struct group_window **closing; // windows closed in this step and not yet flushed, in order
     size_t n_closing, cap_closing;
     struct {
-        struct arena arena;
-        struct awaited **all;
-        size_t n, cap;
-    } awaited;         // the groups of this step whose reads were put off (awaited.h)
-    size_t close_rows; // a closing window is read from state in pieces of this many rows
-    int64_t ttl_ms;    // how long an unused group without a window is kept; 0: for ever
-    struct buf lives;  // old accumulators of groups that began anew in this step (lives.c)
+        size_t n;           // number of groups
+        struct buf records; // the records that they have counted
+        struct arena arena; // those arguments of the records that are not plain numbers
+    } awaited;              // the groups of this step whose reads were put off (awaited.h)
+    size_t n_counted;       // how often this step has counted a record into a group
+    bool cache_missed;      // the last step took many groups in, and found few in memory
+    size_t close_rows;      // a closing window is read from state in pieces of this many rows
+    int64_t ttl_ms;         // how long an unused group without a window is kept; 0: for ever
+    struct buf lives;       // old accumulators of groups that began anew in this step (lives.c)
     // The remaining fields are used by aggregate_rows.c.
     bool of_rows; // the records are rows of a changelog, and replace their earlier versions
     struct standing standing;

@@ -127,7 +127,7 @@ static int count_again(void *arg, const struct standing_item *x)
 static int count_anew(struct aggregate *g, struct group *group, struct err *e)
 {
     struct anew n = {.g = g, .group = group, .err = e};
-    uint64_t flags = group->flags & ~(uint64_t)GROUP_ANEW;
+    uint32_t flags = group->flags & ~(uint32_t)GROUP_ANEW;
     int64_t touched = g->ttl_ms > 0 ? *group_touched(g, group) : 0;
     int rc;
 
@@ -184,8 +184,8 @@ static int find_group(struct aggregate *g, const struct standing_item *x, const 
     touch(g, group);
     if (!(group->flags & GROUP_PRESENT))
         rc = aggregate_begin(g, group, parts, e);
-    run_undo_bytes(g->op.run, &group->flags, sizeof(group->flags) + g->groups.acc_bytes);
-    group_list(w, group);
+    run_undo_bytes(g->op.run, &group->flags, groups_undo_bytes(&g->groups));
+    group_list(&g->groups, w, group);
     return rc;
 }
 

@@ -1,98 +1,96 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "operators/awaited.h"
 
-#include "runtime/base/array.h"
-#include "runtime/base/heap.h"
+#define KEYS_MAX 2048                  // groups whose rows are read together
+#define RECORDS_ROOM_MAX (1024 * 1024) // more room for records than this is freed after a step
 
-#define KEYS_MAX 2048 // groups whose rows are read together
+// The size of a step is bounded by memory, so the next two structs have no padding.
+struct kept_arg {
+    uint8_t type, format, scale;
+    union {
+        int64_t bits;             // the content of a plain value
+        const struct value *copy; // any other value, in the arena
+    } __attribute__((packed));
+} __attribute__((packed));
 
-// A record that has to be counted again when its group's row has been read.
-struct counted {
-    struct counted *next;
+// A record that has to be counted again when its group's row has been read. Records are numbered
+// from 1 and only appended. One that fails is left where it is: undo takes it out of its group's
+// list by restoring group.kept.
+struct kept_record {
+    uint32_t link; // the number of the group's previous record, or 0; count_anew reverses the list
     int64_t time;
-    struct value args[];
-};
+    struct kept_arg args[];
+} __attribute__((packed));
 
-struct awaited {
-    struct group_window *window;
-    struct group *group;
-    uint64_t hash;
-    bool read; // the wait is over: the row was read, or the group removed
-    struct awaited_now {
-        struct counted *first, *last;
-        uint64_t acc[]; // accumulators over these records alone
-    } now;              // what a record changes and undo restores
-};
-
-// A waiting group holds a pointer to its struct awaited in place of its accumulators.
-static struct awaited *awaited_of(const struct group *group)
+static size_t record_size(const struct aggregate *g)
 {
-    struct awaited *a;
+    return sizeof(struct kept_record) + (size_t)g->r.f.n_args * sizeof(struct kept_arg);
+}
 
-    ASSERT(group->flags & GROUP_AWAITED);
-    memcpy(&a, group->acc, sizeof(a));
+static struct kept_record *record_at(const struct aggregate *g, uint32_t number)
+{
+    DEBUG_ASSERT(number > 0 && number * record_size(g) <= g->awaited.records.n);
+    return (struct kept_record *)(g->awaited.records.p + (number - 1) * record_size(g));
+}
+
+// Whether a value of this type points at nothing.
+static bool is_plain(uint8_t type)
+{
+    return type == VALUE_MISSING || type == VALUE_NULL || type == VALUE_BOOL || type == VALUE_INT ||
+           type == VALUE_FLOAT || type == VALUE_DECIMAL;
+}
+
+static struct kept_arg arg_keep(const struct value *v, struct arena *arena)
+{
+    struct kept_arg a = {.type = v->type, .format = v->format, .scale = v->scale, .bits = v->i};
+
+    if (!is_plain(v->type)) {
+        struct value *copy = arena_alloc(arena, sizeof(*copy));
+
+        *copy = value_copy(v, arena);
+        a.copy = copy;
+    }
     return a;
 }
 
-static bool awaited_is_sound(const struct awaited *a, const struct group *group)
+static struct value arg_value(struct kept_arg a)
 {
-    return a->group == group && !a->read && (a->now.first == NULL) == (a->now.last == NULL);
+    if (!is_plain(a.type))
+        return *a.copy;
+    return (struct value){.type = a.type, .format = a.format, .scale = a.scale, .i = a.bits};
 }
 
 bool awaited_may(const struct aggregate *g, const struct group_window *w)
 {
     return !w->complete && g->ttl_ms == 0 && !g->of_rows && g->op.node->n_outs[OUT_CHANGES] == 0 &&
-           !run_is_careful(g->op.run) && g->r.f.bytes >= sizeof(struct awaited *);
+           !run_is_careful(g->op.run);
 }
 
 struct group *awaited_add(struct aggregate *g, struct group_window *w, uint64_t hash)
 {
     struct group *group = group_add(&g->groups, w, buf_bytes(&g->r.key), hash);
-    struct awaited *a = arena_zalloc(&g->awaited.arena, sizeof(*a) + g->r.f.bytes);
 
-    *a = (struct awaited){.window = w, .group = group, .hash = hash};
-    memcpy(group->acc, &a, sizeof(a));
     group->flags = GROUP_AWAITED;
-    ARRAY_PUSH(g->awaited.all, g->awaited.n, g->awaited.cap, a);
+    group_list(&g->groups, w, group);
+    g->awaited.n++;
     return group;
 }
 
-static struct counted *keep(struct aggregate *g, int64_t time)
+void awaited_keep(struct aggregate *g, struct group *group, int64_t time)
 {
-    struct arena *arena = &g->awaited.arena;
-    size_t n = (size_t)g->r.f.n_args;
-    struct counted *c = arena_alloc(arena, sizeof(*c) + n * sizeof(*c->args));
+    struct buf *records = &g->awaited.records;
+    size_t size = record_size(g), number = records->n / size + 1;
+    struct kept_record *c;
 
-    c->next = NULL;
+    ASSERT(number <= UINT32_MAX);
+    buf_reserve(records, size);
+    records->n += size;
+    c = record_at(g, (uint32_t)number);
+    c->link = group->kept;
     c->time = time;
-    for (size_t i = 0; i < n; i++)
-        c->args[i] = value_copy(&g->r.f.args[i], arena);
-    return c;
-}
-
-int awaited_count(struct aggregate *g, struct group *group, int64_t time, struct err *e)
-{
-    struct awaited *a = awaited_of(group);
-    struct counted *c;
-    int rc;
-
-    run_undo_bytes(g->op.run, &a->now, sizeof(a->now) + g->r.f.bytes);
-    rc = functions_add(&g->r.f, a->now.acc, g->r.f.args, time, e);
-    if (rc < 0)
-        return rc;
-    c = keep(g, time);
-    if (a->now.last != NULL)
-        a->now.last->next = c;
-    else
-        a->now.first = c;
-    a->now.last = c;
-    DEBUG_ASSERT(awaited_is_sound(a, group));
-    return 0;
-}
-
-void awaited_drop(struct aggregate *g, struct group *group)
-{
-    functions_drop(&g->r.f, awaited_of(group)->now.acc);
+    for (int i = 0; i < g->r.f.n_args; i++)
+        c->args[i] = arg_keep(&g->r.f.args[i], &g->awaited.arena);
+    group->kept = (uint32_t)number;
 }
 
 // --- reading ---
@@ -100,53 +98,59 @@ void awaited_drop(struct aggregate *g, struct group *group)
 struct reading {
     struct aggregate *g;
     struct group **groups; // the group of each key that is read
+    struct value *args;    // room for the arguments of one record
     struct err *err;
 };
 
-// The key has no row, so what was counted from zero is the whole group. The group is empty if all
-// its records failed later in the plan.
-static void take_counted(struct aggregate *g, struct group *group, struct awaited *a)
+// Turns the list that ends with record `last` around, and returns the number of its first record.
+static uint32_t reverse(const struct aggregate *g, uint32_t last)
 {
-    bool present = (group->flags & GROUP_PRESENT) != 0;
+    uint32_t first = 0;
 
-    memcpy(group->acc, a->now.acc, g->r.f.bytes);
-    group->flags = present ? GROUP_PRESENT | GROUP_DIRTY : 0;
+    while (last != 0) {
+        struct kept_record *c = record_at(g, last);
+        uint32_t previous = c->link;
+
+        c->link = first;
+        first = last;
+        last = previous;
+    }
+    return first;
 }
 
-// The list ends at `last`, not at NULL: a failed record may have left its item linked after it.
-static int count_anew(struct aggregate *g, struct group *group, const struct awaited *a,
-                      struct err *e)
+static int count_anew(const struct reading *r, struct group *group)
 {
+    struct aggregate *g = r->g;
     int rc = 0;
 
-    if (a->now.first == NULL)
-        return 0;
-    for (const struct counted *c = a->now.first; c != NULL && rc == 0;
-         c = c == a->now.last ? NULL : c->next)
-        rc = functions_add(&g->r.f, group->acc, c->args, c->time, e);
-    group->flags = GROUP_PRESENT | GROUP_DIRTY | GROUP_STORED;
+    for (uint32_t next = reverse(g, group->kept); next != 0 && rc == 0;) {
+        const struct kept_record *c = record_at(g, next);
+
+        for (int i = 0; i < g->r.f.n_args; i++)
+            r->args[i] = arg_value(c->args[i]);
+        rc = functions_add(&g->r.f, group->acc, r->args, c->time, r->err);
+        next = c->link;
+    }
+    group->flags |= GROUP_DIRTY;
     return rc;
 }
 
+// If the key has no row, what was counted from zero is the whole group.
 static int read_row(void *arg, int i, struct bytes blob)
 {
     struct reading *r = arg;
     struct aggregate *g = r->g;
     struct group *group = r->groups[i];
-    struct awaited *a = awaited_of(group);
     int rc;
 
-    DEBUG_ASSERT(awaited_is_sound(a, group));
-    a->read = true;
-    if (bytes_is_null(blob)) {
-        take_counted(g, group, a);
+    group->flags &= ~(uint32_t)GROUP_AWAITED;
+    if (bytes_is_null(blob))
         return 0;
-    }
-    functions_drop(&g->r.f, a->now.acc);
+    functions_drop(&g->r.f, group->acc);
     group->flags = 0;
     memset(group->acc, 0, g->r.f.bytes);
     rc = aggregate_unpack(g, group, blob, r->err);
-    return rc < 0 ? rc : count_anew(g, group, a, r->err);
+    return rc < 0 ? rc : count_anew(r, group);
 }
 
 static int read_groups(struct aggregate *g, const struct group_window *w, struct group **groups,
@@ -161,6 +165,7 @@ static int read_groups(struct aggregate *g, const struct group_window *w, struct
     if (n == 0)
         return 0;
     arena_reset(&g->r.arena);
+    r.args = arena_alloc(&g->r.arena, (size_t)(g->r.f.n_args + 1) * sizeof(*r.args));
     keys = arena_zalloc(&g->r.arena, (size_t)n * sizeof(*keys));
     for (int i = 0; i < n; i++) {
         keys[i].window = w->start;
@@ -191,17 +196,12 @@ int awaited_read(struct aggregate *g, const struct group_window *w,
     return rc < 0 ? rc : read_groups(g, w, groups, k, e);
 }
 
-// Removes the groups that only failed records brought in; from all windows when w is NULL.
-static void forget_unread(struct aggregate *g, const struct group_window *w)
+size_t awaited_collect(struct aggregate *g, struct group_window *w, const struct keysort_item **out)
 {
-    for (size_t i = 0; i < g->awaited.n; i++) {
-        struct awaited *a = g->awaited.all[i];
-
-        if (a->read || a->group->listed || (w != NULL && a->window != w))
-            continue;
-        a->read = true;
-        group_remove(&g->groups, a->window, a->group, a->hash);
-    }
+    for (size_t i = g->awaited.n > 0 ? w->n_dirty : 0; i-- > 0;)
+        if (w->dirty[i]->flags == GROUP_AWAITED)
+            group_remove_listed(&g->groups, w, i, aggregate_hash(group_key(w->dirty[i])));
+    return groups_collect(&g->groups, w, true, out);
 }
 
 int awaited_read_all(struct aggregate *g, struct group_window *w, struct err *e)
@@ -211,8 +211,7 @@ int awaited_read_all(struct aggregate *g, struct group_window *w, struct err *e)
 
     if (g->awaited.n == 0)
         return 0;
-    n = groups_collect(&g->groups, w, true, &items);
-    forget_unread(g, w);
+    n = awaited_collect(g, w, &items);
     return awaited_read(g, w, items, n, e);
 }
 
@@ -220,19 +219,20 @@ int awaited_read_all(struct aggregate *g, struct group_window *w, struct err *e)
 
 size_t awaited_bytes(const struct aggregate *g)
 {
-    return g->awaited.arena.used + g->awaited.cap * sizeof(struct awaited *);
+    return g->awaited.arena.used + g->awaited.records.n;
 }
 
-void awaited_clear(struct aggregate *g, bool void_all)
+void awaited_clear(struct aggregate *g)
 {
-    if (!void_all)
-        forget_unread(g, NULL);
+    if (g->awaited.records.cap > RECORDS_ROOM_MAX)
+        buf_deinit(&g->awaited.records);
+    buf_clear(&g->awaited.records);
     g->awaited.n = 0;
     arena_reset(&g->awaited.arena);
 }
 
 void awaited_deinit(struct aggregate *g)
 {
-    heap_free(g->awaited.all);
+    buf_deinit(&g->awaited.records);
     arena_deinit(&g->awaited.arena);
 }

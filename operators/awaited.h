@@ -18,14 +18,15 @@
 
 // Whether the read of a group of this window may be put off.
 bool awaited_may(const struct aggregate *g, const struct group_window *w);
-// Adds a group for g->r.key that waits for its row.
+// Adds a group for g->r.key that waits for its row, and lists it for the flush.
 struct group *awaited_add(struct aggregate *g, struct group_window *w, uint64_t hash);
-// Counts the record, whose arguments are in g->r.f.args. The caller sets the group's flags.
-int awaited_count(struct aggregate *g, struct group *group, int64_t time,
-                  struct err *e) LEAT_CHECKED;
-// Frees what the group has counted.
-void awaited_drop(struct aggregate *g, struct group *group);
+// Keeps the record that the group has just counted, whose arguments are in g->r.f.args.
+void awaited_keep(struct aggregate *g, struct group *group, int64_t time);
 
+// The window's listed groups in key order, as from groups_collect. Waiting groups that only failed
+// records brought in are removed first: their keys must not be read, which may fail too.
+size_t awaited_collect(struct aggregate *g, struct group_window *w,
+                       const struct keysort_item **out);
 // Reads the rows of the waiting groups among `items`, which are of one window and in key order.
 int awaited_read(struct aggregate *g, const struct group_window *w,
                  const struct keysort_item *items, size_t n, struct err *e) LEAT_CHECKED;
@@ -33,9 +34,8 @@ int awaited_read(struct aggregate *g, const struct group_window *w,
 int awaited_read_all(struct aggregate *g, struct group_window *w, struct err *e) LEAT_CHECKED;
 
 size_t awaited_bytes(const struct aggregate *g);
-// Frees the kept arguments, and the groups that only failed records brought in. `void_all` says
-// that all groups have been freed already.
-void awaited_clear(struct aggregate *g, bool void_all);
+// Frees the kept records. No group may wait any more.
+void awaited_clear(struct aggregate *g);
 void awaited_deinit(struct aggregate *g);
 
 #endif

@@ -98,14 +98,6 @@ static int piece_close(struct piece *p, struct err *e)
     return rc;
 }
 
-// Nothing of a closing window waits for the flush as dirty: the close writes it.
-static void unlist_all(struct group_window *w)
-{
-    for (size_t i = 0; i < w->n_dirty; i++)
-        w->dirty[i]->listed = false;
-    w->n_dirty = 0;
-}
-
 // What is left of a window that closes in pieces stays open until the next step.
 static void list_rest(struct aggregate *g, struct group_window *w)
 {
@@ -116,7 +108,7 @@ static void list_rest(struct aggregate *g, struct group_window *w)
         struct group *group = items[i].what;
 
         if (group->flags & GROUP_DIRTY)
-            group_list(w, group);
+            group_list(&g->groups, w, group);
     }
 }
 
@@ -181,7 +173,7 @@ int aggregate_close_first(struct aggregate *g, struct err *e)
     struct group_window *w = g->groups.windows[0];
     int rc = awaited_read_all(g, w, e);
 
-    unlist_all(w);
+    groups_unlist(&g->groups, w); // the close writes them, not the flush
     if (rc == 0 && !w->complete)
         rc = window_complete(g, w, e);
     if (rc == 0)

@@ -56,13 +56,13 @@ void group_begin_anew(struct aggregate *g, struct group *group)
 
     *x = (struct exact_before){g, group, arena_copy(a, group_exact(group))};
     run_undo_call(r, put_exact_back, x);
-    run_undo_bytes(r, &group->flags, sizeof(group->flags) + g->groups.acc_bytes);
+    run_undo_bytes(r, &group->flags, groups_undo_bytes(&g->groups));
     if (g->r.f.drops) {
         run_undo_bytes(r, &g->lives.n, sizeof(g->lives.n));
         buf_append(&g->lives, group->acc, g->r.f.bytes);
     }
     memset(group->acc, 0, g->groups.acc_bytes);
-    group->flags &= ~(uint64_t)GROUP_PRESENT;
+    group->flags &= ~(uint32_t)GROUP_PRESENT;
 }
 
 void group_touch(const struct aggregate *g, struct group *group, int64_t time, bool first)

@@ -8,6 +8,7 @@
 #define KEY_INLINE_MIN 16
 #define CHUNK_BYTES (64 * 1024)
 #define SLOTS_MIN 8
+#define LISTED_BYTES (sizeof(struct group *) + 2 * sizeof(struct keysort_item))
 
 // Whole cache lines; what is left in the last one is room for the key.
 static size_t group_size(const struct groups *gs)
@@ -25,7 +26,7 @@ static size_t key_inline_max(const struct groups *gs)
 static bool groups_is_sound(const struct groups *gs)
 {
     return (gs->n_groups > 0 ? gs->n_chunks > 0 : gs->key_bytes == 0) &&
-           (gs->n_windows > 0 || gs->hot == NULL) &&
+           gs->n_listed <= gs->n_groups && (gs->n_windows > 0 || gs->hot == NULL) &&
            (gs->n_windows < 2 || gs->windows[0]->start < gs->windows[1]->start);
 }
 
@@ -67,7 +68,8 @@ size_t groups_bytes(const struct groups *gs)
 {
     size_t owned = gs->owned != NULL ? *gs->owned : 0;
 
-    return gs->n_groups * (group_size(gs) + 2 * sizeof(struct group_slot)) + gs->key_bytes + owned;
+    return gs->n_groups * (group_size(gs) + 2 * sizeof(struct group_slot)) +
+           gs->n_listed * LISTED_BYTES + gs->key_bytes + owned;
 }
 
 // --- memory of groups ---
@@ -184,6 +186,7 @@ void groups_window_free(struct groups *gs, struct group_window *w)
     for (size_t i = 0; i < w->cap; i++)
         if (w->slots[i].group != NULL)
             group_free(gs, w->slots[i].group);
+    gs->n_listed -= w->n_dirty;
     heap_free(w->slots);
     heap_free(w->dirty);
     heap_free(w);
@@ -245,7 +248,7 @@ struct group *group_add(struct groups *gs, struct group_window *w, struct bytes 
     g->exact_n = 0;
     g->listed = false;
     g->recent = true;
-    g->flags = 0;
+    g->flags = g->kept = 0;
     memset(g->acc, 0, gs->acc_bytes);
     if ((w->n + 1) * 2 > w->cap)
         window_grow(w);
@@ -301,13 +304,32 @@ int group_set_exact(struct groups *gs, struct group *g, struct bytes exact)
     return 0;
 }
 
-void group_list(struct group_window *w, struct group *g)
+void group_list(struct groups *gs, struct group_window *w, struct group *g)
 {
     if (g->listed)
         return;
     ARRAY_PUSH(w->dirty, w->n_dirty, w->cap_dirty, g);
     g->listed = true;
+    gs->n_listed++;
     DEBUG_ASSERT(window_is_sound(w));
+}
+
+void group_remove_listed(struct groups *gs, struct group_window *w, size_t i, uint64_t hash)
+{
+    struct group *g = w->dirty[i];
+
+    w->dirty[i] = w->dirty[--w->n_dirty];
+    g->listed = false;
+    gs->n_listed--;
+    group_remove(gs, w, g, hash);
+}
+
+void groups_unlist(struct groups *gs, struct group_window *w)
+{
+    for (size_t i = 0; i < w->n_dirty; i++)
+        w->dirty[i]->listed = false;
+    gs->n_listed -= w->n_dirty;
+    w->n_dirty = 0;
 }
 
 // --- in order ---

@@ -34,7 +34,8 @@ struct group {
     bool listed;    // the group is in its window's dirty list
     bool recent;    // the group was used since eviction last passed it
     uint8_t *exact; // the key's original parts, packed; NULL when `key` tells them exactly
-    uint64_t flags; // enum group_flag; undo restores the group from this field on
+    uint32_t flags; // enum group_flag; undo restores the group from this field on
+    uint32_t kept;  // with GROUP_AWAITED: the number of its last kept record, or 0 (awaited.c)
     uint64_t acc[]; // accumulators, then room for a short key
 };
 
@@ -75,6 +76,7 @@ struct groups {
     size_t n_chunks, cap_chunks;
     size_t chunk_used;                  // number of groups cut from the last chunk
     size_t n_groups;                    // number of groups, including those of closing windows
+    size_t n_listed;                    // number of groups in the dirty lists of all windows
     size_t key_bytes;                   // memory of long keys and of exact parts
     size_t hand;                        // slot at which the next eviction begins
     struct keysort_item *items, *spare; // the result of groups_collect, and room for sorting it
@@ -85,7 +87,14 @@ void groups_init(struct groups *gs, size_t acc_bytes);
 void groups_deinit(struct groups *gs);
 // Frees all open windows and their groups.
 void groups_clear(struct groups *gs);
+// Includes the room that the flush will need to sort the listed groups.
 size_t groups_bytes(const struct groups *gs);
+
+// The number of a group's bytes, from `flags` on, that undo restores.
+static inline size_t groups_undo_bytes(const struct groups *gs)
+{
+    return offsetof(struct group, acc) - offsetof(struct group, flags) + gs->acc_bytes;
+}
 
 // The open window with this start, or NULL.
 struct group_window *groups_window_find(struct groups *gs, int64_t start);
@@ -109,7 +118,11 @@ void group_remove(struct groups *gs, struct group_window *w, struct group *g, ui
 // Replaces the group's exact parts; BYTES_NULL removes them. LEAT_EKEY when they are too long.
 int group_set_exact(struct groups *gs, struct group *g, struct bytes exact);
 // Notes the group for the next flush, once.
-void group_list(struct group_window *w, struct group *g);
+void group_list(struct groups *gs, struct group_window *w, struct group *g);
+// Removes the group at place i of the window's dirty list. The list's last group takes that place.
+void group_remove_listed(struct groups *gs, struct group_window *w, size_t i, uint64_t hash);
+// Empties the window's dirty list.
+void groups_unlist(struct groups *gs, struct group_window *w);
 
 // The window's groups (or only the listed ones) in key order. The array lives until the next call.
 size_t groups_collect(struct groups *gs, const struct group_window *w, bool only_listed,

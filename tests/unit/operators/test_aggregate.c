@@ -452,6 +452,29 @@ static void test_reading_is_put_off(void **state)
     fake_free(r);
 }
 
+// The records of a key that waits for its row are counted again in their order, without those that
+// failed between them.
+static void test_kept_records(void **state)
+{
+    struct run *r = given_tumbling();
+
+    (void)state;
+    given_agg(r, "c", "collect", "y");
+    given_agg(r, "s", "sum", "x");
+    opened(r);
+    sent(r, "{\"x\":1,\"y\":\"old\"}", 1);
+    restarted(r);
+    sent(r, "{\"x\":2,\"y\":true}", 2);
+    assert_int_equal(fake_send(r, 0, "{\"x\":\"t\",\"y\":0}", KEY("a"), 2), LEAT_ETYPE);
+    assert_int_equal(fake_send(r, 0, "{\"x\":100,\"y\":0}", KEY("b"), 2), 0);
+    sent(r, "{\"y\":0.5}", 2);
+    sent(r, "{\"x\":4,\"y\":\"new\"}", 2);
+    assert_int_equal(fake_watermark(r, 10), 0);
+    assert_non_null(strstr(fake_text(r), "\"c\":[\"old\",true,0.5,\"new\"],\"s\":7}"));
+    assert_non_null(strstr(fake_text(r), "\"c\":[0],\"s\":100}"));
+    fake_free(r);
+}
+
 // --- faults ---
 
 // Goes on where the last commit was; *from moves with each.
@@ -538,6 +561,7 @@ int main(void)
         cmocka_unit_test(test_no_needless_reads),
         cmocka_unit_test(test_damaged_state),
         cmocka_unit_test(test_reading_is_put_off),
+        cmocka_unit_test(test_kept_records),
         cmocka_unit_test(test_faults),
     };
 
