@@ -171,7 +171,7 @@ static int get_ready(struct job *j, struct err *e)
     if (rc == 0)
         rc = inputs_open(&j->in, e);
     if (rc == 0 && suspect_wants_care(&j->suspect))
-        j->careful_left = j->plan->commit.records + 1;
+        j->careful_left = step_collect_records(j->plan->commit.records, INT64_MAX) + 1;
     return rc == 0 ? job_abort(j, e) : rc;
 }
 

@@ -157,12 +157,21 @@ static int64_t look_at_clock(struct job *j)
     return elapsed;
 }
 
+// A step that is retraced may be as large as any step can have been.
+static int64_t records_cap(const struct job *j)
+{
+    int64_t write_ms = j->steer != NULL ? INT64_MAX : j->write_ms;
+
+    return step_collect_records(j->plan->commit.records,
+                                j->run.out.n < STEP_RECORDS_MAX ? write_ms : 0);
+}
+
 static bool full(struct job *j)
 {
     struct step_size s = {.records = j->step_records,
                           .bytes = (int64_t)j->run.out.bytes.n,
                           .parked = j->parking.count};
-    struct step_caps c = {.records = j->plan->commit.records,
+    struct step_caps c = {.records = records_cap(j),
                           .bytes = j->plan->commit.bytes,
                           .every_ms = step_collect_ms(j->plan->commit.every_ms, j->write_ms),
                           .parked = j->plan->errors.limit};

@@ -27,9 +27,12 @@
 //
 // The cap of time is for latency. Where writing takes longer than that anyway, because the rows are
 // more than memory, a step may collect for as long as the last one took to write, up to ten times
-// the cap: fewer, larger steps write each page less often.
+// the cap: fewer, larger steps write each page less often. The cap of records grows in the same
+// proportion, unless the job has written one. It does not grow for a step that has as many outputs
+// as the cap was: these cost the same in a step of any size. A job that keeps up meets neither cap.
 #include "runtime/engine/step.h"
 
+#include "runtime/base/limits.h"
 #include "runtime/engine/class.h"
 
 enum step_verdict step_judge(enum step_phase phase, int rc, bool careful)
@@ -55,6 +58,13 @@ int64_t step_collect_ms(int64_t every_ms, int64_t write_ms)
     int64_t longest = every_ms < INT64_MAX / 10 ? every_ms * 10 : INT64_MAX;
 
     return write_ms < every_ms ? every_ms : write_ms < longest ? write_ms : longest;
+}
+
+int64_t step_collect_records(int64_t written, int64_t write_ms)
+{
+    if (written > 0)
+        return written;
+    return STEP_RECORDS_MAX / STEP_MS_MAX * step_collect_ms(STEP_MS_MAX, write_ms);
 }
 
 bool step_full(const struct step_size *s, const struct step_caps *c)

@@ -44,7 +44,8 @@ static const struct setting errors_settings[] = {
 
 static const struct setting commit_settings[] = {
     {SETTING("records", INTEGER, struct plan_commit, records), .flags = SETTING_POSITIVE,
-     .fallback = STEP_RECORDS_MAX, .about = "The most records that one commit takes in.",
+     .about = "The most records that one commit takes in. Without it, 100,000, and up to ten times "
+              "as many while the job is behind and its commits are slow.",
      .example = "job \"shop\" { commit = { records = 1000 } }"},
     {SETTING("bytes", INTEGER, struct plan_commit, bytes), .flags = SETTING_POSITIVE,
      .fallback = STEP_OUTPUT_BYTES_MAX, .about = "The bytes of output after which the job commits.",

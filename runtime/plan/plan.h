@@ -355,7 +355,7 @@ struct plan_errors {
 };
 
 struct plan_commit {
-    int64_t records, bytes, every_ms; // the most that one step reads, publishes and lasts
+    int64_t records, bytes, every_ms; // the most that a step reads (0: unset), publishes and lasts
 };
 
 // How a new version is built beside the old one.

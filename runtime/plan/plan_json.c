@@ -5,6 +5,7 @@
 // (projections/sketch.c). What the author said, in file order, and of what plan_finish derives the
 // ids and the numbers that say what each operator means. A function is its line and a number for
 // its code.
+#include "runtime/base/limits.h"
 #include "runtime/plan/setting_json.h"
 #include "runtime/plan/word.h"
 
@@ -123,8 +124,8 @@ void plan_write_json(const struct plan *p, struct buf *out)
     member_hash(out, "fingerprint", p->fingerprint);
     errors_json(&p->errors, out);
     buf_printf(out, ",\"commit\":{\"records\":%lld,\"bytes\":%lld,\"every_ms\":%lld}",
-               (long long)p->commit.records, (long long)p->commit.bytes,
-               (long long)p->commit.every_ms);
+               (long long)(p->commit.records > 0 ? p->commit.records : STEP_RECORDS_MAX),
+               (long long)p->commit.bytes, (long long)p->commit.every_ms);
     buf_printf(out, ",\"rebuild\":{\"mute\":%s,\"keep_ms\":%lld%s}",
                p->rebuild.mute ? "true" : "false", (long long)p->rebuild.keep_ms,
                p->rebuild.carry ? ",\"carry\":true" : "");

@@ -321,7 +321,7 @@ static void test_defaults(void **state)
 
     (void)state;
     assert_int_equal(load(&p, JOB "from 'a' :to 'b'", NULL, &e), 0);
-    assert_int_equal(p->commit.records, 100000);
+    assert_int_equal(p->commit.records, 0);
     assert_int_equal(p->commit.bytes, 32 << 20);
     assert_int_equal(p->commit.every_ms, 100);
     assert_int_equal(p->errors.n_retry, ARRAY_LEN(retry_ms));
