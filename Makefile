@@ -68,6 +68,7 @@ bench: release
 	LEAT=build/leat tests/bench/search.py --records 10000000 --check || broker=1; \
 	tests/bench/formats.py || broker=1; \
 	tests/bench/fanout.py || broker=1; \
+	tests/bench/large_table.py || broker=1; \
 	LEAT=build/leat /usr/bin/python3 tests/bench/validation.py || broker=1; \
 	tests/bench/peers && exit $$broker
 
