@@ -569,6 +569,16 @@ static int aggregate_process(struct operator *o, struct event *ev, int input, st
     return operator_emit(o, OUT_LATE, ev, e);
 }
 
+// A late record goes on without its arguments having been evaluated.
+static bool aggregate_leads(struct operator *o, struct leads *l)
+{
+    const struct aggregate *g = (const struct aggregate *)o;
+
+    if (!g->of_rows && o->node->n_outs[OUT_LATE] == 0)
+        functions_leads(&g->r.f, l);
+    return false;
+}
+
 // --- the watermark ---
 
 static int64_t aggregate_due(struct operator *o)
@@ -601,6 +611,7 @@ const struct operator_type operator_aggregate = {
     .size = sizeof(struct aggregate),
     .open = aggregate_open,
     .process = aggregate_process,
+    .leads = aggregate_leads,
     .row = aggregate_row,
     .watermark = aggregate_watermark,
     .due = aggregate_due,

@@ -59,9 +59,17 @@ static int by_process(struct operator *o, struct event *ev, int input, struct er
     return operator_emit(o, OUT_MAIN, &out, e);
 }
 
+static bool by_leads(struct operator *o, struct leads *l)
+{
+    for (int i = 0; i < o->node->by.n; i++)
+        leads_add(l, &o->node->by.parts[i].expr, false);
+    return true;
+}
+
 static const struct operator_type operator_by = {
     .size = sizeof(struct operator),
     .process = by_process,
+    .leads = by_leads,
 };
 
 // --- the word ---

@@ -73,6 +73,13 @@ static int select_process(struct operator *o, struct event *ev, int input, struc
     return select_emit(o, ev, members_new((size_t)settings_of(o->node)->n, run_arena(o->run)), e);
 }
 
+static bool select_leads(struct operator *o, struct leads *l)
+{
+    for (int i = 0; i < settings_of(o->node)->n; i++)
+        leads_add(l, &settings_of(o->node)->fields[i].expr, false);
+    return false;
+}
+
 static int set_process(struct operator *o, struct event *ev, int input, struct err *e)
 {
     const struct value *root = &ev->view.root;
@@ -92,12 +99,14 @@ static const struct operator_type operator_select = {
     .size = sizeof(struct select),
     .open = select_open,
     .process = select_process,
+    .leads = select_leads,
 };
 
 static const struct operator_type operator_set = {
     .size = sizeof(struct select),
     .open = select_open,
     .process = set_process,
+    .leads = select_leads,
 };
 
 // --- the words ---

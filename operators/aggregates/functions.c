@@ -133,6 +133,16 @@ int functions_eval(struct functions *f, struct event *ev, struct err *e)
     return 0;
 }
 
+void functions_leads(const struct functions *f, struct leads *l)
+{
+    for (int i = 0; i < f->n; i++) {
+        if (f->evaluates[i])
+            leads_add(l, &f->specs[i].arg, false);
+        if (has_second_value(&f->specs[i])) // that one is evaluated for some records only
+            return;
+    }
+}
+
 int functions_add(struct functions *f, void *acc, const struct value *args, int64_t time,
                   struct err *e)
 {

@@ -27,6 +27,8 @@ void functions_close(struct functions *f);
 
 // Evaluates the arguments over the event, into f->args.
 int functions_eval(struct functions *f, struct event *ev, struct err *e) LEAT_CHECKED;
+// Names the expressions that functions_eval evaluates for every record, as operator_type.leads.
+void functions_leads(const struct functions *f, struct leads *l);
 // acc's own bytes are the caller's to remember for undo.
 int functions_add(struct functions *f, void *acc, const struct value *args, int64_t time,
                   struct err *e) LEAT_CHECKED;

@@ -112,6 +112,7 @@ leat_layer(app
         columns.c
         command.c
         command_help.c
+        cores.c
         cost.c
         csv.c
         csv_layout.c

@@ -26,7 +26,7 @@
 #include "runtime/io/fs_pool.h"
 #include "runtime/record/value.h"
 
-enum { TICK_MS = 200, TICKS_PER_LOOK = 3, ABSENT_TICKS = 10 };
+enum { TICK_MS = 200, GLANCE_MS = 5, TICKS_PER_LOOK = 3, ABSENT_TICKS = 10 };
 
 // --- until end ---
 
@@ -161,6 +161,33 @@ static bool obey(struct looking *l, int signal)
     return false;
 }
 
+static bool only_job_is_done(struct server *s)
+{
+    struct hosted_job **jobs;
+    struct job_status status;
+
+    if (server_jobs(s, &jobs) != 1 || rebuild_is_going(jobs[0]->rebuild))
+        return false;
+    hosted_job_read(jobs[0], &status);
+    return status.done && !status.absent && status.seen_ms == INT64_MAX;
+}
+
+// Returns the signal that has come, or 0. A run to the end that has had its first tick does not
+// wait out another when its only job is done.
+static int wait_for_tick(const struct looking *l, int tick)
+{
+    if (!l->end.wanted || tick == 0)
+        return signals_next(TICK_MS);
+
+    int signal = 0;
+    for (int ms = 0; ms < TICK_MS && signal == 0; ms += GLANCE_MS) {
+        signal = signals_next(GLANCE_MS);
+        if (only_job_is_done(l->server))
+            break;
+    }
+    return signal;
+}
+
 // An error: the data is gone.
 static int look_on(struct args *a, struct server *s, const struct server_config *c,
                    struct reloading *reloading, bool development, struct err *e)
@@ -178,7 +205,7 @@ static int look_on(struct args *a, struct server *s, const struct server_config 
     reloading_attach(reloading, s, &live);
     service_notify("READY=1");
     place_init(&place, c->data_dir);
-    for (int tick = 0; rc == 0 && !obey(&l, signals_next(TICK_MS)); tick++) {
+    for (int tick = 0; rc == 0 && !obey(&l, wait_for_tick(&l, tick)); tick++) {
         if (development)
             reloading_look(reloading);
         server_tick(s);
@@ -289,6 +316,7 @@ static int run_run(struct args *a)
         {"--param", 'p', "NAME=VALUE", "a parameter of the jobs; repeatable"},                     \
         {"--page-cache-acks", 0, NULL,                                                             \
          "acknowledge records before they are on disk; a power cut can lose them"},                \
+        {"--no-second-core", 0, NULL, "a job that is behind does not decode on a second core"},    \
         {"--insecure", 0, NULL, "allow listening beyond this machine without authentication"},     \
         {"--from-now", 0, NULL,                                                                    \
          "if a changed job would compute its rows differently, keep the old rows and apply the "   \

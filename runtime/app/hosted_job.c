@@ -335,6 +335,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
     c.publisher = j->ports->publisher;
     c.catalog = job_catalog_init(&j->schemas, host->catalog, host->data_dir, j->plan->job);
     c.gate = host->gate;
+    c.scouting = job_scouting_or(host->second_core ? SCOUT_IF_FREE : SCOUT_NEVER);
     c.flight = map_flight(j);
     j->opened = true;
     if (j->understudy != NULL)

@@ -59,6 +59,7 @@ struct job_host {
     struct catalog *catalog;
     pthread_mutex_t *gate; // see `gate` in struct job_config
     bool from_now, drop;   // how far a changed job may go: see struct jobfile_options
+    bool second_core;      // jobs may have a scout
     void (*committed)(void *listener, const char *job); // see worker_init
     void *listener;
 };

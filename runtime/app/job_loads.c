@@ -2,9 +2,9 @@
 #include "runtime/app/job_loads.h"
 
 #include <pthread.h>
-#include <sched.h>
 #include <stdatomic.h>
 
+#include "runtime/app/cores.h"
 #include "runtime/app/schemas/job_subjects.h"
 #include "runtime/base/heap.h"
 
@@ -35,8 +35,7 @@ static void *take_loads(void *arg)
 
 static size_t count_loaders(size_t n_files)
 {
-    cpu_set_t set;
-    size_t n = sched_getaffinity(0, sizeof set, &set) == 0 ? (size_t)CPU_COUNT(&set) : 1;
+    size_t n = (size_t)cores_usable();
 
     n = n < LOADERS_MAX ? n : LOADERS_MAX;
     return n < n_files ? n : n_files;

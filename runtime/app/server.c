@@ -128,6 +128,7 @@ struct job_host server_host(struct server *s)
                              .gate = &s->gate,
                              .from_now = s->config.from_now,
                              .drop = s->config.drop,
+                             .second_core = s->config.second_core,
                              .committed = on_committed,
                              .listener = s};
 }

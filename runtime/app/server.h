@@ -57,6 +57,7 @@ struct server_config {
     bool no_console;                            // the web page is turned off
     bool auto_create;
     bool durable;
+    bool second_core; // jobs that are behind decode their input on a free core
     bool sql;         // HTTP answers any `select`, besides named queries
     bool all_metrics; // /metrics has series for each topic and group, however many there are
     int32_t default_partitions;

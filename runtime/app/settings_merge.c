@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/app/settings_merge.h"
 
+#include "runtime/app/cores.h"
 #include <stdio.h>
 #include <unistd.h>
 
@@ -438,6 +439,7 @@ int settings_merge(const struct args *a, bool development, struct serve_settings
     s->config.auto_create = development || args_has(a, "--auto-create") || s->file.auto_create;
     s->config.no_console = s->file.no_console;
     s->config.durable = !args_has(a, "--page-cache-acks");
+    s->config.second_core = !args_has(a, "--no-second-core") && cores_usable() > 1;
     s->config.sql = s->file.has_sql ? s->file.sql : development;
     s->config.default_partitions = s->file.default_partitions > 0 ? s->file.default_partitions : 1;
     s->config.offsets_retention_ms = s->file.offsets_retention_ms;

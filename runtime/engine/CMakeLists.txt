@@ -12,6 +12,7 @@ leat_layer(engine
         input_decode.c
         input_lost.c
         input_remote.c
+        input_scouted.c
         input_status.c
         input_time.c
         job.c
@@ -19,6 +20,7 @@ leat_layer(engine
         job_record.c
         job_step.c
         job_tally.c
+        leads.c
         merge.c
         meter.c
         outputs.c
@@ -40,6 +42,9 @@ leat_layer(engine
         run_time_stored.c
         run_watermarks.c
         schemas.c
+        schemas_met.c
+        scout.c
+        scout_walk.c
         silence.c
         step.c
         suspect.c

@@ -30,6 +30,8 @@ struct flight {
     uint32_t phase;
     uint32_t alone; // the record runs as a suspect, and a crash has been counted in advance
     struct flight_id id;
+    uint32_t scouting;        // the scout is at work (scout.h)
+    struct flight_id scouted; // its partition, and the offset at which its load ends
 };
 
 // Says on the page what runs next. The stores reach memory before the code that they announce.

@@ -10,7 +10,8 @@
 // Memory: one fetch buffer per partition, sized so that all together stay below a bound, and two
 // arenas: of the batch being read (when it was compressed) and of the head. A head is decoded when
 // it becomes one, since the merge needs its event time; everything that processing makes goes into
-// the same arena, and one reset frees it.
+// the same arena, and one reset frees it. While the job is behind, its scout may have decoded the
+// head already (input_scouted.c).
 //
 // Never jumps: a stored offset that the log does not have, a topic with another id, a partition
 // that appeared under a job whose result depends on which records share one: the job stops and says
@@ -90,6 +91,7 @@ void inputs_deinit(struct inputs *in)
 {
     for (int i = 0; i < in->n_parts; i++)
         input_part_deinit(&in->parts[i]);
+    scout_free(in->scout);
     for (int i = 0; i < in->n_sources; i++) {
         heap_free(in->sources[i].wm.parts);
         heap_free(in->sources[i].drained);
@@ -511,6 +513,8 @@ static int decode_head(struct inputs *in, struct input_part *p, int64_t now, str
     arena_reset(&p->arena);
     if (in->suspect->phase != FLIGHT_IDLE && suspect_is_guilty(in->suspect, FLIGHT_RECORD, id)) {
         p->class = crash_of(in, p, &e);
+    } else if (input_take_event(in, p, &raw)) {
+        p->class = 0;
     } else {
         flight_set(flight, FLIGHT_RECORD, id);
         failpoint_value("decode", p->record.value);
@@ -530,15 +534,9 @@ static int decode_head(struct inputs *in, struct input_part *p, int64_t now, str
 
 static int fetch(struct inputs *in, struct input_part *p, struct err *e)
 {
-    int64_t next = p->next;
-    int rc;
+    int rc = input_fetch(in, p, e);
 
-    input_drop_fetched(p);
-    rc = p->log->ops->fetch(p->log, p->next, in->fetch_bytes, &p->data, &next, e);
-    p->fetched = next;
-    if (rc == LEAT_ERANGE)
-        return ask_about_gap(in, p, e);
-    return rc;
+    return rc == LEAT_ERANGE ? ask_about_gap(in, p, e) : rc;
 }
 
 // Gives p a head if it has something to read below its stable end. 1 it has one or is drained;

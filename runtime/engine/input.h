@@ -9,10 +9,20 @@
 #include "runtime/engine/compacted.h"
 #include "runtime/engine/merge.h"
 #include "runtime/engine/schemas.h"
+#include "runtime/engine/scout.h"
 #include "runtime/engine/source.h"
 #include "runtime/engine/store.h"
 #include "runtime/engine/suspect.h"
 #include "runtime/engine/watermark.h"
+
+// What a partition has of the scout (input_scouted.c).
+struct input_scouted {
+    struct scout_load *load;              // the load whose batches are in `data`, or NULL
+    struct scout_load *ahead;             // the load that has been offered for later, or NULL
+    const struct scout_note *const *link; // leads to the next note; NULL: no more are taken
+    size_t n_taken, n_notes;              // notes of `load`: those taken, and those known of
+    const struct scout_note *note;        // the note with the event of `record`, or NULL
+};
 
 struct input_part {
     int source; // index into inputs.sources
@@ -38,6 +48,7 @@ struct input_part {
     int64_t fetched; // the offset after the last batch in `data`
     bool in_batch;   // `iter` is in the middle of a batch
     struct batch_iter iter;
+    struct input_scouted scouted;
     struct arena batch_arena; // the inflated batch
     struct arena arena;       // the head, and what processing it makes
 
@@ -86,6 +97,9 @@ struct inputs {
     struct merge merge;
     const struct lead *lead; // NULL unless the job follows another version
     const struct suspect *suspect;
+    struct scout *scout;                 // NULL: the job has none
+    int64_t n_scouted;                   // how many events have come from the scout
+    bool is_past_crash;                  // the job has read up to suspect.scouted
     size_t fetch_bytes;                  // how much one partition fetches at a time
     bool keyed;                          // order per key matters: partitions must not appear
     bool may_grow;                       // in tests, partitions may appear even when `keyed` is set
@@ -134,11 +148,16 @@ struct input_raw {
     int64_t near;        // event time of the records before it; INT64_MIN: not known
     struct arena *arena; // holds what the event points to
     bool by_hand;        // a person has written its value or key, perhaps as plain JSON
+    struct value *time;  // receives what the source's `time` gives; may be NULL
 };
 // Makes an event of a record, with its event time. Returns 0, the class of its error, or one for
 // which input_awaits holds.
 int input_decode(const struct input_source *s, const struct input_raw *raw, struct event *ev,
                  struct err *e) LEAT_CHECKED;
+// Whether input_decode would accept `t` as the record's event time, which it has made of `given`
+// with another clock and another `near`.
+bool input_time_holds(const struct input_source *s, const struct input_raw *raw,
+                      const struct value *given, int64_t t);
 // Whether input_decode has failed because the registry has not answered (schemas.h).
 static inline bool input_awaits(int rc)
 {
@@ -182,6 +201,19 @@ void inputs_committed(struct inputs *in);
 void inputs_rewind(struct inputs *in);
 // Whether a position is not in the store yet: a first one, or one after offsets without records.
 bool inputs_unplaced(const struct inputs *in);
+
+// --- input_scouted.c ---
+
+// Puts the batches from p->next on into p->data, and has the scout begin with those after them.
+int input_fetch(struct inputs *in, struct input_part *p, struct err *e) LEAT_CHECKED;
+void input_drop_loads(struct input_part *p);
+// These three return false if the scout has not done the work. Otherwise they leave the partition
+// as batch_iter_init, batch_iter_next and input_decode would.
+bool input_take_batch(struct input_part *p, struct bytes batch);
+bool input_take_record(struct input_part *p);
+bool input_take_event(struct inputs *in, struct input_part *p, const struct input_raw *raw);
+// The values that the scout has computed for the partition's head.
+struct leads_known inputs_leads(const struct inputs *in, const struct input_part *p);
 
 // --- input_lost.c: for a partition without a committed offset ---
 

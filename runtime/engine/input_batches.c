@@ -27,7 +27,8 @@ static int next_batch(struct input_part *p, struct err *e)
             p->next = batch_last_offset(&h) + 1;
         return rc;
     }
-    rc = batch_iter_init(&p->iter, rest, BATCH_INFLATED_MAX, &p->batch_arena, e);
+    if (!input_take_batch(p, rest))
+        rc = batch_iter_init(&p->iter, rest, BATCH_INFLATED_MAX, &p->batch_arena, e);
     p->in_batch = rc == 0;
     return rc;
 }
@@ -54,7 +55,7 @@ int input_next_record(struct input_part *p, struct err *e)
                 return rc;
             continue;
         }
-        rc = batch_iter_next(&p->iter, &p->record, e);
+        rc = input_take_record(p) ? 1 : batch_iter_next(&p->iter, &p->record, e);
         if (rc < 0)
             return rc;
         if (rc == 0) {
@@ -72,6 +73,7 @@ int input_next_record(struct input_part *p, struct err *e)
 
 void input_drop_fetched(struct input_part *p)
 {
+    input_drop_loads(p);
     buf_clear(&p->data);
     p->pos = 0;
     p->in_batch = p->awaits = false;
@@ -79,6 +81,7 @@ void input_drop_fetched(struct input_part *p)
 
 void input_part_deinit(struct input_part *p)
 {
+    input_drop_loads(p);
     if (p->log->ops->remote != NULL)
         p->log->ops->remote->release(p->log);
     p->log->ops->close(p->log);

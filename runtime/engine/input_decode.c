@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Makes an event of a source's record: scans its value, reads its headers and finds its event time.
-// The head of a partition and a parked record that is tried again both come this way.
+// The head of a partition, a record on the scout's thread and a parked record that is tried again
+// all come this way.
 #include "runtime/engine/input.h"
 
 #include "runtime/base/datetime.h"
@@ -33,7 +34,21 @@ static int event_time(const struct input_source *s, const struct input_raw *raw,
     if (!s->plan->has_time || ev->view.root.type == VALUE_MISSING)
         return 0; // the record's own: a tombstone has no fields to ask
     rc = plan_expr_eval(&s->plan->time, &env, NULL, &v, e);
+    if (rc == 0 && raw->time != NULL)
+        *raw->time = v;
     return rc == 0 ? event_time_of(&s->plan->time, &v, near_time(raw), &ev->time, e) : rc;
+}
+
+// Only a number is read by what is near it.
+bool input_time_holds(const struct input_source *s, const struct input_raw *raw,
+                      const struct value *given, int64_t t)
+{
+    int64_t here = t;
+
+    if ((given->type == VALUE_INT || given->type == VALUE_FLOAT) &&
+        event_time_of(&s->plan->time, given, near_time(raw), &here, NULL) != 0)
+        return false;
+    return here == t && event_time_check(t, raw->now, s->plan->ahead_ms, NULL) == 0;
 }
 
 static int read_headers(const struct input_raw *raw, struct event *ev, struct err *e)

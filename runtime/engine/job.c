@@ -42,6 +42,15 @@ static void find_ticks(struct job *j)
         }
 }
 
+enum job_scouting job_scouting_or(enum job_scouting usual)
+{
+    const char *wish = LEAT_TESTING ? getenv("LEAT_SCOUT") : NULL;
+
+    if (wish != NULL && strcmp(wish, "always") == 0)
+        return SCOUT_ALWAYS;
+    return wish != NULL && strcmp(wish, "never") == 0 ? SCOUT_NEVER : usual;
+}
+
 static void set_up_inputs(struct job *j)
 {
     const struct job_config *c = &j->config;
@@ -60,6 +69,8 @@ static void set_up_inputs(struct job *j)
         j->in.sources[i].schemas = j->run.schemas;
         run_time_follow(j->time, j->in.sources[i].node, &j->in.sources[i].wm);
     }
+    j->in.scout =
+        scout_new(c->scouting, j->in.sources, j->in.n_sources, &j->run, j->suspect.flight);
 }
 
 int job_open(struct job **out, const struct job_config *c, struct err *e)
@@ -114,9 +125,10 @@ void job_close(struct job *j)
     relay_deinit(&j->relay);
     parking_deinit(&j->parking);
     run_time_free(j->time);
-    schemas_free(j->run.schemas);
+    struct schemas *schemas = j->run.schemas;
     run_close(&j->run);
-    inputs_deinit(&j->in);
+    inputs_deinit(&j->in); // its scout uses the schemas
+    schemas_free(schemas);
     arena_deinit(&j->arena);
     buf_deinit(&j->born_key);
     buf_deinit(&j->silence);
@@ -178,8 +190,11 @@ static int get_ready(struct job *j, struct err *e)
 // Finds topics and positions again, and what waits to be published.
 static void start_over(struct job *j)
 {
+    int64_t n_scouted = j->in.n_scouted;
+
     inputs_deinit(&j->in);
     set_up_inputs(j);
+    j->in.n_scouted = n_scouted;
     outputs_reopen(&j->run.out);
     claim_reset(&j->claim);
     relay_deinit(&j->relay);
@@ -415,6 +430,7 @@ static void publish_status(struct job *j)
                            .missed_ms = j->missed_ms,
                            .records_in = j->records_in,
                            .records_out = j->records_out,
+                           .records_scouted = j->in.n_scouted,
                            .commits = j->commits,
                            .parked = j->parking.count,
                            .parked_final = j->parking.in_state[PARKED_FINAL],
@@ -646,6 +662,8 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     if (rc != 0)
         return stop(j, rc, e);
     if (!t->worked) {
+        if (j->nothing_left)
+            scout_rest(j->in.scout);
         rc = j->store->ops->idle != NULL ? j->store->ops->idle(j->store, e) : 0;
         if (rc != 0 && !class_is_passing(rc))
             return stop(j, rc, e);

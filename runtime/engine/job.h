@@ -25,6 +25,16 @@ struct job;
 struct follower;
 struct input_drained;
 
+// Whether a second thread decodes the input of a job that is behind (scout.h).
+enum job_scouting {
+    SCOUT_NEVER,
+    SCOUT_IF_FREE, // as far as a core is free
+    SCOUT_ALWAYS,  // for tests: all input goes to that thread, and the job waits for it
+};
+
+// Returns `usual`, unless this is a test build and the environment has LEAT_SCOUT=always or never.
+enum job_scouting job_scouting_or(enum job_scouting usual);
+
 struct job_config {
     const struct plan *plan; // finished; must outlive the job
     struct store *store;
@@ -33,6 +43,7 @@ struct job_config {
     struct catalog *catalog;   // where the ids of schemas are looked up; NULL in tests
     struct follower *follower; // NULL unless the job follows another version (follow.h)
     bool rests;                // it begins as after job_rest
+    enum job_scouting scouting;
     // An operator for each node, to run in the place of its word's. NULL: the words' own.
     const struct operator_type *const *operators;
     struct clock *clock; // mono_ns for the step's time cap and statistics only
@@ -80,7 +91,8 @@ struct job_status {
     enum job_state state;
     char why[ERR_TEXT_MAX];
     int64_t records_in, records_out, commits, parked, late, skipped, passed_over;
-    bool absent; // it waits for a topic or a file that is not there; `why` names it
+    int64_t records_scouted; // how often the scout has decoded a record for the job
+    bool absent;             // it waits for a topic or a file that is not there; `why` names it
     bool done;   // the last turn found nothing that is left to do before something comes
     bool looked; // a turn has been done, and `lag` is not 0 for want of an answer
     int64_t lag; // records between the offsets and the stable ends

@@ -47,7 +47,9 @@ static int enter_source(struct job *j, struct input_part *p, struct err *e)
         flight_set(flight, FLIGHT_RECORD, inputs_flight(&j->in, p));
         flight->alone = j->suspect.alone;
         j->run.slept_to = watermark_slept_to(j->run.source, p->slot, p->time);
+        j->run.known = inputs_leads(&j->in, p);
         rc = run_enter(&j->run, node, OUT_MAIN, &p->event, &why);
+        j->run.known.n = 0;
         j->run.slept_to = INT64_MIN;
         flight_phase(flight, FLIGHT_STEP);
     }

@@ -18,6 +18,7 @@
 
 struct run; // the engine's side of a running plan (engine/run.h)
 struct operator;
+struct leads;
 
 struct operator_type {
     size_t size; // the size of the operator's own struct, which starts with struct operator
@@ -28,6 +29,10 @@ struct operator_type {
     // One event from input `input`. The event is the caller's: copy the struct to change it. An
     // error is the record's (a class) or the machine's; in both cases the engine undoes the record.
     int (*process)(struct operator *o, struct event *ev, int input, struct err *e);
+    // Names with leads_add the expressions that process evaluates first, in their order, so that
+    // another thread can do it earlier (leads.h). Returns true if process reads nothing else of the
+    // value, and emits the event once with that value. Optional.
+    bool (*leads)(struct operator *o, struct leads *l);
     // A record of a changelog source has gone all its ways: what has reached this operator in the
     // meantime is what that row stands for here now. Rows may be written. Only of nodes that follow
     // rows (plan_node.follows).
@@ -93,6 +98,8 @@ int64_t operator_forgets_by(const struct operator *o);
 // Evaluates an expression, constant or function over the event.
 int operator_eval(struct operator *o, const struct plan_expr *x, struct event *ev,
                   struct value *out, struct err *e) LEAT_CHECKED;
+// Only inside leads(). With `filters`, a record goes no further if the value is false or nil.
+void leads_add(struct leads *l, const struct plan_expr *x, bool filters);
 // Calls a function for its result and emits. Of *out, `keyed` and `upgrade_from` go in.
 int operator_call(struct operator *o, struct fn *f, struct event *ev, struct fn_call *out,
                   struct err *e) LEAT_CHECKED;

@@ -5,6 +5,7 @@
 #ifndef LEAT_ENGINE_RUN_H
 #define LEAT_ENGINE_RUN_H
 
+#include "runtime/engine/leads.h"
 #include "runtime/engine/meter.h"
 #include "runtime/engine/operator.h"
 #include "runtime/engine/outputs.h"
@@ -95,14 +96,15 @@ struct run {
     struct buf taken;        // the uint64_t hashes that run_taken has noted for this record
     struct state **old_rows; // by node: the rows of changelog sources whose $old is read; or NULL
 
-    struct arena *arena;     // memory of the record being processed
-    int64_t now;             // the step's clock
-    bool careful;            // flush after each record
-    bool sp;                 // a savepoint is open
-    bool closing;            // what operators emit now is born: each event is a record of its own
-    bool nested;             // a record that was born in that way is running
-    bool watches;            // some changes() reads the changes of a table's rows
-    struct arena born_arena; // memory of one event of operator_self
+    struct arena *arena;      // memory of the record being processed
+    struct leads_known known; // what the scout has evaluated of that record
+    int64_t now;              // the step's clock
+    bool careful;             // flush after each record
+    bool sp;                  // a savepoint is open
+    bool closing;             // what operators emit now is born: each event is a record of its own
+    bool nested;              // a record that was born in that way is running
+    bool watches;             // some changes() reads the changes of a table's rows
+    struct arena born_arena;  // memory of one event of operator_self
     struct run_born born;
     // Set while the job repeats its past (retrace.c). run_enter calls it instead of doing its work.
     int (*witness)(struct run *r, int node, enum plan_port port, struct event *ev, struct err *e);

@@ -7,6 +7,7 @@
 #include "runtime/base/array.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/base/random.h"
+#include "runtime/engine/schemas_met.h"
 #include "runtime/plan/plan_subject.h"
 #include "runtime/record/conform.h"
 #include "runtime/schema/decoder.h"
@@ -29,6 +30,7 @@ struct schemas {
     struct arena arena;                 // holds what `met` points to
     struct store_schema *met;
     size_t n_met, cap_met;
+    struct schemas_met *shared; // the catalog of the twins; NULL until there is one
     struct arena spellings;
     struct buf encoded;
 };
@@ -55,6 +57,8 @@ static void note(struct schemas *s, const struct catalog_entry *entry, struct uu
     if (entry->subject != NULL)
         x.subject = arena_strdup(&s->arena, entry->subject);
     ARRAY_PUSH(s->met, s->n_met, s->cap_met, x);
+    if (s->shared != NULL)
+        schemas_met_add(s->shared, entry, guid);
 }
 
 static int ask(struct schemas *s, int32_t id, struct arena *a, struct catalog_entry *out,
@@ -141,6 +145,15 @@ struct schemas *schemas_new(const struct plan *p, struct catalog *c)
     return s;
 }
 
+struct schemas *schemas_twin(struct schemas *s)
+{
+    if (s == NULL)
+        return NULL;
+    if (s->shared == NULL && s->catalog != NULL)
+        s->shared = schemas_met_new();
+    return schemas_new(s->plan, s->shared != NULL ? &s->shared->catalog : NULL);
+}
+
 void schemas_free(struct schemas *s)
 {
     if (s == NULL)
@@ -148,6 +161,7 @@ void schemas_free(struct schemas *s)
     for (int i = 0; i < s->plan->n_nodes; i++)
         for (int k = 0; k < PLAN_SCHEMAS; k++)
             decoder_free(s->sides[i][k].decoder);
+    schemas_met_free(s->shared);
     hashmap_deinit(&s->guids);
     arena_deinit(&s->arena);
     arena_deinit(&s->spellings);

@@ -18,6 +18,9 @@ struct schemas;
 // Returns NULL for a plan without ids; all functions but schemas_value and schemas_key take that.
 // Without a catalog, as in a test, each subject's schema has the id that the plan knows, or 0.
 struct schemas *schemas_new(const struct plan *p, struct catalog *c);
+// Schemas for another thread, which read records like `s` but know only what that has met. They
+// must be freed before `s`. Call this before `s` has read a record.
+struct schemas *schemas_twin(struct schemas *s);
 void schemas_free(struct schemas *s);
 
 // Registers the schemas of the outputs that have no id yet. LEAT_ESTOPPED: one is refused.

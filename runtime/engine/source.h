@@ -110,6 +110,8 @@ struct source_partition_ops {
     void (*close)(struct source_partition *p);
     // Whoever reads the job's status can see the stable end too (job_status.stable_ends).
     bool in_process;
+    // `fetch` changes nothing, so the job may ask for later records than those that it is reading.
+    bool fetches_ahead;
     const struct source_remote_ops *remote; // NULL for a partition on this machine
 };
 

@@ -24,7 +24,9 @@ struct suspect {
     bool gated;        // the gate is held
     bool cleared;      // the suspect has run or was parked, and is forgotten with the commit
     int64_t crashes;   // how often the process has ended while the suspect ran
-    int64_t commits;   // commits since the start in which the suspect was not met
+    // Where the scout of the last process was at work when that ended; all zero: it was not.
+    struct flight_id scouted;
+    int64_t commits; // commits since the start in which the suspect was not met
 };
 
 // `page`: as the last process left it, or NULL.

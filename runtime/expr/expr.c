@@ -178,12 +178,22 @@ bool expr_orders_untyped(const struct expr *x)
     return orders_untyped(x->tree);
 }
 
-bool expr_reads_old(const struct expr *x)
+static bool reads(const struct expr *x, enum meta meta)
 {
     for (int i = 0; i < x->n_code; i++)
-        if (x->code[i].code == CODE_META && x->code[i].a == META_OLD)
+        if (x->code[i].code == CODE_META && x->code[i].a == (int32_t)meta)
             return true;
     return false;
+}
+
+bool expr_reads_old(const struct expr *x)
+{
+    return reads(x, META_OLD);
+}
+
+bool expr_reads_clock(const struct expr *x)
+{
+    return reads(x, META_NOW);
 }
 
 bool expr_reads_meta(const struct expr *x)

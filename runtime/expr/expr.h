@@ -73,6 +73,8 @@ bool expr_is_constant(const struct expr *x, struct value *v);
 bool expr_orders_untyped(const struct expr *x);
 // Whether the expression reads $old.
 bool expr_reads_old(const struct expr *x);
+// Whether the expression reads $now.
+bool expr_reads_clock(const struct expr *x);
 // Whether the expression reads anything besides the value, such as $key or $time.
 bool expr_reads_meta(const struct expr *x);
 // Appends the canonical text, with the bound constants in place. Fingerprints hash it, because it

@@ -119,6 +119,15 @@ int batch_iter_init(struct batch_iter *it, struct bytes batch, size_t inflated_m
                     struct err *e) LEAT_CHECKED;
 // Reads the next record. Returns 1 for a record, 0 at the end, or LEAT_ECORRUPT.
 int batch_iter_next(struct batch_iter *it, struct batch_record *r, struct err *e) LEAT_CHECKED;
+// Moves past the next record, which a copy of the iterator has read as `r`.
+static inline void batch_iter_pass(struct batch_iter *it, const struct batch_record *r)
+{
+    const uint8_t *end = r->headers.p + r->headers.n;
+
+    it->rest = bytes_of(end, it->rest.n - (size_t)(end - it->rest.p));
+    it->last_delta = (int32_t)(r->offset - it->header.base_offset);
+    it->i++;
+}
 int batch_record_headers(const struct batch_record *r, struct arena *a, struct header **out,
                          struct err *e) LEAT_CHECKED;
 

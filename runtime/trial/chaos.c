@@ -9,6 +9,8 @@
 //   order   the partitions of one topic arrive in every order that keeps each partition's own; of
 //           more than ORDERS_MAX a sample, the ones with one partition far ahead first
 //
+// Every second split and crash has its input decoded on a second thread (engine/scout.h).
+//
 // The test's function does not run again. What it did is a list of acts (acts.h), played against a
 // fresh driver with a disturbance, or changed (chaos_lists.h) and then played. Wherever the test
 // looked, and at its end, a picture is taken and compared with the one that the same list gave
@@ -58,7 +60,7 @@ struct take {
     const struct album *against; // NULL: take an album
     bool still;
     int64_t crash_at, cut_at;
-    bool cut_each;
+    bool cut_each, scouted;
     // The results of playing.
     size_t looks;
     struct album *album;
@@ -150,6 +152,7 @@ static int play(struct chaos *c, struct take *t, int64_t **steps, size_t *n_step
     config.crash_at = t->crash_at;
     config.cut_at = t->cut_at;
     config.cut_each = t->cut_each;
+    config.scouted = t->scouted;
     rc = driver_open(&d, &config, e);
     if (rc != 0)
         return rc;
@@ -230,6 +233,7 @@ static int vary(struct chaos *c, enum chaos_kind kind, int64_t number, struct ta
 
     if (!wanted(c, kind, number) || failed(c, kind))
         return 0;
+    t->scouted = number % 2 == 1;
     rc = play_against(c, t, e);
     c->result->n[kind]++;
     if (rc != 1)

@@ -55,6 +55,8 @@ static int open_job(struct driver *d, struct err *e)
                            .gap_ms = d->config.gap_ms > 0 ? d->config.gap_ms : -1,
                            .cache_bytes = d->config.cache_bytes,
                            .step_bytes = d->config.step_bytes,
+                           .scouting =
+                               job_scouting_or(d->config.scouted ? SCOUT_ALWAYS : SCOUT_NEVER),
                            .inputs_may_grow = true,
                            .drained = d->drained,
                            .n_drained = d->n_drained,

@@ -263,8 +263,11 @@ static void reader_close(struct source_partition *reader)
     heap_free(container_of(reader, struct handle, reader));
 }
 
-static const struct source_partition_ops reader_ops = {
-    .bounds = reader_bounds, .fetch = reader_fetch, .coming = reader_coming, .close = reader_close};
+static const struct source_partition_ops reader_ops = {.bounds = reader_bounds,
+                                                       .fetch = reader_fetch,
+                                                       .coming = reader_coming,
+                                                       .fetches_ahead = true,
+                                                       .close = reader_close};
 
 static struct source_partition *source_open(struct source *s, const char *topic, struct uuid id,
                                             int32_t partition)

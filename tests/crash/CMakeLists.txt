@@ -11,6 +11,8 @@ function(leat_once name)
 endfunction()
 
 leat_once(exactly_once 10000 --seed 7)
+leat_once(exactly_once_scouted 3000 --seed 8)
+set_property(TEST crash_exactly_once_scouted APPEND PROPERTY ENVIRONMENT LEAT_SCOUT=always)
 leat_once(exactly_once_control 3000 --seed 7 --control)
 # Examples whose operators keep most, and one with a clock; tests/crash/long takes them all.
 leat_outside_test(crash_determinism ${CMAKE_CURRENT_SOURCE_DIR}/determinism.py

@@ -56,6 +56,7 @@ foreach(area
         saved_files
         schema_command
         schema_import
+        second_core
         service
         sql_model
         sql_route

@@ -141,6 +141,7 @@ static int start(struct engine *x)
     struct driver_config c = {.stores = {.open = store_open, .close = store_close},
                               .start_ms = TRIAL_START,
                               .n_partitions = 1,
+                              .scouted = x->trial->seed % 2 == 0,
                               .cache_bytes = x->trial->cache_bytes,
                               .step_bytes = x->trial->step_bytes};
     struct buf text = BUF_EMPTY;

@@ -77,6 +77,7 @@ static int64_t lag_ms(const struct job_facts *j, int64_t now)
 static void put_status(struct scrape *s, const struct job_status *is)
 {
     scrape_put(s, "leat_job_read_records_total", is->records_in);
+    scrape_put(s, "leat_job_second_core_records_total", is->records_scouted);
     scrape_put(s, "leat_job_published_records_total", is->records_out);
     scrape_put(s, "leat_job_held_records", is->hold.offsets);
     scrape_ms(s, "leat_job_held_seconds", is->hold.oldest.age_ms);

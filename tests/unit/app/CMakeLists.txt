@@ -1,4 +1,5 @@
 leat_test(app SOURCES test_lines.c USES app)
+leat_test(cores SOURCES test_cores.c USES app)
 leat_test(output SOURCES test_output.c USES app)
 leat_test(live_queries SOURCES test_live_queries.c USES app)
 leat_test(handover SOURCES test_handover.c USES app)

@@ -37,6 +37,7 @@ struct rig {
     char dir[64], path[96];
     struct shared *shared;
     bool no_page;     // negative control
+    bool scouted;     // a second thread decodes the input
     const char *fail; // failpoints of each life
     int kind;         // of the plan
     struct err e;
@@ -136,6 +137,7 @@ static void live(struct rig *r)
                               .stores = {.open = store_open, .close = store_close, .arg = r},
                               .start_ms = START,
                               .n_partitions = 2,
+                              .scouted = r->scouted,
                               .flight = r->no_page ? NULL : &r->shared->flight};
     struct driver *d;
     int rc;
@@ -330,6 +332,29 @@ static void test_poison_in_the_reader(void **state)
     expect_rest_once(r, RECORDS - 1);
 }
 
+// The first death, on the scout's thread, has no name. It only makes the job read by itself.
+static void test_poison_in_the_scout(void **state)
+{
+    struct rig *r = *state;
+
+    given_rows("unreadable", 38, -1);
+    r->scouted = true;
+    r->fail = "decode=kill#unreadable";
+    assert_int_equal(deaths(r), 4);
+    expect_parked(r, "c:crash");
+    expect_rest_once(r, RECORDS - 1);
+}
+
+static void test_control_with_a_scout_that_forgets(void **state)
+{
+    struct rig *r = *state;
+
+    given_rows("unreadable", 38, -1);
+    r->scouted = true;
+    r->fail = "decode=kill#unreadable,scout_forgets";
+    assert_int_equal(deaths(r), LIVES_MAX);
+}
+
 // A closed window is parked where it was born, once the record that closes it has been acquitted of
 // it; the other windows go out.
 static void test_poison_born(void **state)
@@ -435,6 +460,8 @@ int main(void)
         TEST(test_two_poisons),
         TEST(test_innocent),
         TEST(test_poison_in_the_reader),
+        TEST(test_poison_in_the_scout),
+        TEST(test_control_with_a_scout_that_forgets),
         TEST(test_poison_born),
         TEST(test_poison_tick),
         TEST(test_poison_retry),
