@@ -10,6 +10,9 @@
 // by whoever sends them: rows of one step and one output partition share a batch up to 1000 rows or
 // 256 KiB. Each batch is built here, once, and the store keeps its bytes in one row.
 //
+// With many partitions the rows of a batch lie far apart, and waiting for memory would take longer
+// than packing them. So they are first listed batch by batch, and fetched some rows ahead.
+//
 // After the commit the batches stay until the next step begins: the relay, which sends what is in
 // the store, need not read them back from there.
 #include "runtime/engine/outputs.h"
@@ -24,6 +27,9 @@ enum {
     BATCH_ROWS_MAX = 1000,
     BATCH_BYTES_GOAL = 256 * 1024,
     ROW_BYTES_MAX = BATCH_BYTES_MAX - 512, // a batch of one row must fit
+    AHEAD_ROWS = 8,
+    AHEAD_BYTES = 512, // the processor finds the rest of a longer row by itself
+    CACHE_LINE_BYTES = 64,
 };
 
 static void add_dest(struct outputs *o, const char *topic, int kinds)
@@ -83,6 +89,8 @@ void outputs_deinit(struct outputs *o)
         heap_free(o->dests[i].slots);
     heap_free(o->dests);
     heap_free(o->rows);
+    heap_free(o->batch_of);
+    heap_free(o->order);
     buf_deinit(&o->bytes);
     heap_free(o->batches);
     buf_deinit(&o->packed);
@@ -157,6 +165,8 @@ static struct output_row *new_row(struct outputs *o)
     if (o->n == o->cap) {
         o->cap = o->cap ? o->cap * 2 : 64;
         o->rows = heap_realloc(o->rows, o->cap * sizeof *o->rows);
+        o->batch_of = heap_realloc(o->batch_of, o->cap * sizeof *o->batch_of);
+        o->order = heap_realloc(o->order, o->cap * sizeof *o->order);
     }
     return &o->rows[o->n++];
 }
@@ -288,21 +298,20 @@ int outputs_sift(struct outputs *o,
     return rc < 0 ? rc : 0;
 }
 
-static void new_batch(struct outputs *o, size_t first, const struct outbox_row *row)
+static void new_batch(struct outputs *o, const struct outbox_row *row)
 {
     if (o->n_batches == o->cap_batches) {
         o->cap_batches = o->cap_batches ? o->cap_batches * 2 : 16;
         o->batches = heap_realloc(o->batches, o->cap_batches * sizeof *o->batches);
     }
     o->batches[o->n_batches++] = (struct output_batch){
-        .first = first,
         .stored = {.topic = row->topic, .topic_id = row->topic_id, .partition = row->partition}};
 }
 
-// Links the row to the open batch of its partition, or starts one with it.
+// Counts the row into the open batch of its partition, or starts one with it.
 static void place_row(struct outputs *o, size_t i)
 {
-    struct output_row *r = &o->rows[i];
+    const struct output_row *r = &o->rows[i];
     struct output_dest *d = &o->dests[r->dest];
     struct outbox_row row = outputs_row(o, r);
     int64_t bytes = (int64_t)(r->key_n + r->value_n + r->headers_n) + 32;
@@ -311,22 +320,53 @@ static void place_row(struct outputs *o, size_t i)
     row.partition = outputs_partition(&row, d->n_partitions);
     slot = &d->slots[row.partition];
     if (slot->rows == 0 || slot->rows >= BATCH_ROWS_MAX || slot->bytes + bytes > BATCH_BYTES_GOAL) {
-        new_batch(o, i, &row);
-        *slot = (struct output_slot){0};
-    } else {
-        o->rows[slot->last].next = i;
+        *slot = (struct output_slot){.batch = o->n_batches};
+        new_batch(o, &row);
     }
-    r->next = 0;
-    slot->last = i;
+    o->batch_of[i] = slot->batch;
+    o->batches[slot->batch].end++;
     slot->rows++;
     slot->bytes += bytes;
+}
+
+// Lists the rows batch by batch. Before that, the `end` of a batch is the number of its rows.
+static void order_rows(struct outputs *o)
+{
+    size_t first = 0;
+
+    for (size_t i = 0; i < o->n_batches; i++) {
+        struct output_batch *b = &o->batches[i];
+        size_t n = b->end;
+
+        b->first = b->end = first;
+        first += n;
+    }
+    for (size_t i = 0; i < o->n; i++)
+        o->order[o->batches[o->batch_of[i]].end++] = i;
+}
+
+// The row at place k of the order. It asks for the bytes of a later row, and for a still later row.
+static struct outbox_row ordered_row(const struct outputs *o, size_t k)
+{
+    if (k + 2 * AHEAD_ROWS < o->n) {
+        const struct output_row *far = &o->rows[o->order[k + 2 * AHEAD_ROWS]];
+        const struct output_row *near = &o->rows[o->order[k + AHEAD_ROWS]];
+        const uint8_t *p = o->bytes.p + near->pos;
+        size_t n = near->key_n + near->value_n + near->headers_n + near->cause_n;
+
+        __builtin_prefetch(far);
+        __builtin_prefetch(&far->value_n);
+        for (size_t at = 0; at < n && at < AHEAD_BYTES; at += CACHE_LINE_BYTES)
+            __builtin_prefetch(p + at);
+        __builtin_prefetch(p + n);
+    }
+    return outputs_row(o, &o->rows[o->order[k]]);
 }
 
 static int write_batch(struct outputs *o, struct output_batch *batch, struct store *s,
                        struct err *e)
 {
     struct outbox_batch *b = &batch->stored;
-    size_t i = batch->first;
     int rc = s->ops->outbox_last(s, b->topic_id, b->partition, &b->seq, &b->batch_no, e);
 
     if (rc != 0)
@@ -334,11 +374,10 @@ static int write_batch(struct outputs *o, struct output_batch *batch, struct sto
     b->seq++;
     b->batch_no++;
     packer_reset(&o->packer);
-    do {
-        struct outbox_row row = outputs_row(o, &o->rows[i]);
+    for (size_t k = batch->first; k < batch->end; k++) {
+        struct outbox_row row = ordered_row(o, k);
         packer_add(&o->packer, &row);
-        i = o->rows[i].next;
-    } while (i != 0);
+    }
     rc = packer_finish(&o->packer, s->producer_id, b, e);
     if (rc == 0)
         rc = s->ops->outbox_add(s, b, e);
@@ -358,9 +397,10 @@ int outputs_write(struct outputs *o, struct store *s, struct err *e)
     ASSERT(o->n_batches == 0);
     for (size_t i = 0; i < o->n; i++)
         place_row(o, i);
+    order_rows(o);
     for (size_t i = 0; i < o->n_batches; i++) { // the next step starts batches of its own
         const struct output_batch *b = &o->batches[i];
-        o->dests[o->rows[b->first].dest].slots[b->stored.partition].rows = 0;
+        o->dests[o->rows[o->order[b->first]].dest].slots[b->stored.partition].rows = 0;
     }
     for (size_t i = 0; i < o->n_batches && rc == 0; i++)
         rc = write_batch(o, &o->batches[i], s, e);

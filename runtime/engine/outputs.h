@@ -28,7 +28,7 @@ struct output_dest {
 struct output_slot {
     int32_t rows; // how many it has; 0: the next row starts a batch
     int64_t bytes;
-    size_t last; // the index of its last row
+    size_t batch; // its index in outputs.batches
 };
 
 struct output_row {
@@ -40,11 +40,10 @@ struct output_row {
     size_t pos; // where key, value, headers and cause start in outputs.bytes
     uint32_t key_n, headers_n, cause_n;
     size_t value_n;
-    size_t next; // the index of the next row of its batch, once it is written; 0: none
 };
 
 struct output_batch {
-    size_t first;               // the index of its first row
+    size_t first, end;          // where its rows are listed in outputs.order
     size_t pos;                 // where its bytes start in outputs.packed
     struct outbox_batch stored; // without places, and with only the length of its bytes
 };
@@ -54,6 +53,7 @@ struct outputs {
     int n_dests;
     struct output_row *rows;
     size_t n, cap;
+    size_t *batch_of, *order; // each row's batch, and the rows batch by batch, as they are written
     struct buf bytes;
     struct output_batch *batches; // the rows as they were written, in the order of their ids
     size_t n_batches, cap_batches;

@@ -44,9 +44,9 @@ enum { TURN_SCANS = 64 }; // the most scans in one turn, so that steps are not h
 #if LEAT_TESTING
 enum { DEFER_LAG = 20, DEFER_DESTS = 2 };
 #else
-enum { DEFER_LAG = 2 * STEP_RECORDS_MAX, DEFER_DESTS = 32 };
+enum { DEFER_LAG = STEP_RECORDS_MAX, DEFER_DESTS = 32 };
 #endif
-enum { DEFER_MS = 1000, DEFER_ROWS = OUTBOX_ROWS_MAX / 2 };
+enum { DEFER_MS = 2000, DEFER_ROWS = OUTBOX_ROWS_MAX / 4 * 3 };
 
 // --- decisions ---
 
