@@ -7,6 +7,7 @@ leat_layer(http
         dispatch.c
         figures.c
         job.c
+        mhd.c
         openapi.c
         query_route.c
         registry_route.c
@@ -18,4 +19,5 @@ leat_layer(http
         stream.c
         waits.c
     USES base record registry engine
-    LIBS PkgConfig::MHD)
+    LIBS ${CMAKE_DL_LIBS})
+target_include_directories(leat_http SYSTEM PUBLIC ${MHD_INCLUDE_DIRS})

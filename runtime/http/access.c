@@ -95,7 +95,7 @@ static const char *cookie_of(const struct http_call *c)
     char name[32];
 
     snprintf(name, sizeof name, COOKIE_NAME, c->server->port);
-    return MHD_lookup_connection_value(request_of(c)->connection, MHD_COOKIE_KIND, name);
+    return c->server->mhd.lookup_connection_value(request_of(c)->connection, MHD_COOKIE_KIND, name);
 }
 
 static bool has_session(const struct http_call *c, bool with_token)

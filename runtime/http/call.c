@@ -20,7 +20,7 @@ static const char *const type_words[] = {[HTTP_TEXT] = "text",        [HTTP_INT]
 
 const char *http_header(const struct http_call *c, const char *name)
 {
-    return MHD_lookup_connection_value(request_of(c)->connection, MHD_HEADER_KIND, name);
+    return c->server->mhd.lookup_connection_value(request_of(c)->connection, MHD_HEADER_KIND, name);
 }
 
 bool socket_is_closed(int fd)
@@ -326,7 +326,8 @@ bool call_prepare(struct http_call *c, const struct route_match *m)
     }
     if (c->route != NULL && is_lenient(c->route) && c->route->params[0].name == NULL)
         return true;
-    MHD_get_connection_values_n(request_of(c)->connection, MHD_GET_ARGUMENT_KIND, collect_arg, c);
+    c->server->mhd.get_connection_values_n(request_of(c)->connection, MHD_GET_ARGUMENT_KIND,
+                                           collect_arg, c);
     return !c->answer.problem &&
            (c->route == NULL || is_lenient(c->route) || (check_params(c, m->n) && check_body(c)));
 }

@@ -5,11 +5,10 @@
 #ifndef LEAT_HTTP_INTERNAL_H
 #define LEAT_HTTP_INTERNAL_H
 
-#include <microhttpd.h>
-
 #include "runtime/base/clock.h"
 #include "runtime/base/crew.h"
 #include "runtime/http/figures.h"
+#include "runtime/http/mhd.h"
 #include "runtime/http/route.h"
 #include "runtime/http/server.h"
 #include "runtime/http/sessions.h"
@@ -34,6 +33,7 @@ struct http_paths {
 
 struct http_server {
     struct http_config config;
+    struct mhd mhd; // filled by http_start
     struct MHD_Daemon *daemon;
     atomic_int port;
     struct crew lanes[LANES];
@@ -90,6 +90,11 @@ struct request {
 static inline struct request *request_of(const struct http_call *c)
 {
     return container_of((struct http_call *)(uintptr_t)c, struct request, call);
+}
+
+static inline const struct mhd *mhd_of(const struct request *r)
+{
+    return &r->call.server->mhd;
 }
 
 static inline int64_t http_now_ms(const struct http_server *s)

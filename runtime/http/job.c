@@ -168,7 +168,7 @@ static const struct http_path *path_as_sent(struct http_call *c, struct route_ma
         char *text = arena_zalloc(&c->arena, m->params[i].text.n + 1);
 
         memcpy(text, m->params[i].text.p, m->params[i].text.n);
-        m->params[i].text = bytes_of(text, MHD_http_unescape(text));
+        m->params[i].text = bytes_of(text, c->server->mhd.http_unescape(text));
     }
     return p;
 }

@@ -121,13 +121,14 @@ static void put_body(struct buf *out, const struct http_route *r)
     put(out, "}}");
 }
 
-static void put_success(struct buf *out, const struct http_route *r, int status)
+static void put_success(struct buf *out, const struct http_server *s, const struct http_route *r,
+                        int status)
 {
     const char *events = http_format_type(HTTP_EVENTS);
 
     json_put_name(out, NULL);
     buf_printf(out, "\"%d\":{", status);
-    json_put_text(out, "description", MHD_get_reason_phrase_for((unsigned)status));
+    json_put_text(out, "description", s->mhd.get_reason_phrase_for((unsigned)status));
     put(out, "'content':{");
     if (r->type != NULL) {
         put_as_text(out, r->type);
@@ -142,7 +143,7 @@ static void put_success(struct buf *out, const struct http_route *r, int status)
     put(out, "}}");
 }
 
-static void put_route(struct buf *out, const struct http_route *r)
+static void put_route(struct buf *out, const struct http_server *s, const struct http_route *r)
 {
     static const char *const scopes[] = {[SCOPE_NONE] = "none",
                                          [SCOPE_READ] = "read",
@@ -166,14 +167,16 @@ static void put_route(struct buf *out, const struct http_route *r)
     if (strcmp(verb, "get") != 0 && strcmp(verb, "delete") != 0)
         put_body(out, r);
     put(out, "'responses':{");
-    put_success(out, r, 200);
+    put_success(out, s, r, 200);
     if (r->other_status != 0)
-        put_success(out, r, r->other_status);
+        put_success(out, s, r, r->other_status);
     close_operation(out);
 }
 
-static void put_routes(struct buf *out, const struct http_config *c)
+static void put_routes(struct buf *out, const struct http_server *s)
 {
+    const struct http_config *c = &s->config;
+
     for (const struct http_route *const *r = c->routes; *r != NULL; r++) {
         const struct http_route *const *same = c->routes;
         while (strcmp((*same)->path, (*r)->path) != 0)
@@ -183,7 +186,7 @@ static void put_routes(struct buf *out, const struct http_config *c)
         open_path(out, (*r)->path);
         for (; *same != NULL; same++)
             if (strcmp((*same)->path, (*r)->path) == 0)
-                put_route(out, *same);
+                put_route(out, s, *same);
         put(out, "}");
     }
 }
@@ -314,7 +317,7 @@ static void openapi(struct http_call *c)
     struct buf *out = &c->answer.body;
 
     put(out, "{'openapi':'3.1.0','info':{'title':'leat','version':'" LEAT_VERSION "'},'paths':{");
-    put_routes(out, &c->server->config);
+    put_routes(out, c->server);
     for (struct http_job **j = paths_hold_jobs(c); *j != NULL; j++) {
         put_job(c, *j);
         http_job_release(*j);

@@ -21,9 +21,10 @@ static void tag_of(struct bytes body, char out[TAG_SIZE])
 }
 
 // "*", or a list of tags, each with or without W/ before it.
-static bool has_it(struct MHD_Connection *c, const char *tag)
+static bool has_it(const struct request *r, const char *tag)
 {
-    const char *list = MHD_lookup_connection_value(c, MHD_HEADER_KIND, "If-None-Match");
+    const char *list =
+        mhd_of(r)->lookup_connection_value(r->connection, MHD_HEADER_KIND, "If-None-Match");
 
     return list != NULL && (strcmp(list, "*") == 0 || strstr(list, tag) != NULL);
 }
@@ -50,24 +51,25 @@ static const char *problem_type(const struct request *r)
 static void add_headers(struct MHD_Response *to, const struct request *r)
 {
     const struct http_answer *a = &r->call.answer;
+    const struct mhd *m = mhd_of(r);
 
     if (a->status != MHD_HTTP_NOT_MODIFIED)
-        MHD_add_response_header(to, "Content-Type", a->problem ? problem_type(r) : a->type);
-    MHD_add_response_header(to, "X-Content-Type-Options", "nosniff");
-    MHD_add_response_header(to, "Cache-Control", "no-cache");
+        m->add_response_header(to, "Content-Type", a->problem ? problem_type(r) : a->type);
+    m->add_response_header(to, "X-Content-Type-Options", "nosniff");
+    m->add_response_header(to, "Cache-Control", "no-cache");
     if (a->status == MHD_HTTP_UNAUTHORIZED)
-        MHD_add_response_header(to, "WWW-Authenticate", "Bearer");
+        m->add_response_header(to, "WWW-Authenticate", "Bearer");
     if (r->call.route != NULL && r->call.route->console) {
-        MHD_add_response_header(to, "X-Frame-Options", "DENY");
-        MHD_add_response_header(to, "Referrer-Policy", "no-referrer");
+        m->add_response_header(to, "X-Frame-Options", "DENY");
+        m->add_response_header(to, "Referrer-Policy", "no-referrer");
     }
     if (r->stream != NULL) {
-        MHD_add_response_header(to, "Connection", "close");
-        MHD_add_response_header(to, "X-Accel-Buffering", "no"); // nginx would hold events back
+        m->add_response_header(to, "Connection", "close");
+        m->add_response_header(to, "X-Accel-Buffering", "no"); // nginx would hold events back
     }
     for (size_t at = 0; at < a->headers.n;) {
         const char *name = (const char *)a->headers.p + at, *value = name + strlen(name) + 1;
-        MHD_add_response_header(to, name, value);
+        m->add_response_header(to, name, value);
         at += strlen(name) + strlen(value) + 2;
     }
 }
@@ -84,7 +86,7 @@ void reply_make(struct request *r)
     if (a->tagged && r->stream == NULL) {
         tag_of(buf_bytes(&a->body), tag);
         http_answer_header(a, "ETag", "%s", tag);
-        if (a->status == MHD_HTTP_OK && has_it(r->connection, tag)) {
+        if (a->status == MHD_HTTP_OK && has_it(r, tag)) {
             a->status = MHD_HTTP_NOT_MODIFIED;
             buf_clear(&a->body);
         }
@@ -92,7 +94,8 @@ void reply_make(struct request *r)
     if (r->stream != NULL && !a->problem)
         r->response = stream_response(r->stream);
     else // the body lives until the request is completed
-        r->response = MHD_create_response_from_buffer(a->body.n, a->body.p, MHD_RESPMEM_PERSISTENT);
+        r->response =
+            mhd_of(r)->create_response_from_buffer(a->body.n, a->body.p, MHD_RESPMEM_PERSISTENT);
     if (r->response != NULL)
         add_headers(r->response, r);
     figures_count(r);

@@ -76,7 +76,7 @@ static void request_run(struct crew_task *t)
     }
     body_drop(r); // a stream would keep it for as long as it lasts
     s->n_waits -= r->has_place;
-    MHD_resume_connection(r->connection); // `r` may be gone after this line
+    s->mhd.resume_connection(r->connection); // `r` may be gone after this line
     pthread_mutex_lock(&s->lock);
     if (--s->n_suspended == 0)
         pthread_cond_signal(&s->answered);
@@ -109,7 +109,7 @@ static void *on_target(void *cls, const char *target, struct MHD_Connection *c)
 
     r->call.server = cls;
     r->connection = c;
-    r->fd = MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    r->fd = mhd_of(r)->get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     r->task.run = request_run;
     r->has_nul = nul != NULL && nul < target + strcspn(target, "?");
     if (r->call.server->config.registry != NULL)
@@ -185,7 +185,7 @@ static bool request_suspend(struct request *r)
         return false;
     }
     r->state = REQUEST_SUSPENDED;
-    MHD_suspend_connection(r->connection);
+    s->mhd.suspend_connection(r->connection);
     lane_submit(r);
     return true;
 }
@@ -216,7 +216,7 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *c, const cha
         return MHD_NO;
     if (r->stream != NULL)
         stream_attach(r->stream, r);
-    return MHD_queue_response(c, (unsigned)r->call.answer.status, r->response);
+    return mhd_of(r)->queue_response(c, (unsigned)r->call.answer.status, r->response);
 }
 
 static void on_completed(void *cls, struct MHD_Connection *c, void **state,
@@ -232,7 +232,7 @@ static void on_completed(void *cls, struct MHD_Connection *c, void **state,
     if (r->stream != NULL)
         stream_detach(r->stream);
     if (r->response != NULL)
-        MHD_destroy_response(r->response);
+        mhd_of(r)->destroy_response(r->response);
     body_drop(r);
     buf_deinit(&r->sent_path);
     http_answer_deinit(&r->call.answer);
@@ -325,11 +325,13 @@ int http_start(struct http_server *s, struct err *e)
     struct sockaddr_storage addr;
     int rc = bind_address(&s->config, &addr, e);
 
+    if (rc == 0)
+        rc = mhd_load(&s->mhd, e);
     if (rc != 0)
         return rc;
     if (addr.ss_family == AF_INET6) // [::] is every address, also those of IPv4
         flags |= MHD_USE_DUAL_STACK;
-    s->daemon = MHD_start_daemon(
+    s->daemon = s->mhd.start_daemon(
         flags, 0, NULL, NULL, on_request, s, MHD_OPTION_SOCK_ADDR, (struct sockaddr *)&addr,
         MHD_OPTION_CONNECTION_LIMIT, (unsigned)(HTTP_CONN_MAX + s->streams_max),
         MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)(HTTP_REQUEST_MS_MAX / 1000),
@@ -341,7 +343,7 @@ int http_start(struct http_server *s, struct err *e)
                        "cannot listen for HTTP on %s; is another server there? Choose another "
                        "port with --http-listen",
                        address_text(s->config.host, s->config.port).text);
-    info = MHD_get_daemon_info(s->daemon, MHD_DAEMON_INFO_BIND_PORT);
+    info = s->mhd.get_daemon_info(s->daemon, MHD_DAEMON_INFO_BIND_PORT);
     if (info != NULL)
         s->port = info->port;
     return 0;
@@ -363,7 +365,7 @@ void http_stop(struct http_server *s)
     streams_tick(s); // ends them all
     for (int64_t until = http_now_ms(s) + FAREWELL_MS; s->n_requests > 0 && http_now_ms(s) < until;)
         (void)poll(NULL, 0, 1);
-    MHD_stop_daemon(s->daemon);
+    s->mhd.stop_daemon(s->daemon);
     s->daemon = NULL;
     streams_tick(s); // they are all detached by now
     crew_drain(&s->lanes[LANE_FEEDS]);

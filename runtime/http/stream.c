@@ -97,7 +97,7 @@ static void settle(struct http_stream *s)
     s->counted = (int64_t)(s->sending.n + s->queued.n);
     if (s->asleep && (s->over || backlog(s) > 0)) {
         s->asleep = false;
-        MHD_resume_connection(s->request->connection);
+        s->server->mhd.resume_connection(s->request->connection);
     }
 }
 
@@ -332,7 +332,7 @@ static ssize_t on_read(void *cls, uint64_t position, char *to, size_t max)
         result = s->broken ? MHD_CONTENT_READER_END_WITH_ERROR : MHD_CONTENT_READER_END_OF_STREAM;
     } else if (!s->asleep) {
         s->asleep = true;
-        MHD_suspend_connection(s->request->connection);
+        s->server->mhd.suspend_connection(s->request->connection);
     }
     unlock_and_feed(s, now);
     return result;
@@ -341,13 +341,14 @@ static ssize_t on_read(void *cls, uint64_t position, char *to, size_t max)
 // The block is used only for clients of HTTP/1.0, which get no chunks.
 struct MHD_Response *stream_response(struct http_stream *s)
 {
-    return MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 1024, on_read, s, NULL);
+    return s->server->mhd.create_response_from_callback(MHD_SIZE_UNKNOWN, 1024, on_read, s, NULL);
 }
 
 void stream_attach(struct http_stream *s, struct request *r)
 {
     (void)setsockopt(r->fd, SOL_SOCKET, SO_SNDBUF, &(int){SOCKET_BYTES}, sizeof(int));
-    MHD_set_connection_option(r->connection, MHD_CONNECTION_OPTION_TIMEOUT, (unsigned)LINGER_S);
+    s->server->mhd.set_connection_option(r->connection, MHD_CONNECTION_OPTION_TIMEOUT,
+                                         (unsigned)LINGER_S);
     pthread_mutex_lock(&s->lock);
     s->request = r;
     if (s->feed.type == NULL &&
