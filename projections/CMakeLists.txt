@@ -1,3 +1,13 @@
+set(embed ${CMAKE_SOURCE_DIR}/cmake/embed.cmake)
+set(own_image_c ${CMAKE_CURRENT_BINARY_DIR}/own_image.c)
+add_executable(leat_make_own_image make_own_image.c own_tables.c)
+target_link_libraries(leat_make_own_image PRIVATE leat_db)
+add_custom_command(OUTPUT ${own_image_c} own_image.db
+    COMMAND leat_make_own_image own_image.db
+    COMMAND ${CMAKE_COMMAND} -DIN=own_image.db -DOUT=${own_image_c} -DNAME=own_image -P ${embed}
+    DEPENDS leat_make_own_image ${embed}
+    VERBATIM)
+
 leat_layer(projections
     SOURCES
         carry/graft.c
@@ -69,5 +79,6 @@ leat_layer(projections
         trial.c
         upgrade.c
         waiting.c
+        ${own_image_c}
     USES base record engine db
     LIBS PkgConfig::SQLITE)

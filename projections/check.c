@@ -245,18 +245,15 @@ static void warn_indexes(const struct plan *p, struct arena *a, struct buf *warn
 
 // --- all checks ---
 
-int jobfile_check(const struct plan *p, struct buf *warnings, struct err *e)
+int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct buf *warnings,
+             struct err *e)
 {
-    struct arena a;
-    struct ddl d;
     struct db *db = NULL;
-    int rc;
+    int rc = jf_scratch(p, a, d, &db, e);
 
-    arena_init(&a);
-    rc = jf_scratch(p, &a, &d, &db, e);
     for (int i = 0; i < p->n_queries && rc == 0; i++) {
         const struct plan_query *q = &p->queries[i];
-        rc = check_query(db, &d, p, q, warnings, e);
+        rc = check_query(db, d, p, q, warnings, e);
         if (rc < 0) {
             if (e != NULL && rc != LEAT_ENOMEM)
                 e->code = rc = LEAT_ELOAD;
@@ -264,10 +261,20 @@ int jobfile_check(const struct plan *p, struct buf *warnings, struct err *e)
         }
     }
     if (rc == 0 && warnings != NULL) {
-        warn_views(db, &d, p, warnings);
-        warn_indexes(p, &a, warnings);
+        warn_views(db, d, p, warnings);
+        warn_indexes(p, a, warnings);
     }
     db_close(db);
+    return rc;
+}
+
+int jobfile_check(const struct plan *p, struct buf *warnings, struct err *e)
+{
+    struct arena a;
+    struct ddl d;
+
+    arena_init(&a);
+    int rc = jf_check(p, &a, &d, warnings, e);
     arena_deinit(&a);
     return rc;
 }

@@ -32,6 +32,9 @@
 #include "runtime/base/random.h"
 #include "runtime/db/db_disk.h"
 
+extern const unsigned char own_image[]; // made by make_own_image.c
+extern const size_t own_image_size;
+
 static int meta_is_text(struct jobfile *jf, const char *name, const char *want, bool *is,
                         struct err *e)
 {
@@ -74,12 +77,11 @@ static int put_identity(struct jobfile *jf, struct err *e)
     return rc;
 }
 
-static int create(struct jobfile *jf, struct err *e)
+// All of a new file but the making of leat's own tables.
+static int furnish(struct jobfile *jf, struct err *e)
 {
-    int rc = own_tables_create(jf->db, e);
+    int rc = put_identity(jf, e);
 
-    if (rc == 0)
-        rc = put_identity(jf, e);
     for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++)
         rc = db_exec(jf->db, jf->ddl.tables[i].create, e);
     if (rc == 0)
@@ -89,6 +91,13 @@ static int create(struct jobfile *jf, struct err *e)
     if (rc == 0)
         rc = upgrade_record(jf, e);
     return rc;
+}
+
+static int create(struct jobfile *jf, struct err *e)
+{
+    int rc = own_tables_create(jf->db, e);
+
+    return rc == 0 ? furnish(jf, e) : rc;
 }
 
 static int read_incarnation(struct jobfile *jf, struct err *e)
@@ -172,15 +181,17 @@ static int take_up(struct jobfile *jf, const struct jobfile_options *o, struct e
 }
 
 // What a store in memory is opened from: the bytes of a database, and a store with the same plan
-// whose checked tables are reused. A `copy` has no changes of the plan to take up.
+// whose checked tables are reused. A `copy` has no changes of the plan to take up, and a `blank`
+// has only leat's own tables, without rows; the plan's queries are checked for it too.
 struct origin {
     struct db_image image;
     struct db_disk *disk; // a simulated disk in the place of the image
     const struct jobfile *like;
-    bool copy;
+    bool copy, blank;
 };
 
-static int set_up(struct jobfile *jf, const struct jobfile_options *o, bool copy, struct err *e)
+static int set_up(struct jobfile *jf, const struct jobfile_options *o, const struct origin *from,
+                  struct err *e)
 {
     int64_t n, ours;
     int rc = db_query_int(jf->db, "SELECT count(*) FROM sqlite_schema", &n, e);
@@ -199,7 +210,9 @@ static int set_up(struct jobfile *jf, const struct jobfile_options *o, bool copy
     if (jf->plan == NULL)
         rc = n == 0 ? err_set(e, LEAT_ENOTFOUND, "no job has been made in it yet")
                     : formats_take_up(jf, e);
-    else if (!copy)
+    else if (from != NULL && from->blank)
+        rc = furnish(jf, e);
+    else if (from == NULL || !from->copy)
         rc = n == 0 ? create(jf, e) : take_up(jf, o, e);
     if (rc == 0 && jf->plan == NULL)
         rc = own_tables_complete(jf->db, e);
@@ -271,10 +284,14 @@ static int take_lock(struct jobfile *jf, const char *path, struct err *e)
 }
 
 // The plan's tables, checked in a database of their own, unless that has been done.
-static int find_tables(struct jobfile *jf, const struct jobfile *like, struct err *e)
+static int find_tables(struct jobfile *jf, const struct origin *from, struct err *e)
 {
+    const struct jobfile *like = from != NULL ? from->like : NULL;
+
     if (jf->plan == NULL)
         return 0;
+    if (from != NULL && from->blank)
+        return jf_check(jf->plan, &jf->arena, &jf->ddl, NULL, e);
     if (like == NULL)
         return jf_scratch(jf->plan, &jf->arena, &jf->ddl, NULL, e);
     ASSERT(like->plan == jf->plan);
@@ -301,7 +318,7 @@ static int open_file(struct jobfile *jf, const struct jobfile_options *o, struct
                            .create = jf->plan != NULL,
                            .throwaway = o->throwaway,
                            .image = from != NULL ? &from->image : NULL};
-    int rc = find_tables(jf, from != NULL ? from->like : NULL, e);
+    int rc = find_tables(jf, from, e);
 
     if (rc < 0)
         return rc;
@@ -318,7 +335,7 @@ static int open_file(struct jobfile *jf, const struct jobfile_options *o, struct
     rc = db_open(&jf->db, o->path, &d, e);
     if (rc < 0)
         return jf_busy(jf, rc, e);
-    rc = set_up(jf, o, from != NULL && from->copy, e);
+    rc = set_up(jf, o, from, e);
     if (rc == 0)
         rc = load(jf, e);
     if (rc == 0)
@@ -363,6 +380,18 @@ int jobfile_open(struct store **out, const struct plan *p, const struct jobfile_
                  struct err *e)
 {
     return open_new(out, p, o, NULL, e);
+}
+
+int jobfile_open_checked(struct store **out, const struct plan *p, struct err *e)
+{
+    struct origin from = {.blank = true};
+    int rc = db_image_of(bytes_of(own_image, own_image_size), &from.image, e);
+
+    *out = NULL;
+    if (rc == 0)
+        rc = open_new(out, p, &(struct jobfile_options){0}, &from, e);
+    db_image_free(&from.image);
+    return rc;
 }
 
 static int open_from(struct store **out, struct jobfile *of, const struct plan *p,

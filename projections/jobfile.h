@@ -33,6 +33,9 @@ struct jobfile_comparison {
 // LEAT_ECORRUPT, LEAT_EIO.
 int jobfile_open(struct store **out, const struct plan *p, const struct jobfile_options *o,
                  struct err *e) LEAT_CHECKED;
+// jobfile_check, and then jobfile_open in memory, in half the time of the two. The store holds at
+// most 1 GiB.
+int jobfile_open_checked(struct store **out, const struct plan *p, struct err *e) LEAT_CHECKED;
 // Compares the plan with the file's. It only reads, so the file may be in use. LEAT_ENOTFOUND if
 // there is no file.
 int jobfile_compare(const struct plan *p, const char *path, struct arena *a,

@@ -216,6 +216,11 @@ int jf_busy(const struct jobfile *jf, int rc, struct err *e);
 // Fails unless a step and its transaction are open.
 int jf_inside(struct jobfile *jf, struct err *e) LEAT_CHECKED;
 
+// check.c
+// jobfile_check, which also describes the tables in `d`.
+int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct buf *warnings,
+             struct err *e) LEAT_CHECKED;
+
 // scratch.c
 // Makes the plan's tables in a database in memory and describes them. If `scratch` is not NULL, the
 // caller gets that database and closes it. LEAT_ELOAD with the job's file and line.

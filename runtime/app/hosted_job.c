@@ -138,8 +138,6 @@ int hosted_job_load(struct hosted_job *j, const struct script_options *o, struct
     j->awaits = false;
     rc = script_load(&j->plan, &options, e);
     if (rc == 0)
-        rc = jobfile_check(j->plan, NULL, e);
-    if (rc == 0)
         rc = rehearse(j->plan, e);
     if (rc != 0) {
         plan_free(j->plan);

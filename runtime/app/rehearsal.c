@@ -12,6 +12,12 @@ static int memory_open(void *arg, const struct plan *p, struct store **out, stru
     return jobfile_open(out, p, &in_memory, e);
 }
 
+static int memory_open_checked(void *arg, const struct plan *p, struct store **out, struct err *e)
+{
+    (void)arg;
+    return jobfile_open_checked(out, p, e);
+}
+
 static void memory_close(void *arg, struct store *s)
 {
     (void)arg;
@@ -38,23 +44,30 @@ struct driver_store_factory rehearsal_stores(void)
         .open = memory_open, .close = memory_close, .reopen = memory_reopen, .copy = memory_copy};
 }
 
+static struct driver_config config_of(const struct plan *p)
+{
+    return (struct driver_config){.plan = p,
+                                  .stores = rehearsal_stores(),
+                                  .start_ms = clock_wall_ms(clock_system()),
+                                  .n_partitions = 1};
+}
+
 int rehearsal_open(struct driver **out, const struct plan *p,
                    const struct operator_type *const *operators, struct err *e)
 {
-    struct driver_config c = {.plan = p,
-                              .operators = operators,
-                              .stores = rehearsal_stores(),
-                              .start_ms = clock_wall_ms(clock_system()),
-                              .n_partitions = 1};
+    struct driver_config c = config_of(p);
 
+    c.operators = operators;
     return driver_open(out, &c, e);
 }
 
 int rehearse(const struct plan *p, struct err *e)
 {
+    struct driver_config c = config_of(p);
     struct driver *d;
-    int rc = rehearsal_open(&d, p, NULL, e);
 
+    c.stores.open = memory_open_checked;
+    int rc = driver_open(&d, &c, e);
     driver_close(d);
     return rc;
 }

@@ -13,7 +13,8 @@ struct driver_store_factory rehearsal_stores(void);
 int rehearsal_open(struct driver **out, const struct plan *p,
                    const struct operator_type *const *operators, struct err *e) LEAT_CHECKED;
 
-// What the operators find wrong with the plan when they are opened ("table o has no column x").
+// What jobfile_check finds wrong with the plan, and then the operators when they are opened ("table
+// o has no column x").
 int rehearse(const struct plan *p, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -277,6 +277,16 @@ int db_image(struct db *db, struct db_image *out, struct err *e)
     return out->p != NULL ? 0 : err_set(e, LEAT_ENOMEM, "no memory for a copy of the database");
 }
 
+int db_image_of(struct bytes file, struct db_image *out, struct err *e)
+{
+    (void)pthread_once(&sqlite_once, sqlite_configure);
+    *out = (struct db_image){sqlite3_malloc64(file.n), (int64_t)file.n};
+    if (out->p == NULL)
+        return err_set(e, LEAT_ENOMEM, "no memory for a copy of the database");
+    memcpy(out->p, file.p, file.n);
+    return 0;
+}
+
 void db_image_free(struct db_image *i)
 {
     sqlite3_free(i->p);

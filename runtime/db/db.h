@@ -61,6 +61,8 @@ int db_open(struct db **out, const char *path, const struct db_options *o,
 void db_close(struct db *db);
 // Copies the database into `out`. No transaction may be open.
 int db_image(struct db *db, struct db_image *out, struct err *e) LEAT_CHECKED;
+// Makes an image of a copy of those bytes.
+int db_image_of(struct bytes file, struct db_image *out, struct err *e) LEAT_CHECKED;
 void db_image_free(struct db_image *i);
 // SQLite's own handle, for projections, which may call SQLite themselves.
 struct sqlite3 *db_handle(struct db *db);
