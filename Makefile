@@ -8,11 +8,13 @@
 #   make demo        the example on recorded data, from a Kafka record to a queried table
 #   make test        everything that CI runs
 #   make docs        docs/reference, from the tables in the code
-#   make bench       figures of this machine, beside their limits and (with Java) beside Kafka
+#   make bench       figures of this machine, beside their limits and (with Java) beside Kafka;
+#                    with BEFORE=LEAT the jobs run beside that build too
 #   make check-long  the long campaigns: all clients, power cuts, kills, models, fuzzing, Apache Kafka
 .PHONY: all install uninstall package release dev crash demo docs test bench check-long clean packages-build packages-test
 
 PREFIX ?= /usr/local
+BESIDE = $(if $(BEFORE),--before $(BEFORE))
 
 all: release
 
@@ -67,10 +69,11 @@ bench: release
 	@tests/bench/run; broker=$$?; \
 	LEAT=build/leat tests/bench/search.py --records 10000000 --check || broker=1; \
 	tests/bench/formats.py || broker=1; \
-	tests/bench/fanout.py || broker=1; \
-	tests/bench/large_table.py || broker=1; \
+	tests/bench/fanout.py $(BESIDE) || broker=1; \
+	tests/bench/large_table.py $(BESIDE) || broker=1; \
+	tests/bench/nexmark/run $(BESIDE) || broker=1; \
 	LEAT=build/leat /usr/bin/python3 tests/bench/validation.py || broker=1; \
-	tests/bench/peers && exit $$broker
+	tests/bench/peers $(BESIDE) && exit $$broker
 
 check-long: crash
 	@tests/tools/lint analyze

@@ -37,12 +37,12 @@ def ms_per_100k(steps, first, last):
     return ms * 100_000 / (last - first)
 
 
-def run_to_end(table, binary, job, data):
+def run_to_end(table, binary, job, data, *flags):
     """Runs the text of a job from its first record. What the process has cost, by name."""
     file = Path(table.dir, "job.lua")
     file.write_text(job)
     shutil.rmtree(os.path.join(data, "jobs"), ignore_errors=True)
-    command = [binary, "run", str(file), "--until", "end", "--data", data,
+    command = [binary, "run", str(file), "--until", "end", "--data", data, *flags,
                "--kafka-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0"]
     table.saw(command)
     was, start = resource.getrusage(resource.RUSAGE_CHILDREN), time.monotonic()

@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The servers that the benchmarks measure, each for the length of a `with`, and what they cost."""
+import glob
 import os
 import signal
 import socket
+import sqlite3
 import subprocess
 import time
+from contextlib import closing
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 PROGRAMS = os.path.join(ROOT, "build/release/tests/bench")
@@ -103,6 +106,16 @@ class Leat(Process):
         self.kafka, self.http = lines["kafka"], lines["http"]
         self.registry = lines.get("registry")
         return True
+
+
+def seconds_to_last_commit(data, started):
+    """From the wall time `started` until the only job of a folder had done its last records.
+    Builds differ in how soon they end after that."""
+    path, = glob.glob(os.path.join(data, "jobs/*/1.db"))
+    with closing(sqlite3.connect(path)) as db:
+        ms, = db.execute("select max(wall + micros / 1e3) from _leat_commits "
+                         "where records > 0").fetchone()
+    return ms / 1e3 - started
 
 
 def client(table, verb, server, count, size, topic):

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""The figures of docs/tuning.md: what `commit`, partitions and indexes do to a job's speed.
+"""The figures of docs/tuning.md: what a second core, `commit`, partitions and indexes do to a job.
 
     tests/bench/tuning.py [--rounds N]
 
@@ -20,7 +20,7 @@ from large_table import JOB, run_to_end
 from servers import LEAT, ROOT, Leat, build_programs
 from table import Table
 
-READINGS, DEVICES, KEYS = 200_000, 1000, 1_000_000
+READINGS, DEVICES, KEYS = 1_000_000, 1000, 1_000_000
 PARTITIONS = 1, 10, 100
 INDEXES = {"no index": "", "an index on temp": '"temp"',
            "indexes on temp, hum and device": '"temp", "hum", "device"'}
@@ -68,6 +68,16 @@ class Tuning(Table):
     def commits(self, what, records, job, settings):
         self.compare(what, records, {"default": job, **{s: with_commit(job, s) for s in settings}})
 
+    def second_core(self):
+        for what, job, records in ((f"{DEVICES:,} keys", SMALL, READINGS),
+                                   (f"{KEYS:,} keys", JOB, KEYS)):
+            pairs = [[run_to_end(self, LEAT, job, self.data, *flags)
+                      for flags in ([], ["--no-second-core"])] for _ in self.rounds]
+            self.row(f"{what}: a second core / none", "records/s",
+                     *([records / p[i]["seconds"] for p in pairs] for i in (0, 1)))
+            self.row(f"{what}, CPU: a second core / none", "s",
+                     *([p[i]["cpu"] for p in pairs] for i in (0, 1)), less=True)
+
     def query(self):
         """In the file that the last job with indexes has left."""
         db = sqlite3.connect(os.path.join(self.data, "jobs/rows/1.db"))
@@ -92,6 +102,7 @@ def main():
     tuning = Tuning(p.parse_args())
     build_programs()
     tuning.fill()
+    tuning.second_core()
     tuning.commits(f"{DEVICES:,} keys", READINGS, SMALL, ["records = 1000", 'every = "10ms"'])
     tuning.commits(f"{KEYS:,} keys", KEYS, JOB, ["records = 50000", 'every = "1s"'])
     tuning.compare("partitions written", READINGS,
