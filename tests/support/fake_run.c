@@ -163,6 +163,12 @@ void operator_overdue(struct operator *o)
     (void)o;
 }
 
+void leads_add(struct leads *l, const struct plan_expr *x, bool filters)
+{
+    (void)l, (void)x, (void)filters;
+    UNREACHABLE("a fake run has no scout");
+}
+
 int operator_eval(struct operator *o, const struct plan_expr *x, struct event *ev,
                   struct value *out, struct err *e)
 {
