@@ -138,6 +138,8 @@ int inputs_advance(struct inputs *in, struct input_part *p, int64_t now,
 // Puts the next fetched record at or after `next` into p->record. 1: found; 0: none is left.
 int input_next_record(struct input_part *p, struct err *e) LEAT_CHECKED;
 void input_drop_fetched(struct input_part *p);
+// Frees the large buffers of the partitions that have nothing left to read.
+void inputs_rest(struct inputs *in);
 // Closes the partition's handle and frees its memory.
 void input_part_deinit(struct input_part *p);
 // A record as it lies in a batch, and where.

@@ -5,6 +5,8 @@
 
 #include "runtime/base/limits.h"
 
+enum { RESTING_BYTES_MAX = 32 * 1024 }; // a larger buffer is freed when the job has caught up
+
 static int next_batch(struct input_part *p, struct err *e)
 {
     struct bytes rest = bytes_of(p->data.p + p->pos, p->data.n - p->pos);
@@ -77,6 +79,23 @@ void input_drop_fetched(struct input_part *p)
     buf_clear(&p->data);
     p->pos = 0;
     p->in_batch = p->awaits = false;
+}
+
+void inputs_rest(struct inputs *in)
+{
+    for (int i = 0; i < in->n_parts; i++) {
+        struct input_part *p = &in->parts[i];
+        struct arena *a = &p->batch_arena;
+
+        if (p->has_head || p->awaits || p->in_batch || p->pos < p->data.n)
+            continue;
+        input_drop_fetched(p);
+        if (p->data.cap > RESTING_BYTES_MAX)
+            buf_deinit(&p->data);
+        if (a->used + (size_t)(a->end - a->at) > RESTING_BYTES_MAX)
+            arena_deinit(a);
+    }
+    scout_rest(in->scout);
 }
 
 void input_part_deinit(struct input_part *p)

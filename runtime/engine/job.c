@@ -663,7 +663,7 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
         return stop(j, rc, e);
     if (!t->worked) {
         if (j->nothing_left)
-            scout_rest(j->in.scout);
+            inputs_rest(&j->in);
         rc = j->store->ops->idle != NULL ? j->store->ops->idle(j->store, e) : 0;
         if (rc != 0 && !class_is_passing(rc))
             return stop(j, rc, e);
