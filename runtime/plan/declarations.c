@@ -51,7 +51,7 @@ static const struct setting commit_settings[] = {
      .fallback = STEP_OUTPUT_BYTES_MAX, .about = "The bytes of output after which the job commits.",
      .example = "job \"shop\" { commit = { bytes = 65536 } }"},
     {SETTING("every", DURATION, struct plan_commit, every_ms), .fallback = STEP_MS_MAX,
-     .about = "The longest time that the job works without a commit.",
+     .about = "How long the job works before it commits; longer while commits are slow.",
      .example = "job \"shop\" { commit = { every = \"20ms\" } }"},
     {0},
 };

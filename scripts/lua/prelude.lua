@@ -96,7 +96,8 @@ local function given(line, word, declare, ...)
 end
 
 local function positive(line, word, n)
-  if math.type(n) ~= "integer" or n < 1 then
+  n = math.type(n) and math.tointeger(n)
+  if not n or n < 1 then
     fail(line, "in %s: must be a whole number from 1 up", word)
   end
   return n

@@ -33,7 +33,7 @@ from tests.support.server import Server, leat, main
 SEED = int(os.environ.get("LEAT_SEED", "1"))
 RECORDS = 3000
 T0 = 1767225600000
-HEAD = 'version = 1, errors = { park = "record", retry = {} }'
+HEAD = 'version = 1, commit = { records = 1e3 }, errors = { park = "record", retry = {} }'
 
 # The value of dec(price) depends on whether price has been read as a number before.
 JSON_JOBS = {
