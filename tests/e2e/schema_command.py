@@ -2,6 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """leat schema shows what a change would do, refuses what does harm, and keeps a project's files."""
 import json
+import select
+import socket
+import subprocess
 import sys
 import tempfile
 import threading
@@ -13,7 +16,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.schema_samples import HUMIDITY, SITE, TEMPERATURE, reading, register, start_job
-from tests.support.server import Result, Server, free_port, leat, main, until
+from tests.support.server import Result, Server, binary, free_port, leat, main, until
 from tests.support.topic_samples import commit
 
 FAHRENHEIT = TEMPERATURE | {"unit": "°F"}
@@ -237,6 +240,27 @@ class Elsewhere(InAProject):
         self.assertEqual(self.verdicts(self.file(file, reading(FAHRENHEIT)), code=4),
                          {"temperature": "refused"})
         self.schema("list", code=3)
+
+
+class Starting(unittest.TestCase):
+    def test_wait_lasts_until_the_server_has_said_where_its_registry_is(self) -> None:
+        """The port is open, and admin.json comes only after the command has knocked twice."""
+        with Server() as server, socket.create_server(("127.0.0.1", 0)) as port:
+            admin = Path(server.data, "admin.json")
+            http = f"127.0.0.1:{port.getsockname()[1]}"
+            text = admin.read_text().replace(server.http, http)
+            later = admin.rename(admin.with_name("later"))
+            later.write_text(text)
+            port.settimeout(60)
+            with subprocess.Popen([binary(), "schema", "list", "--data", server.data, "--http",
+                                   http, "--wait", "60s"], stdout=subprocess.DEVNULL) as command:
+                for _ in range(2):
+                    port.accept()[0].close()
+                later.rename(admin)
+                while command.poll() is None:
+                    if select.select([port], [], [], 0.05)[0]:
+                        port.accept()[0].close()
+            self.assertEqual(command.returncode, 0)
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@
 
 #define SYSTEM_DATA "/var/lib/leat"
 
-enum { DIAL_MS = 1000, RETRY_MS = 50 };
+enum { DIAL_MS = 1000, ADMIN_WAIT_MS = 5000, RETRY_MS = 50 };
 
 struct port {
     const char *option, *variable, *fallback, *scheme;
@@ -118,12 +118,22 @@ static int knock(const struct port *p, const char *addresses, struct arena *aren
     return rc;
 }
 
+// A server opens its ports a moment before it writes admin.json, with its token and its registry.
+static bool may_be_starting(const struct args *a, struct arena *arena)
+{
+    const char *folder = locate_data(a);
+
+    return access(arena_printf(arena, "%s/LOCK", folder), F_OK) == 0 &&
+           access(arena_printf(arena, "%s/admin.json", folder), F_OK) != 0;
+}
+
 // The server is looked for again each time, since it writes admin.json when it has started.
 static int wait_for(const struct args *a, const struct port *p, const char *duration, struct err *e)
 {
     int64_t started = clock_mono_ms(clock_system()), ms;
     struct located at;
     struct arena arena;
+    int64_t opened = -1; // when the port was first found open
     int rc;
 
     if (duration_parse(bytes_str(duration), &ms) != 0)
@@ -134,8 +144,12 @@ static int wait_for(const struct args *a, const struct port *p, const char *dura
         rc = find(a, p, &arena, &at, e);
         if (rc == 0)
             rc = knock(p, at.address, &arena, e);
+        int64_t now = clock_mono_ms(clock_system());
+        opened = rc == 0 && opened < 0 ? now : opened;
+        bool early =
+            rc == 0 && p == &http && now - opened < ADMIN_WAIT_MS && may_be_starting(a, &arena);
         arena_deinit(&arena);
-        if (rc != LEAT_ECONNECT || clock_mono_ms(clock_system()) - started >= ms)
+        if ((rc != LEAT_ECONNECT && !early) || now - started >= ms)
             return rc;
         (void)poll(NULL, 0, RETRY_MS);
     }
