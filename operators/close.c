@@ -87,13 +87,13 @@ static int piece_close(struct piece *p, struct err *e)
     for (size_t i = 0; i < n && rc == 0; i++) {
         struct group *group = items[i].what;
 
-        if (bytes_cmp(items[i].key, buf_bytes(&p->last)) > 0)
+        if (bytes_cmp(group_key(group), buf_bytes(&p->last)) > 0)
             break;
         rc = emit_final(g, p->w, group, e);
         if (rc == 0)
             rc = aggregate_put(g, p->w, group, true, e);
         if (rc == 0)
-            group_remove(&g->groups, p->w, group, aggregate_hash(items[i].key));
+            group_remove(&g->groups, p->w, group, aggregate_hash(group_key(group)));
     }
     return rc;
 }
@@ -140,7 +140,7 @@ static int close_some(struct aggregate *g, struct group_window *w, size_t n, str
 
     (void)groups_collect(&g->groups, w, false, &items);
     for (size_t i = 0; i < n && rc == 0; i++) {
-        uint64_t hash = aggregate_hash(items[i].key);
+        uint64_t hash = aggregate_hash(group_key(items[i].what));
 
         rc = aggregate_put(g, w, items[i].what, true, e);
         if (rc == 0)

@@ -8,7 +8,12 @@
 #define KEY_INLINE_MIN 16
 #define CHUNK_BYTES (64 * 1024)
 #define SLOTS_MIN 8
-#define LISTED_BYTES (sizeof(struct group *) + 2 * sizeof(struct keysort_item))
+#if LEAT_TESTING
+#define SLOTS_DENSE_MIN 32
+#else
+#define SLOTS_DENSE_MIN (1024 * 1024)
+#endif
+#define LISTED_BYTES (sizeof(struct group *) + sizeof(struct keysort_item))
 
 // Whole cache lines; what is left in the last one is room for the key.
 static size_t group_size(const struct groups *gs)
@@ -30,10 +35,17 @@ static bool groups_is_sound(const struct groups *gs)
            (gs->n_windows < 2 || gs->windows[0]->start < gs->windows[1]->start);
 }
 
-// The window's table is at most half full, so a search for a missing key ends.
+// The groups that a table of `cap` slots may hold. A large table is filled further, so that it
+// takes about the two slots for each group that groups_bytes counts.
+static size_t window_room(size_t cap)
+{
+    return cap < SLOTS_DENSE_MIN ? cap / 2 : cap / 4 * 3;
+}
+
+// The window's table is never full, so a search for a missing key ends.
 static bool window_is_sound(const struct group_window *w)
 {
-    return (w->cap & (w->cap - 1)) == 0 && 2 * w->n <= w->cap && w->n_dirty <= w->n;
+    return (w->cap & (w->cap - 1)) == 0 && w->n <= window_room(w->cap) && w->n_dirty <= w->n;
 }
 
 void groups_init(struct groups *gs, size_t acc_bytes)
@@ -60,7 +72,6 @@ void groups_deinit(struct groups *gs)
     heap_free(gs->windows);
     heap_free(gs->chunks);
     heap_free(gs->items);
-    heap_free(gs->spare);
     *gs = (struct groups){0};
 }
 
@@ -250,7 +261,7 @@ struct group *group_add(struct groups *gs, struct group_window *w, struct bytes 
     g->recent = true;
     g->flags = g->kept = 0;
     memset(g->acc, 0, gs->acc_bytes);
-    if ((w->n + 1) * 2 > w->cap)
+    if (w->n == window_room(w->cap))
         window_grow(w);
     slot_put(w, g, hash);
     w->n++;
@@ -334,10 +345,9 @@ void groups_unlist(struct groups *gs, struct group_window *w)
 
 // --- in order ---
 
-static void items_reserve(struct groups *gs, size_t n)
+static struct bytes key_of(const void *group)
 {
-    ARRAY_RESERVE(gs->items, gs->cap_items, n);
-    ARRAY_RESERVE(gs->spare, gs->cap_spare, n);
+    return group_key(group);
 }
 
 size_t groups_collect(struct groups *gs, const struct group_window *w, bool only_listed,
@@ -345,16 +355,16 @@ size_t groups_collect(struct groups *gs, const struct group_window *w, bool only
 {
     size_t n = 0;
 
-    items_reserve(gs, only_listed ? w->n_dirty : w->n);
+    ARRAY_RESERVE(gs->items, gs->cap_items, only_listed ? w->n_dirty : w->n);
     for (size_t i = 0; only_listed && i < w->n_dirty; i++)
-        gs->items[n++] = (struct keysort_item){.key = group_key(w->dirty[i]), .what = w->dirty[i]};
+        gs->items[n++] = (struct keysort_item){.what = w->dirty[i]};
     for (size_t i = 0; !only_listed && i < w->cap; i++) {
         struct group *g = w->slots[i].group;
 
         if (g != NULL)
-            gs->items[n++] = (struct keysort_item){.key = group_key(g), .what = g};
+            gs->items[n++] = (struct keysort_item){.what = g};
     }
-    keysort(gs->items, gs->spare, n);
+    keysort(gs->items, n, key_of);
     *out = gs->items;
     return n;
 }
@@ -408,8 +418,27 @@ static void groups_repack(struct groups *gs)
     heap_free(old.chunks);
 }
 
+// Groups that own no memory can all go without a look at any of them.
+static void groups_evict_plain(struct groups *gs)
+{
+    for (size_t i = 0; i < gs->n_windows; i++) {
+        struct group_window *w = gs->windows[i];
+
+        if (w->n == 0)
+            continue;
+        memset(w->slots, 0, w->cap * sizeof(*w->slots));
+        gs->n_groups -= w->n;
+        w->n = 0;
+        w->complete = false;
+    }
+    ASSERT(gs->n_groups == 0);
+    groups_repack(gs);
+}
+
 void groups_evict(struct groups *gs, size_t bytes)
 {
+    if (bytes == 0 && gs->drop == NULL && gs->key_bytes == 0 && gs->n_listed == 0)
+        groups_evict_plain(gs);
     // Twice: the first round may only take away the second chance.
     for (int round = 0; round < 2; round++)
         for (size_t i = 0; i < gs->n_windows && groups_bytes(gs) > bytes; i++)

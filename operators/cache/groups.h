@@ -79,8 +79,8 @@ struct groups {
     size_t n_listed;                    // number of groups in the dirty lists of all windows
     size_t key_bytes;                   // memory of long keys and of exact parts
     size_t hand;                        // slot at which the next eviction begins
-    struct keysort_item *items, *spare; // the result of groups_collect, and room for sorting it
-    size_t cap_items, cap_spare;
+    struct keysort_item *items; // the result of groups_collect
+    size_t cap_items;
 };
 
 void groups_init(struct groups *gs, size_t acc_bytes);

@@ -3,19 +3,20 @@
 
 #include <stdlib.h>
 
-#define RADIX_ITEMS_MIN 256
+enum { DIGITS = 256, FEW_MAX = 40 };
 
-static size_t common_prefix(const struct keysort_item *items, size_t n)
+static size_t common_prefix(const struct keysort_item *items, size_t n, keysort_key key_of)
 {
-    struct bytes first = items[0].key;
+    struct bytes first = key_of(items[0].what);
     size_t common = first.n;
 
     for (size_t i = 1; i < n && common > 0; i++) {
-        size_t k = 0, most = items[i].key.n < common ? items[i].key.n : common;
+        struct bytes key = key_of(items[i].what);
+        size_t k = 0, most = key.n < common ? key.n : common;
 
-        if (most == common && memcmp(first.p, items[i].key.p, common) == 0)
+        if (most == common && memcmp(first.p, key.p, common) == 0)
             continue;
-        while (k < most && first.p[k] == items[i].key.p[k])
+        while (k < most && first.p[k] == key.p[k])
             k++;
         common = k;
     }
@@ -33,68 +34,98 @@ static uint64_t load_prefix(struct bytes key, size_t from)
     return __builtin_bswap64(v);
 }
 
-static int item_cmp(const void *a, const void *b)
+static int item_cmp(const void *a, const void *b, void *arg)
 {
     const struct keysort_item *x = a, *y = b;
+    keysort_key key_of = *(const keysort_key *)arg;
 
     if (x->prefix != y->prefix)
         return x->prefix < y->prefix ? -1 : 1;
-    return bytes_cmp(x->key, y->key);
+    return bytes_cmp(key_of(x->what), key_of(y->what));
 }
 
-// One stable pass by the byte at `shift`; false when all items have the same one.
-static bool radix_pass(const struct keysort_item *from, struct keysort_item *to, size_t n,
-                       int shift)
+static void sort_few(struct keysort_item *items, size_t n, keysort_key key_of)
 {
-    size_t at[257] = {0};
+    for (size_t i = 1; i < n; i++) {
+        struct keysort_item x = items[i];
+        size_t k = i;
 
-    for (size_t i = 0; i < n; i++)
-        at[((from[i].prefix >> shift) & 0xff) + 1]++;
-    if (at[((from[0].prefix >> shift) & 0xff) + 1] == n)
-        return false;
-    for (int i = 1; i < 257; i++)
-        at[i] += at[i - 1];
-    for (size_t i = 0; i < n; i++)
-        to[at[(from[i].prefix >> shift) & 0xff]++] = from[i];
-    return true;
-}
-
-static void sort_ties(struct keysort_item *items, size_t n)
-{
-    for (size_t i = 0; i + 1 < n;) {
-        size_t run = 1;
-
-        while (i + run < n && items[i + run].prefix == items[i].prefix)
-            run++;
-        if (run > 1)
-            qsort(items + i, run, sizeof(*items), item_cmp);
-        i += run;
+        for (; k > 0 && item_cmp(&x, &items[k - 1], (void *)&key_of) < 0; k--)
+            items[k] = items[k - 1];
+        items[k] = x;
     }
 }
 
-void keysort(struct keysort_item *items, struct keysort_item *spare, size_t n)
+static uint8_t digit(struct keysort_item x, int shift)
 {
-    struct keysort_item *from = items, *to = spare;
+    return (uint8_t)(x.prefix >> shift);
+}
+
+// Orders the items by the byte at `shift`, in place. Those with byte d then end at ends[d].
+static void distribute(struct keysort_item *items, size_t n, int shift, size_t ends[DIGITS])
+{
+    size_t next[DIGITS], sum = 0;
+
+    memset(ends, 0, DIGITS * sizeof(*ends));
+    for (size_t i = 0; i < n; i++)
+        ends[digit(items[i], shift)]++;
+    for (int d = 0; d < DIGITS; d++) {
+        next[d] = sum;
+        ends[d] = sum += ends[d];
+    }
+    // Each swap brings one item to its place. The swaps of a round do not wait for each other.
+    for (bool moved = true; moved;) {
+        moved = false;
+        for (int d = 0; d < DIGITS; d++)
+            for (size_t i = next[d]; i < ends[d]; i++) {
+                struct keysort_item x = items[i], *to = &items[next[digit(x, shift)]++];
+
+                items[i] = *to;
+                *to = x;
+                moved = true;
+            }
+    }
+}
+
+// The highest byte in which the prefixes differ, as a shift; -1 when they are all the same.
+static int first_difference(const struct keysort_item *items, size_t n)
+{
+    uint64_t bits = 0;
+
+    for (size_t i = 1; i < n; i++)
+        bits |= items[i].prefix ^ items[0].prefix;
+    return bits == 0 ? -1 : (63 - __builtin_clzll(bits)) / 8 * 8;
+}
+
+// Calls itself at most once for each byte of the prefix.
+static void sort_by_prefix(struct keysort_item *items, size_t n, keysort_key key_of)
+{
+    size_t ends[DIGITS], from = 0;
+    int shift;
+
+    if (n <= FEW_MAX) {
+        sort_few(items, n, key_of);
+        return;
+    }
+    shift = first_difference(items, n);
+    if (shift < 0) {
+        qsort_r(items, n, sizeof(*items), item_cmp, (void *)&key_of);
+        return;
+    }
+    distribute(items, n, shift, ends);
+    for (int d = 0; d < DIGITS; from = ends[d++])
+        if (ends[d] - from > 1)
+            sort_by_prefix(items + from, ends[d] - from, key_of);
+}
+
+void keysort(struct keysort_item *items, size_t n, keysort_key key_of)
+{
     size_t common;
 
     if (n < 2)
         return;
-    common = common_prefix(items, n);
+    common = common_prefix(items, n, key_of);
     for (size_t i = 0; i < n; i++)
-        items[i].prefix = load_prefix(items[i].key, common);
-    if (n < RADIX_ITEMS_MIN) {
-        qsort(items, n, sizeof(*items), item_cmp);
-        return;
-    }
-    for (int shift = 0; shift < 64; shift += 8) {
-        if (radix_pass(from, to, n, shift)) {
-            struct keysort_item *t = from;
-
-            from = to;
-            to = t;
-        }
-    }
-    if (from != items)
-        memcpy(items, from, n * sizeof(*items));
-    sort_ties(items, n);
+        items[i].prefix = load_prefix(key_of(items[i].what), common);
+    sort_by_prefix(items, n, key_of);
 }

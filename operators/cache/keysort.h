@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Sorts items by byte keys, in memcmp order. Keys of one stream look alike ("sensor-0000017"), so
-// their common prefix is skipped and the next eight bytes are radix sorted as a number. Whole keys
-// are compared only where these numbers are equal.
+// their common prefix is skipped and the next eight bytes are radix sorted as a number, in place.
+// Whole keys are compared only where these numbers are equal.
 #ifndef LEAT_OPERATORS_CACHE_KEYSORT_H
 #define LEAT_OPERATORS_CACHE_KEYSORT_H
 
@@ -10,11 +10,11 @@
 
 struct keysort_item {
     uint64_t prefix; // used by the sort; the caller need not set it
-    struct bytes key;
-    void *what; // the thing that has this key
+    void *what;      // the thing that has a key
 };
 
-// `spare` has room for n items.
-void keysort(struct keysort_item *items, struct keysort_item *spare, size_t n);
+typedef struct bytes (*keysort_key)(const void *what);
+
+void keysort(struct keysort_item *items, size_t n, keysort_key key_of);
 
 #endif

@@ -86,7 +86,7 @@
 #define JOB_STEP_BYTES (4 * 1024 * 1024) // limit within a step; the step ends early
 #else
 #define JOB_CACHE_BYTES (48 * 1024 * 1024)
-#define JOB_STEP_BYTES (96 * 1024 * 1024)
+#define JOB_STEP_BYTES (112 * 1024 * 1024)
 #endif
 #define STEP_RECORDS_MAX 100000 // a step is committed after at most this many records
 #define STEP_OUTPUT_BYTES_MAX (32 * 1024 * 1024)

@@ -71,31 +71,11 @@ static void pause_briefly(void)
 
 // --- the owner's locks, asked for and not taken ---
 
-// The first fields of a file in all versions of SQLite's Unix layer. SQLite does not hand out its
-// descriptor, and we cannot open a second one: closing it would drop all of this process's locks on
-// the file.
-struct unix_file {
-    const void *methods;
-    const void *vfs;
-    const void *inode;
-    int fd;
-};
-
-// -1 when it is laid out otherwise: then every transaction of the owner counts as writing.
-static int fd_of(sqlite3_file *real, const char *path)
-{
-    struct stat by_fd, by_path;
-    int fd = ((struct unix_file *)real)->fd;
-
-    if (fd <= STDERR_FILENO || fstat(fd, &by_fd) != 0 || stat(path, &by_path) != 0)
-        return -1;
-    return by_fd.st_dev == by_path.st_dev && by_fd.st_ino == by_path.st_ino ? fd : -1;
-}
-
+// Without a descriptor, every transaction of the owner counts as writing.
 void db_guest_opened(struct db_guest *g, sqlite3_file *real, const char *path)
 {
     g->file = real;
-    g->fd = fd_of(real, path);
+    g->fd = db_descriptor(real, path);
 }
 
 static bool is_locked(const struct db_guest *g, int type, int at, int n)

@@ -64,7 +64,7 @@ struct db_vfs {
     char name[48];
     bool fixed; // time comes from now_ms
     int64_t now_ms;
-    bool holds_wal;
+    bool holds_wal, hints_disk;
     // The first piece of the WAL index, which all connections share; NULL: none yet.
     const volatile uint8_t *wal_index;
     struct db_fault fault;
@@ -97,6 +97,8 @@ struct db_stmt {
 
 int db_vfs_new(struct db_vfs **out, const struct db_options *o, struct err *e) LEAT_CHECKED;
 void db_vfs_free(struct db_vfs *v);
+// The descriptor of a file that the system's VFS has opened; -1 when it cannot be told for certain.
+int db_descriptor(sqlite3_file *real, const char *path);
 // Turns a copy of the system's VFS into one whose files are on the simulated disk.
 void db_disk_mount(struct db_disk *d, sqlite3_vfs *v);
 // db_guest.c

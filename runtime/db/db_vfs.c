@@ -14,9 +14,16 @@
 // a sync (`throwaway`) nothing is held. Pages that a checkpoint copies are not held either: SQLite
 // may tell readers of them without a sync, when one of them is in the way.
 //
+// The disk is asked to begin with a large commit or checkpoint while the rest is still being written,
+// so that the sync at the end has little to wait for. That is a hint: only the sync makes anything
+// durable, and only the sync reports a failure.
+//
 // In test builds the same layer counts writes and syncs and fails the n-th as a disk would.
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "runtime/base/heap.h"
 #include "runtime/db/db_internal.h"
@@ -48,11 +55,31 @@ static int vfs_time_days(sqlite3_vfs *v, double *out)
 
 // --- files ---
 
+// The first fields of a file in all versions of SQLite's Unix layer. SQLite does not hand out its
+// descriptor, and we cannot open a second one: closing it would drop all of this process's locks on
+// the file.
+struct unix_file {
+    const void *methods;
+    const void *vfs;
+    const void *inode;
+    int fd;
+};
+
+int db_descriptor(sqlite3_file *real, const char *path)
+{
+    struct stat by_fd, by_path;
+    int fd = ((struct unix_file *)real)->fd;
+
+    if (fd <= STDERR_FILENO || fstat(fd, &by_fd) != 0 || stat(path, &by_path) != 0)
+        return -1;
+    return by_fd.st_dev == by_path.st_dev && by_fd.st_ino == by_path.st_ino ? fd : -1;
+}
+
 // The system's layer writes less than 128 K at a time: it masks the length.
 #if LEAT_TESTING
-enum { HELD_MAX = 5 * 1024 };
+enum { HELD_MAX = 5 * 1024, UNSENT_MAX = 256 * 1024 };
 #else
-enum { HELD_MAX = 120 * 1024 };
+enum { HELD_MAX = 120 * 1024, UNSENT_MAX = 2 * 1024 * 1024 };
 #endif
 
 struct db_file {
@@ -63,6 +90,8 @@ struct db_file {
     uint8_t *held; // one piece of the file that SQLite has written and we still hold back
     sqlite3_int64 held_at;
     int held_n;
+    const char *path; // SQLite keeps it until the file is closed; NULL: the disk gets no hints
+    int unsent;       // bytes written since the last hint or sync
 };
 
 static struct db_file *self(sqlite3_file *f)
@@ -110,11 +139,30 @@ static int fault_pass(struct db_file *file, int otherwise)
 
 #endif
 
+static void hint_disk(struct db_file *f, int written)
+{
+    int fd;
+
+    if (f->path == NULL)
+        return;
+    f->unsent += written;
+    if (f->unsent < UNSENT_MAX)
+        return;
+    f->unsent = 0;
+    fd = db_descriptor(f->real, f->path);
+    if (fd >= 0)
+        (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+}
+
 static int write_now(struct db_file *f, const void *p, int n, sqlite3_int64 at)
 {
     int rc = fault_pass(f, SQLITE_IOERR_WRITE);
 
-    return rc != SQLITE_OK ? rc : f->real->pMethods->xWrite(f->real, p, n, at);
+    if (rc == SQLITE_OK)
+        rc = f->real->pMethods->xWrite(f->real, p, n, at);
+    if (rc == SQLITE_OK)
+        hint_disk(f, n);
+    return rc;
 }
 
 // What could not be written stays held until it can be: SQLite rolls back, and writes over it.
@@ -177,6 +225,7 @@ static int file_sync(sqlite3_file *f, int flags)
 
     if (rc == SQLITE_OK)
         rc = fault_pass(self(f), SQLITE_IOERR_FSYNC);
+    self(f)->unsent = 0;
     return rc != SQLITE_OK ? rc : real(f)->pMethods->xSync(real(f), flags);
 }
 
@@ -288,6 +337,7 @@ static int vfs_open(sqlite3_vfs *v, const char *path, sqlite3_file *file, int fl
 
     *f = (struct db_file){.vfs = vfs_self(v), .real = (sqlite3_file *)(f + 1)};
     f->holds = f->vfs->holds_wal && (flags & SQLITE_OPEN_WAL) != 0;
+    f->path = f->vfs->hints_disk ? path : NULL;
     rc = base->xOpen(base, path, f->real, flags, out);
     // With methods set, SQLite closes the file even after a failed open.
     if (f->real->pMethods != NULL)
@@ -336,6 +386,7 @@ int db_vfs_new(struct db_vfs **out, const struct db_options *o, struct err *e)
     v->vfs.xCurrentTime = vfs_time_days;
     v->vfs.xCurrentTimeInt64 = vfs_time_ms;
     v->holds_wal = o->mode == DB_WRITER && !o->throwaway;
+    v->hints_disk = v->holds_wal && o->disk == NULL;
     v->guest = o->mode == DB_GUEST ? heap_zalloc(sizeof *v->guest) : NULL;
     v->fault.left = -1;
     v->vfs.szOsFile += (int)sizeof(struct db_file);

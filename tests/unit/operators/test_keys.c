@@ -129,11 +129,16 @@ static void test_objects_are_refused(void **state)
     buf_deinit(&b);
 }
 
+static struct bytes text_key(const void *text)
+{
+    return bytes_of(text, strlen(text));
+}
+
 // keysort gives memcmp order for any keys, whatever they share.
 static void test_keysort(void **state)
 {
     enum { N = 3000 };
-    struct keysort_item *items = heap_alloc(2 * N * sizeof(*items));
+    struct keysort_item *items = heap_alloc(N * sizeof(*items));
     static char keys[N][24];
     struct random r;
 
@@ -141,15 +146,20 @@ static void test_keysort(void **state)
     random_seed(&r, 7);
     for (int round = 0; round < 40; round++) {
         size_t n = 1 + random_below(&r, round % 2 ? N : 300);
+        int seen[N] = {0};
 
         for (size_t i = 0; i < n; i++) {
-            int len = snprintf(keys[i], sizeof(keys[i]), "%s%0*d", round % 3 ? "sensor-" : "",
+            snprintf(keys[i], sizeof(keys[i]), "%s%0*d", round % 3 ? "sensor-" : "",
                                (int)random_below(&r, 12) + 1, (int)random_below(&r, 5000));
-            items[i] = (struct keysort_item){.key = bytes_of(keys[i], (size_t)len)};
+            items[i] = (struct keysort_item){.what = keys[i]};
         }
-        keysort(items, items + N, n);
+        keysort(items, n, text_key);
+        for (size_t i = 0; i < n; i++)
+            seen[((const char *)items[i].what - keys[0]) / sizeof(keys[0])]++;
+        for (size_t i = 0; i < n; i++)
+            assert_int_equal(seen[i], 1);
         for (size_t i = 1; i < n; i++)
-            assert_true(bytes_cmp(items[i - 1].key, items[i].key) <= 0);
+            assert_true(strcmp(items[i - 1].what, items[i].what) <= 0);
     }
     heap_free(items);
 }
