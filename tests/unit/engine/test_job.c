@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "runtime/engine/job_parts.h"
 #include "runtime/trial/driver_log.h"
 #include "tests/unit/engine/rig.h"
 
@@ -33,6 +34,22 @@ static int decide(struct rig *r, int64_t id, enum decision_kind kind)
     struct decision d = {.kind = kind, .id = id, .reason = BYTES_LIT("a test")};
 
     return job_decide(driver_job(r->d), &d, 1, driver_now(r->d), &r->err);
+}
+
+// A job that has caught up does not keep the room that a large batch took, and reads on.
+static void test_large_buffers_are_freed(void **state)
+{
+    struct rig *r = *state;
+    static char large[100000];
+
+    snprintf(large, sizeof large, "{\"n\":1,\"more\":\"%090000d\"}", 0);
+    rig_start(r, 2);
+    for (int round = 0; round < 2; round++) {
+        rig_send(r, "in", 1, "a", large);
+        rig_run(r);
+        rig_expect(r, "out", large);
+        assert_int_equal(driver_job(r->d)->in.parts[1].data.cap, 0);
+    }
 }
 
 // The records of a step that was taken back are not counted.
@@ -715,6 +732,7 @@ int main(void)
         cmocka_unit_test(test_where_select_to),
         cmocka_unit_test(test_sampler_gap),
         cmocka_unit_test_setup_teardown(test_meters_count_committed_steps, given_user, after),
+        cmocka_unit_test_setup_teardown(test_large_buffers_are_freed, given_user, after),
         cmocka_unit_test_setup_teardown(test_all_or_nothing, given_user, after),
         cmocka_unit_test_setup_teardown(test_sequence, given_user, after),
         cmocka_unit_test_setup_teardown(test_retry, given_user, after),
