@@ -17,7 +17,7 @@
 #if LEAT_TESTING
 #define WAL_CUT_BYTES (256 * 1024)
 #else
-#define WAL_CUT_BYTES (8 * 1024 * 1024)
+#define WAL_CUT_BYTES (32 * 1024 * 1024)
 #endif
 
 static const char *own_sql(const struct db *db, enum db_own which)
