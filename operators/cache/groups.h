@@ -74,11 +74,11 @@ struct groups {
     struct group *free;       // list of unused groups, linked through their `key`
     uint8_t **chunks;         // blocks of memory from which groups are cut
     size_t n_chunks, cap_chunks;
-    size_t chunk_used;                  // number of groups cut from the last chunk
-    size_t n_groups;                    // number of groups, including those of closing windows
-    size_t n_listed;                    // number of groups in the dirty lists of all windows
-    size_t key_bytes;                   // memory of long keys and of exact parts
-    size_t hand;                        // slot at which the next eviction begins
+    size_t chunk_used;          // number of groups cut from the last chunk
+    size_t n_groups;            // number of groups, including those of closing windows
+    size_t n_listed;            // number of groups in the dirty lists of all windows
+    size_t key_bytes;           // memory of long keys and of exact parts
+    size_t hand;                // slot at which the next eviction begins
     struct keysort_item *items; // the result of groups_collect
     size_t cap_items;
 };

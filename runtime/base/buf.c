@@ -83,12 +83,6 @@ void buf_append_str(struct buf *b, const char *s)
     buf_append(b, s, strlen(s));
 }
 
-void buf_append_byte(struct buf *b, uint8_t c)
-{
-    buf_reserve(b, 1);
-    b->p[b->n++] = c;
-}
-
 void buf_printf(struct buf *b, const char *fmt, ...)
 {
     va_list ap;

@@ -28,7 +28,6 @@ void buf_append(struct buf *b, const void *p, size_t n);
 void buf_append_cut(struct buf *b, struct bytes s, size_t max);
 void buf_append_bytes(struct buf *b, struct bytes s);
 void buf_append_str(struct buf *b, const char *s);
-void buf_append_byte(struct buf *b, uint8_t c);
 void buf_printf(struct buf *b, const char *fmt, ...) LEAT_PRINTF(2, 3);
 void buf_vprintf(struct buf *b, const char *fmt, va_list ap) LEAT_PRINTF(2, 0);
 void buf_append_be16(struct buf *b, uint16_t v);
@@ -38,6 +37,13 @@ void buf_append_be64(struct buf *b, uint64_t v);
 void buf_consume(struct buf *b, size_t n);
 // Puts a NUL after the contents (not counted) and returns them as a C string.
 const char *buf_cstr(struct buf *b);
+
+static inline void buf_append_byte(struct buf *b, uint8_t c)
+{
+    if (b->n >= b->cap)
+        buf_reserve(b, 1);
+    b->p[b->n++] = c;
+}
 
 static inline struct bytes buf_bytes(const struct buf *b)
 {

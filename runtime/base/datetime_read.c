@@ -15,10 +15,15 @@
 // like and what to write instead, since whoever gets it has data that already look so.
 //
 // A leap second is the second before it: nothing that counts milliseconds has room for it.
+//
+// Most records have 2026-03-05T10:00:00, or the same with a space, then perhaps a fraction and a Z.
+// Those take a short way, eight bytes at a time. It refuses nothing: any other text is read again
+// by the plain way, and a test compares the two.
 #include "runtime/base/datetime.h"
 
 #include <ctype.h>
 
+#include "runtime/base/endian.h"
 #include "runtime/base/err.h"
 
 enum { SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE, DAY = 24 * HOUR };
@@ -194,6 +199,63 @@ static bool can_leap(int64_t t)
     return day >= DAY - SECOND;
 }
 
+// --- the short way ---
+
+// Whether eight bytes have digits where `shape` has '0', and elsewhere its very bytes. Each byte of
+// `pairs` then holds the number of two digits that begins at its place.
+static inline bool take_pairs(const uint8_t *p, const char shape[8], uint64_t *pairs)
+{
+    const uint64_t ones = UINT64_MAX / 255;
+    uint64_t x = load_be64(p) ^ load_be64(shape), most = 0;
+
+#pragma GCC unroll 8
+    for (int i = 0; i < 8; i++)
+        most = most << 8 | (shape[i] == '0' ? 9 : 0);
+    *pairs = x * 10 + (x << 8);
+    return (((x + (0x7f * ones - most)) | x) & 0x80 * ones) == 0;
+}
+
+static int pair_at(uint64_t pairs, int i)
+{
+    return (int)(pairs >> (56 - 8 * i) & 0xff);
+}
+
+// A leap second takes the plain way.
+static bool read_usual(struct bytes s, int64_t *ms, bool *says_zone)
+{
+    uint64_t century, date, clock;
+
+    if (s.n < 19 || (s.p[10] != 'T' && s.p[10] != ' ') || !take_pairs(s.p, "0000-00-", &century) ||
+        !take_pairs(s.p + 2, "00-00-00", &date) || !take_pairs(s.p + 11, "00:00:00", &clock))
+        return false;
+
+    int year = pair_at(century, 0) * 100 + pair_at(date, 0);
+    int month = pair_at(date, 3), day = pair_at(date, 6);
+    int hour = pair_at(clock, 0), minute = pair_at(clock, 3), second = pair_at(clock, 6);
+    if (year < 1 || month < 1 || month > 12 || day < 1 || hour > 23 || minute > 59 || second > 59 ||
+        (day > 28 && day > days_in_month(year, month)))
+        return false;
+
+    struct cursor c = {s.p + 19, s.p + s.n};
+    int64_t t =
+        datetime_days(year, month, day) * DAY + (hour * HOUR + minute * MINUTE + second * SECOND);
+    int64_t zone = 0;
+    if (c.p != c.end && *c.p == '.') {
+        c.p++;
+        if (!read_fraction(&c, &t))
+            return false;
+    }
+    *says_zone = c.p != c.end;
+    if (c.end - c.p == 1 ? *c.p != 'Z' : *says_zone && (!read_zone(&c, &zone) || c.p != c.end))
+        return false;
+    if (t - zone < DATETIME_MIN || t - zone > DATETIME_MAX)
+        return false;
+    *ms = t - zone;
+    return true;
+}
+
+// --- both ways ---
+
 int datetime_parse(struct bytes s, int64_t *ms)
 {
     bool says_zone;
@@ -207,6 +269,8 @@ int datetime_parse_clock(struct bytes s, int64_t *ms, bool *says_zone)
     int64_t days, clock = 0, zone = 0, t;
     bool leap = false;
 
+    if (read_usual(s, ms, says_zone))
+        return 0;
     if (s.n == 0 || !read_date(&c, &days))
         return LEAT_ETIME;
     *says_zone = false;

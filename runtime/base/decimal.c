@@ -105,12 +105,37 @@ static int scaled(struct digits d, bool negative, int scale, struct decimal *out
     return narrow(negative ? -i : i, scale, out);
 }
 
+// The short way for "12.50": digits that cannot overflow, and at most one point. It refuses nothing;
+// false leaves the text to the plain way.
+static bool parse_short(struct bytes text, bool negative, struct decimal *out)
+{
+    size_t point = text.n;
+    int64_t u = 0;
+
+    if (text.n > DECIMAL_SCALE_MAX || text.n == (size_t)negative)
+        return false;
+    for (size_t i = negative; i < text.n; i++) {
+        unsigned digit = (unsigned)text.p[i] - '0';
+
+        if (digit <= 9)
+            u = u * 10 + digit;
+        else if (text.p[i] == '.' && point == text.n && i + 1 < text.n)
+            point = i;
+        else
+            return false;
+    }
+    *out = (struct decimal){negative ? -u : u, point < text.n ? (int)(text.n - point - 1) : 0};
+    return true;
+}
+
 int decimal_parse(struct bytes text, struct decimal *out)
 {
     bool negative = text.n > 0 && text.p[0] == '-';
     struct digits d = {0};
     int exponent = 0;
 
+    if (parse_short(text, negative, out))
+        return 0;
     for (size_t i = negative; i < text.n; i++) {
         unsigned digit = (unsigned)text.p[i] - '0';
 

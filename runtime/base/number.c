@@ -151,21 +151,28 @@ int number_parse_float(struct bytes s, double *v)
     return 0;
 }
 
-// Digits of u, most significant first, at least `width` of them; returns the count.
-static size_t put_digits(uint64_t u, size_t width, char *out)
+static size_t count_digits(uint64_t u)
 {
-    char reversed[24];
-    size_t n = 0;
+    size_t n = 1;
 
-    do {
-        reversed[n++] = (char)('0' + u % 10);
-        u /= 10;
-    } while (u != 0);
-    while (n < width)
-        reversed[n++] = '0';
-    for (size_t i = 0; i < n; i++)
-        out[i] = reversed[n - 1 - i];
-    return n;
+    for (; u >= 10000; u /= 10000)
+        n += 4;
+    return n + (u >= 10) + (u >= 100) + (u >= 1000);
+}
+
+// Writes the last n digits of u, with zeros in front if need be. Returns the rest of u.
+static uint64_t put_digits(uint64_t u, size_t n, char *out)
+{
+    for (; n >= 2; n -= 2, u /= 100) {
+        unsigned pair = (unsigned)(u % 100);
+
+        out[n - 2] = (char)('0' + pair / 10);
+        out[n - 1] = (char)('0' + pair % 10);
+    }
+    if (n == 0)
+        return u;
+    out[0] = (char)('0' + u % 10);
+    return u / 10;
 }
 
 static uint64_t magnitude(int64_t v)
@@ -181,13 +188,14 @@ size_t number_format_int(int64_t v, char out[NUMBER_TEXT_SIZE])
 // The digits of u with a point before the last `scale` of them.
 static size_t put_scaled(uint64_t u, size_t scale, char *out)
 {
-    size_t n = put_digits(u, scale + 1, out), whole = n - scale;
+    size_t digits = count_digits(u), whole = digits > scale ? digits - scale : 1;
 
-    if (scale == 0)
-        return n;
-    memmove(out + whole + 1, out + whole, scale);
-    out[whole] = '.';
-    return n + 1;
+    if (scale > 0) {
+        out[whole] = '.';
+        u = put_digits(u, scale, out + whole + 1);
+    }
+    (void)put_digits(u, whole, out);
+    return scale > 0 ? whole + 1 + scale : whole;
 }
 
 size_t number_format_decimal(int64_t v, int scale, char out[NUMBER_TEXT_SIZE])
@@ -202,18 +210,23 @@ size_t number_format_decimal(int64_t v, int scale, char out[NUMBER_TEXT_SIZE])
     return n;
 }
 
-// v in [1e-4, 1e15). 0: it needs more than 15 digits.
+// v in [1e-4, 1e15). 0: it needs more than 15 digits. A product below 1e15 is off by less than a
+// quarter, so if any 15 digits read back as v, the rounded product has them.
 static size_t format_short(double v, char *out)
 {
-    for (size_t k = 1; k < 19; k++) {
-        double scaled = v * powers_of_ten[k], m = nearbyint(scaled);
+    size_t k = 0;
+    uint64_t m;
 
-        if (m >= 1e15)
-            return 0;
-        if (m / powers_of_ten[k] == v)
-            return put_scaled((uint64_t)m, k, out);
-    }
-    return 0;
+    while (k < 18 && v * powers_of_ten[k + 1] < 1e15)
+        k++;
+    m = (uint64_t)(int64_t)(v * powers_of_ten[k] + 0.5);
+    if (k == 0 || (double)(int64_t)m / powers_of_ten[k] != v)
+        return 0;
+    for (; k > 4 && m % 10000 == 0; k -= 4)
+        m /= 10000;
+    for (; k > 1 && m % 10 == 0; k--)
+        m /= 10;
+    return put_scaled(m, k, out);
 }
 
 // v in [1e-4, 1e15), and 15 digits do not do: the nearest number of 16 or else of 17. A product is
@@ -230,13 +243,13 @@ static size_t format_long(double v, char *out)
         return 0; // its lower neighbour is nearer than the upper
     while (scaled < 1e15L)
         scaled = v * (long double)powers_of_ten[++k];
-    m = nearbyintl(scaled);
-    reach = ldexpl((long double)powers_of_ten[k], exponent - 54); // half of the way to neighbours
+    m = (long double)llrintl(scaled);
+    reach = ldexp(powers_of_ten[k], exponent - 54); // half of the way to neighbours
     if (fabsl(fabsl(scaled - m) - reach) < off)
         return 0;
     if (fabsl(scaled - m) > reach) {
         scaled = v * (long double)powers_of_ten[++k];
-        m = nearbyintl(scaled);
+        m = (long double)llrintl(scaled);
     }
     if (fabsl(fabsl(scaled - m) - 0.5L) < off || (uint64_t)m % 10 == 0)
         return 0;

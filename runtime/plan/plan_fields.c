@@ -10,6 +10,7 @@
 #include "runtime/plan/plan_passes.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/record/conform.h"
 
 static struct fieldplan *emitted(const struct plan *p, const struct plan_input *in)
 {
@@ -48,6 +49,8 @@ static void assign_schema(struct plan *p, struct plan_node *n)
         struct path_step step = {.name = t->fields[i].name};
         n->source.schema_slots[i] = fieldplan_add(n->fields, &step, 1);
     }
+    if (conform_converts(t))
+        fieldplan_add_members(n->fields);
 }
 
 struct compile {

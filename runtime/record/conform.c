@@ -377,6 +377,16 @@ void conform_restored(const struct type *t, struct value *v, struct arena *a)
     (void)rc; // out of memory, or a document that is none: as it was
 }
 
+// Text is left out, since few records have a number in its place.
+bool conform_converts(const struct type *t)
+{
+    for (size_t i = 0; t->kind == TYPE_OBJECT && i < t->n_fields; i++)
+        if (conform_converts(t->fields[i].type))
+            return true;
+    return t->kind == TYPE_TIME || t->kind == TYPE_DECIMAL ||
+           (t->kind == TYPE_ARRAY && conform_converts(t->element));
+}
+
 int conform_view(const struct type *t, const int *slots, struct view *v, struct err *e)
 {
     struct check c = {t, v->arena, e};

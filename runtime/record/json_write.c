@@ -24,6 +24,18 @@ static void write_escape(uint8_t c, struct buf *out)
         buf_printf(out, "u%04x", c);
 }
 
+// Whether all of eight bytes are ASCII that needs no escape. A subtraction sets the high bit of the
+// first byte that is smaller than what is taken from it.
+static bool are_plain(const uint8_t *p)
+{
+    const uint64_t ones = UINT64_C(0x0101010101010101);
+    uint64_t w;
+
+    memcpy(&w, p, sizeof w);
+    w |= (w - ones * 0x20) | ((w ^ ones * '"') - ones) | ((w ^ ones * '\\') - ones);
+    return (w & ones * 0x80) == 0;
+}
+
 void json_write_text(struct bytes text, struct buf *out)
 {
     size_t first = 0, i = 0;
@@ -32,6 +44,10 @@ void json_write_text(struct bytes text, struct buf *out)
     buf_append_byte(out, '"');
     while (i < text.n) {
         uint8_t c = text.p[i];
+        if (text.n - i >= 8 && are_plain(text.p + i)) {
+            i += 8;
+            continue;
+        }
         if (c >= 0x20 && c < 0x80 && c != '"' && c != '\\') {
             i++;
             continue;

@@ -378,7 +378,7 @@ int view_replace(struct view *v, int slot, struct value value, struct err *e)
         return rc;
     v->root = (struct value){.type = VALUE_OBJECT, .object = v->members};
     for (size_t i = v->members->n; i-- > 0;) {
-        if (!bytes_eq(v->members->names[i], node->step.name))
+        if (!bytes_eq_short(v->members->names[i], node->step.name))
             continue;
         v->members->values[i] = value;
         break;

@@ -191,6 +191,41 @@ static void test_round_trip(void **state)
     }
 }
 
+// With a small t between date and clock a text takes the plain way, and must give the same.
+static void test_short_way(void **state)
+{
+    static const char *const ends[] = {"",      "Z",      "z",     ".5",   ".123Z", ".123456789Z",
+                                       ".Z",    "+01:00", "-2359", " UTC", ",5Z",   ".1+23",
+                                       "Z[UTC]"};
+    struct random r;
+    int read = 0;
+
+    (void)state;
+    random_seed(&r, seed);
+    for (int i = 0; i < 300000; i++) {
+        char text[64];
+        int year = i % 8 == 0 ? 9999 : (int)random_below(&r, i % 8 == 1 ? 3 : 10000);
+        int64_t a = 0, b = 0;
+        bool a_zone = false, b_zone = false;
+        int n =
+            snprintf(text, sizeof text, "%04d-%02d-%02dT%02d:%02d:%02d%s", year, i % 14,
+                     i / 14 % 33, i % 25, i % 61, i / 61 % 62, ends[(size_t)i % ARRAY_LEN(ends)]);
+
+        if (random_below(&r, 3) == 0)
+            text[random_below(&r, (uint64_t)n)] = (char)random_below(&r, 256);
+        if (random_below(&r, 10) == 0)
+            n = (int)random_below(&r, (uint64_t)n);
+        text[10] = i % 3 ? 'T' : ' ';
+        int rc = datetime_parse_clock(bytes_of(text, (size_t)n), &a, &a_zone);
+        text[10] = 't';
+        if (rc != datetime_parse_clock(bytes_of(text, (size_t)n), &b, &b_zone) ||
+            (rc == 0 && (a != b || a_zone != b_zone)))
+            fail_msg("the two ways differ for \"%.*s\"", n, text);
+        read += rc == 0;
+    }
+    assert_in_range(read, 50000, 250000);
+}
+
 // Durations are sums of whole counts with units.
 static void test_duration(void **state)
 {
@@ -243,7 +278,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_parse),    cmocka_unit_test(test_why),
         cmocka_unit_test(test_numbers),  cmocka_unit_test(test_round_trip),
-        cmocka_unit_test(test_duration),
+        cmocka_unit_test(test_duration), cmocka_unit_test(test_short_way),
     };
 
     if (argc > 1)

@@ -234,12 +234,39 @@ static void test_laws(void **state)
     }
 }
 
+// With "e0" behind it a text takes the plain way, and must give the same.
+static void test_short_way(void **state)
+{
+    static const char letters[] = "0000123456789999..-+/:";
+    struct random r;
+    int read = 0;
+
+    (void)state;
+    random_seed(&r, seed);
+    for (int i = 0; i < 300000; i++) {
+        char text[24];
+        size_t n = random_below(&r, 21);
+        struct decimal a = {0}, b = {0};
+        int rc;
+
+        for (size_t k = 0; k < n; k++)
+            text[k] = letters[random_below(&r, k == 0 || i % 2 ? sizeof letters - 1 : 17)];
+        text[n] = 'e';
+        text[n + 1] = '0';
+        rc = decimal_parse(bytes_of(text, n), &a);
+        if (rc != decimal_parse(bytes_of(text, n + 2), &b) || a.i != b.i || a.scale != b.scale)
+            fail_msg("the two ways differ for \"%.*s\"", (int)n, text);
+        read += rc == 0;
+    }
+    assert_in_range(read, 50000, 250000);
+}
+
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_parse),      cmocka_unit_test(test_of_float),
         cmocka_unit_test(test_arithmetic), cmocka_unit_test(test_order),
-        cmocka_unit_test(test_laws),
+        cmocka_unit_test(test_laws),       cmocka_unit_test(test_short_way),
     };
 
     if (argc > 1)

@@ -150,12 +150,12 @@ static void test_keysort(void **state)
 
         for (size_t i = 0; i < n; i++) {
             snprintf(keys[i], sizeof(keys[i]), "%s%0*d", round % 3 ? "sensor-" : "",
-                               (int)random_below(&r, 12) + 1, (int)random_below(&r, 5000));
+                     (int)random_below(&r, 12) + 1, (int)random_below(&r, 5000));
             items[i] = (struct keysort_item){.what = keys[i]};
         }
         keysort(items, n, text_key);
         for (size_t i = 0; i < n; i++)
-            seen[((const char *)items[i].what - keys[0]) / sizeof(keys[0])]++;
+            seen[(size_t)((const char *)items[i].what - keys[0]) / sizeof(keys[0])]++;
         for (size_t i = 0; i < n; i++)
             assert_int_equal(seen[i], 1);
         for (size_t i = 1; i < n; i++)

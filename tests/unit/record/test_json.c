@@ -491,15 +491,37 @@ static void test_write_text(void **state)
     buf_deinit(&b);
 }
 
+// Any byte at any place of a long text is written as it is written alone.
+static void test_write_long_text(void **state)
+{
+    struct buf one = BUF_EMPTY, all = BUF_EMPTY;
+    uint8_t text[20];
+
+    (void)state;
+    for (int c = 0; c < 256; c++)
+        for (size_t at = 0; at < sizeof text; at++) {
+            memset(text, 'x', sizeof text);
+            text[at] = (uint8_t)c;
+            buf_clear(&one);
+            buf_clear(&all);
+            json_write_text(bytes_of(text + at, 1), &one);
+            json_write_text(bytes_of(text, sizeof text), &all);
+            assert_int_equal(all.n, one.n + sizeof text - 1);
+            assert_memory_equal(all.p + 1 + at, one.p + 1, one.n - 2);
+        }
+    buf_deinit(&one);
+    buf_deinit(&all);
+}
+
 int run_json_tests(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_conformance),   cmocka_unit_test(test_every_alignment),
-        cmocka_unit_test(test_error_text),    cmocka_unit_test(test_depth),
-        cmocka_unit_test(test_truncation),    cmocka_unit_test(test_kernels_agree),
-        cmocka_unit_test(test_round_trip),    cmocka_unit_test(test_damage),
-        cmocka_unit_test(test_write_text),    cmocka_unit_test(test_ways_agree),
-        cmocka_unit_test(test_numbers_agree),
+        cmocka_unit_test(test_conformance), cmocka_unit_test(test_every_alignment),
+        cmocka_unit_test(test_error_text),  cmocka_unit_test(test_depth),
+        cmocka_unit_test(test_truncation),  cmocka_unit_test(test_kernels_agree),
+        cmocka_unit_test(test_round_trip),  cmocka_unit_test(test_damage),
+        cmocka_unit_test(test_write_text),  cmocka_unit_test(test_write_long_text),
+        cmocka_unit_test(test_ways_agree),  cmocka_unit_test(test_numbers_agree),
     };
 
     return cmocka_run_group_tests_name("json", tests, NULL, NULL);
