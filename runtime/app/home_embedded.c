@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The server's own broker as the home of its topics. A job is woken when the flusher has synced a
-// partition that it reads or writes.
+// partition that it reads, or one that it awaits (embedded.h).
 #include "runtime/app/home.h"
 
 #include "projections/jobfile.h"
@@ -34,7 +34,7 @@ static void on_flushed(struct flush_watch *watch, const struct partition *partit
 {
     struct embedded_ports *p = container_of(watch, struct embedded_ports, watch);
 
-    if (partition == NULL || partition_set_has(&p->embedded.used, partition))
+    if (partition == NULL || embedded_wakes(&p->embedded, partition))
         p->job.wake(p->job.arg);
 }
 

@@ -19,6 +19,7 @@ struct handle {
     int32_t partition;
     struct slot *slot; // NULL before the first use, and after the topic was deleted
     struct source_hold hold;
+    int64_t end; // the offset after the writer's batches
 };
 
 static struct handle *handle_new(struct embedded *em, const char *topic, struct uuid id,
@@ -87,7 +88,8 @@ static int handle_hold(struct handle *h, struct err *e)
         return err_set(e, LEAT_ENOTFOUND, "topic %s was deleted and made again", h->topic);
     }
     handle_set_slot(h, slot);
-    partition_set_add(&h->em->used, broker_slot_partition(slot));
+    if (h->reader.ops != NULL)
+        partition_set_add(&h->em->read, broker_slot_partition(slot));
     return 0;
 }
 
@@ -254,6 +256,11 @@ static struct source_partition *source_open(struct source *s, const char *topic,
 
 static const struct source_ops source_ops = {.topic = source_topic, .open = source_open};
 
+bool embedded_wakes(const struct embedded *em, const struct partition *p)
+{
+    return p == em->awaited || partition_set_has(&em->read, p);
+}
+
 int64_t embedded_stable_ends(struct embedded *em)
 {
     int64_t sum = 0;
@@ -287,9 +294,11 @@ static int append(struct publisher_partition *p, struct bytes batch, bool deferr
     ASSERT(rc == 0); // the relay built it
     rc = deferred ? partition_append_deferred(log_of(h), h->em->batch.p, &header, &result, e)
                   : partition_append(log_of(h), h->em->batch.p, &header, &result, e);
-    if (rc == 0)
-        *end = result.end_offset;
-    return rc;
+    if (rc != 0)
+        return rc;
+    *end = result.end_offset;
+    h->end = *end > h->end ? *end : h->end;
+    return 0;
 }
 
 static int writer_append(struct publisher_partition *p, struct bytes batch, int64_t *end,
@@ -312,14 +321,18 @@ static void writer_hurry(struct publisher_partition *p)
         partition_hurry(log_of(h));
 }
 
+// The offset is read after `awaited` is set, so a sync either shows in it or wakes the job.
 static int writer_durable(struct publisher_partition *p, int64_t *offset, struct err *e)
 {
     struct handle *h = container_of(p, struct handle, writer);
     int rc = handle_hold(h, e);
 
-    if (rc == 0)
-        *offset = partition_durable_hw(log_of(h));
-    return rc;
+    if (rc != 0)
+        return rc;
+    if (partition_durable_hw(log_of(h)) < h->end)
+        h->em->awaited = log_of(h);
+    *offset = partition_durable_hw(log_of(h));
+    return 0;
 }
 
 static void writer_close(struct publisher_partition *p)

@@ -8,6 +8,10 @@
 // producer id, and calls a record durable when it is flushed. One of each per job, used on its
 // worker's thread only.
 //
+// The job is woken by the sync of any partition that it reads, but of only one that it writes: the
+// one that it last found not to be durable. It then asks them all, and so awaits the next. A turn
+// after each of a thousand syncs would cost nearly as much as the syncs.
+//
 // A handle takes hold of its partition when it is first used, and keeps it until it is closed or
 // the topic is deleted. It knows its topic by id, so another topic of the same name is not found,
 // not even between two calls of one step.
@@ -30,12 +34,16 @@ struct embedded {
     struct link handles;  // all that are open, for reading or for writing
     int64_t deletions;    // broker_deletions when the handles were last checked for deleted topics
     struct buf batch;     // a copy of the batch being appended, since the log stamps it in place
-    struct partition_set used; // every partition that a handle has held
+    struct partition_set read; // every partition that a reader has held
+    // The output partition that was last found not to be durable. It is only compared.
+    const struct partition *_Atomic awaited;
 };
 
 void embedded_init(struct embedded *em, struct broker *b);
 // All handles must have been closed.
 void embedded_deinit(struct embedded *em);
+// Whether the job must be woken now that the partition has moved. Any thread may ask.
+bool embedded_wakes(const struct embedded *em, const struct partition *p);
 // The sum of the present stable ends of the partitions that the job reads. Any thread may ask.
 int64_t embedded_stable_ends(struct embedded *em);
 

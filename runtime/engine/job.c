@@ -307,7 +307,7 @@ static int turn_relay(struct job *j, bool stepped, bool *worked, struct err *e)
 
     relay_pace(&j->relay, stepped ? inputs_lag(&j->in) : 0, j->ran);
     *worked = *worked || moved;
-    if (rc != 0 || stepped || moved || !relay_has_marks(&j->relay))
+    if (rc != 0 || stepped || moved || j->relay.settling || !relay_has_marks(&j->relay))
         return rc;
     rc = relay_mark(&j->relay, e);
     if (rc == 0)
@@ -616,6 +616,7 @@ static void rest_stopped(struct job *j)
     while (relays && worked) {
         worked = false;
         relays = turn_relay(j, false, &worked, &e) == 0;
+        worked = worked || j->relay.settling; // a job that has stopped has no timer to look again
     }
     publish_status(j);
     come_to_rest(j, relays);

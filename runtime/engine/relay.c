@@ -29,6 +29,9 @@
 // gets a small batch from a step, and a sync costs as much as a hundred records. So a job that is
 // far behind lets the batches of several steps share a sync: for up to DEFER_MS, while the outbox
 // has room. A job that keeps up puts nothing off.
+//
+// While many syncs run, each look finds a few more of them done. To look again at once, or to mark
+// those few, would keep the job busy for as long as they run. So it waits for its next look.
 #include "runtime/engine/relay.h"
 
 #include <stdio.h>
@@ -366,7 +369,7 @@ static int ask(struct relay_dest *d, bool *moved, struct err *e)
     return 0;
 }
 
-static int turn_dest(struct relay_dest *d, bool deferred, int64_t now, bool *moved, struct err *e)
+static int send_unsent(struct relay_dest *d, bool deferred, int64_t now, bool *moved, struct err *e)
 {
     while (relay_next(d, now) == RELAY_APPEND) {
         int sent = d->n_sent;
@@ -377,7 +380,22 @@ static int turn_dest(struct relay_dest *d, bool deferred, int64_t now, bool *mov
             return rc;
         *moved = *moved || d->n_sent != sent;
     }
-    return d->n_sent > 0 ? ask(d, moved, e) : 0;
+    return 0;
+}
+
+static int ask_all(struct relay *r, bool *moved, struct err *e)
+{
+    bool durable = false;
+    int rc = 0, waiting = 0;
+
+    for (int i = 0; i < r->n_dests && rc == 0; i++) {
+        if (r->dests[i]->n_sent > 0)
+            rc = ask(r->dests[i], &durable, e);
+        waiting += r->dests[i]->n_sent > 0;
+    }
+    r->settling = durable && waiting >= DEFER_DESTS && r->publisher->ops->claim == NULL;
+    *moved = *moved || (durable && !r->settling);
+    return rc;
 }
 
 int relay_turn(struct relay *r, int64_t now, bool *moved, struct err *e)
@@ -389,8 +407,10 @@ int relay_turn(struct relay *r, int64_t now, bool *moved, struct err *e)
     do {
         rc = scan(r, e);
         for (int i = 0; i < r->n_dests && rc == 0; i++)
-            rc = turn_dest(r->dests[i], r->deferring, now, moved, e);
+            rc = send_unsent(r->dests[i], r->deferring, now, moved, e);
     } while (rc == 0 && r->unscanned && ++scans < TURN_SCANS);
+    if (rc == 0)
+        rc = ask_all(r, moved, e);
     if (r->unscanned)
         *moved = true;
     DEBUG_ASSERT(relay_is_sound(r));

@@ -55,6 +55,7 @@ struct relay {
     bool unscanned; // there may be rows beyond `seen`
     bool deferring; // batches are appended without asking for a sync
     int64_t deferring_since;
+    bool settling; // the last turn saw batches become durable, and many more are about to
 };
 
 // --- decisions: no I/O ---
@@ -71,6 +72,7 @@ void relay_committed(struct relay *r);
 // Syncs are put off only while that is many.
 void relay_pace(struct relay *r, int64_t lag, int64_t now);
 // Sends what can be sent. *moved: something was appended or became durable. An error stops the job.
+// While the relay is `settling`, what became durable does not count, and marks should wait.
 int relay_turn(struct relay *r, int64_t now, bool *moved, struct err *e) LEAT_CHECKED;
 // Whether rows are durable that the store has not marked yet. relay_mark asks the log once more
 // what is durable and marks those rows, in the open step or in a transaction of their own.
