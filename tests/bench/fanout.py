@@ -4,9 +4,11 @@
 
     tests/bench/fanout.py [--pairs N] [--partitions N,N] [--records N] [--before LEAT]
 
-The job `copy` of tests/bench/jobs publishes keyed readings. Figures are the server's CPU time:
+The job `copy` of tests/bench/jobs publishes keyed readings without looking into them, so it shows
+what partitions cost most clearly. Figures are the server's CPU time:
 
   behind    per record, while the job works off a topic that was filled before it started
+  convert   the same for the job `convert`, which reads each record and changes a field
   opening   once, for the first records of all partitions, which makes their files
   burst     per record, when the job has caught up and 5,000 records come at once
   lone      per record, when they come one at a time and all go to one of the partitions
@@ -26,10 +28,9 @@ import servers
 from servers import LEAT, ROOT, Leat, build_programs, cpu_seconds
 from table import Table
 
-JOB = os.path.join(ROOT, "tests/bench/jobs/copy.lua")
 TOPIC, KEYS = "bench.readings", 100_000
 FIRST, BURST, BURSTS, LONE = 20_000, 5000, 4, 500
-UNITS = {"behind": "µs", "opening": "ms", "burst": "µs", "lone": "µs"}
+UNITS = {"behind": "µs", "convert": "µs", "opening": "ms", "burst": "µs", "lone": "µs"}
 
 
 class Fanout(Table):
@@ -51,11 +52,13 @@ class Fanout(Table):
         return data
 
     @contextmanager
-    def serve(self, binary, filled, partitions):
+    def serve(self, binary, job, filled, partitions):
         """Files are emptied afterwards, and deleted only at the end: ext4 without a journal is slow
         to make files where many have just been deleted."""
         shutil.copytree(filled, self.data)
-        with Leat(self, self.data, JOB, "--topic", f"{TOPIC}.out={partitions}",
+        self.job_file = self.data / f"jobs/{job}/1.db"
+        source = os.path.join(ROOT, f"tests/bench/jobs/{job}.lua")
+        with Leat(self, self.data, source, "--topic", f"{TOPIC}.out={partitions}",
                   binary=binary) as server:
             yield server
         for file in self.data.rglob("*.log"):
@@ -66,7 +69,7 @@ class Fanout(Table):
     def cpu_at(self, server, records):
         """The server's CPU seconds when so many records are marked as published."""
         limit = time.monotonic() + 600
-        with closing(sqlite3.connect(self.data / "jobs/copy/1.db", 60)) as db:
+        with closing(sqlite3.connect(self.job_file, 60)) as db:
             while db.execute("select total(published_seq + 1) from _leat_relay").fetchone()[0] \
                     < records:
                 if time.monotonic() > limit:
@@ -75,16 +78,19 @@ class Fanout(Table):
         return cpu_seconds(server.pid)
 
     def run(self, binary, few, many, partitions):
-        with self.serve(binary, few, partitions) as server:
+        with self.serve(binary, "copy", few, partitions) as server:
             opened = self.cpu_at(server, FIRST)
             for i in range(1, BURSTS + 1):
                 self.send(server, "telemetry", BURST, KEYS)
                 bursts = self.cpu_at(server, FIRST + i * BURST)
             self.send(server, "latency", LONE - 201, 100)  # it adds 201 to warm up
             lone = self.cpu_at(server, FIRST + BURSTS * BURST + LONE)
-        with self.serve(binary, many, partitions) as server:
-            whole = self.cpu_at(server, FIRST + self.args.records)
-        return {"behind": (whole - opened) / self.args.records * 1e6, "opening": opened * 1e3,
+        behind = {}
+        for job in ("copy", "convert"):
+            with self.serve(binary, job, many, partitions) as server:
+                whole = self.cpu_at(server, FIRST + self.args.records)
+            behind[job] = (whole - opened) / self.args.records * 1e6
+        return {"behind": behind["copy"], "convert": behind["convert"], "opening": opened * 1e3,
                 "burst": (bursts - opened) / (BURSTS * BURST) * 1e6,
                 "lone": (lone - bursts) / LONE * 1e6}
 
@@ -102,7 +108,8 @@ class Fanout(Table):
             of = {case: [run[what] for run in found] for case, found in runs.items()}
             for n in counts[1:]:
                 self.row(f"{what}, CPU, {n:,} partitions / {counts[0]:,}", unit, of[LEAT, n],
-                         of[LEAT, counts[0]], less=True, gate=1.5 if what == "behind" else None)
+                         of[LEAT, counts[0]], less=True,
+                         gate=1.5 if what in ("behind", "convert") else None)
             for n in counts if before else []:
                 self.row(f"{what}, CPU, {n:,} partitions / before", unit, of[LEAT, n],
                          of[before, n], less=True)
