@@ -11,6 +11,7 @@ process to its end. The two formats take turns, and must give the same table.
 import argparse
 import json
 import os
+import resource
 import shutil
 import sqlite3
 import subprocess
@@ -30,6 +31,11 @@ SCHEMA = {"type": "record", "name": "Reading",
           "fields": [{"name": name, "type": kind} for name, kind in FIELDS.items()]}
 SOURCES = {"json": 'from "bench.readings"',
            "avro": 'from "bench.avro" { schema = "bench.avro-value" }'}
+
+
+def children_cpu():
+    used = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return used.ru_utime + used.ru_stime
 
 
 class Formats(Table):
@@ -52,7 +58,7 @@ class Formats(Table):
                                check=True, stdout=subprocess.DEVNULL, timeout=600)
 
     def run(self, data, job, form):
-        """Records per second, and the table that they have led to."""
+        """Records per second, ns of CPU for each, and the table that they have led to."""
         file = Path(self.dir, f"{job}.lua")
         text = Path(ROOT, f"tests/bench/jobs/{job}.lua").read_text()
         file.write_text(text.replace(SOURCES["json"], SOURCES[form]))
@@ -60,26 +66,31 @@ class Formats(Table):
         command = [LEAT, "run", str(file), "--until", "end", "--data", data,
                    "--kafka-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0"]
         self.saw(command)
-        start = time.monotonic()
+        start, cpu = time.monotonic(), children_cpu()
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
         rate = self.args.records / (time.monotonic() - start)
+        cpu = (children_cpu() - cpu) / self.args.records * 1e9
         db = sqlite3.connect(os.path.join(data, f"jobs/{job}/1.db"))
         sums = db.execute("select count(*), sum(n), round(sum(total), 2), min(low), max(high) "
                           "from readings").fetchone()
         db.close()
-        return rate, sums
+        return rate, cpu, sums
 
     def compare(self, data, job, keys):
-        rates, forms = {form: [] for form in SOURCES}, list(SOURCES)
+        rates, cpus = {form: [] for form in SOURCES}, {form: [] for form in SOURCES}
+        forms = list(SOURCES)
         for _ in range(self.args.pairs):
             forms.reverse()
             runs = {form: self.run(data, job, form) for form in forms}
-            if runs["avro"][1] != runs["json"][1] or not runs["avro"][1][0]:
+            if runs["avro"][2] != runs["json"][2] or not runs["avro"][2][0]:
                 raise SystemExit(f"bench: {job}: the tables differ: {runs}")
             for form in forms:
                 rates[form].append(runs[form][0])
+                cpus[form].append(runs[form][1])
         self.row(f"{job}, {keys:,} keys, Avro / JSON", "records/s", rates["avro"], rates["json"],
                  gate=1)
+        self.row(f"{job}, {keys:,} keys, CPU per record, Avro / JSON", "ns", cpus["avro"],
+                 cpus["json"], less=True)
 
 
 def main():
