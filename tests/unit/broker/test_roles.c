@@ -172,8 +172,7 @@ static bool is_woken_by(struct fixture *f, const struct hosted_job *j, const cha
     struct slot *s;
 
     assert_int_equal(broker_partition(f->b, bytes_str(topic), 0, &s, NULL), 0);
-    bool is = partition_set_has(&container_of(j->ports->source, struct embedded, source)->used,
-                                s->partition);
+    bool is = embedded_wakes(container_of(j->ports->source, struct embedded, source), s->partition);
     slot_unref(s);
     return is;
 }
@@ -233,7 +232,7 @@ static void jobs_rest_while_the_server_follows(void **state)
     assert_string_equal(jobs[0]->why, "");
     assert_int_equal(produce_value(f, T, BYTES_LIT("{}"))->error_code, KAFKA_OK);
     wait_for_output(f, 1);
-    assert_true(is_woken_by(f, jobs[0], "t") && is_woken_by(f, jobs[0], "out"));
+    assert_true(is_woken_by(f, jobs[0], "t"));
     assert_false(is_woken_by(f, jobs[0], "other"));
 
     assert_int_equal(server_follow(s, 2, &e), 0);
