@@ -4,9 +4,9 @@
 // the record alone. The scout (scout.h) evaluates them, and operator_eval later takes the values
 // from its note. The operators themselves run on the job's thread as always.
 //
-// Reading a field decodes it in the record's view, which later expressions can notice
-// (view_written). So the leads are evaluated in just the order in which the job would, and end at
-// the first expression that cannot be one and wherever the plan branches.
+// The leads are evaluated in just the order in which the job would, so that the job takes their
+// values one after the other. They end at the first expression that cannot be one and wherever the
+// plan branches.
 #ifndef LEAT_ENGINE_LEADS_H
 #define LEAT_ENGINE_LEADS_H
 

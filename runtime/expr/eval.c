@@ -192,6 +192,9 @@ static int index_value(const struct machine *m, const struct insn *i, struct val
     if (i->code != CODE_INDEX && index->type == VALUE_TEXT &&
         value_member_written(of, index->s, i->code == CODE_INDEX_DECIMAL, m->env->arena, out))
         return 0;
+    if (i->code != CODE_INDEX && index->type == VALUE_INT &&
+        value_element_written(of, index->i, i->code == CODE_INDEX_DECIMAL, m->env->arena, out))
+        return 0;
     rc = op_index(of, index, m->env->arena, &result, m->e);
 
     if (rc == 0)

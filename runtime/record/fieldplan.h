@@ -7,18 +7,20 @@
 //
 // A slot holds the value of one path for the current record; the numbers in parentheses are slots.
 // A token is a value as the scanner found it, which may still point at undecoded bytes. Each slot
-// is in one of three states (view.known):
+// is in one of four states (view.known):
 //
 //   SLOT_UNRESOLVED   there is no answer yet, as when the path asks for a member of a number.
 //                     view_slot then walks the path itself, and words the error if there is one
 //   SLOT_TOKEN        the slot holds a token, or MISSING when the record lacks the field
 //   SLOT_FORCED       the slot holds the decoded value (value_force)
+//   SLOT_ROUNDED      the same, but if it is a float, its token may have had more digits
 #ifndef LEAT_RECORD_FIELDPLAN_H
 #define LEAT_RECORD_FIELDPLAN_H
 
 #include "runtime/record/view.h"
 
-enum { SLOT_UNRESOLVED, SLOT_TOKEN, SLOT_FORCED };
+enum { SLOT_UNRESOLVED, SLOT_TOKEN, SLOT_FORCED, SLOT_ROUNDED };
+enum { FLOAT_DIGITS = 15 }; // numbers of this many digits survive a float unchanged
 
 struct field_node {
     struct path_step step; // the step from the parent to this node

@@ -12,8 +12,6 @@
 const char *const format_names[] = {"json", "msgpack",     "text", "bytes",
                                     "avro", "json-schema", NULL};
 
-enum { FLOAT_DIGITS = 15 }; // numbers of this many digits survive a float unchanged
-
 const char *value_type_name(const struct value *v)
 {
     static const char *const names[] = {
@@ -289,6 +287,21 @@ bool value_written(const struct value *v, bool decimal, struct arena *a, struct 
         return false;
     *out = value_of_decimal(d);
     return true;
+}
+
+bool value_element_written(const struct value *v, int64_t i, bool decimal, struct arena *a,
+                           struct value *out)
+{
+    struct value_iter it;
+    struct value x = VALUE_OF_MISSING;
+    struct bytes name;
+
+    if (!value_is_array(v))
+        return false;
+    for (value_iter_init(&it, v, a); i > 0; i--)
+        if (value_iter_token(&it, &name, &x, NULL) != 1)
+            return false;
+    return value_written(&x, decimal, a, out);
 }
 
 bool value_member_written(const struct value *v, struct bytes name, bool decimal, struct arena *a,

@@ -190,6 +190,8 @@ bool value_digits(const struct value *v, struct arena *a, struct value *out);
 bool value_written(const struct value *v, bool decimal, struct arena *a, struct value *out);
 bool value_member_written(const struct value *v, struct bytes name, bool decimal, struct arena *a,
                           struct value *out);
+bool value_element_written(const struct value *v, int64_t i, bool decimal, struct arena *a,
+                           struct value *out);
 
 static inline struct value value_of_decimal(struct decimal d)
 {

@@ -272,24 +272,45 @@ static int resolve(struct view *v, const struct field_node *node, struct value *
 
 int view_slot(struct view *v, int slot, struct value *out, struct err *e)
 {
-    int rc = 0;
+    uint8_t state;
+    int rc;
 
     ASSERT(v->plan != NULL && slot >= 0 && slot < v->plan->n_slots);
-    if (v->known[slot] == SLOT_UNRESOLVED)
+    if (v->known[slot] == SLOT_UNRESOLVED) {
+        state = SLOT_ROUNDED;
         rc = resolve(v, v->plan->by_slot[slot], &v->slots[slot], e);
-    else if (v->known[slot] == SLOT_TOKEN && v->slots[slot].type == VALUE_LAZY)
+    } else if (v->known[slot] == SLOT_TOKEN && v->slots[slot].type == VALUE_LAZY) {
+        state = v->slots[slot].s.n > FLOAT_DIGITS ? SLOT_ROUNDED : SLOT_FORCED;
         rc = value_force(&v->slots[slot], v->arena, e);
+    } else {
+        *out = v->slots[slot];
+        return 0;
+    }
     if (rc != 0)
         return rc;
-    v->known[slot] = SLOT_FORCED;
+    v->known[slot] = state;
     *out = v->slots[slot];
     return 0;
 }
 
+// The token is looked up again where the slot does not have it, or not any more.
 bool view_written(struct view *v, int slot, bool decimal, struct value *out)
 {
+    const struct field_node *node;
+    struct value parent;
+
     ASSERT(v->plan != NULL && slot >= 0 && slot < v->plan->n_slots);
-    return v->known[slot] == SLOT_TOKEN && value_written(&v->slots[slot], decimal, v->arena, out);
+    if (v->known[slot] == SLOT_TOKEN)
+        return value_written(&v->slots[slot], decimal, v->arena, out);
+    if (v->known[slot] == SLOT_FORCED ||
+        (v->known[slot] == SLOT_ROUNDED && v->slots[slot].type != VALUE_FLOAT))
+        return false;
+    node = v->plan->by_slot[slot];
+    if (resolve(v, node->parent, &parent, NULL) != 0)
+        return false;
+    return bytes_is_null(node->step.name)
+               ? value_element_written(&parent, node->step.index, decimal, v->arena, out)
+               : value_member_written(&parent, node->step.name, decimal, v->arena, out);
 }
 
 // The members of a top-level document as tokens, so that the second and every later field costs a

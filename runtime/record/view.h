@@ -38,7 +38,7 @@ struct view {
     struct bytes raw;    // the original bytes while the value is untouched, else BYTES_NULL
     enum format format;  // the format of `raw`
     struct value *slots; // one value for each slot of the plan
-    uint8_t *known;      // per slot: 0 not resolved yet, 1 found as token, 2 forced
+    uint8_t *known;      // per slot: how far it is decoded (fieldplan.h)
     // The members of an encoded root, as tokens; made by the first view_member.
     struct value_object *members;
     struct names *names; // an index of `members` if there are many; made when first needed

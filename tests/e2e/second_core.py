@@ -35,7 +35,6 @@ RECORDS = 3000
 T0 = 1767225600000
 HEAD = 'version = 1, commit = { records = 1e3 }, errors = { park = "record", retry = {} }'
 
-# The value of dec(price) depends on whether price has been read as a number before.
 JSON_JOBS = {
     "leads": """from "in" { time = "at" } :where "kind ~= 'skip'" :by "site"
         :window { size = "1m" }

@@ -21,6 +21,8 @@ struct row {
 extern uint64_t test_seed;
 
 void expect_rows(const struct row *rows, size_t n, const struct expr_binds *binds);
+// For records that would lose digits as MessagePack.
+void expect_json_rows(const struct row *rows, size_t n);
 int run_field_tests(void);
 int run_row_tests(void);
 int run_type_tests(void);

@@ -38,7 +38,7 @@ static void when_evaluated(const struct expr *x, struct event *ev, struct arena 
     buf_deinit(&b);
 }
 
-enum way { PLANNED_JSON, PLANNED_MSGPACK, UNPLANNED, WAYS };
+enum way { PLANNED_JSON, UNPLANNED, PLANNED_MSGPACK, WAYS };
 
 static struct bytes given_record(const char *json, enum way way, struct arena *a)
 {
@@ -101,12 +101,12 @@ static void evaluate(const char *text, const char *json, const struct expr_binds
     arena_deinit(&a);
 }
 
-void expect_rows(const struct row *rows, size_t n, const struct expr_binds *binds)
+static void expect_ways(const struct row *rows, size_t n, const struct expr_binds *binds, int ways)
 {
     char result[ERR_TEXT_MAX + 32];
 
     for (size_t i = 0; i < n; i++) {
-        for (int way = 0; way < WAYS; way++) {
+        for (int way = 0; way < ways; way++) {
             evaluate(rows[i].text, rows[i].json ? rows[i].json : "{}", binds, (enum way)way,
                      result);
             if (strcmp(result, rows[i].want) != 0)
@@ -114,6 +114,16 @@ void expect_rows(const struct row *rows, size_t n, const struct expr_binds *bind
                          rows[i].json ? rows[i].json : "{}", way, result, rows[i].want);
         }
     }
+}
+
+void expect_rows(const struct row *rows, size_t n, const struct expr_binds *binds)
+{
+    expect_ways(rows, n, binds, WAYS);
+}
+
+void expect_json_rows(const struct row *rows, size_t n)
+{
+    expect_ways(rows, n, NULL, PLANNED_MSGPACK);
 }
 
 // Constants named by ? take their values in order, as many as there are.

@@ -142,9 +142,18 @@ static void test_digits(void **state)
         {"text(a)", "{\"a\":1.50}", "\"1.5\""},
         {"dec(a)", "{\"a\":1.50}", "\"1.5\""},
     };
+    static const struct row long_rows[] = {
+        {"dec(a)", "{\"a\":1234567890123456.78}", "\"1234567890123456.78\""},
+        // The field has been read as a float before.
+        {"a > 0 and dec(a)", "{\"a\":1234567890123456.78}", "\"1234567890123456.78\""},
+        {"a.b > 0 and dec(a.b)", "{\"a\":{\"b\":0.10000000000000001}}", "\"0.10000000000000001\""},
+        {"a[2] > 0 and dec(a[2])", "{\"a\":[1,0.12345678901234567]}", "\"0.12345678901234567\""},
+        {"text(a[1])", "{\"a\":[18446744073709551615]}", "\"18446744073709551615\""},
+    };
 
     (void)state;
     EXPECT(rows);
+    expect_json_rows(long_rows, ARRAY_LEN(long_rows));
 }
 
 // Clocks of a place: summer time, a day of 25 hours, half hours.
