@@ -1,6 +1,7 @@
 leat_layer(db
     SOURCES
         db.c
+        db_cache.c
         db_copy.c
         db_disk.c
         db_guard.c

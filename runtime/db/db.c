@@ -181,6 +181,7 @@ static int set_common(struct db *db, const struct db_options *o, struct err *e)
                                            : DB_CACHE_BYTES;
 
     (void)sqlite3_extended_result_codes(db->h, 1);
+    db->cache_bytes = cache;
     db->busy_ms = o->busy_ms ? o->busy_ms : DB_BUSY_MS;
     (void)sqlite3_busy_timeout(db->h, db->busy_ms);
     (void)sqlite3_db_config(db->h, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);

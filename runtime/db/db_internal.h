@@ -71,6 +71,8 @@ struct db_vfs {
     struct db_guest *guest; // NULL: the file is ours
 };
 
+enum db_cache { DB_CACHE_WHOLE, DB_CACHE_SMALL, DB_CACHE_NEEDED }; // see db_cache.c
+
 struct db {
     sqlite3 *h;
     enum db_mode mode;
@@ -81,7 +83,8 @@ struct db {
     bool trusted;            // one of `own` is being prepared or run: the policy is not asked
     struct random random;    // the source of random() once db_set_now was called
     bool seeded;
-    int64_t page_bytes;
+    int64_t page_bytes, cache_bytes;
+    enum db_cache cache;
     int busy_ms;
     int64_t wal_pages;
     int64_t commit_pages; // pages that the last commit added to the WAL

@@ -342,6 +342,7 @@ static int transaction(struct job *j, bool *worked, struct err *e)
     j->clock_was = 0;
     if (rc != 0)
         return fail(j, STEP_COMMIT, rc, e);
+    j->run.memory.lent = j->store->spare_bytes;
     run_begin(&j->run, job_clock(j));
     rc = work(j, e);
     if (rc != 0)

@@ -6,7 +6,8 @@
 // since what a record changed must stay until the step is committed; a step that has brought them
 // to `step` bytes ends early, which a step may after any record. After the commit they are brought
 // down to `cache` bytes, each by the same share of what it holds. The room between the two is what
-// a step has at least, so that steps stay large when the keys are many.
+// a step has at least, so that steps stay large when the keys are many. A step also gets the
+// memory that the store has no use for (runtime/db/db_cache.c).
 #include "runtime/engine/run.h"
 
 static size_t held(const struct run *r)
@@ -21,7 +22,7 @@ static size_t held(const struct run *r)
 
 bool run_is_full(const struct run *r)
 {
-    return held(r) >= r->memory.step;
+    return held(r) >= r->memory.step + r->memory.lent;
 }
 
 void run_shrink(struct run *r)

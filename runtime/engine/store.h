@@ -268,6 +268,7 @@ struct store {
     struct uuid incarnation;
     int64_t owner_epoch;
     int64_t producer_id; // the producer id of this incarnation, from PRODUCER_ID_RESERVED up
+    size_t spare_bytes;  // memory of its own that the store leaves to the next step
 };
 
 #endif
