@@ -105,8 +105,8 @@ static int scaled(struct digits d, bool negative, int scale, struct decimal *out
     return narrow(negative ? -i : i, scale, out);
 }
 
-// The short way for "12.50": digits that cannot overflow, and at most one point. It refuses nothing;
-// false leaves the text to the plain way.
+// The short way for "12.50": digits that cannot overflow, and at most one point. It refuses
+// nothing; false leaves the text to the plain way.
 static bool parse_short(struct bytes text, bool negative, struct decimal *out)
 {
     size_t point = text.n;

@@ -14,9 +14,9 @@
 // a sync (`throwaway`) nothing is held. Pages that a checkpoint copies are not held either: SQLite
 // may tell readers of them without a sync, when one of them is in the way.
 //
-// The disk is asked to begin with a large commit or checkpoint while the rest is still being written,
-// so that the sync at the end has little to wait for. That is a hint: only the sync makes anything
-// durable, and only the sync reports a failure.
+// The disk is asked to begin with a large commit or checkpoint while the rest is still being
+// written, so that the sync at the end has little to wait for. That is a hint: only the sync makes
+// anything durable, and only the sync reports a failure.
 //
 // In test builds the same layer counts writes and syncs and fails the n-th as a disk would.
 #include <fcntl.h>

@@ -30,8 +30,8 @@ int conform_value(const struct type *t, struct value *v, struct arena *a,
 int conform_view(const struct type *t, const int *slots, struct view *v,
                  struct err *e) LEAT_CHECKED;
 
-// Whether values of the type are often converted. conform_view then needs all members of the record,
-// which cost less when the scan lists them (fieldplan_add_members).
+// Whether values of the type are often converted. conform_view then needs all members of the
+// record, which cost less when the scan lists them (fieldplan_add_members).
 bool conform_converts(const struct type *t);
 
 // Restores a value that was written as JSON and read back: decimals that became text are decimals

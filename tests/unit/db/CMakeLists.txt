@@ -1,6 +1,9 @@
 leat_test(db
     SOURCES test_db.c
     USES db base)
+leat_test(db_cache
+    SOURCES test_db_cache.c
+    USES db base)
 leat_test(db_disk
     SOURCES test_db_disk.c
     USES db base)

@@ -746,38 +746,6 @@ static void memory_behaves_like_a_writer(void **state)
     assert_int_equal(n_files(fx->dir), 0);
 }
 
-static int64_t spare_after(struct fixture *fx, const char *sql)
-{
-    int64_t spare, kib;
-
-    assert_int_equal(db_exec(fx->db, sql, &fx->e), 0);
-    spare = db_spare_cache(fx->db);
-    assert_int_equal(db_query_int(fx->db, "PRAGMA cache_size", &kib, &fx->e), 0);
-    assert_int_equal(spare - kib * 1024, 1024 * 1024);
-    return spare;
-}
-
-// The table has four times the cache. An index of it would fit into the whole cache only.
-static void useless_cache_is_given_up(void **state)
-{
-    struct fixture *fx = *state;
-    struct db_options o = {.mode = DB_WRITER, .create = true, .cache_bytes = 1024 * 1024};
-    const char *sweep = "update t set n = n + 1";
-    const char *scatter = "update t set k = (k * 7919 + 13) % 1000003";
-
-    assert_int_equal(db_open(&fx->db, fx->path, &o, &fx->e), 0);
-    assert_int_equal(spare_after(fx, "create table t (id integer primary key, n, k, pad)"), 0);
-    (void)spare_after(fx, "with recursive c(i) as (select 1 union all select i + 1 from c limit "
-                          "20000) insert into t select i, 2, i, zeroblob(200) from c");
-    assert_int_equal(spare_after(fx, sweep), 896 * 1024);
-    assert_int_equal(spare_after(fx, sweep), 896 * 1024);
-    assert_int_equal(spare_after(fx, "create index by_k on t (k)"), 0);
-    assert_int_equal(spare_after(fx, sweep), 896 * 1024);
-    assert_int_equal(spare_after(fx, scatter), 0);
-    assert_int_equal(spare_after(fx, scatter), 0);
-    assert_int_equal(spare_after(fx, sweep), 0);
-}
-
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -801,7 +769,6 @@ int main(void)
         T(data_version_sees_others),
         T(checkpoint_resets_the_wal),
         T(large_commits_are_cut_off),
-        T(useless_cache_is_given_up),
         T(lock_has_one_holder),
         T(reader_is_hardened),
         T(reader_stops_at_its_deadline),

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// When a writer gives up its page cache, and when it takes it back.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#include "runtime/db/db.h"
+
+static int64_t spare_after(struct db *db, const char *sql)
+{
+    int64_t spare, kib;
+
+    assert_int_equal(db_exec(db, sql, NULL), 0);
+    spare = db_spare_cache(db);
+    assert_int_equal(db_query_int(db, "PRAGMA cache_size", &kib, NULL), 0);
+    assert_int_equal(spare - kib * 1024, 1024 * 1024);
+    return spare;
+}
+
+// The table has four times the cache. An index of it would fit into the whole cache only.
+static void useless_cache_is_given_up(void **state)
+{
+    char dir[] = "/tmp/leat-db-XXXXXX", path[64];
+    struct db *db;
+    struct db_options o = {.mode = DB_WRITER, .create = true, .cache_bytes = 1024 * 1024};
+    const char *sweep = "update t set n = n + 1";
+    const char *scatter = "update t set k = (k * 7919 + 13) % 1000003";
+
+    (void)state;
+    assert_non_null(mkdtemp(dir));
+    snprintf(path, sizeof path, "%s/t.db", dir);
+    assert_int_equal(db_open(&db, path, &o, NULL), 0);
+    assert_int_equal(spare_after(db, "create table t (id integer primary key, n, k, pad)"), 0);
+    (void)spare_after(db, "with recursive c(i) as (select 1 union all select i + 1 from c limit "
+                          "20000) insert into t select i, 2, i, zeroblob(200) from c");
+    assert_int_equal(spare_after(db, sweep), 896 * 1024);
+    assert_int_equal(spare_after(db, sweep), 896 * 1024);
+    assert_int_equal(spare_after(db, "create index by_k on t (k)"), 0);
+    assert_int_equal(spare_after(db, sweep), 896 * 1024);
+    assert_int_equal(spare_after(db, scatter), 0);
+    assert_int_equal(spare_after(db, scatter), 0);
+    assert_int_equal(spare_after(db, sweep), 0);
+    db_close(db);
+    assert_int_equal(unlink(path), 0);
+    assert_int_equal(rmdir(dir), 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(useless_cache_is_given_up)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
