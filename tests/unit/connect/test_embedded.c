@@ -136,9 +136,8 @@ static void test_publisher_holds_on_to_the_id(void **state)
     p->ops->close(p);
 }
 
-static int64_t append_one(struct fixture *f)
+static int64_t append_to(struct fixture *f, struct publisher_partition *p)
 {
-    struct publisher_partition *p = open_writer(f);
     struct batch_builder b;
     struct bytes batch;
     int64_t end;
@@ -149,8 +148,36 @@ static int64_t append_one(struct fixture *f)
     assert_int_equal(batch_builder_finish(&b, CODEC_NONE, &batch, &f->e), 0);
     assert_int_equal(p->ops->append(p, batch, &end, &f->e), 0);
     batch_builder_deinit(&b);
+    return end;
+}
+
+static int64_t append_one(struct fixture *f)
+{
+    struct publisher_partition *p = open_writer(f);
+    int64_t end = append_to(f, p);
+
     p->ops->close(p);
     return end;
+}
+
+// The sync of an output partition wakes the job once the job has found records there not durable.
+static void test_an_awaited_output_wakes(void **state)
+{
+    struct fixture *f = *state;
+    struct publisher_partition *p = open_writer(f);
+    struct slot *slot;
+    int64_t offset;
+
+    flusher_stop(broker_flusher(f->broker)); // nothing reaches the disk by itself any more
+    assert_int_equal(broker_partition(f->broker, BYTES_LIT("t"), 0, &slot, &f->e), 0);
+    assert_int_equal(p->ops->durable(p, &offset, &f->e), 0);
+    assert_false(embedded_wakes(&f->em, broker_slot_partition(slot)));
+    assert_int_equal(append_to(f, p), 1);
+    assert_int_equal(p->ops->durable(p, &offset, &f->e), 0);
+    assert_int_equal(offset, 0);
+    assert_true(embedded_wakes(&f->em, broker_slot_partition(slot)));
+    p->ops->close(p);
+    broker_slot_release(slot);
 }
 
 // A job sees no record that a power cut could still take back, though the topic shows it to others:
@@ -190,6 +217,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_source_holds_on_to_the_id, given_broker, after),
         cmocka_unit_test_setup_teardown(test_publisher_holds_on_to_the_id, given_broker, after),
+        cmocka_unit_test_setup_teardown(test_an_awaited_output_wakes, given_hasty_broker, after),
         cmocka_unit_test_setup_teardown(test_source_ends_where_the_disk_does, given_hasty_broker,
                                         after),
     };
