@@ -220,7 +220,7 @@ static int pair_at(uint64_t pairs, int i)
     return (int)(pairs >> (56 - 8 * i) & 0xff);
 }
 
-// A leap second takes the plain way.
+// Reads the usual form of a time. False leaves the text to the plain way, a leap second too.
 static bool read_usual(struct bytes s, int64_t *ms, bool *says_zone)
 {
     uint64_t century, date, clock;

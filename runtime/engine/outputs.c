@@ -345,7 +345,7 @@ static void order_rows(struct outputs *o)
         o->order[o->batches[o->batch_of[i]].end++] = i;
 }
 
-// The row at place k of the order. It asks for the bytes of a later row, and for a still later row.
+// The row at place k of the order. Later rows and their bytes are prefetched meanwhile.
 static struct outbox_row ordered_row(const struct outputs *o, size_t k)
 {
     if (k + 2 * AHEAD_ROWS < o->n) {

@@ -30,8 +30,9 @@
 // far behind lets the batches of several steps share a sync: for up to DEFER_MS, while the outbox
 // has room. A job that keeps up puts nothing off.
 //
-// While many syncs run, each look finds a few more of them done. To look again at once, or to mark
-// those few, would keep the job busy for as long as they run. So it waits for its next look.
+// While many syncs run, each turn of the relay finds a few more of them done. To ask again at once,
+// or to mark those few, would keep the job busy for as long as they run. So the job waits until it
+// is woken or its timer is due.
 #include "runtime/engine/relay.h"
 
 #include <stdio.h>

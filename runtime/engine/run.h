@@ -80,7 +80,7 @@ struct run_born {
 struct run_memory {
     size_t cache; // the most that is kept between steps
     size_t step;  // a step that reaches this much ends early
-    size_t lent;  // what the present step may hold beyond that
+    size_t lent;  // what the present step may hold beyond `step`
 };
 
 struct run {

@@ -377,7 +377,7 @@ void conform_restored(const struct type *t, struct value *v, struct arena *a)
     (void)rc; // out of memory, or a document that is none: as it was
 }
 
-// Text is left out, since few records have a number in its place.
+// A text field does not count as converted, since few records have a number in its place.
 bool conform_converts(const struct type *t)
 {
     for (size_t i = 0; t->kind == TYPE_OBJECT && i < t->n_fields; i++)

@@ -13,7 +13,7 @@
 //                     view_slot then walks the path itself, and words the error if there is one
 //   SLOT_TOKEN        the slot holds a token, or MISSING when the record lacks the field
 //   SLOT_FORCED       the slot holds the decoded value (value_force)
-//   SLOT_ROUNDED      the same, but if it is a float, its token may have had more digits
+//   SLOT_ROUNDED      the slot holds the decoded value; a float may have lost digits of its token
 #ifndef LEAT_RECORD_FIELDPLAN_H
 #define LEAT_RECORD_FIELDPLAN_H
 
