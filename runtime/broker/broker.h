@@ -32,11 +32,13 @@ struct positions;
 typedef int list_jobs_cb(const char *data_dir, struct positions *out, struct err *e);
 
 struct api_table;
+struct audit;
 
 struct broker_config {
     const struct api_table *apis; // the request handlers, &api_table; it has no default
     struct fs *fs;
     struct clock *clock;
+    struct audit *audit; // the audit trail (auth/audit.h), or NULL
     const char *data_dir;
     int32_t node_id;
     list_jobs_cb *list_jobs; // NULL: there are no jobs

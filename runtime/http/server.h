@@ -8,6 +8,7 @@
 #include "runtime/http/route_call.h"
 #include "runtime/http/job_queries.h"
 
+struct audit;
 struct registry;
 
 // All that it points to must outlive the server.
@@ -24,6 +25,7 @@ struct http_config {
     void (*live)(struct http_call *c, struct http_job *j, const struct query_request *q);
     struct registry *registry; // the port serves this schema registry, and nothing else; or NULL
     struct clock *clock;       // for deadlines and sessions; NULL: the machine's
+    struct audit *audit;       // the audit trail (auth/audit.h), or NULL
     void *app;
 };
 
