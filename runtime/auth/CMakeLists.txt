@@ -1,0 +1,1 @@
+leat_layer(auth USES base record io)

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Bearer tokens for HTTP, of the form leat_ID_SECRET. Only the SHA-256 hash of a token is stored.
+// A token has grants, each a scope and a pattern of job or topic names. A pattern is a name, or a
+// prefix followed by "*". ACLs do not apply to tokens.
+#ifndef LEAT_AUTH_TOKEN_H
+#define LEAT_AUTH_TOKEN_H
+
+#include "runtime/auth/principal.h"
+#include "runtime/base/err.h"
+
+#define TOKEN_PREFIX "leat_"
+#define TOKEN_NAME_MAX 64
+#define TOKEN_ID_LENGTH 16 // hexadecimal digits
+#define TOKEN_HASH_SIZE 32
+#define TOKEN_GRANTS_MAX 1023
+
+// `admin` includes all other scopes, and `read` includes `query` for the same names. `metrics` and
+// `admin` always have the pattern "*".
+enum token_scope { TOKEN_READ, TOKEN_QUERY, TOKEN_METRICS, TOKEN_PRODUCE, TOKEN_ADMIN, TOKEN_SCOPES };
+
+// A stored token. It is a plain value that may be copied.
+struct token {
+    char name[TOKEN_NAME_MAX + 1];
+    char id[TOKEN_ID_LENGTH + 1];
+    uint8_t hash[TOKEN_HASH_SIZE];
+    int64_t created_ms;
+    int64_t expires_ms;                // Unix time; 0: never
+    uint64_t serial;                   // the number for principal.credential, from the authorizer
+    char grants[TOKEN_GRANTS_MAX + 1]; // "read=shop*,produce=shop.events,metrics=*"
+};
+
+const char *token_scope_name(enum token_scope scope);
+// Returns whether the token has `scope` for the job or topic `name`.
+bool token_allows(const struct token *t, enum token_scope scope, struct bytes name);
+// Returns whether the token has `scope` for at least one name.
+bool token_allows_any(const struct token *t, enum token_scope scope);
+// Returns whether the token has `scope` for every name.
+bool token_allows_all(const struct token *t, enum token_scope scope);
+
+static inline bool token_expired(const struct token *t, int64_t now_ms)
+{
+    return t->expires_ms != 0 && now_ms >= t->expires_ms;
+}
+
+// Sets `p` to "Token:" and the token's name, with the token as its credential.
+void principal_init_token(struct principal *p, const struct token *t, const char *host);
+
+#endif
