@@ -1,5 +1,6 @@
 add_subdirectory(api)
 add_subdirectory(app)
+add_subdirectory(auth)
 add_subdirectory(backup)
 add_subdirectory(base)
 add_subdirectory(broker)

@@ -17,7 +17,14 @@
 
 // `admin` includes all other scopes, and `read` includes `query` for the same names. `metrics` and
 // `admin` always have the pattern "*".
-enum token_scope { TOKEN_READ, TOKEN_QUERY, TOKEN_METRICS, TOKEN_PRODUCE, TOKEN_ADMIN, TOKEN_SCOPES };
+enum token_scope {
+    TOKEN_READ,
+    TOKEN_QUERY,
+    TOKEN_METRICS,
+    TOKEN_PRODUCE,
+    TOKEN_ADMIN,
+    TOKEN_SCOPES
+};
 
 // A stored token. It is a plain value that may be copied.
 struct token {

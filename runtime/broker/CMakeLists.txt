@@ -1,2 +1,2 @@
-leat_layer(broker USES record wire log io db datadir
+leat_layer(broker USES record wire log io db datadir auth
     LIBS PkgConfig::PCRE2)
