@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Password verification for SASL PLAIN and HTTP Basic: PBKDF2 against the user's SCRAM credential,
+// with a cache of recent successes.
+//
+// The cache holds keyed hashes, never passwords. An entry lasts PASSWORD_CACHE_MS, and does not
+// match any more once the user's credential has changed. All functions are thread-safe.
+#ifndef LEAT_AUTH_PASSWORD_CHECK_H
+#define LEAT_AUTH_PASSWORD_CHECK_H
+
+#include "runtime/base/bytes.h"
+#include "runtime/base/clock.h"
+
+enum {
+    PASSWORD_CHECKS_MAX = 4, // the number of key derivations that run at once
+    PASSWORD_CACHE_MS = 10 * 60 * 1000,
+};
+
+struct authorizer;
+struct password_checker;
+
+// Creates a checker for the users of `users`, which must outlive it.
+struct password_checker *password_checker_new(struct authorizer *users, struct clock *clock);
+// Frees the checker. `c` may be NULL.
+void password_checker_free(struct password_checker *c);
+
+// Returns whether this password was verified recently and is still the user's. It takes
+// microseconds, so an event loop may call it. After false, call password_verify.
+bool password_is_cached(struct password_checker *c, struct bytes user, struct bytes password);
+// Returns whether the password is the user's. It blocks for tens of milliseconds, also for an
+// unknown user, and waits while PASSWORD_CHECKS_MAX other calls run.
+bool password_verify(struct password_checker *c, struct bytes user, struct bytes password);
+
+#endif
