@@ -8,7 +8,7 @@
 #ifndef LEAT_AUTH_PASSWORD_CHECK_H
 #define LEAT_AUTH_PASSWORD_CHECK_H
 
-#include "runtime/base/bytes.h"
+#include "runtime/auth/principal.h"
 #include "runtime/base/clock.h"
 
 enum {
@@ -16,7 +16,6 @@ enum {
     PASSWORD_CACHE_MS = 10 * 60 * 1000,
 };
 
-struct authorizer;
 struct password_checker;
 
 // Creates a checker for the users of `users`, which must outlive it.
@@ -24,11 +23,21 @@ struct password_checker *password_checker_new(struct authorizer *users, struct c
 // Frees the checker. `c` may be NULL.
 void password_checker_free(struct password_checker *c);
 
+// A password as a client has presented it.
+struct password_login {
+    struct bytes user, password;
+    const char *host; // the client's IP address, or NULL
+};
+
+// Both functions set `out` to the user's principal, with its credential, or to nobody.
+
 // Returns whether this password was verified recently and is still the user's. It takes
 // microseconds, so an event loop may call it. After false, call password_verify.
-bool password_is_cached(struct password_checker *c, struct bytes user, struct bytes password);
+bool password_is_cached(struct password_checker *c, const struct password_login *login,
+                        struct principal *out) LEAT_CHECKED;
 // Returns whether the password is the user's. It blocks for tens of milliseconds, also for an
 // unknown user, and waits while PASSWORD_CHECKS_MAX other calls run.
-bool password_verify(struct password_checker *c, struct bytes user, struct bytes password);
+bool password_verify(struct password_checker *c, const struct password_login *login,
+                     struct principal *out) LEAT_CHECKED;
 
 #endif
