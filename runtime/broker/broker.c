@@ -55,17 +55,10 @@ static void finish_work(struct broker *b)
 static struct broker *broker_new(const struct broker_config *c)
 {
     struct broker *b = heap_zalloc(sizeof *b);
-    const char *told = c->advertised_host;
 
-    if (told == NULL && !address_is_wildcard(c->host))
-        told = c->host;
     b->config = *c;
     b->traffic = traffic_new();
-    b->host = heap_strdup(c->host);
-    b->advertised_host = told != NULL ? heap_strdup(told) : NULL;
     b->data_path = heap_strdup(c->data_dir);
-    b->config.host = b->host;
-    b->config.advertised_host = b->advertised_host;
     b->config.data_dir = b->data_path;
     b->leader = NO_LEADER;
     ASSERT(c->apis != NULL);
@@ -178,8 +171,6 @@ fail_metadata:
     metadata_close(&b->metadata);
 fail_dir:
     datadir_close(&b->dir);
-    heap_free(b->host);
-    heap_free(b->advertised_host);
     heap_free(b->data_path);
     heap_free(b->traffic);
     heap_free(b);
@@ -210,8 +201,6 @@ void broker_free(struct broker *b)
     broker_settings_close(b);
     metadata_close(&b->metadata);
     datadir_close(&b->dir);
-    heap_free(b->host);
-    heap_free(b->advertised_host);
     heap_free(b->data_path);
     heap_free(b->traffic);
     heap_free(b);
@@ -286,8 +275,10 @@ static int start_threads(struct broker *b, struct err *e)
 
 static void close_network(struct broker *b)
 {
-    listener_close(b->listener);
-    b->listener = NULL;
+    for (size_t i = 0; i < LISTENERS_MAX; i++) {
+        listener_close(b->listeners[i]);
+        b->listeners[i] = NULL;
+    }
     net_close(b->net);
     while (net_count(b->net) > 0)
         loop_turn(b->loop);
@@ -313,6 +304,23 @@ static int resume(struct broker *b, struct err *e)
     return rc;
 }
 
+// Opens every listener, and fills in the defaults of its port and its advertised address.
+static int open_listeners(struct broker *b, struct err *e)
+{
+    ASSERT(b->config.listeners.n > 0);
+    for (size_t i = 0; i < b->config.listeners.n; i++) {
+        struct listener_config *c = &b->config.listeners.at[i];
+        int rc = listener_open(&b->listeners[i], b->loop, b->net, c, e);
+
+        if (rc < 0)
+            return rc;
+        c->port = listener_port(b->listeners[i]);
+        if (c->advertised_host == NULL && !address_is_wildcard(c->host))
+            c->advertised_host = c->host;
+    }
+    return 0;
+}
+
 int broker_start(struct broker *b, struct err *e)
 {
     static const struct net_hooks hooks = {session_opened, session_framed, session_closed,
@@ -325,12 +333,11 @@ int broker_start(struct broker *b, struct err *e)
     b->net = net_new(b->loop, &c, &hooks, b);
     b->housekeeping = timer_new(b->loop, housekeep, b);
     timer_arm(b->housekeeping, HOUSEKEEPING_MS);
-    rc = listener_open(&b->listener, b->loop, b->net, b->host, b->config.port, e);
+    rc = open_listeners(b, e);
     if (rc < 0) {
         close_network(b);
         return rc;
     }
-    b->config.port = listener_port(b->listener);
     return resume(b, e);
 }
 
@@ -415,7 +422,12 @@ void broker_set_validation_hook(struct broker *b, struct validation_hook *in)
 
 int broker_port(const struct broker *b)
 {
-    return b->config.port;
+    return b->config.listeners.at[0].port;
+}
+
+const struct listener_list *broker_listeners(const struct broker *b)
+{
+    return &b->config.listeners;
 }
 
 const char *broker_cluster_id(const struct broker *b)

@@ -11,6 +11,7 @@
 #define LEAT_BROKER_BROKER_H
 
 #include "runtime/base/clock.h"
+#include "runtime/base/listener_config.h"
 #include "runtime/base/uuid.h"
 #include "runtime/broker/metadata/topic_config.h"
 #include "runtime/io/fs.h"
@@ -42,12 +43,8 @@ struct broker_config {
     const char *data_dir;
     int32_t node_id;
     list_jobs_cb *list_jobs; // NULL: there are no jobs
-    const char *host;        // the address to listen on
-    int port;                // 0: any free one, see broker_port
-    // The address that clients are told to connect to. NULL: `host`, or for a wildcard the address
-    // and port that the client came to. Port 0: the one listened on.
-    const char *advertised_host;
-    int advertised_port;
+    struct listener_list listeners;
+    struct auth_config auth;
     bool auto_create; // an unknown topic is made when a client asks for its metadata
     bool durable;     // acks wait for the disk
     int32_t default_partitions;
@@ -89,8 +86,10 @@ void broker_free(struct broker *b); // NULL is fine
 int broker_lead(struct broker *b, int32_t epoch, struct err *e) LEAT_CHECKED;
 int broker_follow(struct broker *b, int32_t leader, struct err *e) LEAT_CHECKED;
 
-// The port clients connect to, once started.
+// The port of the first listener, once started.
 int broker_port(const struct broker *b);
+// Returns the listeners, which have their real ports once the broker has started.
+const struct listener_list *broker_listeners(const struct broker *b);
 const char *broker_cluster_id(const struct broker *b);
 // Watch the flusher to hear of new records below the high watermark.
 struct flusher *broker_flusher(struct broker *b);

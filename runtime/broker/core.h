@@ -32,8 +32,8 @@ struct api_table;
 struct validation_hook;
 
 struct broker {
-    struct broker_config config; // strings are owned copies below
-    char *host, *advertised_host, *data_path;
+    struct broker_config config;
+    char *data_path; // the owned copy of config.data_dir
     struct broker_settings settings;
     struct datadir dir;
     struct fs_pool *files; // bounds the partitions' open files
@@ -46,7 +46,7 @@ struct broker {
 
     struct loop *loop;
     struct net *net;
-    struct listener *listener;
+    struct listener *listeners[LISTENERS_MAX];
     pthread_t thread;
     // The leading node, or NO_LEADER. It changes only while the loop does not run.
     int32_t leader;

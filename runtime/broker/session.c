@@ -269,6 +269,7 @@ int session_opened(void *arg, struct conn *c)
         return LEAT_ENOMEM;
     session_init(s, b);
     s->conn = c;
+    s->listener = conn_listener(c);
     s->peer_host[0] = '/';
     if (colon != NULL)
         memcpy(s->peer_host + 1, conn_peer(c), (size_t)(colon - conn_peer(c)));
@@ -344,8 +345,8 @@ void session_run_local(struct broker *b, struct local_call *call, struct frame *
     ASSERT(!b->stopping);
     session_init(s, b);
     s->local = call;
-    snprintf(s->local_host, sizeof s->local_host, "%s", b->host);
-    s->local_port = b->config.port;
+    snprintf(s->local_host, sizeof s->local_host, "%s", b->config.listeners.at[0].host);
+    s->local_port = broker_port(b);
     if (request_new(s, f, &e) == NULL) {
         trace(TRACE_INFO, "broker", "a request of the server itself was refused: %s", e.text);
         session_free(s);

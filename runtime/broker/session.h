@@ -27,6 +27,7 @@ struct session {
     struct link link; // broker.sessions
     struct broker *broker;
     struct conn *conn;    // NULL once it is closed, and in a local session
+    const struct listener_config *listener; // NULL in a local session
     struct local_call *local; // the in-process caller that waits for the response, or NULL
     struct link requests; // in order of arrival
     int n_requests;

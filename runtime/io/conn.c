@@ -551,7 +551,7 @@ static void set_options(int fd)
         setsockopt(fd, options[i].level, options[i].name, &options[i].value, sizeof(int));
 }
 
-int conn_open(struct net *n, int fd, struct err *e)
+int conn_open(struct net *n, int fd, const struct listener_config *from, struct err *e)
 {
     struct conn *c = heap_try_zalloc(sizeof *c);
     int status;
@@ -569,6 +569,7 @@ int conn_open(struct net *n, int fd, struct err *e)
         return status;
     }
     c->net = n;
+    c->listener = from;
     c->active_ms = loop_now_ms(n->loop);
     c->pauses = PAUSE_OWNER;
     list_init(&c->out);
@@ -594,6 +595,11 @@ int conn_open(struct net *n, int fd, struct err *e)
         c->pauses |= PAUSE_BUDGET;
     conn_resume(c);
     return 0;
+}
+
+const struct listener_config *conn_listener(const struct conn *c)
+{
+    return c->listener;
 }
 
 void conn_set_user(struct conn *c, void *user)

@@ -42,6 +42,7 @@ struct conn {
     uv_tcp_t uv;
     uv_write_t write; // in use while n_writing > 0
     struct net *net;
+    const struct listener_config *listener; // the listener that accepted it, or NULL
     void *user;
     char peer[64];
     char address[CONN_HOST_SIZE]; // the peer without its port

@@ -28,6 +28,7 @@ struct listener {
     uv_poll_t poll;
     struct loop *loop;
     struct net *net;
+    const struct listener_config *config;
     struct timer *retry;
     int fd, port;
     int64_t said_ms; // when it was last logged that clients are kept out
@@ -125,19 +126,19 @@ static void on_connection(uv_poll_t *p, int status, int events)
             accept_failed(l, errno);
             return;
         }
-        if (conn_open(l->net, fd, &e) < 0)
+        if (conn_open(l->net, fd, l->config, &e) < 0)
             say_kept_out(l, "connections are refused", e.text);
     }
 }
 
-int listener_open(struct listener **out, struct loop *loop, struct net *n, const char *host,
-                  int port, struct err *e)
+int listener_open(struct listener **out, struct loop *loop, struct net *n,
+                  const struct listener_config *c, struct err *e)
 {
     struct listener *l;
     int status, fd;
 
     ASSERT(loop_on_thread(loop));
-    fd = bind_any(host, port, e);
+    fd = bind_any(c->host, c->port, e);
     if (fd < 0)
         return fd;
     l = heap_zalloc(sizeof *l);
@@ -145,6 +146,7 @@ int listener_open(struct listener **out, struct loop *loop, struct net *n, const
     l->port = port_of(fd);
     l->loop = loop;
     l->net = n;
+    l->config = c;
     status = uv_poll_init(loop_uv(loop), &l->poll, fd);
     if (status < 0) {
         close(fd);

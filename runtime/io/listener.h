@@ -10,9 +10,10 @@
 
 struct listener;
 
-// `host` is a name or an address; port 0 lets the kernel choose.
-int listener_open(struct listener **out, struct loop *l, struct net *n, const char *host, int port,
-                  struct err *e) LEAT_CHECKED;
+// Listens on the host of `c`, a name or an address; port 0 lets the kernel choose. `c` must outlive
+// the listener's connections.
+int listener_open(struct listener **out, struct loop *l, struct net *n,
+                  const struct listener_config *c, struct err *e) LEAT_CHECKED;
 int listener_port(const struct listener *l);
 void listener_close(struct listener *l); // frees; NULL is fine
 

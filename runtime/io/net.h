@@ -15,6 +15,7 @@
 #define LEAT_IO_NET_H
 
 #include "runtime/base/buf.h"
+#include "runtime/base/listener_config.h"
 #include "runtime/io/loop.h"
 
 #define CONN_HOST_SIZE 48
@@ -71,8 +72,10 @@ size_t net_unsent(const struct net *n); // bytes of replies that have not gone o
 // Only when net_count is 0 and all frames are freed.
 void net_free(struct net *n);
 
-// Takes the descriptor, whatever happens.
-int conn_open(struct net *n, int fd, struct err *e) LEAT_CHECKED;
+// Takes the descriptor, whatever happens. `from` is the listener that accepted it, or NULL.
+int conn_open(struct net *n, int fd, const struct listener_config *from,
+              struct err *e) LEAT_CHECKED;
+const struct listener_config *conn_listener(const struct conn *c);
 void conn_set_user(struct conn *c, void *user);
 void *conn_user(const struct conn *c);
 // "127.0.0.1:40312", for messages and client hosts.

@@ -176,7 +176,7 @@ static int backend_start(struct backend *h, struct err *e)
     }
     if (rc != 0)
         return rc;
-    own->address = address_text(own->config->kafka_host, broker_port(h->broker));
+    own->address = address_text(own->config->kafka.at[0].host, broker_port(h->broker));
     h->address = own->address.text;
     return 0;
 }
@@ -212,10 +212,8 @@ int backend_open_embedded(struct backend **out, const struct server_config *c, s
     b.clock = clock_system();
     b.data_dir = c->data_dir;
     b.list_jobs = job_positions_list;
-    b.host = c->kafka_host;
-    b.port = c->kafka_port;
-    b.advertised_host = c->advertised_host;
-    b.advertised_port = c->advertised_port;
+    b.listeners = c->kafka;
+    b.auth = c->auth;
     b.auto_create = c->options.auto_create;
     b.durable = c->durable;
     b.default_partitions = c->options.default_partitions;

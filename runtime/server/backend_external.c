@@ -209,14 +209,14 @@ static void backend_metrics(struct backend *h, struct prometheus *out)
 // --- lifecycle ---
 
 // Returns the HTTP address, with the host name in place of a loopback or wildcard address.
-static struct address host_of(const struct server_config *c)
+static struct address host_of(const struct listener_config *c)
 {
     struct address name = {""};
 
-    if ((!address_is_loopback(c->http_host) && !address_is_wildcard(c->http_host)) ||
+    if ((!address_is_loopback(c->host) && !address_is_wildcard(c->host)) ||
         gethostname(name.text, ADDRESS_HOST_SIZE - 1) != 0)
-        snprintf(name.text, sizeof name.text, "%s", c->http_host);
-    return c->http_port != 0 ? address_text(name.text, c->http_port) : name;
+        snprintf(name.text, sizeof name.text, "%s", c->host);
+    return c->port != 0 ? address_text(name.text, c->port) : name;
 }
 
 static int backend_start(struct backend *h, struct err *e)
@@ -249,7 +249,8 @@ int backend_open_external(struct backend **out, const struct server_config *c, s
 {
     struct external_backend *own = heap_alloc(sizeof *own);
 
-    *own = (struct external_backend){.backend.ops = &backend_ops, .config = c, .host = host_of(c)};
+    *own = (struct external_backend){
+        .backend.ops = &backend_ops, .config = c, .host = host_of(c->http.at)};
     *out = &own->backend;
     return datadir_open(&own->dir, fs_posix(), c->data_dir, DATADIR_EXTERNAL, e);
 }

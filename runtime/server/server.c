@@ -256,8 +256,8 @@ static void add_routes(struct server *s, struct hosted_job *j)
 
 static struct http_server *make_http(struct server *s)
 {
-    struct http_config h = {.host = s->config.http_host,
-                            .port = s->config.http_port,
+    struct http_config h = {.host = s->config.http.at[0].host,
+                            .port = s->config.http.at[0].port,
                             .hosts = s->config.http_hosts,
                             .n_hosts = s->config.n_http_hosts,
                             .token = s->token,
@@ -283,7 +283,7 @@ static int open_registry_port(struct server *s, struct err *e)
 
 static int write_admin(struct server *s, struct err *e)
 {
-    struct address http = address_text(s->config.http_host, server_http_port(s));
+    struct address http = address_text(s->config.http.at[0].host, server_http_port(s));
     struct admin admin = {.http = http.text,
                           .kafka = s->backend->address,
                           .registry = server_registry_address(s),
@@ -314,7 +314,7 @@ static int write_ready_file(struct server *s, struct err *e)
         return 0;
     char *beside = heap_printf("%s.new", path);
     buf_printf(&text, "kafka=%s\nhttp=%s\npid=%d\n", s->backend->address,
-               address_text(s->config.http_host, server_http_port(s)).text, (int)getpid());
+               address_text(s->config.http.at[0].host, server_http_port(s)).text, (int)getpid());
     if (server_registry_address(s) != NULL)
         buf_printf(&text, "registry=%s\n", server_registry_address(s));
     s->ready = plain_write(beside, buf_bytes(&text), 0) && rename(beside, path) == 0;
@@ -336,6 +336,7 @@ int server_start(struct server **out, const struct server_config *c, struct err 
 
     s->config = *c;
     secret_generate(s->token);
+    s->config.auth.admin_token = s->token;
     pthread_rwlock_init(&s->lock, NULL);
     pthread_mutex_init(&s->gate, NULL);
     pthread_mutex_init(&s->calls_lock, NULL);

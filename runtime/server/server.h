@@ -38,8 +38,7 @@ struct server_part;
 
 // What the settings say about the server's own schema registry.
 struct server_registry_config {
-    const char *host; // the address to listen on; NULL: the registry is off
-    int port;
+    struct listener_list listeners; // empty if the registry is off
     bool port_given; // a port that is taken is an error, and no reason to take a free one
     bool asked; // the settings ask for the registry, so it takes `_schemas` from whoever has it
     struct registry_rules rules;
@@ -59,12 +58,9 @@ struct server_config {
     const struct external_config *cluster;     // where the topics are; NULL: in the embedded broker
     const struct admin_cluster *cluster_files; // for admin.json; NULL without a cluster
     const char *accepted_cluster;              // the id of a cluster that jobs may move to, or NULL
-    const char *kafka_host;
-    int kafka_port;
-    const char *advertised_host; // see struct broker_config
-    int advertised_port;
-    const char *http_host;
-    int http_port;
+    struct listener_list kafka;                // empty with an external cluster
+    struct listener_list http;
+    struct auth_config auth;       // server_start sets its admin_token
     const char *const *http_hosts; // names allowed in Host
     size_t n_http_hosts;
     struct server_registry_config registry;

@@ -249,7 +249,7 @@ static const char *run(enum fs_fault fault, int64_t n, bool *fired)
     c.f->config.apis = &api_table;
     c.f->config.data_dir = mkdtemp(c.f->dir);
     assert_non_null(c.f->config.data_dir);
-    c.f->config.port = 0;
+    c.f->config.listeners.at[0].port = 0;
     c.f->config.fs = fs_fake_fs(c.disk);
     c.f->config.topic.segment_bytes = 320;
     when_restarted(c.f);

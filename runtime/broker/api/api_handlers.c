@@ -5,16 +5,22 @@
 
 #include "runtime/base/heap.h"
 
+// Returns the listener whose address the client is told. In-process callers get the first one.
+static const struct listener_config *listener_of(const struct request *r)
+{
+    return r->session->listener != NULL ? r->session->listener : r->broker->config.listeners.at;
+}
+
 struct bytes api_host(const struct request *r)
 {
-    const char *advertised = r->broker->config.advertised_host;
+    const char *advertised = listener_of(r)->advertised_host;
 
     return bytes_str(advertised != NULL ? advertised : r->session->local_host);
 }
 
 int32_t api_port(const struct request *r)
 {
-    const struct broker_config *c = &r->broker->config;
+    const struct listener_config *c = listener_of(r);
 
     if (c->advertised_host == NULL)
         return r->session->local_port;

@@ -244,8 +244,7 @@ void broker_config_default(struct broker_config *c)
     *c = (struct broker_config){
         .clock = clock_system(),
         .fs = fs_posix(),
-        .host = "127.0.0.1",
-        .port = 9092,
+        .listeners = {.at = {{.host = "127.0.0.1", .port = 9092}}, .n = 1},
         .durable = true,
         .groups_max = GROUPS_MAX,
         .connections_max = CONN_MAX,

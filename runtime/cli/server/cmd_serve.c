@@ -117,7 +117,7 @@ static int judge_ends(struct server *s, struct err *e)
 static void greet(struct server *s, const struct server_config *c, bool json)
 {
     const char *kafka = server_home(s)->address, *registry = server_registry_address(s);
-    struct address http = address_text(c->http_host, server_http_port(s));
+    struct address http = address_text(c->http.at[0].host, server_http_port(s));
     struct buf line = BUF_EMPTY;
 
     if (json) {

@@ -226,10 +226,10 @@ static int listeners(const struct args *a, struct serve_settings *s, struct err 
 {
     const struct settings *f = &s->file;
     int rc =
-        parse_authority(f->kafka_listen, "--kafka-listen", s->kafka_host, &s->config.kafka_port, e);
+        parse_authority(f->kafka_listen, "--kafka-listen", s->kafka_host, &s->config.kafka.at[0].port, e);
 
     if (rc == 0)
-        rc = parse_authority(f->http_listen, "--http-listen", s->http_host, &s->config.http_port,
+        rc = parse_authority(f->http_listen, "--http-listen", s->http_host, &s->config.http.at[0].port,
                              e);
     if (rc == 0 && !args_has(a, "--insecure") &&
         (!address_is_loopback(s->kafka_host) || !address_is_loopback(s->http_host)))
@@ -237,8 +237,10 @@ static int listeners(const struct args *a, struct serve_settings *s, struct err 
                      "listening on %s would admit anyone who can reach it: there is no "
                      "authentication yet; pass --insecure to allow that",
                      address_is_loopback(s->kafka_host) ? s->http_host : s->kafka_host);
-    s->config.kafka_host = s->kafka_host;
-    s->config.http_host = s->http_host;
+    s->config.kafka.at[0].host = s->kafka_host;
+    s->config.http.at[0].host = s->http_host;
+    s->config.kafka.n = s->config.cluster == NULL;
+    s->config.http.n = 1;
     return rc;
 }
 
@@ -271,18 +273,19 @@ static int registry_listener(struct serve_settings *s, struct err *e)
     if (s->config.cluster != NULL || (given != NULL && strcmp(given, "none") == 0))
         return 0;
     if (given == NULL)
-        text = s->config.http_port == 0 ? "127.0.0.1:0" : "127.0.0.1:8081";
-    c->host = s->registry_host;
+        text = s->config.http.at[0].port == 0 ? "127.0.0.1:0" : "127.0.0.1:8081";
+    c->listeners.at[0].host = s->registry_host;
+    c->listeners.n = 1;
     c->port_given = given != NULL;
     c->asked = given != NULL || s->file.has_registry_rules;
     c->rules = s->file.registry_rules;
 
-    int rc = parse_authority(text, "--registry-listen", s->registry_host, &c->port, e);
-    if (rc == 0 && !address_is_loopback(c->host))
+    int rc = parse_authority(text, "--registry-listen", s->registry_host, &c->listeners.at[0].port, e);
+    if (rc == 0 && !address_is_loopback(s->registry_host))
         rc = err_set(e, LEAT_EUSAGE,
                      "the registry listens on loopback only, not on %s: it has no authentication "
                      "yet, so anyone who can reach it could delete schemas",
-                     c->host);
+                     s->registry_host);
     return rc;
 }
 
@@ -293,13 +296,13 @@ static int advertise(struct serve_settings *s, struct err *e)
 
     if (text == NULL)
         return 0;
-    if (address_parse(text, s->advertised_host, &s->config.advertised_port, 0) != 0 ||
+    if (address_parse(text, s->advertised_host, &s->config.kafka.at[0].advertised_port, 0) != 0 ||
         address_is_wildcard(s->advertised_host))
         return err_set(
             e, LEAT_EUSAGE,
             "--kafka-advertise expects a HOST or HOST:PORT that clients can connect to, not \"%s\"",
             text);
-    s->config.advertised_host = s->advertised_host;
+    s->config.kafka.at[0].advertised_host = s->advertised_host;
     return 0;
 }
 

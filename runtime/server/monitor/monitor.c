@@ -137,13 +137,13 @@ static void refresh(struct monitor *m)
                                   .data_dir = c->data_dir,
                                   .groups = m->sample.groups,
                                   .n_groups = m->sample.n_groups};
-    if (!address_is_loopback(c->http_host))
-        f->open_host = c->http_host;
+    if (!address_is_loopback(c->http.at[0].host))
+        f->open_host = c->http.at[0].host;
     if (backend->broker != NULL) {
         broker_storage(backend->broker, &f->storage);
         scrubber_status(backend->broker, &f->scrub);
-        if (!address_is_loopback(c->kafka_host))
-            f->open_host = c->kafka_host;
+        if (!address_is_loopback(c->kafka.at[0].host))
+            f->open_host = c->kafka.at[0].host;
     }
     if (backend->ops->health != NULL)
         backend->ops->health(backend, &f->health);

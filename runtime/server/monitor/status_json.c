@@ -52,7 +52,7 @@ void status_write(struct monitor *m, const char *gap, struct buf *json)
     json_put_text(json, "version", LEAT_VERSION);
     json_put_text(json, "kafka", backend->address);
     json_put_text(json, "http",
-                  address_text(server_settings(s)->http_host, server_http_port(s)).text);
+                  address_text(server_settings(s)->http.at[0].host, server_http_port(s)).text);
     json_put_text(json, "registry", server_registry_address(s));
     json_put_int(json, "uptime_ms", server_uptime_ms(s));
     backend->ops->status(backend, json);

@@ -15,7 +15,7 @@ int embedded_registry_open(struct embedded_registry **out, const struct server_c
                        b == NULL ? "a server on an external Kafka cluster has no embedded registry"
                                  : "it is disabled in the server's settings");
     r->registry = registry_new(c->registry.rules, &r->topic.log);
-    if (b == NULL || c->registry.host == NULL)
+    if (b == NULL || c->registry.listeners.n == 0)
         return 0;
 
     int rc = schemas_topic_open(&r->topic, b, c->registry.asked, r->registry, e);
@@ -28,7 +28,7 @@ int embedded_registry_open(struct embedded_registry **out, const struct server_c
 static bool listen_on(struct embedded_registry *r, const struct server_config *c, int port)
 {
     static const struct http_route *const no_routes[] = {NULL};
-    struct http_server *s = http_new(&(struct http_config){.host = c->registry.host,
+    struct http_server *s = http_new(&(struct http_config){.host = c->registry.listeners.at[0].host,
                                                            .port = port,
                                                            .hosts = c->http_hosts,
                                                            .n_hosts = c->n_http_hosts,
@@ -40,7 +40,7 @@ static bool listen_on(struct embedded_registry *r, const struct server_config *c
         return false;
     }
     r->port = s;
-    r->address = address_text(c->registry.host, http_port(s));
+    r->address = address_text(c->registry.listeners.at[0].host, http_port(s));
     r->listening = r->address.text;
     return true;
 }
@@ -48,10 +48,12 @@ static bool listen_on(struct embedded_registry *r, const struct server_config *c
 int embedded_registry_listen(struct embedded_registry *r, const struct server_config *c,
                              struct err *e)
 {
-    if (r->topic.log.check(&r->topic.log, NULL) != 0 || listen_on(r, c, c->registry.port))
+    if (r->topic.log.check(&r->topic.log, NULL) != 0 ||
+        listen_on(r, c, c->registry.listeners.at[0].port))
         return 0;
 
-    struct address wanted = address_text(c->registry.host, c->registry.port);
+    struct address wanted =
+        address_text(c->registry.listeners.at[0].host, c->registry.listeners.at[0].port);
     if (c->registry.port_given || !listen_on(r, c, 0))
         return err_set(e, LEAT_EIO,
                        "the registry cannot listen on %s; is another server there? Choose another "

@@ -46,7 +46,7 @@ int rig_setup(void **state)
     f->config.apis = &api_table;
     f->config.fs = &disk;
     f->config.data_dir = f->dir;
-    f->config.port = 0;
+    f->config.listeners.at[0].port = 0;
     f->config.initial_rebalance_delay_ms = 0;
     assert_int_equal(broker_open(&f->b, &f->config, NULL), 0);
     assert_int_equal(broker_start(f->b, NULL), 0);

@@ -143,8 +143,8 @@ static struct server *given_a_server(struct fixture *f, const char **job)
 {
     struct server_config c = {.api = &api_v1,
                               .data_dir = f->dir,
-                              .kafka_host = "127.0.0.1",
-                              .http_host = "127.0.0.1",
+                              .kafka = {.at = {{.host = "127.0.0.1"}}, .n = 1},
+                              .http = {.at = {{.host = "127.0.0.1"}}, .n = 1},
                               .durable = true,
                               .options.default_partitions = 1,
                               .job_files = job,

@@ -565,20 +565,20 @@ static void clients_are_told_where_they_came_to(void **state)
     // A server on all addresses tells each client the one it reached; a setting has the last word.
     struct fixture *f = *state;
 
-    f->config.host = "0.0.0.0";
+    f->config.listeners.at[0].host = "0.0.0.0";
     when_restarted(f);
     assert_told(f, "127.0.0.1", broker_port(f->b));
     when_connected_to(f, "127.0.0.2");
     assert_told(f, "127.0.0.2", broker_port(f->b));
     if (access("/proc/net/if_inet6", F_OK) == 0) {
-        f->config.host = "::"; // takes IPv4 as well
+        f->config.listeners.at[0].host = "::"; // takes IPv4 as well
         when_restarted(f);
         assert_told(f, "127.0.0.1", broker_port(f->b));
     }
-    f->config.advertised_host = "broker.example";
+    f->config.listeners.at[0].advertised_host = "broker.example";
     when_restarted(f);
     assert_told(f, "broker.example", broker_port(f->b));
-    f->config.advertised_port = 29092;
+    f->config.listeners.at[0].advertised_port = 29092;
     when_restarted(f);
     assert_told(f, "broker.example", 29092);
 }

@@ -19,6 +19,9 @@
 #include "runtime/io/listener.h"
 #include "runtime/io/timer.h"
 
+static const struct listener_config loopback = {.host = "127.0.0.1"};
+static const struct listener_config unknown_host = {.host = "no such host", .port = 1};
+
 struct fixture {
     struct loop *loop;
     struct net *net;
@@ -106,7 +109,7 @@ static void given_conn(struct fixture *f)
 
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fd), 0);
     f->peer = fd[1];
-    assert_int_equal(conn_open(f->net, fd[0], NULL), 0);
+    assert_int_equal(conn_open(f->net, fd[0], NULL, NULL), 0);
 }
 
 static int setup(void **state)
@@ -515,7 +518,7 @@ static void accept_waits_when_descriptors_are_short(void **state)
     int n;
 
     given_net(f);
-    assert_int_equal(listener_open(&l, f->loop, f->net, "127.0.0.1", 0, &e), 0);
+    assert_int_equal(listener_open(&l, f->loop, f->net, &loopback, &e), 0);
     f->peer = dial(listener_port(l));
     getrlimit(RLIMIT_NOFILE, &old);
     n = open("/dev/null", O_RDONLY);
@@ -529,7 +532,7 @@ static void accept_waits_when_descriptors_are_short(void **state)
     assert_int_equal(net_count(f->net), 1);
     assert_memory_equal(conn_peer(f->conn), "127.0.0.1:", 10);
     listener_close(l);
-    assert_true(listener_open(&l, f->loop, f->net, "no such host", 1, &e) < 0);
+    assert_true(listener_open(&l, f->loop, f->net, &unknown_host, &e) < 0);
 }
 
 static void a_mute_ends_by_itself_and_the_owner_is_told(void **state)
@@ -606,9 +609,9 @@ static void one_address_does_not_keep_out_another(void **state)
     given_net(f);
     given_conn(f);
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
-    assert_int_equal(conn_open(f->net, pair[0], NULL), LEAT_ELIMIT);
+    assert_int_equal(conn_open(f->net, pair[0], NULL, NULL), LEAT_ELIMIT);
     close(pair[1]);
-    assert_int_equal(listener_open(&l, f->loop, f->net, "127.0.0.1", 0, NULL), 0);
+    assert_int_equal(listener_open(&l, f->loop, f->net, &loopback, NULL), 0);
     int other = dial(listener_port(l));
     run_until_one_more(f, &f->n_opened);
     assert_int_equal(uv_fileno((uv_handle_t *)&f->conn->uv, &fd), 0);
@@ -630,7 +633,7 @@ static void connections_leave_half_of_the_descriptors(void **state)
     net_configure(f->net, &f->config);
     setrlimit(RLIMIT_NOFILE, &old);
     given_conn(f);
-    assert_int_equal(conn_open(f->net, dup(f->peer), NULL), LEAT_ELIMIT);
+    assert_int_equal(conn_open(f->net, dup(f->peer), NULL, NULL), LEAT_ELIMIT);
 }
 
 int conn_tests(void)
