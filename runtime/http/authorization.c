@@ -25,8 +25,9 @@
 #define COOKIE_RULES "; Path=/v1; HttpOnly; SameSite=Strict"
 
 // Checks "name", "name:port" or "[::1]:port" against the allowed hosts, to prevent DNS rebinding.
-static bool host_allowed(const struct http_config *s, const char *header)
+static bool host_allowed(const struct http_call *c, const char *header)
 {
+    const struct http_config *s = &c->server->config;
     static const char *const loopback[] = {"localhost", "127.0.0.1", "[::1]"};
 
     size_t n = header[0] == '[' ? strcspn(header, "]") + 1 : strcspn(header, ":");
@@ -41,7 +42,7 @@ static bool host_allowed(const struct http_config *s, const char *header)
             return true;
     if (name.n > 2 && name.p[0] == '[')
         name = bytes_of(name.p + 1, name.n - 2);
-    return bytes_eq_nocase(name, s->host);
+    return bytes_eq_nocase(name, request_of(c)->listener->config.host);
 }
 
 // HTTP/1.0 requests may lack Host. Browsers always send it, so this does not permit DNS rebinding.
@@ -49,8 +50,8 @@ bool access_host(struct http_call *c, const char *authority, const char *version
 {
     const char *host = http_header(c, "Host");
 
-    if ((authority[0] == 0 || host_allowed(&c->server->config, authority)) &&
-        (host != NULL ? host_allowed(&c->server->config, host) : strcmp(version, "HTTP/1.0") == 0))
+    if ((authority[0] == 0 || host_allowed(c, authority)) &&
+        (host != NULL ? host_allowed(c, host) : strcmp(version, "HTTP/1.0") == 0))
         return true;
     http_answer_problem(&c->answer, 421, NULL,
                         "this Host is not allowed; allow it with --http-host");
@@ -87,7 +88,7 @@ static const char *cookie_of(const struct http_call *c)
 {
     char name[32];
 
-    snprintf(name, sizeof name, COOKIE_NAME, c->server->port);
+    snprintf(name, sizeof name, COOKIE_NAME, request_of(c)->listener->port);
     return c->server->mhd.lookup_connection_value(request_of(c)->connection, MHD_COOKIE_KIND, name);
 }
 
@@ -178,8 +179,9 @@ static void session_open(struct http_call *c)
     pthread_mutex_lock(&s->lock);
     session = sessions_redeem(&s->sessions, http_text(c, "code"), cookie_of(c), http_now_ms(s));
     if (session != NULL) {
-        http_answer_header(&c->answer, "Set-Cookie", COOKIE_NAME "=%s" COOKIE_RULES "%s", s->port,
-                           session->cookie, has_tls_origin(c) ? "; Secure" : "");
+        http_answer_header(&c->answer, "Set-Cookie", COOKIE_NAME "=%s" COOKIE_RULES "%s",
+                           request_of(c)->listener->port, session->cookie,
+                           has_tls_origin(c) ? "; Secure" : "");
         json_put_open(&c->answer.body, NULL, '{');
         json_put_text(&c->answer.body, "token", session->token);
         buf_append_str(&c->answer.body, "}\n");
@@ -231,7 +233,7 @@ static void session_close(struct http_call *c)
         *session = (struct console_session){0};
     pthread_mutex_unlock(&s->lock);
     http_answer_header(&c->answer, "Set-Cookie", COOKIE_NAME "=" COOKIE_RULES "; Max-Age=0",
-                       s->port);
+                       request_of(c)->listener->port);
     session_show(c);
 }
 

@@ -31,11 +31,18 @@ struct http_paths {
     size_t n_jobs;
 };
 
+struct http_listener {
+    struct http_server *server;
+    struct listener_config config;
+    struct MHD_Daemon *daemon; // NULL unless the listener is open
+    atomic_int port;
+};
+
 struct http_server {
     struct http_config config;
     struct mhd mhd; // the functions of libmicrohttpd, loaded by http_start
-    struct MHD_Daemon *daemon;
-    atomic_int port;
+    struct http_listener listeners[LISTENERS_MAX];
+    size_t n_listeners;
     struct thread_pool workers[WORKER_CLASSES];
     atomic_int n_connections, n_requests;
     atomic_size_t open_body_bytes; // body bytes buffered for unauthenticated requests
@@ -68,6 +75,7 @@ enum request_state { REQUEST_NEW, REQUEST_READING, REQUEST_SUSPENDED, REQUEST_AN
 
 struct request {
     struct http_call call;
+    struct http_listener *listener;
     struct MHD_Connection *connection;
     int fd;
     enum request_state state;
@@ -101,6 +109,21 @@ static inline int64_t http_now_ms(const struct http_server *s)
 {
     return clock_mono_ms(s->config.clock);
 }
+
+// Set up the listeners without opening them, and close those that are open (listener.c).
+void listeners_init(struct http_server *s);
+void listeners_stop(struct http_server *s);
+// Appends the user name of the connection's verified client certificate, without "User:". Returns
+// false if there is no such certificate.
+bool request_certificate_user(const struct request *r, struct buf *user);
+
+// The callbacks of libmicrohttpd for the life of a request (server.c). `cls` is the listener.
+void *request_on_target(void *cls, const char *target, struct MHD_Connection *c);
+enum MHD_Result request_on_data(void *cls, struct MHD_Connection *c, const char *url,
+                                const char *method, const char *version, const char *body,
+                                size_t *body_size, void **state);
+void request_on_completed(void *cls, struct MHD_Connection *c, void **state,
+                          enum MHD_RequestTerminationCode how);
 
 // Check the Host header, and the caller's permission. On failure they set a response
 // (authorization.c).

@@ -43,6 +43,7 @@ struct http_field {
 };
 
 struct http_call;
+struct principal;
 
 struct http_route {
     const char *verb; // the HTTP method; a "GET" route also serves HEAD
@@ -67,6 +68,7 @@ struct http_route {
     // Whether the route predates the /v1 API. Such a route ignores unknown parameters, sends errors
     // as application/json, and takes precedence over a job's query with the same path.
     bool unversioned;
+    bool audits_itself; // the server writes no audit record for the route's changes
     void (*handle)(struct http_call *c);
     // An optional asynchronous handler, which is tried first for a small request. It runs on the
     // I/O thread and must not block. It either calls http_call_suspend successfully and returns
@@ -97,6 +99,8 @@ struct http_call {
     struct http_answer answer;
 };
 
+// Returns who has sent the request. It lives until the handler returns.
+const struct principal *http_principal(const struct http_call *c);
 const char *http_header(const struct http_call *c, const char *name);
 // Returns whether the client has disconnected or the server is stopping. Long-running handlers
 // should poll this.

@@ -16,12 +16,10 @@
 // requests, then waits for those that are suspended, and then ends the streams.
 #include "runtime/http/server.h"
 
-#include <netdb.h>
 #include <poll.h>
 #include <stdio.h>
 #include <sys/resource.h>
 
-#include "runtime/base/host_port_address.h"
 #include "runtime/base/cond_timed_wait.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
@@ -111,14 +109,15 @@ static const char *target_path(const char *url, char *host, size_t size)
 }
 
 // Sees the target as it was sent, before %00 in a path ends it and %2F divides it.
-static void *on_target(void *cls, const char *target, struct MHD_Connection *c)
+void *request_on_target(void *cls, const char *target, struct MHD_Connection *c)
 {
     struct request *r = heap_zalloc(sizeof *r);
     char authority[256];
     const char *path = target_path(target, authority, sizeof authority);
     const char *nul = strstr(target, "%00"), *slash = strcasestr(path, "%2f");
 
-    r->call.server = cls;
+    r->listener = cls;
+    r->call.server = r->listener->server;
     r->connection = c;
     r->fd = mhd_of(r)->get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     r->task.run = request_run;
@@ -227,9 +226,9 @@ static bool request_suspend(struct request *r)
     return true;
 }
 
-static enum MHD_Result on_request(void *cls, struct MHD_Connection *c, const char *url,
-                                  const char *method, const char *version, const char *body,
-                                  size_t *body_size, void **state)
+enum MHD_Result request_on_data(void *cls, struct MHD_Connection *c, const char *url,
+                                const char *method, const char *version, const char *body,
+                                size_t *body_size, void **state)
 {
     struct request *r = *state;
 
@@ -256,8 +255,8 @@ static enum MHD_Result on_request(void *cls, struct MHD_Connection *c, const cha
     return mhd_of(r)->queue_response(c, (unsigned)r->call.answer.status, r->response);
 }
 
-static void on_completed(void *cls, struct MHD_Connection *c, void **state,
-                         enum MHD_RequestTerminationCode how)
+void request_on_completed(void *cls, struct MHD_Connection *c, void **state,
+                          enum MHD_RequestTerminationCode how)
 {
     struct request *r = *state;
 
@@ -277,34 +276,7 @@ static void on_completed(void *cls, struct MHD_Connection *c, void **state,
     *state = NULL;
 }
 
-static void on_connection(void *cls, struct MHD_Connection *c, void **state,
-                          enum MHD_ConnectionNotificationCode what)
-{
-    struct http_server *s = cls;
-
-    (void)c, (void)state;
-    s->n_connections += what == MHD_CONNECTION_NOTIFY_STARTED ? 1 : -1;
-}
-
 // --- life ---
-
-// Resolves the address to listen on. A name with several addresses gives the first.
-static int bind_address(const struct http_config *c, struct sockaddr_storage *out, struct err *e)
-{
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE}, *found;
-    char port[16];
-    int rc;
-
-    snprintf(port, sizeof port, "%d", c->port);
-    rc = getaddrinfo(c->host, port, &hints, &found);
-    if (rc != 0)
-        return err_set(e, LEAT_EINVAL, "cannot resolve the address %s to listen on for HTTP: %s",
-                       c->host, gai_strerror(rc));
-    memset(out, 0, sizeof *out);
-    memcpy(out, found->ai_addr, found->ai_addrlen);
-    freeaddrinfo(found);
-    return 0;
-}
 
 // Streams get at most a quarter of the process's descriptors, since logs and jobs need them too.
 static int streams_max(void)
@@ -335,7 +307,7 @@ struct http_server *http_new(const struct http_config *c)
     s->config = *c;
     if (c->clock == NULL)
         s->config.clock = clock_system();
-    s->port = c->port;
+    listeners_init(s);
     s->streams_max = streams_max();
     for (int i = 0; i < WORKER_CLASSES; i++)
         thread_pool_init(&s->workers[i], workers[i]);
@@ -351,40 +323,9 @@ struct http_server *http_new(const struct http_config *c)
     return s;
 }
 
-int http_start(struct http_server *s, struct err *e)
-{
-    unsigned flags = MHD_USE_AUTO_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME;
-    const union MHD_DaemonInfo *info;
-    struct sockaddr_storage addr;
-    int rc = bind_address(&s->config, &addr, e);
-
-    if (rc == 0)
-        rc = mhd_load(&s->mhd, e);
-    if (rc != 0)
-        return rc;
-    if (addr.ss_family == AF_INET6) // [::] is every address, also those of IPv4
-        flags |= MHD_USE_DUAL_STACK;
-    s->daemon = s->mhd.start_daemon(
-        flags, 0, NULL, NULL, on_request, s, MHD_OPTION_SOCK_ADDR, (struct sockaddr *)&addr,
-        MHD_OPTION_CONNECTION_LIMIT, (unsigned)(HTTP_CONN_MAX + s->streams_max),
-        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)(HTTP_REQUEST_MS_MAX / 1000),
-        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_CONN_BYTES, MHD_OPTION_NOTIFY_COMPLETED,
-        on_completed, NULL, MHD_OPTION_NOTIFY_CONNECTION, on_connection, s,
-        MHD_OPTION_URI_LOG_CALLBACK, on_target, s, MHD_OPTION_STRICT_FOR_CLIENT, 1, MHD_OPTION_END);
-    if (s->daemon == NULL)
-        return err_set(e, LEAT_EIO,
-                       "cannot listen for HTTP on %s; is another server using it? Choose another "
-                       "port with --http-listen",
-                       address_text(s->config.host, s->config.port).text);
-    info = s->mhd.get_daemon_info(s->daemon, MHD_DAEMON_INFO_BIND_PORT);
-    if (info != NULL)
-        s->port = info->port;
-    return 0;
-}
-
 void http_stop(struct http_server *s)
 {
-    if (s->daemon == NULL)
+    if (s->listeners[0].daemon == NULL)
         return;
     s->stopping = true;
     http_job_moved(s, NULL);
@@ -398,8 +339,7 @@ void http_stop(struct http_server *s)
     streams_tick(s); // ends them all
     for (int64_t until = http_now_ms(s) + FAREWELL_MS; s->n_requests > 0 && http_now_ms(s) < until;)
         (void)poll(NULL, 0, 1);
-    s->mhd.stop_daemon(s->daemon);
-    s->daemon = NULL;
+    listeners_stop(s);
     streams_tick(s); // they are all detached by now
     thread_pool_drain(&s->workers[WORKERS_FEEDS]);
     ASSERT(s->n_streams == 0 && s->n_waits == 0 && s->stream_bytes == 0 && s->open_body_bytes == 0);
@@ -407,7 +347,7 @@ void http_stop(struct http_server *s)
 
 void http_free(struct http_server *s)
 {
-    ASSERT(s->daemon == NULL);
+    ASSERT(s->listeners[0].daemon == NULL);
     for (int i = 0; i < WORKER_CLASSES; i++)
         thread_pool_deinit(&s->workers[i]);
     while (s->named.n_jobs > 0)
@@ -422,9 +362,4 @@ void http_free(struct http_server *s)
     pthread_mutex_destroy(&s->stats_lock);
     pthread_mutex_destroy(&s->streams_lock);
     heap_free(s);
-}
-
-int http_port(const struct http_server *s)
-{
-    return s->port;
 }

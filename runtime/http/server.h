@@ -5,16 +5,21 @@
 #ifndef LEAT_HTTP_SERVER_H
 #define LEAT_HTTP_SERVER_H
 
+#include "runtime/base/listener_config.h"
 #include "runtime/http/route_call.h"
 #include "runtime/http/job_queries.h"
 
 struct audit;
+struct authorizer;
+struct login_throttle;
+struct password_checker;
 struct registry;
 
 // All that it points to must outlive the server.
 struct http_config {
     const char *host;         // an address to bind, "127.0.0.1"
     int port;                 // the port to bind; 0: any free one
+    const struct listener_list *listeners; // replaces `host` and `port` unless NULL; it is copied
     const char *const *hosts; // names allowed in Host besides localhost, 127.0.0.1, ::1 and `host`
     size_t n_hosts;
     const char *token;                      // gives the right to change things; NULL: nobody has it
@@ -26,6 +31,9 @@ struct http_config {
     struct registry *registry; // the port serves this schema registry, and nothing else; or NULL
     struct clock *clock;       // for deadlines and sessions; NULL: the machine's
     struct audit *audit;       // the audit trail (auth/audit.h), or NULL
+    struct authorizer *authorizer;      // tokens and ACLs; NULL: only `token` is accepted
+    struct password_checker *passwords; // NULL: Basic authentication is refused
+    struct login_throttle *throttle;    // required with `passwords`
     void *app;
 };
 
@@ -35,6 +43,7 @@ int http_start(struct http_server *s, struct err *e) LEAT_CHECKED;
 // Ends all streams and waits, lets running handlers finish, and closes the port.
 void http_stop(struct http_server *s);
 void http_free(struct http_server *s); // after http_stop
-int http_port(const struct http_server *s);
+int http_port(const struct http_server *s); // of the first listener
+int http_listener_port(const struct http_server *s, size_t i);
 
 #endif

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The listeners of an HTTP server. Each is a libmicrohttpd daemon with its own polling thread, and
+// all of them share the server's routes, jobs, sessions and workers.
+#include <netdb.h>
+#include <stdio.h>
+
+#include "runtime/base/host_port_address.h"
+#include "runtime/base/limits.h"
+#include "runtime/http/http_internal.h"
+
+void listeners_init(struct http_server *s)
+{
+    const struct listener_list *list = s->config.listeners;
+
+    s->n_listeners = list != NULL ? list->n : 1;
+    ASSERT(s->n_listeners >= 1 && s->n_listeners <= LISTENERS_MAX);
+    for (size_t i = 0; i < s->n_listeners; i++) {
+        struct http_listener *l = &s->listeners[i];
+
+        l->server = s;
+        l->config = list != NULL
+                        ? list->at[i]
+                        : (struct listener_config){.host = s->config.host, .port = s->config.port};
+        l->port = l->config.port;
+    }
+}
+
+// Resolves the address to listen on. A name with several addresses gives the first.
+static int bind_address(const struct listener_config *c, struct sockaddr_storage *out,
+                        struct err *e)
+{
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE}, *found;
+    char port[16];
+
+    memset(out, 0, sizeof *out);
+    snprintf(port, sizeof port, "%d", c->port);
+    int rc = getaddrinfo(c->host, port, &hints, &found);
+    if (rc != 0)
+        return err_set(e, LEAT_EINVAL, "cannot resolve the address %s to listen on for HTTP: %s",
+                       c->host, gai_strerror(rc));
+    memcpy(out, found->ai_addr, found->ai_addrlen);
+    freeaddrinfo(found);
+    return 0;
+}
+
+static void on_connection(void *cls, struct MHD_Connection *c, void **state,
+                          enum MHD_ConnectionNotificationCode what)
+{
+    struct http_listener *l = cls;
+
+    (void)c, (void)state;
+    l->server->n_connections += what == MHD_CONNECTION_NOTIFY_STARTED ? 1 : -1;
+}
+
+static int listener_start(struct http_listener *l, struct err *e)
+{
+    unsigned flags = MHD_USE_AUTO_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME;
+    struct http_server *s = l->server;
+    struct sockaddr_storage addr;
+    int rc = bind_address(&l->config, &addr, e);
+
+    if (rc != 0)
+        return rc;
+    if (l->config.tls_files != NULL)
+        return err_set(e, LEAT_EUNSUPPORTED, "cannot listen for HTTP with TLS");
+    if (addr.ss_family == AF_INET6) // [::] is every address, also those of IPv4
+        flags |= MHD_USE_DUAL_STACK;
+    l->daemon = s->mhd.start_daemon(
+        flags, 0, NULL, NULL, request_on_data, l, MHD_OPTION_SOCK_ADDR, (struct sockaddr *)&addr,
+        MHD_OPTION_CONNECTION_LIMIT, (unsigned)(HTTP_CONN_MAX + s->streams_max),
+        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)(HTTP_REQUEST_MS_MAX / 1000),
+        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_CONN_BYTES, MHD_OPTION_NOTIFY_COMPLETED,
+        request_on_completed, NULL, MHD_OPTION_NOTIFY_CONNECTION, on_connection, l,
+        MHD_OPTION_URI_LOG_CALLBACK, request_on_target, l, MHD_OPTION_STRICT_FOR_CLIENT, 1,
+        MHD_OPTION_END);
+    if (l->daemon == NULL)
+        return err_set(e, LEAT_EIO,
+                       "cannot listen for HTTP on %s; is another server using it? Choose another "
+                       "port with --http-listen",
+                       address_text(l->config.host, l->config.port).text);
+    const union MHD_DaemonInfo *info = s->mhd.get_daemon_info(l->daemon, MHD_DAEMON_INFO_BIND_PORT);
+    if (info != NULL)
+        l->port = info->port;
+    return 0;
+}
+
+int http_start(struct http_server *s, struct err *e)
+{
+    int rc = mhd_load(&s->mhd, e);
+
+    for (size_t i = 0; i < s->n_listeners && rc == 0; i++)
+        rc = listener_start(&s->listeners[i], e);
+    if (rc != 0)
+        http_stop(s);
+    return rc;
+}
+
+void listeners_stop(struct http_server *s)
+{
+    for (struct http_listener *l = s->listeners; l < s->listeners + s->n_listeners; l++) {
+        if (l->daemon != NULL)
+            s->mhd.stop_daemon(l->daemon);
+        l->daemon = NULL;
+    }
+}
+
+int http_listener_port(const struct http_server *s, size_t i)
+{
+    ASSERT(i < s->n_listeners);
+    return s->listeners[i].port;
+}
+
+int http_port(const struct http_server *s)
+{
+    return http_listener_port(s, 0);
+}
+
+bool request_certificate_user(const struct request *r, struct buf *user)
+{
+    (void)r, (void)user;
+    return false;
+}
