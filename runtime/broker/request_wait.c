@@ -68,7 +68,7 @@ static bool retry_check(struct wait *w, bool expired)
 void request_retry(struct request *r)
 {
     r->drop = NULL;
-    suspend(r, retry_check, r->api->run);
+    suspend(r, retry_check, r->broker->apis->dispatch);
 }
 
 static bool slots_check(struct wait *w, bool expired)

@@ -146,6 +146,7 @@ static void session_free(struct session *s)
 {
     end_local(s, NULL, 0);
     list_remove(&s->link);
+    heap_free(s->verdicts);
     heap_free(s);
 }
 
@@ -235,10 +236,7 @@ static void session_pump(struct session *s)
         r = has_client(s) && !s->broker->stopping ? next_request(s) : NULL;
         if (r != NULL) {
             r->state = REQUEST_RUNNING;
-            if (broker_leads(s->broker))
-                r->api->run(r);
-            else
-                s->broker->apis->run_following(r);
+            s->broker->apis->dispatch(r);
         }
     } while (r != NULL);
     s->pumping = false;

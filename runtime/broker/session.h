@@ -13,7 +13,9 @@
 #ifndef LEAT_BROKER_SESSION_H
 #define LEAT_BROKER_SESSION_H
 
+#include "runtime/auth/principal.h"
 #include "runtime/broker/core.h"
+#include "runtime/broker/permission_rule.h"
 #include "runtime/wire/wire.h"
 #include "runtime/wire/messages.h"
 
@@ -22,6 +24,7 @@
 #define SESSION_BYTES_MAX (32 * 1024 * 1024)
 
 struct local_call;
+struct verdict_cache;
 
 struct session {
     struct link link; // broker.sessions
@@ -39,6 +42,8 @@ struct session {
     char peer_host[64];
     char local_host[CONN_HOST_SIZE]; // the address that the client connected to
     int local_port;
+    struct principal principal;     // the sender of the requests
+    struct verdict_cache *verdicts; // one allocation of api/permissions.c, or NULL
 };
 
 enum request_state { REQUEST_QUEUED, REQUEST_RUNNING, REQUEST_DONE };
@@ -77,6 +82,7 @@ struct request {
     struct buf *out; // the reply
     int n_out;
     int error; // the first Kafka error in the reply
+    int n_denials; // the missing permissions that the audit trail has been told of
     int64_t arrived_ns;
 };
 
@@ -119,13 +125,14 @@ struct api {
     int16_t advertised_min; // the lowest version that ApiVersions announces
     bool overlaps;          // such requests of one connection may run at the same time
     void (*run)(struct request *r);
+    struct permission_rule permission;
 };
 
 // The APIs that sessions serve. They get it from the broker, and name no handler themselves.
 struct api_table {
     const struct api *rows;
     size_t n;
-    void (*run_following)(struct request *r); // takes every request while another node leads
+    void (*dispatch)(struct request *r); // refuses or redirects a request, or runs its handler
 };
 
 #endif
