@@ -28,6 +28,7 @@ pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
 pkg_check_modules(MD REQUIRED IMPORTED_TARGET libmd)
 pkg_check_modules(MHD REQUIRED libmicrohttpd)   # headers only: loaded at run time
+pkg_check_modules(GNUTLS REQUIRED gnutls>=3.7)   # headers only: loaded at run time
 find_path(PQ_INCLUDE_DIR libpq-fe.h PATH_SUFFIXES postgresql REQUIRED)   # loaded at run time
 pkg_check_modules(RDKAFKA REQUIRED IMPORTED_TARGET rdkafka)   # headers only: loaded at run time
 pkg_check_modules(CURL REQUIRED libcurl)   # headers only: loaded at run time

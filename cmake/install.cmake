@@ -25,9 +25,9 @@ set(CPACK_PRE_BUILD_SCRIPTS ${CMAKE_SOURCE_DIR}/cmake/debian/arrange.cmake)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-# The first five are loaded by name, so dpkg-shlibdeps cannot find them.
+# The first six are loaded by name, so dpkg-shlibdeps cannot find them.
 set(CPACK_DEBIAN_PACKAGE_DEPENDS
-    "librdkafka1 (>= 2.0), libb2-1, libcurl4, libedit2, libmicrohttpd12, tzdata, systemd-standalone-sysusers | systemd-sysusers")
+    "librdkafka1 (>= 2.0), libb2-1, libcurl4, libedit2, libgnutls30 (>= 3.7), libmicrohttpd12, tzdata, systemd-standalone-sysusers | systemd-sysusers")
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libpq5 (>= 13)")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "curl, kcat, less, sqlite3")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)

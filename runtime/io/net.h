@@ -34,7 +34,7 @@ struct frame {
 
 struct net_hooks {
     // A new connection; may call conn_set_user. A negative result refuses it, and `closed` is not
-    // called then.
+    // called then. With TLS this call follows the handshake, so conn_client_name is known.
     int (*opened)(void *arg, struct conn *c);
     // Takes the frame (frame_free, on the loop). Negative closes the connection.
     int (*framed)(void *arg, struct conn *c, struct frame *f);
@@ -76,6 +76,11 @@ void net_free(struct net *n);
 int conn_open(struct net *n, int fd, const struct listener_config *from,
               struct err *e) LEAT_CHECKED;
 const struct listener_config *conn_listener(const struct conn *c);
+bool conn_is_encrypted(const struct conn *c);
+// Returns the user name of the verified client certificate ("CN=billing,O=Shop"), or NULL.
+const char *conn_client_name(const struct conn *c);
+// Replaces the net's bounds on the length of the next frames, until conn_trust. `min` is not 0.
+void conn_limit_frames(struct conn *c, uint32_t min, uint32_t max);
 void conn_set_user(struct conn *c, void *user);
 void *conn_user(const struct conn *c);
 // "127.0.0.1:40312", for messages and client hosts.
@@ -98,6 +103,9 @@ bool conn_is_held(struct conn *c);
 void conn_set_busy(struct conn *c, bool busy);
 // May be called more than once. Unsent replies are dropped.
 void conn_close(struct conn *c);
+// Closes after the queued replies are written. From now on no frame is handed out, and conn_send
+// drops its buffer. May be called more than once, and before conn_close.
+void conn_close_after_replies(struct conn *c);
 
 // Copies a request that has no connection into a frame. Any thread may call this. Before
 // frame_adopt, such a frame is freed with heap_free.
