@@ -31,8 +31,8 @@ void login_throttle_free(struct login_throttle *t);
 // Records the result of a login from `address`, an IP address without a port. Returns the number
 // of milliseconds by which the caller must delay its response; 0 only after a success.
 int64_t login_throttle_record(struct login_throttle *t, const char *address, bool succeeded);
-// Returns whether `address` is throttled. Such a client's password should wait for its check too,
-// so that the client cannot keep the workers busy.
+// Returns whether `address` is throttled. Such a client's password checks should yield to those of
+// others, so that it cannot keep the workers busy.
 bool login_is_throttled(struct login_throttle *t, const char *address);
 
 #endif

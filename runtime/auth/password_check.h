@@ -39,5 +39,8 @@ bool password_is_cached(struct password_checker *c, const struct password_login 
 // unknown user, and waits while PASSWORD_CHECKS_MAX other calls run.
 bool password_verify(struct password_checker *c, const struct password_login *login,
                      struct principal *out) LEAT_CHECKED;
+// Returns whether `user` has a password. Only such a name may be logged after a failed login: any
+// other may be a password that was typed into the wrong field.
+bool password_user_exists(struct password_checker *c, struct bytes user);
 
 #endif

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/base/base64.h"
 
+static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+
 bool base64_read(struct bytes text, struct arena *a, struct bytes *out)
 {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     uint8_t *to = arena_alloc(a, text.n + 1);
     uint32_t bits = 0;
 
@@ -20,4 +21,17 @@ bool base64_read(struct bytes text, struct arena *a, struct bytes *out)
             to[out->n++] = (uint8_t)(bits >> (6 - 2 * (i % 4)));
     }
     return true;
+}
+
+void base64_append(struct buf *out, struct bytes data)
+{
+    for (size_t i = 0; i < data.n; i += 3) {
+        size_t left = data.n - i;
+        uint32_t u = (uint32_t)data.p[i] << 16 | (left > 1 ? (uint32_t)data.p[i + 1] << 8 : 0) |
+                     (left > 2 ? data.p[i + 2] : 0U);
+        uint8_t four[4] = {(uint8_t)digits[u >> 18], (uint8_t)digits[u >> 12 & 63],
+                           left > 1 ? (uint8_t)digits[u >> 6 & 63] : '=',
+                           left > 2 ? (uint8_t)digits[u & 63] : '='};
+        buf_append(out, four, 4);
+    }
 }

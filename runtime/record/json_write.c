@@ -9,6 +9,7 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "runtime/base/base64.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
@@ -74,18 +75,8 @@ void json_write_text(struct bytes text, struct buf *out)
 
 static void write_base64(struct bytes b, struct buf *out)
 {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
     buf_append_byte(out, '"');
-    for (size_t i = 0; i < b.n; i += 3) {
-        size_t left = b.n - i;
-        uint32_t u = (uint32_t)b.p[i] << 16 | (left > 1 ? (uint32_t)b.p[i + 1] << 8 : 0) |
-                     (left > 2 ? b.p[i + 2] : 0u);
-        uint8_t four[4] = {(uint8_t)digits[u >> 18], (uint8_t)digits[u >> 12 & 63],
-                           left > 1 ? (uint8_t)digits[u >> 6 & 63] : '=',
-                           left > 2 ? (uint8_t)digits[u & 63] : '='};
-        buf_append(out, four, 4);
-    }
+    base64_append(out, b);
     buf_append_byte(out, '"');
 }
 
