@@ -19,6 +19,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/core.h"
+#include "runtime/broker/login.h"
 #include "runtime/broker/schema_validation_hook.h"
 #include "runtime/broker/storage/scrubber.h"
 #include "runtime/broker/session.h"
@@ -158,7 +159,9 @@ int broker_open(struct broker **out, const struct broker_config *c, struct err *
     workers_init(&b->changes.writer, b->loop, 1);
     list_init(&b->changes.queue);
     workers_init(&b->chores, b->loop, CHORE_THREADS);
-    rc = open_coordinators(b, e);
+    rc = logins_open(b, e);
+    if (rc == 0)
+        rc = open_coordinators(b, e);
     if (rc < 0)
         goto fail_open;
     *out = b;
@@ -192,6 +195,7 @@ void broker_free(struct broker *b)
     flusher_stop(b->flusher);
     slots_deinit(&b->slots);
     loop_free(b->loop);
+    logins_close(b);
     quotas_deinit(&b->quotas);
     fetch_sessions_deinit(&b->fetch_sessions);
     maintenance_deinit(&b->keeper);

@@ -29,6 +29,7 @@
 enum { NO_LEADER = -1 };
 
 struct api_table;
+struct password_queue;
 struct validation_hook;
 
 struct broker {
@@ -67,6 +68,7 @@ struct broker {
     const struct api_table *apis; // what the sessions serve
     struct validation_hook *inspector;  // may be NULL
     struct link sessions;
+    struct password_queue *passwords; // the password checks, or NULL if nothing authenticates
     struct quotas quotas;
     struct fetch_sessions fetch_sessions;
     size_t cold_bytes; // the room of the answers that are being read on other threads

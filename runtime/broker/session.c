@@ -8,6 +8,9 @@
 // close the connection, because nobody knows how the answer would have to look. ApiVersions is the
 // exception (KIP-511). A closed connection drops queued requests; running ones end by themselves,
 // unheard, unless they only wait.
+//
+// Until a login (login.h) has ended, a frame is decoded only when its turn has come, because the
+// requests before it decide whether it is a request or a bare SASL token.
 #include "runtime/broker/session.h"
 
 #include <stdio.h>
@@ -15,11 +18,25 @@
 
 #include "runtime/base/cond_timed_wait.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/host_port_address.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/local_call.h"
+#include "runtime/broker/login.h"
 #include "runtime/broker/traffic_stats.h"
 #include "runtime/wire/errors.h"
 #include "runtime/wire/response_first_error.h"
+
+// Bounds on the memory of a client that has not logged in: of the requests before a new frame, and
+// of one decoded request.
+enum { STRANGER_QUEUE_BYTES_MAX = 16 * 1024, STRANGER_ARENA_BYTES_MAX = 256 * 1024 };
+
+// The API of a request whose decoding has been deferred.
+static const struct api undecoded = {.key = -1};
+
+static bool is_stranger(const struct session *s)
+{
+    return s->principal.name[0] == 0;
+}
 
 // --- requests ---
 static void request_free(struct request *r)
@@ -93,10 +110,39 @@ static int decode_body(struct request *r, struct err *e)
     return wire_decode_front(m, r->q.version, &rest, &r->arena, r->body, e);
 }
 
+// Makes a bare SASL token look like a SaslAuthenticate request.
+static void wrap_bare_token(struct request *r)
+{
+    struct sasl_authenticate_request *body = WIRE_NEW(&r->arena, sasl_authenticate_request, 1);
+
+    body->auth_bytes = bytes_of(r->frame->bytes, r->frame->n);
+    r->body = body;
+    r->api = api_find(r->broker->apis, WIRE_SASL_AUTHENTICATE);
+    r->q = (struct wire_request){.api = wire_api(WIRE_SASL_AUTHENTICATE),
+                                 .key = WIRE_SASL_AUTHENTICATE};
+}
+
+static void charge(struct request *r, size_t bytes)
+{
+    frame_charge(r->frame, bytes);
+    r->session->bytes += bytes;
+}
+
+static int request_decode(struct request *r, struct err *e)
+{
+    int rc;
+
+    r->arena.limit = is_stranger(r->session) ? STRANGER_ARENA_BYTES_MAX : REQUEST_ARENA_BYTES_MAX;
+    rc = decode_header(r, e);
+    if (rc == 0)
+        rc = decode_body(r, e);
+    charge(r, r->arena.used);
+    return rc;
+}
+
 static struct request *request_new(struct session *s, struct frame *f, struct err *e)
 {
     struct request *r = heap_try_zalloc(sizeof *r);
-    int rc;
 
     if (r == NULL) {
         err_set(e, LEAT_ENOMEM, "out of memory");
@@ -114,13 +160,10 @@ static struct request *request_new(struct session *s, struct frame *f, struct er
     list_push(&s->requests, &r->link);
     s->n_requests++;
     arena_init(&r->arena);
-    r->arena.limit = REQUEST_ARENA_BYTES_MAX;
-    rc = decode_header(r, e);
-    if (rc == 0)
-        rc = decode_body(r, e);
-    frame_charge(f, sizeof *r + r->arena.used);
+    r->api = &undecoded;
     s->bytes += f->cap;
-    if (rc == 0)
+    charge(r, sizeof *r);
+    if (login_is_pending(s) || request_decode(r, e) == 0)
         return r;
     request_free(r);
     return NULL;
@@ -146,6 +189,7 @@ static void session_free(struct session *s)
 {
     end_local(s, NULL, 0);
     list_remove(&s->link);
+    login_free(s);
     heap_free(s->verdicts);
     heap_free(s);
 }
@@ -224,26 +268,53 @@ static bool session_is_sound(const struct session *s)
     return n == s->n_requests;
 }
 
+static void decode_deferred(struct request *r)
+{
+    struct session *s = r->session;
+    struct err e;
+
+    if (login_expects_bare_token(s)) {
+        wrap_bare_token(r);
+    } else if (request_decode(r, &e) < 0) {
+        trace(TRACE_INFO, "broker", "%s: closed: %s", conn_peer(s->conn), e.text);
+        s->closing = true;
+    }
+}
+
+// Starts or discards the request whose turn it is. Returns false if there is none.
+static bool start_next(struct session *s)
+{
+    struct request *r = has_client(s) && !s->broker->stopping ? next_request(s) : NULL;
+
+    if (r == NULL)
+        return false;
+    if (r->api == &undecoded && !s->closing)
+        decode_deferred(r);
+    if (s->closing) {
+        request_free(r);
+        return true;
+    }
+    r->state = REQUEST_RUNNING;
+    if (s->login == NULL || login_admits(r))
+        s->broker->apis->dispatch(r);
+    return true;
+}
+
 static void session_pump(struct session *s)
 {
-    struct request *r;
-
     if (s->pumping)
         return;
     s->pumping = true;
     do {
         send_done(s);
-        r = has_client(s) && !s->broker->stopping ? next_request(s) : NULL;
-        if (r != NULL) {
-            r->state = REQUEST_RUNNING;
-            s->broker->apis->dispatch(r);
-        }
-    } while (r != NULL);
+    } while (start_next(s));
     s->pumping = false;
     DEBUG_ASSERT(session_is_sound(s));
     if (s->conn != NULL) {
         conn_set_busy(s->conn, s->n_requests > 0);
         update_pause(s);
+        if (s->closing && s->n_requests == 0)
+            conn_close_after_replies(s->conn);
     } else if (s->n_requests == 0) {
         session_free(s);
     }
@@ -272,6 +343,10 @@ int session_opened(void *arg, struct conn *c)
     if (colon != NULL)
         memcpy(s->peer_host + 1, conn_peer(c), (size_t)(colon - conn_peer(c)));
     conn_local(c, s->local_host, &s->local_port);
+    if (login_begin(s) < 0) {
+        session_free(s);
+        return LEAT_EPROTO;
+    }
     conn_set_user(c, s);
     atomic_fetch_add(&b->n_connections, 1);
     return 0;
@@ -283,12 +358,19 @@ int session_framed(void *arg, struct conn *c, struct frame *f)
     struct err e;
 
     (void)arg;
+    if (is_stranger(s) && s->bytes > STRANGER_QUEUE_BYTES_MAX) {
+        trace(TRACE_INFO, "login", "%s: closed: too many requests before the login has ended",
+              conn_peer(c));
+        frame_free(f);
+        return LEAT_ELIMIT;
+    }
     if (request_new(s, f, &e) == NULL) {
         trace(TRACE_INFO, "broker", "%s: closed: %s", conn_peer(c), e.text);
         return LEAT_EPROTO;
     }
     atomic_fetch_add_explicit(&s->broker->n_requests, 1, memory_order_relaxed);
-    conn_trust(c);
+    if (s->login == NULL)
+        conn_trust(c);
     session_pump(s);
     return 0;
 }
@@ -343,6 +425,7 @@ void session_run_local(struct broker *b, struct local_call *call, struct frame *
     ASSERT(!b->stopping);
     session_init(s, b);
     s->local = call;
+    principal_init_local_admin(&s->principal, NULL);
     snprintf(s->local_host, sizeof s->local_host, "%s", b->config.listeners.at[0].host);
     s->local_port = broker_port(b);
     if (request_new(s, f, &e) == NULL) {
@@ -385,6 +468,12 @@ bool session_mute(struct session *s, int64_t ms)
     else if (s->local != NULL)
         s->local->muted_until_ns = cond_deadline(ms);
     return has_client(s);
+}
+
+bool session_is_private(const struct session *s)
+{
+    return s->listener == NULL || address_is_loopback(s->principal.host) ||
+           (s->conn != NULL && conn_is_encrypted(s->conn));
 }
 
 void sessions_drop(struct broker *b)
@@ -496,6 +585,17 @@ static void prepare(struct request *r, const void *response, struct buf *records
 void request_prepare(struct request *r, const void *response)
 {
     prepare(r, response, NULL, 0);
+}
+
+void request_prepare_bare(struct request *r, struct bytes token)
+{
+    struct buf frame = BUF_EMPTY;
+
+    DEBUG_ASSERT(r->state == REQUEST_RUNNING && r->out == NULL);
+    buf_append_be32(&frame, (uint32_t)token.n);
+    buf_append_bytes(&frame, token);
+    r->out = heap_zalloc(sizeof *r->out);
+    out_add(r, &frame);
 }
 
 void request_finish(struct request *r)

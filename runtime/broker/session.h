@@ -24,6 +24,7 @@
 #define SESSION_BYTES_MAX (32 * 1024 * 1024)
 
 struct local_call;
+struct login;
 struct verdict_cache;
 
 struct session {
@@ -38,11 +39,13 @@ struct session {
     bool fetch_throttled;    // the last fetch was followed by a pause for the quota
     struct request *stalled; // see request_stall; NULL: none is
     bool pumping, paused;
+    bool closing; // no further request starts, and the connection closes after the running ones
     int64_t put_off_producer; // the last one that was told to retry because the registry is away
     char peer_host[64];
     char local_host[CONN_HOST_SIZE]; // the address that the client connected to
     int local_port;
     struct principal principal;     // the sender of the requests
+    struct login *login;            // the state of login.h, or NULL without authentication
     struct verdict_cache *verdicts; // one allocation of api/permissions.c, or NULL
 };
 
@@ -97,6 +100,8 @@ void session_run_local(struct broker *b, struct local_call *call, struct frame *
 void sessions_expire_local(struct broker *b);
 // Delays the client's next request. Returns false if the client is gone.
 bool session_mute(struct session *s, int64_t ms);
+// Returns whether secrets may pass: the session is encrypted, on loopback, or in-process.
+bool session_is_private(const struct session *s);
 // Gives up all requests: the broker stops.
 void sessions_drop(struct broker *b);
 // Like sessions_drop, and closes the connections.
@@ -114,6 +119,8 @@ void request_reply_records(struct request *r, const void *response, struct buf *
 // request_reply in two steps, for answering several requests at once: request_finish may start
 // other requests, so prepare all replies first.
 void request_prepare(struct request *r, const void *response);
+// Prepares a frame without a response header, as SASL has after SaslHandshake v0.
+void request_prepare_bare(struct request *r, struct bytes token);
 void request_finish(struct request *r);
 void request_reply_nothing(struct request *r);
 // Closes the connection, for an error that no response can carry.

@@ -2,6 +2,7 @@
 //
 // APIs that are advertised only to return an error; without them, clients guess or hang. Kafka
 // responds the same way when the feature is disabled, and clients then exit with a clear message.
+// SASL requests get here only on a listener without authentication; login.c takes the others.
 #include "runtime/broker/api/api_handlers.h"
 
 void api_sasl_handshake(struct request *r)
