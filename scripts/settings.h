@@ -8,6 +8,7 @@
 
 #include "runtime/base/arena.h"
 #include "runtime/base/err.h"
+#include "runtime/base/listener_config.h"
 #include "runtime/base/reference_entry.h"
 #include "runtime/registry/remote_http_client.h"
 #include "runtime/registry/subject_config.h"
@@ -55,13 +56,45 @@ struct server_options {
     int64_t offsets_retention_ms; // how long an empty group keeps its offsets; -1: forever
 };
 
+// The form of a setting that may be left out, or be false, true or a table.
+enum settings_choice { SETTINGS_UNSET, SETTINGS_OFF, SETTINGS_ON, SETTINGS_TABLE };
+
+struct settings_tls {
+    enum settings_choice choice;
+    struct tls_files files;
+};
+
+struct settings_auth {
+    enum settings_choice choice;
+    unsigned methods; // bits of enum auth_method
+    int64_t session_ms;
+    const char *tokens;
+};
+
+struct settings_listener {
+    const char *address;   // "host:port"; "none" turns the registry off
+    const char *advertise; // "host:port" or "host"
+    struct settings_tls tls;
+    struct settings_auth auth;
+    bool insecure;
+};
+
+struct settings_listeners {
+    struct settings_listener at[LISTENERS_MAX - 1]; // one is left for local commands
+    size_t n;
+};
+
 struct settings {
     struct arena arena;          // holds all texts and arrays of the settings
     const char *data;            // the data folder
-    const char *kafka_listen;    // the address for Kafka clients, "host:port"
-    const char *http_listen;     // the address for HTTP, "host:port"
-    const char *registry_listen; // the address of the registry, "host:port" or "none"
-    const char *kafka_advertise; // the address that clients are told, "host:port" or "host"
+    struct settings_listeners kafka_listen, http_listen, registry_listen;
+    const char *kafka_advertise; // the address that clients of the first listener are told
+    struct settings_tls tls;
+    struct settings_auth auth;
+    const char **super_users;
+    size_t n_super_users;
+    enum settings_choice acls;
+    const char *missing_credential; // a path credential:NAME that was read outside of systemd
     const char **jobs;           // the job files; the matches of each pattern are sorted
     size_t n_jobs;
     const char **patterns; // the patterns that those files match

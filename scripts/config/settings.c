@@ -10,31 +10,14 @@
 #include <glob.h>
 #include <unistd.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "runtime/base/datetime.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
 #include "runtime/base/suggest.h"
+#include "scripts/config/settings_reader.h"
 #include "scripts/config/settings_run.h"
-
-struct loading {
-    struct settings *out;
-    const char *file;
-    const char *folder; // the file's folder with a '/' at the end; "" for the current one
-    const struct server_setting *row; // the setting that is being read
-    struct err *e;
-};
-
-// One setting. Its type is its `read` function, which checks a value and stores it in the field.
-struct server_setting {
-    int (*read)(struct loading *x, void *into, const struct value *v);
-    size_t offset;      // the field: in struct settings_topic for topics.NAME.*, else in settings
-    const char *option; // the command-line option that overrides a string, or sets a boolean
-    const char *default_text; // the default of a string
-    int64_t default_number;   // the default of an int32_t (read_count), or of an int64_t
-    struct reference_entry term; // the name is the whole path, such as "listen.kafka"
-    bool later;       // this version does not support the setting, so the reference leaves it out
-};
 
 void settings_init(struct settings *s)
 {
@@ -72,16 +55,35 @@ static int check_path(struct loading *x, const char *path)
     return 0;
 }
 
-static int read_members(struct loading *x, const struct value *v, const char *within, void *into);
+// Resolves the path of a file that may hold a secret. systemd passes credential:NAME in a directory
+// of its own. Outside of systemd such a path stays as it is, so that commands can load the settings.
+static int resolve_file(struct loading *x, const char **path)
+{
+    static const char prefix[] = "credential:";
+    const char *dir = getenv("CREDENTIALS_DIRECTORY");
+
+    if (strncmp(*path, prefix, strlen(prefix)) != 0) {
+        *path = path_of(x, *path);
+        return check_path(x, *path);
+    }
+    const char *name = *path + strlen(prefix);
+    if (name[0] == 0 || strchr(name, '/') != NULL)
+        return refuse(x, "credential: must be followed by a name from LoadCredential=, without /");
+    if (dir != NULL && dir[0] != 0)
+        *path = arena_printf(&x->out->arena, "%s/%s", dir, name);
+    else
+        x->out->missing_credential = *path;
+    return check_path(x, *path);
+}
 
 // Reads a table of further settings, whose paths begin with the name of this one.
 static int read_group(struct loading *x, void *into, const struct value *v)
 {
     (void)into;
-    return read_members(x, v, arena_printf(&x->out->arena, "%s.", x->row->term.name), x->out);
+    return settings_read_table(x, v, arena_printf(&x->out->arena, "%s.", x->row->term.name), x->out);
 }
 
-static int read_bool(struct loading *x, void *into, const struct value *v)
+int settings_read_bool(struct loading *x, void *into, const struct value *v)
 {
     *(bool *)into = v->type == VALUE_BOOL && v->b;
     return v->type == VALUE_BOOL ? 0 : refuse(x, "must be true or false");
@@ -90,26 +92,21 @@ static int read_bool(struct loading *x, void *into, const struct value *v)
 // Reads a boolean that is true by default into a field that holds its opposite.
 static int read_negated(struct loading *x, void *into, const struct value *v)
 {
-    int rc = read_bool(x, into, v);
+    int rc = settings_read_bool(x, into, v);
 
     *(bool *)into = rc == 0 && !v->b;
     return rc;
 }
 
-static int read_text(struct loading *x, void *into, const struct value *v)
+int settings_read_text(struct loading *x, void *into, const struct value *v)
 {
     *(const char **)into = text_of(x, v);
     return v->type == VALUE_TEXT ? 0 : refuse(x, "must be a string");
 }
 
-static int read_path(struct loading *x, void *into, const struct value *v)
+int settings_read_path(struct loading *x, void *into, const struct value *v)
 {
-    const char **path = into;
-
-    if (read_text(x, path, v) != 0)
-        return LEAT_ELOAD;
-    *path = path_of(x, *path);
-    return check_path(x, *path);
+    return settings_read_text(x, into, v) != 0 ? LEAT_ELOAD : resolve_file(x, into);
 }
 
 static int read_data(struct loading *x, void *into, const struct value *v)
@@ -124,12 +121,6 @@ static int read_address(struct loading *x, void *into, const struct value *v)
 {
     *(const char **)into = text_of(x, v);
     return *(const char **)into != NULL ? 0 : refuse(x, "must be \"host:port\"");
-}
-
-static int read_address_or_false(struct loading *x, void *into, const struct value *v)
-{
-    *(const char **)into = v->type == VALUE_BOOL && !v->b ? "none" : text_of(x, v);
-    return *(const char **)into != NULL ? 0 : refuse(x, "must be \"host:port\" or false");
 }
 
 static int read_all(struct loading *x, void *into, const struct value *v)
@@ -284,7 +275,7 @@ static int read_topics(struct loading *x, void *into, const struct value *v)
     for (size_t i = 0; i < v->object->n && rc == 0; i++) {
         struct settings_topic *t = &s->topics[s->n_topics++];
         t->name = (const char *)arena_copy(&s->arena, v->object->names[i]).p;
-        rc = read_members(x, &v->object->values[i], "topics.NAME.", t);
+        rc = settings_read_table(x, &v->object->values[i], "topics.NAME.", t);
         if (rc != 0)
             return err_wrap(x->e, rc, "%s", t->name);
     }
@@ -310,7 +301,7 @@ static int read_registry(struct loading *x, void *into, const struct value *v)
 
     if (v->type != VALUE_TEXT && v->type != VALUE_OBJECT)
         return refuse(x, "must be the URL of an external registry, or a table of settings");
-    rc = v->type == VALUE_TEXT ? read_text(x, &other->url, v) : read_group(x, other, v);
+    rc = v->type == VALUE_TEXT ? settings_read_text(x, &other->url, v) : read_group(x, other, v);
     x->out->has_registry_rules = other->url == NULL;
     if (rc == 0 && other->url == NULL &&
         (other->user != NULL || other->password_file != NULL || other->ca != NULL))
@@ -348,8 +339,8 @@ static int read_property(struct loading *x, struct settings_property *p, const s
     if (v->type != VALUE_OBJECT || v->object->n != 1 ||
         !bytes_eq_str(v->object->names[0], "file") || v->object->values[0].type != VALUE_TEXT)
         return refuse(x, "must be a string, a number, true, false or { file = \"path\" }");
-    p->file = path_of(x, text_of(x, &v->object->values[0]));
-    return check_path(x, p->file);
+    p->file = text_of(x, &v->object->values[0]);
+    return resolve_file(x, &p->file);
 }
 
 static int read_client(struct loading *x, void *into, const struct value *v)
@@ -419,22 +410,22 @@ static const struct server_setting known[] = {
     {read_group,
      .term = {"listen", "table",
               .about = "The addresses that the server listens on. Non-loopback addresses require "
-                       "`--insecure`.",
+                       "`tls` and `auth`, or `--insecure`.",
               .example = "listen = { kafka = \"127.0.0.1:9092\", http = \"127.0.0.1:8080\" }"}},
-    {read_address, IN(kafka_listen), "--kafka-listen", .default_text = "127.0.0.1:9092",
-     .term = {"listen.kafka", "string",
-              .about = "The address for Kafka clients. The default is "
-                       "`127.0.0.1:9092`. `--kafka-listen` overrides it.",
+    {settings_read_listeners, IN(kafka_listen), "--kafka-listen", .default_text = "127.0.0.1:9092",
+     .term = {"listen.kafka", "string|table",
+              .about = "The listener for Kafka clients: an address, a table, or a list of up to 7. "
+                       "The default is `127.0.0.1:9092`. `--kafka-listen` replaces them all.",
               .example = "listen = { kafka = \"127.0.0.1:19092\" }"}},
-    {read_address, IN(http_listen), "--http-listen", .default_text = "127.0.0.1:8080",
-     .term = {"listen.http", "string",
-              .about = "The address for HTTP. The default is `127.0.0.1:8080`. "
-                       "`--http-listen` overrides it.",
+    {settings_read_listeners, IN(http_listen), "--http-listen", .default_text = "127.0.0.1:8080",
+     .term = {"listen.http", "string|table",
+              .about = "The listener for HTTP. The default is `127.0.0.1:8080`. "
+                       "`--http-listen` replaces it.",
               .example = "listen = { http = \"127.0.0.1:18080\" }"}},
-    {read_address_or_false, IN(registry_listen), "--registry-listen",
-     .term = {"listen.registry", "string|false",
-              .about = "The loopback address of the schema registry, or `false` for no registry. "
-                       "The default is `127.0.0.1:8081`. `--registry-listen` overrides it.",
+    {settings_read_listeners, IN(registry_listen), "--registry-listen",
+     .term = {"listen.registry", "string|table|false",
+              .about = "The listener of the schema registry, or `false` for no registry. "
+                       "The default is `127.0.0.1:8081`. `--registry-listen` replaces it.",
               .example = "listen = { registry = \"127.0.0.1:18081\" }"}},
     {read_group,
      .term = {"advertise", "table",
@@ -444,8 +435,9 @@ static const struct server_setting known[] = {
     {read_address, IN(kafka_advertise), "--kafka-advertise",
      .term = {"advertise.kafka", "string",
               .about =
-                  "The host, or host and port, advertised to Kafka clients. The default is the "
-                  "address that the client connected to. `--kafka-advertise` overrides it.",
+                  "The host, or host and port, that the first Kafka listener advertises. The "
+                  "default is the address that the client connected to. `--kafka-advertise` "
+                  "overrides it.",
               .example = "advertise = { kafka = \"localhost\" }"}},
     {read_jobs, .term = {"jobs", "string[]",
                          .about = "The job files, as paths or patterns. Each must match a file.",
@@ -465,7 +457,7 @@ static const struct server_setting known[] = {
      .term = {"topics.NAME.retention_bytes", "string|integer",
               .about = "The size beyond which a partition of the topic deletes its oldest records.",
               .example = "topics = { orders = { retention_bytes = \"10GiB\" } }"}},
-    {read_bool, IN_TOPIC(compact),
+    {settings_read_bool, IN_TOPIC(compact),
      .term = {"topics.NAME.compact", "boolean",
               .about = "Keeps only the last record of each key. Records are also deleted by age or "
                        "size if the topic sets `retention` or `retention_bytes`.",
@@ -485,16 +477,16 @@ static const struct server_setting known[] = {
      .term = {"partitions", "integer",
               .about = "The number of partitions for topics that do not set one. The default is 1.",
               .example = "partitions = 4"}},
-    {read_bool, IN(server.sql),
+    {settings_read_bool, IN(server.sql),
      .term = {"sql", "boolean",
               .about = "Allows HTTP clients and the console to run any `select` on the tables of "
                        "jobs. By default `leat run` allows it and `leat serve` does not.",
               .example = "sql = true"}},
-    {read_bool, IN(strict_tests),
+    {settings_read_bool, IN(strict_tests),
      .term = {"strict_tests", "boolean",
               .about = "Makes `leat test` in this directory fail on warnings, as `--strict` does.",
               .example = "strict_tests = true"}},
-    {read_bool, IN(server.auto_create), "--auto-create",
+    {settings_read_bool, IN(server.auto_create), "--auto-create",
      .term = {"auto_create", "boolean",
               .about = "Creates a topic when a client first names it, as `--auto-create` does.",
               .example = "auto_create = true"}},
@@ -531,22 +523,22 @@ static const struct server_setting known[] = {
               .about = "How JSON Schemas are compared: `\"lenient\"`, the default, allows adding "
                        "and removing optional properties, and `\"strict\"` does not.",
               .example = "registry = { json_policy = \"strict\" }"}},
-    {read_text, IN(registry.url),
+    {settings_read_text, IN(registry.url),
      .term = {"registry.url", "string",
               .about = "An external registry, for jobs, commands and topics that require "
                        "a schema. The embedded registry is then disabled.",
               .example = "registry = { url = \"https://schemas.example\" }"}},
-    {read_text, IN(registry.user),
+    {settings_read_text, IN(registry.user),
      .term = {"registry.user", "string",
               .about = "The user for basic authentication at that registry.",
               .example = "registry = { url = \"https://sr.example\", user = \"leat\", "
                          "password_file = \"sr.pw\" }"}},
-    {read_path, IN(registry.password_file),
+    {settings_read_path, IN(registry.password_file),
      .term = {"registry.password_file", "string",
               .about = "The file with that user's password. It is read for each request.",
               .example = "registry = { url = \"https://sr.example\", user = \"leat\", "
                          "password_file = \"sr.pw\" }"}},
-    {read_path, IN(registry.ca),
+    {settings_read_path, IN(registry.ca),
      .term = {"registry.ca", "string",
               .about =
                   "A file of certificates to trust for that registry, instead of the system's.",
@@ -576,7 +568,7 @@ static const struct server_setting known[] = {
               "librdkafka properties, such as those for TLS and SASL. `{ file = PATH }` reads a "
               "value from a file. `--client-file` and `--client` override individual properties.",
           .example = "kafka = { client = { [\"client.rack\"] = \"eu-west-1a\" } }"}},
-    {read_text, IN(kafka.prefix), "--prefix", .default_text = "leat",
+    {settings_read_text, IN(kafka.prefix), "--prefix", .default_text = "leat",
      .term = {"kafka.prefix", "string",
               .about = "The name prefix of leat's internal topics, groups and transactional ids. "
                        "The default is `leat`. `--prefix` overrides it.",
@@ -602,11 +594,17 @@ static const struct server_setting known[] = {
     {read_unshared, .term.name = "shards", .later = true},
 };
 
+// Returns row k of all settings, or NULL after the last.
+static const struct server_setting *row_at(size_t k)
+{
+    return k < ARRAY_LEN(known) ? &known[k] : listener_setting(k - ARRAY_LEN(known));
+}
+
 const struct reference_entry *settings_term(int i)
 {
-    for (size_t k = 0; k < ARRAY_LEN(known); k++)
-        if (!known[k].later && i-- == 0)
-            return &known[k].term;
+    for (size_t k = 0; row_at(k) != NULL; k++)
+        if (!row_at(k)->later && i-- == 0)
+            return &row_at(k)->term;
     return NULL;
 }
 
@@ -627,10 +625,10 @@ static int refuse_unknown(struct loading *x, const char *within, const char *nam
     const char *meant;
     int rc;
 
-    for (size_t k = 0; k < ARRAY_LEN(known); k++) {
-        const char *other = name_within(&known[k], within);
+    for (size_t k = 0; row_at(k) != NULL; k++) {
+        const char *other = name_within(row_at(k), within);
 
-        if (other == NULL || known[k].later)
+        if (other == NULL || row_at(k)->later)
             continue;
         suggest(&s, other);
         buf_printf(&all, "%s%s", all.n == 0 ? "; valid settings: " : ", ", other);
@@ -644,17 +642,16 @@ static int refuse_unknown(struct loading *x, const char *within, const char *nam
 
 static const struct server_setting *find_setting(const char *within, const char *name)
 {
-    for (size_t k = 0; k < ARRAY_LEN(known); k++) {
-        const char *other = name_within(&known[k], within);
+    for (size_t k = 0; row_at(k) != NULL; k++) {
+        const char *other = name_within(row_at(k), within);
 
         if (other != NULL && strcmp(other, name) == 0)
-            return &known[k];
+            return row_at(k);
     }
     return NULL;
 }
 
-// Reads each member of the table whose path is `within`. An error begins with the member's name.
-static int read_members(struct loading *x, const struct value *v, const char *within, void *into)
+int settings_read_table(struct loading *x, const struct value *v, const char *within, void *into)
 {
     if (v->type != VALUE_OBJECT)
         return refuse(x, "must be a table of named settings");
@@ -690,7 +687,24 @@ int settings_load(struct settings *s, const char *file, struct err *e)
     struct value root;
     int rc = settings_run(file, &s->arena, &root, x.e);
 
-    return rc != 0 ? rc : err_wrap(x.e, read_members(&x, &root, "", s), "%s", file);
+    return rc != 0 ? rc : err_wrap(x.e, settings_read_table(&x, &root, "", s), "%s", file);
+}
+
+// An option replaces all listeners of its protocol. The new listener keeps the TLS and the
+// authentication of the first, but none of its exemptions, which were meant for another address.
+static void complete_listeners(struct settings_listeners *l, const char *given,
+                               const char *fallback)
+{
+    const char *address = given == NULL && l->n == 0 ? fallback : given;
+    struct settings_listener first = {.address = address};
+
+    if (address == NULL)
+        return;
+    if (l->at[0].tls.choice != SETTINGS_OFF)
+        first.tls = l->at[0].tls;
+    if (l->at[0].auth.choice != SETTINGS_OFF)
+        first.auth = l->at[0].auth;
+    *l = (struct settings_listeners){.at[0] = first, .n = 1};
 }
 
 void settings_complete(struct settings *s, const char *(*option)(const void *arg, const char *name),
@@ -700,7 +714,9 @@ void settings_complete(struct settings *s, const char *(*option)(const void *arg
         const char *given = row->option != NULL ? option(arg, row->option) : NULL;
         void *field = (char *)s + row->offset;
 
-        if (given != NULL && row->read == read_bool)
+        if (row->read == settings_read_listeners)
+            complete_listeners(field, given, row->default_text);
+        else if (given != NULL && row->read == settings_read_bool)
             *(bool *)field = true;
         else if (given != NULL)
             *(const char **)field = given;

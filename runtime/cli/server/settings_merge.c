@@ -4,12 +4,12 @@
 #include "runtime/base/cpu_count.h"
 #include <unistd.h>
 
-#include "runtime/client/http_get.h"
 #include "runtime/cli/job_params.h"
 #include "runtime/base/number.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/metadata/broker_settings.h"
 #include "runtime/io/file.h"
+#include "runtime/server/listener_policy.h"
 
 static bool ends_with(const char *s, const char *end)
 {
@@ -224,32 +224,55 @@ static int apply_file(struct serve_settings *s, struct err *e)
 
 static int listeners(const struct args *a, struct serve_settings *s, struct err *e)
 {
-    const struct settings *f = &s->file;
-    int rc =
-        parse_authority(f->kafka_listen, "--kafka-listen", s->kafka_host, &s->config.kafka.at[0].port, e);
+    struct listener_facts facts = {.insecure_option = args_has(a, "--insecure"),
+                                   .external_cluster = s->config.cluster != NULL};
+    struct listener_plan plan;
+    int rc = listener_policy_plan(&s->file, facts, &plan, e);
 
-    if (rc == 0)
-        rc = parse_authority(f->http_listen, "--http-listen", s->http_host, &s->config.http.at[0].port,
-                             e);
-    if (rc == 0 && !args_has(a, "--insecure") &&
-        (!address_is_loopback(s->kafka_host) || !address_is_loopback(s->http_host)))
-        rc = err_set(e, LEAT_EUSAGE,
-                     "listening on %s would admit anyone who can reach it: there is no "
-                     "authentication yet; pass --insecure to allow that",
-                     address_is_loopback(s->kafka_host) ? s->http_host : s->kafka_host);
-    s->config.kafka.at[0].host = s->kafka_host;
-    s->config.http.at[0].host = s->http_host;
-    s->config.kafka.n = s->config.cluster == NULL;
-    s->config.http.n = 1;
+    s->config.kafka = plan.kafka;
+    s->config.http = plan.http;
+    s->config.registry.listeners = plan.registry;
+    s->config.auth = plan.auth;
+    for (char *rest = arena_move_str(&s->arena, &plan.warnings); *rest != 0;)
+        trace(TRACE_WARN, "server", "leat.lua: %s", strsep(&rest, "\n"));
     return rc;
 }
 
-static int other_registry(struct serve_settings *s, const char *listen, struct err *e)
+static void allow_host(struct serve_settings *s, const char **hosts, const char *host)
+{
+    if (host != NULL)
+        hosts[s->config.n_http_hosts++] =
+            strchr(host, ':') != NULL ? arena_printf(&s->arena, "[%s]", host) : host;
+}
+
+// Lists the names that HTTP accepts in Host: those of --http-host, and the advertised ones. A
+// server that authenticates is also reached under the names of its Kafka listeners.
+static void allow_hosts(const struct args *a, struct serve_settings *s)
+{
+    struct server_config *c = &s->config;
+    const char **hosts =
+        arena_alloc(&s->arena, (COMMAND_VALUES_MAX + LISTENERS_MAX + 2) * sizeof *hosts);
+
+    while ((hosts[c->n_http_hosts] = args_nth(a, "--http-host", c->n_http_hosts)) != NULL)
+        c->n_http_hosts++;
+    allow_host(s, hosts, c->http.at[0].advertised_host);
+    allow_host(s, hosts, c->registry.listeners.at[0].advertised_host);
+    for (size_t i = 0; i < c->kafka.n && c->http.at[0].methods != 0; i++)
+        allow_host(s, hosts, c->kafka.at[i].advertised_host);
+    c->http_hosts = hosts;
+}
+
+static bool names_own_registry(const struct settings *f)
+{
+    return f->registry_listen.n > 0 && strcmp(f->registry_listen.at[0].address, "none") != 0;
+}
+
+static int other_registry(struct serve_settings *s, struct err *e)
 {
     struct remote_access *other = &s->file.registry;
     struct remote *tried;
 
-    if (listen != NULL && strcmp(listen, "none") != 0)
+    if (names_own_registry(&s->file))
         return err_set(e, LEAT_EUSAGE,
                        "leat.lua names an external registry, so the embedded one is not started: "
                        "remove listen.registry and --registry-listen");
@@ -262,47 +285,17 @@ static int other_registry(struct serve_settings *s, const char *listen, struct e
     return 0;
 }
 
-// Without an address, a server whose HTTP port is any free one takes a free one here too.
-static int registry_listener(struct serve_settings *s, struct err *e)
+static int choose_registry(struct serve_settings *s, struct err *e)
 {
     struct server_registry_config *c = &s->config.registry;
-    const char *given = s->file.registry_listen, *text = given;
 
     if (s->file.registry.url != NULL)
-        return other_registry(s, given, e);
-    if (s->config.cluster != NULL || (given != NULL && strcmp(given, "none") == 0))
+        return other_registry(s, e);
+    if (c->listeners.n == 0)
         return 0;
-    if (given == NULL)
-        text = s->config.http.at[0].port == 0 ? "127.0.0.1:0" : "127.0.0.1:8081";
-    c->listeners.at[0].host = s->registry_host;
-    c->listeners.n = 1;
-    c->port_given = given != NULL;
-    c->asked = given != NULL || s->file.has_registry_rules;
+    c->port_given = s->file.registry_listen.n > 0;
+    c->asked = c->port_given || s->file.has_registry_rules;
     c->rules = s->file.registry_rules;
-
-    int rc = parse_authority(text, "--registry-listen", s->registry_host, &c->listeners.at[0].port, e);
-    if (rc == 0 && !address_is_loopback(s->registry_host))
-        rc = err_set(e, LEAT_EUSAGE,
-                     "the registry listens on loopback only, not on %s: it has no authentication "
-                     "yet, so anyone who can reach it could delete schemas",
-                     s->registry_host);
-    return rc;
-}
-
-// What Kafka clients are told, when that is not where they came to.
-static int advertise(struct serve_settings *s, struct err *e)
-{
-    const char *text = s->file.kafka_advertise;
-
-    if (text == NULL)
-        return 0;
-    if (address_parse(text, s->advertised_host, &s->config.kafka.at[0].advertised_port, 0) != 0 ||
-        address_is_wildcard(s->advertised_host))
-        return err_set(
-            e, LEAT_EUSAGE,
-            "--kafka-advertise expects a HOST or HOST:PORT that clients can connect to, not \"%s\"",
-            text);
-    s->config.kafka.at[0].advertised_host = s->advertised_host;
     return 0;
 }
 
@@ -325,8 +318,8 @@ static void leave_broker_settings(struct settings *f)
         const char *name;
         bool given;
     } all[] = {
-        {"listen.kafka", f->kafka_listen != NULL},
-        {"listen.registry", f->registry_listen != NULL && strcmp(f->registry_listen, "none") != 0},
+        {"listen.kafka", f->kafka_listen.n > 0},
+        {"listen.registry", names_own_registry(f)},
         {"registry", f->has_registry_rules},
         {"advertise.kafka", f->kafka_advertise != NULL},
         {"partitions", f->server.default_partitions != 0},
@@ -341,7 +334,6 @@ static void leave_broker_settings(struct settings *f)
                   "leat.lua: %s is for the embedded broker, and has no effect with an external "
                   "cluster",
                   all[i].name);
-    f->kafka_listen = f->kafka_advertise = NULL;
 }
 
 static int choose_home(const struct args *a, struct serve_settings *s, struct err *e)
@@ -392,24 +384,15 @@ static void wish_topics(struct serve_settings *s)
 static int options(const struct args *a, struct serve_settings *s, struct err *e)
 {
     const char *text;
-    size_t n = 0;
     int rc = listeners(a, s, e);
 
     if (rc == 0)
-        rc = registry_listener(s, e);
-    if (rc == 0)
-        rc = advertise(s, e);
+        rc = choose_registry(s, e);
     for (size_t i = 0; rc == 0 && (text = args_nth(a, "--topic", i)) != NULL; i++)
         rc = add_topic(s, text, e);
     if (rc == 0)
         rc = job_params(a, s->params, e);
-    while (args_nth(a, "--http-host", n) != NULL)
-        n++;
-    const char **hosts = arena_alloc(&s->arena, (n + 1) * sizeof *hosts);
-    for (size_t i = 0; i < n; i++)
-        hosts[i] = args_nth(a, "--http-host", i);
-    s->config.http_hosts = hosts;
-    s->config.n_http_hosts = n;
+    allow_hosts(a, s);
     return rc;
 }
 
@@ -432,6 +415,11 @@ int settings_merge(const struct args *a, bool development, struct serve_settings
     settings_init(&s->file);
     s->file.server.sql = development; // unless leat.lua sets it
     rc = read_arguments(a, s, e);
+    if (rc == 0 && s->file.missing_credential != NULL)
+        rc = err_set(e, LEAT_ELOAD,
+                     "leat.lua names %s, but CREDENTIALS_DIRECTORY is not set: start the server "
+                     "from a systemd unit with LoadCredential=, or use the file's path",
+                     s->file.missing_credential);
     if (rc == 0)
         rc = choose_home(a, s, e);
     settings_apply_args(&s->file, a);

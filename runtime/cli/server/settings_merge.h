@@ -6,7 +6,6 @@
 
 #include "runtime/cli/external_cluster_config.h"
 #include "runtime/server/server.h"
-#include "runtime/base/host_port_address.h"
 #include "scripts/settings.h"
 
 enum { SERVE_TOPICS_MAX = 256, SERVE_JOBS_MAX = 256, SERVE_PARAMS_MAX = 64 };
@@ -21,8 +20,6 @@ struct serve_settings {
     const char *jobs[SERVE_JOBS_MAX];
     const char *params[SERVE_PARAMS_MAX + 1];
     struct script_asked asked;
-    char kafka_host[ADDRESS_HOST_SIZE], http_host[ADDRESS_HOST_SIZE];
-    char advertised_host[ADDRESS_HOST_SIZE], registry_host[ADDRESS_HOST_SIZE];
 };
 
 // Builds the server's settings. `development` is set for leat run: topics appear on first use,

@@ -82,7 +82,7 @@ static void test_settings(void **state)
         fail_msg("%s", e.text);
     (void)snprintf(want, sizeof(want), "%s/d", f->path);
     assert_string_equal(s.data, want);
-    assert_string_equal(s.http_listen, "127.0.0.1:2");
+    assert_string_equal(s.http_listen.at[0].address, "127.0.0.1:2");
     assert_string_equal(s.kafka_advertise, "broker.example:9092");
     assert_int_equal(s.n_jobs, 2);
     (void)snprintf(want, sizeof(want), "%s/a.lua", f->path);
@@ -144,10 +144,10 @@ static void test_options_and_defaults(void **state)
                           &s, NULL),
                      0);
     settings_complete(&s, option_of, given);
-    assert_string_equal(s.http_listen, "h:3");
-    assert_string_equal(s.kafka_listen, "k:1");
+    assert_string_equal(s.http_listen.at[0].address, "h:3");
+    assert_string_equal(s.kafka_listen.at[0].address, "k:1");
     assert_string_equal(s.data, "data");
-    assert_null(s.registry_listen);
+    assert_int_equal(s.registry_listen.n, 0);
     assert_true(s.server.auto_create && s.server.no_console);
     assert_int_equal(s.server.default_partitions, 4);
     assert_int_equal(s.kafka.every_ms, 100);
