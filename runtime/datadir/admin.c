@@ -48,6 +48,10 @@ int admin_write(const char *data_dir, const struct admin *admin, struct err *e)
     json_put_string(&text, "kafka", bytes_str(admin->kafka));
     if (admin->registry != NULL)
         json_put_text(&text, "registry", admin->registry);
+    if (admin->public_http != NULL)
+        json_put_text(&text, "public_http", admin->public_http);
+    if (admin->public_kafka != NULL)
+        json_put_text(&text, "public_kafka", admin->public_kafka);
     if (admin->other_registry != NULL)
         write_other_registry(admin->other_registry, &text);
     if (admin->cluster != NULL)
@@ -117,6 +121,8 @@ static int parse(struct bytes text, struct arena *a, struct admin *out, struct e
     out->http = (const char *)arena_copy(a, http.s).p;
     out->kafka = json_get_text(&root, "kafka", NULL, a);
     out->registry = json_get_text(&root, "registry", NULL, a);
+    out->public_http = json_get_text(&root, "public_http", NULL, a);
+    out->public_kafka = json_get_text(&root, "public_kafka", NULL, a);
     out->other_registry = parse_other_registry(&root, a);
     out->token = (const char *)arena_copy(a, token.s).p;
     out->cluster = parse_cluster(&root, a);

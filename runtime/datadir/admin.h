@@ -24,6 +24,8 @@ struct admin {
     const char *http;     // the HTTP address: "127.0.0.1:8080"
     const char *kafka;    // the Kafka address; NULL in the file of an older server
     const char *registry; // the address of the server's own registry; NULL: it has none
+    // The first configured listeners, or NULL unless `http` or `kafka` is a token-only listener.
+    const char *public_http, *public_kafka;
     const struct remote_access *other_registry; // with absolute paths; NULL: the server uses none
     const char *token;
     const struct admin_cluster *cluster; // NULL: `kafka` is the server's own broker

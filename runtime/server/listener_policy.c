@@ -24,15 +24,6 @@ struct decision {
     bool loopback;
 };
 
-const char *listener_policy_lacks(const struct listener_config *l)
-{
-    if (address_is_loopback(l->host))
-        return NULL;
-    if (l->methods == 0)
-        return "authentication";
-    return l->tls_files == NULL ? "TLS" : NULL;
-}
-
 // --- one listener ---
 
 static int parse_addresses(struct decision *d, const char *advertise, struct err *e)

@@ -31,7 +31,4 @@ struct listener_plan {
 int listener_policy_plan(struct settings *s, struct listener_facts facts, struct listener_plan *out,
                          struct err *e) LEAT_CHECKED;
 
-// Returns what a non-loopback listener lacks, "authentication" or "TLS", or else NULL.
-const char *listener_policy_lacks(const struct listener_config *l);
-
 #endif

@@ -13,6 +13,7 @@
 #include "runtime/jobs/job_subjects.h"
 #include "runtime/server/registry/embedded_schema_registry.h"
 #include "runtime/server/registry/schema_record_validator.h"
+#include "runtime/server/listeners.h"
 #include "runtime/server/server_internal.h"
 #include "runtime/base/host_port_address.h"
 #include "runtime/base/heap.h"
@@ -256,8 +257,7 @@ static void add_routes(struct server *s, struct hosted_job *j)
 
 static struct http_server *make_http(struct server *s)
 {
-    struct http_config h = {.host = s->config.http.at[0].host,
-                            .port = s->config.http.at[0].port,
+    struct http_config h = {.listeners = &s->config.http,
                             .hosts = s->config.http_hosts,
                             .n_hosts = s->config.n_http_hosts,
                             .token = s->token,
@@ -281,19 +281,10 @@ static int open_registry_port(struct server *s, struct err *e)
     return embedded_registry_listen(s->registry, &s->config, e);
 }
 
-static int write_admin(struct server *s, struct err *e)
+static int announce(struct server *s, struct err *e)
 {
-    struct address http = address_text(s->config.http.at[0].host, server_http_port(s));
-    struct admin admin = {.http = http.text,
-                          .kafka = s->backend->address,
-                          .registry = server_registry_address(s),
-                          .other_registry = s->config.other_registry,
-                          .token = s->token,
-                          .cluster = s->config.cluster_files};
-    int rc = admin_write(s->config.data_dir, &admin, e);
-
-    s->admin = rc == 0;
-    return rc;
+    server_log_listeners(s);
+    return server_write_admin(s, e);
 }
 
 // One that a killed server has left says what is not so.
@@ -330,7 +321,7 @@ int server_start(struct server **out, const struct server_config *c, struct err 
     static int (*const steps[])(struct server *, struct err *) = {
         find_jobs, open_home,          remove_ready_file, open_registry,
         load_jobs, start_home,         start_parts,       start_jobs,
-        open_http, open_registry_port, write_admin,       write_ready_file};
+        open_http, open_registry_port, announce,          write_ready_file};
     struct server *s = heap_zalloc(sizeof *s);
     int rc = 0;
 

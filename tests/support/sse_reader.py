@@ -3,6 +3,7 @@
 
 import http.client
 import json
+import ssl
 import time
 from dataclasses import dataclass
 from typing import Any
@@ -25,8 +26,9 @@ class Events:
     """One event stream. It is requested with POST if there is a body."""
 
     def __init__(self, address: str, path: str, headers: dict[str, str],
-                 body: bytes | None = None) -> None:
-        self.connection = http.client.HTTPConnection(address, timeout=PATIENCE_S)
+                 body: bytes | None = None, tls: ssl.SSLContext | None = None) -> None:
+        self.connection = (http.client.HTTPSConnection(address, timeout=PATIENCE_S, context=tls)
+                           if tls else http.client.HTTPConnection(address, timeout=PATIENCE_S))
         self.connection.request("GET" if body is None else "POST", path, body,
                                 {"Accept": "text/event-stream", **headers})
         self.response = self.connection.getresponse()

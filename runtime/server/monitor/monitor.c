@@ -4,6 +4,7 @@
 #include <math.h>
 
 #include "runtime/jobs/rebuild/rebuild.h"
+#include "runtime/server/listeners.h"
 #include "runtime/base/host_port_address.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
@@ -130,6 +131,7 @@ static void refresh(struct monitor *m)
 {
     const struct server_config *c = server_settings(m->server);
     struct backend *backend = server_home(m->server);
+    const struct listener_config *exposed = server_exposed_listener(m->server);
     struct server_snapshot *f = &m->snapshot;
 
     arena_reset(&m->arena);
@@ -137,13 +139,13 @@ static void refresh(struct monitor *m)
                                   .data_dir = c->data_dir,
                                   .groups = m->sample.groups,
                                   .n_groups = m->sample.n_groups};
-    if (!address_is_loopback(c->http.at[0].host))
-        f->open_host = c->http.at[0].host;
+    if (exposed != NULL) {
+        f->open_host = exposed->host;
+        f->open_host_authenticates = exposed->methods != 0;
+    }
     if (backend->broker != NULL) {
         broker_storage(backend->broker, &f->storage);
         scrubber_status(backend->broker, &f->scrub);
-        if (!address_is_loopback(c->kafka.at[0].host))
-            f->open_host = c->kafka.at[0].host;
     }
     if (backend->ops->health != NULL)
         backend->ops->health(backend, &f->health);

@@ -150,7 +150,8 @@ static void find_in_server(struct search *s)
             lasts);
     }
     if (f->open_host != NULL)
-        add(s, PROBLEM_INSECURE, "The server listens on %s without authentication", f->open_host);
+        add(s, PROBLEM_INSECURE, "The server listens on %s without %s", f->open_host,
+            f->open_host_authenticates ? "TLS" : "authentication");
 }
 
 // --- jobs ---

@@ -52,7 +52,8 @@ struct group_snapshot {
 struct server_snapshot {
     int64_t now;
     const char *data_dir;
-    const char *open_host; // a non-loopback address that the server listens on, or NULL
+    const char *open_host;        // a non-loopback address without authentication or TLS, or NULL
+    bool open_host_authenticates; // that address lacks only TLS
     struct broker_storage storage;
     struct scrub_status scrub;
     struct backend_health health;

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "runtime/server/monitor/process_stats.h"
+#include "runtime/server/listeners.h"
 #include "runtime/base/host_port_address.h"
 #include "runtime/http/request_stats.h"
 #include "runtime/record/json_put.h"
@@ -54,6 +55,7 @@ void status_write(struct monitor *m, const char *gap, struct buf *json)
     json_put_text(json, "http",
                   address_text(server_settings(s)->http.at[0].host, server_http_port(s)).text);
     json_put_text(json, "registry", server_registry_address(s));
+    server_put_listeners(s, json);
     json_put_int(json, "uptime_ms", server_uptime_ms(s));
     backend->ops->status(backend, json);
     json_put_text(json, "name", gethostname(name, sizeof name - 1) == 0 ? name : "leat");

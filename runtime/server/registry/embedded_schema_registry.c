@@ -28,10 +28,13 @@ int embedded_registry_open(struct embedded_registry **out, const struct server_c
 static bool listen_on(struct embedded_registry *r, const struct server_config *c, int port)
 {
     static const struct http_route *const no_routes[] = {NULL};
-    struct http_server *s = http_new(&(struct http_config){.host = c->registry.listeners.at[0].host,
-                                                           .port = port,
+    struct listener_list listeners = c->registry.listeners;
+
+    listeners.at[0].port = port;
+    struct http_server *s = http_new(&(struct http_config){.listeners = &listeners,
                                                            .hosts = c->http_hosts,
                                                            .n_hosts = c->n_http_hosts,
+                                                           .token = c->auth.admin_token,
                                                            .routes = no_routes,
                                                            .registry = r->registry});
 
