@@ -18,6 +18,7 @@ struct script_asked {
 void script_asked_add(struct script_asked *asked, const char *name);
 
 struct catalog;
+struct job_permissions;
 
 // Gives the code with which a job has last run, or returns false.
 struct script_earlier {
@@ -36,6 +37,10 @@ struct script_options {
     struct catalog *catalog;         // the registry; NULL: subjects are in the project's files only
     const struct script_earlier *earlier; // subjects keep the schemas of that code; may be NULL
     bool *awaits; // is set if the job does not load for want of a subject; may be NULL
+    const struct job_permissions *permissions; // the limits that the job must keep; may be NULL
+    // Whether only the operators and their settings are wanted. No subject is looked up, and the
+    // plan is not finished, so it cannot run.
+    bool outline;
 };
 
 // Runs the file in a fresh sandbox and finishes the plan. The plan owns the Lua state through

@@ -10,6 +10,7 @@
 #include "runtime/base/err.h"
 #include "runtime/base/listener_config.h"
 #include "runtime/base/reference_entry.h"
+#include "runtime/plan/job_permissions.h"
 #include "runtime/registry/remote_http_client.h"
 #include "runtime/registry/subject_config.h"
 
@@ -84,8 +85,19 @@ struct settings_listeners {
     size_t n;
 };
 
+struct settings_paths {
+    const char **at;
+    size_t n;
+};
+
+struct settings_landlock {
+    bool on;
+    struct settings_paths read, write; // the paths besides those that the server finds itself
+};
+
 struct settings {
     struct arena arena;          // holds all texts and arrays of the settings
+    const char *path;            // the file that was read last, or NULL
     const char *data;            // the data folder
     struct settings_listeners kafka_listen, http_listen, registry_listen;
     const char *kafka_advertise; // the address that clients of the first listener are told
@@ -108,6 +120,9 @@ struct settings {
     struct remote_access registry; // another registry; its `url` is NULL if there is none
     struct settings_named broker;
     struct settings_kafka kafka;
+    struct job_permissions job_permissions; // the setting `rights`
+    const char *user;
+    struct settings_landlock landlock;
 };
 
 void settings_init(struct settings *s);

@@ -12,6 +12,7 @@ struct plan *preview_load(const char *file, const struct script_options *like, s
     struct catalog_blocking blocking;
     struct script_options o = {.file = file,
                                .params = like->params,
+                               .permissions = like->permissions,
                                .language = &job_language,
                                .catalog = catalog_blocking_init(&blocking, like->catalog)};
     struct plan *p;

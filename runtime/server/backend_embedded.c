@@ -210,6 +210,7 @@ int backend_open_embedded(struct backend **out, const struct server_config *c, s
     b.apis = &api_table;
     b.fs = own->backend.gate = fs_gate_new();
     b.clock = clock_system();
+    b.audit = c->audit;
     b.data_dir = c->data_dir;
     b.list_jobs = job_positions_list;
     b.listeners = c->kafka;

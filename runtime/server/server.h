@@ -25,6 +25,7 @@
 #include "scripts/settings.h"
 
 struct admin_cluster;
+struct audit;
 struct catalog;
 struct external_config;
 struct http_call;
@@ -52,6 +53,14 @@ struct server_api {
     void (*live)(struct http_call *c, struct http_job *j, const struct query_request *q);
 };
 
+// The privileges of the process, for /status. It is zeroed in a server without security settings.
+struct server_process {
+    const char *user; // the system user's name
+    bool root;
+    bool landlock;            // whether the process is confined
+    const char *landlock_why; // the reason why it is not, although the settings ask for it; or NULL
+};
+
 struct server_config {
     const struct server_api *api;
     const char *data_dir;
@@ -61,6 +70,8 @@ struct server_config {
     struct listener_list kafka;                // empty with an external cluster
     struct listener_list http;
     struct auth_config auth;       // server_start sets its admin_token
+    struct audit *audit;           // the audit trail, or NULL; server_start sets it
+    struct server_process process;
     const char *const *http_hosts; // names allowed in Host
     size_t n_http_hosts;
     struct server_registry_config registry;

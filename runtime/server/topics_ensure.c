@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "runtime/auth/audit.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/trace.h"
 
@@ -61,7 +62,7 @@ int topics_ensure(struct broker *b, const struct server_topic *topics, size_t n_
         if (rc == LEAT_ENOTFOUND)
             rc = broker_topic_create(b, bytes_str(t->name), partitions, t->settings, t->n_settings,
                                      e);
-        else if (rc == 0)
+        else if (rc == 0 && !(is.internal && strcmp(t->name, AUDIT_TOPIC) == 0))
             rc = adapt(b, t, &is, e);
         if (rc != 0)
             return rc;

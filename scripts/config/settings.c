@@ -597,7 +597,13 @@ static const struct server_setting known[] = {
 // Returns row k of all settings, or NULL after the last.
 static const struct server_setting *row_at(size_t k)
 {
-    return k < ARRAY_LEN(known) ? &known[k] : listener_setting(k - ARRAY_LEN(known));
+    if (k < ARRAY_LEN(known))
+        return &known[k];
+    k -= ARRAY_LEN(known);
+    for (size_t i = 0; listener_setting(i) != NULL; i++)
+        if (k-- == 0)
+            return listener_setting(i);
+    return hardening_setting(k);
 }
 
 const struct reference_entry *settings_term(int i)
@@ -687,6 +693,7 @@ int settings_load(struct settings *s, const char *file, struct err *e)
     struct value root;
     int rc = settings_run(file, &s->arena, &root, x.e);
 
+    s->path = arena_strdup(&s->arena, file);
     return rc != 0 ? rc : err_wrap(x.e, settings_read_table(&x, &root, "", s), "%s", file);
 }
 

@@ -43,4 +43,9 @@ const struct server_setting *listener_setting(size_t index);
 // Reads `listen.kafka`, `listen.http` or `listen.registry` into a struct settings_listeners.
 int settings_read_listeners(struct loading *x, void *into, const struct value *v);
 
+// --- hardening_settings.c ---
+
+// Returns the row at `index` of the settings `rights`, `user` and `landlock`, or NULL.
+const struct server_setting *hardening_setting(size_t index);
+
 #endif

@@ -19,6 +19,7 @@
 #include "scripts/sandbox/lua_binary_userdata.h"
 #include "scripts/host/context.h"
 #include "scripts/sandbox/equality_bytecode_patch.h"
+#include "runtime/plan/job_permissions.h"
 #include "scripts/host/script_host.h"
 #include "scripts/sandbox/source.h"
 
@@ -185,12 +186,14 @@ int script_load(struct plan **out, const struct script_options *o, struct err *e
     rc = script_run_file(s, e);
     if (rc == 0)
         rc = plan_read(s, p, e);
-    if (rc == 0)
+    if (rc == 0 && !o->outline)
         rc = subjects_find(s, o, p, e);
-    if (rc == 0) {
+    if (rc == 0 && !o->outline) {
         s->host.plan = p;
         rc = plan_finish(p, e);
     }
+    if (rc == 0 && o->permissions != NULL)
+        rc = job_permissions_check(o->permissions, p, e);
     if (rc != 0) {
         if (e != NULL && e->tag != ERR_TAG_LINE)
             tag_lua_line(p->file, e);

@@ -17,6 +17,7 @@
 #include "runtime/cli/command.h"
 #include "runtime/server/datadir_watch.h"
 #include "runtime/jobs/rebuild/rebuild.h"
+#include "runtime/cli/server/hardening.h"
 #include "runtime/cli/server/job_reload.h"
 #include "runtime/cli/server/settings_merge.h"
 #include "runtime/cli/server/signals.h"
@@ -265,7 +266,9 @@ static int serve(struct args *a, bool development)
         return command_failed(a, &e);
     settings.config.api = &api_v1;
     job_reload_init(&reloading, &settings);
-    rc = server_start(&server, &settings.config, &e);
+    rc = hardening_apply(&settings, development, &e);
+    if (rc == 0)
+        rc = server_start(&server, &settings.config, &e);
     if (rc == 0) {
         greet(server, &settings.config, args_has(a, "--json"));
         if (look_on(a, server, &settings.config, &reloading, development, &e) != 0)

@@ -157,6 +157,22 @@ static void append_storage_notes(struct note_writer *r)
         append_note(r, "-", "storage", "", (const char *)arena_copy(&o->arena, notes.items[i].s).p);
 }
 
+static void append_security_notes(struct note_writer *r)
+{
+    struct overview *o = r->overview;
+    struct value process = json_get(&o->status, "process", &o->arena);
+    struct value audit = json_get(&o->status, "audit", &o->arena);
+    int64_t lost = json_get_int(&audit, "lost", 0, &o->arena);
+
+    if (json_get_flag(&process, "root", &o->arena))
+        append_note(r, "!", "process", "", "the server runs as root; set `user` in leat.lua");
+    append_note(r, "!", "process", "not confined: ", overview_text(o, &process, "landlock_why"));
+    append_note(r, "!", "audit", "cannot write records: ", overview_text(o, &audit, "why"));
+    if (lost > 0)
+        append_note(r, "!", "audit", "",
+                    arena_printf(&o->arena, "%lld event%s lost since the start", COUNTED(lost)));
+}
+
 void overview_notes(struct overview *o, const char *job, bool all, struct buf *out)
 {
     struct value_array problems = list_of(o, &o->status, "problems");
@@ -168,6 +184,7 @@ void overview_notes(struct overview *o, const char *job, bool all, struct buf *o
             buf_append_str(&r.shown, overview_text(o, &problems.items[i], "sentence"));
     if (job == NULL) {
         append_storage_notes(&r);
+        append_security_notes(&r);
         append_note(&r, "!", "cluster", "", overview_text(o, &cluster, "why"));
     }
     for (size_t i = 0; i < o->n_jobs; i++)
