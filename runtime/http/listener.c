@@ -7,7 +7,9 @@
 
 #include "runtime/base/host_port_address.h"
 #include "runtime/base/limits.h"
+#include "runtime/base/trace.h"
 #include "runtime/http/http_internal.h"
+#include "runtime/io/tls_session.h"
 
 void listeners_init(struct http_server *s)
 {
@@ -44,13 +46,45 @@ static int bind_address(const struct listener_config *c, struct sockaddr_storage
     return 0;
 }
 
+// Stands in for the daemon's own certificate, which libmicrohttpd insists on. It is reached only if
+// start_tls has failed, and then fails the handshake.
+static int no_certificate(void)
+{
+    return -1;
+}
+
+// Gives a new connection the listener's current certificate. Returns NULL on failure.
+static struct tls_session *start_tls(const struct http_listener *l, struct MHD_Connection *c)
+{
+    const struct mhd *mhd = &l->server->mhd;
+    void *native = mhd->get_connection_info(c, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session;
+    int fd = mhd->get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    struct sockaddr_storage peer;
+    socklen_t size = sizeof peer;
+    char host[64] = "unknown";
+    struct tls_session *session;
+    struct err e;
+
+    if (getpeername(fd, (struct sockaddr *)&peer, &size) == 0)
+        (void)getnameinfo((struct sockaddr *)&peer, size, host, sizeof host, NULL, 0,
+                          NI_NUMERICHOST);
+    if (tls_session_adopt(&session, &l->config, native, fd, host, &e) == 0)
+        return session;
+    trace(TRACE_WARN, "http", "%s: closed: %s", host, e.text);
+    return NULL;
+}
+
+// A connection's state is its TLS session, or NULL.
 static void on_connection(void *cls, struct MHD_Connection *c, void **state,
                           enum MHD_ConnectionNotificationCode what)
 {
     struct http_listener *l = cls;
 
-    (void)c, (void)state;
     l->server->n_connections += what == MHD_CONNECTION_NOTIFY_STARTED ? 1 : -1;
+    if (what == MHD_CONNECTION_NOTIFY_STARTED)
+        *state = l->config.tls != NULL ? start_tls(l, c) : NULL;
+    else
+        tls_session_free(*state);
 }
 
 static int listener_start(struct http_listener *l, struct err *e)
@@ -62,8 +96,12 @@ static int listener_start(struct http_listener *l, struct err *e)
 
     if (rc != 0)
         return rc;
-    if (l->config.tls_files != NULL)
-        return err_set(e, LEAT_EUNSUPPORTED, "cannot listen for HTTP with TLS");
+    if (l->config.tls_files != NULL && l->config.tls == NULL)
+        return err_set(e, LEAT_EINVAL,
+                       "cannot listen for HTTP on %s: its certificate is not loaded",
+                       address_text(l->config.host, l->config.port).text);
+    if (l->config.tls != NULL)
+        flags |= MHD_USE_TLS;
     if (addr.ss_family == AF_INET6) // [::] is every address, also those of IPv4
         flags |= MHD_USE_DUAL_STACK;
     l->daemon = s->mhd.start_daemon(
@@ -73,6 +111,7 @@ static int listener_start(struct http_listener *l, struct err *e)
         MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_CONN_BYTES, MHD_OPTION_NOTIFY_COMPLETED,
         request_on_completed, NULL, MHD_OPTION_NOTIFY_CONNECTION, on_connection, l,
         MHD_OPTION_URI_LOG_CALLBACK, request_on_target, l, MHD_OPTION_STRICT_FOR_CLIENT, 1,
+        l->config.tls != NULL ? MHD_OPTION_HTTPS_CERT_CALLBACK : MHD_OPTION_END, no_certificate,
         MHD_OPTION_END);
     if (l->daemon == NULL)
         return err_set(e, LEAT_EIO,
@@ -118,6 +157,11 @@ int http_port(const struct http_server *s)
 
 bool request_certificate_user(const struct request *r, struct buf *user)
 {
-    (void)r, (void)user;
-    return false;
+    const union MHD_ConnectionInfo *info =
+        mhd_of(r)->get_connection_info(r->connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
+    const char *name = info->socket_context != NULL ? tls_client_name(info->socket_context) : NULL;
+
+    if (name != NULL)
+        buf_append_str(user, name);
+    return name != NULL;
 }

@@ -18,7 +18,11 @@
 // then.
 //
 // Closing: the handle is the last thing that libuv holds (it cancels a write before it closes), so
-// its close callback is where the owner is told and the memory goes.
+// its close callback is where the owner is told and the memory goes. Closing a socket with unread
+// input resets the connection, which can destroy the last reply on its way. So
+// conn_close_after_replies only ends the output, and discards input until the peer closes.
+//
+// TLS is in conn_handshake.c and conn_tls.c.
 #include "runtime/io/conn.h"
 
 #include <netinet/in.h>
@@ -35,6 +39,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/trace.h"
 #include "runtime/io/loop_uv.h"
+#include "runtime/io/tls_session.h"
 
 #define IOV_PER_WRITE 64
 #define FRAME_FIRST_ALLOC (2u * 1024 * 1024) // a default-sized batch fits without growing
@@ -48,12 +53,6 @@
 #define PROGRESS_BYTES_OVER (256u * 1024)
 // A peer that has vanished is found by the kernel's probes after two minutes.
 enum { PROBE_AFTER_S = 60, PROBE_EVERY_S = 10, PROBES = 6 };
-
-struct piece {
-    struct link link;
-    struct buf buf;
-    size_t sent;
-};
 
 // A connection is read exactly when nothing pauses it, and its bytes are counted in its net's.
 static bool conn_is_sound(const struct conn *c)
@@ -117,8 +116,9 @@ static const char *other_protocol(const uint8_t head[4])
 {
     static const char *const http[] = {"GET ", "POST", "HEAD", "PUT ", "OPTI"};
 
-    if (head[0] == 0x16 && head[1] == 3)
-        return "the client uses TLS, which this server does not support: connect without TLS";
+    if (head[0] == TLS_FIRST_BYTE && head[1] == 3)
+        return "the client uses TLS, but this listener does not: connect without TLS, or set `tls` "
+               "in leat.lua";
     for (size_t i = 0; i < ARRAY_LEN(http); i++)
         if (memcmp(head, http[i], 4) == 0)
             return "the client sent HTTP: use the HTTP port";
@@ -128,10 +128,12 @@ static const char *other_protocol(const uint8_t head[4])
 static int frame_begin(struct conn *c)
 {
     uint32_t n = load_be32(c->head);
+    uint32_t min = c->frame_max > 0 ? c->frame_min : c->net->config.frame_min;
+    uint32_t max = c->frame_max > 0 ? c->frame_max : c->net->config.frame_max;
     const char *other;
 
     c->head_n = 0;
-    if (n < c->net->config.frame_min || n > c->net->config.frame_max) {
+    if (n < min || n > max) {
         other = other_protocol(c->head);
         if (other != NULL)
             trace(TRACE_INFO, "net", "%s: closed: %s", c->peer, other);
@@ -162,7 +164,7 @@ static int frame_check(struct conn *c)
 // Bytes that lie in the scratch buffer.
 static int take_bytes(struct conn *c, const uint8_t *p, size_t n)
 {
-    while (n > 0 && !c->closing) {
+    while (n > 0 && !c->closing && !c->finishing) {
         size_t k;
         int rc = 0;
 
@@ -195,6 +197,10 @@ static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *b)
     (void)suggested;
     if (c->net->n_turns < c->readable_turn) {
         *b = uv_buf_init(NULL, 0);
+    } else if (c->handshake != NULL) {
+        *b = uv_buf_init((char *)c->net->scratch, (unsigned)handshake_read_size(c));
+    } else if (c->tls != NULL) {
+        *b = uv_buf_init((char *)c->net->scratch, RECV_SCRATCH_BYTES);
     } else if (f != NULL) {
         b->base = (char *)f->bytes + f->got;
         b->len = f->cap - f->got;
@@ -211,7 +217,14 @@ static bool is_progress(const struct conn *c, uint32_t n)
 
     if (c->n_writing > 0) // the peer has to read
         return false;
-    return f == NULL || f->got + n == f->n || (f->got + n) / step > f->got / step;
+    return f == NULL || f->got + n >= f->n || (f->got + n) / step > f->got / step;
+}
+
+int conn_receive(struct conn *c, struct bytes plain)
+{
+    if (is_progress(c, (uint32_t)plain.n))
+        c->active_ms = loop_now_ms(c->net->loop);
+    return take_bytes(c, plain.p, plain.n);
 }
 
 // Counts received bytes, and makes the connection yield when they have used up its quantum.
@@ -227,7 +240,7 @@ static void charge_quantum(struct conn *c, size_t n)
 static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
 {
     struct conn *c = s->data;
-    int rc;
+    int rc = 0;
 
     if (n == 0 || (n == UV_ENOBUFS && b->len == 0) || c->closing) // no buffer: it yields
         return;
@@ -236,11 +249,17 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *b)
         return;
     }
     charge_quantum(c, (size_t)n);
-    if (is_progress(c, (uint32_t)n))
-        c->active_ms = loop_now_ms(c->net->loop);
-    if (b->base == (char *)c->net->scratch) {
-        rc = take_bytes(c, c->net->scratch, (size_t)n);
+    if (c->finishing)
+        return;
+    if (c->handshake != NULL) {
+        handshake_receive(c, bytes_of(b->base, (size_t)n));
+    } else if (c->tls != NULL) {
+        rc = conn_decrypt(c, bytes_of(b->base, (size_t)n));
+    } else if (b->base == (char *)c->net->scratch) {
+        rc = conn_receive(c, bytes_of(b->base, (size_t)n));
     } else {
+        if (is_progress(c, (uint32_t)n))
+            c->active_ms = loop_now_ms(c->net->loop);
         c->frame->got += (uint32_t)n;
         rc = frame_check(c);
     }
@@ -342,14 +361,15 @@ static unsigned gather(struct conn *c, uv_buf_t *iov)
 
     for (struct link *i = c->out.next; i != &c->out && k < IOV_PER_WRITE; i = i->next) {
         struct piece *p = container_of(i, struct piece, link);
+        if (p->needs_encryption)
+            break;
         iov[k++] = uv_buf_init((char *)p->buf.p + p->sent, (unsigned)(p->buf.n - p->sent));
     }
     return k;
 }
 
-static void sent(struct conn *c, size_t n)
+void conn_dequeue(struct conn *c, size_t n)
 {
-    c->active_ms = loop_now_ms(c->net->loop);
     while (n > 0) {
         struct piece *p = container_of(c->out.next, struct piece, link);
         size_t left = p->buf.n - p->sent, k = left < n ? left : n;
@@ -360,6 +380,12 @@ static void sent(struct conn *c, size_t n)
         if (p->sent == p->buf.n)
             piece_free(c, p);
     }
+}
+
+static void sent(struct conn *c, size_t n)
+{
+    c->active_ms = loop_now_ms(c->net->loop);
+    conn_dequeue(c, n);
     if (c->out_bytes <= c->net->config.out_max / 2)
         conn_resume_for(c, PAUSE_OUT);
     DEBUG_ASSERT(conn_is_sound(c));
@@ -381,12 +407,20 @@ static void on_written(uv_write_t *w, int status)
     conn_flush(c);
 }
 
+// Makes the front of the queue ready for the socket. Returns false if that closed the connection.
+static bool prepare_output(struct conn *c)
+{
+    if (c->tls != NULL && conn_encrypt(c) < 0)
+        conn_close(c);
+    return !c->closing;
+}
+
 static void write_pieces(struct conn *c)
 {
     uv_buf_t iov[IOV_PER_WRITE];
     int n;
 
-    if (c->closing || c->n_writing > 0 || list_empty(&c->out))
+    if (c->closing || c->n_writing > 0 || list_empty(&c->out) || !prepare_output(c))
         return;
     n = uv_try_write((uv_stream_t *)&c->uv, iov, gather(c, iov));
     if (n < 0 && n != UV_EAGAIN) {
@@ -394,7 +428,7 @@ static void write_pieces(struct conn *c)
         return;
     }
     sent(c, n > 0 ? (size_t)n : 0);
-    c->n_writing = gather(c, iov);
+    c->n_writing = prepare_output(c) ? gather(c, iov) : 0;
     if (c->n_writing == 0)
         return;
     if (uv_write(&c->write, (uv_stream_t *)&c->uv, iov, c->n_writing, on_written) < 0) {
@@ -405,9 +439,23 @@ static void write_pieces(struct conn *c)
     DEBUG_ASSERT(conn_is_sound(c));
 }
 
+static void shut_down(struct conn *c)
+{
+    uv_os_fd_t fd;
+
+    if (c->tls != NULL)
+        conn_close_notify(c);
+    c->shut_down = true;
+    c->active_ms = loop_now_ms(c->net->loop);
+    if (uv_fileno((uv_handle_t *)&c->uv, &fd) < 0 || shutdown(fd, SHUT_WR) < 0)
+        conn_close(c);
+}
+
 void conn_flush(struct conn *c)
 {
     write_pieces(c);
+    if (c->finishing && !c->shut_down && !c->closing && list_empty(&c->out))
+        shut_down(c);
     release(c);
 }
 
@@ -416,12 +464,13 @@ void conn_send(struct conn *c, struct buf *b)
     struct piece *p;
 
     ASSERT(loop_on_thread(c->net->loop));
-    if (c->closing || b->n == 0) {
+    if (c->closing || c->finishing || b->n == 0) {
         buf_deinit(b);
         return;
     }
     p = heap_zalloc(sizeof *p);
     p->buf = *b;
+    p->needs_encryption = c->tls != NULL;
     *b = BUF_EMPTY;
     list_push(&c->out, &p->link);
     if (c->out_bytes == 0)
@@ -441,6 +490,7 @@ static void conn_free(struct conn *c)
     while (!list_empty(&c->out))
         piece_free(c, container_of(c->out.next, struct piece, link));
     frame_drop(c);
+    tls_session_free(c->tls);
     timer_free(c->mute);
     list_remove(&c->link);
     list_remove(&c->dirty);
@@ -465,9 +515,25 @@ void conn_close(struct conn *c)
         return;
     c->closing = true;
     c->reading = false;
+    if (c->handshake != NULL)
+        handshake_cancel(c);
+    if (c->tls != NULL && !c->shut_down)
+        conn_close_notify(c);
     list_remove(&c->dirty);
     uv_close((uv_handle_t *)&c->uv, on_closed);
     DEBUG_ASSERT(conn_is_sound(c));
+}
+
+void conn_close_after_replies(struct conn *c)
+{
+    ASSERT(loop_on_thread(c->net->loop) && c->handshake == NULL);
+    if (c->closing || c->finishing)
+        return;
+    c->finishing = true;
+    c->head_n = 0;
+    frame_drop(c);
+    if (list_empty(&c->dirty))
+        list_push(&c->net->dirty, &c->dirty);
 }
 
 // An IPv4 address that came to a socket of both kinds is written as what it is.
@@ -518,7 +584,7 @@ static int admit(const struct net *n, const char *address, struct err *e)
 
     if (n->closing)
         return err_set(e, LEAT_ELIMIT, "the server is stopping");
-    if (n->n_conns >= n->config.conn_max)
+    if (n->n_conns >= n->config.conn_max && list_empty(&n->handshakes.all))
         return err_set(
             e, LEAT_ELIMIT,
             "%d connections are open, the most that max.connections and the open file limit allow",
@@ -568,6 +634,8 @@ int conn_open(struct net *n, int fd, const struct listener_config *from, struct 
         heap_free(c);
         return status;
     }
+    if (n->n_conns >= n->config.conn_max)
+        handshakes_make_room(n);
     c->net = n;
     c->listener = from;
     c->active_ms = loop_now_ms(n->loop);
@@ -585,11 +653,23 @@ int conn_open(struct net *n, int fd, const struct listener_config *from, struct 
         conn_close(c);
         return uv_err(e, status, "cannot use the connection");
     }
-    status = n->hooks.opened(n->arg, c);
+    if (from != NULL && (from->tls_files != NULL || from->tls != NULL)) {
+        handshake_begin(c);
+        return 0;
+    }
+    status = conn_announce(c);
+    return status < 0 ? err_set(e, status, "refused") : 0;
+}
+
+int conn_announce(struct conn *c)
+{
+    struct net *n = c->net;
+    int status = n->hooks.opened(n->arg, c);
+
     if (status < 0) {
         c->user = NULL;
         conn_close(c);
-        return err_set(e, status, "refused");
+        return status;
     }
     if (n->over)
         c->pauses |= PAUSE_BUDGET;
@@ -617,8 +697,16 @@ const char *conn_peer(const struct conn *c)
     return c->peer;
 }
 
+void conn_limit_frames(struct conn *c, uint32_t min, uint32_t max)
+{
+    ASSERT(min > 0 && min <= max);
+    c->frame_min = min;
+    c->frame_max = max;
+}
+
 void conn_trust(struct conn *c)
 {
+    c->frame_min = c->frame_max = 0;
     c->trusted = true;
 }
 

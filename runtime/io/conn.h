@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Inside of a net and its connections, for net.c and conn.c only.
+// Inside of a net and its connections, for net.c and the conn files only.
 #ifndef LEAT_IO_CONN_H
 #define LEAT_IO_CONN_H
 
@@ -8,6 +8,7 @@
 
 #include "runtime/io/net.h"
 #include "runtime/io/timer.h"
+#include "runtime/io/worker.h"
 
 // Why a connection is not read. Any one is enough.
 enum conn_pause {
@@ -15,6 +16,26 @@ enum conn_pause {
     PAUSE_OUT = 2,    // too many unsent bytes
     PAUSE_BUDGET = 4, // too many bytes in flight in the whole net
     PAUSE_MUTE = 8,   // conn_mute
+    PAUSE_HANDSHAKE = 16, // the TLS handshake waits for a slot or a worker
+};
+
+// The TLS handshakes of a net (conn_handshake.c).
+struct handshakes {
+    struct link all;     // every handshake, the oldest first
+    struct link queued;  // those that wait for a slot, the newest last
+    struct link reading; // those that have a slot and wait for their peer
+    int n_slots;         // the slots in use
+    struct timer *timer; // NULL before the first handshake, which also sets up `workers`
+    struct workers workers;
+    net_refusal_hook *on_refusal;
+};
+
+// A queued buffer of output. Pieces that need no encryption come before those that do.
+struct piece {
+    struct link link;
+    struct buf buf;
+    size_t sent;
+    bool needs_encryption;
 };
 
 struct net {
@@ -34,6 +55,7 @@ struct net {
     bool closing;
     int n_conns;
     uint8_t *scratch; // where bytes land while no frame has a length; RECV_SCRATCH_BYTES
+    struct handshakes handshakes;
 };
 
 struct conn {
@@ -46,7 +68,12 @@ struct conn {
     void *user;
     char peer[64];
     char address[CONN_HOST_SIZE]; // the peer without its port
+    struct handshake *handshake;  // the TLS handshake while it lasts, or NULL
+    struct tls_session *tls;      // the TLS session after its handshake, or NULL
 
+    uint32_t frame_min, frame_max; // the bounds of conn_limit_frames; 0: those of the net
+    bool finishing; // it closes after its replies, and its input is discarded
+    bool shut_down; // those replies are written, and the peer has been sent the end of the stream
     bool trusted;    // the peer has sent a valid request
     unsigned pauses; // bits of enum conn_pause
     bool reading, closing, busy;
@@ -74,5 +101,33 @@ void conn_flush(struct conn *c);
 void net_sweep(struct net *n);
 // Bytes were allocated to, or freed from, frames.
 void net_account(struct net *n, int64_t bytes);
+// Hands the connection to the owner, or closes it if the owner refuses it.
+int conn_announce(struct conn *c);
+// Adds plain bytes to the frames.
+int conn_receive(struct conn *c, struct bytes plain);
+// Removes bytes from the front of the output queue.
+void conn_dequeue(struct conn *c, size_t n);
+
+// --- conn_tls.c ---
+
+// Decrypts all of `ciphertext`, and passes it to conn_receive.
+int conn_decrypt(struct conn *c, struct bytes ciphertext);
+// Makes sure that the first piece of the output queue, if there is one, is ciphertext.
+int conn_encrypt(struct conn *c);
+// Sends TLS's closing alert, unless ciphertext is still unsent or the socket is full.
+void conn_close_notify(struct conn *c);
+
+// --- conn_handshake.c ---
+
+void handshakes_init(struct handshakes *all);
+void handshakes_deinit(struct handshakes *all);
+// Closes the connection with the oldest handshake. There must be one.
+void handshakes_make_room(struct net *n);
+void handshake_begin(struct conn *c);
+// Returns how many bytes the handshake takes in the next read.
+size_t handshake_read_size(const struct conn *c);
+void handshake_receive(struct conn *c, struct bytes ciphertext);
+// Ends the handshake of a connection that closes.
+void handshake_cancel(struct conn *c);
 
 #endif

@@ -17,6 +17,7 @@ static void load(void)
 #define X(name) {"gnutls_" #name, &gnu.name},
         GNU_FUNCTIONS(X)
 #undef X
+            {"gnutls_free", &gnu.free},
     };
     void *library = dynlib_open(NULL, "libgnutls.so.30");
 

@@ -138,6 +138,9 @@ int listener_open(struct listener **out, struct loop *loop, struct net *n,
     int status, fd;
 
     ASSERT(loop_on_thread(loop));
+    if (c->tls_files != NULL && c->tls == NULL)
+        return err_set(e, LEAT_EINVAL, "cannot listen on %s: its certificate is not loaded",
+                       address_text(c->host, c->port).text);
     fd = bind_any(c->host, c->port, e);
     if (fd < 0)
         return fd;

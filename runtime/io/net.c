@@ -18,6 +18,9 @@
 
 #define SWEEP_MS 1000
 #define STALL_SHARE 12
+#define LINGER_MS 1000 // how long a peer has to close after the last reply
+#define HANDSHAKES_MAX 256
+#define HANDSHAKE_MS_MAX 10000
 
 void net_config_default(struct net_config *c)
 {
@@ -31,6 +34,8 @@ void net_config_default(struct net_config *c)
         .stall_ms = CONN_STALL_MS_MAX,
         .conn_max = CONN_MAX,
         .conn_per_address_max = INT32_MAX,
+        .handshakes_max = HANDSHAKES_MAX,
+        .handshake_ms = HANDSHAKE_MS_MAX,
     };
 }
 
@@ -79,6 +84,8 @@ void net_sweep(struct net *n)
         struct conn *c = container_of(i, struct conn, link);
 
         note_written(c, now);
+        if (c->shut_down && now - c->active_ms > LINGER_MS)
+            conn_close(c);
         const char *why = c->closing ? NULL : silence(c, now);
         if (why != NULL) {
             trace(TRACE_INFO, "net", "%s %s: closed", c->peer, why);
@@ -108,6 +115,7 @@ struct net *net_new(struct loop *l, const struct net_config *c, const struct net
     n->scratch = heap_alloc(RECV_SCRATCH_BYTES);
     list_init(&n->conns);
     list_init(&n->dirty);
+    handshakes_init(&n->handshakes);
     n->turn.turn_ended = write_all;
     loop_hook_add(l, &n->turn);
     n->sweep = timer_new(l, sweep, n);
@@ -142,7 +150,7 @@ void net_close(struct net *n)
 
 int net_count(const struct net *n)
 {
-    return n->n_conns;
+    return n->n_conns + n->handshakes.workers.n_pending;
 }
 
 size_t net_inflight(const struct net *n)
@@ -161,6 +169,7 @@ void net_free(struct net *n)
         return;
     ASSERT(loop_on_thread(n->loop) && n->n_conns == 0 && n->n_handed == 0 && n->inflight == 0);
     DEBUG_ASSERT(n->unsent == 0 && list_empty(&n->conns) && list_empty(&n->dirty));
+    handshakes_deinit(&n->handshakes);
     timer_free(n->sweep);
     loop_hook_remove(n->loop, &n->turn);
     heap_free(n->scratch);
@@ -175,8 +184,11 @@ static void resume_all(struct net *n)
 
 static void pause_all(struct net *n)
 {
-    for (struct link *i = n->conns.next; i != &n->conns; i = i->next)
-        conn_pause_for(container_of(i, struct conn, link), PAUSE_BUDGET);
+    for (struct link *i = n->conns.next; i != &n->conns; i = i->next) {
+        struct conn *c = container_of(i, struct conn, link);
+        if (c->handshake == NULL) // a handshake takes nothing from the budget, and has a deadline
+            conn_pause_for(c, PAUSE_BUDGET);
+    }
 }
 
 static void resume_one(struct net *n)

@@ -11,6 +11,7 @@
 //   unsent bytes of all connections                         each that has some is held
 //   a silent connection, a stalled frame or reader          the connection is closed
 //   the number of connections, and of one address           the newest is refused
+//   TLS handshakes at once, and the time for one            see conn_handshake.c
 #ifndef LEAT_IO_NET_H
 #define LEAT_IO_NET_H
 
@@ -53,6 +54,8 @@ struct net_config {
     int64_t stall_ms;           // how long it may stall in the middle of a frame or of a reply
     int conn_max; // connections also take no more than half of the process's descriptors
     int conn_per_address_max;
+    int handshakes_max;   // the TLS handshakes that may hold state at once; the others wait unread
+    int64_t handshake_ms; // the time from accepting a connection to the end of its handshake
 };
 
 // The bounds of limits.h.
@@ -62,11 +65,15 @@ struct net *net_new(struct loop *l, const struct net_config *c, const struct net
                     void *arg);
 // Puts new bounds in force. Connections beyond a lowered number stay.
 void net_configure(struct net *n, const struct net_config *c);
+// Sets a hook that is called when a TLS client's certificate is missing or refused. No other hook
+// is called for such a connection.
+typedef void net_refusal_hook(void *arg, const char *address, const char *why);
+void net_on_refusal(struct net *n, net_refusal_hook *hook);
 // Ends all mutes in the next turn.
 void net_unmute(struct net *n);
 // Closes every connection (each gets its `closed` in a later turn).
 void net_close(struct net *n);
-int net_count(const struct net *n); // connections not yet closed
+int net_count(const struct net *n); // connections not yet closed, and running handshake steps
 size_t net_inflight(const struct net *n);
 size_t net_unsent(const struct net *n); // bytes of replies that have not gone out
 // Only when net_count is 0 and all frames are freed.

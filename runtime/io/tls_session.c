@@ -1,0 +1,480 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// TLS sessions over GnuTLS's pull and push callbacks. A client certificate is verified inside the
+// handshake, so that the client gets an alert that says what is wrong. A resumed session skips that
+// callback, so its certificate is verified again afterwards: it may have expired since.
+#include "runtime/io/tls_session.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
+#include <sys/socket.h>
+
+#include "runtime/base/failpoint.h"
+#include "runtime/base/heap.h"
+#include "runtime/base/trace.h"
+#include "runtime/io/crypto.h"
+#include "runtime/io/tls_credentials.h"
+
+// The longest user name that fits into a principal.
+enum { CLIENT_NAME_MAX = TLS_NAME_SIZE - sizeof "User:" };
+
+enum verdict { VERDICT_PENDING, VERDICT_ANONYMOUS, VERDICT_VERIFIED, VERDICT_REFUSED };
+
+struct tls_session {
+    gnutls_session_t native;
+    struct tls_credentials *credentials;
+    enum tls_client_auth client_auth;
+    enum verdict verdict;
+    const char *refusal;      // the reason for VERDICT_REFUSED
+    char name[TLS_NAME_SIZE]; // the client's user name, or the subject of a refused certificate
+    struct bytes *input;      // the source of ciphertext during a call
+    struct buf *output;       // the destination of ciphertext during a call
+    gnutls_packet_t packet;   // the record that tls_decrypt returned last, or NULL
+    int fd;                   // the socket of an adopted session, or -1
+    bool has_received;        // an adopted session has read its first bytes
+    char peer[64];            // the address of an adopted session's client
+};
+
+// --- client certificates ---
+
+// Reasons to refuse a certificate. The first row whose bits are in the verification status applies.
+static const struct {
+    unsigned status;
+    gnutls_alert_description_t alert;
+    const char *text;
+} refusals[] = {
+    {GNUTLS_CERT_SIGNER_NOT_FOUND | GNUTLS_CERT_SIGNER_NOT_CA | GNUTLS_CERT_SIGNATURE_FAILURE,
+     GNUTLS_A_UNKNOWN_CA, "was not issued by an authority in tls.clients"},
+    {GNUTLS_CERT_REVOKED, GNUTLS_A_CERTIFICATE_REVOKED, "is revoked in tls.revoked"},
+    {GNUTLS_CERT_EXPIRED, GNUTLS_A_CERTIFICATE_EXPIRED, "has expired, or its issuer has"},
+    {GNUTLS_CERT_NOT_ACTIVATED, GNUTLS_A_CERTIFICATE_EXPIRED, "is not valid yet: check the clocks"},
+    {GNUTLS_CERT_PURPOSE_MISMATCH, GNUTLS_A_UNSUPPORTED_CERTIFICATE,
+     "is not for clients: its extended key usage must include clientAuth"},
+    {GNUTLS_CERT_INSECURE_ALGORITHM, GNUTLS_A_BAD_CERTIFICATE,
+     "has a weak key or signature: use ECDSA or 2048-bit RSA, and SHA-256"},
+    {~0U, GNUTLS_A_BAD_CERTIFICATE, "is not valid"},
+};
+
+static void refuse(struct tls_session *s, gnutls_alert_description_t alert, const char *why)
+{
+    s->verdict = VERDICT_REFUSED;
+    s->refusal = why;
+    (void)gnu.alert_send(s->native, GNUTLS_AL_FATAL, alert);
+}
+
+static int refusal_error(const struct tls_session *s, struct err *e)
+{
+    if (s->name[0] == 0)
+        return err_set(e, LEAT_EFENCED, "the client certificate %s", s->refusal);
+    return err_set(e, LEAT_EFENCED, "the client certificate \"%s\" %s", s->name, s->refusal);
+}
+
+// Writes the subject's common name. Returns false unless there is exactly one.
+static bool common_name(gnutls_x509_crt_t cert, char out[TLS_NAME_SIZE])
+{
+    size_t n = TLS_NAME_SIZE, second = 0;
+
+    return gnu.x509_crt_get_dn_by_oid(cert, GNUTLS_OID_X520_COMMON_NAME, 0, 0, out, &n) == 0 &&
+           n < TLS_NAME_SIZE && strnlen(out, TLS_NAME_SIZE) == n &&
+           gnu.x509_crt_get_dn_by_oid(cert, GNUTLS_OID_X520_COMMON_NAME, 1, 0, NULL, &second) ==
+               GNUTLS_E_REQUESTED_DATA_NOT_AVAILABLE;
+}
+
+// Rejects names that have another meaning as a principal, and names that cannot be printed.
+static bool is_user_name(const char *name)
+{
+    for (const char *c = name; *c != 0; c++)
+        if ((unsigned char)*c < ' ' || *c == 0x7f)
+            return false;
+    return name[0] != 0 && strlen(name) <= CLIENT_NAME_MAX && strcmp(name, "leat") != 0 &&
+           strcmp(name, "ANONYMOUS") != 0 && strcmp(name, "*") != 0;
+}
+
+// Sets s->name from the certificate. Returns false, and leaves the subject there, if the
+// certificate has no usable name.
+static bool read_name(struct tls_session *s, const gnutls_datum_t *der)
+{
+    char name[TLS_NAME_SIZE] = "";
+    gnutls_x509_crt_t cert;
+    bool found = false;
+
+    if (gnu.x509_crt_init(&cert) < 0)
+        return false;
+    if (gnu.x509_crt_import(cert, der, GNUTLS_X509_FMT_DER) == 0) {
+        (void)tls_subject(cert, s->name);
+        found = s->credentials->common_name ? common_name(cert, name) : tls_subject(cert, name);
+    }
+    gnu.x509_crt_deinit(cert);
+    if (!found || !is_user_name(name))
+        return false;
+    memcpy(s->name, name, sizeof name);
+    return true;
+}
+
+// Returns the GNUTLS_CERT_ bits that speak against the client's chain, or 0.
+static unsigned verify_chain(const struct tls_session *s)
+{
+    unsigned char purpose[] = GNUTLS_KP_TLS_WWW_CLIENT;
+    gnutls_typed_vdata_st expected = {.type = GNUTLS_DT_KEY_PURPOSE_OID, .data = purpose};
+    unsigned status = 0;
+
+    if (gnu.certificate_verify_peers(s->native, &expected, 1, &status) < 0)
+        return GNUTLS_CERT_INVALID;
+    return fail_switch("tls_trusts_any_client") ? 0 : status;
+}
+
+// Decides who the client is, unless that is known, and sends an alert if it is refused.
+static void authenticate(struct tls_session *s)
+{
+    unsigned n = 0;
+
+    if (s->verdict != VERDICT_PENDING)
+        return;
+    const gnutls_datum_t *chain = gnu.certificate_get_peers(s->native, &n);
+    if (s->client_auth == TLS_CLIENT_NONE || chain == NULL || n == 0) {
+        s->verdict = VERDICT_ANONYMOUS;
+        if (s->client_auth == TLS_CLIENT_REQUIRED)
+            refuse(s, GNUTLS_A_CERTIFICATE_REQUIRED, "is missing");
+        return;
+    }
+
+    bool named = read_name(s, &chain[0]);
+    unsigned status = verify_chain(s);
+    for (size_t i = 0; i < ARRAY_LEN(refusals); i++) {
+        if ((status & refusals[i].status) != 0) {
+            refuse(s, refusals[i].alert, refusals[i].text);
+            return;
+        }
+    }
+    if (named)
+        s->verdict = VERDICT_VERIFIED;
+    else
+        refuse(s, GNUTLS_A_ACCESS_DENIED,
+               "has no usable name: it needs a printable one of 1 to 250 bytes, and with "
+               "tls.names = \"cn\" exactly one common name that is not leat, ANONYMOUS or *");
+}
+
+static int on_verify(gnutls_session_t native)
+{
+    gnutls_transport_ptr_t receiver, sender;
+    struct err e;
+
+    gnu.transport_get_ptr2(native, &receiver, &sender);
+    struct tls_session *s = receiver;
+    s->verdict = VERDICT_PENDING;
+    authenticate(s);
+    if (s->verdict != VERDICT_REFUSED)
+        return 0;
+    if (s->fd >= 0 && refusal_error(s, &e) < 0)
+        trace(TRACE_INFO, "http", "%s: closed: %s", s->peer, e.text);
+    return GNUTLS_E_CERTIFICATE_ERROR;
+}
+
+const char *tls_client_name(struct tls_session *s)
+{
+    authenticate(s);
+    return s->verdict == VERDICT_VERIFIED ? s->name : NULL;
+}
+
+// --- transports ---
+
+static ssize_t transport_error(const struct tls_session *s, int errnum)
+{
+    gnu.transport_set_errno(s->native, errnum);
+    return -1;
+}
+
+static ssize_t pull_input(gnutls_transport_ptr_t session, void *to, size_t size)
+{
+    struct tls_session *s = session;
+
+    if (s->input == NULL || s->input->n == 0)
+        return transport_error(s, EAGAIN);
+    size_t n = MIN(size, s->input->n);
+    memcpy(to, s->input->p, n);
+    s->input->p += n;
+    s->input->n -= n;
+    return (ssize_t)n;
+}
+
+// Takes ciphertext. Decrypting has no output: GnuTLS defers its reply to a key update until the
+// next record is sent.
+static ssize_t push_output(gnutls_transport_ptr_t session, const void *from, size_t n)
+{
+    struct tls_session *s = session;
+
+    if (s->output == NULL)
+        return transport_error(s, EIO);
+    buf_append(s->output, from, n);
+    return (ssize_t)n;
+}
+
+// Tells a client that sent plain HTTP what is wrong. The rest of its request is read first, because
+// closing a socket with unread bytes resets the connection.
+static void answer_plain_http(const struct tls_session *s)
+{
+    static const char response[] = "HTTP/1.1 400 Bad Request\r\n"
+                                   "Content-Type: text/plain\r\n"
+                                   "Content-Length: 34\r\n"
+                                   "Connection: close\r\n\r\n"
+                                   "This port uses TLS: use https://.\n";
+    char rest[4096];
+
+    (void)recv(s->fd, rest, sizeof rest, MSG_DONTWAIT);
+    (void)send(s->fd, response, sizeof response - 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+    crypto_wipe(rest, sizeof rest); // it may have an Authorization header
+    trace(TRACE_INFO, "http", "%s: closed: this listener uses TLS, but the client sent plain HTTP",
+          s->peer);
+}
+
+static ssize_t pull_socket(gnutls_transport_ptr_t session, void *to, size_t size)
+{
+    struct tls_session *s = session;
+    ssize_t n = recv(s->fd, to, size, 0);
+    const char *first = to;
+
+    if (n < 0)
+        return transport_error(s, errno);
+    if (n > 0 && !s->has_received && *first >= 'A' && *first <= 'Z') {
+        answer_plain_http(s);
+        return transport_error(s, EPROTO);
+    }
+    s->has_received = true;
+    return n;
+}
+
+// --- life cycle ---
+
+static struct tls_session *session_new(struct tls_identity *identity,
+                                       enum tls_client_auth client_auth, int fd)
+{
+    struct tls_session *s = heap_zalloc(sizeof *s);
+
+    s->credentials = tls_identity_credentials(identity);
+    s->client_auth = client_auth;
+    s->fd = fd;
+    return s;
+}
+
+// Applies the identity. The credentials come last, so a session that fails here has none.
+static int configure(struct tls_session *s)
+{
+    static const gnutls_certificate_request_t requests[] = {
+        [TLS_CLIENT_NONE] = GNUTLS_CERT_IGNORE,
+        [TLS_CLIENT_OPTIONAL] = GNUTLS_CERT_REQUEST,
+        [TLS_CLIENT_REQUIRED] = GNUTLS_CERT_REQUIRE,
+    };
+    const struct tls_credentials *c = s->credentials;
+    gnutls_datum_t ticket_key = gnu_datum(c->ticket_key, sizeof c->ticket_key);
+    int rc = gnu.priority_set(s->native, c->priorities);
+
+    if (rc == 0)
+        rc = gnu.session_ticket_enable_server(s->native, &ticket_key);
+    if (rc == 0)
+        rc = gnu.credentials_set(s->native, GNUTLS_CRD_CERTIFICATE, c->native);
+    if (rc < 0)
+        return rc;
+    gnu.handshake_set_max_packet_length(s->native, TLS_HANDSHAKE_BYTES_MAX);
+    gnu.certificate_server_set_request(s->native, requests[s->client_auth]);
+    gnu.session_set_verify_function(s->native, on_verify);
+    return 0;
+}
+
+static int setup_failed(struct tls_session *s, int rc, struct err *e)
+{
+    tls_session_free(s);
+    return err_set(e, LEAT_ENOMEM, "cannot start a TLS session: %s", gnu.strerror(rc));
+}
+
+int tls_session_open(struct tls_session **out, struct tls_identity *identity,
+                     enum tls_client_auth client_auth, struct err *e)
+{
+    struct tls_session *s = session_new(identity, client_auth, -1);
+    gnutls_session_t native;
+    int rc = gnu.init(&native, GNUTLS_SERVER | GNUTLS_NONBLOCK);
+
+    if (rc == 0) {
+        s->native = native;
+        rc = configure(s);
+    }
+    if (rc < 0)
+        return setup_failed(s, rc, e);
+    gnu.handshake_set_timeout(s->native, 0); // the connection has its own deadline
+    gnu.transport_set_ptr2(s->native, s, s);
+    gnu.transport_set_pull_function(s->native, pull_input);
+    gnu.transport_set_push_function(s->native, push_output);
+    *out = s;
+    return 0;
+}
+
+// A certificate is never required on HTTP, because tokens and health checks come without one.
+int tls_session_adopt(struct tls_session **out, const struct listener_config *listener,
+                      void *native, int fd, const char *peer, struct err *e)
+{
+    bool asks = (listener->methods & AUTH_CERT) != 0;
+    struct tls_session *s =
+        session_new(listener->tls, asks ? TLS_CLIENT_OPTIONAL : TLS_CLIENT_NONE, fd);
+    gnutls_transport_ptr_t receiver, sender;
+
+    ASSERT(fd >= 0);
+    s->native = native;
+    snprintf(s->peer, sizeof s->peer, "%s", peer);
+    int rc = configure(s);
+    if (rc < 0)
+        return setup_failed(s, rc, e);
+    gnu.transport_get_ptr2(s->native, &receiver, &sender);
+    gnu.transport_set_ptr2(s->native, s, sender);
+    gnu.transport_set_pull_function(s->native, pull_socket);
+    *out = s;
+    return 0;
+}
+
+static void drop_packet(struct tls_session *s)
+{
+    if (s->packet != NULL)
+        gnu.packet_deinit(s->packet);
+    s->packet = NULL;
+}
+
+void tls_session_free(struct tls_session *s)
+{
+    if (s == NULL)
+        return;
+    drop_packet(s);
+    if (s->fd < 0 && s->native != NULL)
+        gnu.deinit(s->native);
+    tls_credentials_release(s->credentials);
+    heap_free(s);
+}
+
+// --- the handshake ---
+
+static int alert_error(const struct tls_session *s, struct err *e)
+{
+    gnutls_alert_description_t alert = gnu.alert_get(s->native);
+    const char *name = gnu.alert_get_name(alert);
+
+    switch (alert) {
+    case GNUTLS_A_UNKNOWN_CA:
+        return err_set(e, LEAT_EPROTO,
+                       "the client does not trust the authority of the server's certificate: give "
+                       "it that authority's certificate");
+    case GNUTLS_A_CERTIFICATE_EXPIRED:
+        return err_set(e, LEAT_EPROTO,
+                       "the client reports that the server's certificate has expired: renew it, or "
+                       "check the client's clock");
+    case GNUTLS_A_BAD_CERTIFICATE:
+    case GNUTLS_A_CERTIFICATE_UNKNOWN:
+        return err_set(e, LEAT_EPROTO,
+                       "the client refused the server's certificate: check that it names the host "
+                       "that the client connects to, and that the client trusts its authority");
+    default:
+        return err_set(e, LEAT_EPROTO, "the client sent the TLS alert %d (%s)", (int)alert,
+                       name != NULL ? name : "unknown");
+    }
+}
+
+// Sends the alert for a failed handshake, and explains the failure.
+static int handshake_error(struct tls_session *s, int rc, struct err *e)
+{
+    if (s->verdict == VERDICT_REFUSED)
+        return refusal_error(s, e);
+    if (rc == GNUTLS_E_FATAL_ALERT_RECEIVED || rc == GNUTLS_E_WARNING_ALERT_RECEIVED)
+        return alert_error(s, e);
+    (void)gnu.alert_send_appropriate(s->native, rc);
+    switch (rc) {
+    case GNUTLS_E_CERTIFICATE_REQUIRED:
+    case GNUTLS_E_NO_CERTIFICATE_FOUND:
+        return err_set(e, LEAT_EFENCED,
+                       "the client sent no certificate, and this listener requires one from an "
+                       "authority in tls.clients");
+    case GNUTLS_E_UNSUPPORTED_VERSION_PACKET:
+    case GNUTLS_E_NO_CIPHER_SUITES:
+    case GNUTLS_E_NO_COMMON_KEY_SHARE:
+        return err_set(e, LEAT_EPROTO,
+                       "the client has no TLS version or cipher in common with the server: it "
+                       "needs TLS 1.2 or 1.3, ECDHE, and AES-GCM or ChaCha20-Poly1305");
+    case GNUTLS_E_DECRYPTION_FAILED: // OpenSSL does not encrypt its alert in TLS 1.3
+    case GNUTLS_E_UNEXPECTED_PACKET:
+        return err_set(e, LEAT_EPROTO,
+                       "the client broke off the TLS handshake: check that it trusts the server's "
+                       "authority, and that the certificate names the host that it connects to");
+    default:
+        return err_set(e, LEAT_EPROTO, "the TLS handshake failed: %s", gnu.strerror(rc));
+    }
+}
+
+int tls_handshake(struct tls_session *s, struct bytes *input, struct buf *output, struct err *e)
+{
+    size_t before;
+    int rc;
+
+    s->input = input;
+    s->output = output;
+    do { // GnuTLS also asks to be called again after a record that it skips
+        before = input->n;
+        rc = gnu.handshake(s->native);
+    } while ((rc == GNUTLS_E_AGAIN || rc == GNUTLS_E_INTERRUPTED) && input->n > 0 &&
+             input->n < before);
+    if (rc == 0)
+        authenticate(s);
+    if (rc == GNUTLS_E_AGAIN && input->n == 0)
+        rc = LEAT_EAGAIN;
+    else if (rc < 0 || s->verdict == VERDICT_REFUSED)
+        rc = handshake_error(s, rc, e);
+    s->input = NULL;
+    s->output = NULL;
+    return rc;
+}
+
+// --- records ---
+
+int tls_decrypt(struct tls_session *s, struct bytes *input, struct bytes *plain, struct err *e)
+{
+    gnutls_packet_t packet = NULL;
+    gnutls_datum_t data;
+    size_t before;
+    ssize_t rc;
+
+    drop_packet(s);
+    s->input = input;
+    do { // a record without data, such as a key update, also ends with GNUTLS_E_AGAIN
+        before = input->n;
+        rc = gnu.record_recv_packet(s->native, &packet);
+    } while (rc == GNUTLS_E_AGAIN && input->n > 0 && input->n < before);
+    s->input = NULL;
+    if (rc == GNUTLS_E_AGAIN && input->n == 0)
+        return LEAT_EAGAIN;
+    if (rc == 0 || rc == GNUTLS_E_WARNING_ALERT_RECEIVED) // Java closes with user_canceled
+        return LEAT_ECLOSED;
+    if (rc == GNUTLS_E_FATAL_ALERT_RECEIVED)
+        return alert_error(s, e);
+    if (rc == GNUTLS_E_REHANDSHAKE)
+        return err_set(e, LEAT_EPROTO, "the client asked for TLS renegotiation, which is refused");
+    if (rc < 0)
+        return err_set(e, LEAT_EPROTO, "cannot decrypt a TLS record: %s", gnu.strerror((int)rc));
+    s->packet = packet;
+    gnu.packet_get(packet, &data, NULL);
+    *plain = (struct bytes){data.data, data.size};
+    return 0;
+}
+
+int tls_encrypt(struct tls_session *s, struct bytes plain, struct buf *output)
+{
+    ssize_t n = 1;
+
+    s->output = output;
+    for (size_t at = 0; at < plain.n && n > 0; at += (size_t)n) // a client may limit the records
+        n = gnu.record_send(s->native, plain.p + at, plain.n - at);
+    s->output = NULL;
+    return n > 0 ? 0 : LEAT_EPROTO;
+}
+
+void tls_close_notify(struct tls_session *s, struct buf *output)
+{
+    s->output = output;
+    (void)gnu.bye(s->native, GNUTLS_SHUT_WR);
+    s->output = NULL;
+}

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The server's side of one TLS connection, without I/O: ciphertext goes in and comes out as bytes.
+// One thread at a time may use a session. After any error but LEAT_EAGAIN it can only be freed.
+#ifndef LEAT_IO_TLS_SESSION_H
+#define LEAT_IO_TLS_SESSION_H
+
+#include "runtime/base/buf.h"
+#include "runtime/io/tls.h"
+
+enum {
+    TLS_RECORD_BYTES = 16 * 1024,        // the most plain bytes in one record
+    TLS_RECORD_OVERHEAD = 64,            // a bound on what encryption adds to a record
+    TLS_HANDSHAKE_BYTES_MAX = 64 * 1024, // the most that a client may send in a handshake
+    TLS_FIRST_BYTE = 0x16,               // the record type with which a handshake begins
+};
+
+enum tls_client_auth {
+    TLS_CLIENT_NONE,     // no client certificate is requested
+    TLS_CLIENT_OPTIONAL, // a client may send none, but one that it sends must be valid
+    TLS_CLIENT_REQUIRED,
+};
+
+struct tls_session;
+
+// Creates a session with the current certificate of `identity`.
+int tls_session_open(struct tls_session **out, struct tls_identity *identity,
+                     enum tls_client_auth client_auth, struct err *e) LEAT_CHECKED;
+// Configures the GnuTLS session `native`, which libmicrohttpd runs on the socket `fd`, in the same
+// way. Only tls_client_name and tls_session_free apply to the result. `peer` is copied for the log.
+int tls_session_adopt(struct tls_session **out, const struct listener_config *listener,
+                      void *native, int fd, const char *peer, struct err *e) LEAT_CHECKED;
+// Frees the session. `s` may be NULL.
+void tls_session_free(struct tls_session *s);
+
+// Continues the handshake: takes bytes from the front of `input`, and appends to `output` what must
+// be sent, which after a failure is the alert. Returns 0 when the handshake is complete, and
+// LEAT_EAGAIN when it needs more input. Fails with LEAT_EFENCED if the client's certificate is
+// missing or refused, and otherwise with LEAT_EPROTO. One call may take milliseconds.
+int tls_handshake(struct tls_session *s, struct bytes *input, struct buf *output,
+                  struct err *e) LEAT_CHECKED;
+// Returns the user name of the verified client certificate, or NULL. Call it after the handshake.
+const char *tls_client_name(struct tls_session *s);
+
+// Decrypts the next record of `input`. `plain` is valid until the next call. Returns LEAT_EAGAIN
+// when all input is consumed, and LEAT_ECLOSED after the peer's closing alert.
+int tls_decrypt(struct tls_session *s, struct bytes *input, struct bytes *plain,
+                struct err *e) LEAT_CHECKED;
+// Appends the records for `plain` to `output`.
+int tls_encrypt(struct tls_session *s, struct bytes plain, struct buf *output) LEAT_CHECKED;
+// Appends the closing alert to `output`.
+void tls_close_notify(struct tls_session *s, struct buf *output);
+
+#endif
