@@ -18,7 +18,8 @@
 #include "runtime/registry/rest_client.h"
 #include "runtime/cli/schema/registry_endpoint.h"
 #include "runtime/cli/query/query_run.h"
-#include "runtime/client/kafka_wire_client.h"
+#include "runtime/cli/kafka_client_access.h"
+#include "runtime/client/kafka_wire_login.h"
 #include "runtime/wire/messages.h"
 
 // How long tab completion waits for a server. In test builds it must outlast a stalled disk.
@@ -36,11 +37,11 @@ struct completion {
 
 static bool connect_to_broker(struct completion *c, struct wire_client *client)
 {
-    struct endpoint at;
+    struct kafka_access access;
 
-    *client = (struct wire_client){.fd = -1};
-    return endpoint_brokers(&c->typed, &c->candidates.arena, &at, NULL) == 0 &&
-           wire_client_open(client, at.address, NULL) == 0;
+    *client = (struct wire_client){.stream.fd = -1};
+    return client_access(&c->typed, &c->candidates.arena, &access, NULL) == 0 &&
+           wire_client_connect(client, &access, NULL) == 0;
 }
 
 static void offer_topics(struct completion *c)

@@ -76,7 +76,7 @@ static void name_own_server(const struct args *a, struct buf *out)
     struct arena arena;
 
     arena_init(&arena);
-    if (admin_read(data, &arena, &admin, NULL) == 0 && admin.kafka != NULL)
+    if (admin_read(data, &arena, &admin, NULL) == 0 && admin.kafka != NULL && !admin_is_stale(data))
         buf_printf(out,
                    admin.cluster != NULL ? "\n"
                                            "the server in %s uses the cluster at %s (--brokers) "
@@ -84,7 +84,8 @@ static void name_own_server(const struct args *a, struct buf *out)
                                          : "\n"
                                            "the server in %s listens at %s for Kafka clients "
                                            "(--brokers) and %s for HTTP (--http)",
-                   data, admin.kafka, admin.http);
+                   data, admin.public_kafka != NULL ? admin.public_kafka : admin.kafka,
+                   admin.public_http != NULL ? admin.public_http : admin.http);
     arena_deinit(&arena);
 }
 

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/cli/server_endpoint.h"
 
+#include <limits.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -9,10 +11,13 @@
 #include "runtime/client/tcp.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/datetime.h"
+#include "runtime/base/secret_file.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/registry/remote_http_client.h"
+#include "scripts/settings.h"
 
 #define SYSTEM_DATA "/var/lib/leat"
+#define HTTPS "https://"
 
 enum { CONNECT_TIMEOUT_MS = 1000, ADMIN_WAIT_MS = 5000, RETRY_MS = 50 };
 
@@ -30,15 +35,54 @@ const char *endpoint_option(const struct args *a, const char *option, const char
     return args_get(a, option, value != NULL && value[0] != 0 ? value : NULL);
 }
 
+// The `data` setting of a leat.lua, which is evaluated at most once.
+struct data_setting {
+    bool loaded;
+    char dir[PATH_MAX]; // empty if the file has no such setting
+};
+
+static const char *data_of_settings(struct data_setting *cache, const char *file)
+{
+    struct settings s;
+
+    if (!cache->loaded && file != NULL && access(file, F_OK) == 0) {
+        settings_init(&s);
+        (void)!settings_load(&s, file, NULL); // an error in another setting does not matter here
+        snprintf(cache->dir, sizeof cache->dir, "%s", s.data != NULL ? s.data : "");
+        settings_deinit(&s);
+        cache->loaded = true;
+    }
+    return cache->dir[0] != 0 ? cache->dir : NULL;
+}
+
+// Returns the data directory that the command line or the environment names, or NULL.
+static const char *named_data(const struct args *a)
+{
+    static struct data_setting cache;
+    const char *dir = endpoint_option(a, "--data", "LEAT_DATA");
+
+    return dir != NULL ? dir : data_of_settings(&cache, args_get(a, "--settings", NULL));
+}
+
+// Returns the data directory that ./leat.lua names, or NULL.
+static const char *project_data(void)
+{
+    static struct data_setting cache;
+
+    return data_of_settings(&cache, "leat.lua");
+}
+
 const char *endpoint_data(const struct args *a)
 {
-    const char *dir = endpoint_option(a, "--data", "LEAT_DATA");
+    const char *dir = named_data(a);
 
     if (dir != NULL)
         return dir;
     // Choose ./data only if it holds leat's files, since that directory name is common.
     if (access("data/" DATADIR_JOBS, F_OK) == 0 || access("data/" DATADIR_META, F_OK) == 0)
         return "data";
+    if (project_data() != NULL)
+        return project_data();
     return access(SYSTEM_DATA, F_OK) == 0 ? SYSTEM_DATA : "data";
 }
 
@@ -61,47 +105,97 @@ static const struct remote_access *registry_of(const struct admin *admin, struct
         return admin->other_registry;
     struct remote_access *own = arena_zalloc(arena, sizeof *own);
     own->url = arena_printf(arena, "http://%s", normalize_address(admin->registry, arena));
+    own->token = admin->token;
     return own;
 }
 
-// Reads the server's address from admin.json in `dir`. Fails if `wanted` is a different address.
+static bool is_same_address(const char *a, const char *b, struct arena *arena)
+{
+    return b != NULL && strcmp(normalize_address(a, arena), normalize_address(b, arena)) == 0;
+}
+
+// Reads the server's address from admin.json in `dir`. Returns LEAT_ENOTFOUND without that file,
+// LEAT_ECLOSED if its server has gone, LEAT_EINVAL if `wanted` is another server's address, and
+// another error if the file cannot be used.
 static int from_data_dir(const struct port *p, const char *dir, const char *wanted,
-                         struct arena *arena, struct endpoint *out)
+                         struct arena *arena, struct endpoint *out, struct err *e)
 {
     struct admin admin;
-    int rc = admin_read(dir, arena, &admin, NULL);
+    int rc = admin_read(dir, arena, &admin, e);
 
     if (rc != 0)
         return rc;
+    if (admin_is_stale(dir))
+        return LEAT_ECLOSED;
     const char *address = p == &http ? admin.http : admin.kafka;
+    const char *first = p == &http ? admin.public_http : admin.public_kafka;
     if (address == NULL || !admin.is_private)
-        return LEAT_EINVAL;
+        return err_set(e, LEAT_EINVAL, "its admin.json %s",
+                       address == NULL ? "has no Kafka address"
+                                       : "is not trusted, because other users have access to it");
     if (p == &http || admin.cluster == NULL)
         address = normalize_address(address, arena);
-    if (wanted != NULL && strcmp(normalize_address(wanted, arena), address) != 0)
+    if (wanted != NULL && !is_same_address(wanted, address, arena) &&
+        !is_same_address(wanted, first, arena))
         return LEAT_EINVAL;
     *out = (struct endpoint){address, admin.token, wanted == NULL ? admin.cluster : NULL,
-                             registry_of(&admin, arena)};
+                             registry_of(&admin, arena),
+                             .public_address = first ? normalize_address(first, arena) : NULL};
     return 0;
+}
+
+// Returns the address that an option or the environment names, without https://; or else NULL.
+static const char *given_address(const struct args *a, const struct port *p, struct arena *arena)
+{
+    const char *given = endpoint_option(a, p->option, p->variable);
+    char host[ADDRESS_HOST_SIZE];
+    int port;
+
+    if (given == NULL || p != &http || strncmp(given, HTTPS, strlen(HTTPS)) != 0)
+        return given;
+    char *authority = arena_strdup(arena, given + strlen(HTTPS));
+    size_t n = strlen(authority);
+    if (n > 0 && authority[n - 1] == '/')
+        authority[n - 1] = 0;
+    return address_parse(authority, host, &port, 443) == 0
+               ? arena_strdup(arena, address_text(host, port).text)
+               : given;
+}
+
+// Returns whether the command's address is --http, --brokers or their variable, which --data beats.
+static bool has_address(const struct args *a, const struct port *p)
+{
+    return endpoint_option(a, p->option, p->variable) != NULL &&
+           (args_has(a, p->option) || !args_has(a, "--data"));
 }
 
 static int find(const struct args *a, const struct port *p, struct arena *arena,
                 struct endpoint *out, struct err *e)
 {
-    const char *dir = endpoint_option(a, "--data", "LEAT_DATA");
-    const char *given = endpoint_option(a, p->option, p->variable);
-    const char *wanted = args_has(a, "--data") && !args_has(a, p->option) ? NULL : given;
+    const char *dir = named_data(a), *given = given_address(a, p, arena);
+    const char *wanted = has_address(a, p) ? given : NULL;
+    struct err why = {0};
 
     *out = (struct endpoint){.address = given != NULL ? given : p->fallback};
-    int rc = from_data_dir(p, dir != NULL ? dir : "data", wanted, arena, out);
+    int rc = from_data_dir(p, dir != NULL ? dir : "data", wanted, arena, out, &why);
+    if (rc != 0 && dir == NULL && project_data() != NULL)
+        rc = from_data_dir(p, dir = project_data(), wanted, arena, out, &why);
+    if (rc == LEAT_ECLOSED && dir == NULL)
+        dir = "data";
     if (rc != 0 && dir == NULL)
-        (void)from_data_dir(p, SYSTEM_DATA, wanted, arena, out);
-    // Do not fall back to the default port: a server there would have another data directory.
-    else if (rc == LEAT_ENOTFOUND && wanted == NULL)
+        (void)from_data_dir(p, SYSTEM_DATA, wanted, arena, out, NULL);
+    if (rc == 0 || dir == NULL || wanted != NULL)
+        return 0;
+    if (rc == LEAT_ENOTFOUND || rc == LEAT_ECLOSED)
         return err_set(e, LEAT_ECONNECT,
                        "no server is running with the data directory %s; is `leat serve` running?",
                        dir);
-    return 0;
+    if (given != NULL)
+        return 0;
+    return err_set(e, LEAT_ECONNECT,
+                   "cannot find the server of the data directory %s: %s. Run the command as the "
+                   "server's user, or name the server with %s",
+                   dir, why.text, p->option);
 }
 
 static int probe(const struct port *p, const char *addresses, struct arena *arena, struct err *e)
@@ -177,9 +271,62 @@ static int locate(const struct args *a, const struct port *p, struct arena *aren
     return rc != 0 ? rc : find(a, p, arena, out, e);
 }
 
+int endpoint_login_read(const struct args *a, struct arena *arena, struct endpoint_login *out,
+                        struct err *e)
+{
+    const char *file = endpoint_option(a, "--token-file", "LEAT_TOKEN_FILE");
+    struct err why = {0};
+
+    *out = (struct endpoint_login){.ca = endpoint_option(a, "--ca-file", "LEAT_CA_FILE")};
+    if (file == NULL)
+        return 0;
+    if (secret_read(file, arena, &out->token, &why) != 0)
+        return err_set(e, LEAT_EUSAGE, "--token-file: %s", why.text);
+    if (strpbrk(out->token, "\r\n") != NULL)
+        return err_set(e, LEAT_EUSAGE,
+                       "--token-file: %s must have one line, with a token or USER:PASSWORD", file);
+    return 0;
+}
+
+// Switches to TLS and to the user's own credential, where the command asks for them. The server of
+// a data directory keeps its admin token unless --token-file is on the command line: the variable
+// is meant for the server in LEAT_HTTP.
+static int apply_login(const struct args *a, struct arena *arena, struct endpoint *at,
+                       struct err *e)
+{
+    bool named = has_address(a, &http);
+    bool https = named && strncmp(endpoint_option(a, http.option, http.variable), HTTPS,
+                                  strlen(HTTPS)) == 0;
+    struct endpoint_login login;
+    char host[ADDRESS_HOST_SIZE];
+    int port;
+
+    if (at->token != NULL && !named && !args_has(a, "--token-file"))
+        return 0;
+    int rc = endpoint_login_read(a, arena, &login, e);
+    if (rc != 0 || (at->token != NULL && login.token == NULL))
+        return rc;
+    if (named || at->public_address != NULL)
+        at->address = named ? given_address(a, &http, arena) : at->public_address;
+    if (https || (!named && at->public_address != NULL)) {
+        struct tls_client_config *tls = arena_zalloc(arena, sizeof *tls);
+        tls->ca = login.ca;
+        at->tls = tls;
+    }
+    at->token = login.token;
+    at->public_address = NULL;
+    if (at->token != NULL && at->tls == NULL && address_parse(at->address, host, &port, -1) == 0 &&
+        !address_is_loopback(host))
+        return err_set(e, LEAT_EUSAGE, "the token would be sent unencrypted: write --http %s%s",
+                       HTTPS, at->address);
+    return 0;
+}
+
 int endpoint_http(const struct args *a, struct arena *arena, struct endpoint *out, struct err *e)
 {
-    return locate(a, &http, arena, out, e);
+    int rc = locate(a, &http, arena, out, e);
+
+    return rc != 0 ? rc : apply_login(a, arena, out, e);
 }
 
 int endpoint_brokers(const struct args *a, struct arena *arena, struct endpoint *out, struct err *e)

@@ -5,9 +5,8 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
+#include "runtime/base/base64.h"
 #include "runtime/record/value.h"
 
 enum { READ_BYTES = 65536 };
@@ -15,7 +14,9 @@ enum { READ_BYTES = 65536 };
 // One request. It is sent as HTTP/1.0, so the body has no chunks and ends with the connection.
 struct exchange {
     const struct http_ask *how;
-    int fd, status;
+    const char *scheme; // "http://" or "https://", for messages
+    struct tcp_stream stream;
+    int status;
     struct buf in; // what has been received and not used yet
 };
 
@@ -38,9 +39,9 @@ static int receive(struct exchange *x, struct err *e)
     ssize_t n;
 
     buf_reserve(&x->in, READ_BYTES);
-    n = recv(x->fd, x->in.p + x->in.n, READ_BYTES, 0);
+    n = tcp_stream_receive(&x->stream, x->in.p + x->in.n, READ_BYTES);
     if (n < 0)
-        return err_set(e, errno == EINTR ? LEAT_ECANCELED : LEAT_ECONNECT, "http://%s: %s",
+        return err_set(e, errno == EINTR ? LEAT_ECANCELED : LEAT_ECONNECT, "%s%s: %s", x->scheme,
                        x->how->authority,
                        errno == EAGAIN ? "timed out waiting for a response" : strerror(errno));
     x->in.n += (size_t)n;
@@ -56,6 +57,16 @@ static int receive_all(struct exchange *x, struct err *e)
     return rc;
 }
 
+void http_authorization(const char *token, struct buf *out)
+{
+    if (strchr(token, ':') == NULL) {
+        buf_printf(out, "Authorization: Bearer %s", token);
+        return;
+    }
+    buf_append_str(out, "Authorization: Basic ");
+    base64_append(out, bytes_str(token));
+}
+
 static int send_request(struct exchange *x, const char *accept, struct bytes json, struct err *e)
 {
     const struct http_ask *how = x->how;
@@ -65,14 +76,16 @@ static int send_request(struct exchange *x, const char *accept, struct bytes jso
     buf_printf(&out, "%s %s HTTP/1.0\r\nHost: %s\r\nAccept: %s\r\n",
                how->verb != NULL ? how->verb : "GET", how->path, host_header(how->authority).text,
                accept);
-    if (how->token != NULL)
-        buf_printf(&out, "Authorization: Bearer %s\r\n", how->token);
+    if (how->token != NULL) {
+        http_authorization(how->token, &out);
+        buf_append_str(&out, "\r\n");
+    }
     if (how->verb != NULL)
         buf_printf(&out, "Content-Type: application/json\r\nContent-Length: %zu\r\n", json.n);
     buf_append_str(&out, "\r\n");
     buf_append_bytes(&out, json);
-    if (tcp_send(x->fd, buf_bytes(&out)) != 0)
-        rc = err_set(e, LEAT_ECONNECT, "http://%s: %s", how->authority, strerror(errno));
+    if (tcp_stream_send(&x->stream, buf_bytes(&out)) != 0)
+        rc = err_set(e, LEAT_ECONNECT, "%s%s: %s", x->scheme, how->authority, strerror(errno));
     buf_deinit(&out);
     return rc;
 }
@@ -82,17 +95,26 @@ static int exchange_begin(struct exchange *x, const struct http_ask *how, const 
                           struct bytes json, struct err *e)
 {
     const char *end = NULL;
-    int fd, rc = tcp_connect(how->authority, "--http", "http://", how->ms, &fd, e);
 
-    *x = (struct exchange){.how = how, .fd = rc == 0 ? fd : -1};
+    *x = (struct exchange){how, how->tls != NULL ? "https://" : "http://", .stream.fd = -1};
+    int rc = tcp_connect(how->authority, "--http", x->scheme, how->ms, &x->stream.fd, e);
+    if (rc == 0 && how->tls != NULL)
+        rc = tcp_stream_start_tls(&x->stream, how->authority, how->tls, "--ca-file", e);
     if (rc == 0)
         rc = send_request(x, accept, json, e);
     while (rc >= 0 && end == NULL && (rc = receive(x, e)) == 1)
         end = strstr(buf_cstr(&x->in), "\r\n\r\n");
+    bool hung_up = x->stream.fd >= 0 && x->in.n == 0 && how->tls == NULL &&
+                   (rc == 0 || errno == ECONNRESET);
+    if (hung_up)
+        return err_set(e, rc == 0 ? LEAT_EPROTO : rc,
+                       "http://%s does not speak HTTP, or has closed the connection; if it uses "
+                       "TLS, write --http https://%s",
+                       how->authority, how->authority);
     if (rc < 0)
         return rc;
     if (end == NULL || x->in.n < 12 || memcmp(x->in.p, "HTTP/1.", 7) != 0)
-        return err_set(e, LEAT_EPROTO, "http://%s does not speak HTTP", how->authority);
+        return err_set(e, LEAT_EPROTO, "%s%s does not speak HTTP", x->scheme, how->authority);
     x->status = (int)strtol((const char *)x->in.p + 9, NULL, 10);
     buf_consume(&x->in, (size_t)(end + 4 - (const char *)x->in.p));
     return 0;
@@ -100,14 +122,18 @@ static int exchange_begin(struct exchange *x, const struct http_ask *how, const 
 
 static void exchange_end(struct exchange *x)
 {
-    if (x->fd >= 0)
-        close(x->fd);
+    tcp_stream_close(&x->stream);
     buf_deinit(&x->in);
 }
 
 // What the server says about an error, without the JSON around it.
-static int refused(int status, struct bytes body, struct err *e)
+static int refused(const struct exchange *x, struct err *e)
 {
+    int status = x->status;
+    struct bytes body = buf_bytes(&x->in);
+    const char *advice = status == 401 && x->how->token == NULL
+                             ? "; pass --token-file FILE, or --data DIR as the server's user"
+                             : "";
     int rc = status == 404 ? LEAT_ENOTFOUND : status == 409 ? LEAT_EEXISTS : LEAT_EINVAL;
     struct value root, text;
     struct arena a;
@@ -115,7 +141,7 @@ static int refused(int status, struct bytes body, struct err *e)
     arena_init(&a);
     if (value_decode(FORMAT_JSON, body, &a, &root, NULL) == 0 && value_is_object(&root) &&
         value_member(&root, BYTES_LIT("error"), &a, &text, NULL) == 0 && text.type == VALUE_TEXT)
-        err_set(e, rc, "%.*s", BYTES_FMT(text.s));
+        err_set(e, rc, "%.*s%s", BYTES_FMT(text.s), advice);
     else
         rc = err_set(e, LEAT_EPROTO, "the server responded with %d: %.*s", status, BYTES_FMT(body));
     arena_deinit(&a);
@@ -132,7 +158,7 @@ int http_ask(const struct http_ask *how, struct bytes json, struct buf *body, st
     if (rc == 0)
         buf_append_bytes(body, buf_bytes(&x.in));
     if (rc == 0 && x.status >= 400)
-        rc = refused(x.status, buf_bytes(&x.in), e);
+        rc = refused(&x, e);
     exchange_end(&x);
     return rc;
 }
@@ -185,12 +211,12 @@ int http_follow(const struct http_ask *how, struct bytes json,
     if (rc == 0 && x.status >= 400) {
         rc = receive_all(&x, e);
         if (rc == 0)
-            rc = refused(x.status, buf_bytes(&x.in), e);
+            rc = refused(&x, e);
     }
     while (rc >= 0 && deliver(&x, on, arg)) {
         rc = receive(&x, e);
         if (rc == 0)
-            rc = err_set(e, LEAT_ECLOSED, "http://%s has closed the stream", how->authority);
+            rc = err_set(e, LEAT_ECLOSED, "%s%s has closed the stream", x.scheme, how->authority);
     }
     exchange_end(&x);
     return rc < 0 ? rc : 0;

@@ -13,9 +13,13 @@
 struct http_ask {
     const char *authority, *path; // "127.0.0.1:8080", "/status"
     const char *verb;  // NULL: GET
-    const char *token; // the server's token (admin.h); may be NULL
+    const char *token; // a bearer token, or USER:PASSWORD; may be NULL
     int64_t ms;        // how long the server may be silent; a stream speaks every 15 s
+    const struct tls_client_config *tls; // NULL: plain HTTP
 };
+
+// Appends the Authorization header for an http_ask.token, without a line end.
+void http_authorization(const char *token, struct buf *out);
 
 // Sends `json`, which may be empty, and appends the body of the answer. A status of 400 or more is
 // an error with the server's sentence: LEAT_ENOTFOUND for 404, LEAT_EEXISTS for 409, else

@@ -1,10 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/client/kafka_wire_client.h"
 
-#include <sys/socket.h>
-#include <unistd.h>
-
-#include "runtime/client/tcp.h"
 #include "runtime/base/endian.h"
 
 #define WAIT_MS 30000
@@ -12,17 +8,28 @@
 
 int wire_client_open(struct wire_client *c, const char *address, struct err *e)
 {
-    *c = (struct wire_client){.fd = -1};
+    *c = (struct wire_client){.stream.fd = -1};
     arena_init(&c->arena);
     c->address = arena_printf(&c->arena, "%.*s", (int)strcspn(address, ","), address);
-    return tcp_connect(c->address, "--brokers", "", WAIT_MS, &c->fd, e);
+    return tcp_connect(c->address, "--brokers", "", WAIT_MS, &c->stream.fd, e);
 }
 
 void wire_client_close(struct wire_client *c)
 {
-    if (c->fd >= 0)
-        close(c->fd);
+    tcp_stream_close(&c->stream);
     arena_deinit(&c->arena);
+}
+
+static bool receive_exactly(struct wire_client *c, uint8_t *p, size_t n)
+{
+    for (size_t got = 0; got < n;) {
+        ssize_t more = tcp_stream_receive(&c->stream, p + got, n - got);
+
+        if (more <= 0)
+            return false;
+        got += (size_t)more;
+    }
+    return true;
 }
 
 // Receives the next frame, without its length prefix. Returns BYTES_NULL on failure.
@@ -30,13 +37,13 @@ static struct bytes receive(struct wire_client *c)
 {
     uint8_t length[4], *p;
 
-    if (recv(c->fd, length, sizeof length, MSG_WAITALL) != sizeof length)
+    if (!receive_exactly(c, length, sizeof length))
         return BYTES_NULL;
     size_t n = load_be32(length);
     if (n == 0 || n > RESPONSE_BYTES_MAX)
         return BYTES_NULL;
     p = arena_alloc(&c->arena, n);
-    return recv(c->fd, p, n, MSG_WAITALL) == (ssize_t)n ? bytes_of(p, n) : BYTES_NULL;
+    return receive_exactly(c, p, n) ? bytes_of(p, n) : BYTES_NULL;
 }
 
 int wire_client_call(struct wire_client *c, int key, int version, const void *request,
@@ -52,15 +59,16 @@ int wire_client_call(struct wire_client *c, int key, int version, const void *re
     int rc = wire_request_encode(&q, request, &out, e);
 
     wire_defaults(q.api->response, response);
-    if (rc == 0 && tcp_send(c->fd, buf_bytes(&out)) == 0)
+    if (rc == 0 && tcp_stream_send(&c->stream, buf_bytes(&out)) == 0)
         frame = receive(c);
     buf_deinit(&out);
     if (rc < 0)
         return rc;
     if (bytes_is_null(frame))
         return err_set(e, LEAT_ECONNECT,
-                       "%s does not respond to %s; is that a server's Kafka port?", c->address,
-                       q.api->name);
+                       "%s does not respond to %s; is that a server's Kafka port? If it needs TLS "
+                       "or a login, pass --client-file",
+                       c->address, q.api->name);
     rc = wire_response_decode(&q, frame, &body, e);
     return rc < 0 ? rc : wire_decode(q.api->response, version, body, &c->arena, response, e);
 }

@@ -4,11 +4,12 @@
 #ifndef LEAT_CLIENT_KAFKA_WIRE_CLIENT_H
 #define LEAT_CLIENT_KAFKA_WIRE_CLIENT_H
 
+#include "runtime/client/tcp.h"
 #include "runtime/wire/wire.h"
 
 struct wire_client {
     const char *address;
-    int fd;
+    struct tcp_stream stream;
     int32_t correlation_id;
     struct arena arena; // holds all responses until the client is closed
 };

@@ -10,6 +10,7 @@ struct remote_access {
     const char *user;          // for basic authentication
     const char *password_file; // read for each request, so the password may change
     const char *ca;            // CA certificate file to trust instead of the system's
+    const char *token;         // a bearer token or USER:PASSWORD, for commands; instead of `user`
 };
 
 #endif

@@ -66,3 +66,46 @@ int tcp_send(int fd, struct bytes b)
     }
     return 0;
 }
+
+int tcp_stream_start_tls(struct tcp_stream *s, const char *authority,
+                         const struct tls_client_config *config, const char *ca_option,
+                         struct err *e)
+{
+    char host[ADDRESS_HOST_SIZE];
+    struct err why = {0};
+    int port, rc = parse_authority(authority, "TLS", host, &port, e);
+
+    if (rc != 0)
+        return rc;
+    rc = tls_client_open(&s->tls, s->fd, host, config, &why);
+    if (rc == LEAT_EFENCED)
+        return err_set(e, LEAT_ECONNECT, "cannot connect to %s: %s; name its authority with %s",
+                       authority, why.text, ca_option);
+    return rc == 0 ? 0 : err_set(e, rc, "cannot connect to %s: %s", authority, why.text);
+}
+
+int tcp_stream_send(const struct tcp_stream *s, struct bytes b)
+{
+    if (s->tls == NULL)
+        return tcp_send(s->fd, b);
+    while (b.n > 0) {
+        ssize_t n = tls_client_send(s->tls, b);
+        if (n <= 0)
+            return -1;
+        b = bytes_of(b.p + n, b.n - (size_t)n);
+    }
+    return 0;
+}
+
+ssize_t tcp_stream_receive(const struct tcp_stream *s, void *p, size_t n)
+{
+    return s->tls != NULL ? tls_client_receive(s->tls, p, n) : recv(s->fd, p, n, 0);
+}
+
+void tcp_stream_close(struct tcp_stream *s)
+{
+    tls_client_close(s->tls);
+    if (s->fd >= 0)
+        close(s->fd);
+    *s = (struct tcp_stream){.fd = -1};
+}

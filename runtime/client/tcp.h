@@ -7,6 +7,7 @@
 #include "runtime/base/host_port_address.h"
 #include "runtime/base/bytes.h"
 #include "runtime/base/err.h"
+#include "runtime/io/tls_client.h"
 
 // Like address_parse, but fails with LEAT_EUSAGE and a message that names `option`.
 int parse_authority(const char *text, const char *option, char host[ADDRESS_HOST_SIZE], int *port,
@@ -18,5 +19,22 @@ int tcp_connect(const char *authority, const char *option, const char *scheme, i
                 struct err *e) LEAT_CHECKED;
 // Sends all the bytes, or returns -1 with errno.
 int tcp_send(int fd, struct bytes b) LEAT_CHECKED;
+
+// A connected socket, with or without TLS.
+struct tcp_stream {
+    int fd;                 // -1 if it is closed
+    struct tls_client *tls; // NULL: plain text
+};
+
+// Performs the TLS handshake with the server at `authority`. `ca_option` is the option that the
+// error for an unknown authority suggests.
+int tcp_stream_start_tls(struct tcp_stream *s, const char *authority,
+                         const struct tls_client_config *config, const char *ca_option,
+                         struct err *e) LEAT_CHECKED;
+// Sends all the bytes, or returns -1 with errno.
+int tcp_stream_send(const struct tcp_stream *s, struct bytes b) LEAT_CHECKED;
+// Receives up to `n` bytes, as recv(2) does.
+ssize_t tcp_stream_receive(const struct tcp_stream *s, void *p, size_t n);
+void tcp_stream_close(struct tcp_stream *s);
 
 #endif

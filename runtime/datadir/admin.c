@@ -99,9 +99,10 @@ static const struct remote_access *parse_other_registry(const struct value *root
     struct remote_access *r = arena_alloc(a, sizeof *r);
     struct value v = json_get(root, "other_registry", a);
 
-    *r = (struct remote_access){
-        json_get_text(&v, "url", NULL, a), json_get_text(&v, "user", NULL, a),
-        json_get_text(&v, "password_file", NULL, a), json_get_text(&v, "ca", NULL, a)};
+    *r = (struct remote_access){.url = json_get_text(&v, "url", NULL, a),
+                                .user = json_get_text(&v, "user", NULL, a),
+                                .password_file = json_get_text(&v, "password_file", NULL, a),
+                                .ca = json_get_text(&v, "ca", NULL, a)};
     return r->url != NULL ? r : NULL;
 }
 
@@ -148,4 +149,18 @@ int admin_read(const char *data_dir, struct arena *a, struct admin *out, struct 
     if (!out->is_private)
         out->cluster = NULL;
     return rc != 0 ? err_wrap(e, rc, "%s", path) : 0;
+}
+
+bool admin_is_stale(const char *data_dir)
+{
+    char *path = heap_printf(PATH_LOCK, data_dir);
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool unlocked =
+        fd < 0 ? errno == ENOENT : fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type == F_UNLCK;
+
+    if (fd >= 0)
+        (void)close(fd);
+    heap_free(path);
+    return unlocked;
 }

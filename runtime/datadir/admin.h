@@ -39,5 +39,8 @@ void admin_remove(const char *data_dir);
 // Reads admin.json. LEAT_ENOTFOUND: no server has the folder open.
 int admin_read(const char *data_dir, struct arena *a, struct admin *out,
                struct err *e) LEAT_CHECKED;
+// Returns whether no process holds the directory's lock. Its admin.json was then left by a killed
+// server or came with a copy, and another server may listen at those addresses.
+bool admin_is_stale(const char *data_dir);
 
 #endif

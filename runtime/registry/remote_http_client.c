@@ -14,6 +14,7 @@
 #include "runtime/base/http_escape.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/secret_file.h"
+#include "runtime/client/http_get.h"
 #include "runtime/schema/json_object.h"
 
 // clang-format off
@@ -76,6 +77,9 @@ static int check_login(struct remote *r, struct err *e)
                        x->url);
     if (x->ca != NULL && strncmp(x->url, "https:", 6) != 0)
         return err_set(e, LEAT_EUSAGE, "certificates are given, but %s is not https", x->url);
+    if (x->token != NULL && !r->is_loopback && strncmp(x->url, "https:", 6) != 0)
+        return err_set(e, LEAT_EUSAGE, "%s is not https, so a token would be sent unencrypted",
+                       x->url);
     const char *files[] = {x->password_file, x->ca};
     for (size_t i = 0; i < ARRAY_LEN(files); i++)
         if (files[i] != NULL && access(files[i], R_OK) != 0)
@@ -103,7 +107,8 @@ int remote_open(struct remote **out, const struct remote_access *access, struct 
     r->access = (struct remote_access){.url = (const char *)arena_copy(&r->arena, url).p,
                                        .user = copy_string(r, access->user),
                                        .password_file = copy_string(r, access->password_file),
-                                       .ca = copy_string(r, access->ca)};
+                                       .ca = copy_string(r, access->ca),
+                                       .token = copy_string(r, access->token)};
     rc = check_url(r, e);
     if (rc == 0)
         rc = check_login(r, e);
@@ -146,6 +151,12 @@ static int load(struct remote *r, struct err *e)
         return err_set(e, LEAT_EUNSUPPORTED, "cannot initialize libcurl");
     for (size_t i = 0; i < ARRAY_LEN(headers); i++)
         r->headers = r->append(r->headers, headers[i]);
+    if (r->access.token != NULL) {
+        struct buf header = BUF_EMPTY;
+
+        http_authorization(r->access.token, &header);
+        r->headers = r->append(r->headers, arena_move_str(&r->arena, &header));
+    }
     return 0;
 }
 
@@ -241,7 +252,7 @@ static int transport_error(const struct remote *r, CURLcode code, struct err *e)
     return err_set(e, LEAT_ECONNECT, "cannot reach the registry at %s: %s%s", url,
                    r->curl_error[0] != 0 ? r->curl_error : r->describe(code),
                    code == CURLE_PEER_FAILED_VERIFICATION && r->access.ca == NULL
-                       ? "; set `ca` to a file of trusted certificates"
+                       ? "; set `ca` to a file of trusted certificates, or pass --ca-file"
                        : "");
 }
 
@@ -326,11 +337,13 @@ static int code_of(const struct remote_response *x)
 // Returns advice for an HTTP failure such as 401 or a redirect, or NULL if there is none.
 static const char *advice_for(const struct remote *r, const struct remote_response *x)
 {
+    if (x->status == 401 && r->access.token != NULL)
+        return "it rejected the token or password";
     if (x->status == 401)
         return r->access.user != NULL
                    ? "it rejected the user and password"
                    : "it requires a user and a password; set them in `registry` in leat.lua, and "
-                     "pass that file to commands with --settings";
+                     "pass that file to commands with --settings, or pass --token-file";
     if (x->status / 100 == 3)
         return "leat does not follow redirects; use the target URL";
     if (x->message[0] != 0)

@@ -63,12 +63,10 @@ class Properties(Case):
 
     def test_every_command_checks_them(self) -> None:
         for words in (["topics", "-b"], ["produce", "t", "-b"], ["consume", "t", "-b"],
-                      ["serve", "--kafka"], ["plan", self.job, "--kafka"]):
+                      ["transactions", "-b"], ["serve", "--kafka"], ["plan", self.job, "--kafka"]):
             done = leat(*words, cluster.address, "--client", "acks=1", cwd=self.folder,
                         code=1 if words[0] == "plan" else 2)
             self.assertIn("acks is set by leat", done.err)
-        done = leat("transactions", "-b", cluster.address, "--client", "client.id=a", code=2)
-        self.assertIn("neither TLS nor SASL", done.err)
         self.assertIn("calls it --brokers", leat("topics", "--kafka", cluster.address, code=2).err)
 
     def test_a_remote_cluster_chooses_the_replication_factor(self) -> None:

@@ -7,6 +7,8 @@
 
 #include "operators/operators.h"
 #include "projections/jobfile.h"
+#include "runtime/cli/dev/check_settings.h"
+#include "runtime/cli/server/settings_merge.h"
 #include "runtime/cli/job_file_diagnostic.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/command.h"
@@ -189,6 +191,36 @@ static int check_file(struct args *a, struct script_options *o, const char *file
     return rc;
 }
 
+// Prints an error in the chosen format, and returns its exit code.
+static int report_error(const struct args *a, const char *file, const struct err *e)
+{
+    if (output_format(a) != TABLE_LINES)
+        return command_failed(a, e);
+    diagnostic_print(file, "error", bytes_str(e->text));
+    return exit_code_of(a, e);
+}
+
+// Checks a job file, or a leat.lua and then the jobs that it lists. Returns an exit code.
+static int check_argument(struct args *a, struct script_options *o, const char *file, int *warnings)
+{
+    struct err e = {0};
+    struct settings s;
+    int code = EXIT_OK;
+
+    if (!settings_is_file(file))
+        return check_file(a, o, file, warnings, &e) == 0 ? EXIT_OK : report_error(a, file, &e);
+    settings_init(&s);
+    if (check_settings(a, file, &s, warnings, &e) != 0)
+        code = report_error(a, file, &e);
+    for (size_t i = 0; i < s.n_jobs; i++) {
+        err_clear(&e);
+        if (check_file(a, o, s.jobs[i], warnings, &e) != 0)
+            code = report_error(a, s.jobs[i], &e);
+    }
+    settings_deinit(&s);
+    return code;
+}
+
 static int check_run(struct args *a)
 {
     const char *params[JOB_PARAMS_MAX + 1];
@@ -203,12 +235,9 @@ static int check_run(struct args *a)
     if (job_params(a, params, &e) != 0)
         return command_failed(a, &e);
     for (size_t i = 0; i < a->n_positional; i++) {
-        err_clear(&e);
-        if (check_file(a, &o, a->positional[i], &warnings, &e) == 0)
-            continue;
-        if (lines)
-            diagnostic_print(a->positional[i], "error", bytes_str(e.text));
-        exit_code = lines ? exit_code_of(a, &e) : command_failed(a, &e);
+        int code = check_argument(a, &o, a->positional[i], &warnings);
+
+        exit_code = code != EXIT_OK ? code : exit_code;
     }
     if (exit_code == EXIT_OK && job_params_fit(&o, &e) != 0)
         return command_failed(a, &e);
@@ -226,15 +255,19 @@ const struct command command_check = {
         "reads, a job that reads a topic it writes to, and windows that may never close.\n\n"
         "A warning that ends with \"(law N)\" marks a plan that can violate one of the laws (`leat "
         "docs laws`). If that is intended, end the job's line with the comment `-- leat: allow law "
-        "N`.",
+        "N`.\n\n"
+        "A file named leat.lua is checked as a server's settings: the protection of its listeners, "
+        "and then each job that it lists. Certificates are not opened.",
     .examples = "  leat check jobs/*.lua\n"
                 "  leat check jobs/*.lua --strict\n"
+                "  leat check leat.lua\n"
                 "  leat check job.lua --json | jq .warnings",
     .exits =
         "0 every file loads, 1 a file does not load or --strict found warnings, 2 usage error.",
     .min_positional = 1,
     .max_positional = -1,
     .options = {{"--strict", 0, NULL, "treat warnings as errors"},
+                {"--insecure", 0, NULL, "check leat.lua for a server that runs with --insecure"},
                 {"--format", 0, "lines|json", "lines: FILE:LINE:COLUMN: error: TEXT, for editors"},
                 {"--param", 'p', "NAME=VALUE", "a job parameter; repeatable"}},
     .run = check_run,

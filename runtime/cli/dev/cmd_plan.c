@@ -305,6 +305,7 @@ const struct command command_plan = {
                 {"--kafka", 0, "HOSTS", "also check what the jobs need on this cluster"},
                 CLIENT_ACCESS_OPTIONS,
                 REGISTRY_OPTION,
+                LOGIN_OPTIONS,
                 {"--prefix", 0, "NAME", "the prefix that the jobs use on the cluster (leat)"}},
     .run = plan_run,
 };

@@ -110,6 +110,8 @@ static int write_overview(struct page *p, struct err *e)
     put_item(p, "`LEAT_BROKERS`, `LEAT_HTTP`, `LEAT_DATA`",
              "Where a command finds its server, unless an option overrides them. If they are "
              "unset, it tries ./data and /var/lib/leat, and then the ports 9092 and 8080.");
+    put_item(p, "`LEAT_TOKEN_FILE`, `LEAT_CA_FILE`",
+             "The defaults of --token-file and --ca-file, for a server on another machine.");
     put_item(p, "`PAGER`", "The pager for output that is longer than the screen.");
     put_item(p, "`NO_COLOR`", "Turns colours off.");
     put_section(p, "EXIT STATUS", COMMAND_EXITS ", 4 requires intervention.");

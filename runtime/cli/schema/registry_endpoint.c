@@ -74,6 +74,20 @@ static bool is_same_url(const char *a, const char *b)
     return a[n + strspn(a + n, "/")] == 0 && b[n + strspn(b + n, "/")] == 0;
 }
 
+// Adds --token-file and --ca-file for a registry that the user has named with --registry. The
+// token-only listener of a local server takes only the admin token, which `found` has already.
+static int add_login(struct search *s, struct err *e)
+{
+    struct endpoint_login login;
+    int rc = endpoint_login_read(s->args, &s->file.arena, &login, e);
+
+    if (s->found.user == NULL && s->found.token == NULL)
+        s->found.token = login.token;
+    if (s->found.ca == NULL && strncmp(s->found.url, "https:", 6) == 0)
+        s->found.ca = login.ca;
+    return rc;
+}
+
 int registry_endpoint_open(struct registry_endpoint *r, const struct args *a, struct err *e)
 {
     const char *url = endpoint_option(a, "--registry", "LEAT_REGISTRY");
@@ -86,7 +100,7 @@ int registry_endpoint_open(struct registry_endpoint *r, const struct args *a, st
         if (s.found.url == NULL || !is_same_url(url, s.found.url))
             s.found = (struct remote_access){.url = url};
         err_clear(e);
-        rc = 0;
+        rc = add_login(&s, e);
     }
     if (rc == 0 && s.found.url == NULL)
         rc = err_set(e, LEAT_ENOTFOUND,

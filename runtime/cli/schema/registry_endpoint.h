@@ -2,7 +2,8 @@
 //
 // Schema registry discovery for commands. The first of these sources that names a registry is used:
 //
-//   1. --registry, or LEAT_REGISTRY; with the credentials of 2 or 3, if that has the same URL
+//   1. --registry, or LEAT_REGISTRY; with the credentials of 2 or 3, if that has the same URL,
+//      or else with those of --token-file and --ca-file
 //   2. `registry = URL` in the --settings file
 //   3. admin.json of the command's server (cli/server_endpoint.h)
 //   4. `registry = URL` in ./leat.lua, without its credentials, unless a server was specified

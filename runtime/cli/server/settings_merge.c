@@ -18,7 +18,7 @@ static bool ends_with(const char *s, const char *end)
     return n >= m && strcmp(s + n - m, end) == 0;
 }
 
-static bool is_settings_file(const char *path)
+bool settings_is_file(const char *path)
 {
     const char *name = strrchr(path, '/');
 
@@ -70,7 +70,7 @@ static int read_arguments(const struct args *a, struct serve_settings *s, struct
 
     for (size_t i = 0; i < a->n_positional && rc == 0; i++) {
         const char *file = a->positional[i];
-        if (is_settings_file(file))
+        if (settings_is_file(file))
             rc = settings_load(&s->file, file, e);
         else if (ends_with(file, ".lua") && returns_at_once(file))
             rc = err_set(
@@ -88,7 +88,7 @@ static int read_arguments(const struct args *a, struct serve_settings *s, struct
 static void mention_unread_file(const struct args *a)
 {
     for (size_t i = 0; i < a->n_positional; i++)
-        if (is_settings_file(a->positional[i]))
+        if (settings_is_file(a->positional[i]))
             return;
     if (access("leat.lua", F_OK) == 0)
         trace(TRACE_INFO, "server",

@@ -28,6 +28,8 @@ struct serve_settings {
 int settings_merge(const struct args *a, bool development, struct serve_settings *out,
                    struct err *e) LEAT_CHECKED;
 void settings_merge_deinit(struct serve_settings *s);
+// Returns whether the file is named leat.lua, and so holds settings instead of a job.
+bool settings_is_file(const char *path);
 // Calls settings_complete with the options of the command line.
 void settings_apply_args(struct settings *s, const struct args *a);
 

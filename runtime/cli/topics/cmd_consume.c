@@ -409,6 +409,7 @@ const struct command command_consume = {
           "how expressions read values: json, msgpack, text, bytes or guess (json)"},
          {"--raw", 0, NULL, "do not decode with schemas: print the bytes"},
          REGISTRY_OPTION,
+         LOGIN_OPTIONS,
          {"--max", 'n', "N", "stop after N records"},
          {"--partition", 'p', "N", "read only this partition"},
          {"--where", 'w', "EXPR", "print only records for which this is true"},

@@ -566,6 +566,7 @@ const struct command command_produce = {
          {"--schema", 0, "SUBJECT[@N]", "encode values with this schema, or its version N"},
          {"--key-schema", 0, "SUBJECT[@N]", "encode keys with this schema"},
          REGISTRY_OPTION,
+         LOGIN_OPTIONS,
          INPUT_OPTIONS,
          {"--skip", 0, "N", "skip the first N records, to resume an earlier run"},
          {"--partition", 0, "N", "send to this partition instead of by key"},

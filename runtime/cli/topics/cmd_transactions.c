@@ -2,7 +2,9 @@
 //
 // leat transactions: lists open transactions and the partitions in which they block consumers, and
 // aborts one.
+#include "runtime/cli/kafka_client_access.h"
 #include "runtime/cli/server_endpoint.h"
+#include "runtime/client/kafka_wire_login.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/command.h"
 #include "runtime/cli/term/terminal.h"
@@ -227,8 +229,8 @@ static const struct verb verbs[] = {
 static int transactions_run(struct args *a)
 {
     const struct action *v = a->verb != NULL ? a->verb->action : NULL;
-    struct wire_client c = {.fd = -1};
-    struct endpoint at;
+    struct wire_client c = {.stream.fd = -1};
+    struct kafka_access access;
     struct arena arena = {0};
     struct err e = {0};
 
@@ -236,13 +238,9 @@ static int transactions_run(struct args *a)
         return usage_error(a, "\"%s\" is not one of list, describe and abort", a->positional[0]);
     if (v->run != list && args_has(a, "--all"))
         return usage_error(a, "%s %s", a->verb->name, a->verb->missing);
-    if (args_has(a, "--client") || args_has(a, "--client-file"))
-        return usage_error(
-            a, "this command supports neither TLS nor SASL, since librdkafka cannot list "
-               "transactions; use Kafka's kafka-transactions.sh with --command-config");
-    int rc = endpoint_brokers(a, &arena, &at, &e);
+    int rc = client_access(a, &arena, &access, &e);
     if (rc == 0)
-        rc = wire_client_open(&c, at.address, &e);
+        rc = wire_client_connect(&c, &access, &e);
     if (rc == 0)
         note_other_brokers(&c);
     if (rc == 0)
@@ -268,8 +266,7 @@ const struct command command_transactions = {
                 WAIT_OPTION,
                 FORMAT_OPTIONS,
                 {"--all", 0, NULL, "list: also the ids that have no open transaction"},
-                {"--client", 0, "NAME=VALUE", "not supported: this command has no TLS or SASL"},
-                {"--client-file", 0, "FILE", "not supported, like --client"}},
+                CLIENT_OPTIONS},
     .verbs = verbs,
     .run = transactions_run,
 };
