@@ -327,7 +327,8 @@ static int hold_all(struct backup_snapshot *s, struct err *e)
 static int request_pause(struct backup_snapshot *s, const struct admin *server, const char *what,
                          int64_t *number, struct err *e)
 {
-    struct http_ask how = {server->http, "/v1/storage/pause", "POST", server->token, TIMEOUT_MS};
+    struct http_ask how = {server->http, "/v1/storage/pause", "POST", server->token,
+                           .ms = TIMEOUT_MS};
     struct buf body = BUF_EMPTY;
     struct value response, pause;
 

@@ -295,8 +295,8 @@ static int apply_login(const struct args *a, struct arena *arena, struct endpoin
                        struct err *e)
 {
     bool named = has_address(a, &http);
-    bool https = named && strncmp(endpoint_option(a, http.option, http.variable), HTTPS,
-                                  strlen(HTTPS)) == 0;
+    bool https =
+        named && strncmp(endpoint_option(a, http.option, http.variable), HTTPS, strlen(HTTPS)) == 0;
     struct endpoint_login login;
     char host[ADDRESS_HOST_SIZE];
     int port;

@@ -202,6 +202,6 @@ int wire_client_connect(struct wire_client *c, const struct kafka_access *access
         return rc;
     if (strcmp(l.mechanism, "PLAIN") == 0)
         return log_in_plain(&l, e);
-    return log_in_scram(&l, strcmp(l.mechanism, "SCRAM-SHA-256") == 0 ? CRYPTO_SHA256 : CRYPTO_SHA512,
-                        e);
+    return log_in_scram(
+        &l, strcmp(l.mechanism, "SCRAM-SHA-256") == 0 ? CRYPTO_SHA256 : CRYPTO_SHA512, e);
 }

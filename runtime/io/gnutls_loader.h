@@ -23,7 +23,10 @@
     X(certificate_server_set_request)                                                              \
     X(certificate_set_x509_crl)                                                                    \
     X(certificate_set_x509_key)                                                                    \
+    X(certificate_set_x509_key_file2)                                                              \
+    X(certificate_set_x509_system_trust)                                                           \
     X(certificate_set_x509_trust)                                                                  \
+    X(certificate_set_x509_trust_file)                                                             \
     X(certificate_verify_peers)                                                                    \
     X(credentials_set)                                                                             \
     X(deinit)                                                                                      \
@@ -39,13 +42,19 @@
     X(priority_deinit)                                                                             \
     X(priority_init)                                                                               \
     X(priority_set)                                                                                \
+    X(priority_set_direct)                                                                         \
+    X(record_recv)                                                                                 \
     X(record_recv_packet)                                                                          \
     X(record_send)                                                                                 \
+    X(server_name_set)                                                                             \
+    X(session_get_verify_cert_status)                                                              \
+    X(session_set_verify_cert)                                                                     \
     X(session_set_verify_function)                                                                 \
     X(session_ticket_enable_server)                                                                \
     X(strerror)                                                                                    \
     X(transport_get_ptr2)                                                                          \
     X(transport_set_errno)                                                                         \
+    X(transport_set_int2)                                                                          \
     X(transport_set_ptr2)                                                                          \
     X(transport_set_pull_function)                                                                 \
     X(transport_set_push_function)                                                                 \

@@ -14,10 +14,9 @@ struct tls_client {
 
 static int load_files(struct tls_client *c, const struct tls_client_config *config, struct err *e)
 {
-    int rc = config->ca != NULL
-                 ? gnu.certificate_set_x509_trust_file(c->credentials, config->ca,
-                                                       GNUTLS_X509_FMT_PEM)
-                 : gnu.certificate_set_x509_system_trust(c->credentials);
+    int rc = config->ca != NULL ? gnu.certificate_set_x509_trust_file(c->credentials, config->ca,
+                                                                      GNUTLS_X509_FMT_PEM)
+                                : gnu.certificate_set_x509_system_trust(c->credentials);
 
     if (config->ca != NULL && rc <= 0)
         return err_set(e, LEAT_EUSAGE, "cannot read a PEM certificate from %s", config->ca);

@@ -212,11 +212,13 @@ static int check_argument(struct args *a, struct script_options *o, const char *
     settings_init(&s);
     if (check_settings(a, file, &s, warnings, &e) != 0)
         code = report_error(a, file, &e);
+    o->permissions = &s.job_permissions;
     for (size_t i = 0; i < s.n_jobs; i++) {
         err_clear(&e);
         if (check_file(a, o, s.jobs[i], warnings, &e) != 0)
             code = report_error(a, s.jobs[i], &e);
     }
+    o->permissions = NULL;
     settings_deinit(&s);
     return code;
 }

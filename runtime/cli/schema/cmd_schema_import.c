@@ -348,8 +348,10 @@ static int read_topic(const struct args *a, struct import *m, struct err *e)
 
 static int read_url(const struct args *a, const char *url, struct import *m, struct err *e)
 {
-    struct remote_access access = {url, args_get(a, "--user", NULL),
-                                   args_get(a, "--password-file", NULL), args_get(a, "--ca", NULL)};
+    struct remote_access access = {.url = url,
+                                   .user = args_get(a, "--user", NULL),
+                                   .password_file = args_get(a, "--password-file", NULL),
+                                   .ca = args_get(a, "--ca", NULL)};
     struct remote *r;
 
     if (args_has(a, "--brokers") || args_has(a, "--client") || args_has(a, "--client-file"))

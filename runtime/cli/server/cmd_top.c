@@ -30,10 +30,28 @@ struct top {
     char down_since[DATETIME_TEXT_SIZE]; // when the server stopped responding, or ""
 };
 
+// Reads admin.json again: a restarted server has a new token, and may have another local port.
+static void find_server_again(struct top *t)
+{
+    struct api_client again;
+
+    if (t->api.at.token == NULL || args_has(t->api.args, "--wait")) // which would block the keys
+        return;
+    if (api_client_open(&again, t->api.args, NULL) != 0 || again.at.token == NULL) {
+        api_client_close(&again);
+        return;
+    }
+    again.timeout_ms = t->api.timeout_ms;
+    api_client_close(&t->api);
+    t->api = again;
+}
+
 static int fetch_status(struct top *t, struct err *e)
 {
     int rc = api_client_send(&t->api, "GET", "/status", BYTES_NULL, &t->response, e);
 
+    if (rc != 0)
+        find_server_again(t);
     return rc == 0 ? overview_update(&t->overview, buf_bytes(&t->response), e) : rc;
 }
 
