@@ -5,9 +5,11 @@
 #ifndef LEAT_AUTH_ACL_H
 #define LEAT_AUTH_ACL_H
 
-#include "runtime/base/bytes.h"
+#include "runtime/base/buf.h"
 #include "runtime/base/err.h"
 
+#define ACL_NAME_MAX 255
+#define ACL_HOST_MAX 45
 #define ACL_CLUSTER_NAME "kafka-cluster"
 #define ACL_WILDCARD "*"
 #define ACL_ALL_USERS "User:*"
@@ -53,6 +55,35 @@ struct acl {
 
 // Return the names that Kafka's tools print, such as "TOPIC" and "DESCRIBE_CONFIGS", or "UNKNOWN".
 const char *acl_resource_name(enum acl_resource resource);
+const char *acl_pattern_name(enum acl_pattern pattern);
 const char *acl_operation_name(enum acl_operation operation);
+const char *acl_permission_name(enum acl_permission permission);
+
+// An ACL or a filter as people write it. A null string is absent. The names of constants ignore
+// case, "_" and "-": "DescribeConfigs" is DESCRIBE_CONFIGS.
+struct acl_text {
+    struct bytes resource, pattern, name, principal, host, operation, permission;
+};
+
+// Parses and validates an ACL. The defaults are LITERAL, any host and ALLOW.
+int acl_parse(const struct acl_text *text, struct acl *out, struct err *e) LEAT_CHECKED;
+// Parses a filter. An absent part matches everything.
+int acl_parse_filter(const struct acl_text *text, struct acl *out, struct err *e) LEAT_CHECKED;
+// Returns LEAT_EINVAL unless the ACL can be stored. An ACL that could never apply is refused too.
+int acl_check(const struct acl *acl, struct err *e) LEAT_CHECKED;
+// Returns LEAT_EINVAL if the filter has a number that Kafka does not define.
+int acl_check_filter(const struct acl *filter, struct err *e) LEAT_CHECKED;
+bool acl_matches(const struct acl *filter, const struct acl *acl);
+// Orders two `struct acl` by resource, and then by principal. It is a comparator for qsort.
+int acl_compare(const void *left, const void *right);
+// Appends "ALLOW User:alice from * to READ TOPIC PREFIXED shop.".
+void acl_describe(const struct acl *acl, struct buf *out);
+
+// An IP address in one form for all its spellings. IPv4 is mapped into IPv6.
+struct acl_address {
+    uint8_t octets[16];
+};
+
+bool acl_address_parse(struct bytes host, struct acl_address *out) LEAT_CHECKED;
 
 #endif

@@ -15,6 +15,9 @@
 // The two reserved user names. No password or certificate logs in under them.
 #define USER_ANONYMOUS "ANONYMOUS"
 #define USER_LOCAL_ADMIN "leat"
+#define USER_NAME_RULE                                                                             \
+    "a user name has 1 to 250 bytes of UTF-8 without control characters, and is none of "          \
+    "leat, ANONYMOUS and *"
 
 struct authorizer;
 

@@ -43,5 +43,11 @@ static inline const char *scram_mechanism_name(enum scram_mechanism mechanism)
 // has. This runs PBKDF2, which takes up to tens of milliseconds: never call it on an event loop.
 int scram_credential_derive(struct scram_credential *c, struct bytes password,
                             struct err *e) LEAT_CHECKED;
+// Like scram_credential_derive, from the result of PBKDF2, which Kafka's clients send.
+int scram_credential_derive_salted(struct scram_credential *c, struct bytes salted_password,
+                                   struct err *e) LEAT_CHECKED;
+// Creates a credential with a random salt. It runs PBKDF2.
+int scram_credential_create(struct scram_credential *c, enum scram_mechanism mechanism,
+                            struct bytes password, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -7,6 +7,7 @@
 #define LEAT_AUTH_TOKEN_H
 
 #include "runtime/auth/principal.h"
+#include "runtime/base/buf.h"
 #include "runtime/base/err.h"
 
 #define TOKEN_PREFIX "leat_"
@@ -52,5 +53,27 @@ static inline bool token_expired(const struct token *t, int64_t now_ms)
 
 // Sets `p` to "Token:" and the token's name, with the token as its credential.
 void principal_init_token(struct principal *p, const struct token *t, const char *host);
+
+// --- creating and storing ---
+
+// Starts a token without grants. Returns LEAT_EINVAL for an invalid name.
+int token_init(struct token *t, struct bytes name, struct err *e) LEAT_CHECKED;
+int token_add_grant(struct token *t, enum token_scope scope, struct bytes pattern,
+                    struct err *e) LEAT_CHECKED;
+// Takes the next grant from `rest`, which starts as the token's `grants`. Returns false at the end.
+bool token_next_grant(struct bytes *rest, enum token_scope *scope, struct bytes *pattern);
+// Gives the token a random id and secret, and appends the bearer text, which is stored nowhere.
+int token_generate(struct token *t, struct buf *text, struct err *e) LEAT_CHECKED;
+// Returns the id in a bearer text, or null bytes if the text is malformed.
+struct bytes token_text_id(struct bytes text);
+// Returns whether a bearer text is this token's. The comparison takes constant time.
+bool token_text_matches(const struct token *t, struct bytes text);
+
+// The stored form is one line, in meta.db as in a file of tokens:
+//
+//   NAME ID HASH CREATED EXPIRES GRANTS
+void token_format(const struct token *t, struct buf *out);
+// Parses a line without its end. The error does not quote the line.
+int token_parse(struct bytes line, struct token *out, struct err *e) LEAT_CHECKED;
 
 #endif

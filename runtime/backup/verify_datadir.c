@@ -12,6 +12,7 @@
 #include "runtime/base/array.h"
 #include "runtime/base/number.h"
 #include "runtime/datadir/datadir.h"
+#include "runtime/broker/metadata/access_table.h"
 #include "runtime/broker/metadata/metadata_peek.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/db/db_inspect.h"
@@ -113,6 +114,8 @@ static struct db *check_database(struct walker *s, const char *path,
         rc = db_inspect_integrity(db, &e);
     if (rc == 0 && subject == VERIFY_DATADIR_METADATA)
         rc = metadata_peek_partition(db, (struct uuid){{0}}, 0, &(struct peeked_partition){0}, &e);
+    if (rc == 0 && subject == VERIFY_DATADIR_METADATA)
+        rc = access_table_load(db, NULL, &e);
     s->check->databases++;
     if (rc == 0)
         return db;

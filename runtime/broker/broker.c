@@ -9,11 +9,9 @@
 // drops the others, and turns the loop until the listener and all connections are closed.
 #include "runtime/broker/broker.h"
 
-#include <errno.h>
-#include <sys/stat.h>
-
 #include <signal.h>
 
+#include "runtime/auth/authorizer.h"
 #include "runtime/base/blocking_assert.h"
 #include "runtime/base/host_port_address.h"
 #include "runtime/base/heap.h"
@@ -24,7 +22,6 @@
 #include "runtime/broker/storage/scrubber.h"
 #include "runtime/broker/session.h"
 #include "runtime/broker/traffic_stats.h"
-#include "runtime/datadir/layout.h"
 
 #define HOUSEKEEPING_MS 1000
 #define CHORE_THREADS 8
@@ -70,28 +67,14 @@ static struct broker *broker_new(const struct broker_config *c)
     return b;
 }
 
-// Comes before SQLite sees the file: it would discard the write-ahead log of an empty database.
-static int check_metadata_file(struct broker *b, struct err *e)
+static void configure_authorizer(struct broker *b)
 {
-    char *path = heap_printf(PATH_META, b->data_path);
-    struct stat st;
-    bool empty = stat(path, &st) == 0 ? st.st_size == 0 : errno == ENOENT;
+    const struct auth_config *auth = &b->config.auth;
 
-    heap_free(path);
-    return empty ? datadir_expect_no_topics(&b->dir, e) : 0;
-}
-
-static int open_metadata(struct broker *b, struct err *e)
-{
-    char *path = heap_printf(PATH_META, b->data_path);
-    int rc = metadata_open(&b->metadata, path, &b->config.topic, e);
-
-    heap_free(path);
-    if (rc == 0 && b->metadata.applied == 0 && b->metadata.by_id.n == 0 &&
-        list_empty(&b->metadata.graves))
-        rc =
-            datadir_expect_no_topics(&b->dir, e); // all of it was in a write-ahead log that is lost
-    return rc < 0 ? rc : broker_settings_open(b, e);
+    authorizer_configure(b->metadata.authorizer,
+                         &(struct authorizer_config){.enforce_acls = auth->acls,
+                                                     .super_users = auth->super_users,
+                                                     .n_super_users = auth->n_super_users});
 }
 
 static void open_slots(struct broker *b)
@@ -139,10 +122,11 @@ int broker_open(struct broker **out, const struct broker_config *c, struct err *
     int rc = datadir_open(&b->dir, c->fs, c->data_dir, DATADIR_EMBEDDED, e);
 
     if (rc == 0)
-        rc = check_metadata_file(b, e);
+        rc = metadata_open_in(&b->metadata, &b->dir, &b->config.topic, e);
     if (rc < 0)
         goto fail_dir;
-    rc = open_metadata(b, e);
+    configure_authorizer(b);
+    rc = broker_settings_open(b, e);
     if (rc < 0)
         goto fail_metadata;
     b->scrubber = scrubber_new(b);

@@ -1,8 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Client quotas: the bytes per second that all connections of one client id may produce or fetch. A
-// client id uses its own rate or else the default, which applies to each id separately. Rates are
+// Client quotas: the bytes per second that a user or a client id may produce or fetch. Rates are
 // stored as resources (config_resources.h); this module tracks usage. No I/O and no clock.
+//
+// A request gets the rate of the first of Kafka's eight levels that has one (KIP-55). Its bytes
+// count against the names that this level distinguishes, so a default applies to each name
+// separately.
+//
+//   user, client id       user, default client id       user
+//   default user, client id       default user, default client id       default user
+//   client id       default client id
 //
 // As in KIP-219, a request over the quota is served immediately. The response carries the throttle
 // time, and the connection is muted for that long in case the client ignores it.
@@ -12,17 +19,29 @@
 #include "runtime/base/list.h"
 #include "runtime/broker/metadata/config_resources.h"
 
-// Limit on the client ids whose usage is remembered. The least recently seen one is forgotten.
+// Limit on the clients whose usage is remembered. The least recently seen one is forgotten.
 #define QUOTA_CLIENTS_MAX 10000
 // Cap on one throttle time, because a client's disconnect goes unnoticed while it is throttled. Any
 // remaining excess throttles its next request.
 #define QUOTA_PAUSE_MS_MAX (5 * 60 * 1000)
-// Kafka's name for the only supported entity type. The default quota is stored under this name, and
-// a client's quota under "client-id=ID".
-#define QUOTA_ENTITY "client-id"
 
 enum quota_kind { QUOTA_PRODUCE, QUOTA_FETCH, QUOTA_KINDS };
 extern const char *const quota_keys[QUOTA_KINDS];
+
+enum quota_type { QUOTA_USER, QUOTA_CLIENT_ID, QUOTA_TYPES };
+extern const char *const quota_type_names[QUOTA_TYPES]; // Kafka's names of these entity types
+
+// The clients that a quota is for. At least one type is present.
+struct quota_entity {
+    bool has[QUOTA_TYPES];
+    struct bytes names[QUOTA_TYPES]; // null for the default; a user's name has no NUL
+};
+
+// The sender of a request.
+struct quota_client {
+    struct bytes user; // null if the quotas of users do not apply
+    struct bytes id;   // the client id; null counts as ""
+};
 
 struct quotas {
     const struct resources *stored;
@@ -37,17 +56,18 @@ void quotas_deinit(struct quotas *q);
 // Notes whether any quota is set. Call it after the stored quotas have changed.
 void quotas_refresh(struct quotas *q);
 
-// Returns the name under which a client's quota is stored: "client-id=ID", or "client-id" for the
-// default (a null id). The result is valid until the next call into this module.
-struct bytes quotas_resource_name(struct quotas *q, struct bytes client_id);
-struct bytes quota_client_id(const struct resource *r);
+// Returns the kind of the resource that stores an entity's quota, and replaces `name` with its
+// name: "client-id=ID" or "client-id", "user=NAME" or "user", or a user, a NUL and a client id.
+enum config_resource quota_resource(const struct quota_entity *entity, struct buf *name);
+// Returns the entity of a stored quota. Its names point into the resource.
+struct quota_entity quota_entity_of(const struct resource *r);
 // Returns the bytes per second in a stored quota, or 0 if it sets none or `r` is NULL.
 int64_t quota_stored_rate(const struct resource *r, enum quota_kind kind);
 
-// Returns the effective rate for a client id, or 0 if it is unlimited. A null id counts as "".
-int64_t quotas_rate(struct quotas *q, enum quota_kind kind, struct bytes client_id);
+// Returns the effective rate for a client, or 0 if it is unlimited.
+int64_t quotas_rate(struct quotas *q, enum quota_kind kind, struct quota_client client);
 // Counts `bytes`, which may be 0, against a client's quota. Returns the throttle time in ms.
-int32_t quotas_take(struct quotas *q, enum quota_kind kind, struct bytes client_id, size_t bytes,
-                    int64_t now_ms);
+int32_t quotas_take(struct quotas *q, enum quota_kind kind, struct quota_client client,
+                    size_t bytes, int64_t now_ms);
 
 #endif

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/broker/request_wait.h"
 
+#include "runtime/broker/access_control.h"
+
 // --- partitions that are being opened ---
 int request_slot_by_id(struct request *r, struct uuid topic, int32_t partition, struct slot **out,
                        struct err *e)
@@ -152,6 +154,18 @@ void request_submit(struct request *r, const struct metadata_command *c, request
     *s = (struct submission){r, done, arg};
     r->n_changes++;
     metadata_submit(r->broker, c, submission_done, s);
+}
+
+void request_submit_access(struct request *r, request_plan *plan, request_changed *done, void *arg)
+{
+    struct submission *s = arena_alloc(&r->arena, sizeof *s);
+    struct access_update *u = arena_alloc(&r->arena, sizeof *u);
+
+    ASSERT(r->n_changes == 0);
+    *s = (struct submission){r, done, arg};
+    *u = (struct access_update){plan, r, &r->session->principal, AUDIT_VIA_KAFKA, r->q.api->name};
+    r->n_changes++;
+    metadata_submit_access(r->broker, u, submission_done, s);
 }
 
 void request_after_changes(struct request *r, request_step *then)

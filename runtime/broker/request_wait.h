@@ -36,6 +36,12 @@ typedef void request_changed(struct request *r, void *arg, int rc, const struct 
 // request_after_changes. The request is not dropped meanwhile.
 void request_submit(struct request *r, const struct metadata_command *c, request_changed *done,
                     void *arg);
+struct access_changes;
+typedef int request_plan(void *request, struct authorizer *a, struct access_changes *out,
+                         struct err *e);
+// Like request_submit, for changes of users or ACLs (access_control.h). `plan` runs on another
+// thread, and may use the request's body, op and arena. A request submits nothing else.
+void request_submit_access(struct request *r, request_plan *plan, request_changed *done, void *arg);
 // Calls `then` when all commands from request_submit have finished, or at once if there are none.
 void request_after_changes(struct request *r, request_step *then);
 // Waits for an idle metadata queue, for handlers that derive commands from the current state.

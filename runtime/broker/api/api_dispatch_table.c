@@ -77,6 +77,8 @@ static const struct api rows[] = {
      {.cluster = ACL_ALTER_CONFIGS}},
     {WIRE_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, 0, 0, false, api_describe_user_scram_credentials,
      {.cluster = ACL_DESCRIBE}},
+    {WIRE_ALTER_USER_SCRAM_CREDENTIALS, 0, 0, 0, false, api_alter_user_scram_credentials,
+     {.cluster = ACL_ALTER}},
     {WIRE_DESCRIBE_CLUSTER, 0, 2, 0, false, api_describe_cluster, {.open = true}},
     {WIRE_DESCRIBE_PRODUCERS, 0, 0, 0, false, api_describe_producers, {.each = ACL_READ}},
     {WIRE_DESCRIBE_TRANSACTIONS, 0, 0, 0, false, api_describe_transactions, {.each = ACL_DESCRIBE}},

@@ -154,12 +154,13 @@ static size_t byte_limit(const struct request *r)
 static void apply_quota(struct request *r, struct gather *g)
 {
     struct quotas *quotas = &r->broker->quotas;
-    int64_t rate = quotas_rate(quotas, QUOTA_FETCH, r->q.client_id);
+    struct quota_client client = api_quota_client(r);
+    int64_t rate = quotas_rate(quotas, QUOTA_FETCH, client);
 
     if (rate > 0)
         g->room = least(g->room, (size_t)rate);
     g->closed = rate > 0 && !r->session->fetch_throttled &&
-                quotas_take(quotas, QUOTA_FETCH, r->q.client_id, 0, broker_now(r->broker)) > 0;
+                quotas_take(quotas, QUOTA_FETCH, client, 0, broker_now(r->broker)) > 0;
 }
 
 static void fetch_gather(struct request *r)

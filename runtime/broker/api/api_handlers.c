@@ -49,6 +49,22 @@ struct bytes api_text(struct request *r, const struct err *e)
     return arena_copy(&r->arena, bytes_str(e->text));
 }
 
+int16_t api_change_error(int rc)
+{
+    switch (rc) {
+    case 0:
+        return KAFKA_OK;
+    case LEAT_EINVAL:
+        return KAFKA_INVALID_REQUEST;
+    case LEAT_ELIMIT:
+        return KAFKA_POLICY_VIOLATION;
+    case LEAT_EUNSUPPORTED: // a library is missing
+        return KAFKA_UNKNOWN;
+    default:
+        return KAFKA_STORAGE_ERROR;
+    }
+}
+
 int16_t api_slot_error(int rc, bool by_id)
 {
     if (rc == LEAT_ENOTFOUND)

@@ -56,6 +56,7 @@ void api_describe_acls(struct request *r);
 void api_create_acls(struct request *r);
 void api_delete_acls(struct request *r);
 void api_describe_user_scram_credentials(struct request *r);
+void api_alter_user_scram_credentials(struct request *r);
 void api_describe_topic_partitions(struct request *r);
 void api_sasl_handshake(struct request *r);
 void api_sasl_authenticate(struct request *r);
@@ -79,10 +80,13 @@ int32_t api_port(const struct request *r);
 struct bytes *api_topic_names(struct request *r, size_t *n);
 // Returns INVALID_TOPIC for an illegal topic name, otherwise UNKNOWN_TOPIC_OR_PARTITION.
 int16_t api_no_topic_error(struct bytes name);
+struct quota_client api_quota_client(const struct request *r);
 // Counts `bytes` against the client's quota. Returns the throttle_time_ms for the response, and
 // stops reading from the connection for that long.
 int32_t api_throttle(struct request *r, enum quota_kind kind, size_t bytes);
 struct bytes api_text(struct request *r, const struct err *e);
+// Returns the Kafka error for the result of a change of quotas, users or ACLs.
+int16_t api_change_error(int rc);
 int16_t api_slot_error(int rc, bool by_id);
 // Compares the client's leader epoch with the partition's (KIP-320); -1 skips the check.
 int16_t api_epoch_error(const struct slot *s, int32_t epoch);

@@ -31,6 +31,7 @@ static struct bytes key_of(const struct resource *r)
 
 void resources_init(struct resources *rs)
 {
+    *rs = (struct resources){0};
     hashmap_init(&rs->by_key, random_entropy_u64());
 }
 
@@ -83,9 +84,29 @@ static int run(struct db *db, const char *sql, const struct resource_change *c,
                         e);
 }
 
+static int check_room(const struct resources *rs, size_t n_new, struct err *e)
+{
+    if (n_new == 0 || rs->by_key.n + n_new <= RESOURCES_MAX)
+        return 0;
+    return err_set(e, LEAT_ELIMIT, "the limit of %d resources with settings is reached",
+                   RESOURCES_MAX);
+}
+
+static bool creates_resource(const struct resources *rs, const struct resource_change *c)
+{
+    for (int i = 0; i < c->n_settings; i++)
+        if (!bytes_is_null(c->settings[i].value))
+            return resources_find(rs, c->kind, c->name) == NULL;
+    return false;
+}
+
+int resources_check(const struct resources *rs, const struct resource_change *c, struct err *e)
+{
+    return check_room(rs, creates_resource(rs, c), e);
+}
+
 int resources_write(struct db *db, const struct resource_change *c, struct err *e)
 {
-    int64_t n = 0;
     int rc = 0;
 
     if (!c->keep)
@@ -97,12 +118,6 @@ int resources_write(struct db *db, const struct resource_change *c, struct err *
                      ? "delete from settings where kind = ? and resource = ? and name = ?"
                      : "insert or replace into settings values(?, ?, ?, ?)",
                  c, c->settings[i], e);
-    if (rc == 0)
-        rc = db_query_int(db, "select count(*) from (select distinct kind, resource from settings)",
-                          &n, e);
-    if (rc == 0 && n > RESOURCES_MAX)
-        return err_set(e, LEAT_ELIMIT, "the limit of %d resources with settings is reached",
-                       RESOURCES_MAX);
     return rc;
 }
 
@@ -114,11 +129,87 @@ void resources_apply(struct resources *rs, const struct resource_change *c)
     if (old != NULL && c->keep)
         config_list_change(&r->settings, &r->n_settings, old->settings, old->n_settings);
     config_list_change(&r->settings, &r->n_settings, c->settings, c->n_settings);
+    if (c->kind == RESOURCE_QUOTA || c->kind == RESOURCE_USER_QUOTA) {
+        size_t *count = c->kind == RESOURCE_QUOTA ? &rs->n_quotas : &rs->n_user_quotas;
+
+        *count = *count - (old != NULL) + (r->n_settings > 0);
+    }
     resource_free(old);
     if (r->n_settings > 0)
         hashmap_put(&rs->by_key, key_of(r), r);
     else
         resource_free(r);
+}
+
+// --- batches: a name is the setting's name, a NUL, one byte for the kind, and the resource ---
+
+struct bytes resources_batch_name(enum config_resource kind, struct bytes resource,
+                                  const char *setting, struct arena *a)
+{
+    struct buf name = BUF_EMPTY;
+
+    buf_append(&name, setting, strlen(setting) + 1);
+    buf_append_byte(&name, (uint8_t)kind);
+    buf_append_bytes(&name, resource);
+    return arena_move(a, &name);
+}
+
+// Decodes an item of a batch into a change with the setting `one`. A malformed item has no settings.
+static struct resource_change unpack(struct topic_setting item, struct topic_setting *one)
+{
+    size_t n = strnlen((const char *)item.name.p, item.name.n);
+
+    if (n + 2 > item.name.n)
+        return (struct resource_change){0};
+    *one = (struct topic_setting){bytes_of(item.name.p, n), item.value};
+    return (struct resource_change){
+        item.name.p[n + 1], bytes_of(item.name.p + n + 2, item.name.n - n - 2), one, 1, true};
+}
+
+int resources_check_batch(const struct resources *rs, const struct topic_setting *batch, int n,
+                          struct err *e)
+{
+    struct hashmap created;
+    struct topic_setting one;
+    int rc = 0;
+
+    hashmap_init(&created, rs->by_key.seed);
+    for (int i = 0; rc == 0 && i < n; i++) {
+        struct resource_change c = unpack(batch[i], &one);
+
+        if (c.n_settings == 0)
+            rc = err_set(e, LEAT_EPROTO, "malformed batch of settings");
+        else if (creates_resource(rs, &c))
+            hashmap_put(&created, bytes_of(c.name.p - 1, c.name.n + 1), &created);
+        if (rc == 0)
+            rc = check_room(rs, created.n, e);
+    }
+    hashmap_deinit(&created);
+    return rc;
+}
+
+int resources_write_batch(struct db *db, const struct topic_setting *batch, int n, struct err *e)
+{
+    struct topic_setting one;
+    int rc = 0;
+
+    for (int i = 0; rc == 0 && i < n; i++) {
+        struct resource_change c = unpack(batch[i], &one);
+
+        rc = resources_write(db, &c, e);
+    }
+    return rc;
+}
+
+void resources_apply_batch(struct resources *rs, const struct topic_setting *batch, int n)
+{
+    struct topic_setting one;
+
+    for (int i = 0; i < n; i++) {
+        struct resource_change c = unpack(batch[i], &one);
+
+        resources_apply(rs, &c);
+    }
 }
 
 const struct resource *resources_find(const struct resources *rs, enum config_resource kind,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Stored settings of resources other than topics: this node, all nodes, or a client. They are part
-// of the metadata, and change only through METADATA_SETTINGS. The submitter validates names and
-// values; here they are opaque strings.
+// of the metadata, and change only through METADATA_SETTINGS and METADATA_SETTINGS_BATCH. The
+// submitter validates names and values; here they are opaque strings.
 //
 //   The table in meta.db: settings(kind, resource, name, value)
 //
@@ -10,20 +10,22 @@
 #ifndef LEAT_BROKER_METADATA_CONFIG_RESOURCES_H
 #define LEAT_BROKER_METADATA_CONFIG_RESOURCES_H
 
+#include "runtime/base/arena.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/broker/metadata/config_definitions.h"
 #include "runtime/db/db.h"
 
 #define RESOURCES_MAX 10000 // limit on the resources that have stored settings
 
-// Resource types. The numbers are persisted, and all but the last are Kafka's.
+// Resource types. The numbers are persisted, and all but the quotas are Kafka's.
 enum config_resource {
     RESOURCE_TOPIC = 2,
     RESOURCE_BROKER = 4, // named by its node id; an empty name means all nodes
     RESOURCE_BROKER_LOGGER = 8,
     RESOURCE_CLIENT_METRICS = 16,
     RESOURCE_GROUP = 32,
-    RESOURCE_QUOTA = 100
+    RESOURCE_QUOTA = 100, // for a client id
+    RESOURCE_USER_QUOTA = 101,
 };
 
 struct resource {
@@ -36,6 +38,7 @@ struct resource {
 
 struct resources {
     struct hashmap by_key;
+    size_t n_quotas, n_user_quotas; // the number of resources of these two kinds
 };
 
 struct resource_change {
@@ -50,10 +53,24 @@ void resources_init(struct resources *rs);
 void resources_deinit(struct resources *rs);
 // Loads the table `settings`, creating it if necessary, inside the caller's SQLite transaction.
 int resources_load(struct resources *rs, struct db *db, struct err *e) LEAT_CHECKED;
-// Stores changed settings in the caller's SQLite transaction. LEAT_ELIMIT beyond RESOURCES_MAX.
+// Returns LEAT_ELIMIT if the change would create a resource beyond RESOURCES_MAX.
+int resources_check(const struct resources *rs, const struct resource_change *c,
+                    struct err *e) LEAT_CHECKED;
+// Stores changed settings in the caller's SQLite transaction.
 int resources_write(struct db *db, const struct resource_change *c, struct err *e) LEAT_CHECKED;
 // Updates the settings in memory, after resources_write's transaction has committed.
 void resources_apply(struct resources *rs, const struct resource_change *c);
+
+// A batch changes settings of several resources in one transaction, and keeps their other settings.
+// This returns the name in a batch for one setting of one resource.
+struct bytes resources_batch_name(enum config_resource kind, struct bytes resource,
+                                  const char *setting, struct arena *a);
+// These three are like the functions above. resources_check_batch may also return LEAT_EPROTO.
+int resources_check_batch(const struct resources *rs, const struct topic_setting *batch, int n,
+                          struct err *e) LEAT_CHECKED;
+int resources_write_batch(struct db *db, const struct topic_setting *batch, int n,
+                          struct err *e) LEAT_CHECKED;
+void resources_apply_batch(struct resources *rs, const struct topic_setting *batch, int n);
 
 // Finds a resource; NULL if it has no settings. The pointer is valid until the next change.
 const struct resource *resources_find(const struct resources *rs, enum config_resource kind,

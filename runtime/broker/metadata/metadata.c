@@ -12,6 +12,7 @@
 #include "runtime/base/random.h"
 #include "runtime/base/trace.h"
 #include "runtime/base/lock_assertions.h"
+#include "runtime/broker/metadata/access_table.h"
 #include "runtime/db/db_query.h"
 
 #define METADATA_WAL_BYTES_MAX (1024 * 1024)
@@ -377,6 +378,8 @@ static int load(struct metadata *m, struct err *e)
     if (rc == 0)
         rc = resources_load(&m->resources, m->db, e);
     if (rc == 0)
+        rc = access_table_load(m->db, m->authorizer, e);
+    if (rc == 0)
         rc = load_counters(m, e);
     if (rc == 0)
         return db_commit(m->db, e);
@@ -390,7 +393,8 @@ int metadata_open(struct metadata *m, const char *path, const struct topic_confi
     struct db_options o = {.mode = DB_WRITER, .create = true, .cache_bytes = 1024 * 1024};
     int rc;
 
-    *m = (struct metadata){.defaults = *defaults};
+    *m = (struct metadata){.defaults = *defaults, .path = heap_strdup(path)};
+    m->authorizer = authorizer_new();
     pthread_mutex_init(&m->db_lock, NULL);
     pthread_mutex_init(&m->lock, NULL);
     hashmap_init(&m->by_name, random_entropy_u64());
@@ -415,6 +419,8 @@ void metadata_close(struct metadata *m)
     hashmap_deinit(&m->by_name);
     hashmap_deinit(&m->by_id);
     resources_deinit(&m->resources);
+    authorizer_free(m->authorizer);
+    heap_free(m->path);
     db_close(m->db);
     m->db = NULL;
     pthread_mutex_destroy(&m->db_lock);
@@ -493,6 +499,12 @@ static int write_command(struct metadata *m, const struct metadata_command *c,
     switch (c->kind) {
     case METADATA_SETTINGS:
         return resources_write(m->db, &change, e);
+    case METADATA_SETTINGS_BATCH:
+        return resources_write_batch(m->db, c->settings, c->n_settings, e);
+    case METADATA_ACCESS:
+        if (access_table_protect(m->path, e) != 0)
+            return LEAT_EIO;
+        return access_table_write(m->db, c->entries, (size_t)c->n_entries, e);
     case METADATA_TOPIC_CREATE:
         return write_topic(m, t, e);
     case METADATA_TOPIC_CONFIG:
@@ -553,13 +565,19 @@ static int check(struct metadata *m, const struct metadata_command *c, struct to
                  struct err *e)
 {
     ASSERT_LOCKED(&m->lock);
+    struct resource_change change = change_of(c);
+
     *t = NULL;
     if (c->kind == METADATA_TOPIC_CREATE)
         return check_create(m, c, t, e);
     if (c->kind == METADATA_LEADER_EPOCH && c->epoch < m->leader_epoch)
         return err_set(e, LEAT_EFENCED, "the leader epoch is already %d", m->leader_epoch);
+    if (c->kind == METADATA_SETTINGS)
+        return resources_check(&m->resources, &change, e);
+    if (c->kind == METADATA_SETTINGS_BATCH)
+        return resources_check_batch(&m->resources, c->settings, c->n_settings, e);
     if (c->kind == METADATA_LEADER_EPOCH || c->kind == METADATA_PRODUCER_IDS ||
-        c->kind == METADATA_TOPIC_GONE || c->kind == METADATA_SETTINGS)
+        c->kind == METADATA_TOPIC_GONE || c->kind == METADATA_ACCESS)
         return 0;
     *t = hashmap_get(&m->by_id, id_bytes(&c->id));
     if (*t == NULL)
@@ -612,6 +630,12 @@ static void image_apply(struct metadata *m, const struct metadata_command *c, st
     switch (c->kind) {
     case METADATA_SETTINGS:
         resources_apply(&m->resources, &change);
+        return;
+    case METADATA_SETTINGS_BATCH:
+        resources_apply_batch(&m->resources, c->settings, c->n_settings);
+        return;
+    case METADATA_ACCESS:
+        authorizer_apply(m->authorizer, c->entries, (size_t)c->n_entries);
         return;
     case METADATA_TOPIC_CREATE:
         topic_resolve(m, t); // the defaults may have changed during the commit
@@ -700,6 +724,8 @@ static int check_and_store(struct metadata *m, struct metadata_commit *commit, s
     bool creates = c->kind == METADATA_TOPIC_CREATE;
     int rc = creates && !metadata_is_internal(c->name) ? metadata_check_name(m, c->name, e) : 0;
 
+    if (c->kind == METADATA_ACCESS)
+        rc = authorizer_check(m->authorizer, c->entries, (size_t)c->n_entries, e);
     if (rc < 0)
         return rc;
     pthread_mutex_lock(&m->lock);

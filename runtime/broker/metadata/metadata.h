@@ -11,6 +11,7 @@
 //   configs(topic_id, name, value)                        what was set, not the defaults
 //   partitions(topic_id, partition, leader_epoch, start)  only where epoch or start is not 0
 //   settings(kind, resource, name, value)                 see config_resources.h
+//   access(key, value)                                    see access_table.h
 //
 // Threads: any, under the metadata's own lock. A struct topic lives until its deletion is applied,
 // which happens on the broker's loop only. There a topic may be used until the next deletion; other
@@ -37,6 +38,9 @@
 // name. The value is "COMMAND PARTITIONS", followed by a line NAME=VALUE for each setting.
 #define METADATA_DELETED "deleted:"
 
+struct access_entry;
+struct authorizer;
+struct datadir;
 struct slot; // slots.h
 
 struct topic_partition {
@@ -79,6 +83,8 @@ enum metadata_kind {
     METADATA_PRODUCER_IDS,    // the next PRODUCER_ID_BLOCK ids are taken, and all below offset
     METADATA_SETTINGS,        // resource, name, settings, keep
     METADATA_LEADER_EPOCH,    // epoch: all partitions have at least this one from now on
+    METADATA_ACCESS,          // entries: changes of ACLs, credentials and tokens
+    METADATA_SETTINGS_BATCH,  // settings of several resources, named by resources_batch_name
 };
 
 struct metadata_command {
@@ -94,6 +100,8 @@ struct metadata_command {
     int32_t partition;
     int64_t offset;
     int32_t epoch;
+    const struct access_entry *entries; // copied; they take the place of `settings`
+    int n_entries;
 };
 
 // A command between its commit and its publication.
@@ -109,6 +117,7 @@ struct metadata {
     _Atomic int64_t applied; // how many commands have been committed since meta.db was made
     int32_t leader_epoch;
     struct db *db;
+    char *path;
     struct topic_config defaults;
     char cluster_id[UUID_BASE64_SIZE];
     int64_t next_producer_id; // first id of the next block
@@ -116,12 +125,17 @@ struct metadata {
     _Atomic int64_t n_topic_changes; // counts the topics that were made, grown or deleted
     const char *claimed;             // a name that only the server may give a topic, or NULL
     struct resources resources;
+    struct authorizer *authorizer; // the users, ACLs and tokens; it has a lock of its own
     struct link graves; // deleted topics with files
 };
 
 int metadata_open(struct metadata *m, const char *path, const struct topic_config *defaults,
                   struct err *e) LEAT_CHECKED;
-// Also to be called after a failed open.
+// Opens the meta.db of a data directory. LEAT_ECORRUPT if it is lost, but the directory has topics.
+// After a failure there is nothing to close.
+int metadata_open_in(struct metadata *m, const struct datadir *dir,
+                     const struct topic_config *defaults, struct err *e) LEAT_CHECKED;
+// Also to be called after a failed metadata_open.
 void metadata_close(struct metadata *m);
 
 // Checks an encoded command and makes it durable, which waits for the disk. LEAT_EPROTO,

@@ -5,6 +5,9 @@
 //
 //   version  kind  name  id  n_partitions  internal  keep  resource  partition  offset  epoch
 //   n_settings  (name  value)...
+//
+// METADATA_ACCESS has the keys and values of its entries in place of settings.
+#include "runtime/auth/authorizer_entries.h"
 #include "runtime/base/varint.h"
 #include "runtime/broker/metadata/metadata.h"
 
@@ -25,9 +28,11 @@ static void put_text(struct buf *out, struct bytes text)
 
 void metadata_encode(const struct metadata_command *c, struct buf *out)
 {
-    const int64_t numbers[] = {c->n_partitions, c->internal, c->keep,  c->resource,
-                               c->partition,    c->offset,   c->epoch, c->n_settings};
+    const int64_t numbers[] = {
+        c->n_partitions, c->internal, c->keep,  c->resource,
+        c->partition,    c->offset,   c->epoch, c->n_settings + c->n_entries};
 
+    ASSERT((c->kind == METADATA_ACCESS ? c->n_settings : c->n_entries) == 0);
     put_number(out, VERSION);
     put_number(out, c->kind);
     put_text(out, c->name);
@@ -37,6 +42,10 @@ void metadata_encode(const struct metadata_command *c, struct buf *out)
     for (int i = 0; i < c->n_settings; i++) {
         put_text(out, c->settings[i].name);
         put_text(out, c->settings[i].value);
+    }
+    for (int i = 0; i < c->n_entries; i++) {
+        put_text(out, c->entries[i].key);
+        put_text(out, c->entries[i].value);
     }
 }
 
@@ -75,9 +84,10 @@ int metadata_decode(struct bytes in, struct arena *a, struct metadata_command *o
 {
     struct cursor c = {in, false};
     struct topic_setting *settings;
+    struct access_entry *entries;
 
     take_number(&c, VERSION, VERSION);
-    out->kind = (enum metadata_kind)take_number(&c, 0, METADATA_LEADER_EPOCH);
+    out->kind = (enum metadata_kind)take_number(&c, 0, METADATA_SETTINGS_BATCH);
     out->name = take_text(&c);
     struct bytes id = take_text(&c);
     out->n_partitions = (int32_t)take_number(&c, 0, PARTITIONS_PER_TOPIC_MAX);
@@ -87,7 +97,14 @@ int metadata_decode(struct bytes in, struct arena *a, struct metadata_command *o
     out->partition = (int32_t)take_number(&c, 0, INT32_MAX);
     out->offset = take_number(&c, 0, INT64_MAX);
     out->epoch = (int32_t)take_number(&c, 0, INT32_MAX);
-    out->n_settings = (int)take_number(&c, 0, (int64_t)c.rest.n / 2);
+    int n = (int)take_number(&c, 0, (int64_t)c.rest.n / 2);
+    out->n_entries = out->kind == METADATA_ACCESS ? n : 0;
+    out->entries = entries = arena_alloc(a, (size_t)out->n_entries * sizeof *entries);
+    for (int i = 0; i < out->n_entries; i++) {
+        entries[i].key = take_text(&c);
+        entries[i].value = take_text(&c);
+    }
+    out->n_settings = n - out->n_entries;
     out->settings = settings = arena_alloc(a, (size_t)out->n_settings * sizeof *settings);
     for (int i = 0; i < out->n_settings; i++) {
         settings[i].name = take_text(&c);
@@ -132,6 +149,12 @@ static void emit_topic(const struct listing *l, const struct topic *t)
                                               .offset = t->partitions[i].start});
 }
 
+static void emit_access(void *listing, struct access_entry entry)
+{
+    emit(listing,
+         (struct metadata_command){.kind = METADATA_ACCESS, .entries = &entry, .n_entries = 1});
+}
+
 // Emits commands that rebuild the metadata. Omits deleted topics: each node removes its own files.
 void metadata_as_commands(struct metadata *m, void (*each)(void *arg, struct bytes encoded),
                           void *arg)
@@ -155,5 +178,7 @@ void metadata_as_commands(struct metadata *m, void (*each)(void *arg, struct byt
     }
     for (size_t i = 0; hashmap_next(&m->by_id, &i, NULL, &value);)
         emit_topic(&l, value);
+    for (enum access_kind kind = 0; kind < ACCESS_KINDS; kind++)
+        authorizer_each(m->authorizer, kind, emit_access, &l);
     pthread_mutex_unlock(&m->lock);
 }

@@ -2,7 +2,9 @@
 #include "runtime/broker/metadata/metadata_command_queue.h"
 
 #include "runtime/base/heap.h"
+#include "runtime/broker/access_control.h"
 #include "runtime/broker/core.h"
+#include "runtime/broker/login.h"
 
 struct change {
     struct link link; // node in the list metadata_queue.queue
@@ -10,6 +12,8 @@ struct change {
     struct broker *broker;
     struct buf encoded;
     bool frees_space; // the command deletes data, so it may use the reserved disk space
+    const struct access_update *update; // the plan of the command, or NULL if it is encoded
+    struct access_changes *planned;     // the result of that plan
     struct metadata_commit commit;
     int rc;
     struct err err;
@@ -42,10 +46,30 @@ static void change_init(struct change *ch, struct broker *b, struct metadata_com
 {
     *ch = (struct change){.broker = b};
     ch->frees_space = c.kind == METADATA_TOPIC_DELETE || c.kind == METADATA_PARTITION_START ||
-                      c.kind == METADATA_TOPIC_CONFIG || c.kind == METADATA_SETTINGS;
+                      c.kind == METADATA_TOPIC_CONFIG || c.kind == METADATA_SETTINGS ||
+                      c.kind == METADATA_SETTINGS_BATCH;
     if (c.kind == METADATA_TOPIC_CREATE)
         ch->rc = complete_creation(b, &c, &ch->err);
     metadata_encode(&c, &ch->encoded);
+}
+
+// Plans and encodes an update. A revocation must also work on a full disk.
+static void change_plan(struct change *ch)
+{
+    struct metadata_command c;
+
+    ch->frees_space = true;
+    ch->planned = heap_alloc(sizeof *ch->planned);
+    access_changes_init(ch->planned);
+    ch->rc =
+        access_update_plan(ch->update, broker_authorizer(ch->broker), ch->planned, &c, &ch->err);
+    if (ch->rc == 0 && c.n_entries > 0)
+        metadata_encode(&c, &ch->encoded);
+}
+
+static bool has_command(const struct change *ch)
+{
+    return ch->rc == 0 && ch->encoded.n > 0;
 }
 
 static void change_commit(struct work *w)
@@ -53,7 +77,9 @@ static void change_commit(struct work *w)
     struct change *ch = container_of(w, struct change, work);
     struct broker *b = ch->broker;
 
-    if (ch->rc < 0)
+    if (ch->update != NULL)
+        change_plan(ch);
+    if (!has_command(ch))
         return;
     do
         ch->rc = metadata_commit(&b->metadata, buf_bytes(&ch->encoded), &ch->commit, &ch->err);
@@ -71,7 +97,10 @@ static void publish(struct broker *b, struct metadata_commit *commit)
     else if (c->kind == METADATA_SETTINGS && c->resource == RESOURCE_BROKER)
         broker_settings_refresh(b);
     pthread_mutex_unlock(&b->slots.lock);
-    if (c->kind == METADATA_SETTINGS && c->resource == RESOURCE_QUOTA) {
+    if (c->kind == METADATA_ACCESS)
+        logins_close_revoked(b);
+    if (c->kind == METADATA_SETTINGS_BATCH ||
+        (c->kind == METADATA_SETTINGS && c->resource >= RESOURCE_QUOTA)) {
         quotas_refresh(&b->quotas);
         if (b->net != NULL) // resumes throttled connections, since their quota may have been raised
             net_unmute(b->net);
@@ -87,8 +116,14 @@ static void publish(struct broker *b, struct metadata_commit *commit)
 
 static void change_finish(struct change *ch)
 {
-    if (ch->rc == 0)
+    if (has_command(ch))
         publish(ch->broker, &ch->commit);
+    if (ch->planned != NULL) {
+        if (ch->rc == 0)
+            access_update_audit(ch->update, ch->planned, ch->broker->config.audit);
+        access_changes_deinit(ch->planned);
+        heap_free(ch->planned);
+    }
     buf_deinit(&ch->encoded);
 }
 
@@ -108,19 +143,36 @@ static void change_committed(struct work *w)
     heap_free(ch);
 }
 
+static void enqueue(struct change *ch, void (*done)(void *arg, int rc, const struct err *e),
+                    void *arg)
+{
+    struct metadata_queue *cs = &ch->broker->changes;
+    bool first = list_empty(&cs->queue);
+
+    ch->work = (struct work){.run = change_commit, .done = change_committed};
+    ch->done = done;
+    ch->arg = arg;
+    list_push(&cs->queue, &ch->link);
+    if (first)
+        worker_submit(&cs->writer, &ch->work);
+}
+
 void metadata_submit(struct broker *b, const struct metadata_command *c,
                      void (*done)(void *arg, int rc, const struct err *e), void *arg)
 {
     struct change *ch = heap_alloc(sizeof *ch);
-    bool first = list_empty(&b->changes.queue);
 
     change_init(ch, b, *c);
-    ch->work = (struct work){.run = change_commit, .done = change_committed};
-    ch->done = done;
-    ch->arg = arg;
-    list_push(&b->changes.queue, &ch->link);
-    if (first)
-        worker_submit(&b->changes.writer, &ch->work);
+    enqueue(ch, done, arg);
+}
+
+void metadata_submit_access(struct broker *b, const struct access_update *u,
+                            void (*done)(void *arg, int rc, const struct err *e), void *arg)
+{
+    struct change *ch = heap_alloc(sizeof *ch);
+
+    *ch = (struct change){.broker = b, .update = u};
+    enqueue(ch, done, arg);
 }
 
 static int apply_now(struct broker *b, const struct metadata_command *c, struct err *e)

@@ -15,6 +15,7 @@
 #include "runtime/broker/metadata/metadata.h"
 #include "runtime/io/worker.h"
 
+struct access_update;
 struct broker;
 
 struct metadata_queue {
@@ -26,6 +27,10 @@ struct metadata_queue {
 // never from within this call. A new topic gets the same defaults as in broker_create.
 void metadata_submit(struct broker *b, const struct metadata_command *c,
                      void (*done)(void *arg, int rc, const struct err *e), void *arg);
+// Like metadata_submit, for a command that is planned when its turn has come (access_control.h).
+// The update must live until `done` is called.
+void metadata_submit_access(struct broker *b, const struct access_update *u,
+                            void (*done)(void *arg, int rc, const struct err *e), void *arg);
 // Like metadata_submit, but synchronous. Allowed only while the loop is not running.
 int broker_configure(struct broker *b, const struct metadata_command *c,
                      struct err *e) LEAT_CHECKED;

@@ -13,13 +13,16 @@
 #define TOPIC BYTES_LIT("t")
 #define PRODUCER "producer_byte_rate"
 #define CONSUMER "consumer_byte_rate"
+#define BY_ID(name) ((struct quota_client){.id = (name)})
 
 static void given_rate(struct resources *rs, struct quotas *q, const char *client, const char *rate)
 {
     struct topic_setting s = {BYTES_LIT(PRODUCER), bytes_str(rate)};
-    struct bytes name = quotas_resource_name(q, bytes_str(client));
+    struct quota_entity entity = {.has[QUOTA_CLIENT_ID] = true,
+                                  .names[QUOTA_CLIENT_ID] = bytes_str(client)};
+    enum config_resource kind = quota_resource(&entity, &q->name);
 
-    resources_apply(rs, &(struct resource_change){RESOURCE_QUOTA, name, &s, 1, true});
+    resources_apply(rs, &(struct resource_change){kind, buf_bytes(&q->name), &s, 1, true});
     quotas_refresh(q);
 }
 
@@ -32,21 +35,23 @@ static void a_client_that_honours_throttling_gets_its_rate(void **state)
     (void)state;
     resources_init(&rs);
     quotas_init(&q, &rs, 1);
-    assert_int_equal(quotas_take(&q, QUOTA_PRODUCE, BYTES_LIT("a"), 1 << 30, now), 0);
+    assert_int_equal(quotas_take(&q, QUOTA_PRODUCE, BY_ID(BYTES_LIT("a")), 1 << 30, now), 0);
     assert_int_equal(q.clients.n, 0);
     given_rate(&rs, &q, NULL, "1000");
     given_rate(&rs, &q, "a", "30000");
     // Each request causes less than 1 ms of throttling. These fractions must add up.
     for (int i = 0; i < 30000; i++)
-        now += quotas_take(&q, QUOTA_PRODUCE, BYTES_LIT("a"), 11, now);
+        now += quotas_take(&q, QUOTA_PRODUCE, BY_ID(BYTES_LIT("a")), 11, now);
     assert_int_equal(now, 11000 - 1000);
     now += 3600 * 1000; // at most one second of credit accumulates
-    assert_int_equal(quotas_take(&q, QUOTA_PRODUCE, BYTES_LIT("a"), 90000, now), 2000);
-    assert_int_equal(quotas_take(&q, QUOTA_FETCH, BYTES_LIT("a"), 90000, now), 0);
-    assert_int_equal(quotas_take(&q, QUOTA_PRODUCE, BYTES_NULL, 1500, now), 500);
+    assert_int_equal(quotas_take(&q, QUOTA_PRODUCE, BY_ID(BYTES_LIT("a")), 90000, now), 2000);
+    assert_int_equal(quotas_take(&q, QUOTA_FETCH, BY_ID(BYTES_LIT("a")), 90000, now), 0);
+    assert_int_equal(quotas_take(&q, QUOTA_PRODUCE, BY_ID(BYTES_NULL), 1500, now), 500);
     for (int id = 0; id <= QUOTA_CLIENTS_MAX; id++) { // the default quota applies per client
-        assert_int_equal(quotas_take(&q, QUOTA_PRODUCE, bytes_of(&id, sizeof id), 1500, now), 500);
-        assert_int_equal(quotas_take(&q, QUOTA_PRODUCE, BYTES_LIT("a"), 0, now), 2000);
+        struct quota_client client = BY_ID(bytes_of(&id, sizeof id));
+
+        assert_int_equal(quotas_take(&q, QUOTA_PRODUCE, client, 1500, now), 500);
+        assert_int_equal(quotas_take(&q, QUOTA_PRODUCE, BY_ID(BYTES_LIT("a")), 0, now), 2000);
     }
     assert_int_equal(q.clients.n, QUOTA_CLIENTS_MAX);
     quotas_deinit(&q);
@@ -93,7 +98,7 @@ static void quotas_are_stored_and_those_without_effect_are_refused(void **state)
     assert_int_equal(alter(f, "client-id", "a", CONSUMER, 300, SET), 0);
     assert_int_equal(alter(f, "client-id", "b", CONSUMER, 0x1p63, VALIDATE), 0);
     assert_int_equal(alter(f, "client-id", "a", "request_percentage", 50, SET), 42);
-    assert_int_equal(alter(f, "user", "a", PRODUCER, 50, SET), 42);
+    assert_int_equal(alter(f, "ip", "127.0.0.1", PRODUCER, 50, SET), 42);
     for (size_t i = 0; i < ARRAY_LEN(bad); i++)
         assert_int_equal(alter(f, "client-id", "a", PRODUCER, bad[i], SET), 42);
     when_restarted(f);

@@ -1,0 +1,498 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Every ACL, credential and token is one allocation that holds its encoded key and value. The
+// indexes point into these allocations. One readers-writer lock guards all of them.
+#include "runtime/auth/authorizer.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+
+#include "runtime/auth/acl_index.h"
+#include "runtime/auth/authorizer_entries.h"
+#include "runtime/base/array.h"
+#include "runtime/base/failpoint.h"
+#include "runtime/base/hashmap_borrowed.h"
+#include "runtime/base/random.h"
+
+enum { SEARCH_EXAMINED_MAX = 50 * ACLS_MAX };
+
+struct stored {
+    struct access_entry entry; // the key and the value, in `bytes`
+    union {
+        struct indexed_acl acl;
+        struct {
+            uint64_t serial;
+            int64_t expires_ms;                 // 0: never
+            char token_id[TOKEN_ID_LENGTH + 1]; // empty for a SCRAM credential
+        } login;
+    };
+    uint8_t bytes[];
+};
+
+struct authorizer {
+    pthread_rwlock_t lock;
+    atomic_bool enforces_acls;
+    _Atomic uint64_t generation;
+    struct hashmap super_users;           // a set of principals
+    struct hashmap entries[ACCESS_KINDS]; // `struct stored`, by key
+    struct hashmap logins;                // the credentials and tokens, by serial number
+    struct hashmap tokens;                // the tokens, by id
+    struct acl_index acls;
+    uint64_t last_serial;
+    uint8_t secret[AUTHORIZER_SECRET_SIZE];
+};
+
+struct authorizer *authorizer_new(void)
+{
+    struct authorizer *a = heap_zalloc(sizeof *a);
+    uint64_t seed = random_entropy_u64();
+    pthread_rwlockattr_t attributes;
+
+    pthread_rwlockattr_init(&attributes); // a steady stream of lookups must not delay a revocation
+    pthread_rwlockattr_setkind_np(&attributes, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
+    pthread_rwlock_init(&a->lock, &attributes);
+    pthread_rwlockattr_destroy(&attributes);
+    a->generation = 1;
+    hashmap_init(&a->super_users, seed);
+    for (size_t kind = 0; kind < ACCESS_KINDS; kind++)
+        hashmap_init(&a->entries[kind], seed);
+    hashmap_init(&a->logins, seed);
+    hashmap_init(&a->tokens, seed);
+    acl_index_init(&a->acls, seed);
+    random_entropy(a->secret, sizeof a->secret);
+    return a;
+}
+
+void authorizer_free(struct authorizer *a)
+{
+    void *stored;
+
+    if (a == NULL)
+        return;
+    for (size_t kind = 0; kind < ACCESS_KINDS; kind++) {
+        for (size_t i = 0; hashmap_next(&a->entries[kind], &i, NULL, &stored);)
+            heap_free(stored);
+        hashmap_deinit_borrowed(&a->entries[kind]);
+    }
+    hashmap_deinit_borrowed(&a->logins);
+    hashmap_deinit(&a->tokens);
+    hashmap_deinit(&a->super_users);
+    acl_index_deinit(&a->acls);
+    pthread_rwlock_destroy(&a->lock);
+    heap_free(a);
+}
+
+void authorizer_configure(struct authorizer *a, const struct authorizer_config *c)
+{
+    pthread_rwlock_wrlock(&a->lock);
+    hashmap_deinit(&a->super_users);
+    for (size_t i = 0; i < c->n_super_users; i++)
+        hashmap_put(&a->super_users, bytes_str(c->super_users[i]), a);
+    a->enforces_acls = c->enforce_acls;
+    a->generation++;
+    pthread_rwlock_unlock(&a->lock);
+}
+
+bool authorizer_enforces_acls(const struct authorizer *a)
+{
+    return a->enforces_acls;
+}
+
+uint64_t authorizer_generation(const struct authorizer *a)
+{
+    return a->generation;
+}
+
+static bool contains(struct authorizer *a, const struct hashmap *map, struct bytes key)
+{
+    pthread_rwlock_rdlock(&a->lock);
+    bool found = hashmap_get(map, key) != NULL;
+
+    pthread_rwlock_unlock(&a->lock);
+    return found;
+}
+
+bool authorizer_is_super_user(struct authorizer *a, const char *principal)
+{
+    return contains(a, &a->super_users, bytes_str(principal));
+}
+
+// --- verdicts ---
+
+static bool is_unrestricted(const struct authorizer *a, const struct principal *p)
+{
+    return !a->enforces_acls || p->super || fail_switch("acl_always_allows");
+}
+
+static uint32_t allowed_operations(struct authorizer *a, const struct principal *p,
+                                   enum acl_resource resource, struct bytes name)
+{
+    if (is_unrestricted(a, p))
+        return UINT32_MAX;
+    pthread_rwlock_rdlock(&a->lock);
+    uint32_t operations = acl_index_operations(&a->acls, p, resource, name);
+
+    pthread_rwlock_unlock(&a->lock);
+    return operations;
+}
+
+bool authorizer_allows(struct authorizer *a, const struct principal *p,
+                       enum acl_operation operation, enum acl_resource resource, struct bytes name)
+{
+    ASSERT(operation <= ACL_IDEMPOTENT_WRITE);
+    return (allowed_operations(a, p, resource, name) >> operation & 1) != 0;
+}
+
+bool authorizer_allows_any(struct authorizer *a, const struct principal *p,
+                           enum acl_operation operation, enum acl_resource resource)
+{
+    ASSERT(operation <= ACL_IDEMPOTENT_WRITE);
+    if (is_unrestricted(a, p))
+        return true;
+    pthread_rwlock_rdlock(&a->lock);
+    bool allowed = acl_index_allows_any(&a->acls, p, operation, resource);
+
+    pthread_rwlock_unlock(&a->lock);
+    return allowed;
+}
+
+int32_t authorizer_operations(struct authorizer *a, const struct principal *p,
+                              enum acl_resource resource, struct bytes name)
+{
+    enum { CONFIGS = 1 << ACL_DESCRIBE_CONFIGS | 1 << ACL_ALTER_CONFIGS };
+    static const uint32_t supported[] = {
+        [ACL_TOPIC] = 1 << ACL_READ | 1 << ACL_WRITE | 1 << ACL_CREATE | 1 << ACL_DELETE |
+                      1 << ACL_ALTER | 1 << ACL_DESCRIBE | CONFIGS,
+        [ACL_GROUP] = 1 << ACL_READ | 1 << ACL_DELETE | 1 << ACL_DESCRIBE | CONFIGS,
+        [ACL_CLUSTER] = 1 << ACL_CREATE | 1 << ACL_ALTER | 1 << ACL_DESCRIBE |
+                        1 << ACL_CLUSTER_ACTION | 1 << ACL_IDEMPOTENT_WRITE | CONFIGS,
+        [ACL_TRANSACTIONAL_ID] = 1 << ACL_WRITE | 1 << ACL_DESCRIBE,
+    };
+
+    ASSERT(resource < ARRAY_LEN(supported));
+    return (int32_t)(allowed_operations(a, p, resource, name) & supported[resource]);
+}
+
+// --- credentials ---
+
+static struct bytes serial_key(const uint64_t *serial)
+{
+    return bytes_of(serial, sizeof *serial);
+}
+
+bool authorizer_find_credential(struct authorizer *a, struct bytes user,
+                                enum scram_mechanism mechanism, struct scram_credential *out)
+{
+    struct buf key = BUF_EMPTY;
+
+    if (user.n > USER_NAME_MAX)
+        return false;
+    access_key_credential(user, mechanism, &key);
+    pthread_rwlock_rdlock(&a->lock);
+    const struct stored *s = hashmap_get(&a->entries[ACCESS_CREDENTIAL], buf_bytes(&key));
+
+    if (s != NULL) {
+        access_entry_credential(s->entry, out);
+        out->serial = s->login.serial;
+    }
+    pthread_rwlock_unlock(&a->lock);
+    buf_deinit(&key);
+    return s != NULL;
+}
+
+void authorizer_secret(struct authorizer *a, uint8_t out[AUTHORIZER_SECRET_SIZE])
+{
+    pthread_rwlock_rdlock(&a->lock);
+    memcpy(out, a->secret, sizeof a->secret);
+    pthread_rwlock_unlock(&a->lock);
+}
+
+bool authorizer_find_token(struct authorizer *a, struct bytes text, int64_t now_ms,
+                           struct token *out)
+{
+    struct bytes id = token_text_id(text);
+
+    if (bytes_is_null(id))
+        return false;
+    pthread_rwlock_rdlock(&a->lock);
+    const struct stored *s = hashmap_get(&a->tokens, id);
+
+    if (s != NULL) {
+        access_entry_token(s->entry, out);
+        out->serial = s->login.serial;
+    }
+    pthread_rwlock_unlock(&a->lock);
+    if (s != NULL && token_text_matches(out, text) && !token_expired(out, now_ms))
+        return true;
+    *out = (struct token){0};
+    return false;
+}
+
+bool authorizer_login_valid(struct authorizer *a, const struct principal *p, int64_t now_ms)
+{
+    if (p->credential == 0)
+        return true;
+    pthread_rwlock_rdlock(&a->lock);
+    const struct stored *s = hashmap_get(&a->logins, serial_key(&p->credential));
+    bool valid = s != NULL && (s->login.expires_ms == 0 || now_ms < s->login.expires_ms);
+
+    pthread_rwlock_unlock(&a->lock);
+    return valid;
+}
+
+// --- changes ---
+
+static struct stored *stored_new(struct access_entry entry)
+{
+    struct stored *s = heap_zalloc(sizeof *s + entry.key.n + entry.value.n);
+
+    s->entry.key = bytes_of(s->bytes, entry.key.n);
+    s->entry.value = bytes_of(s->bytes + entry.key.n, entry.value.n);
+    memcpy(s->bytes, entry.key.p, entry.key.n);
+    memcpy(s->bytes + entry.key.n, entry.value.p, entry.value.n);
+    return s;
+}
+
+// Stores an entry whose key is new. `serial` is the one to keep for a credential, or 0.
+static void insert(struct authorizer *a, enum access_kind kind, struct access_entry entry,
+                   uint64_t serial)
+{
+    struct stored *s = stored_new(entry);
+    struct token t;
+
+    hashmap_add_borrowed(&a->entries[kind], s->entry.key, s);
+    if (kind == ACCESS_ACL) {
+        s->acl.acl = access_entry_acl(s->entry.key);
+        acl_index_add(&a->acls, &s->acl);
+    } else if (kind == ACCESS_SECRET) {
+        memcpy(a->secret, entry.value.p, sizeof a->secret);
+    } else {
+        s->login.serial = serial != 0 ? serial : ++a->last_serial;
+        hashmap_add_borrowed(&a->logins, serial_key(&s->login.serial), s);
+    }
+    if (kind == ACCESS_TOKEN) {
+        access_entry_token(entry, &t);
+        s->login.expires_ms = t.expires_ms;
+        memcpy(s->login.token_id, t.id, sizeof t.id);
+        hashmap_put(&a->tokens, bytes_str(t.id), s);
+    }
+}
+
+static void erase(struct authorizer *a, enum access_kind kind, struct stored *s)
+{
+    hashmap_remove_borrowed(&a->entries[kind], s->entry.key);
+    if (kind == ACCESS_ACL)
+        acl_index_remove(&a->acls, &s->acl);
+    else if (kind != ACCESS_SECRET)
+        hashmap_remove_borrowed(&a->logins, serial_key(&s->login.serial));
+    // A token that was renamed in a file may have passed its id on already.
+    if (kind == ACCESS_TOKEN && hashmap_get(&a->tokens, bytes_str(s->login.token_id)) == s)
+        hashmap_remove(&a->tokens, bytes_str(s->login.token_id));
+    heap_free(s);
+}
+
+// A changed password keeps its logins, as in Kafka. A changed token does not, since they hold
+// copies of its grants.
+static void apply_one(struct authorizer *a, struct access_entry change)
+{
+    enum access_kind kind = access_key_kind(change.key);
+
+    ASSERT(kind < ACCESS_KINDS);
+    struct stored *old = hashmap_get(&a->entries[kind], change.key);
+    bool removes = bytes_is_null(change.value);
+    uint64_t serial = old != NULL && kind == ACCESS_CREDENTIAL ? old->login.serial : 0;
+
+    if (old != NULL && !removes && bytes_eq(old->entry.value, change.value))
+        return;
+    if (old != NULL)
+        erase(a, kind, old);
+    if (!removes)
+        insert(a, kind, change, serial);
+}
+
+static bool is_consistent(const struct authorizer *a)
+{
+    size_t n_acls = a->entries[ACCESS_ACL].n;
+    size_t n_tokens = a->entries[ACCESS_TOKEN].n;
+
+    return a->logins.n == a->entries[ACCESS_CREDENTIAL].n + n_tokens && a->tokens.n <= n_tokens &&
+           a->acls.by_principal.n <= a->acls.by_subject.n && a->acls.by_subject.n <= n_acls &&
+           (a->acls.by_principal.n == 0) == (n_acls == 0) && a->acls.n_with_host <= n_acls;
+}
+
+void authorizer_apply(struct authorizer *a, const struct access_entry *changes, size_t n)
+{
+    pthread_rwlock_wrlock(&a->lock);
+    for (size_t i = 0; i < n; i++)
+        apply_one(a, changes[i]);
+    DEBUG_ASSERT(is_consistent(a));
+    a->generation++;
+    pthread_rwlock_unlock(&a->lock);
+}
+
+int authorizer_check(struct authorizer *a, const struct access_entry *changes, size_t n,
+                     struct err *e)
+{
+    static const struct {
+        int64_t max;
+        const char *what;
+    } limits[] = {[ACCESS_ACL] = {ACLS_MAX, "ACLs"},
+                  [ACCESS_CREDENTIAL] = {CREDENTIALS_MAX, "SCRAM credentials"},
+                  [ACCESS_TOKEN] = {TOKENS_MAX, "tokens"}};
+    int64_t growth[ACCESS_KINDS] = {0};
+
+    for (size_t i = 0; i < n; i++) {
+        if (access_entry_check(changes[i], e) != 0)
+            return LEAT_EINVAL;
+        enum access_kind kind = access_key_kind(changes[i].key);
+
+        growth[kind] += !bytes_is_null(changes[i].value);
+        growth[kind] -= contains(a, &a->entries[kind], changes[i].key);
+    }
+    for (enum access_kind kind = 0; kind < ARRAY_LEN(limits); kind++)
+        if (growth[kind] > 0 &&
+            (int64_t)authorizer_count(a, kind) + growth[kind] > limits[kind].max)
+            return err_set(e, LEAT_ELIMIT, "the limit of %lld %s is reached: remove unused ones",
+                           (long long)limits[kind].max, limits[kind].what);
+    return 0;
+}
+
+// --- listing ---
+
+size_t authorizer_count(struct authorizer *a, enum access_kind kind)
+{
+    pthread_rwlock_rdlock(&a->lock);
+    size_t n = a->entries[kind].n;
+
+    pthread_rwlock_unlock(&a->lock);
+    return n;
+}
+
+bool authorizer_has_acl(struct authorizer *a, const struct acl *acl)
+{
+    struct buf key = BUF_EMPTY;
+
+    access_key_acl(acl, &key);
+    bool found = contains(a, &a->entries[ACCESS_ACL], buf_bytes(&key));
+
+    buf_deinit(&key);
+    return found;
+}
+
+bool authorizer_has_token(struct authorizer *a, struct bytes name)
+{
+    struct buf key = BUF_EMPTY;
+
+    access_key_token(name, &key);
+    bool found = contains(a, &a->entries[ACCESS_TOKEN], buf_bytes(&key));
+
+    buf_deinit(&key);
+    return found;
+}
+
+void authorizer_each(struct authorizer *a, enum access_kind kind,
+                     void (*each)(void *arg, struct access_entry entry), void *arg)
+{
+    void *stored;
+
+    pthread_rwlock_rdlock(&a->lock);
+    for (size_t i = 0; hashmap_next(&a->entries[kind], &i, NULL, &stored);)
+        each(arg, ((const struct stored *)stored)->entry);
+    pthread_rwlock_unlock(&a->lock);
+}
+
+static int by_name(const void *left, const void *right)
+{
+    const struct access_entry *a = left;
+    const struct access_entry *b = right;
+    int order = bytes_cmp(access_entry_name(a->key), access_entry_name(b->key));
+
+    return order != 0 ? order : bytes_cmp(a->key, b->key);
+}
+
+size_t authorizer_list(struct authorizer *a, enum access_kind kind, struct arena *arena,
+                       struct access_entry **out)
+{
+    void *value;
+    size_t n = 0;
+
+    pthread_rwlock_rdlock(&a->lock);
+    *out = arena_alloc(arena, (a->entries[kind].n + 1) * sizeof **out);
+    for (size_t i = 0; hashmap_next(&a->entries[kind], &i, NULL, &value); n++) {
+        const struct stored *s = value;
+
+        (*out)[n].key = arena_copy(arena, s->entry.key);
+        (*out)[n].value = arena_copy(arena, s->entry.value);
+    }
+    pthread_rwlock_unlock(&a->lock);
+    qsort(*out, n, sizeof **out, by_name);
+    return n;
+}
+
+// --- searching ACLs ---
+
+struct matches {
+    const struct acl *filter;
+    struct acl_search *search;
+    struct acl *items;
+    size_t n;
+    size_t capacity;
+};
+
+static void examine(struct matches *m, const struct stored *s)
+{
+    m->search->n_examined++;
+    if (s != NULL && acl_matches(m->filter, &s->acl.acl))
+        ARRAY_PUSH(m->items, m->n, m->capacity,
+                   access_entry_acl(arena_copy(m->search->arena, s->entry.key)));
+}
+
+// Uses the narrowest index that the filter allows.
+static void examine_candidates(const struct authorizer *a, struct matches *m)
+{
+    const struct hashmap *all = &a->entries[ACCESS_ACL];
+    struct buf key = BUF_EMPTY;
+    void *stored;
+
+    if (acl_check(m->filter, NULL) == 0) {
+        access_key_acl(m->filter, &key);
+        examine(m, hashmap_get(all, buf_bytes(&key)));
+        buf_deinit(&key);
+    } else if (!bytes_is_null(m->filter->principal)) {
+        const struct link *head = acl_index_of_principal(&a->acls, m->filter->principal);
+
+        for (struct link *i = head != NULL ? head->next : NULL; i != head; i = i->next)
+            examine(m, container_of(i, struct stored, acl.same_principal));
+    } else if (all->n > 0) {
+        m->search->n_examined += all->cap / 4; // the table does not shrink with its contents
+        for (size_t i = 0; hashmap_next(all, &i, NULL, &stored);)
+            examine(m, stored);
+    }
+}
+
+int authorizer_find_acls(struct authorizer *a, const struct acl *filter, struct acl_search *s,
+                         struct err *e)
+{
+    struct matches m = {.filter = filter, .search = s};
+
+    s->n = 0;
+    if (acl_check_filter(filter, e) != 0)
+        return LEAT_EINVAL;
+    if (s->n_examined > SEARCH_EXAMINED_MAX || s->n_found > ACLS_MAX)
+        return err_set(e, LEAT_ELIMIT,
+                       "the filters of this request search too many ACLs: send fewer filters, or "
+                       "name a principal in each");
+    pthread_rwlock_rdlock(&a->lock);
+    examine_candidates(a, &m);
+    pthread_rwlock_unlock(&a->lock);
+    if (m.n > 0) {
+        qsort(m.items, m.n, sizeof *m.items, acl_compare);
+        s->acls = arena_alloc(s->arena, m.n * sizeof *m.items);
+        memcpy(s->acls, m.items, m.n * sizeof *m.items);
+    }
+    s->n = m.n;
+    s->n_found += m.n;
+    heap_free(m.items);
+    return 0;
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/broker/metadata/access_table.h"
+
+#include <errno.h>
+#include <sys/stat.h>
+
+#include "runtime/base/heap.h"
+#include "runtime/db/db_query.h"
+
+int access_table_load(struct db *db, struct authorizer *a, struct err *e)
+{
+    struct db_stmt *s = NULL;
+    int rc = db_query_exists(db, "select 1 from sqlite_schema where name = 'access'", NULL, e);
+
+    if (rc != 1)
+        return rc;
+    rc = db_query_first(db, "select key, value from access", NULL, &s, e);
+    while (rc == 1) {
+        struct access_entry row = {db_column_blob(s, 0), db_column_blob(s, 1)};
+
+        if (bytes_is_null(row.value) || access_entry_check(row, NULL) != 0) {
+            rc = err_set(e, LEAT_ECORRUPT, "invalid row in the table of users, ACLs and tokens");
+            break;
+        }
+        if (a != NULL)
+            authorizer_apply(a, &row, 1);
+        rc = db_next(s, e);
+    }
+    db_stmt_free(s);
+    return rc;
+}
+
+int access_table_write(struct db *db, const struct access_entry *changes, size_t n, struct err *e)
+{
+    struct db_stmt *put = NULL;
+    struct db_stmt *removal = NULL;
+    int rc = db_exec(db,
+                     "create table if not exists access(key blob primary key, value blob not null)"
+                     " strict, without rowid",
+                     e);
+
+    if (rc == 0)
+        rc = db_prepare(db, "replace into access values(?, ?)", &put, e);
+    if (rc == 0)
+        rc = db_prepare(db, "delete from access where key = ?", &removal, e);
+    for (size_t i = 0; rc == 0 && i < n; i++) {
+        struct db_stmt *s = bytes_is_null(changes[i].value) ? removal : put;
+
+        db_bind_args(s, DB_ARGS(db_blob(changes[i].key), db_blob(changes[i].value)));
+        rc = db_run(s, e);
+    }
+    db_stmt_free(put);
+    db_stmt_free(removal);
+    return rc;
+}
+
+// A volume that is shared through a group may refuse chmod. That is fine if it excludes others.
+static int protect_file(const char *path, struct err *e)
+{
+    struct stat file;
+
+    if (stat(path, &file) != 0)
+        return errno == ENOENT ? 0 : err_errno(e, errno, "%s", path);
+    if ((file.st_mode & (S_IRWXG | S_IRWXO)) == 0 || chmod(path, S_IRUSR | S_IWUSR) == 0 ||
+        (file.st_mode & S_IRWXO) == 0)
+        return 0;
+    return err_errno(e, errno, "cannot give %s the mode 0600, which credentials need", path);
+}
+
+int access_table_protect(const char *path, struct err *e)
+{
+    static const char *const suffixes[] = {"", "-wal", "-shm"};
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < ARRAY_LEN(suffixes); i++) {
+        char *file = heap_printf("%s%s", path, suffixes[i]);
+
+        rc = protect_file(file, e);
+        heap_free(file);
+    }
+    return rc;
+}
