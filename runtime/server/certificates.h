@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Loads the TLS certificates of a server's listeners. The monitor reloads them every 5 seconds, and
+// `leat serve` on SIGHUP.
+#ifndef LEAT_SERVER_CERTIFICATES_H
+#define LEAT_SERVER_CERTIFICATES_H
+
+#include "runtime/server/server.h"
+
+// Sets `tls` in each listener that has `tls_files`, and c->certificates if there is such a listener.
+// The caller frees c->certificates with tls_identities_free, also after a failure.
+int certificates_open(struct server_config *c, struct err *e) LEAT_CHECKED;
+
+#endif
