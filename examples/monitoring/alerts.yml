@@ -94,6 +94,27 @@ groups:
         annotations:
           summary: "A changed job file has not been applied ({{ $labels.subject }})"
           runbook: leat docs not-reloaded
+      - alert: LeatCertificateExpiring
+        expr: leat_problem_start_timestamp_seconds{code="certificate-expiring"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A TLS certificate expires within 14 days ({{ $labels.subject }})"
+          runbook: leat docs certificate-expiring
+      - alert: LeatCertificateRejected
+        expr: leat_problem_start_timestamp_seconds{code="certificate-rejected"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A TLS certificate cannot be used ({{ $labels.subject }})"
+          runbook: leat docs certificate-rejected
+      - alert: LeatKeyReadable
+        expr: leat_problem_start_timestamp_seconds{code="key-readable"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Every user may read a TLS key ({{ $labels.subject }})"
+          runbook: leat docs key-readable
       - alert: LeatInsecure
         expr: leat_problem_start_timestamp_seconds{code="insecure"}
         for: 1m

@@ -128,3 +128,30 @@ tests:
         eval_time: 2m
         exp_samples: [{labels: '{alertname="LeatInsecure", alertstate="firing"}', value: 1}]
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="certificate-expiring"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatCertificateExpiring", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="certificate-rejected"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatCertificateRejected", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="key-readable"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatKeyReadable", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}

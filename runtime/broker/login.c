@@ -138,6 +138,17 @@ static void audit_failure(const struct session *s, const char *principal, const 
                                                                 .detail = mechanism});
 }
 
+void logins_certificate_refused(void *broker, const char *address, const char *why)
+{
+    const struct broker *b = broker;
+
+    audit_record(b->config.audit, &(struct audit_event){.verdict = AUDIT_LOGIN_FAILED,
+                                                        .via = AUDIT_VIA_KAFKA,
+                                                        .address = address,
+                                                        .operation = "Login",
+                                                        .detail = why});
+}
+
 int login_begin(struct session *s)
 {
     struct authorizer *users = broker_authorizer(s->broker);

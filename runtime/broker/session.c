@@ -343,6 +343,7 @@ int session_opened(void *arg, struct conn *c)
     if (colon != NULL)
         memcpy(s->peer_host + 1, conn_peer(c), (size_t)(colon - conn_peer(c)));
     conn_local(c, s->local_host, &s->local_port);
+    conn_server_name(c, s->local_host, sizeof s->local_host);
     if (login_begin(s) < 0) {
         session_free(s);
         return LEAT_EPROTO;

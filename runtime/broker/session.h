@@ -13,6 +13,7 @@
 #ifndef LEAT_BROKER_SESSION_H
 #define LEAT_BROKER_SESSION_H
 
+#include "runtime/base/host_port_address.h"
 #include "runtime/auth/principal.h"
 #include "runtime/broker/core.h"
 #include "runtime/broker/permission_rule.h"
@@ -42,7 +43,7 @@ struct session {
     bool closing; // no further request starts, and the connection closes after the running ones
     int64_t put_off_producer; // the last one that was told to retry because the registry is away
     char peer_host[64];
-    char local_host[CONN_HOST_SIZE]; // the address that the client connected to
+    char local_host[ADDRESS_HOST_SIZE]; // the address, or with TLS the name, that the client connected to
     int local_port;
     struct principal principal;     // the sender of the requests
     struct login *login;            // the state of login.h, or NULL without authentication

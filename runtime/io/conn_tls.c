@@ -27,6 +27,12 @@ const char *conn_client_name(const struct conn *c)
     return c->tls != NULL ? tls_client_name(c->tls) : NULL;
 }
 
+void conn_server_name(const struct conn *c, char *host, size_t size)
+{
+    if (c->tls != NULL)
+        tls_server_name(c->tls, host, size);
+}
+
 int conn_decrypt(struct conn *c, struct bytes ciphertext)
 {
     while (!c->closing && !c->finishing) {

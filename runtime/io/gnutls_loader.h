@@ -46,6 +46,7 @@
     X(record_recv)                                                                                 \
     X(record_recv_packet)                                                                          \
     X(record_send)                                                                                 \
+    X(server_name_get)                                                                             \
     X(server_name_set)                                                                             \
     X(session_get_verify_cert_status)                                                              \
     X(session_set_verify_cert)                                                                     \

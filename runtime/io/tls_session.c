@@ -178,6 +178,19 @@ const char *tls_client_name(struct tls_session *s)
     return s->verdict == VERDICT_VERIFIED ? s->name : NULL;
 }
 
+void tls_server_name(const struct tls_session *s, char *host, size_t size)
+{
+    char name[TLS_NAME_SIZE];
+    size_t n = sizeof name - 1;
+    unsigned type;
+
+    if (gnu.server_name_get(s->native, name, &n, &type, 0) < 0 || n >= MIN(size, sizeof name))
+        return;
+    name[n] = 0;
+    if (gnu.x509_crt_check_hostname(s->credentials->chain[0], name))
+        memcpy(host, name, n + 1);
+}
+
 // --- transports ---
 
 static ssize_t transport_error(const struct tls_session *s, int errnum)

@@ -3,6 +3,7 @@
 
 #include "runtime/base/trace.h"
 #include "runtime/datadir/admin.h"
+#include "runtime/io/tls.h"
 #include "runtime/record/json_put.h"
 #include "runtime/server/registry/embedded_schema_registry.h"
 #include "runtime/server/server_internal.h"
@@ -114,8 +115,27 @@ static void put_listener(struct server *s, enum protocol p, size_t i, struct buf
     json_put_close(json, '}');
 }
 
+static void put_certificates(const struct server *s, struct buf *json)
+{
+    struct tls_status c;
+
+    json_put_open(json, "certificates", '[');
+    for (size_t i = 0; tls_identities_status(s->config.certificates, i, &c); i++) {
+        json_put_open(json, NULL, '{');
+        json_put_text(json, "file", c.cert);
+        json_put_text(json, "subject", c.subject);
+        json_put_time(json, "expires", c.expires_ms);
+        json_put_time(json, "loaded", c.loaded_ms);
+        json_put_text(json, "reload_error", c.reload_error[0] != 0 ? c.reload_error : NULL);
+        json_put_close(json, '}');
+    }
+    json_put_close(json, ']');
+}
+
 void server_put_listeners(struct server *s, struct buf *json)
 {
+    if (s->config.certificates != NULL)
+        put_certificates(s, json);
     if (!are_worth_listing(s))
         return;
     json_put_open(json, "listeners", '[');

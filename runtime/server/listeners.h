@@ -17,7 +17,7 @@ int server_write_admin(struct server *s, struct err *e) LEAT_CHECKED;
 
 // Logs one line for each listener.
 void server_log_listeners(struct server *s);
-// Appends the field "listeners" of the status. Any thread may call it.
+// Appends the fields "listeners" and "certificates" of the status. Any thread may call it.
 void server_put_listeners(struct server *s, struct buf *json);
 
 // Returns a non-loopback listener that lacks authentication, or else one that lacks TLS, or NULL.

@@ -71,6 +71,7 @@ struct server_config {
     struct listener_list http;
     struct auth_config auth;       // server_start sets its admin_token
     struct audit *audit;           // the audit trail, or NULL; server_start sets it
+    struct tls_identities *certificates; // those of the listeners, or NULL; server_start sets it
     struct server_process process;
     const char *const *http_hosts; // names allowed in Host
     size_t n_http_hosts;

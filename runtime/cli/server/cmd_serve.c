@@ -25,6 +25,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/io/fs_pool_descriptors.h"
+#include "runtime/io/tls.h"
 #include "runtime/record/value.h"
 #include "runtime/api/routes.h"
 #include "runtime/record/json_put.h"
@@ -155,6 +156,7 @@ static bool obey(struct looking *l, int signal)
     if (signal != SIGHUP || l->development || !signals_hangup_reloads())
         return signal != 0 || (l->end.wanted && all_ended(&l->end, l->server));
     service_notify_reloading();
+    tls_identities_reload(server_settings(l->server)->certificates);
     job_reload_all(l->reloading);
     service_notify("READY=1");
     return false;

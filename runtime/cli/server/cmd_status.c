@@ -26,6 +26,21 @@ static struct table_print *job_table(struct overview *o)
     return t;
 }
 
+// Appends a line for each TLS certificate. A server without TLS has no such field.
+static void append_certificates(struct overview *o, struct buf *text)
+{
+    struct value all = json_get(&o->status, "certificates", &o->arena), c;
+    struct value_iter it;
+    struct bytes name;
+
+    if (!value_is_array(&all))
+        return;
+    value_iter_init(&it, &all, &o->arena);
+    while (value_iter_next(&it, &name, &c, NULL) == 1)
+        wrap_append(text, stdout, 0, "certificate %s  valid until %.10s",
+                    overview_text(o, &c, "file"), overview_text(o, &c, "expires"));
+}
+
 static void print_status(const struct args *a, struct overview *o)
 {
     struct table_style style = {.width = terminal_width(stdout), .color = o->color};
@@ -35,6 +50,7 @@ static void print_status(const struct args *a, struct overview *o)
     wrap_append(&text, stdout, 0, "leat %s  kafka %s  http %s",
                 overview_text(o, &o->status, "version"), overview_text(o, &o->status, "kafka"),
                 overview_text(o, &o->status, "http"));
+    append_certificates(o, &text);
     overview_cluster(o, 0, &text);
     buf_append_byte(&text, '\n');
     if (person) {

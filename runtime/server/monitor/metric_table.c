@@ -14,6 +14,10 @@ static const struct metric process[] = {
      {"version", "revision"},
      .help = "Always 1; the labels name the build."},
     {"leat_disk_free_bytes", "gauge", .help = "Free space on the disk of the data directory."},
+    {"leat_certificate_expiry_timestamp_seconds",
+     "gauge",
+     {"file"},
+     .help = "When the TLS certificate in use expires; absent without TLS."},
     {"leat_resident_bytes", "gauge", .help = "Resident memory.",
      .newer = "process_resident_memory_bytes"},
 };

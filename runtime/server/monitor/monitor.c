@@ -127,6 +127,20 @@ static void refresh_disk(struct monitor *m)
         f->disk_lasts_ms = (int64_t)((double)f->disk_free / loss * 1000);
 }
 
+static void refresh_certificates(struct monitor *m, struct tls_identities *all)
+{
+    enum { CERTIFICATES_MAX = 3 * LISTENERS_MAX };
+    struct server_snapshot *f = &m->snapshot;
+
+    if (all == NULL)
+        return;
+    struct tls_status *list = arena_alloc(&m->arena, CERTIFICATES_MAX * sizeof *list);
+    while (f->n_certificates < CERTIFICATES_MAX &&
+           tls_identities_status(all, f->n_certificates, &list[f->n_certificates]))
+        f->n_certificates++;
+    f->certificates = list;
+}
+
 static void refresh(struct monitor *m)
 {
     const struct server_config *c = server_settings(m->server);
@@ -149,6 +163,7 @@ static void refresh(struct monitor *m)
     }
     if (backend->ops->health != NULL)
         backend->ops->health(backend, &f->health);
+    refresh_certificates(m, c->certificates);
     refresh_disk(m);
     refresh_jobs(m);
 }
@@ -224,6 +239,7 @@ static void take_sample(struct thread_pool_task *task)
     struct monitor *m = container_of(task, struct monitor, sampling);
     struct slow_stats sample;
 
+    tls_identities_reload(server_settings(m->server)->certificates);
     slow_stats_take(&sample, m->server, &m->sample,
                     clock_mono_ms(clock_system()) < m->times_until_ms);
     pthread_mutex_lock(&m->lock);

@@ -29,6 +29,9 @@ const char *const problem_codes[PROBLEM_KINDS] = {
     [PROBLEM_LAG_GROWING] = "lag-growing",
     [PROBLEM_LATE_RECORDS] = "late-records",
     [PROBLEM_NOT_RELOADED] = "not-reloaded",
+    [PROBLEM_CERTIFICATE_EXPIRING] = "certificate-expiring",
+    [PROBLEM_CERTIFICATE_REJECTED] = "certificate-rejected",
+    [PROBLEM_KEY_READABLE] = "key-readable",
     [PROBLEM_INSECURE] = "insecure",
 };
 
@@ -130,6 +133,31 @@ static void find_in_partitions(struct search *s)
     }
 }
 
+static void find_in_certificate(struct search *s, const struct tls_status *c)
+{
+    const int64_t warn_ms = TLS_EXPIRY_WARN_DAYS * INT64_C(24) * 60 * MINUTE_MS;
+    size_t first = s->found.n;
+    char when[DATETIME_TEXT_SIZE];
+
+    datetime_format(c->expires_ms, when);
+    if (c->expires_ms < s->snapshot->now)
+        add(s, PROBLEM_CERTIFICATE_EXPIRING,
+            "The certificate %s expired on %.19sZ, and clients refuse it", c->cert, when);
+    else if (c->expires_ms - s->snapshot->now < warn_ms)
+        add(s, PROBLEM_CERTIFICATE_EXPIRING, "The certificate %s expires on %.19sZ", c->cert, when);
+    if (c->reload_error[0] != 0)
+        add(s, PROBLEM_CERTIFICATE_REJECTED, "The previous certificate stays in use: %s",
+            c->reload_error);
+    else if (c->uncovered_host[0] != 0)
+        add(s, PROBLEM_CERTIFICATE_REJECTED,
+            "The certificate %s is not valid for %s, the host that clients are told to use",
+            c->cert, c->uncovered_host);
+    if (c->key_is_public)
+        add(s, PROBLEM_KEY_READABLE, "Every user of this machine may read the key %s", c->key);
+    for (size_t i = first; i < s->found.n; i++)
+        s->found.list[i].subject = arena_printf(&s->found.arena, "certificate %s", c->cert);
+}
+
 static void find_in_server(struct search *s)
 {
     const struct server_snapshot *f = s->snapshot;
@@ -149,6 +177,8 @@ static void find_in_server(struct search *s)
         add(s, PROBLEM_DISK_FULL, "At this rate the disk of %s will be full in %s", f->data_dir,
             lasts);
     }
+    for (size_t i = 0; i < f->n_certificates; i++)
+        find_in_certificate(s, &f->certificates[i]);
     if (f->open_host != NULL)
         add(s, PROBLEM_INSECURE, "The server listens on %s without %s", f->open_host,
             f->open_host_authenticates ? "TLS" : "authentication");

@@ -28,6 +28,9 @@ enum problem_kind {
     PROBLEM_LAG_GROWING,
     PROBLEM_LATE_RECORDS,
     PROBLEM_NOT_RELOADED,
+    PROBLEM_CERTIFICATE_EXPIRING,
+    PROBLEM_CERTIFICATE_REJECTED,
+    PROBLEM_KEY_READABLE,
     PROBLEM_INSECURE,
     PROBLEM_KINDS
 };
@@ -40,7 +43,7 @@ extern const char *const problem_codes[PROBLEM_KINDS];
 
 struct problem {
     enum problem_kind kind;
-    const char *subject;     // "job NAME", "group NAME" or "server"
+    const char *subject;     // "job NAME", "group NAME", "certificate FILE" or "server"
     const char *job, *group; // the job or consumer group affected, or NULL
     const char *sentence;
     const char *next;         // a suggested command, to run in the server's directory

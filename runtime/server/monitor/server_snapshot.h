@@ -8,6 +8,7 @@
 #include "runtime/jobs/broker_backend.h"
 #include "runtime/broker/broker.h"
 #include "runtime/broker/storage/scrubber.h"
+#include "runtime/io/tls.h"
 
 struct outbox_snapshot {
     const char *topic;
@@ -61,7 +62,8 @@ struct server_snapshot {
     int64_t disk_lasts_ms;         // time until the disk is full; 0: it is not filling up
     struct job_snapshot *jobs;
     const struct group_snapshot *groups; // consumer groups, up to 5 s old
-    size_t n_jobs, n_groups;
+    const struct tls_status *certificates;
+    size_t n_jobs, n_groups, n_certificates;
 };
 
 #endif

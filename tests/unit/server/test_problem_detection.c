@@ -19,6 +19,7 @@ struct fixture {
     struct job_snapshot job;
     struct group_snapshot group;
     struct group_topic_snapshot reading;
+    struct tls_status certificate;
     struct problems problems;
     struct timeseries history;
 };
@@ -33,7 +34,12 @@ static void given_healthy(struct fixture *x)
                                         .jobs = &x->job,
                                         .n_jobs = 1,
                                         .groups = &x->group,
-                                        .n_groups = 1};
+                                        .n_groups = 1,
+                                        .certificates = &x->certificate,
+                                        .n_certificates = 1};
+    x->certificate = (struct tls_status){.cert = "server.pem",
+                                         .key = "server.key",
+                                         .expires_ms = x->facts.now + 8760 * (int64_t)HOUR};
 }
 
 static int set_up(void **state)
@@ -112,6 +118,15 @@ static void inject(struct fixture *x, enum problem_kind kind)
         break;
     case PROBLEM_NOT_RELOADED:
         x->job.outdated = true;
+        break;
+    case PROBLEM_CERTIFICATE_EXPIRING:
+        x->certificate.expires_ms = x->facts.now + (int64_t)HOUR * 24 * 14 - 1;
+        break;
+    case PROBLEM_CERTIFICATE_REJECTED:
+        SAY(x->certificate.reload_error, "the key does not match");
+        break;
+    case PROBLEM_KEY_READABLE:
+        x->certificate.key_is_public = true;
         break;
     case PROBLEM_INSECURE:
         x->facts.open_host = "0.0.0.0";
