@@ -22,6 +22,7 @@
 #include "runtime/broker/storage/scrubber.h"
 #include "runtime/broker/session.h"
 #include "runtime/broker/traffic_stats.h"
+#include "runtime/broker/txn/producer_owners.h"
 
 #define HOUSEKEEPING_MS 1000
 #define CHORE_THREADS 8
@@ -186,6 +187,7 @@ void broker_free(struct broker *b)
     fs_pool_free(b->files);
     disk_space_deinit(&b->storage);
     flusher_free(b->flusher);
+    producer_owners_free(b->producer_ids.owners);
     broker_settings_close(b);
     metadata_close(&b->metadata);
     datadir_close(&b->dir);

@@ -23,6 +23,7 @@ struct fetch_session {
     size_t n_entries, bytes;
     int32_t id, epoch;
     bool by_id;
+    uint64_t owner; // the hash of the principal that created it
     int64_t created_ms, used_ms;
 };
 
@@ -250,7 +251,10 @@ int16_t fetch_sessions_expand(struct fetch_sessions *all, struct fetch_request *
                               struct arena *a, struct fetch_ticket *t)
 {
     struct fetch_session *s = find(all, q->session_id);
+    uint64_t owner = bytes_hash(t->owner, all->by_id.seed);
 
+    if (s != NULL && s->owner != owner)
+        s = NULL;
     t->id = 0;
     t->incremental = q->session_epoch != EPOCH_FINAL && q->session_epoch != EPOCH_INITIAL;
     if (t->incremental) {
@@ -264,6 +268,7 @@ int16_t fetch_sessions_expand(struct fetch_sessions *all, struct fetch_request *
     }
     if (s == NULL)
         return KAFKA_OK;
+    s->owner = owner;
     if (!add_requested(all, s, q)) {
         ASSERT(t->incremental);
         end(all, s);

@@ -41,7 +41,8 @@ struct fetch_sessions {
 
 // The session state of one fetch in progress. The session may be closed while the fetch waits.
 struct fetch_ticket {
-    bool by_id; // input: the request names topics by id
+    bool by_id;         // input: the request names topics by id
+    struct bytes owner; // input: the principal; a session does not exist for any other
     bool incremental;
     int32_t id;    // session id; 0 if none
     int32_t epoch; // the epoch that the session expects next

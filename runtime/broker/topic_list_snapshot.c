@@ -96,14 +96,22 @@ size_t topic_names_size(const struct bytes *names, int32_t n)
     return size;
 }
 
-int topic_pattern_match(struct bytes pattern, const struct topic_list *l, struct topic_names *out,
+bool topic_is_visible(const struct topic_visibility *v, struct bytes topic)
+{
+    return v->shows == NULL || v->shows(v->arg, topic);
+}
+
+// Hidden names never reach the matcher, since a pattern could probe them by exceeding its budget.
+int topic_pattern_match(struct bytes pattern, const struct topic_list *l,
+                        const struct topic_visibility *visible, struct topic_names *out,
                         struct err *e)
 {
     struct bytes *names = heap_alloc(l->n * sizeof *names);
-    size_t n = l->n;
+    size_t n = 0;
 
-    for (size_t i = 0; i < n; i++)
-        names[i] = l->topics[i].name;
+    for (size_t i = 0; i < l->n; i++)
+        if (topic_is_visible(visible, l->topics[i].name))
+            names[n++] = l->topics[i].name;
     int rc = pattern_filter(pattern, names, &n, e);
     if (rc == 0)
         topic_names_set(out, names, (int32_t)n);

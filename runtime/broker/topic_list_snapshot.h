@@ -31,6 +31,15 @@ void topic_list_add(struct topic_list *l, struct bytes name, struct uuid id, int
 const struct listed_topic *topic_list_by_name(const struct topic_list *l, struct bytes name);
 const struct listed_topic *topic_list_by_id(const struct topic_list *l, struct uuid id);
 
+// A filter for the topics that the sender of a request may know of. All zeroes hides none.
+struct topic_visibility {
+    bool (*shows)(const void *arg, struct bytes topic);
+    const void *arg;
+    uint64_t generation; // a number that changes whenever the results of `shows` may have
+};
+
+bool topic_is_visible(const struct topic_visibility *v, struct bytes topic);
+
 // A set of topic names. All zeroes is the empty set.
 struct topic_names {
     struct bytes *items; // sorted and unique; shares one allocation with the strings
@@ -44,8 +53,9 @@ void topic_names_clear(struct topic_names *s);
 bool topic_names_has(const struct topic_names *s, struct bytes name);
 bool topic_names_eq(const struct topic_names *a, const struct topic_names *b);
 size_t topic_names_size(const struct bytes *names, int32_t n);
-// Sets `out` to the topics that the pattern matches. Fails as pattern_filter does.
-int topic_pattern_match(struct bytes pattern, const struct topic_list *l, struct topic_names *out,
+// Sets `out` to the visible topics that the pattern matches. Fails as pattern_filter does.
+int topic_pattern_match(struct bytes pattern, const struct topic_list *l,
+                        const struct topic_visibility *visible, struct topic_names *out,
                         struct err *e) LEAT_CHECKED;
 
 #endif

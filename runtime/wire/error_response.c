@@ -8,7 +8,7 @@
 
 struct error_context {
     int version;
-    int16_t error;
+    struct wire_error error;
     struct arena *arena;
 };
 
@@ -60,8 +60,13 @@ static void fill_errors(const struct error_context *r, const struct wire_message
     const struct wire_field *from = first_list(request, r->version),
                             *to = first_list(m, r->version);
 
-    copy_value(code, out, (const char *)&r->error);
-    if (code != NULL || from == NULL || to == NULL || to->of == NULL)
+    if (code == NULL)
+        code = find_value(m, r->version, WIRE_INT16, "partition_error_code");
+    copy_value(code, out, (const char *)&r->error.code);
+    if (!bytes_is_null(r->error.message))
+        copy_value(find_value(m, r->version, WIRE_STRING, "error_message"), out,
+                   (const char *)&r->error.message);
+    if ((code != NULL && !r->error.on_items) || from == NULL || to == NULL || to->of == NULL)
         return;
     struct wire_array items = wire_array_load(in + from->offset), results = {0};
     results.n = items.n > 0 ? items.n : 0;
@@ -78,6 +83,12 @@ static void fill_errors(const struct error_context *r, const struct wire_message
 
 void *wire_error_response(const struct wire_request *q, const void *body, int16_t error,
                           struct arena *a)
+{
+    return wire_error_response_of(q, body, (struct wire_error){error, BYTES_NULL, false}, a);
+}
+
+void *wire_error_response_of(const struct wire_request *q, const void *body,
+                             struct wire_error error, struct arena *a)
 {
     void *response = wire_new(a, q->api->response, 1);
 

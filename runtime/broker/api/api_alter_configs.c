@@ -198,27 +198,63 @@ struct outcome {
     struct bytes *message;
 };
 
+struct submitted {
+    struct outcome out;
+    struct metadata_command command;
+};
+
+static void audit_settings(const struct request *r, const struct metadata_command *c)
+{
+    struct buf text = BUF_EMPTY;
+
+    if (r->broker->config.audit == NULL)
+        return;
+    buf_printf(&text, "%s", c->keep ? "changed:" : "replaced all settings by:");
+    for (int i = 0; i < c->n_settings; i++) {
+        const struct topic_setting *s = &c->settings[i];
+
+        if (bytes_is_null(s->value))
+            buf_printf(&text, " %.*s (removed)", BYTES_FMT(s->name));
+        else
+            buf_printf(&text, " %.*s=%.*s", BYTES_FMT(s->name), BYTES_FMT(s->value));
+    }
+    bool of_topic = c->resource == RESOURCE_TOPIC;
+
+    api_audit_change(r, of_topic ? ACL_TOPIC : ACL_CLUSTER, of_topic ? c->name : CLUSTER_RESOURCE,
+                     "%.*s", BYTES_FMT(buf_bytes(&text)));
+    buf_deinit(&text);
+}
+
 static void stored(struct request *r, void *arg, int rc, const struct err *e)
 {
-    struct outcome *out = arg;
+    struct submitted *s = arg;
 
-    if (rc == 0)
+    if (rc == 0) {
+        audit_settings(r, &s->command);
         return;
-    *out->error = rc == LEAT_ELIMIT ? KAFKA_POLICY_VIOLATION : api_slot_error(rc, false);
-    *out->message = api_text(r, e);
+    }
+    *s->out.error = rc == LEAT_ELIMIT ? KAFKA_POLICY_VIOLATION : api_slot_error(rc, false);
+    *s->out.message = api_text(r, e);
 }
 
 static void alter(struct alteration *a, bool validate_only, struct outcome out)
 {
     struct request *r = a->request;
-    struct outcome *kept = arena_alloc(&r->arena, sizeof *kept);
     struct err e = {0};
 
-    *kept = out;
+    *out.error = permission_check_config(r, (int8_t)a->command.resource, a->command.name);
+    if (*out.error != KAFKA_OK) {
+        *out.message = permission_message(r);
+        return;
+    }
     *out.error = make_command(a, &e);
     *out.message = *out.error != KAFKA_OK ? api_text(r, &e) : BYTES_NULL;
-    if (*out.error == KAFKA_OK && !validate_only)
-        request_submit(r, &a->command, stored, kept);
+    if (*out.error != KAFKA_OK || validate_only)
+        return;
+    struct submitted *s = arena_alloc(&r->arena, sizeof *s);
+
+    *s = (struct submitted){out, a->command};
+    request_submit(r, &a->command, stored, s);
 }
 
 void api_alter_configs(struct request *r)

@@ -29,6 +29,7 @@ static struct group_entry *step(struct request *r, const struct consumer_heartbe
     struct group_entry *entry = groups_find(gs, h->q.group_id);
     struct consumer_env w = groups_env(gs, &r->arena);
 
+    w.visible = permission_visible_topics(r);
     if (entry != NULL && entry->consumer != NULL) {
         consumer_step_heartbeat(entry->consumer, h, &w, res);
         return entry;
@@ -49,12 +50,24 @@ static struct group_entry *step(struct request *r, const struct consumer_heartbe
     return NULL;
 }
 
+static bool may_subscribe(struct request *r, struct consumer_group_heartbeat_response *res)
+{
+    const struct consumer_group_heartbeat_request *q = r->body;
+
+    for (int32_t i = 0; i < q->subscribed_topic_names.n && res->error_code == KAFKA_OK; i++)
+        res->error_code = permission_check(r, ACL_TOPIC, q->subscribed_topic_names.items[i]);
+    if (res->error_code != KAFKA_OK)
+        res->error_message = permission_message(r);
+    return res->error_code == KAFKA_OK;
+}
+
 void api_consumer_group_heartbeat(struct request *r)
 {
     struct consumer_group_heartbeat_response *res =
         WIRE_NEW(&r->arena, consumer_group_heartbeat_response, 1);
     struct consumer_heartbeat h = heartbeat_of(r);
-    struct group_entry *entry = consumer_heartbeat_check(&h.q, res) ? step(r, &h, res) : NULL;
+    struct group_entry *entry =
+        may_subscribe(r, res) && consumer_heartbeat_check(&h.q, res) ? step(r, &h, res) : NULL;
 
     if (entry != NULL)
         groups_reply_when_saved(entry, r, res, &res->error_code);
@@ -113,6 +126,31 @@ static void describe_group(const struct consumer_group *g, const struct consumer
         describe_member(g->members[i], w, &out->members.items[i]);
 }
 
+static bool may_see_assignment(struct request *r,
+                               const struct consumer_group_describe_response_assignment *a)
+{
+    for (int32_t i = 0; i < a->topic_partitions.n; i++)
+        if (permission_check(r, ACL_TOPIC, a->topic_partitions.items[i].topic_name) != KAFKA_OK)
+            return false;
+    return true;
+}
+
+// Returns whether the principal may describe every topic that the description of a group names.
+static bool may_see_topics(struct request *r,
+                           const struct consumer_group_describe_response_group *g)
+{
+    for (int32_t i = 0; i < g->members.n; i++) {
+        const struct consumer_group_describe_response_member *m = &g->members.items[i];
+
+        for (int32_t k = 0; k < m->subscribed_topic_names.n; k++)
+            if (permission_check(r, ACL_TOPIC, m->subscribed_topic_names.items[k]) != KAFKA_OK)
+                return false;
+        if (!may_see_assignment(r, &m->assignment) || !may_see_assignment(r, &m->target_assignment))
+            return false;
+    }
+    return true;
+}
+
 // Describes each group only once, so that duplicate ids cannot inflate the response.
 void api_consumer_group_describe(struct request *r)
 {
@@ -128,21 +166,34 @@ void api_consumer_group_describe(struct request *r)
         WIRE_NEW(&r->arena, consumer_group_describe_response_group, (size_t)q->group_ids.n);
     for (int32_t i = 0; i < q->group_ids.n; i++) {
         struct bytes id = q->group_ids.items[i];
-        struct group_entry *entry = groups_find(gs, id);
+        int16_t refusal = permission_check(r, ACL_GROUP, id);
+        struct group_entry *entry = refusal == KAFKA_OK ? groups_find(gs, id) : NULL;
         struct consumer_group_describe_response_group *out;
 
         if (entry != NULL && hashmap_put(&seen, id, entry) != NULL)
             continue;
         out = &res->groups.items[res->groups.n++];
         out->group_id = id;
+        if (refusal != KAFKA_OK) {
+            out->error_code = refusal;
+            out->error_message = permission_message(r);
+            continue;
+        }
         if (entry == NULL || entry->consumer == NULL) { // clients fall back to DescribeGroups
             out->error_code = id.n > 0 ? KAFKA_GROUP_ID_NOT_FOUND : KAFKA_INVALID_GROUP_ID;
             out->error_message = bytes_str("no such group of the consumer protocol");
             continue;
         }
         describe_group(entry->consumer, &w, out);
-        if (q->include_authorized_operations)
-            out->authorized_operations = ON_GROUP;
+        if (permissions_apply(r) && !may_see_topics(r, out)) {
+            wire_defaults(&wire_consumer_group_describe_response_group, out);
+            out->group_id = id;
+            out->error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+            out->error_message = BYTES_LIT("permission denied: this requires ACLs that allow "
+                                           "Describe on all topics that the group reads");
+        } else if (q->include_authorized_operations) {
+            out->authorized_operations = permission_operations(r, ACL_GROUP, id);
+        }
     }
     hashmap_deinit(&seen);
     request_reply(r, res);

@@ -6,8 +6,10 @@ static void added(struct request *r, void *arg, int rc, const struct err *e)
 {
     struct create_partitions_response_result *out = arg;
 
-    if (rc == 0)
+    if (rc == 0) {
+        api_audit_change(r, ACL_TOPIC, out->name, "added partitions");
         return;
+    }
     if (rc == LEAT_ELIMIT)
         out->error_code = KAFKA_POLICY_VIOLATION;
     else
@@ -21,6 +23,10 @@ static int16_t add(struct request *r, const struct create_partitions_request_top
     const struct create_partitions_request *q = r->body;
     struct topic *t = metadata_topic(&r->broker->metadata, in->name);
 
+    if (permission_check(r, ACL_TOPIC, in->name) != KAFKA_OK) {
+        out->error_message = permission_message(r);
+        return KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    }
     if (t == NULL)
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     if (t->internal)

@@ -83,7 +83,8 @@ static int make_journal_if_named(struct request *r)
     const struct create_topics_request *q = r->body;
 
     for (int32_t i = 0; i < q->topics.n; i++)
-        if (bytes_eq_str(q->topics.items[i].name, JOURNAL_TOPIC))
+        if (bytes_eq_str(q->topics.items[i].name, JOURNAL_TOPIC) &&
+            permission_shows(r, ACL_TOPIC, q->topics.items[i].name))
             return journal_ready(&r->broker->groups.journal, NULL);
     return 0;
 }
@@ -96,6 +97,9 @@ static int16_t check_name(struct request *r, const struct create_topics_request_
 
     if (is_twice(r->body, in->name))
         return err_set(e, 0, "duplicate topic in the request"), KAFKA_INVALID_REQUEST;
+    if (permission_check(r, ACL_TOPIC, in->name) != KAFKA_OK)
+        return err_set(e, 0, "%.*s", BYTES_FMT(permission_message(r))),
+               KAFKA_TOPIC_AUTHORIZATION_FAILED;
     rc = metadata_check_name(&b->metadata, in->name, e);
     if (rc == 0 && metadata_topic(&b->metadata, in->name) != NULL)
         rc = err_set(e, LEAT_EEXISTS, "the topic %.*s already exists", BYTES_FMT(in->name));
@@ -132,14 +136,23 @@ static void refuse(struct request *r, struct create_topics_response_topic *out, 
     out->name = name;
     out->error_code = error;
     out->error_message = api_text(r, e);
+    // The message about a collision names the other topic, which may be hidden.
+    if (error == KAFKA_INVALID_TOPIC && permissions_apply(r) &&
+        metadata_check_spelling(name, NULL) == 0)
+        out->error_message = BYTES_LIT("the topic name is reserved, or collides with a name that "
+                                       "differs only in '.' and '_'");
     out->num_partitions = -1;
     out->replication_factor = -1;
 }
 
-static void created(struct request *r, void *out, int rc, const struct err *e)
+static void created(struct request *r, void *arg, int rc, const struct err *e)
 {
+    struct create_topics_response_topic *out = arg;
+
     if (rc < 0)
         refuse(r, out, create_error(rc), e);
+    else
+        api_audit_change(r, ACL_TOPIC, out->name, "created");
 }
 
 static void create_one(struct request *r, const struct create_topics_request_topic *in,
@@ -171,6 +184,10 @@ static void create_one(struct request *r, const struct create_topics_request_top
     if (!q->validate_only)
         request_submit(r, &c, created, out);
     out->topic_id = c.id;
+    if (!permission_has(r, ACL_DESCRIBE_CONFIGS, ACL_TOPIC, in->name)) {
+        out->topic_config_error_code = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+        return;
+    }
     out->num_partitions =
         c.n_partitions == -1 ? r->broker->config.default_partitions : c.n_partitions;
     out->replication_factor = 1;

@@ -50,10 +50,13 @@ static void stored(struct request *r, void *arg, int rc, const struct err *e)
 {
     struct deletion *d = arg;
 
-    (void)r;
     (void)e;
     if (rc < 0)
         d->out->error_code = api_slot_error(rc, false);
+    else
+        api_audit_change(r, ACL_TOPIC, bytes_str(partition_topic(d->slot->partition)),
+                         "partition %d starts at offset %lld", d->out->partition_index,
+                         (long long)d->offset);
 }
 
 // Validates a new log start offset and queues the metadata change. Takes over the reference to `s`.
@@ -85,6 +88,9 @@ static void delete_one(struct request *r, struct bytes topic,
 
     out->partition_index = in->partition_index;
     out->low_watermark = -1;
+    out->error_code = permission_check(r, ACL_TOPIC, topic);
+    if (out->error_code != KAFKA_OK)
+        return;
     if (t != NULL && (t->internal || !(t->config.cleanup_policy & CLEANUP_DELETE))) {
         out->error_code = t->internal ? KAFKA_INVALID_TOPIC : KAFKA_POLICY_VIOLATION;
         return;
@@ -123,6 +129,8 @@ void api_delete_records(struct request *r)
     for (int32_t i = 0; i < q->topics.n; i++) {
         const struct delete_records_request_topic *t = &q->topics.items[i];
 
+        if (!permission_shows(r, ACL_TOPIC, t->name))
+            continue;
         for (int32_t k = 0; k < t->partitions.n; k++)
             request_open(r, t->name, t->partitions.items[k].partition_index);
     }

@@ -31,10 +31,33 @@ static void deleted(struct request *r, void *arg, int rc, const struct err *e)
 {
     struct delete_topics_response_topic *out = arg;
 
-    if (rc == 0)
+    if (rc == 0) {
+        api_audit_change(r, ACL_TOPIC, out->name, "deleted");
         return;
+    }
     out->error_code = api_slot_error(rc, false);
     out->error_message = api_text(r, e);
+}
+
+// Checks the permission on a topic, which is NULL if it does not exist. Only a principal that may
+// describe a topic learns that it does not exist, or the name that belongs to an id.
+static bool may_delete(struct request *r, const struct topic *t,
+                       struct delete_topics_response_topic *out)
+{
+    if (t == NULL && bytes_is_null(out->name))
+        return true;
+    struct bytes name = t != NULL ? bytes_str(t->name) : out->name;
+    bool visible = permission_has(r, ACL_DESCRIBE, ACL_TOPIC, name);
+
+    if (t == NULL && visible)
+        return true;
+    out->error_code = permission_check(r, ACL_TOPIC, name);
+    if (out->error_code == KAFKA_OK)
+        return true;
+    out->error_message = permission_message(r);
+    if (visible)
+        out->name = arena_copy(&r->arena, name);
+    return false;
 }
 
 static void delete_one(struct request *r, struct bytes name, struct uuid id,
@@ -51,6 +74,8 @@ static void delete_one(struct request *r, struct bytes name, struct uuid id,
         out->error_message = bytes_str("list each topic once, either by name or by id");
         return;
     }
+    if (!may_delete(r, t, out))
+        return;
     if (t == NULL) {
         out->error_code = by_id ? KAFKA_UNKNOWN_TOPIC_ID : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         return;

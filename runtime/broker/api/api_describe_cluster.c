@@ -17,7 +17,8 @@ void api_describe_cluster(struct request *r)
     } else {
         res->controller_id = r->broker->leader;
         if (q->include_cluster_authorized_operations)
-            res->cluster_authorized_operations = ON_CLUSTER;
+            res->cluster_authorized_operations =
+                permission_operations(r, ACL_CLUSTER, CLUSTER_RESOURCE);
         API_ARRAY(r, res->brokers, describe_cluster_response_broker, 1);
         res->brokers.items[0].broker_id = r->broker->config.node_id;
         res->brokers.items[0].host = api_host(r);

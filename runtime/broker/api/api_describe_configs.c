@@ -111,7 +111,10 @@ void api_describe_configs(struct request *r)
 
         out->resource_type = in->resource_type;
         out->resource_name = in->resource_name;
-        if (i >= DESCRIBED_MAX) {
+        out->error_code = permission_check_config(r, in->resource_type, in->resource_name);
+        if (out->error_code != KAFKA_OK) {
+            out->error_message = permission_message(r);
+        } else if (i >= DESCRIBED_MAX) {
             out->error_code = KAFKA_POLICY_VIOLATION;
             out->error_message = bytes_str("too many resources for one response");
         } else if (in->resource_type == RESOURCE_TOPIC) {

@@ -77,6 +77,8 @@ static void add_topic(struct request *r, const struct topic *t, const int32_t *r
 {
     struct describe_log_dirs_response_topic *out = &result->topics.items[result->topics.n];
 
+    if (!permission_shows(r, ACL_TOPIC, bytes_str(t->name)))
+        return;
     out->name = arena_copy(&r->arena, bytes_str(t->name));
     out->partitions.items = WIRE_NEW(&r->arena, describe_log_dirs_response_partition, (size_t)n);
     for (int32_t i = 0; i < n && out->partitions.n < t->n_partitions; i++) {

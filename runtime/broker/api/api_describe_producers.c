@@ -34,6 +34,11 @@ static void describe_one(struct request *r, struct bytes topic, int32_t *listed,
 {
     struct slot *s;
 
+    out->error_code = permission_check(r, ACL_TOPIC, topic);
+    if (out->error_code != KAFKA_OK) {
+        out->error_message = permission_message(r);
+        return;
+    }
     if (*listed >= RESPONSE_PRODUCERS_MAX) {
         out->error_code = KAFKA_POLICY_VIOLATION;
         out->error_message =

@@ -46,7 +46,10 @@ static bool fill_topic(struct request *r, struct bytes name, int32_t first, int3
     int32_t *self = &r->broker->config.node_id, left;
 
     out->name = name;
-    out->topic_authorized_operations = ON_TOPIC;
+    out->error_code = permission_check(r, ACL_TOPIC, name);
+    if (out->error_code != KAFKA_OK)
+        return false;
+    out->topic_authorized_operations = permission_operations(r, ACL_TOPIC, name);
     if (t == NULL) {
         out->error_code = api_no_topic_error(name);
         return false;

@@ -96,6 +96,8 @@ static const struct api rows[] = {
 
 static void dispatch(struct request *r)
 {
+    if (!permission_admit(r))
+        return;
     if (broker_leads(r->broker))
         r->api->run(r);
     else

@@ -11,7 +11,8 @@
 //   poll      new records or max_wait_ms       gather
 //
 // A waiting request keeps its partitions open but holds no records, so many requests with a large
-// min_bytes cannot exhaust memory.
+// min_bytes cannot exhaust memory. Its permissions are checked again whenever ACLs have changed, so
+// it returns no record that was appended after Read was revoked.
 #include "runtime/broker/api/api_handlers.h"
 
 #include "runtime/broker/api/fetch_gather.h"
@@ -26,6 +27,7 @@ struct fetch_op {
     struct fetch_ticket ticket;
     struct gather gather;
     int64_t deadline;
+    uint64_t generation; // the permissions_generation at the last check of the topics
 };
 
 static void fetch_gather(struct request *r);
@@ -67,6 +69,53 @@ static void fetch_reply(struct request *r)
     request_reply_records(r, op->response, g->records, (size_t)g->n);
 }
 
+// --- permissions ---
+
+static void refuse_parts(struct gather *g, struct fetch_part *parts, int32_t n)
+{
+    for (int32_t i = 0; i < n; i++) {
+        if (parts[i].slot != NULL)
+            slot_unref(parts[i].slot);
+        parts[i].slot = NULL;
+        gather_fail(g, &parts[i], KAFKA_TOPIC_AUTHORIZATION_FAILED);
+    }
+}
+
+static const struct topic *find_topic(struct request *r, const struct fetch_request_topic *in)
+{
+    const struct fetch_op *op = r->op;
+    struct metadata *m = &r->broker->metadata;
+
+    return op->ticket.by_id ? metadata_topic_by_id(m, in->topic_id) : metadata_topic(m, in->topic);
+}
+
+// Fails the partitions that the principal may not read, and returns whether there are any. Does
+// nothing unless ACLs are in force and have changed since the last call.
+static bool refuse_topics(struct request *r)
+{
+    const struct fetch_request *q = r->body;
+    struct fetch_op *op = r->op;
+    uint64_t generation = permissions_generation(r);
+    bool refused = false;
+
+    if (generation == op->generation)
+        return false;
+    op->generation = generation;
+    for (int32_t i = 0, at = 0; i < q->topics.n; at += q->topics.items[i++].partitions.n) {
+        const struct fetch_request_topic *in = &q->topics.items[i];
+        const struct topic *t = find_topic(r, in);
+
+        if (t == NULL && op->ticket.by_id)
+            continue;
+        if ((t != NULL ? permission_check_topic(r, t)
+                       : permission_check(r, ACL_TOPIC, in->topic)) == KAFKA_OK)
+            continue;
+        refuse_parts(&op->gather, &op->gather.parts[at], in->partitions.n);
+        refused = true;
+    }
+    return refused;
+}
+
 // --- polling ---
 
 static bool fetch_check(struct wait *w, bool expired)
@@ -74,7 +123,7 @@ static bool fetch_check(struct wait *w, bool expired)
     struct request *r = container_of(w, struct request, wait);
     struct fetch_op *op = r->op;
 
-    if (!expired && !gather_is_stale(&op->gather))
+    if (!expired && !refuse_topics(r) && !gather_is_stale(&op->gather))
         return false;
     fetch_gather(r);
     return true;
@@ -130,7 +179,8 @@ static void cold_read_ended(struct request *r)
     struct fetch_op *op = r->op;
 
     r->broker->cold_bytes -= op->gather.room;
-    if (!is_due(r) && gather_is_stale(&op->gather)) // records arrived during the read
+    // Permissions may have been revoked during the read, or records may have arrived.
+    if (refuse_topics(r) || (!is_due(r) && gather_is_stale(&op->gather)))
         fetch_gather(r);
     else
         fetch_decide(r);
@@ -169,6 +219,7 @@ static void fetch_gather(struct request *r)
     struct gather *g = &op->gather;
 
     gather_reset(g);
+    refuse_topics(r);
     g->room = byte_limit(r);
     apply_quota(r, g);
     if (gather_parts(g, true)) {
@@ -186,9 +237,7 @@ static void open_topic(struct request *r, const struct fetch_request_topic *in,
                        struct fetch_part *parts)
 {
     struct fetch_op *op = r->op;
-    struct metadata *m = &r->broker->metadata;
-    const struct topic *t =
-        op->ticket.by_id ? metadata_topic_by_id(m, in->topic_id) : metadata_topic(m, in->topic);
+    const struct topic *t = find_topic(r, in);
     struct uuid id = t != NULL ? t->id : (struct uuid){{0}};
 
     for (int32_t i = 0; i < in->partitions.n; i++) {
@@ -257,9 +306,20 @@ void api_fetch(struct request *r)
     op->deadline = now + (q->max_wait_ms < FETCH_WAIT_MS_MAX ? q->max_wait_ms : FETCH_WAIT_MS_MAX);
     op->ticket.by_id = r->q.version >= FETCH_TOPIC_IDS_SINCE;
     op->response = WIRE_NEW(&r->arena, fetch_response, 1);
+    if (permissions_generation(r) != 0)
+        op->ticket.owner = bytes_str(r->session->principal.name);
     // Only replicas fetch with a replica id, and there are none. A client must not read beyond the
     // high watermark by claiming to be one.
-    if (q->replica_id >= 0 || q->replica_state.replica_id >= 0)
+    bool as_replica = q->replica_id >= 0 || q->replica_state.replica_id >= 0;
+
+    if (as_replica &&
+        permission_require(r, ACL_CLUSTER_ACTION, ACL_CLUSTER, CLUSTER_RESOURCE) != KAFKA_OK) {
+        lay_out(r, op);
+        refuse_parts(&op->gather, op->gather.parts, op->gather.n);
+        fetch_reply(r);
+        return;
+    }
+    if (as_replica)
         op->response->error_code = KAFKA_INVALID_REQUEST;
     else
         op->response->error_code =
@@ -269,5 +329,6 @@ void api_fetch(struct request *r)
         return;
     }
     lay_out(r, op);
+    refuse_topics(r);
     fetch_open(r);
 }

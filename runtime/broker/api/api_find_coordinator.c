@@ -26,6 +26,33 @@ static int16_t find_error(struct request *r, struct bytes *message)
     return KAFKA_COORDINATOR_NOT_AVAILABLE;
 }
 
+static enum acl_resource resource_of(const struct find_coordinator_request *q)
+{
+    if (q->key_type == KEY_GROUP)
+        return ACL_GROUP;
+    return q->key_type == KEY_TRANSACTION ? ACL_TRANSACTIONAL_ID : ACL_CLUSTER;
+}
+
+// Returns the coordinator of one key. `error` and `message` apply if the principal may describe it.
+static struct find_coordinator_response_coordinator
+coordinator_of(struct request *r, struct bytes key, int16_t error, struct bytes message)
+{
+    enum acl_resource type = resource_of(r->body);
+    struct find_coordinator_response_coordinator c = {
+        .key = key, .node_id = -1, .host = bytes_str(""), .port = -1};
+
+    c.error_code = permission_check(r, type, type == ACL_CLUSTER ? CLUSTER_RESOURCE : key);
+    c.error_message = c.error_code != KAFKA_OK ? permission_message(r) : message;
+    if (c.error_code == KAFKA_OK)
+        c.error_code = error;
+    if (c.error_code == KAFKA_OK) {
+        c.node_id = r->broker->config.node_id;
+        c.host = api_host(r);
+        c.port = api_port(r);
+    }
+    return c;
+}
+
 void api_find_coordinator(struct request *r)
 {
     const struct find_coordinator_request *q = r->body;
@@ -38,23 +65,19 @@ void api_find_coordinator(struct request *r)
     }
     struct find_coordinator_response *res = WIRE_NEW(&r->arena, find_coordinator_response, 1);
     if (r->q.version <= 3) {
-        res->error_code = error;
-        res->error_message = message;
-        res->node_id = error == KAFKA_OK ? r->broker->config.node_id : -1;
-        res->host = error == KAFKA_OK ? api_host(r) : bytes_str("");
-        res->port = error == KAFKA_OK ? api_port(r) : -1;
+        struct find_coordinator_response_coordinator c = coordinator_of(r, q->key, error, message);
+
+        res->error_code = c.error_code;
+        res->error_message = c.error_message;
+        res->node_id = c.node_id;
+        res->host = c.host;
+        res->port = c.port;
         request_reply(r, res);
         return;
     }
     API_ARRAY(r, res->coordinators, find_coordinator_response_coordinator, q->coordinator_keys.n);
-    for (int32_t i = 0; i < q->coordinator_keys.n; i++) {
-        struct find_coordinator_response_coordinator *c = &res->coordinators.items[i];
-        c->key = q->coordinator_keys.items[i];
-        c->error_code = error;
-        c->error_message = message;
-        c->node_id = error == KAFKA_OK ? r->broker->config.node_id : -1;
-        c->host = error == KAFKA_OK ? api_host(r) : bytes_str("");
-        c->port = error == KAFKA_OK ? api_port(r) : -1;
-    }
+    for (int32_t i = 0; i < q->coordinator_keys.n; i++)
+        res->coordinators.items[i] =
+            coordinator_of(r, q->coordinator_keys.items[i], error, message);
     request_reply(r, res);
 }

@@ -53,6 +53,7 @@ static bool join_consumers(struct request *r, struct group_entry *entry, const s
     struct consumer_env w = groups_env(entry->groups, &r->arena);
     const struct group_config *c = &entry->groups->config;
 
+    w.visible = permission_visible_topics(r);
     if (j->session_ms <= 0 || j->session_ms < c->session_ms_min ||
         j->session_ms > c->session_ms_max)
         res->error_code = KAFKA_INVALID_SESSION_TIMEOUT;
@@ -71,6 +72,7 @@ static void sync_consumers(struct request *r, struct group_entry *entry, const s
     struct sync_group_response *res = WIRE_NEW(&r->arena, sync_group_response, 1);
     struct consumer_env w = groups_env(entry->groups, &r->arena);
 
+    w.visible = permission_visible_topics(r);
     consumer_classic_sync(entry->consumer, s, &w, res);
     groups_reply_when_saved(entry, r, res, &res->error_code);
 }

@@ -33,8 +33,14 @@ static void describe_one(struct request *r, struct bytes id,
     int32_t i = 0;
 
     out->group_id = id;
+    out->error_code = permission_check(r, ACL_GROUP, id);
+    if (out->error_code != KAFKA_OK) {
+        if (r->q.version >= NOT_FOUND_SINCE)
+            out->error_message = permission_message(r);
+        return;
+    }
     if (q->include_authorized_operations)
-        out->authorized_operations = ON_GROUP;
+        out->authorized_operations = permission_operations(r, ACL_GROUP, id);
     if (entry == NULL || entry->consumer != NULL) {
         out->group_state = bytes_str("Dead");
         if (r->q.version >= NOT_FOUND_SINCE) {
@@ -92,7 +98,8 @@ void api_list_groups(struct request *r)
         struct list_groups_response_group *out = &res->groups.items[res->groups.n];
 
         if (!passes(q->states_filter.n, q->states_filter.items, state) ||
-            !passes(q->types_filter.n, q->types_filter.items, type))
+            !passes(q->types_filter.n, q->types_filter.items, type) ||
+            !permission_shows(r, ACL_GROUP, entry->group.id))
             continue;
         out->group_id = entry->group.id;
         out->protocol_type = c != NULL ? bytes_str(type) : or_empty(entry->group.protocol_type);
@@ -121,6 +128,8 @@ static void deletion_written(struct journal_write *w, int16_t error)
     struct delete_op *op = d->request->op;
 
     d->result->error_code = error;
+    if (error == KAFKA_OK)
+        api_audit_change(d->request, ACL_GROUP, d->result->group_id, "deleted");
     if (--op->n_writing == 0)
         request_reply(d->request, op->response);
 }
@@ -133,6 +142,8 @@ static int16_t delete_one(struct request *r, struct delete_groups_response_resul
     struct deletion *d;
     struct err e;
 
+    if (permission_check(r, ACL_GROUP, result->group_id) != KAFKA_OK)
+        return KAFKA_GROUP_AUTHORIZATION_FAILED;
     if (entry == NULL)
         return KAFKA_GROUP_ID_NOT_FOUND;
     if (!group_entry_is_empty(entry))

@@ -29,11 +29,14 @@ int32_t api_port(const struct request *r)
 
 struct bytes *api_topic_names(struct request *r, size_t *n)
 {
-    struct topic **all = metadata_topics(&r->broker->metadata, n);
-    struct bytes *names = arena_alloc(&r->arena, *n * sizeof *names);
+    size_t n_all;
+    struct topic **all = metadata_topics(&r->broker->metadata, &n_all);
+    struct bytes *names = arena_alloc(&r->arena, n_all * sizeof *names);
 
-    for (size_t i = 0; i < *n; i++)
-        names[i] = bytes_str(all[i]->name);
+    *n = 0;
+    for (size_t i = 0; i < n_all; i++)
+        if (permission_shows(r, ACL_TOPIC, bytes_str(all[i]->name)))
+            names[(*n)++] = bytes_str(all[i]->name);
     heap_free(all);
     return names;
 }

@@ -4,6 +4,7 @@
 #ifndef LEAT_BROKER_API_API_HANDLERS_H
 #define LEAT_BROKER_API_API_HANDLERS_H
 
+#include "runtime/broker/api/permissions.h"
 #include "runtime/broker/request_wait.h"
 #include "runtime/broker/session.h"
 #include "runtime/wire/errors.h"
@@ -63,10 +64,6 @@ void api_sasl_authenticate(struct request *r);
 void api_consumer_group_heartbeat(struct request *r);
 void api_consumer_group_describe(struct request *r);
 
-// The authorized operations that responses report, as bit sets of Kafka's AclOperation. There is no
-// authorisation, so every client may do everything.
-enum permissions { ON_CLUSTER = 0x1fa0, ON_TOPIC = 0x0df8, ON_GROUP = 0x0d48 };
-
 // The isolation level of a Fetch or ListOffsets that reads only up to the last stable offset.
 enum { READ_COMMITTED = 1 };
 
@@ -76,7 +73,8 @@ enum { READ_COMMITTED = 1 };
 
 struct bytes api_host(const struct request *r);
 int32_t api_port(const struct request *r);
-// Returns the names of all topics, sorted. They are valid until the handler returns.
+// Returns the sorted names of the topics that the principal may see (permission_shows). They are
+// valid until the handler returns.
 struct bytes *api_topic_names(struct request *r, size_t *n);
 // Returns INVALID_TOPIC for an illegal topic name, otherwise UNKNOWN_TOPIC_OR_PARTITION.
 int16_t api_no_topic_error(struct bytes name);

@@ -10,13 +10,21 @@
 
 static void reply(struct request *r, int16_t error, struct txn_producer p)
 {
+    if (error == KAFKA_OK)
+        permission_assign_producer(r, p.id);
     request_reply(r, &(struct init_producer_id_response){
                          .error_code = error, .producer_id = p.id, .producer_epoch = p.epoch});
 }
 
 static void init_idempotent(struct request *r)
 {
+    int16_t error = permission_check_idempotence(r);
     int64_t id = -1;
+
+    if (error != KAFKA_OK) {
+        reply(r, error, TXN_NOBODY);
+        return;
+    }
     int rc = producer_id_take(r->broker, &id);
 
     // Report a failure as COORDINATOR_LOADING, which clients retry. COORDINATOR_NOT_AVAILABLE would

@@ -61,6 +61,9 @@ static void list_one(struct request *r, struct bytes topic,
 
     out->partition_index = asked->partition_index;
     out->offset = out->timestamp = -1;
+    out->error_code = permission_check(r, ACL_TOPIC, topic);
+    if (out->error_code != KAFKA_OK)
+        return;
     if (!is_understood(asked->timestamp, r->q.version)) {
         out->error_code = KAFKA_UNSUPPORTED_VERSION;
         return;

@@ -20,7 +20,8 @@ static void fill_broker(struct request *r, struct metadata_response *res)
     res->cluster_id = bytes_str(r->broker->metadata.cluster_id);
     res->controller_id = r->broker->leader;
     if (q->include_cluster_authorized_operations)
-        res->cluster_authorized_operations = ON_CLUSTER;
+        res->cluster_authorized_operations =
+            permission_operations(r, ACL_CLUSTER, CLUSTER_RESOURCE);
 }
 
 static void fill_topic(struct request *r, const struct topic *t,
@@ -29,7 +30,7 @@ static void fill_topic(struct request *r, const struct topic *t,
     const struct metadata_request *q = r->body;
 
     if (q->include_topic_authorized_operations)
-        out->topic_authorized_operations = ON_TOPIC;
+        out->topic_authorized_operations = permission_operations(r, ACL_TOPIC, bytes_str(t->name));
     out->name = bytes_str(t->name);
     out->topic_id = t->id;
     out->is_internal = t->internal;
@@ -48,6 +49,8 @@ static void created(struct request *r, void *name, int rc, const struct err *e)
 {
     if (rc < 0)
         r->broker->n_auto_topics--;
+    else
+        api_audit_change(r, ACL_TOPIC, *(struct bytes *)name, "created automatically");
     if (rc < 0 && rc != LEAT_EEXISTS)
         trace(TRACE_WARN, "broker", "cannot create topic %.*s: %s",
               BYTES_FMT(*(struct bytes *)name), e->text);
@@ -60,6 +63,9 @@ static int16_t auto_create_topic(struct request *r, struct metadata_request_topi
     struct metadata_command c = {.kind = METADATA_TOPIC_CREATE, .name = name, .n_partitions = -1};
     struct err e;
 
+    if (!permission_has(r, ACL_CREATE, ACL_CLUSTER, CLUSTER_RESOURCE) &&
+        permission_require(r, ACL_CREATE, ACL_TOPIC, name) != KAFKA_OK)
+        return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     if (metadata_check_name(&b->metadata, name, &e) < 0)
         return KAFKA_INVALID_TOPIC;
     if (bytes_eq_str(name, JOURNAL_TOPIC))
@@ -80,7 +86,7 @@ static bool may_be_created(const struct request *r, const struct metadata_reques
 
     return broker_leads(r->broker) && r->broker->config.auto_create &&
            q->allow_auto_topic_creation && uuid_is_zero(wanted->topic_id) &&
-           !bytes_is_null(wanted->name);
+           !bytes_is_null(wanted->name) && permission_shows(r, ACL_TOPIC, wanted->name);
 }
 
 static void fill_requested(struct request *r, const struct metadata_request_topic *wanted,
@@ -90,8 +96,11 @@ static void fill_requested(struct request *r, const struct metadata_request_topi
     bool by_id = !uuid_is_zero(wanted->topic_id);
     struct topic *t = by_id ? metadata_topic_by_id(&b->metadata, wanted->topic_id)
                             : metadata_topic(&b->metadata, wanted->name);
+    int16_t refusal = KAFKA_OK;
 
-    if (t != NULL) {
+    if (t != NULL || (!by_id && !bytes_is_null(wanted->name)))
+        refusal = permission_check(r, ACL_TOPIC, t != NULL ? bytes_str(t->name) : wanted->name);
+    if (t != NULL && refusal == KAFKA_OK) {
         out->error_code = KAFKA_OK;
         fill_topic(r, t, out);
         return;
@@ -99,7 +108,9 @@ static void fill_requested(struct request *r, const struct metadata_request_topi
     out->topic_id = wanted->topic_id;
     // Before Metadata version 12, a topic name in the response cannot be null.
     out->name = bytes_is_null(wanted->name) && r->q.version < 12 ? bytes_str("") : wanted->name;
-    if (by_id)
+    if (refusal != KAFKA_OK)
+        out->error_code = refusal;
+    else if (by_id)
         out->error_code = KAFKA_UNKNOWN_TOPIC_ID;
     else if (bytes_is_null(wanted->name))
         out->error_code = KAFKA_INVALID_REQUEST;
@@ -115,9 +126,10 @@ static void fill_all(struct request *r, struct metadata_response *res)
     size_t n;
     struct topic **all = metadata_topics(&r->broker->metadata, &n);
 
-    API_ARRAY(r, res->topics, metadata_response_topic, n);
+    res->topics.items = WIRE_NEW(&r->arena, metadata_response_topic, n);
     for (size_t i = 0; i < n; i++)
-        fill_topic(r, all[i], &res->topics.items[i]);
+        if (permission_shows(r, ACL_TOPIC, bytes_str(all[i]->name)))
+            fill_topic(r, all[i], &res->topics.items[res->topics.n++]);
     heap_free(all);
 }
 

@@ -5,7 +5,7 @@
 // coordinator API, so a new handler can never run while the coordinators are closed.
 #include "runtime/broker/api/api_handlers.h"
 
-#include "runtime/wire/error_response.h"
+#include "runtime/broker/api/request_refusal.h"
 
 // Returns the error for this API, or KAFKA_OK if its normal handler should run.
 static int16_t error_for(int key)
@@ -59,5 +59,5 @@ void api_not_leader(struct request *r)
     if (error == KAFKA_OK)
         r->api->run(r);
     else
-        request_reply(r, wire_error_response(&r->q, r->body, error, &r->arena));
+        request_refuse(r, error, NULL);
 }

@@ -72,7 +72,10 @@ static void commit_topic(struct request *r, struct commit_op *op,
     bool by_id = r->q.version >= TOPIC_IDS_SINCE;
     struct metadata *m = &r->broker->metadata;
     struct topic *t = by_id ? metadata_topic_by_id(m, in->topic_id) : metadata_topic(m, in->name);
+    int16_t error = KAFKA_UNKNOWN_TOPIC_ID;
 
+    if (t != NULL || !by_id)
+        error = permission_check(r, ACL_TOPIC, t != NULL ? bytes_str(t->name) : in->name);
     out->name = in->name;
     out->topic_id = in->topic_id;
     out->partitions.n = in->partitions.n;
@@ -81,8 +84,7 @@ static void commit_topic(struct request *r, struct commit_op *op,
     for (int32_t i = 0; i < in->partitions.n; i++) {
         struct offset_commit_response_partition *p = &out->partitions.items[i];
         p->partition_index = in->partitions.items[i].partition_index;
-        p->error_code = t == NULL && by_id ? KAFKA_UNKNOWN_TOPIC_ID
-                                           : commit_one(r, op, t, &in->partitions.items[i]);
+        p->error_code = error != KAFKA_OK ? error : commit_one(r, op, t, &in->partitions.items[i]);
     }
 }
 

@@ -27,6 +27,8 @@ static int16_t partition_error(struct request *r, const struct group_entry *entr
 {
     const struct topic *t = metadata_topic(&r->broker->metadata, topic);
 
+    if (permission_check(r, ACL_TOPIC, topic) != KAFKA_OK)
+        return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     if (t == NULL || partition < 0 || partition >= t->n_partitions)
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     return group_entry_has_members(entry) && group_reads(entry, topic)
@@ -55,6 +57,20 @@ static void delete_offsets(struct offset_delete_op *op, struct group_entry *entr
         }
 }
 
+static void audit_deletion(const struct offset_delete_op *op, struct bytes group)
+{
+    for (int32_t i = 0; i < op->response->topics.n; i++) {
+        const struct offset_delete_response_topic *t = &op->response->topics.items[i];
+        bool deleted = false;
+
+        for (int32_t k = 0; k < t->partitions.n; k++)
+            deleted = deleted || t->partitions.items[k].error_code == KAFKA_OK;
+        if (deleted)
+            api_audit_change(op->request, ACL_GROUP, group, "deleted offsets of the topic %.*s",
+                             BYTES_FMT(t->name));
+    }
+}
+
 static void on_written(struct journal_write *w, int16_t error)
 {
     struct offset_delete_op *op = container_of(w, struct offset_delete_op, write);
@@ -63,6 +79,8 @@ static void on_written(struct journal_write *w, int16_t error)
     struct group_entry *entry = groups_find(&r->broker->groups, q->group_id);
 
     op->response->error_code = error;
+    if (error == KAFKA_OK)
+        audit_deletion(op, q->group_id);
     if (entry != NULL && error == KAFKA_OK) {
         delete_offsets(op, entry, NULL);
         groups_drop_if_unused(entry);

@@ -8,6 +8,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 
+#define GROUP_ERROR_SINCE 2
 #define GROUPS_SINCE 8
 #define TOPIC_IDS_SINCE 10
 
@@ -25,13 +26,17 @@ static void fill_partition(const struct group_entry *entry, struct bytes topic, 
 
 static void fill_asked(struct request *r, const struct group_entry *entry,
                        const struct offset_fetch_request_group_topic *in,
-                       struct offset_fetch_response_group_topic *out)
+                       struct offset_fetch_response_group_topic *out, int16_t error)
 {
     struct metadata *m = &r->broker->metadata;
     bool by_id = r->q.version >= TOPIC_IDS_SINCE;
     const struct topic *t = by_id ? metadata_topic_by_id(m, in->topic_id) : NULL;
     struct bytes name = by_id ? (t != NULL ? bytes_str(t->name) : BYTES_NULL) : in->name;
 
+    if (error == KAFKA_OK)
+        error = by_id && t == NULL ? KAFKA_UNKNOWN_TOPIC_ID : permission_check(r, ACL_TOPIC, name);
+    if (error != KAFKA_OK)
+        entry = NULL;
     out->name = in->name;
     out->topic_id = in->topic_id;
     out->partitions.n = in->partition_indexes.n;
@@ -39,8 +44,7 @@ static void fill_asked(struct request *r, const struct group_entry *entry,
         WIRE_NEW(&r->arena, offset_fetch_response_group_partition, (size_t)in->partition_indexes.n);
     for (int32_t i = 0; i < in->partition_indexes.n; i++) {
         fill_partition(entry, name, in->partition_indexes.items[i], &out->partitions.items[i]);
-        if (by_id && t == NULL)
-            out->partitions.items[i].error_code = KAFKA_UNKNOWN_TOPIC_ID;
+        out->partitions.items[i].error_code = error;
     }
 }
 
@@ -62,6 +66,8 @@ static void fill_all(struct request *r, const struct group_entry *entry,
         if (t == NULL || !bytes_eq(t->name, all[i]->topic)) {
             if (known == NULL && r->q.version >= TOPIC_IDS_SINCE)
                 continue; // deleted: it has no id
+            if (!permission_shows(r, ACL_TOPIC, all[i]->topic))
+                continue;
             t = &out->topics.items[out->topics.n++];
             t->name = all[i]->topic;
             t->topic_id = known != NULL ? known->id : t->topic_id;
@@ -78,8 +84,11 @@ static void fill_group(struct request *r, const struct offset_fetch_request_grou
     const struct group_entry *entry = groups_find(&r->broker->groups, in->group_id);
 
     out->group_id = in->group_id;
-    out->error_code = groups_may_fetch(entry, in->member_id, in->member_epoch);
-    if (out->error_code != KAFKA_OK)
+    out->error_code = permission_check(r, ACL_GROUP, in->group_id);
+    if (out->error_code == KAFKA_OK)
+        out->error_code = groups_may_fetch(entry, in->member_id, in->member_epoch);
+    // Version 1 has errors only for partitions, and always lists them.
+    if (out->error_code != KAFKA_OK && (r->q.version >= GROUP_ERROR_SINCE || in->topics.n < 0))
         return;
     if (in->topics.n < 0) {
         fill_all(r, entry, out);
@@ -89,7 +98,7 @@ static void fill_group(struct request *r, const struct offset_fetch_request_grou
     out->topics.items =
         WIRE_NEW(&r->arena, offset_fetch_response_group_topic, (size_t)in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)
-        fill_asked(r, entry, &in->topics.items[i], &out->topics.items[i]);
+        fill_asked(r, entry, &in->topics.items[i], &out->topics.items[i], out->error_code);
 }
 
 // A consumer that starts from an offset which an open transaction is about to move would process
@@ -106,7 +115,8 @@ static void withhold_unstable(struct request *r, struct offset_fetch_response_gr
         for (int32_t k = 0; k < t->partitions.n; k++) {
             struct offset_fetch_response_group_partition *p = &t->partitions.items[k];
 
-            if (!pending_has(&r->broker->groups.pending, g->group_id, name, p->partition_index))
+            if (p->error_code != KAFKA_OK ||
+                !pending_has(&r->broker->groups.pending, g->group_id, name, p->partition_index))
                 continue;
             fill_partition(NULL, name, p->partition_index, p);
             p->error_code = KAFKA_UNSTABLE_OFFSET_COMMIT;
@@ -135,6 +145,7 @@ static struct offset_fetch_request_group group_of_old(struct request *r)
 static void answer_to_old(struct request *r, const struct offset_fetch_response_group *g,
                           struct offset_fetch_response *res)
 {
+    res->error_code = g->error_code;
     res->topics.n = g->topics.n;
     res->topics.items = WIRE_NEW(&r->arena, offset_fetch_response_topic, (size_t)g->topics.n);
     for (int32_t i = 0; i < g->topics.n; i++) {

@@ -11,9 +11,12 @@ static void find_end(struct request *r, struct bytes topic,
 {
     struct epochs epochs;
     struct slot *s;
-    int rc = request_slot(r, topic, in->partition, &s, NULL);
 
     out->partition = in->partition;
+    out->error_code = permission_check(r, ACL_TOPIC, topic);
+    if (out->error_code != KAFKA_OK)
+        return;
+    int rc = request_slot(r, topic, in->partition, &s, NULL);
     if (rc < 0) {
         out->error_code = api_slot_error(rc, false);
         return;

@@ -115,6 +115,8 @@ static bool try_append(struct request *r, struct produce_part *part)
         out->error_code = error;
         if (error != KAFKA_OK)
             return true;
+        // The id is that of the transactional id, which this principal may write.
+        permission_assign_producer(r, part->header.producer_id);
     }
     int rc = check_first_sequence(r, part, &e);
     // Casting const away is safe: the request owns the batch, into which the log writes its offset.
@@ -186,18 +188,27 @@ static int16_t add_part(struct request *r, const struct produce_request_topic *t
 
     if (t == NULL && by_id)
         return KAFKA_UNKNOWN_TOPIC_ID;
+    int16_t error =
+        t != NULL ? permission_check_topic(r, t) : permission_check(r, ACL_TOPIC, topic->name);
+    if (error != KAFKA_OK) {
+        out->error_message = permission_message(r);
+        return error;
+    }
     if (t == NULL || in->index < 0 || in->index >= t->n_partitions)
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     if (!broker_leads(r->broker))
         return KAFKA_NOT_LEADER;
     if (t->internal && !metadata_is_internal(bytes_str(t->name)))
         return produce_reject(r, out, KAFKA_TOPIC_AUTHORIZATION_FAILED,
-                              "only the server's registry writes to this topic");
+                              "only the server writes to this topic");
     if (t->internal)
         return produce_reject(r, out, KAFKA_INVALID_TOPIC, "the topic is internal");
-    int16_t error = produce_validate(r, t, &records, &h, out);
+    error = produce_validate(r, t, &records, &h, out);
     if (error != KAFKA_OK)
         return error;
+    if (!(h.attributes & BATCH_TRANSACTIONAL) &&
+        (error = permission_claim_producer(r, h.producer_id)) != KAFKA_OK)
+        return produce_reject(r, out, error, "the producer id belongs to another principal");
     if (op->txn_partitions != NULL)
         op->txn_partitions[op->n_parts] =
             (struct txn_partition){arena_copy(&r->arena, bytes_str(t->name)), in->index};

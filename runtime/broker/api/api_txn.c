@@ -12,7 +12,8 @@ static int16_t partition_error(struct request *r, struct bytes topic, int32_t in
 {
     const struct topic *t = metadata_topic(&r->broker->metadata, topic);
 
-    if (metadata_is_internal(topic) || (t != NULL && t->internal))
+    if (!permission_shows(r, ACL_TOPIC, topic) || metadata_is_internal(topic) ||
+        (t != NULL && t->internal))
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     return t == NULL || index < 0 || index >= t->n_partitions ? KAFKA_UNKNOWN_TOPIC_OR_PARTITION
                                                               : KAFKA_OK;
@@ -61,11 +62,14 @@ void api_add_partitions_to_txn(struct request *r)
         request_abort(r);
         return;
     }
-    for (int32_t i = 0; i < q->v3_and_below_topics.n; i++)
+    for (int32_t i = 0; i < q->v3_and_below_topics.n; i++) {
+        if (permission_check(r, ACL_TOPIC, topics[i].name) != KAFKA_OK)
+            continue;
         for (int32_t k = 0; k < topics[i].partitions.n; k++)
             if (partition_error(r, topics[i].name, topics[i].partitions.items[k]) == KAFKA_OK)
                 all[ev.n_partitions++] =
                     (struct txn_partition){topics[i].name, topics[i].partitions.items[k]};
+    }
     if (ev.n_partitions < n)
         reply_partitions(r, KAFKA_OPERATION_NOT_ATTEMPTED, TXN_NOBODY);
     else

@@ -11,6 +11,9 @@ static void describe(struct request *r, struct describe_transactions_response_tr
 {
     const struct txn *t = txns_find(&r->broker->txns, out->transactional_id);
 
+    out->error_code = permission_check(r, ACL_TRANSACTIONAL_ID, out->transactional_id);
+    if (out->error_code != KAFKA_OK)
+        return;
     if (t == NULL) {
         out->error_code =
             out->transactional_id.n == 0 ? KAFKA_INVALID_REQUEST : KAFKA_TRANSACTIONAL_ID_NOT_FOUND;
@@ -27,10 +30,11 @@ static void describe(struct request *r, struct describe_transactions_response_tr
     out->producer_epoch = t->producer.epoch;
     out->topics.items = WIRE_NEW(&r->arena, describe_transactions_response_topic, t->n_partitions);
     for (size_t i = 0; i < t->n_partitions;) {
-        struct describe_transactions_response_topic *topic = &out->topics.items[out->topics.n++];
+        struct describe_transactions_response_topic *topic = &out->topics.items[out->topics.n];
 
         topic->topic = t->partitions[i].topic;
         topic->partitions.items = txn_topic_run(t, &i, &r->arena, &topic->partitions.n);
+        out->topics.n += permission_shows(r, ACL_TOPIC, topic->topic);
     }
 }
 
@@ -123,7 +127,8 @@ void api_list_transactions(struct request *r)
     for (size_t i = 0; hashmap_next(all, &i, NULL, &value);) {
         const struct txn_entry *x = value;
 
-        if ((states & 1u << x->txn.state) != 0 && is_wanted(q, &x->txn, now))
+        if ((states & 1u << x->txn.state) != 0 && is_wanted(q, &x->txn, now) &&
+            permission_shows(r, ACL_TRANSACTIONAL_ID, x->id))
             res.transaction_states.items[res.transaction_states.n++] =
                 (struct list_transactions_response_transaction){
                     x->id, x->txn.producer.id, bytes_str(txn_state_name(x->txn.state))};

@@ -35,6 +35,7 @@ static void add_topic(struct request *r, struct journal_batch *b,
 {
     const struct txn_offset_commit_request *q = r->body;
     const struct topic *t = metadata_topic(&r->broker->metadata, in->name);
+    int16_t refusal = permission_check(r, ACL_TOPIC, in->name);
 
     out->name = in->name;
     API_ARRAY(r, out->partitions, txn_offset_commit_response_partition, in->partitions.n);
@@ -51,7 +52,9 @@ static void add_topic(struct request *r, struct journal_batch *b,
                               .expire_ms = -1};
 
         out->partitions.items[i].partition_index = c.partition;
-        if (t == NULL || c.partition < 0 || c.partition >= t->n_partitions)
+        if (refusal != KAFKA_OK)
+            out->partitions.items[i].error_code = refusal;
+        else if (t == NULL || c.partition < 0 || c.partition >= t->n_partitions)
             out->partitions.items[i].error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
         else if (c.metadata.n > GROUP_METADATA_MAX)
             out->partitions.items[i].error_code = KAFKA_METADATA_TOO_LARGE;

@@ -33,6 +33,10 @@ static void reply(struct request *r, int16_t error, struct txn_producer p)
     struct write_txn_markers_response res = {.markers.n = q->markers.n};
 
     (void)p;
+    if (error == KAFKA_OK)
+        api_audit_change(r, ACL_TOPIC, q->markers.items->topics.items->name,
+                         "aborted any open transaction of producer %lld",
+                         (long long)q->markers.items->producer_id);
     res.markers.items =
         WIRE_NEW(&r->arena, write_txn_markers_response_marker, (size_t)q->markers.n);
     for (int32_t i = 0; i < q->markers.n; i++)

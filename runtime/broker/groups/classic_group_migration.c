@@ -240,7 +240,7 @@ static struct bytes encode_assignment(const struct consumer *m, const struct con
     a.assigned_partitions.items = WIRE_NEW(w->arena, consumer_protocol_assignment_topic, (size_t)n);
     for (int32_t i = 0; i < n; i++) {
         const struct listed_topic *t = topic_list_by_id(w->topics, topics[i].id);
-        if (t != NULL)
+        if (t != NULL && topic_is_visible(&w->visible, t->name))
             a.assigned_partitions.items[a.assigned_partitions.n++] =
                 (struct consumer_protocol_assignment_topic){t->name,
                                                             {topics[i].n, topics[i].partitions}};

@@ -140,7 +140,8 @@ static bool check_limits(struct beat *b)
     return true;
 }
 
-// Recomputes which topics match the member's regex, if the regex is new or the topic list changed.
+// Recomputes which topics match the member's regex, if the regex is new, or the topic list or the
+// ACLs have changed. Members with the same regex share the result, as in Kafka.
 static bool match_pattern(struct beat *b, bool *changed)
 {
     bool keeps = bytes_is_null(b->q->subscribed_topic_regex) && b->q->member_epoch != EPOCH_JOIN;
@@ -149,9 +150,10 @@ static bool match_pattern(struct beat *b, bool *changed)
     struct topic_names found = {0};
     struct err e;
 
-    if (text.n == 0 || (p != NULL && p->topics_version == b->env->topics->version))
+    if (text.n == 0 || (p != NULL && p->topics_version == b->env->topics->version &&
+                        p->generation == b->env->visible.generation))
         return true;
-    int rc = topic_pattern_match(text, b->env->topics, &found, &e);
+    int rc = topic_pattern_match(text, b->env->topics, &b->env->visible, &found, &e);
     if (rc < 0)
         return refuse(b->out,
                       rc == LEAT_ENOMEM ? KAFKA_COORDINATOR_NOT_AVAILABLE
@@ -164,6 +166,7 @@ static bool match_pattern(struct beat *b, bool *changed)
     topic_names_clear(&p->topics);
     p->topics = found;
     p->topics_version = b->env->topics->version;
+    p->generation = b->env->visible.generation;
     return true;
 }
 

@@ -61,6 +61,7 @@ struct consumer_pattern {
     struct bytes text;         // a heap copy of the regex
     struct topic_names topics; // the matching topics
     int64_t topics_version;    // the topic_list.version that was matched; 0 if unknown
+    uint64_t generation;       // the topic_visibility.generation that was matched
     int64_t changed;
 };
 
@@ -96,6 +97,7 @@ struct consumer_group {
 // The topics, time and settings that the consumer group state machine takes as input.
 struct consumer_env {
     const struct topic_list *topics;
+    struct topic_visibility visible; // the topics that the sender may know of
     int64_t now;
     int32_t session_ms, heartbeat_ms;
     int members_max;

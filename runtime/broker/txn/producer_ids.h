@@ -11,11 +11,13 @@
 #include <stdint.h>
 
 struct broker;
+struct producer_owners;
 
 struct producer_ids {
     int64_t next, end; // the reserved ids that are still unused: [next, end)
     bool reserving;
     int failure; // error of the last attempt to reserve ids; cleared once it is returned
+    struct producer_owners *owners; // NULL until an id is used while ACLs are in force
 };
 
 // Allocates a producer id. Returns LEAT_EBUSY while more ids are being reserved; broker_wake is

@@ -88,7 +88,8 @@ static void range_splits_equally_sized_topics_identically(void **state)
 static int matches(const char *pattern, const struct topic_list *l)
 {
     struct topic_names found = {0};
-    int rc = topic_pattern_match(bytes_str(pattern), l, &found, NULL), n = found.n;
+    struct topic_visibility all = {0};
+    int rc = topic_pattern_match(bytes_str(pattern), l, &all, &found, NULL), n = found.n;
 
     topic_names_clear(&found);
     return rc < 0 ? rc : n;
