@@ -322,6 +322,7 @@ int broker_start(struct broker *b, struct err *e)
     signal(SIGPIPE, SIG_IGN);
     b->net = net_new(b->loop, &c, &hooks, b);
     net_on_refusal(b->net, logins_certificate_refused);
+    net_on_refusal(b->net, logins_audit_certificate);
     b->housekeeping = timer_new(b->loop, housekeep, b);
     timer_arm(b->housekeeping, HOUSEKEEPING_MS);
     rc = open_listeners(b, e);

@@ -80,6 +80,22 @@ struct login_throttle *broker_login_throttle(struct broker *b)
     return b->passwords != NULL ? b->passwords->throttle : NULL;
 }
 
+static void audit_failure(const struct broker *b, const char *address, const char *principal,
+                          const char *detail)
+{
+    audit_record(b->config.audit, &(struct audit_event){.verdict = AUDIT_LOGIN_FAILED,
+                                                        .via = AUDIT_VIA_KAFKA,
+                                                        .principal = principal,
+                                                        .address = address,
+                                                        .operation = "Login",
+                                                        .detail = detail});
+}
+
+void logins_audit_certificate(void *broker, const char *address, const char *why)
+{
+    audit_failure(broker, address, NULL, why);
+}
+
 static bool is_revoked(struct broker *b, const struct principal *p)
 {
     return !authorizer_login_valid(broker_authorizer(b), p, clock_wall_ms(b->config.clock));
@@ -128,27 +144,6 @@ static void arm_deadline(struct session *s)
     timer_arm(s->login->deadline, fail_switch("no_time_to_log_in") ? 0 : LOGIN_DEADLINE_MS);
 }
 
-static void audit_failure(const struct session *s, const char *principal, const char *mechanism)
-{
-    audit_record(s->broker->config.audit, &(struct audit_event){.verdict = AUDIT_LOGIN_FAILED,
-                                                                .via = AUDIT_VIA_KAFKA,
-                                                                .principal = principal,
-                                                                .address = s->login->host,
-                                                                .operation = "Login",
-                                                                .detail = mechanism});
-}
-
-void logins_certificate_refused(void *broker, const char *address, const char *why)
-{
-    const struct broker *b = broker;
-
-    audit_record(b->config.audit, &(struct audit_event){.verdict = AUDIT_LOGIN_FAILED,
-                                                        .via = AUDIT_VIA_KAFKA,
-                                                        .address = address,
-                                                        .operation = "Login",
-                                                        .detail = why});
-}
-
 int login_begin(struct session *s)
 {
     struct authorizer *users = broker_authorizer(s->broker);
@@ -172,9 +167,9 @@ int login_begin(struct session *s)
     }
     if (principal_init_user(&s->principal, users, bytes_str(certified), host))
         return 0;
-    trace(TRACE_INFO, "login", "%s: closed: the client certificate's name \"%s\" is no valid user",
+    trace(TRACE_INFO, "login", "%s: closed: the client certificate's name \"%s\" is not valid",
           conn_peer(s->conn), certified);
-    audit_failure(s, NULL, "certificate");
+    audit_failure(s->broker, host, NULL, "the client certificate's name is not a valid user name");
     return LEAT_EPROTO;
 }
 
@@ -322,7 +317,7 @@ static void report_failure(struct request *r)
     trace(TRACE_INFO, "login", "%s: the %s login of %s failed: %s",
           s->conn != NULL ? conn_peer(s->conn) : s->login->host, mechanism,
           known ? name : "an unknown user", x->reason);
-    audit_failure(s, name, mechanism);
+    audit_failure(r->broker, s->login->host, name, mechanism);
 }
 
 // Records the result of the exchange, and sends it after its delay. The time of the password check
@@ -424,7 +419,7 @@ static void handle_handshake(struct request *r)
         reject(r, res, "only a SASL login can be renewed, and only with version 1");
     } else if (chosen == SASL_MECHANISMS) {
         res->error_code = KAFKA_UNSUPPORTED_SASL_MECHANISM;
-        audit_failure(r->session, NULL, "a mechanism that is not offered");
+        audit_failure(r->broker, l->host, NULL, "a mechanism that is not offered");
         reject(r, res, "the listener does not offer the client's SASL mechanism; see auth.by");
     } else {
         begin_exchange(r, chosen);

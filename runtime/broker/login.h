@@ -44,6 +44,8 @@ struct login_throttle *broker_login_throttle(struct broker *b);
 void logins_certificate_refused(void *broker, const char *address, const char *why);
 // Closes the connections whose credential has been removed. It must be called on the loop.
 void logins_close_revoked(struct broker *b);
+// Records a client certificate that TLS has refused. It is the net's refusal hook.
+void logins_audit_certificate(void *broker, const char *address, const char *why);
 
 // --- a session ---
 

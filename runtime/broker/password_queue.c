@@ -80,10 +80,12 @@ static void start_checks(struct password_queue *q)
     }
 }
 
+// An abandoned check counts as a failure: the client has seen that the cache did not know its guess.
 static void leave_queue(struct request *r)
 {
     struct check *c = r->op;
 
+    (void)login_throttle_record(c->queue->throttle, c->login.host, false);
     list_remove(&c->link);
 }
 
