@@ -57,7 +57,8 @@ int broker_call_find_topic(struct broker_call *d, const char *name, struct broke
     if (broker_topic_info(d->broker, bytes_str(name), out, NULL) == 0)
         return 0;
     for (size_t i = 0, n = describe_all_topics(d->broker, d->arena, &all); i < n; i++)
-        suggest(&near, all[i].name);
+        if (caller_may_describe_topic(d->call->caller, all[i].name))
+            suggest(&near, all[i].name);
     return err_set(e, LEAT_ENOTFOUND, "there is no topic %.250s%s", name, suggest_text(&near));
 }
 

@@ -83,6 +83,33 @@ static void put_group(struct broker_call *d, const struct described_group *g, bo
     json_put_close(d->out, '}');
 }
 
+// Removes the offsets of the topics that the caller may not describe.
+static void hide_topics(const struct broker_call *d, struct described_group *g)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < g->n_offsets; i++)
+        if (caller_may_describe_topic(d->call->caller, g->offsets[i].topic))
+            g->offsets[n++] = g->offsets[i];
+    g->n_offsets = n;
+}
+
+// Removes the groups that the caller may not describe, and the hidden topics of the others.
+static void hide_groups(const struct broker_call *d, struct describe_groups *all)
+{
+    size_t n = 0;
+
+    if (caller_sees_all(d->call->caller))
+        return;
+    for (size_t i = 0; i < all->n; i++) {
+        if (!caller_may(d->call->caller, PERMIT_DESCRIBE_GROUP, all->groups[i].id))
+            continue;
+        hide_topics(d, &all->groups[i]);
+        all->groups[n++] = all->groups[i];
+    }
+    all->n = n;
+}
+
 static int list(struct broker_call *d, struct err *e)
 {
     struct bytes after = http_after(d->call);
@@ -92,6 +119,7 @@ static int list(struct broker_call *d, struct err *e)
 
     if (rc != 0)
         return rc;
+    hide_groups(d, all);
     while (i < all->n && !bytes_is_null(after) && bytes_cmp(all->groups[i].id, after) <= 0)
         i++;
     json_put_open(d->out, NULL, '{');
@@ -111,9 +139,12 @@ static int find_group(struct broker_call *d, const char *id, struct describe_gro
 {
     int rc = describe_groups(d->broker, bytes_str(id), out, e);
 
+    if (rc == 0)
+        hide_groups(d, *out);
     if (rc != 0 || (*out)->n > 0)
         return rc;
-    struct hosted_job *job = server_job(api_server(d->call), id);
+    struct hosted_job *job =
+        caller_may_read_job(d->call->caller, id) ? server_job(api_server(d->call), id) : NULL;
 
     if (job == NULL)
         return err_set(e, LEAT_ENOTFOUND, "there is no group %.200s; `leat groups` lists them", id);
@@ -219,6 +250,8 @@ static int plan_move(struct reset *r, struct uuid topic, struct move m, const ch
 
     if (r->n_requested++ == MOVES_MAX)
         return err_set(e, LEAT_ETOOBIG, "a reset is limited to %d partitions", MOVES_MAX);
+    if (!http_require(r->request->call, PERMIT_READ_TOPIC, bytes_str(m.topic)))
+        return LEAT_EINVAL;
     m.old = committed_of(r->own->groups, &m);
     if (read_target(r, to, &m, &target, e) != 0)
         return e->code;
@@ -255,6 +288,9 @@ static int plan_choice(struct reset *r, const struct value *choice, const char *
                *own = json_get_text(choice, "to", NULL, d->arena);
     struct value only = json_get(choice, "partition", d->arena);
     struct broker_topic t;
+
+    if (!http_require(d->call, PERMIT_READ_TOPIC, bytes_str(name)))
+        return LEAT_EINVAL;
     int rc = broker_call_find_topic(d, name, &t, e);
 
     if (rc == 0 && only.type == VALUE_INT)
@@ -380,6 +416,7 @@ const struct http_route route_groups = {
     .path = "/v1/groups",
     .name = "list_groups",
     .scope = SCOPE_READ,
+    .permission = PERMIT_FILTERED,
     .summary = "Lists the consumer groups with their members, and their lag in records and time.",
     .list = true,
     BROKER_HANDLER(list)};
@@ -389,6 +426,7 @@ const struct http_route route_group = {
     .path = "/v1/groups/*group",
     .name = "get_group",
     .scope = SCOPE_READ,
+    .permission = PERMIT_DESCRIBE_GROUP,
     .summary = "Shows a group with the offset, lag and owner of each partition.",
     BROKER_HANDLER(show)};
 
@@ -397,6 +435,7 @@ const struct http_route route_group_reset = {
     .path = "/v1/groups/*group/offsets",
     .name = "reset_group",
     .scope = SCOPE_ADMIN,
+    .permission = PERMIT_READ_GROUP,
     .summary = "Resets the offsets of a group that has no members.",
     .members =
         {{"to", HTTP_TEXT,

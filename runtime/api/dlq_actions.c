@@ -273,6 +273,7 @@ const struct http_route route_decide = {
     .path = "/v1/parked/decisions",
     .name = "decide_parked",
     .scope = SCOPE_ADMIN,
+    .permission = PERMIT_READ_JOB,
     .summary = "Retries, edits, restores or skips parked records. For ids the response has the "
                "outcomes; for a filter it is 202 with a task.",
     .members = {{"do", HTTP_TEXT, "retry, edit, undo or skip", HTTP_REQUIRED},
@@ -296,14 +297,33 @@ const struct http_route route_decide = {
     .handle = on_action,
 };
 
+// Describes the actions for their audit record: their number, the first of them, and its reason.
+static void describe_actions(struct http_call *c, const struct decision *all, size_t n)
+{
+    static const char *const names[] = {DECISION_WORDS};
+
+    if (n == 0)
+        return;
+    bool on_topic = all->kind == DECISION_RULING;
+    struct bytes reason = on_topic ? all->ruling.reason : all->reason;
+
+    c->audit_detail = on_topic ? arena_printf(&c->arena, "actions=%zu topic=%.*s", n,
+                                              BYTES_FMT(all->ruling.topic))
+                               : arena_printf(&c->arena, "actions=%zu do=%s id=%lld", n,
+                                              names[all->kind], (long long)all->id);
+    c->audit_reason = reason.n > 0 ? (const char *)arena_copy(&c->arena, reason).p : NULL;
+}
+
 static int on_raw_actions(struct http_call *c, struct hosted_job *j, struct err *e)
 {
     struct decision *decisions = NULL;
     size_t n = 0;
     int rc = decisions_read(c->raw, &c->arena, &decisions, &n, e);
 
-    if (rc == 0)
+    if (rc == 0) {
+        describe_actions(c, decisions, n);
         rc = job_submit_actions(j, decisions, n, e);
+    }
     if (rc == 0) {
         json_put_open(&c->answer.body, NULL, '{');
         json_put_int(&c->answer.body, "decided", (int64_t)n);
@@ -319,6 +339,7 @@ const struct http_route route_decide_unversioned = {
     .path = "/jobs/:job/parked",
     .name = "decide_by_id",
     .scope = SCOPE_ADMIN,
+    .permission = PERMIT_READ_JOB,
     .summary = "Stores operator actions on parked records, without waiting for their outcomes.",
     .raw_body = true,
     .unversioned = true,

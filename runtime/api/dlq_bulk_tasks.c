@@ -20,7 +20,7 @@ static void list(struct http_call *c)
 {
     json_put_open(&c->answer.body, NULL, '{');
     json_put_open(&c->answer.body, "items", '[');
-    tasks_list(tasks_of(c), &c->answer.body);
+    tasks_list(tasks_of(c), c->caller, &c->answer.body);
     json_put_close(&c->answer.body, ']');
     buf_append_str(&c->answer.body, "}\n");
 }
@@ -30,6 +30,7 @@ const struct http_route route_tasks = {
     .path = "/v1/tasks",
     .name = "list_tasks",
     .scope = SCOPE_ADMIN,
+    .permission = PERMIT_FILTERED,
     .summary = "Lists the running tasks and those that ended most recently, newest first.",
     .quick = true,
     .handle = list,
@@ -37,6 +38,7 @@ const struct http_route route_tasks = {
 
 struct watcher {
     struct tasks *tasks;
+    struct http_caller caller;
     char id[TASK_ID_SIZE];
 };
 
@@ -45,7 +47,7 @@ static int64_t send_progress(struct http_stream *s, void *arg)
 {
     const struct watcher *w = arg;
     struct buf json = BUF_EMPTY;
-    int rc = tasks_show(w->tasks, w->id, &json, NULL);
+    int rc = tasks_show(w->tasks, &w->caller, w->id, &json, NULL);
 
     if (rc >= 0)
         (void)http_stream_send(s, "progress", NULL, buf_bytes(&json));
@@ -59,12 +61,13 @@ static void show(struct http_call *c)
 {
     struct err e = {0};
 
-    if (tasks_show(tasks_of(c), http_text(c, "task"), &c->answer.body, &e) < 0) {
+    if (tasks_show(tasks_of(c), c->caller, http_text(c, "task"), &c->answer.body, &e) < 0) {
         http_answer_failed(&c->answer, &e);
     } else if (c->format == HTTP_EVENTS && c->route->events != NULL) {
         struct watcher *w = heap_alloc(sizeof *w);
 
         w->tasks = tasks_of(c);
+        w->caller = *c->caller;
         snprintf(w->id, sizeof w->id, "%s", http_text(c, "task"));
         buf_clear(&c->answer.body);
         http_stream_feed(c,
@@ -79,6 +82,7 @@ const struct http_route route_task = {
     .path = "/v1/tasks/:task",
     .name = "get_task",
     .scope = SCOPE_ADMIN,
+    .permission = PERMIT_FILTERED,
     .summary = "Reports a task's progress, and which records have failed again.",
     .events = "progress",
     .quick = true,
@@ -87,7 +91,8 @@ const struct http_route route_task = {
 
 static void stop(struct http_call *c)
 {
-    tasks_stop(tasks_of(c), http_text(c, "task"));
+    tasks_stop(tasks_of(c), c->caller, http_text(c, "task"));
+    c->audit_detail = arena_printf(&c->arena, "task=%s", http_text(c, "task"));
     show(c);
 }
 
@@ -96,6 +101,7 @@ const struct http_route route_task_stop = {
     .path = "/v1/tasks/:task",
     .name = "stop_task",
     .scope = SCOPE_ADMIN,
+    .permission = PERMIT_FILTERED,
     .summary = "Stops a task. The records that it has not reached stay parked.",
     .handle = stop,
 };

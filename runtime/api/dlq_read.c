@@ -185,6 +185,7 @@ const struct http_route route_parked = {
     .path = "/v1/parked",
     .name = "list_parked",
     .scope = SCOPE_READ,
+    .permission = PERMIT_FILTERED,
     .summary = "Lists parked records by job and id, without their values.",
     .params = {FILTER_PARAMS},
     .list = true,
@@ -226,6 +227,7 @@ const struct http_route route_parked_causes = {
     .path = "/v1/parked/causes",
     .name = "list_parked_causes",
     .scope = SCOPE_READ,
+    .permission = PERMIT_FILTERED,
     .summary = "Counts parked records by class, line and message. It lists the 100 most frequent "
                "causes of each job; `others` is the number of records with another cause.",
     .params = {FILTER_PARAMS},
@@ -282,6 +284,7 @@ const struct http_route route_parked_record = {
     .path = "/v1/parked/:job/:id",
     .name = "get_parked",
     .scope = SCOPE_READ,
+    .permission = PERMIT_READ_JOB,
     .summary = "Returns a parked record with its values as strings, and the first 100 records that "
                "it blocks. A value that has a schema is returned as JSON.",
     .handle = show,

@@ -147,6 +147,7 @@ const struct http_route route_job_changes = {
     .path = "/v1/jobs/*job/changes",
     .name = "get_job_changes",
     .scope = SCOPE_READ,
+    .permission = PERMIT_READ_JOB,
     .summary = "What the saved job file would change, as in `leat plan --json`, or its error; and "
                "the changes that were applied earlier.",
     JOB_HANDLER(get_changes),
@@ -157,6 +158,7 @@ const struct http_route route_job_reload = {
     .path = "/v1/jobs/*job/reload",
     .name = "reload_job",
     .scope = SCOPE_ADMIN,
+    .permission = PERMIT_READ_JOB,
     .summary = "Reloads the saved job file. If that is not possible, the response is 409 with the "
                "differences, and the job continues unchanged.",
     .members = {{"from_now", HTTP_BOOL,

@@ -28,9 +28,13 @@ static void list_jobs(struct http_call *c)
 {
     struct buf *out = &c->answer.body;
     const char *after = http_text(c, "after");
-    struct hosted_job **jobs, *j;
-    size_t n = server_jobs_lock(api_server(c), &jobs);
+    struct hosted_job **all, **jobs, *j;
+    size_t n_all = server_jobs_lock(api_server(c), &all), n = 0;
 
+    jobs = arena_alloc(&c->arena, (n_all + 1) * sizeof(struct hosted_job *));
+    for (size_t i = 0; i < n_all; i++)
+        if (api_sees_job(c, all[i]))
+            jobs[n++] = all[i];
     json_put_open(out, NULL, '{');
     json_put_open(out, "items", '[');
     for (size_t i = 0; (j = job_after(jobs, n, after)) != NULL && i < c->limit; i++) {
@@ -189,6 +193,7 @@ const struct http_route route_jobs = {
     .path = "/v1/jobs",
     .name = "list_jobs",
     .scope = SCOPE_READ,
+    .permission = PERMIT_FILTERED,
     .summary = "The jobs with their states and statistics, ordered by job file.",
     .list = true,
     .handle = list_jobs,
@@ -199,6 +204,7 @@ const struct http_route route_job = {
     .path = "/v1/jobs/*job",
     .name = "get_job",
     .scope = SCOPE_READ,
+    .permission = PERMIT_READ_JOB,
     .summary =
         "The job's plan as in `leat explain --json`, with its status, the counts and costs of its "
         "operators, the event time of each input partition, and the columns of its tables.",
@@ -210,6 +216,7 @@ const struct http_route route_job_late = {
     .path = "/v1/jobs/:job/late",
     .name = "list_late_records",
     .scope = SCOPE_READ,
+    .permission = PERMIT_READ_JOB,
     .summary = "The last hundred late records of each operator, newest first. A value of more than "
                "16 KiB is left out.",
     .params = {{"operator", HTTP_TEXT, "only the records of the operator with this id",
@@ -223,6 +230,7 @@ const struct http_route route_job_steps = {
     .path = "/v1/jobs/:job/steps",
     .name = "list_steps",
     .scope = SCOPE_READ,
+    .permission = PERMIT_READ_JOB,
     .summary = "The job's recent steps, newest first.",
     .list = true,
     REPORT_HANDLER(put_steps),
@@ -233,6 +241,7 @@ const struct http_route route_job_source = {
     .path = "/v1/jobs/:job/source",
     .name = "get_job_source",
     .scope = SCOPE_READ,
+    .permission = PERMIT_READ_JOB,
     .summary = "The source of the job file as it was loaded, regardless of later changes.",
     REPORT_HANDLER(put_source),
 };

@@ -6,8 +6,16 @@
 #include "runtime/jobs/rebuild/rebuild.h"
 #include "runtime/record/json_put.h"
 
-static void put_versions(struct server *s, const char *file, struct buf *out)
+// Returns whether the caller may see examples of the rows of the version that is being built.
+static bool sees_examples(const struct http_call *c, const struct hosted_job *j)
 {
+    return caller_may_read_plan(c->caller, hosted_job_name(j), rebuild_wanted(j->rebuild)->plan);
+}
+
+static void put_versions(struct http_call *c, const char *file)
+{
+    struct server *s = api_server(c);
+    struct buf *out = &c->answer.body;
     struct hosted_job **jobs;
     size_t n = server_jobs_lock(s, &jobs);
     struct hosted_job *j = jobs[api_job_index(jobs, n, file)];
@@ -29,7 +37,7 @@ static void put_versions(struct server *s, const char *file, struct buf *out)
     }
     json_put_close(out, ']');
     if (j->rebuild != NULL)
-        rebuild_write(j->rebuild, true, out);
+        rebuild_write(j->rebuild, sees_examples(c, j), out);
     json_put_close(out, '}');
     server_jobs_unlock(s);
 }
@@ -39,7 +47,7 @@ static void get_versions(struct http_call *c)
     struct hosted_job *j = api_job(c);
 
     if (j != NULL)
-        put_versions(api_server(c), j->file, &c->answer.body);
+        put_versions(c, j->file);
     hosted_job_release(j);
 }
 
@@ -75,7 +83,7 @@ static void run_command(struct http_call *c, struct version_command o)
     o.accept = http_bool(c, "accept");
     int rc = server_on_main(api_server(c), command_on_main, &o, &e);
     if (rc == 0)
-        put_versions(api_server(c), j->file, &c->answer.body);
+        put_versions(c, j->file);
     else
         http_answer_problem(&c->answer, rc == LEAT_ECLOSED || hosted_job_passing(rc) ? 503 : 409,
                             NULL, "%s", e.text);
@@ -100,6 +108,7 @@ const struct http_route route_job_versions = {
     .path = "/v1/jobs/*job/versions",
     .name = "get_job_versions",
     .scope = SCOPE_READ,
+    .permission = PERMIT_READ_JOB,
     .summary = "The running version, the retained versions, and the one that is being built, with "
                "its progress and examples of outputs and rows that would differ.",
     .handle = get_versions,
@@ -110,6 +119,7 @@ const struct http_route route_job_switch = {
     .path = "/v1/jobs/*job/switch",
     .name = "switch_job",
     .scope = SCOPE_ADMIN,
+    .permission = PERMIT_READ_JOB,
     .summary = "Switches to the version that the job file names, once it is built. Returns the "
                "job's versions at once.",
     .members = {ACCEPT_FIELD,
@@ -122,6 +132,7 @@ const struct http_route route_job_rollback = {
     .path = "/v1/jobs/*job/rollback",
     .name = "roll_back_job",
     .scope = SCOPE_ADMIN,
+    .permission = PERMIT_READ_JOB,
     .summary = "Cancels the version that is being built, or else lets the previous version catch "
                "up and take over. Returns the job's versions at once.",
     .members = {ACCEPT_FIELD},

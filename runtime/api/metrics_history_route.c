@@ -15,14 +15,15 @@ static const struct {
     const char *name;
     // The URL parameter that picks one series, such as "job". NULL: there is only one series.
     const char *chosen_by;
+    enum http_permission permission; // what a caller needs to see a series
 } kinds[TIMESERIES_KINDS] = {
-    [TIMESERIES_IN] = {"in", "job"},
-    [TIMESERIES_OUT] = {"out", "job"},
-    [TIMESERIES_LAG] = {"lag", "job"},
-    [TIMESERIES_STEP] = {"step", "job"},
-    [TIMESERIES_GROUP_LAG] = {"group_lag", "group"},
-    [TIMESERIES_TOPIC_IN] = {"topic_in", "topic"},
-    [TIMESERIES_DISK_FREE] = {"disk_free", NULL},
+    [TIMESERIES_IN] = {"in", "job", PERMIT_READ_JOB},
+    [TIMESERIES_OUT] = {"out", "job", PERMIT_READ_JOB},
+    [TIMESERIES_LAG] = {"lag", "job", PERMIT_READ_JOB},
+    [TIMESERIES_STEP] = {"step", "job", PERMIT_READ_JOB},
+    [TIMESERIES_GROUP_LAG] = {"group_lag", "group", PERMIT_DESCRIBE_GROUP},
+    [TIMESERIES_TOPIC_IN] = {"topic_in", "topic", PERMIT_DESCRIBE_TOPIC},
+    [TIMESERIES_DISK_FREE] = {"disk_free", NULL, PERMIT_FILTERED},
 };
 
 struct line {
@@ -32,6 +33,7 @@ struct line {
 };
 
 struct plot {
+    const struct http_caller *caller;
     bool wanted[TIMESERIES_KINDS];
     bool day; // true: show the last 24 hours; false: the last 15 minutes
     const struct timeseries *history;
@@ -78,7 +80,8 @@ static void choose(struct plot *p, int kind, const char *only)
     for (size_t i = 0; hashmap_next(&p->history->series[kind], &i, &name, &s);) {
         int length = p->day ? TIMESERIES_COARSE : TIMESERIES_FINE;
 
-        if (only != NULL && !bytes_eq_str(name, only))
+        if ((only != NULL && !bytes_eq_str(name, only)) ||
+            !caller_may(p->caller, kinds[kind].permission, name))
             continue;
         ARRAY_PUSH(p->lines, p->n, p->cap, ((struct line){kind, name, s}));
         while (length > p->length && isnan(value_at(p, s, length - 1)))
@@ -129,7 +132,7 @@ static void write_plot(const struct monitor *m, const struct plot *p, struct buf
 
 static void get_history(struct http_call *c)
 {
-    struct plot p = {0};
+    struct plot p = {.caller = c->caller};
 
     if (!read_params(c, &p))
         return;
@@ -151,6 +154,7 @@ const struct http_route route_history = {
     .path = "/v1/history",
     .name = "get_history",
     .scope = SCOPE_READ,
+    .permission = PERMIT_FILTERED,
     .summary = "Samples for charts, oldest first. Rates are in records per second, and step "
                "durations in milliseconds.",
     .params = {{"of", HTTP_TEXT, "some of " KINDS ", joined by commas; by default the first four",

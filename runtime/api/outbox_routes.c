@@ -61,6 +61,7 @@ const struct http_route route_outbox = {
     .path = "/v1/outbox",
     .name = "get_outbox",
     .scope = SCOPE_READ,
+    .permission = PERMIT_FILTERED,
     .summary = "Lists unpublished records (`out`), the outboxes of applications (`in`), and the "
                "jobs that cannot determine what an external cluster has received (`unsure`).",
     .params = {{"job", HTTP_TEXT, "only the outboxes of this job", HTTP_OPTIONAL}},
@@ -93,6 +94,14 @@ static bool keeps_waiting(struct override_request *r)
            clock_mono_ms(clock_system()) < o->deadline_ms;
 }
 
+// Returns the name that is stored with an operator action.
+static const char *operator_of(const struct http_call *c)
+{
+    if (c->caller->kind != CALLER_ADMIN)
+        return http_principal(c)->name;
+    return c->caller->session != 0 ? "the console" : "HTTP";
+}
+
 static void run_action(struct http_call *c, struct hosted_job *j, enum ruling_kind kind)
 {
     const char *topic = http_text(c, "topic");
@@ -100,20 +109,19 @@ static void run_action(struct http_call *c, struct hosted_job *j, enum ruling_ki
     struct override_result result;
     struct err e = {0};
 
-    o.request = (struct override_request){
-        .data_dir = server_settings(api_server(c))->data_dir,
-        .job = hosted_job_name(j),
-        .db = j->db,
-        .kind = kind,
-        .topics = &topic,
-        .n_topics = topic != NULL,
-        .from = RULING_FROM_HERE,
-        .reason = http_text(c, "reason"),
-        .who = http_header(c, "Leat-Token") != NULL ? "the console" : "HTTP",
-        .dry_run = http_bool(c, "dry_run"),
-        .status = &o.status,
-        .submit = submit,
-        .keeps_waiting = keeps_waiting};
+    o.request = (struct override_request){.data_dir = server_settings(api_server(c))->data_dir,
+                                          .job = hosted_job_name(j),
+                                          .db = j->db,
+                                          .kind = kind,
+                                          .topics = &topic,
+                                          .n_topics = topic != NULL,
+                                          .from = RULING_FROM_HERE,
+                                          .reason = http_text(c, "reason"),
+                                          .who = operator_of(c),
+                                          .dry_run = http_bool(c, "dry_run"),
+                                          .status = &o.status,
+                                          .submit = submit,
+                                          .keeps_waiting = keeps_waiting};
     api_job_status(c, j, &o.status);
     if (override_run(&o.request, &c->arena, &result, &e) == 0)
         override_json(&o.request, &result, o.status.why, &c->answer.body);
@@ -143,6 +151,7 @@ const struct http_route route_outbox_decide = {
     .path = "/v1/outbox/decisions",
     .name = "decide_outbox",
     .scope = SCOPE_ADMIN,
+    .permission = PERMIT_READ_JOB,
     .summary = "Sends or drops stuck records, or resumes a job whose database does not match its "
                "outputs. If nothing is stuck, `results` is empty.",
     .members = {{"do", HTTP_TEXT, "send, drop, accept or match", HTTP_REQUIRED},

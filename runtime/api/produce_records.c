@@ -126,6 +126,8 @@ static int copy_record(struct broker_call *d, const char *position, struct new_r
     struct event ev;
     int32_t partition;
 
+    if (!http_require(d->call, PERMIT_READ_TOPIC, bytes_str(d->topic.name)))
+        return err_set(e, LEAT_EINVAL, "again requires the permission to read the topic");
     if (!seek_parse_position(bytes_str(position), &partition, &old.offset))
         return err_set(e, LEAT_EINVAL, "again must be PARTITION@OFFSET, not \"%s\"", position);
     if (search_record(d->broker, &d->topic, partition, d->arena, &old, e) != 0 ||
@@ -447,9 +449,23 @@ static bool is_key_field(const void *field, struct bytes name)
     return field != NULL && bytes_eq_str(name, field);
 }
 
+// Checks that the caller may read the subject in a parameter of the form SUBJECT[@VERSION].
+static bool may_use_schema(struct http_call *c, const char *parameter)
+{
+    struct bytes subject = bytes_str(http_text(c, parameter));
+    const char *at = subject.n > 0 ? strrchr((const char *)subject.p, '@') : NULL;
+
+    if (at != NULL && (strcmp(at, "@latest") == 0 || at[1 + strspn(at + 1, "0123456789")] == 0))
+        subject.n -= strlen(at);
+    return bytes_is_null(subject) || http_require(c, PERMIT_READ_SUBJECT, subject);
+}
+
 static int find_schemas(struct broker_call *d, struct serializer *x, struct err *e)
 {
     struct catalog *catalog = server_catalog(api_server(d->call));
+
+    if (!may_use_schema(d->call, "schema") || !may_use_schema(d->call, "key_schema"))
+        return LEAT_EINVAL;
     int rc = serializer_find(catalog, http_text(d->call, "schema"), d->arena, &x->value, e);
 
     x->extra_fields = (struct schema_names){is_key_field, http_text(d->call, "key_field")};
@@ -555,6 +571,7 @@ const struct http_route route_records_append = {
     .path = "/v1/topics/:topic/records",
     .name = "append_records",
     .scope = SCOPE_PRODUCE,
+    .permission = PERMIT_WRITE_TOPIC,
     .summary = "Appends one record, several, or a file of NDJSON or CSV. Returns their positions "
                "once the broker has acknowledged them.",
     .params = {{"key_field", HTTP_TEXT, "the field of a file's rows to use as the key",

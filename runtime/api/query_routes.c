@@ -51,6 +51,7 @@ const struct http_route route_live = {
     .path = "/v1/live",
     .name = "count_live_queries",
     .scope = SCOPE_READ,
+    .permission = PERMIT_FILTERED,
     .summary = "Counts the live queries, their subscribers, the bytes that they hold, and how "
                "often they have been run.",
     .quick = true,
@@ -148,6 +149,7 @@ const struct http_route route_sql = {
     .path = "/v1/jobs/:job/sql",
     .name = "run_sql",
     .scope = SCOPE_READ,
+    .permission = PERMIT_READ_JOB,
     .summary = "Runs one `select` and returns its result like a named query: as JSON, NDJSON, CSV "
                "or live. Enabled in `leat run`, and in `leat serve` with `sql = true`.",
     .members = {{"sql", HTTP_TEXT, "the statement", HTTP_REQUIRED},

@@ -250,6 +250,7 @@ const struct http_route route_job_try = {
     .path = "/v1/jobs/:job/try",
     .name = "try_record",
     .scope = SCOPE_READ,
+    .permission = PERMIT_READ_JOB,
     .summary = "Reports what is known about a record, and what each operator would do with it now. "
                "Tables and topics are not changed.",
     .members =

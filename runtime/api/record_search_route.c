@@ -278,6 +278,7 @@ const struct http_route route_records = {
     .path = "/v1/topics/:topic/records",
     .name = "search_records",
     .scope = SCOPE_READ,
+    .permission = PERMIT_READ_TOPIC,
     .summary = "Searches the committed records of a topic. The range has been read to its end when "
                "`next` is null.",
     .params = {{"where", HTTP_TEXT, "an expression that must be true", HTTP_OPTIONAL},
@@ -305,6 +306,7 @@ const struct http_route route_record = {
     .path = "/v1/topics/:topic/records/:partition/:offset",
     .name = "get_record",
     .scope = SCOPE_READ,
+    .permission = PERMIT_READ_TOPIC,
     .summary = "Shows one record, with the first 64 KiB of its value also as base64.",
     .params = {{"as", HTTP_TEXT, ABOUT_FORMAT, HTTP_OPTIONAL}},
     BROKER_HANDLER(show)};
@@ -314,6 +316,7 @@ const struct http_route route_record_value = {
     .path = "/v1/topics/:topic/records/:partition/:offset/value",
     .name = "get_record_value",
     .scope = SCOPE_READ,
+    .permission = PERMIT_READ_TOPIC,
     .summary = "Returns the whole value of one record as it is stored.",
     .type = "application/octet-stream",
     BROKER_HANDLER(download)};

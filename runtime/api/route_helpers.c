@@ -6,17 +6,29 @@
 #include "runtime/browse/deserializer.h"
 #include "runtime/base/suggest.h"
 
+bool api_sees_job(const struct http_call *c, const struct hosted_job *j)
+{
+    return caller_may_read_job(c->caller, hosted_job_name(j)) &&
+           caller_may_read_plan(c->caller, hosted_job_name(j), j->plan);
+}
+
 struct hosted_job *api_job(struct http_call *c)
 {
     const char *name = http_text(c, "job");
     struct suggestion near = {.name = name != NULL ? name : ""};
     struct hosted_job *j = server_job(api_server(c), near.name), **jobs;
 
+    // While another version is being built, the job's inputs may differ from those being served.
+    if (j != NULL && !http_require_plan(c, near.name, j->plan)) {
+        hosted_job_release(j);
+        return NULL;
+    }
     if (j != NULL)
         return j;
     size_t n = server_jobs_lock(api_server(c), &jobs);
     for (size_t i = 0; i < n; i++)
-        suggest(&near, hosted_job_name(jobs[i]));
+        if (api_sees_job(c, jobs[i]))
+            suggest(&near, hosted_job_name(jobs[i]));
     server_jobs_unlock(api_server(c));
     http_answer_problem(&c->answer, 404, NULL, "no job %s runs here%s", near.name,
                         suggest_text(&near));
@@ -77,13 +89,14 @@ size_t api_job_index(struct hosted_job **jobs, size_t n, const char *file)
 size_t api_job_names(struct http_call *c, const char ***out)
 {
     struct hosted_job **jobs;
-    size_t n = server_jobs_lock(api_server(c), &jobs);
+    size_t n = server_jobs_lock(api_server(c), &jobs), n_seen = 0;
 
     *out = arena_alloc(&c->arena, (n + 1) * sizeof **out);
     for (size_t i = 0; i < n; i++)
-        (*out)[i] = arena_strdup(&c->arena, hosted_job_name(jobs[i]));
+        if (api_sees_job(c, jobs[i]))
+            (*out)[n_seen++] = arena_strdup(&c->arena, hosted_job_name(jobs[i]));
     server_jobs_unlock(api_server(c));
-    return n;
+    return n_seen;
 }
 
 bool api_each_job(struct http_call *c,

@@ -14,17 +14,20 @@ static inline struct server *api_server(const struct http_call *c)
     return c->app;
 }
 
+// Returns whether the caller may read the job.
+bool api_sees_job(const struct http_call *c, const struct hosted_job *j);
 // Returns a reference to the job named by the parameter or field "job", as server_job does. If
-// there is none, responds with 404 and returns NULL.
+// there is none, responds with 404 and returns NULL; likewise with 403 if the caller may not read it.
 struct hosted_job *api_job(struct http_call *c);
 // Like api_job, but also responds with 503 and returns NULL if the job has no database.
 struct hosted_job *api_job_with_db(struct http_call *c);
 // Reads a job's status under the lock of the server's jobs.
 void api_job_status(struct http_call *c, struct hosted_job *j, struct job_status *out);
-// Copies the names of the server's jobs into the call's arena, and returns their number.
+// Copies the names of the jobs that the caller may read into its arena, and returns their number.
 size_t api_job_names(struct http_call *c, const char ***out);
-// Calls `each` for the job named by the parameter "job", or else for all jobs in name order, until
-// it returns non-zero. Skips jobs without a database. Returns false after responding with an error.
+// Calls `each` for the job named by the parameter "job", or else for those of api_job_names in name
+// order, until it returns non-zero. Skips jobs without a database. Returns false after responding
+// with an error.
 bool api_each_job(struct http_call *c,
                   int (*each)(struct http_call *c, struct hosted_job *j, void *arg, struct err *e),
                   void *arg);

@@ -9,20 +9,23 @@
 #include "runtime/registry/schema_review.h"
 #include "runtime/broker/describe_topics_groups.h"
 #include "runtime/http/pagination_cursor.h"
+#include "runtime/http/schema_registry_route.h"
+#include "runtime/record/json_get.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/record/json_put.h"
 #include "runtime/registry/schema_registry.h"
 #include "runtime/schema/schema_lookup_blocking.h"
 
 // Sends a request to the embedded registry, as remote_perform does to an external one.
-static int request_embedded(void *registry, const struct remote_request *q, struct arena *a,
+static int request_embedded(void *call, const struct remote_request *q, struct arena *a,
                             struct remote_response *out, struct err *e)
 {
     char *query = arena_strdup(a, q->path), *path = strsep(&query, "?");
     struct registry_request request = {q->method != NULL ? q->method : "GET", path, query, q->body};
+    struct registry_viewer viewer = http_registry_viewer(call);
     struct registry_reply reply;
 
-    registry_call(registry, &request, a, &reply);
+    registry_call_as(server_registry(api_server(call)), &request, &viewer, a, &reply);
     *out = (struct remote_response){.status = reply.status,
                                     .body = reply.body,
                                     .error_code = reply.error_code,
@@ -52,9 +55,10 @@ static void serve(struct http_call *c)
 
     if (k.registry == NULL) {
         k.send = request_embedded;
-        k.registry = server_registry(s);
+        k.registry = c;
     }
-    if (handler->work(c, &k, &e) != 0)
+    k.viewer = http_registry_viewer(c);
+    if (handler->work(c, &k, &e) != 0 && !c->answer.problem)
         http_answer_failed(&c->answer, &e);
 }
 
@@ -90,7 +94,8 @@ static void add_topic_by_name(struct http_call *c, const char *subject, struct u
 
     if (broker != NULL && dash != NULL &&
         (strcmp(dash, "-value") == 0 || strcmp(dash, "-key") == 0) &&
-        broker_topic_info(broker, bytes_of(subject, (size_t)(dash - subject)), &t, NULL) == 0)
+        broker_topic_info(broker, bytes_of(subject, (size_t)(dash - subject)), &t, NULL) == 0 &&
+        caller_may_describe_topic(c->caller, t.name))
         add_name(&u->topics, t.name, &c->arena);
 }
 
@@ -117,8 +122,10 @@ static struct users users_of(struct http_call *c, const char *subject)
 
             if (topic == NULL)
                 continue;
-            add_name(&u.topics, topic, &c->arena);
-            add_name(&u.jobs, p->job, &c->arena);
+            if (caller_may_describe_topic(c->caller, topic))
+                add_name(&u.topics, topic, &c->arena);
+            if (api_sees_job(c, jobs[i]))
+                add_name(&u.jobs, p->job, &c->arena);
         }
     }
     server_jobs_unlock(api_server(c));
@@ -164,7 +171,7 @@ static void put_groups(struct http_call *c, const char *subject)
     json_put_open(out, "groups", '[');
     for (const struct name *t = users_of(c, subject).topics; t != NULL; t = t->next) {
         for (const struct described_group *g = all->groups; g < all->groups + all->n; g++) {
-            if (!group_reads(g, t->text))
+            if (!group_reads(g, t->text) || !caller_may(c->caller, PERMIT_DESCRIBE_GROUP, g->id))
                 continue;
             json_put_open(out, NULL, '{');
             json_put_bytes(out, "group", g->id);
@@ -212,6 +219,7 @@ const struct http_route route_schemas = {
     .path = "/v1/schemas",
     .name = "list_schemas",
     .scope = SCOPE_READ,
+    .permission = PERMIT_FILTERED,
     .summary = "Lists the subjects of the schema registry with their versions and compatibility "
                "mode, and the topics and jobs that use them.",
     .list = true,
@@ -280,21 +288,41 @@ const struct http_route route_schema = {
     .path = "/v1/schemas/*subject",
     .name = "get_schema",
     .scope = SCOPE_READ,
+    .permission = PERMIT_READ_SUBJECT,
     .summary = "Shows a version of a subject, and how it differs from another.",
     .params = {{"version", HTTP_INT, "the version to show (default: the latest)", HTTP_OPTIONAL},
                {"against", HTTP_INT, "an older version to compare it with", HTTP_OPTIONAL}},
     REGISTRY_HANDLER(show)};
+
+// Checks that the caller may read each subject that a schema refers to.
+static bool may_read_references(struct http_call *c, const struct value *references)
+{
+    struct value_iter it;
+    struct value reference;
+    struct bytes name;
+
+    if (value_is_nil(references) || caller_sees_all(c->caller))
+        return true;
+    value_iter_init(&it, references, &c->arena);
+    while (value_iter_next(&it, &name, &reference, NULL) == 1)
+        if (!http_require(c, PERMIT_READ_SUBJECT,
+                          bytes_str(json_get_text(&reference, "subject", "", &c->arena))))
+            return false;
+    return true;
+}
 
 static int check(struct http_call *c, struct rest_client *k, struct err *e)
 {
     const char *subject = http_text(c, "subject"), *type = http_text(c, "type");
     struct rest_client_schema draft = {.text = http_member(c, "schema").s,
                                        .references = http_member(c, "references")};
-    struct impact impact = {.findings.arena = &c->arena};
+    struct impact impact = {.caller = c->caller, .findings.arena = &c->arena};
     struct buf *out = &c->answer.body;
     struct review r;
     int rc = type != NULL ? rest_client_kind(bytes_str(type), &draft.kind, e) : 0;
 
+    if (!may_read_references(c, &draft.references))
+        return LEAT_EINVAL;
     if (subject[0] == 0)
         return err_set(e, LEAT_EINVAL, "the subject is empty");
     if (rc == 0)
@@ -324,6 +352,7 @@ const struct http_route route_schema_check = {
     .path = "/v1/schemas/*subject/check",
     .name = "check_schema",
     .scope = SCOPE_READ,
+    .permission = PERMIT_WRITE_SUBJECT,
     .summary = "Reports what a schema would change in a subject, whether it would be rejected, and "
                "which jobs and groups it affects. It registers nothing.",
     .members = {{"schema", HTTP_TEXT, "the text of the schema", HTTP_REQUIRED},

@@ -9,7 +9,7 @@ static void status_show(struct http_call *c)
 {
     struct monitor *m = monitor_refresh(api_server(c));
 
-    status_write(m, "\n ", &c->answer.body);
+    status_write(m, c->caller, "\n ", &c->answer.body);
     monitor_unlock(m);
     buf_append_byte(&c->answer.body, '\n');
 }
@@ -18,26 +18,35 @@ static void metrics(struct http_call *c)
 {
     const char *names = http_text(c, "names");
 
-    metrics_write(api_server(c), names == NULL || strcmp(names, "new") != 0, &c->answer.body);
+    metrics_write(api_server(c), c->caller, names == NULL || strcmp(names, "new") != 0,
+                  &c->answer.body);
 }
 
 // Appends a line for each job that has stopped or cannot publish. /healthz still returns 200,
 // because restarting the server for one job's error would take the broker away from all clients.
+// The line is generic for a job that the caller may not read.
 static bool is_healthy(struct http_call *c)
 {
     struct buf *out = &c->answer.body;
     struct hosted_job **jobs;
     struct job_status status;
+    bool hidden = false;
     size_t n = server_jobs_lock(api_server(c), &jobs), before = out->n;
 
     for (size_t i = 0; i < n; i++) {
         hosted_job_read(jobs[i], &status);
-        if (status.state == JOB_STOPPED)
+        if (status.state != JOB_STOPPED && !hosted_job_cannot_publish(&status))
+            continue;
+        if (!api_sees_job(c, jobs[i]))
+            hidden = true;
+        else if (status.state == JOB_STOPPED)
             buf_printf(out, "job %s has stopped: %s\n", hosted_job_name(jobs[i]), status.why);
-        else if (hosted_job_cannot_publish(&status))
+        else
             buf_printf(out, "job %s cannot publish: %s\n", hosted_job_name(jobs[i]), status.why);
     }
     server_jobs_unlock(api_server(c));
+    if (hidden)
+        buf_append_str(out, "a job has stopped or cannot publish; `leat status` shows which\n");
     return out->n == before;
 }
 
@@ -67,6 +76,7 @@ const struct http_route route_status = {
     .path = "/v1/status",
     .name = "get_status",
     .scope = SCOPE_READ,
+    .permission = PERMIT_FILTERED,
     .summary = "The server, its jobs, and the problems that require intervention, worst first.",
     .quick = true,
     .handle = status_show,
@@ -77,6 +87,7 @@ const struct http_route route_readiness = {
     .path = "/readyz",
     .name = "get_readiness",
     .scope = SCOPE_NONE,
+    .permission = PERMIT_ANY_CALLER,
     .summary = "Returns 200 from the time that all ports listen until the server begins to stop.",
     .type = "text/plain",
     .quick = true,
@@ -88,6 +99,7 @@ const struct http_route route_status_unversioned = {
     .path = "/status",
     .name = "get_status_unversioned",
     .scope = SCOPE_READ,
+    .permission = PERMIT_FILTERED,
     .summary = "The older name of /v1/status.",
     .quick = true,
     .unversioned = true,
@@ -99,6 +111,7 @@ const struct http_route route_metrics = {
     .path = "/metrics",
     .name = "get_metrics",
     .scope = SCOPE_METRICS,
+    .permission = PERMIT_FILTERED,
     .summary = "Metrics for Prometheus.",
     .params = {{"names", HTTP_TEXT, "`new` leaves out the older names", HTTP_OPTIONAL}},
     .type = "text/plain; version=0.0.4",
@@ -112,6 +125,7 @@ const struct http_route route_health = {
     .path = "/healthz",
     .name = "get_health",
     .scope = SCOPE_NONE,
+    .permission = PERMIT_ANY_CALLER,
     .summary = "Returns 200 while the server is alive, and names the jobs that have stopped.",
     .type = "text/plain",
     .quick = true,
@@ -124,6 +138,7 @@ const struct http_route route_health_jobs = {
     .path = "/healthz/jobs",
     .name = "get_health_of_jobs",
     .scope = SCOPE_NONE,
+    .permission = PERMIT_ANY_CALLER,
     .summary = "Returns 503 when a job has stopped or cannot publish.",
     .type = "text/plain",
     .quick = true,

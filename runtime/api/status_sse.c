@@ -1,55 +1,84 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // GET /v1/events: the status as server-sent events. While there are subscribers, the main thread
-// formats the status once a second and sends the same bytes to all. A new subscriber gets the last
-// status at once. Every status is complete, so a client that reconnects has no gap to fill.
+// formats the status once a second and sends the same bytes to all who may see everything. The
+// others each get their own. A new subscriber gets a status at once. Every status is complete, so a
+// client that reconnects has no gap to fill.
 #include "runtime/api/route_helpers.h"
 #include "runtime/server/monitor/status_json.h"
 #include "runtime/base/array.h"
 #include "runtime/http/streaming_response.h"
 
 enum { EVERY_MS = 1000 };
+enum { LIMITED_MAX = 512 }; // the subscribers that need a status of their own
+
+struct subscriber {
+    struct http_stream *stream;
+    struct http_caller *limited; // a copy of the caller; NULL if it may see everything
+};
 
 struct subscribers {
     struct server *server;
     pthread_mutex_t lock; // guards the fields below; taken before the monitor's lock
-    struct http_stream **streams;
+    struct subscriber *list;
     size_t n, cap;
+    int n_limited;
     struct buf status; // the last status that was sent
     int64_t due_ms;
     int64_t last_problem; // problem.number of the last health problem that was sent
 };
 
-static void send_to_all(struct subscribers *s, const char *event, struct bytes data)
+static void subscriber_deinit(struct subscribers *s, struct subscriber *u)
 {
-    size_t kept = 0;
+    s->n_limited -= u->limited != NULL;
+    http_stream_release(u->stream);
+    heap_free(u->limited);
+}
 
-    for (size_t i = 0; i < s->n; i++)
-        if (http_stream_send(s->streams[i], event, NULL, data))
-            s->streams[kept++] = s->streams[i];
-        else
-            http_stream_release(s->streams[i]);
-    s->n = kept;
+// Sends the last status, or one that is made for the subscriber. Returns false if it has gone.
+static bool send_status(struct subscribers *s, struct monitor *m, const struct subscriber *u)
+{
+    struct buf own = BUF_EMPTY;
+
+    if (u->limited != NULL)
+        status_write(m, u->limited, "", &own);
+    bool open = http_stream_send(u->stream, "status", NULL,
+                                 buf_bytes(u->limited != NULL ? &own : &s->status));
+
+    buf_deinit(&own);
+    return open;
+}
+
+static void send_problem(struct subscribers *s, const struct problem *p)
+{
+    struct buf json = BUF_EMPTY;
+
+    problem_write(p, &json);
+    for (const struct subscriber *u = s->list; u < s->list + s->n; u++)
+        if (u->limited == NULL || status_shows_problem(u->limited, p))
+            (void)http_stream_send(u->stream, "problem", NULL, buf_bytes(&json));
+    buf_deinit(&json);
 }
 
 static void renew(struct subscribers *s)
 {
     struct monitor *m = monitor_refresh(s->server);
     int64_t now = clock_mono_ms(clock_system());
-    struct buf problem = BUF_EMPTY;
+    size_t kept = 0;
 
-    for (size_t i = 0; i < m->problems.n; i++)
-        if (m->problems.list[i].number > s->last_problem) {
-            buf_clear(&problem);
-            problem_write(&m->problems.list[i], &problem);
-            send_to_all(s, "problem", buf_bytes(&problem));
-        }
+    for (size_t i = 0; i < m->problems.n && s->n > 0; i++)
+        if (m->problems.list[i].number > s->last_problem)
+            send_problem(s, &m->problems.list[i]);
     s->last_problem = m->problems.last_number;
     buf_clear(&s->status);
-    status_write(m, "", &s->status);
+    status_write(m, &caller_server, "", &s->status);
+    for (size_t i = 0; i < s->n; i++)
+        if (send_status(s, m, &s->list[i]))
+            s->list[kept++] = s->list[i];
+        else
+            subscriber_deinit(s, &s->list[i]);
+    s->n = kept;
     monitor_unlock(m);
-    buf_deinit(&problem);
-    send_to_all(s, "status", buf_bytes(&s->status));
     s->due_ms = (s->n > 0 && now - s->due_ms < EVERY_MS ? s->due_ms : now) + EVERY_MS;
 }
 
@@ -77,8 +106,8 @@ static void events_stop(void *state)
     struct subscribers *s = state;
 
     for (size_t i = 0; i < s->n; i++)
-        http_stream_release(s->streams[i]);
-    heap_free(s->streams);
+        subscriber_deinit(s, &s->list[i]);
+    heap_free(s->list);
     buf_deinit(&s->status);
     pthread_mutex_destroy(&s->lock);
     heap_free(s);
@@ -87,18 +116,38 @@ static void events_stop(void *state)
 const struct server_part part_events = {
     .start = events_start, .tick = events_tick, .stop = events_stop};
 
+static void add_subscriber(struct subscribers *s, struct http_call *c, bool limited)
+{
+    struct subscriber u = {.stream = http_stream_open(c)};
+
+    if (u.stream == NULL)
+        return;
+    if (limited) {
+        u.limited = heap_alloc(sizeof *u.limited);
+        *u.limited = *c->caller;
+        s->n_limited++;
+    }
+    if (s->n == 0)
+        renew(s);
+    struct monitor *m = monitor_lock(s->server);
+
+    (void)send_status(s, m, &u);
+    monitor_unlock(m);
+    ARRAY_PUSH(s->list, s->n, s->cap, u);
+}
+
 static void subscribe(struct http_call *c)
 {
     struct subscribers *s = server_part(api_server(c), &part_events);
-    struct http_stream *stream = http_stream_open(c);
+    bool limited = !caller_sees_all(c->caller);
 
-    if (stream == NULL)
-        return;
     pthread_mutex_lock(&s->lock);
-    if (s->n == 0)
-        renew(s);
-    (void)http_stream_send(stream, "status", NULL, buf_bytes(&s->status));
-    ARRAY_PUSH(s->streams, s->n, s->cap, stream);
+    if (limited && s->n_limited == LIMITED_MAX)
+        http_answer_problem(&c->answer, 503, NULL,
+                            "%d streams with a filtered status are already open: try again",
+                            LIMITED_MAX);
+    else
+        add_subscriber(s, c, limited);
     pthread_mutex_unlock(&s->lock);
 }
 
@@ -107,6 +156,7 @@ const struct http_route route_events = {
     .path = "/v1/events",
     .name = "follow_status",
     .scope = SCOPE_READ,
+    .permission = PERMIT_FILTERED,
     .summary = "Streams the full status, at once and then every second, and each new problem.",
     .type = "text/event-stream",
     .events = "status, problem",

@@ -107,7 +107,7 @@ static void put_group(struct broker_call *d, const struct described_group *g, st
         reads = true;
         lag_add_offset(&lag, d->broker, o);
     }
-    if (reads)
+    if (reads && caller_may(d->call->caller, PERMIT_DESCRIBE_GROUP, g->id))
         put_reader(d, "group", g->id, lag);
 }
 
@@ -186,7 +186,8 @@ static int list(struct broker_call *d, struct err *e)
     json_put_open(d->out, NULL, '{');
     json_put_open(d->out, "items", '[');
     for (size_t i = 0; i < n && rc == 0; i++) {
-        if (all[i].internal || (last != NULL && strcmp(all[i].name, last) <= 0))
+        if (all[i].internal || (last != NULL && strcmp(all[i].name, last) <= 0) ||
+            !caller_may_describe_topic(d->call->caller, all[i].name))
             continue;
         if (n_listed++ == d->call->limit) {
             next = last;
@@ -210,6 +211,11 @@ static int put_settings(struct broker_call *d, struct err *e)
                                                       .configuration_keys.n = -1};
     struct describe_configs_request q = {.resources = {1, &topic}};
     struct describe_configs_response res;
+
+    if (!caller_may(d->call->caller, PERMIT_DESCRIBE_CONFIGS, topic.resource_name)) {
+        json_put_raw(d->out, "settings", BYTES_LIT("[]"));
+        return 0;
+    }
     int rc = broker_call_send(d, WIRE_DESCRIBE_CONFIGS, 4, &q, &res, e);
 
     if (rc != 0)
@@ -347,6 +353,9 @@ static int change(struct broker_call *d, struct err *e)
         return rc;
     if ((w.n_settings > 0) == (w.n_partitions > 0))
         return err_set(e, LEAT_EINVAL, "give either settings or a number of partitions");
+    if (!http_require(d->call, w.n_settings > 0 ? PERMIT_ALTER_CONFIGS : PERMIT_ALTER_TOPIC,
+                      bytes_str(d->topic.name)))
+        return LEAT_EINVAL;
     if (w.n_settings > 0)
         rc = configure(d, &w, e);
     else if (w.n_partitions != d->topic.n_partitions)
@@ -377,6 +386,7 @@ const struct http_route route_topics = {
     .path = "/v1/topics",
     .name = "list_topics",
     .scope = SCOPE_READ,
+    .permission = PERMIT_FILTERED,
     .summary = "Lists the topics with their sizes, retention and consumers.",
     .list = true,
     BROKER_HANDLER(list)};
@@ -386,6 +396,7 @@ const struct http_route route_topic = {
     .path = "/v1/topics/:topic",
     .name = "get_topic",
     .scope = SCOPE_READ,
+    .permission = PERMIT_DESCRIBE_TOPIC,
     .summary = "Shows a topic with the offsets of its partitions, its settings and its consumers.",
     BROKER_HANDLER(show)};
 
@@ -394,6 +405,7 @@ const struct http_route route_topic_create = {
     .path = "/v1/topics",
     .name = "create_topic",
     .scope = SCOPE_ADMIN,
+    .permission = PERMIT_CREATE_TOPIC,
     .summary = "Creates a topic and returns it.",
     .members = {{"topic", HTTP_TEXT, "the topic's name", HTTP_REQUIRED},
                 {"partitions", HTTP_INT, "the number of partitions (default: 1)", HTTP_OPTIONAL},
@@ -405,6 +417,7 @@ const struct http_route route_topic_change = {
     .path = "/v1/topics/:topic",
     .name = "change_topic",
     .scope = SCOPE_ADMIN,
+    .permission = PERMIT_DESCRIBE_TOPIC,
     .summary = "Changes settings of a topic or adds partitions, and returns the topic.",
     .members = {{"partitions", HTTP_INT, "the new number of partitions", HTTP_OPTIONAL},
                 {"settings", HTTP_OBJECT, "settings by Kafka's names; null restores a default",
@@ -415,5 +428,6 @@ const struct http_route route_topic_delete = {.verb = "DELETE",
                                               .path = "/v1/topics/:topic",
                                               .name = "delete_topic",
                                               .scope = SCOPE_ADMIN,
+                                              .permission = PERMIT_DELETE_TOPIC,
                                               .summary = "Deletes a topic with all its records.",
                                               BROKER_HANDLER(drop)};

@@ -12,7 +12,7 @@ static const struct problem_kind {
     const char *code, *title;
 } kinds[] = {
     {400, "request", "The request is invalid"},
-    {401, "login", "Permission to make changes is required"},
+    {401, "login", "Authentication is required"},
     {403, "origin", "The request is forbidden"},
     {404, "not-found", "The resource was not found"},
     {405, "method", "The method is not allowed"},

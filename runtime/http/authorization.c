@@ -1,28 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Authorization, with CSRF and DNS rebinding protection. Requests are checked by their headers,
-// before the body is read.
+// before the body is read. Only a resource that the body names is checked afterwards.
 //
-// Any page in a browser can send requests to this machine, with the cookies that the browser adds
-// automatically. A cookie alone therefore never authorizes a change:
+// Any page in a browser can send requests to this machine, with the cookies and client certificates
+// that the browser adds automatically. Neither is therefore enough for a page of another origin:
 //
-//   every request         an allowed Host                                                      421
-//   all but GET and HEAD  no header that indicates a cross-origin request                      403
-//                         a Content-Type that a form cannot send                               415
-//   produce and admin     from a program, Authorization: Bearer with the token of admin.json;  401
-//                         from the console, the session's cookie and, for all but GET and
-//                         HEAD, its token in Leat-Token and the page's own Origin
-//
-// A browser sends a cookie to every port of a host, so another server on this machine may learn it.
-// The session's token is therefore issued only in exchange for a login code, never for the cookie.
+//   every request          an allowed Host                                                     421
+//   with a credential, or  no header that indicates a cross-origin request                     403
+//   not GET or HEAD
+//   unless the scope is    a credential (authentication.c); on a server without                401
+//   none                   authentication, only for the guarded scopes
+//                          the route's scope, and its permission on the resource (caller.c)    403
+//   all but GET and HEAD   a Content-Type that a form cannot send                              415
 #include <stdio.h>
 #include <strings.h>
 
+#include "runtime/base/failpoint.h"
+#include "runtime/base/heap.h"
 #include "runtime/http/http_internal.h"
-#include "runtime/record/json_put.h"
 
-#define COOKIE_NAME "leat_session_%d"
-#define COOKIE_RULES "; Path=/v1; HttpOnly; SameSite=Strict"
+enum { NAME_SHOWN_MAX = 250 };
+
+// --- the origin ---
 
 // Checks "name", "name:port" or "[::1]:port" against the allowed hosts, to prevent DNS rebinding.
 static bool host_allowed(const struct http_call *c, const char *header)
@@ -58,16 +58,16 @@ bool access_host(struct http_call *c, const char *authority, const char *version
     return false;
 }
 
-// Returns whether the Origin is https, as it is through a proxy that terminates TLS.
-static bool has_tls_origin(const struct http_call *c)
+bool call_has_tls_origin(const struct http_call *c)
 {
     return bytes_starts(bytes_str(http_header(c, "Origin")), BYTES_LIT("https://"));
 }
 
-static bool is_cross_origin(const struct http_call *c)
+bool access_is_cross_origin(const struct http_call *c)
 {
     const char *origin = http_header(c, "Origin"), *site = http_header(c, "Sec-Fetch-Site");
-    const char *host = http_header(c, "Host"), *scheme = has_tls_origin(c) ? "https://" : "http://";
+    const char *host = http_header(c, "Host"),
+               *scheme = call_has_tls_origin(c) ? "https://" : "http://";
 
     if (site != NULL && strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0)
         return true;
@@ -75,36 +75,142 @@ static bool is_cross_origin(const struct http_call *c)
                               strcasecmp(origin + strlen(scheme), host) != 0);
 }
 
-static bool has_token(const struct http_call *c)
-{
-    static const char scheme[] = "Bearer ";
-    const char *given = http_header(c, "Authorization");
+// --- refusals ---
 
-    return given != NULL && strncasecmp(given, scheme, sizeof scheme - 1) == 0 &&
-           secret_matches(given + sizeof scheme - 1, c->server->config.token);
+static void refuse_stranger(struct http_call *c)
+{
+    const struct request *r = request_of(c);
+    const char *message = r->login_error;
+
+    if (c->caller->open)
+        message = "this request requires the token from the server's data directory, a token from "
+                  "`leat token add`, or a console session opened with `leat console`";
+    else if (r->listener->config.token_only)
+        message = "this port is for local commands, and accepts only the token in admin.json";
+    else if (message == NULL)
+        message = "this request requires a credential: a token from `leat token add` in "
+                  "`Authorization: Bearer`, a user and password, a client certificate, or a "
+                  "console session";
+    http_answer_problem(&c->answer, 401, NULL, "%s", message);
 }
 
-static const char *cookie_of(const struct http_call *c)
+static void refuse_scope(struct http_call *c, enum http_scope scope)
 {
-    char name[32];
+    const char *who = c->caller->principal.name, *name = http_scope_name(scope);
 
-    snprintf(name, sizeof name, COOKIE_NAME, request_of(c)->listener->port);
-    return c->server->mhd.lookup_connection_value(request_of(c)->connection, MHD_COOKIE_KIND, name);
+    audit_denied(c, name, NULL, BYTES_NULL);
+    if (!caller_has_logged_in(c->caller))
+        refuse_stranger(c);
+    else if (c->caller->kind == CALLER_TOKEN)
+        http_answer_problem(&c->answer, 403, "permission",
+                            "%s does not have the scope %s; `leat token add` creates a token with "
+                            "other scopes",
+                            who, name);
+    else
+        http_answer_problem(&c->answer, 403, "permission",
+                            "%s does not have the scope %s, which requires %s on the cluster; "
+                            "`leat acl add` grants it",
+                            who, name, scope == SCOPE_ADMIN ? "Alter" : "Describe");
 }
 
-static bool has_session(const struct http_call *c, bool with_token)
+// Returns the resource on which a user needs the operation of `rule`, in words.
+static const char *acl_target(const struct permission_rule *rule)
 {
-    struct http_server *s = c->server;
-    const char *cookie = cookie_of(c);
+    if (rule->resource == NULL)
+        return "the cluster";
+    if (strcmp(rule->resource, "job") == 0)
+        return "every input of a job that has started";
+    return strcmp(rule->resource, "subject") == 0 ? "its topic" : "it";
+}
 
-    if (cookie == NULL)
-        return false;
-    pthread_mutex_lock(&s->lock);
-    const struct console_session *session = sessions_find(&s->sessions, cookie, http_now_ms(s));
-    bool has = session != NULL &&
-               (!with_token || secret_matches(http_header(c, "Leat-Token"), session->token));
-    pthread_mutex_unlock(&s->lock);
-    return has;
+// Refuses with the same response whether or not the resource exists. `shown` may be empty.
+static void refuse(struct http_call *c, enum http_permission permission, struct bytes name,
+                   struct bytes shown)
+{
+    const struct permission_rule *rule = permission_rule(permission);
+    const char *who = c->caller->principal.name, *gap = shown.n > 0 ? " " : "";
+    const char *scope = token_scope_name(rule->scope);
+    bool is_token = c->caller->kind == CALLER_TOKEN;
+
+    if (shown.n > NAME_SHOWN_MAX)
+        shown.n = bytes_utf8_prefix(bytes_of(shown.p, NAME_SHOWN_MAX));
+    audit_denied(c, is_token ? scope : rule->acl, rule->resource, name);
+    if (!caller_has_logged_in(c->caller))
+        refuse_stranger(c);
+    else if (is_token)
+        http_answer_problem(&c->answer, 403, "permission",
+                            "%s may not %s%s%.*s: that requires a token with the scope %s for %s; "
+                            "`leat token add` creates one",
+                            who, rule->action, gap, BYTES_FMT(shown), scope,
+                            rule->resource == NULL                   ? "all names"
+                            : strcmp(rule->resource, "subject") == 0 ? "its topic"
+                                                                     : "it");
+    else
+        http_answer_problem(&c->answer, 403, "permission",
+                            "%s may not %s%s%.*s: that requires %s on %s; `leat acl add` grants it",
+                            who, rule->action, gap, BYTES_FMT(shown), rule->acl, acl_target(rule));
+}
+
+// --- permissions ---
+
+bool http_require(struct http_call *c, enum http_permission permission, struct bytes name)
+{
+    if (caller_may(c->caller, permission, name))
+        return true;
+    refuse(c, permission, name, name.n > 0 ? name : BYTES_LIT(""));
+    return false;
+}
+
+bool http_require_plan(struct http_call *c, const char *job, const struct plan *plan)
+{
+    if (caller_may_read_plan(c->caller, job, plan))
+        return true;
+    refuse(c, PERMIT_READ_JOB, bytes_str(job), bytes_str(job));
+    return false;
+}
+
+bool access_query(struct http_call *c, const char *job)
+{
+    bool path_names_job = strncmp(c->path, "/q/", 3) == 0;
+
+    request_of(c)->resource = job;
+    if (caller_may(c->caller, PERMIT_QUERY_JOB, bytes_str(job)))
+        return true;
+    refuse(c, PERMIT_QUERY_JOB, bytes_str(job),
+           bytes_str(path_names_job ? job : "that serves this path"));
+    return false;
+}
+
+// Returns whether the caller has the scope of the route, or of named queries if there is no route.
+static bool has_scope_of(const struct http_caller *caller, const struct http_route *route)
+{
+    if (route == NULL)
+        return caller_has_scope(caller, SCOPE_QUERY);
+    if (route->permission == PERMIT_ANY_CALLER && route->scope == SCOPE_READ)
+        return caller->kind != CALLER_NOBODY;
+    return caller_has_scope(caller, route->scope);
+}
+
+// Returns whether the route's permission applies. Without authentication, only its scope does.
+static bool checks_permission(const struct http_call *c)
+{
+    return c->route->scope != SCOPE_NONE &&
+           (!c->caller->open || http_scope_is_guarded(c->route->scope));
+}
+
+// Checks the route's permission, unless its resource is named by a parameter or by the body.
+static bool check_path(struct http_call *c)
+{
+    const char *field = permission_rule(c->route->permission)->resource;
+    struct route_match m;
+
+    if (field == NULL)
+        return http_require(c, c->route->permission, BYTES_NULL);
+    if (route_matches(c->route->path, c->path, &m))
+        for (size_t i = 0; i < m.n; i++)
+            if (bytes_eq_str(m.params[i].name, field))
+                return http_require(c, c->route->permission, m.params[i].text);
+    return true;
 }
 
 static bool has_allowed_type(const struct http_call *c)
@@ -115,135 +221,94 @@ static bool has_allowed_type(const struct http_call *c)
            (call_has_type(c, "application/x-ndjson") || call_has_type(c, "text/csv"));
 }
 
-bool access_allowed(struct http_call *c)
+static void check_route(struct http_call *c)
 {
-    bool read = call_is_read(c), origin = http_header(c, "Origin") != NULL;
-    bool session = has_session(c, !read) && (read || origin); // also resets the idle timeout
-    bool guarded = http_scope_is_guarded(c->route->scope);
-
-    if (read && !guarded)
-        return true;
-    if (c->route->unversioned && (origin || http_header(c, "Sec-Fetch-Site") != NULL))
-        http_answer_problem(&c->answer, 403, NULL,
-                            "this route does not accept changes from a browser");
-    else if (is_cross_origin(c))
-        http_answer_problem(&c->answer, 403, NULL, "cross-origin requests are not allowed");
-    else if (guarded && !session && !has_token(c))
-        http_answer_problem(&c->answer, 401, NULL,
-                            "this request requires the token from the server's data directory, or "
-                            "a console session opened with `leat console`");
-    else if (!has_allowed_type(c))
+    if (c->server->config.registry != NULL)
+        registry_route_check(c);
+    else if ((!checks_permission(c) || check_path(c)) && !has_allowed_type(c))
         http_answer_problem(&c->answer, 415, NULL, "the Content-Type must be application/json%s",
                             c->route->uploads ? ", application/x-ndjson or text/csv" : "");
-    else
-        return true;
-    return false;
 }
 
-// --- session routes ---
-
-// Creates a login code. Requires the admin token, so that a console session cannot renew itself.
-static void code_create(struct http_call *c)
+void access_check(struct http_call *c)
 {
-    struct http_server *s = c->server;
+    const struct http_route *route = c->route;
+    enum http_scope scope = route != NULL ? route->scope : SCOPE_QUERY;
+    bool read = call_is_read(c), open = c->caller->open;
 
-    if (!has_token(c)) {
-        http_answer_problem(&c->answer, 401, NULL,
-                            "creating a code requires the token from the server's data directory");
+    if (request_of(c)->login.given_up || (open && c->answer.problem) ||
+        (read && (scope == SCOPE_NONE || (open && !http_scope_is_guarded(scope)))))
         return;
+    if (!read && route != NULL && route->unversioned &&
+        (http_header(c, "Origin") != NULL || http_header(c, "Sec-Fetch-Site") != NULL))
+        http_answer_problem(&c->answer, 403, NULL,
+                            "this route does not accept changes from a browser");
+    else if (access_is_cross_origin(c))
+        http_answer_problem(&c->answer, 403, NULL, "cross-origin requests are not allowed");
+    else if (scope != SCOPE_NONE && c->caller->kind == CALLER_NOBODY)
+        refuse_stranger(c);
+    else if (c->answer.problem)
+        return;
+    else if (!has_scope_of(c->caller, route))
+        refuse_scope(c, scope);
+    else if (route != NULL)
+        check_route(c);
+}
+
+bool access_check_fields(struct http_call *c)
+{
+    const struct http_route *route = c->route;
+    const char *field = permission_rule(route->permission)->resource;
+    const char *job = NULL;
+
+    if (!checks_permission(c) || c->caller->kind == CALLER_ADMIN)
+        return true;
+    if (!call_is_read(c) && !caller_is_valid(c->caller)) { // sending the body may have taken long
+        refuse_stranger(c);
+        return false;
     }
-    pthread_mutex_lock(&s->lock);
-    json_put_open(&c->answer.body, NULL, '{');
-    json_put_text(&c->answer.body, "code", sessions_offer(&s->sessions, http_now_ms(s))->code);
-    json_put_int(&c->answer.body, "expires_in_ms", SESSION_CODE_MS);
-    buf_append_str(&c->answer.body, "}\n");
-    pthread_mutex_unlock(&s->lock);
-}
-
-const struct http_route route_session_code = {
-    .verb = "POST",
-    .path = "/v1/session/codes",
-    .name = "create_session_code",
-    .scope = SCOPE_ADMIN,
-    .summary = "Creates a single-use code that opens a console session within 60 seconds.",
-    .quick = true,
-    .console = true,
-    .handle = code_create,
-};
-
-static void session_open(struct http_call *c)
-{
-    struct http_server *s = c->server;
-    const struct console_session *session;
-
-    pthread_mutex_lock(&s->lock);
-    session = sessions_redeem(&s->sessions, http_text(c, "code"), cookie_of(c), http_now_ms(s));
-    if (session != NULL) {
-        http_answer_header(&c->answer, "Set-Cookie", COOKIE_NAME "=%s" COOKIE_RULES "%s",
-                           request_of(c)->listener->port, session->cookie,
-                           has_tls_origin(c) ? "; Secure" : "");
-        json_put_open(&c->answer.body, NULL, '{');
-        json_put_text(&c->answer.body, "token", session->token);
-        buf_append_str(&c->answer.body, "}\n");
-    } else {
-        http_answer_problem(
-            &c->answer, 401, NULL,
-            "this link has been used or is older than a minute; `leat console` creates a new one");
+    if (field != NULL) {
+        request_of(c)->resource = http_text(c, field);
+        return http_require(c, route->permission, bytes_str(request_of(c)->resource));
     }
-    pthread_mutex_unlock(&s->lock);
+    if (route_has_field(route, "job"))
+        job = http_text(c, "job");
+    return job == NULL || http_require(c, PERMIT_READ_JOB, bytes_str(job));
 }
 
-const struct http_route route_session_open = {
-    .verb = "POST",
-    .path = "/v1/session",
-    .name = "open_session",
-    .scope = SCOPE_READ,
-    .summary = "Exchanges a code for a cookie and for the token to send in `Leat-Token`.",
-    .members = {{"code", HTTP_TEXT, "the code in the link of `leat console`", HTTP_REQUIRED}},
-    .quick = true,
-    .console = true,
-    .handle = session_open,
+// --- streams ---
+
+struct stream_guard {
+    struct http_caller caller;
+    const struct http_route *route; // NULL for a named query
+    char resource[];
 };
 
-static void session_show(struct http_call *c)
+struct stream_guard *stream_guard_new(const struct http_call *c)
 {
-    json_put_open(&c->answer.body, NULL, '{');
-    json_put_bool(&c->answer.body, "may_change", has_token(c) || has_session(c, true));
-    buf_append_str(&c->answer.body, "}\n");
+    struct bytes name = bytes_str(request_of(c)->resource);
+
+    if ((c->route != NULL ? !checks_permission(c) : c->caller->open) ||
+        (c->caller->kind == CALLER_ADMIN && c->caller->session == 0))
+        return NULL;
+    struct stream_guard *g = heap_zalloc(sizeof *g + name.n + 1);
+
+    g->caller = *c->caller;
+    g->route = c->route;
+    if (name.n > 0)
+        memcpy(g->resource, name.p, name.n);
+    return g;
 }
 
-const struct http_route route_session = {
-    .verb = "GET",
-    .path = "/v1/session",
-    .name = "get_session",
-    .scope = SCOPE_READ,
-    .summary = "Returns whether the caller has permission to make changes.",
-    .quick = true,
-    .console = true,
-    .handle = session_show,
-};
-
-static void session_close(struct http_call *c)
+const char *stream_guard_check(const struct stream_guard *g)
 {
-    struct http_server *s = c->server;
-
-    pthread_mutex_lock(&s->lock);
-    struct console_session *session = sessions_find(&s->sessions, cookie_of(c), http_now_ms(s));
-    if (session != NULL)
-        *session = (struct console_session){0};
-    pthread_mutex_unlock(&s->lock);
-    http_answer_header(&c->answer, "Set-Cookie", COOKIE_NAME "=" COOKIE_RULES "; Max-Age=0",
-                       request_of(c)->listener->port);
-    session_show(c);
+    if (fail_switch("http_streams_outlive_credentials"))
+        return NULL;
+    if (!caller_is_valid(&g->caller))
+        return "login";
+    if (!has_scope_of(&g->caller, g->route) ||
+        !caller_may(&g->caller, g->route != NULL ? g->route->permission : PERMIT_QUERY_JOB,
+                    bytes_str(g->resource)))
+        return "permission";
+    return NULL;
 }
-
-const struct http_route route_session_close = {
-    .verb = "DELETE",
-    .path = "/v1/session",
-    .name = "close_session",
-    .scope = SCOPE_ADMIN,
-    .summary = "Ends the caller's session.",
-    .quick = true,
-    .console = true,
-    .handle = session_close,
-};

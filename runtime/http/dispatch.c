@@ -58,14 +58,16 @@ void dispatch_find(struct http_call *c)
     if (c->route->console && c->server->config.no_console)
         http_answer_problem(&c->answer, 404, NULL,
                             "the console is turned off by `console = false` in leat.lua");
-    else
-        (void)access_allowed(c);
 }
 
 static void reject_path(struct http_call *c)
 {
     struct route_match m;
 
+    // A caller without permission for a job cannot tell whether the job and its query exist.
+    if (route_matches("/q/:job/*query", c->path, &m) &&
+        !access_query(c, (const char *)arena_copy(&c->arena, m.params[0].text).p))
+        return;
     for (const struct http_route *const *r = c->server->config.routes; *r != NULL; r++) {
         if (!(*r)->unversioned && route_matches((*r)->path, c->path, &m)) {
             reject_method(c);
@@ -112,7 +114,7 @@ static void run_query(struct request *r)
         return;
     }
     r->stats = p.stats;
-    if (call_prepare(c, &m) && query_route_reached(c, p.job)) {
+    if (access_query(c, p.job->name) && call_prepare(c, &m) && query_route_reached(c, p.job)) {
         struct query_request q = query_of(c, &p);
         if (c->format == HTTP_EVENTS && c->server->config.live != NULL)
             c->server->config.live(c, p.job, &q);
@@ -131,7 +133,8 @@ bool dispatch_inline(struct request *r)
 
     if (c->route != NULL || c->format == HTTP_EVENTS || !paths_find(c, &p, &m))
         return false;
-    if (*http_stats_credit(p.stats) >= CREDIT_NEEDED && call_prepare(c, &m) &&
+    if (*http_stats_credit(p.stats) >= CREDIT_NEEDED &&
+        caller_may(c->caller, PERMIT_QUERY_JOB, bytes_str(p.job->name)) && call_prepare(c, &m) &&
         c->min_position.n == 0 && query_route_reached(c, p.job)) {
         struct query_request q = query_of(c, &p);
         q.deadline_ms = INLINE_MS;
@@ -149,7 +152,8 @@ bool dispatch_async(struct request *r)
     struct route_match m;
 
     return r->body.n <= ASYNC_BODY_BYTES_MAX && route_matches(c->route->path, c->path, &m) &&
-           call_prepare(c, &m) && c->min_position.n == 0 && c->route->try_async(c);
+           call_prepare(c, &m) && c->min_position.n == 0 && access_check_fields(c) &&
+           c->route->try_async(c);
 }
 
 // Returns false if the requested job has not yet consumed the offsets in Leat-Min-Position; the
@@ -180,9 +184,10 @@ void dispatch_run(struct request *r)
         return;
     }
     if (!route_matches(c->route->path, c->path, &m) || !call_prepare(c, &m) ||
-        !position_is_reached(c))
+        !access_check_fields(c) || !position_is_reached(c))
         return;
     c->route->handle(c);
+    audit_route(c);
     if (c->route->list && !c->answer.problem && r->awaited == NULL &&
         strcmp(c->answer.type, http_format_type(HTTP_JSON)) == 0)
         http_rows_of_list(c);

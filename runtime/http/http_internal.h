@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Internals of the HTTP server. Lock order: streams_lock before a stream's lock, and paths_lock
-// before stats_lock. No other locks are held together.
+// Internals of the HTTP server. Lock order: streams_lock before any other, and paths_lock before
+// stats_lock and the authorizer's lock. No other locks are held together.
 #ifndef LEAT_HTTP_HTTP_INTERNAL_H
 #define LEAT_HTTP_HTTP_INTERNAL_H
 
@@ -15,7 +15,14 @@
 #include "runtime/http/streaming_response.h"
 
 // Each class of work has its own thread pool, so that no class can starve another.
-enum worker_class { WORKERS_QUICK, WORKERS_QUERIES, WORKERS_ROUTES, WORKERS_FEEDS, WORKER_CLASSES };
+enum worker_class {
+    WORKERS_QUICK,
+    WORKERS_QUERIES,
+    WORKERS_ROUTES,
+    WORKERS_FEEDS,
+    WORKERS_LOGINS,
+    WORKER_CLASSES
+};
 
 struct http_path {
     char *pattern;
@@ -45,7 +52,8 @@ struct http_server {
     size_t n_listeners;
     struct thread_pool workers[WORKER_CLASSES];
     atomic_int n_connections, n_requests;
-    atomic_size_t open_body_bytes; // body bytes buffered for unauthenticated requests
+    atomic_size_t open_body_bytes;    // body bytes buffered for routes without a guarded scope
+    atomic_size_t guarded_body_bytes; // those for other routes, except the administrator's
 
     pthread_mutex_t lock; // guards this group of fields; atomics may be read without it
     pthread_cond_t tick, answered;
@@ -56,7 +64,9 @@ struct http_server {
     _Atomic int64_t n_advances; // counts job commits, as reported to http_job_moved
     pthread_t ticker;
     bool has_ticker, ticker_idle;
-    struct sessions sessions;
+    struct sessions *sessions; // NULL until the first login code
+    struct link logins;        // the requests whose password is being checked
+    int n_logins;
 
     pthread_mutex_t paths_lock;
     struct http_paths named;
@@ -64,14 +74,31 @@ struct http_server {
     pthread_mutex_t stats_lock;
     struct link stats;
 
-    pthread_mutex_t streams_lock; // guards `streams`
+    pthread_mutex_t streams_lock; // guards the next three fields
     struct link streams;
+    uint64_t checked_generation; // the authorizer's generation when the streams were last checked
+    int64_t checked_ms;
     int streams_max;
     atomic_int n_streams; // the number of open streams
     _Atomic int64_t stream_bytes, streams_cut;
 };
 
-enum request_state { REQUEST_NEW, REQUEST_READING, REQUEST_SUSPENDED, REQUEST_ANSWERED };
+enum request_state {
+    REQUEST_NEW,
+    REQUEST_AUTHENTICATED, // a worker has checked the password, and has resumed the connection
+    REQUEST_READING,
+    REQUEST_SUSPENDED,
+    REQUEST_ANSWERED
+};
+
+// The progress of a password check (password_login.c).
+struct password_login_state {
+    struct thread_pool_task task;
+    struct link link;
+    int64_t due_ms; // the end of the delay in progress, or 0; guarded by the server's lock
+    bool delayed, checked;
+    bool given_up; // the request has been answered with 503
+};
 
 struct request {
     struct http_call call;
@@ -93,6 +120,14 @@ struct request {
     bool counted;       // the request is counted in http_server.n_waits
     struct http_stream *stream;
     struct MHD_Response *response;
+
+    struct http_caller caller;
+    char address[46];        // the client's IP address; "" where nothing depends on it
+    const char *login_error; // why the request's credential was not accepted, or NULL
+    bool has_session_token;  // Leat-Token belongs to the caller's session
+    struct password_login_state login;
+    const char *resource;    // the name that the route's permission was checked for, or NULL
+    char registry_route[64]; // the method and pattern of a request to the registry
 };
 
 static inline struct request *request_of(const struct http_call *c)
@@ -125,10 +160,45 @@ enum MHD_Result request_on_data(void *cls, struct MHD_Connection *c, const char 
 void request_on_completed(void *cls, struct MHD_Connection *c, void **state,
                           enum MHD_RequestTerminationCode how);
 
-// Check the Host header, and the caller's permission. On failure they set a response
-// (authorization.c).
+// Lets the polling thread continue with a suspended request, which may be gone at once.
+void request_resume(struct request *r);
+
+// Sets the request's caller (authentication.c). Returns false if that takes password_login_begin.
+bool authenticate(struct request *r);
+// Suspends the request until a worker has checked its password (password_login.c). Returns false if
+// it has set an error response instead.
+bool password_login_begin(struct request *r);
+// Continues the logins whose delay has passed, or all if the server is stopping. Needs s->lock.
+void password_logins_wake(struct http_server *s);
+// Returns the value of the listener's session cookie, or NULL (session_routes.c).
+const char *session_cookie_of(const struct http_call *c);
+
+// These check a request, and set an error response on failure (authorization.c).
 bool access_host(struct http_call *c, const char *authority, const char *version);
-bool access_allowed(struct http_call *c);
+// Checks all that the headers and the path determine. It may replace an earlier error response.
+void access_check(struct http_call *c);
+// Checks the permission on the resource that the request's fields name, after call_prepare.
+bool access_check_fields(struct http_call *c);
+// Checks the permission to run the named queries of a job.
+bool access_query(struct http_call *c, const char *job);
+bool access_is_cross_origin(const struct http_call *c);
+// Returns whether the Origin is https, as it also is through a proxy that terminates TLS.
+bool call_has_tls_origin(const struct http_call *c);
+
+// Copies what a stream needs to repeat the checks of its request. Returns NULL if their result
+// cannot change. The caller frees it with heap_free.
+struct stream_guard *stream_guard_new(const struct http_call *c);
+// Returns NULL if the stream may continue, and otherwise the code to end it with.
+const char *stream_guard_check(const struct stream_guard *g);
+
+// These write audit records (audit_events.c). `principal` and `resource_type` may be NULL.
+void audit_login_failed(const struct request *r, const char *mechanism, const char *principal);
+void audit_denied(const struct http_call *c, const char *operation, const char *resource_type,
+                  struct bytes resource);
+void audit_changed(const struct http_call *c, const char *resource_type, struct bytes resource,
+                   const char *detail, const char *reason);
+// Records the change that the route's handler has made, if any.
+void audit_route(struct http_call *c);
 
 bool call_is_read(const struct http_call *c);                 // whether the method is GET or HEAD
 bool call_has_type(const struct http_call *c, const char *t); // whether the Content-Type is `t`
@@ -161,6 +231,7 @@ struct http_job **paths_hold_jobs(struct http_call *c);
 
 // Route a request to the schema registry's port, and finish its response (schema_registry_route.c).
 void registry_route_find(struct http_call *c);
+void registry_route_check(struct http_call *c); // the permission on the subject in the path
 void registry_route_finish(struct http_call *c);
 
 // Builds the libmicrohttpd response r->response, which stays NULL if memory runs out (reply.c).
@@ -172,6 +243,8 @@ struct MHD_Response *stream_response(struct http_stream *s);
 void stream_attach(struct http_stream *s, struct request *r);
 void stream_detach(struct http_stream *s); // drops the HTTP request's reference to the stream
 void streams_tick(struct http_server *server);
+// Ends the streams whose caller has lost its credential or its permission.
+void streams_recheck(struct http_server *server);
 
 // Queues the request on the thread pool for its kind of route (read_your_writes_waits.c).
 void workers_submit(struct request *r);

@@ -126,6 +126,7 @@ void http_replace_job(struct http_server *s, struct http_job *old, struct http_j
     }
     DEBUG_ASSERT(paths_are_sound(&s->named));
     pthread_mutex_unlock(&s->paths_lock);
+    streams_recheck(s); // the new job may have other inputs
     if (was_listed)
         http_job_release(old);
     http_job_moved(s, NULL);

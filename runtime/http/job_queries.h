@@ -16,8 +16,9 @@ struct http_server;
 // A queryable job. The application implements the functions, and any thread may call them.
 struct http_job {
     const char *name;
-    const char *file; // the job file, for error responses; may be NULL
-    int version;      // the job's version for the Leat-Job header; 0: no such header
+    const char *file;        // the job file, for error responses; may be NULL
+    int version;             // the job's version for the Leat-Job header; 0: no such header
+    const struct plan *plan; // the source of the job's inputs, for permissions; may be NULL
     const struct plan_query *queries;
     int n_queries;
     atomic_int holds;   // the reference count; starts at 1, for the creator

@@ -25,16 +25,47 @@ bool secret_matches(const char *given, const char *secret)
     return difference == 0;
 }
 
-const struct console_session *sessions_offer(struct sessions *s, int64_t now)
+static bool is_same_login(const struct http_caller *a, const struct http_caller *b)
 {
-    struct console_session *first = &s->slots[0];
+    return a->kind == b->kind && a->principal.credential == b->principal.credential &&
+           strcmp(a->principal.name, b->principal.name) == 0;
+}
 
-    for (int i = 1; i < SESSIONS_MAX; i++)
-        if (s->slots[i].expires < first->expires)
-            first = &s->slots[i];
-    *first = (struct console_session){.expires = now + SESSION_CODE_MS};
-    secret_generate(first->code);
-    return first;
+static struct console_session *slot_to_evict(struct sessions *s, const struct http_caller *caller,
+                                             int64_t now)
+{
+    struct console_session *first = &s->slots[0], *first_own = NULL;
+    int n_own = 0;
+
+    for (struct console_session *p = s->slots; p < s->slots + SESSIONS_MAX; p++) {
+        if (p->expires < first->expires)
+            first = p;
+        if (now >= p->expires || strcmp(p->caller.principal.name, caller->principal.name) != 0)
+            continue;
+        n_own++;
+        if (first_own == NULL || p->expires < first_own->expires)
+            first_own = p;
+    }
+    return caller->kind != CALLER_ADMIN && n_own >= SESSIONS_PER_PRINCIPAL ? first_own : first;
+}
+
+const struct console_session *sessions_offer(struct sessions *s, const struct http_caller *caller,
+                                             int64_t now)
+{
+    struct console_session *slot = slot_to_evict(s, caller, now);
+
+    *slot = (struct console_session){.expires = now + SESSION_CODE_MS, .caller = *caller};
+    slot->caller.session = ++s->last_serial;
+    secret_generate(slot->code);
+    return slot;
+}
+
+bool sessions_is_open(const struct sessions *s, uint64_t serial, int64_t now)
+{
+    for (int i = 0; i < SESSIONS_MAX; i++)
+        if (s->slots[i].caller.session == serial)
+            return now < s->slots[i].expires;
+    return false;
 }
 
 struct console_session *sessions_find(struct sessions *s, const char *cookie, int64_t now)
@@ -56,9 +87,11 @@ const struct console_session *sessions_redeem(struct sessions *s, const char *co
         struct console_session *offer = &s->slots[i], *open;
         if (now >= offer->expires || !secret_matches(code, offer->code))
             continue;
-        *offer = (struct console_session){0};
+        memset(offer->code, 0, sizeof offer->code);
         open = sessions_find(s, cookie, now);
-        if (open == NULL) {
+        if (open != NULL && is_same_login(&open->caller, &offer->caller)) {
+            *offer = (struct console_session){0};
+        } else {
             open = offer;
             secret_generate(open->cookie);
             secret_generate(open->token);

@@ -145,13 +145,10 @@ static void put_success(struct buf *out, const struct http_server *s, const stru
     put(out, "}}");
 }
 
-static void put_route(struct buf *out, const struct http_server *s, const struct http_route *r)
+static void put_route(struct http_call *c, const struct http_route *r)
 {
-    static const char *const scopes[] = {[SCOPE_NONE] = "none",
-                                         [SCOPE_READ] = "read",
-                                         [SCOPE_METRICS] = "metrics",
-                                         [SCOPE_PRODUCE] = "produce",
-                                         [SCOPE_ADMIN] = "admin"};
+    const struct http_server *s = c->server;
+    struct buf *out = &c->answer.body;
     char verb[8] = "";
 
     for (size_t i = 0; i + 1 < sizeof verb && r->verb[i] != 0; i++)
@@ -160,10 +157,11 @@ static void put_route(struct buf *out, const struct http_server *s, const struct
     json_put_text(out, "operationId", r->name);
     json_put_text(out, "summary", r->summary);
     put(out, "'tags':['server']");
-    json_put_text(out, "x-leat-scope", scopes[r->scope]);
+    json_put_text(out, "x-leat-scope", http_scope_name(r->scope));
+    json_put_text(out, "x-leat-permission", permission_rule(r->permission)->name);
     if (r->events != NULL)
         json_put_text(out, "x-leat-events", r->events);
-    if (http_scope_is_guarded(r->scope))
+    if (c->caller->open ? http_scope_is_guarded(r->scope) : r->scope != SCOPE_NONE)
         put(out, "'security':[{'token':[]}]");
     put_route_parameters(out, r);
     if (strcmp(verb, "get") != 0 && strcmp(verb, "delete") != 0)
@@ -175,9 +173,10 @@ static void put_route(struct buf *out, const struct http_server *s, const struct
     close_operation(out);
 }
 
-static void put_routes(struct buf *out, const struct http_server *s)
+static void put_routes(struct http_call *call)
 {
-    const struct http_config *c = &s->config;
+    const struct http_config *c = &call->server->config;
+    struct buf *out = &call->answer.body;
 
     for (const struct http_route *const *r = c->routes; *r != NULL; r++) {
         const struct http_route *const *same = c->routes;
@@ -188,7 +187,7 @@ static void put_routes(struct buf *out, const struct http_server *s)
         open_path(out, (*r)->path);
         for (; *same != NULL; same++)
             if (strcmp((*same)->path, (*r)->path) == 0)
-                put_route(out, s, *same);
+                put_route(call, *same);
         put(out, "}");
     }
 }
@@ -267,6 +266,8 @@ static void put_query(struct http_call *c, const struct http_job *j, const struc
     json_put_textf(out, "operationId", "%s.%s%s", j->name, q->name,
                    pattern == q->path ? ".at_path" : "");
     json_put_textf(out, "summary", "Query %s of job %s.", q->name, j->name);
+    if (!c->caller->open)
+        put(out, "'security':[{'token':[]}]");
     put_query_parameters(out, q, pattern);
     put(out, "'responses':{'200':{'description':'OK','headers':{"
              "'Leat-Position':{'schema':{'type':'string'}},"
@@ -318,15 +319,17 @@ static void openapi(struct http_call *c)
     struct buf *out = &c->answer.body;
 
     put(out, "{'openapi':'3.1.0','info':{'title':'leat','version':'" LEAT_VERSION "'},'paths':{");
-    put_routes(out, c->server);
+    put_routes(c);
     for (struct http_job **j = paths_hold_jobs(c); *j != NULL; j++) {
-        put_job(c, *j);
+        if (caller_may(c->caller, PERMIT_QUERY_JOB, bytes_str((*j)->name)))
+            put_job(c, *j);
         http_job_release(*j);
     }
     put(out,
         "},\n"
         "'components':{'securitySchemes':{'token':{'type':'http','scheme':'bearer','description':'"
-        "the token in admin.json of the data directory'}},'responses':{'Problem':{'description':'A "
+        "a token from `leat token add`, or the one in "
+        "admin.json'}},'responses':{'Problem':{'description':'A "
         "problem (RFC "
         "9457)','content':{'application/problem+json':{'schema':{'$ref':'#/components/schemas/"
         "Problem'}},'application/json':{'schema':{'$ref':'#/components/schemas/"
@@ -345,6 +348,7 @@ const struct http_route route_openapi = {
     .path = "/openapi.json",
     .name = "get_openapi",
     .scope = SCOPE_READ,
+    .permission = PERMIT_ANY_CALLER,
     .summary = "All routes, and the named queries of all jobs with their types, as OpenAPI 3.1.",
     .handle = openapi,
 };

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Read-your-writes: requests that wait until a job has consumed given offsets. This file also has
-// the timer thread that checks the deadlines of such requests and of streaming responses. The
-// thread starts on demand and sleeps while there are none.
+// the timer thread that checks the deadlines of such requests, of streaming responses and of delayed
+// logins. The thread starts on demand and sleeps while there are none.
 //
 // A waiting request holds only its job's name, and so survives a reload of the job. The request is
 // rerun after each commit. A commit between the handler's check and waits_park is not missed,
@@ -58,12 +58,13 @@ static void *ticker_run(void *arg)
 
     pthread_mutex_lock(&s->lock);
     while (!s->stopping) {
-        s->ticker_idle = s->n_waits == 0 && s->n_streams == 0;
+        s->ticker_idle = s->n_waits == 0 && s->n_streams == 0 && s->n_logins == 0;
         if (s->ticker_idle)
             pthread_cond_wait(&s->tick, &s->lock);
         else
             cond_wait_until(&s->tick, &s->lock, cond_deadline(TICK_MS));
         wake(s, NULL, true);
+        password_logins_wake(s);
         pthread_mutex_unlock(&s->lock);
         streams_tick(s);
         pthread_mutex_lock(&s->lock);

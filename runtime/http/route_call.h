@@ -7,7 +7,8 @@
 //
 //   const struct http_route route_group_reset = {
 //       .verb = "POST", .path = "/v1/groups/:group/offsets", .name = "reset_group",
-//       .scope = SCOPE_ADMIN, .summary = "Moves the offsets of a group.",
+//       .scope = SCOPE_ADMIN, .permission = PERMIT_READ_GROUP,
+//       .summary = "Moves the offsets of a group.",
 //       .members = {{"to", HTTP_TEXT, "oldest, newest, an offset or a time", HTTP_REQUIRED},
 //                   {"dry_run", HTTP_BOOL, "only report what would happen", HTTP_OPTIONAL}},
 //       .handle = group_reset};
@@ -19,17 +20,10 @@
 #define LEAT_HTTP_ROUTE_CALL_H
 
 #include "runtime/http/answer.h"
+#include "runtime/http/caller.h"
 #include "runtime/record/value.h"
 
 enum { HTTP_FIELDS_MAX = 16, HTTP_PARAMS_MAX = HTTP_FIELDS_MAX + 2, HTTP_ARGS_MAX = 64 };
-
-enum http_scope { SCOPE_NONE = 1, SCOPE_READ, SCOPE_METRICS, SCOPE_PRODUCE, SCOPE_ADMIN };
-
-// Returns whether the scope requires the server's token or a console session (authorization.c).
-static inline bool http_scope_is_guarded(enum http_scope scope)
-{
-    return scope == SCOPE_PRODUCE || scope == SCOPE_ADMIN;
-}
 
 enum http_type { HTTP_TEXT, HTTP_INT, HTTP_NUMBER, HTTP_BOOL, HTTP_OBJECT, HTTP_ARRAY, HTTP_ANY };
 enum http_need { HTTP_OPTIONAL, HTTP_REQUIRED };
@@ -43,13 +37,15 @@ struct http_field {
 };
 
 struct http_call;
-struct principal;
 
 struct http_route {
     const char *verb; // the HTTP method; a "GET" route also serves HEAD
     const char *path; // the URL pattern: ":name" matches one segment, a final "*name" the rest
     const char *name; // the OpenAPI operationId, e.g. "list_topics"
     enum http_scope scope;
+    // The permission that the caller needs on the resource in the field "job", "topic", "group" or
+    // "subject". A route with an optional field "job" also requires PERMIT_READ_JOB on that job.
+    enum http_permission permission;
     const char *summary; // the description for OpenAPI and the reference, in one or two sentences
     struct http_field params[HTTP_FIELDS_MAX];
     struct http_field members[HTTP_FIELDS_MAX];
@@ -86,6 +82,7 @@ struct http_call {
     struct http_server *server;
     void *app;                      // the application's context, copied from http_config.app
     const struct http_route *route; // NULL if the request is for a query that a job declares
+    const struct http_caller *caller;
     const char *verb, *path;
     enum http_format format; // the format requested by Accept
     struct arena arena;      // memory that lives until the handler returns
@@ -97,10 +94,19 @@ struct http_call {
     struct bytes raw;          // the unparsed body
     struct value body;         // the decoded JSON body; VALUE_MISSING if it is empty or not parsed
     struct http_answer answer;
+    // The description and the reason of a change, for its audit record. Only a handler that reads
+    // the raw body needs to set them.
+    const char *audit_detail, *audit_reason;
 };
 
 // Returns who has sent the request. It lives until the handler returns.
 const struct principal *http_principal(const struct http_call *c);
+// Check a permission besides the route's own. On failure, they set a response of 401 or 403, and
+// write an audit record. http_require_plan checks PERMIT_READ_JOB for a job that runs `plan`.
+bool http_require(struct http_call *c, enum http_permission permission,
+                  struct bytes name) LEAT_CHECKED;
+bool http_require_plan(struct http_call *c, const char *job, const struct plan *plan) LEAT_CHECKED;
+
 const char *http_header(const struct http_call *c, const char *name);
 // Returns whether the client has disconnected or the server is stopping. Long-running handlers
 // should poll this.

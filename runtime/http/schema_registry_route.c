@@ -3,15 +3,20 @@
 // The HTTP layer of a port that serves a schema registry (http_config.registry). The registry
 // handles paths and bodies; this file checks headers:
 //
+//   no credential, or no permission on the subject     401, 403
 //   a change requested by a browser                    403
 //   a Content-Type that is not JSON                    415
 //   an Accept that allows none of the response types   406
 //
 // Clients parse every error, so the HTTP server's own errors are converted to the registry's
 // format.
+#include "runtime/http/schema_registry_route.h"
+
+#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
+#include "runtime/base/minmax.h"
 #include "runtime/http/http_internal.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
@@ -22,6 +27,7 @@ static const char *const types[] = {"application/vnd.schemaregistry.v1+json",
                                     "application/vnd.schemaregistry+json", "application/json",
                                     "application/octet-stream"};
 enum { RESPONSE_TYPES = 3 };
+enum { AUDITED_REPLY_BYTES = 80 }; // enough for the id and version, or for the new setting
 
 // Returns how specifically an Accept range matches the type: 3 by name, 2 or 1 by wildcard, or 0.
 static int range_fit(const char *range, const char *type)
@@ -81,27 +87,87 @@ static bool has_allowed_type(const struct http_call *c)
     return fits;
 }
 
-static void handle(struct http_call *c)
+// The permission of HTTP for each one that the registry asks for.
+static const enum http_permission permissions[] = {[REGISTRY_ANYONE] = PERMIT_ANY_CALLER,
+                                                   [REGISTRY_READ] = PERMIT_READ_SUBJECT,
+                                                   [REGISTRY_WRITE] = PERMIT_WRITE_SUBJECT,
+                                                   [REGISTRY_ALTER] = PERMIT_ALTER_SUBJECT,
+                                                   [REGISTRY_ADMINISTER] = PERMIT_ALTER_SERVER};
+
+static bool may_read_subject(const void *caller, struct bytes subject)
+{
+    return caller_may(caller, PERMIT_READ_SUBJECT, subject);
+}
+
+struct registry_viewer http_registry_viewer(const struct http_call *c)
+{
+    return (struct registry_viewer){
+        .may_read = caller_sees_all(c->caller) ? NULL : may_read_subject, .caller = c->caller};
+}
+
+static struct registry_request read_request(struct http_call *c, struct arena *a)
 {
     struct request *r = request_of(c);
-    char *path = arena_strdup(&c->arena, buf_cstr(&r->sent_path)), *query = strchr(path, '?');
-    struct registry_reply reply;
+    char *path = arena_strdup(a, buf_cstr(&r->sent_path)), *query = strchr(path, '?');
 
     if (query != NULL)
         *query++ = 0;
-    registry_call(c->server->config.registry,
-                  &(struct registry_request){call_is_read(c) ? "GET" : c->verb, path, query,
-                                             buf_bytes(&r->body)},
-                  &c->arena, &reply);
+    return (struct registry_request){call_is_read(c) ? "GET" : c->verb, path, query,
+                                     buf_bytes(&r->body)};
+}
+
+// Finds what the request needs, and notes its route for audit records.
+static struct registry_requirement requirement_of(struct http_call *c, struct arena *a)
+{
+    struct request *r = request_of(c);
+    struct registry_request q = read_request(c, a);
+    struct registry_requirement need = registry_requirement(&q, a);
+
+    snprintf(r->registry_route, sizeof r->registry_route, "%.10s /%s", q.method, need.pattern);
+    return need;
+}
+
+void registry_route_check(struct http_call *c)
+{
+    struct arena arena = {0};
+
+    if (c->caller->open)
+        return;
+    struct registry_requirement need = requirement_of(c, &arena);
+
+    if (http_require(c, permissions[need.permission], need.subject) && need.forces)
+        (void)!http_require(c, PERMIT_ALTER_SUBJECT, need.subject);
+    arena_deinit(&arena);
+}
+
+static void handle(struct http_call *c)
+{
+    struct registry_request q = read_request(c, &c->arena);
+    struct registry_viewer viewer = http_registry_viewer(c);
+    struct registry_reply reply;
+
+    registry_call_as(c->server->config.registry, &q, &viewer, &c->arena, &reply);
     c->answer.status = reply.status;
     buf_append_bytes(&c->answer.body, reply.body);
+    if (reply.changed && c->server->config.audit != NULL) {
+        struct registry_requirement need = requirement_of(c, &c->arena);
+        bool global = bytes_is_null(need.subject);
+
+        audit_changed(
+            c, global ? "cluster" : "subject", global ? BYTES_LIT(ACL_CLUSTER_NAME) : need.subject,
+            arena_printf(&c->arena, "%s%.*s", need.forces ? "force=true " : "",
+                         (int)min_i64((int64_t)reply.body.n, AUDITED_REPLY_BYTES), reply.body.p),
+            NULL);
+    }
 }
 
 // Reads use a separate thread pool, so they are served while writes wait for the disk.
 void registry_route_find(struct http_call *c)
 {
-    static const struct http_route reading = {.scope = SCOPE_READ, .quick = true, .handle = handle};
-    static const struct http_route sending = {.scope = SCOPE_READ, .handle = handle};
+    static const struct http_route reading = {
+        .scope = SCOPE_READ, .permission = PERMIT_ANY_CALLER, .quick = true, .handle = handle};
+    static const struct http_route sending = {
+        .scope = SCOPE_READ, .permission = PERMIT_ANY_CALLER, .handle = handle};
 
     c->route = call_is_read(c) ? &reading : &sending;
     if (!call_is_read(c) &&
@@ -126,7 +192,9 @@ static void convert_problem(struct http_answer *a)
     int rc = value_decode(FORMAT_JSON, buf_bytes(&a->body), &arena, &problem, NULL);
     ASSERT(rc == 0);
     json_put_open(&out, NULL, '{');
-    json_put_int(&out, "error_code", a->status == 413 ? REGISTRY_TOO_LARGE : a->status);
+    bool forbidden = bytes_eq_str(json_get_bytes(&problem, "code", &arena), "permission");
+    int code = forbidden ? REGISTRY_FORBIDDEN : a->status;
+    json_put_int(&out, "error_code", a->status == 413 ? REGISTRY_TOO_LARGE : code);
     json_put_bytes(&out, "message", json_get_bytes(&problem, "detail", &arena));
     json_put_close(&out, '}');
     arena_deinit(&arena);

@@ -9,6 +9,9 @@
 //                       │               └─────┘ waits for a commit (read_your_writes_waits.c)  │
 //                       └──────────refused, or answered at once───────────────┘
 //
+// A request with a password that is not cached is also suspended once after its headers, until a
+// worker has checked it (password_login.c).
+//
 // The library does not touch a suspended connection, so the worker has the request to itself until
 // it resumes it. Workers are started when work finds none idle.
 //
@@ -23,12 +26,15 @@
 #include "runtime/base/cond_timed_wait.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/base/number.h"
 #include "runtime/http/http_internal.h"
 
 enum {
     STREAMS_MAX = 8192,
     OPEN_BODY_BYTES_MAX = 2 * 1024 * 1024,    // for routes that need no token
     OPEN_BODIES_BYTES_MAX = 32 * 1024 * 1024, // all such bodies together
+    GUARDED_BODIES_BYTES_MAX = 256 * 1024 * 1024, // all other bodies, except the administrator's
+    REFUSED_BODY_BYTES_MAX = 64 * 1024,       // the longest body that is skipped after a 401 or 403
     FAREWELL_MS = 1000,                       // how long a stopping server writes its last answers
 };
 
@@ -41,14 +47,33 @@ static void call_begin(struct http_call *c)
     arena_init(&c->arena);
 }
 
+// Returns the server's count of buffered bytes that the request's body belongs to, or NULL.
+static atomic_size_t *body_budget(const struct request *r)
+{
+    if (!http_scope_is_guarded(r->call.route->scope))
+        return &r->call.server->open_body_bytes;
+    return r->caller.kind == CALLER_ADMIN ? NULL : &r->call.server->guarded_body_bytes;
+}
+
 static void body_drop(struct request *r)
 {
-    if (r->body.n > 0 && !http_scope_is_guarded(r->call.route->scope))
-        r->call.server->open_body_bytes -= r->body.n;
+    if (r->body.n > 0 && body_budget(r) != NULL)
+        *body_budget(r) -= r->body.n;
     buf_deinit(&r->body);
 }
 
 // --- on a worker ---
+
+void request_resume(struct request *r)
+{
+    struct http_server *s = r->call.server;
+
+    s->mhd.resume_connection(r->connection); // `r` may be gone after this line
+    pthread_mutex_lock(&s->lock);
+    if (--s->n_suspended == 0)
+        pthread_cond_signal(&s->answered);
+    pthread_mutex_unlock(&s->lock);
+}
 
 void http_call_finish(struct http_call *c)
 {
@@ -60,11 +85,7 @@ void http_call_finish(struct http_call *c)
     arena_deinit(&c->arena);
     body_drop(r); // a stream would keep it for as long as it lasts
     s->n_waits -= r->counted;
-    s->mhd.resume_connection(r->connection); // `r` may be gone after this line
-    pthread_mutex_lock(&s->lock);
-    if (--s->n_suspended == 0)
-        pthread_cond_signal(&s->answered);
-    pthread_mutex_unlock(&s->lock);
+    request_resume(r);
 }
 
 static void request_run(struct thread_pool_task *t)
@@ -129,7 +150,8 @@ void *request_on_target(void *cls, const char *target, struct MHD_Connection *c)
     return r;
 }
 
-static void request_begin(struct request *r, const char *url, const char *verb, const char *version)
+// Routes and authenticates a request. Returns false if it is suspended for a password check.
+static bool request_begin(struct request *r, const char *url, const char *verb, const char *version)
 {
     struct http_call *c = &r->call;
     char authority[256];
@@ -141,13 +163,43 @@ static void request_begin(struct request *r, const char *url, const char *verb, 
     c->verb = verb;
     c->path = target_path(url, authority, sizeof authority);
     if (!access_host(c, authority, version))
-        return;
+        return true;
     if (c->server->config.registry != NULL)
         registry_route_find(c);
     else if (r->has_nul)
         http_answer_problem(&c->answer, 404, NULL, "the path contains a NUL");
     else
         dispatch_find(c);
+    if (!authenticate(r) && password_login_begin(r))
+        return false;
+    access_check(c);
+    return true;
+}
+
+// Returns whether a refused request gets its response without sending its body, which closes the
+// connection. A short body is skipped instead, since many clients miss a response while they send.
+static bool is_refused_at_once(const struct request *r)
+{
+    const struct http_call *c = &r->call;
+    int64_t n;
+
+    if (!c->answer.problem || r->caller.open || (c->answer.status != 401 && c->answer.status != 403))
+        return false;
+    const char *length = http_header(c, "Content-Length");
+
+    return http_header(c, "Expect") != NULL || http_header(c, "Transfer-Encoding") != NULL ||
+           (length != NULL &&
+            (number_parse_int(bytes_str(length), &n) != 0 || n > REFUSED_BODY_BYTES_MAX));
+}
+
+static enum MHD_Result request_end_headers(struct request *r)
+{
+    if (!is_refused_at_once(r))
+        return MHD_YES;
+    reply_build(r);
+    if (r->response == NULL)
+        return MHD_NO;
+    return mhd_of(r)->queue_response(r->connection, (unsigned)r->call.answer.status, r->response);
 }
 
 static void request_body(struct request *r, const char *body, size_t n)
@@ -157,10 +209,12 @@ static void request_body(struct request *r, const char *body, size_t n)
     if (c->answer.problem || call_is_read(c))
         return;
     bool open = !http_scope_is_guarded(c->route->scope);
+    atomic_size_t *budget = body_budget(r);
     size_t max = open ? OPEN_BODY_BYTES_MAX : HTTP_BODY_BYTES_MAX;
     if (n > max - r->body.n)
         http_answer_problem(&c->answer, 413, NULL, "the body is larger than %zu bytes", max);
-    else if (open && c->server->open_body_bytes + n > OPEN_BODIES_BYTES_MAX)
+    else if (budget != NULL &&
+             *budget + n > (open ? OPEN_BODIES_BYTES_MAX : GUARDED_BODIES_BYTES_MAX))
         http_answer_problem(&c->answer, 503, NULL,
                             "too many request bodies are being received at once: try again");
     if (c->answer.problem) {
@@ -168,7 +222,8 @@ static void request_body(struct request *r, const char *body, size_t n)
         return;
     }
     buf_append(&r->body, body, n);
-    c->server->open_body_bytes += open ? n : 0;
+    if (budget != NULL)
+        *budget += n;
 }
 
 static bool request_answer_quickly(struct request *r)
@@ -233,9 +288,12 @@ enum MHD_Result request_on_data(void *cls, struct MHD_Connection *c, const char 
     struct request *r = *state;
 
     (void)cls;
-    if (r->state == REQUEST_NEW) {
-        request_begin(r, url, method, version);
-        return MHD_YES;
+    if (r->state == REQUEST_NEW)
+        return request_begin(r, url, method, version) ? request_end_headers(r) : MHD_YES;
+    if (r->state == REQUEST_AUTHENTICATED) { // the library repeats its first call after a resume
+        r->state = REQUEST_READING;
+        access_check(&r->call);
+        return request_end_headers(r);
     }
     if (*body_size > 0) {
         request_body(r, body, *body_size);
@@ -299,7 +357,8 @@ static bool route_is_complete(const struct http_route *r)
 struct http_server *http_new(const struct http_config *c)
 {
     static const int workers[WORKER_CLASSES] = {
-        [WORKERS_QUICK] = 2, [WORKERS_QUERIES] = 8, [WORKERS_ROUTES] = 8, [WORKERS_FEEDS] = 4};
+        [WORKERS_QUICK] = 2, [WORKERS_QUERIES] = 8, [WORKERS_ROUTES] = 8, [WORKERS_FEEDS] = 4,
+        [WORKERS_LOGINS] = 4};
     struct http_server *s = heap_zalloc(sizeof *s);
 
     for (const struct http_route *const *r = c->routes; *r != NULL; r++)
@@ -318,9 +377,19 @@ struct http_server *http_new(const struct http_config *c)
     cond_init(&s->tick);
     cond_init(&s->answered);
     list_init(&s->waits);
+    list_init(&s->logins);
     list_init(&s->stats);
     list_init(&s->streams);
     return s;
+}
+
+void http_set_logins(struct http_server *s, struct authorizer *authorizer,
+                     struct password_checker *passwords, struct login_throttle *throttle)
+{
+    ASSERT(s->listeners[0].daemon == NULL && (passwords == NULL || throttle != NULL));
+    s->config.authorizer = authorizer;
+    s->config.passwords = passwords;
+    s->config.throttle = throttle;
 }
 
 void http_stop(struct http_server *s)
@@ -331,6 +400,7 @@ void http_stop(struct http_server *s)
     http_job_moved(s, NULL);
     pthread_mutex_lock(&s->lock);
     pthread_cond_signal(&s->tick);
+    password_logins_wake(s);
     while (s->n_suspended > 0)
         pthread_cond_wait(&s->answered, &s->lock);
     pthread_mutex_unlock(&s->lock);
@@ -342,7 +412,8 @@ void http_stop(struct http_server *s)
     listeners_stop(s);
     streams_tick(s); // they are all detached by now
     thread_pool_drain(&s->workers[WORKERS_FEEDS]);
-    ASSERT(s->n_streams == 0 && s->n_waits == 0 && s->stream_bytes == 0 && s->open_body_bytes == 0);
+    ASSERT(s->n_streams == 0 && s->n_waits == 0 && s->stream_bytes == 0);
+    ASSERT(s->open_body_bytes == 0 && s->guarded_body_bytes == 0 && s->n_logins == 0);
 }
 
 void http_free(struct http_server *s)
@@ -354,6 +425,7 @@ void http_free(struct http_server *s)
         http_replace_job(s, s->named.jobs[0], NULL);
     heap_free(s->named.paths);
     heap_free(s->named.jobs);
+    heap_free(s->sessions);
     http_stats_deinit(s);
     pthread_cond_destroy(&s->tick);
     pthread_cond_destroy(&s->answered);

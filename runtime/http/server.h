@@ -39,6 +39,9 @@ struct http_config {
 
 // Makes a server that takes jobs but does not listen yet.
 struct http_server *http_new(const struct http_config *c);
+// Sets the fields of these names in the server's configuration. Call it before http_start.
+void http_set_logins(struct http_server *s, struct authorizer *authorizer,
+                     struct password_checker *passwords, struct login_throttle *throttle);
 int http_start(struct http_server *s, struct err *e) LEAT_CHECKED;
 // Ends all streams and waits, lets running handlers finish, and closes the port.
 void http_stop(struct http_server *s);

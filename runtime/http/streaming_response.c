@@ -28,6 +28,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "runtime/auth/authorizer.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
 #include "runtime/http/http_internal.h"
@@ -46,7 +47,8 @@ enum {
     PIECE_BYTES = 16 * 1024,      // the most bytes given to libmicrohttpd in one read callback
     COMMENT_MS = 15000,
     PROBE_MS = 1000,
-    LINGER_S = 120, // how long a slow client can still read the final event
+    RECHECK_MS = 1000, // how soon a stream ends after its token or session has expired
+    LINGER_S = 120,    // how long a slow client can still read the final event
 };
 
 static const char too_slow[] =
@@ -60,6 +62,7 @@ struct http_stream {
     atomic_int holds;
     struct http_feed feed;
     struct thread_pool_task task;
+    struct stream_guard *guard; // NULL if the caller cannot lose its permission
 
     pthread_mutex_t lock;    // guards the fields below
     struct request *request; // NULL before the response begins and after the client has gone
@@ -209,6 +212,7 @@ void http_stream_release(struct http_stream *s)
         return;
     ASSERT(s->detached && backlog(s) == 0);
     pthread_mutex_destroy(&s->lock);
+    heap_free(s->guard);
     heap_free(s);
 }
 
@@ -266,6 +270,7 @@ static struct http_stream *stream_new(struct http_call *c, const struct http_fee
                               .holds = 3,
                               .feed = *feed,
                               .task.run = feed_run,
+                              .guard = stream_guard_new(c),
                               .progress_ms = now,
                               .caught_up_ms = now,
                               .probed_ms = now,
@@ -390,11 +395,40 @@ static void check_stream(struct http_stream *s, int64_t now)
         check_events(s, now);
 }
 
+static void check_guards(struct http_server *server)
+{
+    ASSERT_LOCKED(&server->streams_lock);
+    for (struct link *l = server->streams.next; l != &server->streams; l = l->next) {
+        struct http_stream *s = container_of(l, struct http_stream, link);
+        const char *code = s->guard != NULL ? stream_guard_check(s->guard) : NULL;
+
+        if (code != NULL)
+            http_stream_end(s, code,
+                            strcmp(code, "login") == 0
+                                ? "the credential has expired or has been removed"
+                                : "the caller no longer has the permission");
+    }
+}
+
+void streams_recheck(struct http_server *server)
+{
+    pthread_mutex_lock(&server->streams_lock);
+    check_guards(server);
+    pthread_mutex_unlock(&server->streams_lock);
+}
+
 void streams_tick(struct http_server *server)
 {
+    const struct authorizer *authorizer = server->config.authorizer;
+    uint64_t generation = authorizer != NULL ? authorizer_generation(authorizer) : 0;
     int64_t now = http_now_ms(server);
 
     pthread_mutex_lock(&server->streams_lock);
+    if (generation != server->checked_generation || now - server->checked_ms >= RECHECK_MS) {
+        server->checked_generation = generation;
+        server->checked_ms = now;
+        check_guards(server);
+    }
     for (struct link *l = server->streams.next, *next; l != &server->streams; l = next) {
         struct http_stream *s = container_of(l, struct http_stream, link);
         next = l->next;

@@ -6,8 +6,9 @@
 //   http_stream_open   push: the owner keeps the stream, sends from any thread, and releases it
 //   http_stream_feed   pull: the server repeatedly calls a function on a worker to fill it
 //
-// A stream is over when its owner ends it, its client disconnects or stops reading, or the server
-// stops. The last event is `end` with {"code": …, "reason": …}. See streaming_response.c.
+// A stream is over when its owner ends it, its client disconnects, stops reading or loses its
+// permission, or the server stops. The last event is `end` with {"code": …, "reason": …}. See
+// streaming_response.c.
 #ifndef LEAT_HTTP_STREAMING_RESPONSE_H
 #define LEAT_HTTP_STREAMING_RESPONSE_H
 

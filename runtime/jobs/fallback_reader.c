@@ -61,6 +61,7 @@ int fallback_reader_new(struct fallback_reader **out, int version, char *db, str
     const struct plan *p = s->first->ops->plan(s->first);
     s->http = (struct http_job){.name = p->job,
                                 .version = version,
+                                .plan = p,
                                 .queries = p->queries,
                                 .n_queries = p->n_queries,
                                 .borrow = borrow,

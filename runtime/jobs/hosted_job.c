@@ -86,6 +86,7 @@ void hosted_job_unload(struct hosted_job *j)
     }
     j->plan = NULL;
     j->http.name = NULL;
+    j->http.plan = NULL;
     j->http.n_queries = 0;
 }
 
@@ -128,6 +129,7 @@ static void use_plan(struct hosted_job *j, atomic_int *users)
     j->plan_users = users;
     ++*users;
     j->http.name = j->plan->job;
+    j->http.plan = j->plan;
     j->http.version = j->plan->version;
     j->http.queries = j->plan->queries;
     j->http.n_queries = j->plan->n_queries;

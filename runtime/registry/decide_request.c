@@ -18,47 +18,48 @@ enum { SEGMENTS_MAX = 8 };
 // In a path pattern, S matches a subject, W a version, id or guid, and * anything.
 static const struct route {
     const char *method, *path;
+    enum registry_permission permission;
     void (*handle)(struct registry_call *c);
     const char *response; // fixed response of a route without a handler
 } routes[] = {
-    {"GET", "", NULL, "{}"},
-    {"GET", "schemas", read_api_schemas, NULL},
-    {"GET", "schemas/types", NULL, "[\"JSON\",\"AVRO\"]"},
-    {"GET", "schemas/ids/W", read_api_id, NULL},
-    {"GET", "schemas/ids/W/schema", read_api_id_text, NULL},
-    {"GET", "schemas/ids/W/subjects", read_api_id_subjects, NULL},
-    {"GET", "schemas/ids/W/versions", read_api_id_versions, NULL},
-    {"GET", "schemas/guids/W", read_api_guid, NULL},
-    {"GET", "schemas/guids/W/ids", read_api_guid_ids, NULL},
-    {"GET", "subjects", read_api_subjects, NULL},
-    {"POST", "subjects/S", register_api_find, NULL},
-    {"DELETE", "subjects/S", delete_api_subject, NULL},
-    {"GET", "subjects/S/metadata", read_api_by_metadata, NULL},
-    {"GET", "subjects/S/versions", read_api_versions, NULL},
-    {"POST", "subjects/S/versions", register_api_add, NULL},
-    {"GET", "subjects/S/versions/W", read_api_version, NULL},
-    {"DELETE", "subjects/S/versions/W", delete_api_version, NULL},
-    {"GET", "subjects/S/versions/W/schema", read_api_version_text, NULL},
-    {"GET", "subjects/S/versions/W/referencedby", read_api_referenced_by, NULL},
-    {"POST", "compatibility/subjects/S/versions", register_api_test, NULL},
-    {"POST", "compatibility/subjects/S/versions/W", register_api_test, NULL},
-    {"GET", "config", config_api_get, NULL},
-    {"PUT", "config", config_api_put, NULL},
-    {"DELETE", "config", config_api_delete, NULL},
-    {"GET", "config/S", config_api_get, NULL},
-    {"PUT", "config/S", config_api_put, NULL},
-    {"DELETE", "config/S", config_api_delete, NULL},
-    {"GET", "mode", config_api_get_mode, NULL},
-    {"PUT", "mode", config_api_put_mode, NULL},
-    {"DELETE", "mode", config_api_delete_mode, NULL},
-    {"GET", "mode/S", config_api_get_mode, NULL},
-    {"PUT", "mode/S", config_api_put_mode, NULL},
-    {"DELETE", "mode/S", config_api_delete_mode, NULL},
+    {"GET", "", REGISTRY_ANYONE, NULL, "{}"},
+    {"GET", "schemas", REGISTRY_ANYONE, read_api_schemas, NULL},
+    {"GET", "schemas/types", REGISTRY_ANYONE, NULL, "[\"JSON\",\"AVRO\"]"},
+    {"GET", "schemas/ids/W", REGISTRY_ANYONE, read_api_id, NULL},
+    {"GET", "schemas/ids/W/schema", REGISTRY_ANYONE, read_api_id_text, NULL},
+    {"GET", "schemas/ids/W/subjects", REGISTRY_ANYONE, read_api_id_subjects, NULL},
+    {"GET", "schemas/ids/W/versions", REGISTRY_ANYONE, read_api_id_versions, NULL},
+    {"GET", "schemas/guids/W", REGISTRY_ANYONE, read_api_guid, NULL},
+    {"GET", "schemas/guids/W/ids", REGISTRY_ANYONE, read_api_guid_ids, NULL},
+    {"GET", "subjects", REGISTRY_ANYONE, read_api_subjects, NULL},
+    {"POST", "subjects/S", REGISTRY_READ, register_api_find, NULL},
+    {"DELETE", "subjects/S", REGISTRY_ALTER, delete_api_subject, NULL},
+    {"GET", "subjects/S/metadata", REGISTRY_READ, read_api_by_metadata, NULL},
+    {"GET", "subjects/S/versions", REGISTRY_READ, read_api_versions, NULL},
+    {"POST", "subjects/S/versions", REGISTRY_WRITE, register_api_add, NULL},
+    {"GET", "subjects/S/versions/W", REGISTRY_READ, read_api_version, NULL},
+    {"DELETE", "subjects/S/versions/W", REGISTRY_ALTER, delete_api_version, NULL},
+    {"GET", "subjects/S/versions/W/schema", REGISTRY_READ, read_api_version_text, NULL},
+    {"GET", "subjects/S/versions/W/referencedby", REGISTRY_READ, read_api_referenced_by, NULL},
+    {"POST", "compatibility/subjects/S/versions", REGISTRY_WRITE, register_api_test, NULL},
+    {"POST", "compatibility/subjects/S/versions/W", REGISTRY_WRITE, register_api_test, NULL},
+    {"GET", "config", REGISTRY_ANYONE, config_api_get, NULL},
+    {"PUT", "config", REGISTRY_ADMINISTER, config_api_put, NULL},
+    {"DELETE", "config", REGISTRY_ADMINISTER, config_api_delete, NULL},
+    {"GET", "config/S", REGISTRY_READ, config_api_get, NULL},
+    {"PUT", "config/S", REGISTRY_ALTER, config_api_put, NULL},
+    {"DELETE", "config/S", REGISTRY_ALTER, config_api_delete, NULL},
+    {"GET", "mode", REGISTRY_ANYONE, config_api_get_mode, NULL},
+    {"PUT", "mode", REGISTRY_ADMINISTER, config_api_put_mode, NULL},
+    {"DELETE", "mode", REGISTRY_ADMINISTER, config_api_delete_mode, NULL},
+    {"GET", "mode/S", REGISTRY_READ, config_api_get_mode, NULL},
+    {"PUT", "mode/S", REGISTRY_ALTER, config_api_put_mode, NULL},
+    {"DELETE", "mode/S", REGISTRY_ALTER, config_api_delete_mode, NULL},
     // Confluent's serializers call this route. An empty list makes them use TopicNameStrategy.
-    {"GET", "associations/resources/*/*", NULL, "[]"},
-    {"GET", "contexts", NULL, "[\".\"]"},
-    {"GET", "v1/metadata/id", read_api_cluster, NULL},
-    {"GET", "v1/metadata/version", NULL,
+    {"GET", "associations/resources/*/*", REGISTRY_ANYONE, NULL, "[]"},
+    {"GET", "contexts", REGISTRY_ANYONE, NULL, "[\".\"]"},
+    {"GET", "v1/metadata/id", REGISTRY_ANYONE, read_api_cluster, NULL},
+    {"GET", "v1/metadata/version", REGISTRY_ANYONE, NULL,
      "{\"version\":\"" LEAT_VERSION "\",\"commitId\":\"leat\"}"},
 };
 
@@ -284,13 +285,40 @@ static const struct route *find_route(struct registry_call *c)
     return NULL;
 }
 
+// Removes the prefix of the default context from the request's subject.
+static void strip_context(struct registry_call *c)
+{
+    if (bytes_starts(c->subject, BYTES_LIT(":.:")))
+        c->subject = bytes_of(c->subject.p + 3, c->subject.n - 3);
+}
+
+struct registry_requirement registry_requirement(const struct registry_request *q, struct arena *a)
+{
+    struct registry_decision unused = {0};
+    struct registry_call c = {.request = q, .decision = &unused, .arena = a};
+    const struct route *route = find_route(&c);
+
+    if (route == NULL)
+        return (struct registry_requirement){.permission = REGISTRY_ANYONE, .pattern = "*"};
+    strip_context(&c);
+    return (struct registry_requirement){.permission = route->permission,
+                                         .subject = c.subject,
+                                         .forces = route->handle == register_api_add &&
+                                                   call_flag(&c, "force"),
+                                         .pattern = route->path};
+}
+
+bool call_sees(const struct registry_call *c, const char *subject)
+{
+    return registry_viewer_sees(&c->context->viewer, bytes_str(subject));
+}
+
 static void find_subject(struct registry_call *c)
 {
     struct registry_rules shared =
         rules_with_defaults(rules_merge(c->image->rules, c->context->defaults));
 
-    if (bytes_starts(c->subject, BYTES_LIT(":.:")))
-        c->subject = bytes_of(c->subject.p + 3, c->subject.n - 3);
+    strip_context(c);
     c->decision->subject = (const char *)c->subject.p;
     c->known = bytes_is_null(c->subject) ? NULL : image_subject(c->image, c->subject);
     c->rules = c->known != NULL ? rules_merge(c->known->rules, shared) : shared;

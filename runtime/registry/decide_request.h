@@ -20,6 +20,7 @@ struct registry_context {
     struct registry_rules defaults;
     const char *cluster_id;
     const struct findings *reader_findings; // problems found by the subject's jobs, or NULL
+    struct registry_viewer viewer;
 };
 
 // The result of registry_decide. Nothing in it points into the registry's in-memory state.

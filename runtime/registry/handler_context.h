@@ -35,6 +35,8 @@ bool call_refuse(struct registry_call *c, enum registry_error code, const char *
 struct bytes call_next_parameter(const char **rest, const char *name, struct arena *a);
 struct bytes call_parameter(struct registry_call *c, const char *name);
 bool call_flag(struct registry_call *c, const char *name);
+// Returns whether the reply may name this subject.
+bool call_sees(const struct registry_call *c, const char *subject);
 // Counts one item of a list response, and returns whether `offset` and `limit` include it.
 bool call_in_page(struct registry_call *c);
 

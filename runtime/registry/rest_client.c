@@ -84,9 +84,12 @@ int rest_client_subjects(struct rest_client *c, const char ***out, struct err *e
     *out = arena_zalloc(c->arena, (all.n + 1) * sizeof **out);
     if (rc != 0)
         return rc;
+    size_t n = 0;
+
     for (size_t i = 0; i < all.n; i++)
-        (*out)[i] = (const char *)arena_copy(c->arena, all.values[i].s).p;
-    qsort(*out, all.n, sizeof **out, string_sort_cmp);
+        if (registry_viewer_sees(&c->viewer, all.values[i].s))
+            (*out)[n++] = (const char *)arena_copy(c->arena, all.values[i].s).p;
+    qsort(*out, n, sizeof **out, string_sort_cmp);
     return 0;
 }
 

@@ -7,6 +7,7 @@
 #define LEAT_REGISTRY_REST_CLIENT_H
 
 #include "runtime/registry/remote_http_client.h"
+#include "runtime/registry/schema_api_request.h"
 #include "runtime/schema/schema_lookup_catalog.h"
 
 struct rest_client {
@@ -14,8 +15,9 @@ struct rest_client {
     int (*send)(void *registry, const struct remote_request *q, struct arena *a,
                 struct remote_response *out, struct err *e);
     void *registry;
-    struct catalog *catalog; // resolves schema references; its calls block
-    struct arena *arena;     // holds all responses
+    struct catalog *catalog;       // resolves schema references; its calls block
+    struct arena *arena;           // holds all responses
+    struct registry_viewer viewer; // the filter of listed and suggested subjects
 };
 
 struct rest_client rest_client_of_remote(struct remote *r, struct catalog *catalog,

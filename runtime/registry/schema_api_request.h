@@ -13,6 +13,38 @@ struct registry_request {
     struct bytes body;
 };
 
+// What a request requires of its caller. The HTTP server checks it; the registry does not.
+enum registry_permission {
+    REGISTRY_ADMINISTER, // change the global settings
+    REGISTRY_ANYONE,     // the reply leaves out the subjects that the caller may not read
+    REGISTRY_READ,       // read the subject
+    REGISTRY_WRITE,      // register or check a schema of the subject
+    REGISTRY_ALTER,      // delete or configure the subject
+};
+
+struct registry_requirement {
+    enum registry_permission permission;
+    struct bytes subject; // the subject in the path; BYTES_NULL if it has none
+    bool forces;          // the request registers with force=true, which also needs REGISTRY_ALTER
+    const char *pattern;  // the route's path pattern, such as "subjects/S/versions"
+};
+
+// Returns what the request requires, from its method, path and query. An unknown route requires
+// REGISTRY_ANYONE, since its reply is an error.
+struct registry_requirement registry_requirement(const struct registry_request *q, struct arena *a);
+
+// The caller of a request, as far as it affects the reply. A zeroed viewer sees everything.
+struct registry_viewer {
+    // Returns whether the subject may appear in a reply. It may run under the registry's locks.
+    bool (*may_read)(const void *caller, struct bytes subject);
+    const void *caller; // also the argument of the registry_readers hook
+};
+
+static inline bool registry_viewer_sees(const struct registry_viewer *v, struct bytes subject)
+{
+    return v->may_read == NULL || v->may_read(v->caller, subject);
+}
+
 // The `error_code` field of an error response. Its first three digits are the HTTP status.
 enum registry_error {
     REGISTRY_NO_JSON = 400,
@@ -20,6 +52,7 @@ enum registry_error {
     REGISTRY_WRONG_METHOD = 405,
     REGISTRY_BAD_BODY = 422,
     REGISTRY_OFF = 503,
+    REGISTRY_FORBIDDEN = 40301,
     REGISTRY_NO_SUBJECT = 40401,
     REGISTRY_NO_VERSION = 40402,
     REGISTRY_NO_SCHEMA = 40403,
@@ -48,6 +81,7 @@ struct registry_reply {
     struct bytes body;   // JSON, except for the text of a Protobuf schema
     int error_code;      // an enum registry_error; 0 if the status is 200
     const char *message; // the error's message; NULL if the status is 200
+    bool changed;        // the request has written records
     // The problems that the compatibility check found in a registered or tested schema.
     struct findings findings;
 };

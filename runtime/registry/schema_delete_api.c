@@ -11,11 +11,16 @@
 // references any version of this subject.
 static bool is_unreferenced(struct registry_call *c, int32_t version, bool permanent)
 {
-    for (const struct image_version **v = call_referrers(c, version, permanent); *v != NULL; v++)
-        if (version != IMAGE_LATEST || (*v)->subject != c->known)
+    for (const struct image_version **v = call_referrers(c, version, permanent); *v != NULL; v++) {
+        if (version == IMAGE_LATEST && (*v)->subject == c->known)
+            continue;
+        if (!call_sees(c, (*v)->subject->name))
             return call_refuse(c, REGISTRY_REFERRED_TO,
-                               "version %d of subject %s refers to it; delete that one first%s",
-                               (*v)->number, (*v)->subject->name, permanent ? ", permanently" : "");
+                               "a subject that you may not read refers to it");
+        return call_refuse(c, REGISTRY_REFERRED_TO,
+                           "version %d of subject %s refers to it; delete that one first%s",
+                           (*v)->number, (*v)->subject->name, permanent ? ", permanently" : "");
+    }
     return true;
 }
 

@@ -84,7 +84,8 @@ void read_api_subjects(struct registry_call *c)
         bool live = image_version(*s, IMAGE_LATEST, false) != NULL;
 
         if ((*s)->versions.n > 0 && (live ? !only : deleted) &&
-            bytes_starts(bytes_str((*s)->name), prefix) && call_in_page(c))
+            bytes_starts(bytes_str((*s)->name), prefix) && call_sees(c, (*s)->name) &&
+            call_in_page(c))
             json_put_text(&c->out, NULL, (*s)->name);
     }
     json_put_close(&c->out, ']');
@@ -247,7 +248,7 @@ void read_api_schemas(struct registry_call *c)
     for (struct image_subject **s = image_subjects(c->image, c->arena); *s != NULL; s++) {
         const struct image_version *latest = image_version(*s, IMAGE_LATEST, deleted);
 
-        if (!bytes_starts(bytes_str((*s)->name), prefix))
+        if (!bytes_starts(bytes_str((*s)->name), prefix) || !call_sees(c, (*s)->name))
             continue;
         for (size_t i = 0; i < (*s)->versions.n; i++) {
             const struct image_version *v = (*s)->versions.items[i];
@@ -318,7 +319,7 @@ static void list_users(struct registry_call *c, bool with_versions)
         if ((all[i]->deleted && !deleted) || (!with_versions && all[i]->subject == last))
             continue;
         last = all[i]->subject;
-        if (!call_in_page(c))
+        if (!call_sees(c, last->name) || !call_in_page(c))
             continue;
         if (!with_versions) {
             json_put_text(&c->out, NULL, last->name);

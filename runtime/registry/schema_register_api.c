@@ -47,7 +47,7 @@ static bool pin_references(struct registry_call *c, struct contents *contents, b
         struct contents_reference *r = &contents->references[i];
         const struct image_version *v = image_version(image_subject(c->image, r->subject),
                                                       r->version, deleted_too && r->version > 0);
-        if (v == NULL)
+        if (v == NULL || !call_sees(c, v->subject->name))
             return call_refuse(c, REGISTRY_BAD_SCHEMA,
                                "invalid schema: the reference %.*s: subject %.*s has no version %d",
                                BYTES_FMT(r->name), BYTES_FMT(r->subject), r->version);
@@ -279,8 +279,11 @@ static void import(struct registry_call *c, const struct submission *o)
 
     if (s != NULL && !contents_eq(&s->contents, &o->contents) &&
         !(contents_attachments_eq(&s->contents, &o->contents) && is_equivalent(c, o, s))) {
-        call_refuse(c, REGISTRY_NOT_PERMITTED, "the id %d belongs to another schema, in subject %s",
-                    o->id, s->users.items[0]->subject->name);
+        const char *owner = s->users.items[0]->subject->name;
+        bool shown = call_sees(c, owner);
+
+        call_refuse(c, REGISTRY_NOT_PERMITTED, "the id %d belongs to another schema%s%s", o->id,
+                    shown ? ", in subject " : "", shown ? owner : "");
         return;
     }
     if (v != NULL && v->schema != s) {

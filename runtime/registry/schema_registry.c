@@ -34,6 +34,7 @@ static void commit(struct registry *r, const struct registry_request *q, struct 
         return;
     }
     (void)failpoint("registry_written");
+    d->reply.changed = true;
     pthread_rwlock_wrlock(&r->lock);
     for (size_t i = 0; i < d->records.n; i++) {
         int rc = registry_apply(&r->image, d->records.items[i], NULL);
@@ -77,10 +78,11 @@ static bool attempt(struct registry *r, const struct registry_context *s,
     return d->next == NULL;
 }
 
-static void call(struct registry *r, const struct registry_request *q, bool consult_readers,
-                 struct arena *a, struct registry_reply *out)
+static void call(struct registry *r, const struct registry_request *q,
+                 struct registry_viewer viewer, bool consult_readers, struct arena *a,
+                 struct registry_reply *out)
 {
-    struct registry_context s = {&r->image, r->defaults, r->log->cluster_id, NULL};
+    struct registry_context s = {&r->image, r->defaults, r->log->cluster_id, NULL, viewer};
     struct registry_decision d = {.reply.findings.arena = a};
     struct findings reader_findings = {.arena = a};
     struct err e;
@@ -94,7 +96,8 @@ static void call(struct registry *r, const struct registry_request *q, bool cons
         if (d.next == NULL)
             continue;
         if (consult_readers && r->readers.check != NULL)
-            r->readers.check(r->readers.arg, d.subject, d.next, d.verbose, &reader_findings);
+            r->readers.check(r->readers.arg, viewer.caller, d.subject, d.next, d.verbose,
+                             &reader_findings);
         s.reader_findings = &reader_findings;
     }
     *out = d.reply;
@@ -103,7 +106,14 @@ static void call(struct registry *r, const struct registry_request *q, bool cons
 void registry_call(struct registry *r, const struct registry_request *q, struct arena *a,
                    struct registry_reply *out)
 {
-    call(r, q, true, a, out);
+    call(r, q, (struct registry_viewer){0}, true, a, out);
+}
+
+void registry_call_as(struct registry *r, const struct registry_request *q,
+                      const struct registry_viewer *viewer, struct arena *a,
+                      struct registry_reply *out)
+{
+    call(r, q, *viewer, true, a, out);
 }
 
 bool registry_has_id(struct registry *r, struct bytes subject, int32_t id)
@@ -246,8 +256,8 @@ static int catalog_register(struct catalog *c, const char *subject, const struct
     contents_put(&(struct contents){.kind = t->kind, .text = t->text}, &body);
     json_put_close(&body, '}');
     arena_init(&a);
-    call(r, &(struct registry_request){"POST", buf_cstr(&path), NULL, buf_bytes(&body)}, false, &a,
-         &reply);
+    call(r, &(struct registry_request){"POST", buf_cstr(&path), NULL, buf_bytes(&body)},
+         (struct registry_viewer){0}, false, &a, &reply);
     rc = read_registered_id(&reply, &a, id, e);
     arena_deinit(&a);
     buf_deinit(&path);

@@ -48,9 +48,10 @@ struct registry_log {
 // A hook that checks a new schema against the jobs that read the subject. `check` reports how the
 // schema `next` would affect them, and a FINDING_REFUSED rejects the schema. It is called for REST
 // requests that register or test a version, except in compatibility mode NONE or with force=true.
+// `caller` is that of the request's viewer.
 struct registry_readers {
-    void (*check)(void *arg, const char *subject, const struct schema *next, bool verbose,
-                  struct findings *f);
+    void (*check)(void *arg, const void *caller, const char *subject, const struct schema *next,
+                  bool verbose, struct findings *f);
     void *arg;
 };
 
@@ -69,6 +70,10 @@ void registry_set_readers(struct registry *r, struct registry_readers readers);
 // registry responds with 503 and the reason.
 void registry_call(struct registry *r, const struct registry_request *q, struct arena *a,
                    struct registry_reply *out);
+// Handles a request like registry_call, and leaves out of the reply what `viewer` may not see.
+void registry_call_as(struct registry *r, const struct registry_request *q,
+                      const struct registry_viewer *viewer, struct arena *a,
+                      struct registry_reply *out);
 
 // Returns the registry's schema lookup interface, which is valid as long as the registry is.
 struct catalog *registry_catalog(struct registry *r);

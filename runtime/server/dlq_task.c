@@ -156,11 +156,11 @@ static void task_json(const struct task *t, struct buf *out)
 
 // --- all tasks ---
 
-static struct task *find(struct tasks *all, const char *id)
+static struct task *find(struct tasks *all, const struct http_caller *caller, const char *id)
 {
     ASSERT_LOCKED(&all->lock);
     for (size_t i = 0; i < all->n; i++)
-        if (strcmp(all->list[i]->id, id) == 0)
+        if (strcmp(all->list[i]->id, id) == 0 && caller_may_read_job(caller, all->list[i]->job))
             return all->list[i];
     return NULL;
 }
@@ -226,10 +226,11 @@ int tasks_begin(struct tasks *all, struct bulk_job *s, struct bytes request, cha
     return rc;
 }
 
-int tasks_show(struct tasks *all, const char *id, struct buf *out, struct err *e)
+int tasks_show(struct tasks *all, const struct http_caller *caller, const char *id, struct buf *out,
+               struct err *e)
 {
     pthread_mutex_lock(&all->lock);
-    const struct task *t = find(all, id);
+    const struct task *t = find(all, caller, id);
     int rc = is_live(t);
     if (t != NULL)
         task_json(t, out);
@@ -242,20 +243,21 @@ int tasks_show(struct tasks *all, const char *id, struct buf *out, struct err *e
     return rc;
 }
 
-void tasks_list(struct tasks *all, struct buf *out)
+void tasks_list(struct tasks *all, const struct http_caller *caller, struct buf *out)
 {
     pthread_mutex_lock(&all->lock);
     for (size_t i = all->n; i-- > 0;)
-        task_json(all->list[i], out);
+        if (caller_may_read_job(caller, all->list[i]->job))
+            task_json(all->list[i], out);
     pthread_mutex_unlock(&all->lock);
 }
 
-void tasks_stop(struct tasks *all, const char *id)
+void tasks_stop(struct tasks *all, const struct http_caller *caller, const char *id)
 {
     int64_t until = cond_deadline((int64_t)STOP_WAIT_S * 1000);
 
     pthread_mutex_lock(&all->lock);
-    for (struct task *t = find(all, id); is_live(t); t = find(all, id)) {
+    for (struct task *t = find(all, caller, id); is_live(t); t = find(all, caller, id)) {
         t->state = TASK_STOPPING;
         if (!cond_wait_until(&all->ended, &all->lock, until))
             break;

@@ -4,6 +4,7 @@
 #ifndef LEAT_SERVER_DLQ_TASK_H
 #define LEAT_SERVER_DLQ_TASK_H
 
+#include "runtime/http/caller.h"
 #include "runtime/jobs/dlq/bulk_job_submit.h"
 #include "runtime/server/server.h"
 
@@ -20,11 +21,15 @@ bool tasks_find_repeat(struct tasks *all, struct bytes request, char id[TASK_ID_
 // already has a task, returns LEAT_EEXISTS and stores that task's id in `id`.
 int tasks_begin(struct tasks *all, struct bulk_job *s, struct bytes request, char id[TASK_ID_SIZE],
                 struct err *e) LEAT_CHECKED;
+
+// For the following functions, a task exists only if `caller` may read its job.
+
 // Appends a task as JSON. Returns 1 while it runs, 0 once it has ended, or LEAT_ENOTFOUND.
-int tasks_show(struct tasks *all, const char *id, struct buf *out, struct err *e) LEAT_CHECKED;
+int tasks_show(struct tasks *all, const struct http_caller *caller, const char *id, struct buf *out,
+               struct err *e) LEAT_CHECKED;
 // Appends all tasks to a JSON array, the newest first.
-void tasks_list(struct tasks *all, struct buf *out);
+void tasks_list(struct tasks *all, const struct http_caller *caller, struct buf *out);
 // Stops a task, if it exists, and waits a few seconds for it to end.
-void tasks_stop(struct tasks *all, const char *id);
+void tasks_stop(struct tasks *all, const struct http_caller *caller, const char *id);
 
 #endif

@@ -271,6 +271,10 @@ static struct http_server *make_http(struct server *s)
 
 static int open_http(struct server *s, struct err *e)
 {
+    if (s->backend->broker != NULL)
+        http_logins_of_broker(s->http, s->backend->broker);
+    else if (http_logins_of_file(&s->logins, s->http, &s->config.auth, e) != 0)
+        return LEAT_EUSAGE;
     for (size_t i = 0; i < s->n_jobs; i++)
         add_routes(s, s->jobs[i]);
     return http_start(s->http, e);
@@ -375,6 +379,7 @@ void server_stop(struct server *s)
     for (size_t i = 0; i < s->n_jobs; i++)
         server_discard(s->jobs[i]);
     http_free(s->http);
+    http_logins_deinit(&s->logins);
     if (s->validator != NULL) // the broker's loop uses it, and it uses the registries
         broker_stop(s->backend->broker);
     validator_free(s->validator);
@@ -551,6 +556,7 @@ void server_tick(struct server *s)
     for (size_t i = 0; i < s->n_jobs && !s->following; i++)
         deploy_tick(s, i);
     run_errands(s);
+    http_logins_poll(&s->logins);
     for (size_t i = 0; i < s->n_parts; i++)
         if (s->config.api->parts[i]->tick != NULL)
             s->config.api->parts[i]->tick(s->parts[i]);

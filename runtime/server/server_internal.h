@@ -7,6 +7,7 @@
 
 #include "runtime/jobs/rebuild/version_files.h"
 #include "runtime/jobs/rebuild/rebuild.h"
+#include "runtime/server/http_logins.h"
 #include "runtime/server/registry/remote_schema_registry.h"
 #include "runtime/server/server.h"
 #include "runtime/base/list.h"
@@ -19,6 +20,7 @@ struct server {
     struct remote_registry remote_registry;
     struct validation_hook *validator; // checks the schemas of produced records, or NULL
     struct http_server *http;
+    struct http_logins logins;
     pthread_rwlock_t lock; // guards `jobs`: the main thread writes, other threads read
     struct hosted_job **jobs;
     size_t n_jobs;

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "runtime/cli/api_client.h"
+#include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 
 enum { RESPONSE_TIMEOUT_MS = 60000 };
@@ -26,6 +27,8 @@ static int make_link(struct api_client *q, char **link, struct err *e)
     const struct endpoint *at = &q->at;
     struct arena *arena = &q->arena;
     const char *address = for_browser(at->address, arena);
+    // The listener for local commands has no console, and responds with the address of one.
+    const char *own_page = arena_printf(arena, "http://%s/console/", address);
     struct buf body = BUF_EMPTY;
     struct value root, code;
 
@@ -39,7 +42,8 @@ static int make_link(struct api_client *q, char **link, struct err *e)
                 address);
     if (rc == 0 && value_decode(FORMAT_JSON, buf_bytes(&body), arena, &root, NULL) == 0 &&
         value_member(&root, BYTES_LIT("code"), arena, &code, NULL) == 0 && code.type == VALUE_TEXT)
-        *link = arena_printf(arena, "http://%s/console/#code=%.*s", address, BYTES_FMT(code.s));
+        *link = arena_printf(arena, "%s#code=%.*s",
+                             json_get_text(&root, "console", own_page, arena), BYTES_FMT(code.s));
     else if (rc == 0)
         rc = err_set(e, LEAT_EPROTO, "http://%s is not a leat server", at->address);
     buf_deinit(&body);
@@ -103,7 +107,8 @@ const struct command command_console = {
     .arguments = "",
     .summary = "open the web console with write permission",
     .details =
-        "Anyone who can reach the HTTP port can read the console. Changes require the link that "
+        "Without `auth`, anyone who can reach the HTTP port can read the console. Changes require "
+        "the link that "
         "this command creates from the token in the data directory. The link works once, within a "
         "minute. The session lasts 12 hours, or 1 hour when idle, and ends when the server stops.\n"
         "On a terminal the link is opened with $BROWSER or xdg-open. Other users of the machine "

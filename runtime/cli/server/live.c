@@ -63,7 +63,7 @@ static int write_view(struct live *l, struct buf *out)
     struct buf status = BUF_EMPTY, said = BUF_EMPTY;
     struct err e = {0};
 
-    status_write(m, "", &status);
+    status_write(m, &caller_server, "", &status);
     monitor_unlock(m);
     if (overview_update(&l->overview, buf_bytes(&status), &e) != 0)
         lines += wrap_append(&said, stdout, 1, "! %s", e.text);

@@ -255,13 +255,38 @@ static void put_snapshot(struct prometheus *s, struct server *server)
     monitor_unlock(m);
 }
 
-void metrics_write(struct server *server, bool older, struct buf *text)
+// Returns whether the caller may describe the job, topic or group that a label names.
+static bool may_see_label(const void *caller, const char *label, const char *value)
+{
+    static const struct {
+        const char *label, *prefix;
+        enum http_permission permission;
+    } named[] = {{"job", "", PERMIT_DESCRIBE_JOB},
+                 {"topic", "", PERMIT_DESCRIBE_TOPIC},
+                 {"group", "", PERMIT_DESCRIBE_GROUP},
+                 {"subject", "job ", PERMIT_DESCRIBE_JOB}, // the subject of a problem
+                 {"subject", "group ", PERMIT_DESCRIBE_GROUP}};
+
+    for (size_t i = 0; i < ARRAY_LEN(named); i++)
+        if (strcmp(label, named[i].label) == 0 &&
+            bytes_starts(bytes_str(value), bytes_str(named[i].prefix)))
+            return caller_may(caller, named[i].permission,
+                              bytes_str(value + strlen(named[i].prefix)));
+    return true;
+}
+
+void metrics_write(struct server *server, const struct http_caller *caller, bool older,
+                   struct buf *text)
 {
     struct backend *backend = server_home(server);
     struct hosted_job **jobs;
     struct prometheus s;
 
     prometheus_init(&s);
+    if (caller->kind != CALLER_TOKEN && !caller_sees_all(caller)) { // a token's scope covers all
+        s.shows = may_see_label;
+        s.arg = caller;
+    }
     put_snapshot(&s, server);
     size_t n = server_jobs_lock(server, &jobs);
     for (size_t i = 0; i < n; i++)

@@ -43,6 +43,14 @@ static void write_label(struct buf *out, bool first, const char *name, const cha
     buf_append_byte(out, '"');
 }
 
+static bool is_shown(const struct prometheus *s, const struct metric *m)
+{
+    for (int i = 0; s->shows != NULL && i < METRIC_LABELS_MAX && m->labels[i] != NULL; i++)
+        if (!s->shows(s->arg, m->labels[i], s->labels[i]))
+            return false;
+    return true;
+}
+
 // Writes a sample's name and labels, without its value. `le` is a histogram bound, or NULL.
 static struct buf *begin(struct prometheus *s, const char *name, const char *suffix, const char *le)
 {
@@ -50,6 +58,10 @@ static struct buf *begin(struct prometheus *s, const char *name, const char *suf
     int n = 0;
 
     ASSERT(f != NULL);
+    if (!is_shown(s, f->metric)) {
+        buf_clear(&s->hidden);
+        return &s->hidden;
+    }
     buf_printf(&f->samples, "%s%s", name, suffix);
     for (; n < METRIC_LABELS_MAX && f->metric->labels[n] != NULL; n++)
         write_label(&f->samples, n == 0, f->metric->labels[n], s->labels[n]);
@@ -115,4 +127,5 @@ void prometheus_end(struct prometheus *s, enum metric_scope scope, bool older, s
             heap_free(f);
         }
     hashmap_deinit(&s->families);
+    buf_deinit(&s->hidden);
 }

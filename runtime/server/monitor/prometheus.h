@@ -17,6 +17,10 @@
 struct prometheus {
     struct hashmap families; // the samples of each metric, by its name
     const char *labels[METRIC_LABELS_MAX];
+    // Returns whether samples with this value of a label are written. NULL: all of them are.
+    bool (*shows)(const void *arg, const char *label, const char *value);
+    const void *arg;
+    struct buf hidden; // the scratch space for a sample that is not written
 };
 
 void prometheus_init(struct prometheus *s);

@@ -43,11 +43,26 @@ static void write_job(const struct monitor *m, const struct job_snapshot *j, str
     json_put_close(json, '}');
 }
 
-void status_write(struct monitor *m, const char *gap, struct buf *json)
+bool status_shows_problem(const struct http_caller *caller, const struct problem *p)
+{
+    if (p->job != NULL)
+        return caller_may_read_job(caller, p->job);
+    if (p->group == NULL)
+        return caller_may(caller, PERMIT_DESCRIBE_SERVER, BYTES_NULL);
+    // The sentence about removed records also names a topic.
+    return p->kind == PROBLEM_RECORDS_REMOVED
+               ? caller_sees_all(caller)
+               : caller_may(caller, PERMIT_DESCRIBE_GROUP, bytes_str(p->group));
+}
+
+void status_write(struct monitor *m, const struct http_caller *caller, const char *gap,
+                  struct buf *json)
 {
     struct server *s = m->server;
     struct backend *backend = server_home(s);
     char name[ADDRESS_HOST_SIZE] = "";
+    bool details = caller_may(caller, PERMIT_DESCRIBE_SERVER, BYTES_NULL);
+    size_t n_jobs = 0;
 
     json_put_open(json, NULL, '{');
     json_put_text(json, "version", LEAT_VERSION);
@@ -55,21 +70,25 @@ void status_write(struct monitor *m, const char *gap, struct buf *json)
     json_put_text(json, "http",
                   address_text(server_settings(s)->http.at[0].host, server_http_port(s)).text);
     json_put_text(json, "registry", server_registry_address(s));
-    server_put_listeners(s, json);
+    if (details)
+        server_put_listeners(s, json);
     json_put_int(json, "uptime_ms", server_uptime_ms(s));
-    backend->ops->status(backend, json);
+    if (details)
+        backend->ops->status(backend, json);
     json_put_text(json, "name", gethostname(name, sizeof name - 1) == 0 ? name : "leat");
     json_put_time(json, "now", m->snapshot.now);
     json_put_bool(json, "broker", backend->broker != NULL);
     write_machine(m, json);
     json_put_open(json, "problems", '[');
     for (size_t i = 0; i < m->problems.n; i++)
-        if (m->problems.list[i].number != 0)
+        if (m->problems.list[i].number != 0 && status_shows_problem(caller, &m->problems.list[i]))
             problem_write(&m->problems.list[i], json);
     json_put_close(json, ']');
     json_put_open(json, "jobs", '[');
     for (size_t i = 0; i < m->snapshot.n_jobs; i++) {
-        buf_printf(json, "%s%s", i > 0 ? "," : "", gap);
+        if (!caller_may_read_job(caller, m->snapshot.jobs[i].name))
+            continue;
+        buf_printf(json, "%s%s", n_jobs++ > 0 ? "," : "", gap);
         write_job(m, &m->snapshot.jobs[i], json);
     }
     json_put_close(json, ']');

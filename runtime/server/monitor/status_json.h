@@ -4,9 +4,13 @@
 #ifndef LEAT_SERVER_MONITOR_STATUS_JSON_H
 #define LEAT_SERVER_MONITOR_STATUS_JSON_H
 
+#include "runtime/http/caller.h"
 #include "runtime/server/monitor/monitor.h"
 
 // Appends the JSON of /status; the caller has locked `m`. `gap` is whitespace put before each job.
-void status_write(struct monitor *m, const char *gap, struct buf *json);
+// It leaves out the jobs and problems that `caller` may not see.
+void status_write(struct monitor *m, const struct http_caller *caller, const char *gap,
+                  struct buf *json);
+bool status_shows_problem(const struct http_caller *caller, const struct problem *p);
 
 #endif

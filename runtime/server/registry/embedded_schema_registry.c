@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/server/registry/embedded_schema_registry.h"
 
+#include "runtime/server/http_logins.h"
 #include "runtime/server/server.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
@@ -38,6 +39,7 @@ static bool listen_on(struct embedded_registry *r, const struct server_config *c
                                                            .routes = no_routes,
                                                            .registry = r->registry});
 
+    http_logins_of_broker(s, r->topic.broker);
     if (http_start(s, NULL) != 0) {
         http_free(s);
         return false;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/server/registry/schema_change_job_impact.h"
 
+#include "runtime/http/caller.h"
 #include "runtime/jobs/deploy_preview.h"
 #include "runtime/server/server.h"
 #include "runtime/plan/plan_schema_subjects.h"
@@ -76,18 +77,35 @@ static void list_jobs(struct server *s, const char *subject, struct impact *out)
     server_jobs_unlock(s);
 }
 
+// Checks a job that the caller may not read, and reports only whether the schema would break it.
+static void check_hidden(const struct plan *p, const char *subject, const struct schema *next,
+                         struct findings *f)
+{
+    struct findings own = {.arena = f->arena};
+
+    plan_subject_impact(p, subject, next, &own);
+    for (const struct finding *x = own.first; x != NULL; x = x->next)
+        if (x->verdict == FINDING_REFUSED)
+            findings_add(f, FINDING_REFUSED, x->rule, x->place,
+                         "this change would break a job that you may not read");
+}
+
 void impact_of_schema(struct server *s, const char *subject, const struct schema *next,
                       bool with_plans, struct impact *out)
 {
     struct findings *f = &out->findings;
+    size_t n_shown = 0;
 
     list_jobs(s, subject, out);
     for (struct impact_job *x = out->jobs; x < out->jobs + out->n_jobs; x++) {
         struct hosted_job *j = server_job(s, x->job);
         size_t refused = f->n[FINDING_REFUSED];
+        bool shown = caller_may_read_plan(out->caller, x->job, j != NULL ? j->plan : NULL);
 
         x->outcome = UNAFFECTED;
-        if (j != NULL && j->plan != NULL) {
+        if (j != NULL && j->plan != NULL && !shown) {
+            check_hidden(j->plan, subject, next, f);
+        } else if (j != NULL && j->plan != NULL) {
             plan_subject_impact(j->plan, subject, next, f);
             x->breaks = f->n[FINDING_REFUSED] > refused;
             if (x->breaks)
@@ -96,13 +114,16 @@ void impact_of_schema(struct server *s, const char *subject, const struct schema
                 x->outcome = after_reload(s, j, subject, next, f->arena);
         }
         hosted_job_release(j);
+        if (shown)
+            out->jobs[n_shown++] = *x;
     }
+    out->n_jobs = n_shown;
 }
 
-void impact_check_readers(void *server, const char *subject, const struct schema *next,
-                          bool verbose, struct findings *f)
+void impact_check_readers(void *server, const void *caller, const char *subject,
+                          const struct schema *next, bool verbose, struct findings *f)
 {
-    struct impact impact = {.findings = *f};
+    struct impact impact = {.caller = caller != NULL ? caller : &caller_server, .findings = *f};
 
     impact_of_schema(server, subject, next, verbose, &impact);
     *f = impact.findings;

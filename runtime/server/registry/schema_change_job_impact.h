@@ -6,10 +6,13 @@
 
 #include "runtime/schema/schema.h"
 
+struct http_caller;
 struct server;
 
-// The effect of a new schema on the jobs. The caller sets findings.arena, and zeroes the rest.
+// The effect of a new schema on the jobs. Set `caller` and findings.arena, and zero the rest.
 struct impact {
+    // Who asks. A job that it may not read is not listed, and its findings do not name it.
+    const struct http_caller *caller;
     struct findings findings; // the incompatibilities, each with the path of a field
     struct impact_job {
         const char *job;
@@ -25,8 +28,9 @@ struct impact {
 void impact_of_schema(struct server *s, const char *subject, const struct schema *next,
                       bool with_plans, struct impact *out);
 // Implements struct registry_readers: adds a finding for each way in which the schema `next` would
-// break a job. With `verbose`, it also reports jobs that would need a rebuild.
-void impact_check_readers(void *server, const char *subject, const struct schema *next,
-                          bool verbose, struct findings *f);
+// break a job. With `verbose`, it also reports jobs that would need a rebuild. `caller` is a
+// struct http_caller, or NULL for the server itself.
+void impact_check_readers(void *server, const void *caller, const char *subject,
+                          const struct schema *next, bool verbose, struct findings *f);
 
 #endif

@@ -489,7 +489,7 @@ static void stopping_ends_streams_waits_and_handlers(void **state)
 static void codes_and_sessions_expire(void **state)
 {
     struct sessions all = {0};
-    struct console_session offer = *sessions_offer(&all, 0), open;
+    struct console_session offer = *sessions_offer(&all, &caller_server, 0), open;
 
     (void)state;
     assert_null(sessions_find(&all, "", 0));
@@ -498,7 +498,7 @@ static void codes_and_sessions_expire(void **state)
     assert_null(sessions_redeem(&all, offer.code, NULL, 0));
     assert_null(sessions_redeem(&all, "", NULL, 0));
     for (int i = 0; i < 2 * SESSIONS_MAX; i++)
-        offer = *sessions_offer(&all, 0);
+        offer = *sessions_offer(&all, &caller_server, 0);
     assert_string_equal(sessions_redeem(&all, offer.code, open.cookie, 0)->token, open.token);
     assert_null(sessions_find(&all, open.cookie, SESSION_IDLE_MS));
     for (int64_t now = 0; now < SESSION_MS; now += SESSION_IDLE_MS - 1)

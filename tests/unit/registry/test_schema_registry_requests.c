@@ -329,14 +329,15 @@ struct readers {
 };
 
 // A callback that also registers a schema, which would deadlock if the registry held a lock here.
-static void refuse_longs(void *arg, const char *subject, const struct schema *next, bool verbose,
-                         struct findings *f)
+static void refuse_longs(void *arg, const void *caller, const char *subject,
+                         const struct schema *next, bool verbose, struct findings *f)
 {
     struct readers *x = arg;
     struct catalog *c = registry_catalog(x->registry);
     char other[32];
     int32_t id;
 
+    assert_null(caller);
     snprintf(other, sizeof other, "other-%d", x->n_asked++);
     x->verbose = verbose;
     assert_int_equal(c->ops->register_schema(c, other, &next->source, &id, NULL), 0);

@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The permissions of HTTP are derived from a token's grants or from Kafka's ACLs:
+//
+//   resource   a token needs the scope for     a user needs the operation on
+//   server     "*"                             the cluster
+//   job        the job's name                  every input of the job
+//   topic      the topic's name                the topic
+//   group      the group's name                the group
+//   subject    its topic's name                its topic: the subject without -key or -value
+//
+// The inputs of a job that is not being served are unknown, so only administrators may see it.
+#include "runtime/http/caller.h"
+
+#include "runtime/auth/authorizer.h"
+#include "runtime/base/failpoint.h"
+#include "runtime/http/http_internal.h"
+#include "runtime/plan/plan.h"
+
+#define SCHEMAS_TOPIC_NAME "_schemas"
+
+const struct http_caller caller_server = {.kind = CALLER_ADMIN};
+
+// clang-format off
+static const struct permission_rule rules[HTTP_PERMISSIONS] = {
+    [PERMIT_ALTER_SERVER] =
+        {"alter-server", NULL, "administer the server", TOKEN_ADMIN, ACL_ALTER, "Alter"},
+    [PERMIT_DESCRIBE_SERVER] =
+        {"describe-server", NULL, "describe the server", TOKEN_READ, ACL_DESCRIBE, "Describe"},
+    [PERMIT_ANY_CALLER] =
+        {"any-caller", NULL, "use this route", TOKEN_READ, ACL_DESCRIBE, "Describe"},
+    [PERMIT_FILTERED] =
+        {"filtered", NULL, "use this route", TOKEN_READ, ACL_DESCRIBE, "Describe"},
+    [PERMIT_DESCRIBE_JOB] =
+        {"describe-job", "job", "describe the job", TOKEN_READ, ACL_DESCRIBE, "Describe"},
+    [PERMIT_QUERY_JOB] =
+        {"query-job", "job", "query the job", TOKEN_QUERY, ACL_READ, "Read"},
+    [PERMIT_READ_JOB] =
+        {"read-job", "job", "read the job", TOKEN_READ, ACL_READ, "Read"},
+    [PERMIT_DESCRIBE_TOPIC] =
+        {"describe-topic", "topic", "describe the topic", TOKEN_READ, ACL_DESCRIBE, "Describe"},
+    [PERMIT_READ_TOPIC] =
+        {"read-topic", "topic", "read the topic", TOKEN_READ, ACL_READ, "Read"},
+    [PERMIT_WRITE_TOPIC] =
+        {"write-topic", "topic", "write to the topic", TOKEN_PRODUCE, ACL_WRITE, "Write"},
+    [PERMIT_CREATE_TOPIC] =
+        {"create-topic", "topic", "create the topic", TOKEN_ADMIN, ACL_CREATE, "Create"},
+    [PERMIT_DELETE_TOPIC] =
+        {"delete-topic", "topic", "delete the topic", TOKEN_ADMIN, ACL_DELETE, "Delete"},
+    [PERMIT_ALTER_TOPIC] =
+        {"alter-topic", "topic", "add partitions to the topic", TOKEN_ADMIN, ACL_ALTER, "Alter"},
+    [PERMIT_DESCRIBE_CONFIGS] =
+        {"describe-configs", "topic", "read the settings of the topic", TOKEN_READ,
+         ACL_DESCRIBE_CONFIGS, "DescribeConfigs"},
+    [PERMIT_ALTER_CONFIGS] =
+        {"alter-configs", "topic", "change the settings of the topic", TOKEN_ADMIN,
+         ACL_ALTER_CONFIGS, "AlterConfigs"},
+    [PERMIT_DESCRIBE_GROUP] =
+        {"describe-group", "group", "describe the group", TOKEN_READ, ACL_DESCRIBE, "Describe"},
+    [PERMIT_READ_GROUP] =
+        {"read-group", "group", "commit offsets of the group", TOKEN_ADMIN, ACL_READ, "Read"},
+    [PERMIT_READ_SUBJECT] =
+        {"read-subject", "subject", "read the subject", TOKEN_READ, ACL_DESCRIBE, "Describe"},
+    [PERMIT_WRITE_SUBJECT] =
+        {"write-subject", "subject", "register or check schemas of the subject", TOKEN_PRODUCE,
+         ACL_WRITE, "Write"},
+    [PERMIT_ALTER_SUBJECT] =
+        {"alter-subject", "subject", "delete, configure or force the subject", TOKEN_ADMIN,
+         ACL_ALTER, "Alter"},
+};
+// clang-format on
+
+const struct permission_rule *permission_rule(enum http_permission permission)
+{
+    ASSERT(permission < HTTP_PERMISSIONS && rules[permission].name != NULL);
+    return &rules[permission];
+}
+
+const char *http_scope_name(enum http_scope scope)
+{
+    static const char *const names[] = {[SCOPE_NONE] = "none",       [SCOPE_READ] = "read",
+                                        [SCOPE_METRICS] = "metrics", [SCOPE_PRODUCE] = "produce",
+                                        [SCOPE_ADMIN] = "admin",     [SCOPE_QUERY] = "query",
+                                        [SCOPE_LOGIN] = "login"};
+
+    return names[scope];
+}
+
+static bool is_about(const struct permission_rule *rule, const char *resource)
+{
+    return rule->resource != NULL && strcmp(rule->resource, resource) == 0;
+}
+
+// Returns the topic that a subject belongs to.
+static struct bytes topic_of_subject(struct bytes subject)
+{
+    static const struct bytes suffixes[] = {BYTES_LIT("-key"), BYTES_LIT("-value")};
+
+    while (bytes_starts(subject, BYTES_LIT(":.:"))) // the registry ignores the default context
+        subject = bytes_of(subject.p + 3, subject.n - 3);
+    for (const struct bytes *s = suffixes; s < suffixes + ARRAY_LEN(suffixes); s++)
+        if (subject.n > s->n && memcmp(subject.p + subject.n - s->n, s->p, s->n) == 0)
+            return bytes_of(subject.p, subject.n - s->n);
+    return subject;
+}
+
+// --- tokens ---
+
+static bool token_may(const struct token *t, enum http_permission permission, struct bytes name)
+{
+    const struct permission_rule *rule = permission_rule(permission);
+
+    if (rule->resource == NULL)
+        return token_allows_all(t, rule->scope);
+    if (is_about(rule, "subject"))
+        name = topic_of_subject(name);
+    return token_allows(t, rule->scope, name) ||
+           (permission == PERMIT_READ_SUBJECT &&
+            (token_allows(t, TOKEN_PRODUCE, name) ||
+             token_allows(t, TOKEN_READ, BYTES_LIT(SCHEMAS_TOPIC_NAME))));
+}
+
+// --- users ---
+
+// Returns whether the ACLs decide for this caller. Where none are in force, they would allow
+// everything, which only a user who has logged in may get.
+static bool is_under_acls(const struct http_caller *c)
+{
+    return c->kind == CALLER_USER || (c->kind == CALLER_ANONYMOUS && !c->open);
+}
+
+static bool acl_allows(const struct http_caller *c, enum acl_operation operation,
+                       enum acl_resource resource, struct bytes name)
+{
+    return is_under_acls(c) && authorizer_allows(c->server->config.authorizer, &c->principal,
+                                                 operation, resource, name);
+}
+
+static bool acl_allows_on_cluster(const struct http_caller *c, enum acl_operation operation)
+{
+    return acl_allows(c, operation, ACL_CLUSTER, BYTES_LIT(ACL_CLUSTER_NAME));
+}
+
+static bool acl_allows_on_inputs(const struct http_caller *c, enum acl_operation operation,
+                                 const struct plan *plan)
+{
+    int n_inputs = 0;
+
+    for (int i = 0; plan != NULL && i < plan->n_nodes; i++) {
+        if (plan->nodes[i].kind != NODE_SOURCE)
+            continue;
+        if (!acl_allows(c, operation, ACL_TOPIC, bytes_str(plan->nodes[i].source.topic)))
+            return false;
+        n_inputs++;
+    }
+    return n_inputs > 0 || acl_allows_on_cluster(c, ACL_ALTER);
+}
+
+// Holds the lock instead of a reference, since dropping the last reference would free the job on a
+// thread that may hold other locks.
+static bool acl_allows_on_job(const struct http_caller *c, enum acl_operation operation,
+                              struct bytes name)
+{
+    struct http_server *s = c->server;
+    const struct plan *plan = NULL;
+
+    pthread_mutex_lock(&s->paths_lock);
+    for (size_t i = 0; i < s->named.n_jobs && plan == NULL; i++)
+        if (bytes_eq_str(name, s->named.jobs[i]->name))
+            plan = s->named.jobs[i]->plan;
+    bool allowed = acl_allows_on_inputs(c, operation, plan);
+    pthread_mutex_unlock(&s->paths_lock);
+    return allowed;
+}
+
+static bool user_may(const struct http_caller *c, enum http_permission permission,
+                     struct bytes name)
+{
+    const struct permission_rule *rule = permission_rule(permission);
+
+    if (rule->resource == NULL)
+        return acl_allows_on_cluster(c, rule->operation);
+    if (is_about(rule, "job"))
+        return acl_allows_on_job(c, rule->operation, name);
+    if (is_about(rule, "group"))
+        return acl_allows(c, rule->operation, ACL_GROUP, name);
+    if (is_about(rule, "subject"))
+        name = topic_of_subject(name);
+    if (acl_allows(c, rule->operation, ACL_TOPIC, name))
+        return true;
+    if (permission == PERMIT_READ_SUBJECT)
+        return acl_allows(c, ACL_READ, ACL_TOPIC, BYTES_LIT(SCHEMAS_TOPIC_NAME));
+    // As in Kafka, these two may also be granted on the cluster.
+    return (permission == PERMIT_CREATE_TOPIC || permission == PERMIT_DELETE_TOPIC) &&
+           acl_allows_on_cluster(c, rule->operation);
+}
+
+// --- any caller ---
+
+bool caller_has_scope(const struct http_caller *c, enum http_scope scope)
+{
+    static const enum token_scope of_token[] = {[SCOPE_READ] = TOKEN_READ,
+                                                [SCOPE_METRICS] = TOKEN_METRICS,
+                                                [SCOPE_PRODUCE] = TOKEN_PRODUCE,
+                                                [SCOPE_ADMIN] = TOKEN_ADMIN,
+                                                [SCOPE_QUERY] = TOKEN_QUERY};
+
+    if (scope == SCOPE_NONE || c->kind == CALLER_ADMIN ||
+        (c->open && !http_scope_is_guarded(scope)))
+        return true;
+    if (scope == SCOPE_LOGIN)
+        return caller_has_logged_in(c);
+    if (c->kind == CALLER_TOKEN)
+        return token_allows_any(&c->token, of_token[scope]);
+    if (scope == SCOPE_ADMIN || scope == SCOPE_METRICS)
+        return acl_allows_on_cluster(c, scope == SCOPE_ADMIN ? ACL_ALTER : ACL_DESCRIBE);
+    return is_under_acls(c);
+}
+
+bool caller_may(const struct http_caller *c, enum http_permission permission, struct bytes name)
+{
+    enum token_scope scope = permission_rule(permission)->scope;
+
+    if (c->kind == CALLER_ADMIN || (c->open && (scope == TOKEN_READ || scope == TOKEN_QUERY)))
+        return true;
+    if (c->kind == CALLER_NOBODY)
+        return false;
+    if (permission == PERMIT_ANY_CALLER || permission == PERMIT_FILTERED ||
+        fail_switch("http_ignores_permissions"))
+        return true;
+    if (c->kind == CALLER_TOKEN)
+        return token_may(&c->token, permission, name);
+    return is_under_acls(c) && user_may(c, permission, name);
+}
+
+bool caller_may_read_plan(const struct http_caller *c, const char *job, const struct plan *plan)
+{
+    return is_under_acls(c) && !c->open ? acl_allows_on_inputs(c, ACL_READ, plan)
+                                        : caller_may_read_job(c, job);
+}
+
+bool caller_may_produce(const struct http_caller *c)
+{
+    if (is_under_acls(c))
+        return authorizer_allows_any(c->server->config.authorizer, &c->principal, ACL_WRITE,
+                                     ACL_TOPIC);
+    return caller_has_scope(c, SCOPE_PRODUCE);
+}
+
+bool caller_sees_all(const struct http_caller *c)
+{
+    if (c->kind == CALLER_ADMIN || c->open)
+        return true;
+    if (c->kind == CALLER_TOKEN)
+        return token_allows_all(&c->token, TOKEN_READ);
+    return is_under_acls(c) &&
+           (c->principal.super || !authorizer_enforces_acls(c->server->config.authorizer));
+}
+
+bool caller_is_valid(const struct http_caller *c)
+{
+    struct http_server *s = c->server;
+    bool valid = c->kind != CALLER_NOBODY;
+
+    if (c->session != 0) {
+        pthread_mutex_lock(&s->lock);
+        valid = valid && sessions_is_open(s->sessions, c->session, http_now_ms(s));
+        pthread_mutex_unlock(&s->lock);
+    }
+    return valid && (c->principal.credential == 0 ||
+                     authorizer_login_valid(s->config.authorizer, &c->principal,
+                                            clock_wall_ms(s->config.clock)));
+}

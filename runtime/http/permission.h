@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The scopes and permissions that a route can require. A caller needs both: the scope says what kind
+// of request it may send at all, and the permission applies to the job, topic, group or subject that
+// the request names. caller.c has the tokens and ACLs that grant each permission.
+#ifndef LEAT_HTTP_PERMISSION_H
+#define LEAT_HTTP_PERMISSION_H
+
+#include <stdbool.h>
+
+enum http_scope {
+    SCOPE_NONE = 1, // no credential is needed
+    SCOPE_READ,
+    SCOPE_METRICS,
+    SCOPE_PRODUCE,
+    SCOPE_ADMIN,
+    SCOPE_QUERY, // the named queries of jobs
+    SCOPE_LOGIN, // any valid credential
+};
+
+// Returns whether the scope requires a credential even on a server without authentication.
+static inline bool http_scope_is_guarded(enum http_scope scope)
+{
+    return scope == SCOPE_PRODUCE || scope == SCOPE_ADMIN || scope == SCOPE_LOGIN;
+}
+
+enum http_permission {
+    PERMIT_ALTER_SERVER, // the strongest, so that a route that names no permission is closed
+    PERMIT_DESCRIBE_SERVER,
+    PERMIT_ANY_CALLER, // no scope is needed either; the handler omits what the caller may not see
+    PERMIT_FILTERED,   // the scope is enough; the handler omits what the caller may not see
+    PERMIT_DESCRIBE_JOB,
+    PERMIT_QUERY_JOB,
+    PERMIT_READ_JOB,
+    PERMIT_DESCRIBE_TOPIC,
+    PERMIT_READ_TOPIC,
+    PERMIT_WRITE_TOPIC,
+    PERMIT_CREATE_TOPIC,
+    PERMIT_DELETE_TOPIC,
+    PERMIT_ALTER_TOPIC,
+    PERMIT_DESCRIBE_CONFIGS,
+    PERMIT_ALTER_CONFIGS,
+    PERMIT_DESCRIBE_GROUP,
+    PERMIT_READ_GROUP,
+    PERMIT_READ_SUBJECT,
+    PERMIT_WRITE_SUBJECT,
+    PERMIT_ALTER_SUBJECT,
+    HTTP_PERMISSIONS
+};
+
+#endif
