@@ -9,7 +9,7 @@
 #include "runtime/broker/broker.h"
 
 // Reserves the topic if it exists, and otherwise prevents others from creating it. Call it before
-// broker_start, for at most one name, which must outlive the broker.
+// broker_start, for at most two names, which must outlive the broker.
 void broker_reserve_topic(struct broker *b, const char *topic);
 // Creates a reserved topic with one partition. LEAT_EEXISTS if it exists.
 int broker_create_reserved(struct broker *b, const char *topic,

@@ -128,9 +128,10 @@ int broker_create_reserved(struct broker *b, const char *topic,
 void broker_reserve_topic(struct broker *b, const char *topic)
 {
     struct topic *t = metadata_topic(&b->metadata, bytes_str(topic));
+    const char **place = &b->metadata.claimed[b->metadata.claimed[0] != NULL];
 
-    ASSERT(!b->started && b->metadata.claimed == NULL);
-    b->metadata.claimed = topic;
+    ASSERT(!b->started && *place == NULL);
+    *place = topic;
     if (t != NULL)
         t->internal = true;
 }

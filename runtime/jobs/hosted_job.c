@@ -9,6 +9,7 @@
 #include "projections/inspect/primary_version_reader.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
 #include "runtime/jobs/flight_file.h"
+#include "runtime/jobs/job_confinement.h"
 #include "runtime/jobs/retained_input_ranges.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/jobs/job_versions.h"
@@ -161,6 +162,10 @@ int hosted_job_load(struct hosted_job *j, const struct script_options *o, struct
     rc = script_load(&j->plan, &options, e);
     hosted_job_step(j, rc != 0 && awaits ? HOSTED_ON_SUBJECT_MISSING : HOSTED_ON_SUBJECT_FOUND,
                     NULL);
+    if (rc == 0)
+        rc = job_confinement_check(j->plan, e);
+    else
+        job_confinement_explain(j->file, e);
     if (rc == 0)
         rc = rehearse(j->plan, e);
     if (rc != 0) {

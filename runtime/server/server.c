@@ -5,8 +5,10 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "runtime/auth/audit_queue.h"
 #include "runtime/datadir/admin.h"
 #include "runtime/io/file.h"
+#include "runtime/io/privileges.h"
 #include "runtime/jobs/parallel_load.h"
 #include "runtime/jobs/unused_param_check.h"
 #include "runtime/server/registry/schema_change_job_impact.h"
@@ -14,6 +16,8 @@
 #include "runtime/server/registry/embedded_schema_registry.h"
 #include "runtime/server/registry/schema_record_validator.h"
 #include "runtime/server/listeners.h"
+#include "runtime/server/audit_writer.h"
+#include "runtime/server/server_hardening.h"
 #include "runtime/server/server_internal.h"
 #include "runtime/base/host_port_address.h"
 #include "runtime/base/heap.h"
@@ -216,7 +220,15 @@ static int open_registry(struct server *s, struct err *e)
 
 static int start_home(struct server *s, struct err *e)
 {
-    return s->backend->ops->start(s->backend, e);
+    int rc = server_check_permission_names(s, e);
+
+    if (rc == 0)
+        rc = server_open_audit(s, e);
+    if (rc == 0)
+        rc = s->backend->ops->start(s->backend, e);
+    if (rc == 0)
+        audit_writer_start(s->audit_writer);
+    return rc;
 }
 
 static int start_jobs(struct server *s, struct err *e)
@@ -227,6 +239,7 @@ static int start_jobs(struct server *s, struct err *e)
         struct err why = {0};
         if (s->jobs[i]->state != HOSTED_IDLE)
             continue;
+        server_audit_job(s, i, "StartJob");
         int rc = deploy_open(s, i, &why);
         struct hosted_job *j = s->jobs[i];
         if (rc == 0 && (j->state == HOSTED_QUERIES_ONLY || hosted_job_start(j, &host, &why) == 0))
@@ -261,6 +274,7 @@ static struct http_server *make_http(struct server *s)
                             .hosts = s->config.http_hosts,
                             .n_hosts = s->config.n_http_hosts,
                             .token = s->token,
+                            .audit = s->config.audit,
                             .routes = s->config.api->routes,
                             .live = s->config.api->live,
                             .no_console = s->config.options.no_console,
@@ -287,8 +301,10 @@ static int open_registry_port(struct server *s, struct err *e)
 
 static int announce(struct server *s, struct err *e)
 {
+    int rc = privileges_settle(e); // every port is bound
+
     server_log_listeners(s);
-    return server_write_admin(s, e);
+    return rc != 0 ? rc : server_write_admin(s, e);
 }
 
 // One that a killed server has left says what is not so.
@@ -332,6 +348,7 @@ int server_start(struct server **out, const struct server_config *c, struct err 
     s->config = *c;
     secret_generate(s->token);
     s->config.auth.admin_token = s->token;
+    s->config.audit = c->auth.enabled ? audit_new(clock_system()) : NULL;
     pthread_rwlock_init(&s->lock, NULL);
     pthread_mutex_init(&s->gate, NULL);
     pthread_mutex_init(&s->calls_lock, NULL);
@@ -382,11 +399,13 @@ void server_stop(struct server *s)
     http_logins_deinit(&s->logins);
     if (s->validator != NULL) // the broker's loop uses it, and it uses the registries
         broker_stop(s->backend->broker);
+    audit_writer_close(s->audit_writer);
     validator_free(s->validator);
     remote_registry_close(&s->remote_registry);
     embedded_registry_free(s->registry);
     if (s->backend != NULL)
         s->backend->ops->free(s->backend);
+    audit_free(s->config.audit);
     pthread_rwlock_destroy(&s->lock);
     pthread_mutex_destroy(&s->gate);
     pthread_mutex_destroy(&s->calls_lock);
@@ -604,6 +623,7 @@ void server_look(struct server *s)
 static void rest_jobs(struct server *s)
 {
     s->following = true;
+    audit_writer_stop(s->audit_writer);
     pthread_rwlock_wrlock(&s->lock);
     for (size_t i = 0; i < s->n_jobs; i++) {
         struct hosted_job *j = s->jobs[i];
@@ -635,6 +655,7 @@ int server_lead(struct server *s, int32_t epoch, struct err *e)
     if (rc != 0)
         return rc;
     s->following = false;
+    audit_writer_start(s->audit_writer);
     for (size_t i = 0; i < s->n_jobs; i++)
         if (lifecycle_traits_of(s->jobs[i]->state)->restarts)
             start_again(s, i);

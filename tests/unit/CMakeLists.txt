@@ -1,4 +1,5 @@
 # One directory per layer; each lists its tests.
+add_subdirectory(auth)
 add_subdirectory(base)
 add_subdirectory(broker)
 add_subdirectory(cli)

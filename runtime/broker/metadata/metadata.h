@@ -123,7 +123,7 @@ struct metadata {
     int64_t next_producer_id; // first id of the next block
     struct hashmap by_name, by_id;
     _Atomic int64_t n_topic_changes; // counts the topics that were made, grown or deleted
-    const char *claimed;             // a name that only the server may give a topic, or NULL
+    const char *claimed[2];          // names that only the server may give a topic, or NULL
     struct resources resources;
     struct authorizer *authorizer; // the users, ACLs and tokens; it has a lock of its own
     struct link graves; // deleted topics with files

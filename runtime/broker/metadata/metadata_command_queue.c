@@ -24,8 +24,10 @@ struct change {
 // Fills in a new topic's id and default partition count, so that every node applies the same ones.
 static int complete_creation(struct broker *b, struct metadata_command *c, struct err *e)
 {
-    bool claimed = b->metadata.claimed != NULL && bytes_eq_str(c->name, b->metadata.claimed);
+    bool claimed = false;
 
+    for (size_t i = 0; i < ARRAY_LEN(b->metadata.claimed); i++)
+        claimed |= b->metadata.claimed[i] != NULL && bytes_eq_str(c->name, b->metadata.claimed[i]);
     if (!c->internal && (claimed || metadata_is_internal(c->name)))
         return err_set(e, LEAT_EINVAL,
                        "the topic %.*s is internal: the server creates it automatically",

@@ -173,12 +173,21 @@ static void print_json(const struct checked *c)
     buf_deinit(&out);
 }
 
+// The names of the jobs that have loaded.
+struct job_names {
+    struct arena *arena;
+    const char **at;
+    size_t n;
+};
+
 static int check_file(struct args *a, struct script_options *o, const char *file, int *warnings,
-                      struct err *e)
+                      struct job_names *names, struct err *e)
 {
     struct checked c = {.file = file};
     int rc = load(&c, o, e);
 
+    if (rc == 0 && names != NULL)
+        names->at[names->n++] = arena_strdup(names->arena, c.plan->job);
     if (output_format(a) == TABLE_LINES)
         print_findings(&c);
     else if (rc == 0 && args_has(a, "--json"))
@@ -200,6 +209,27 @@ static int report_error(const struct args *a, const char *file, const struct err
     return exit_code_of(a, e);
 }
 
+// Reports the entries of `rights` that name no job. Returns an exit code.
+static int check_entries(const struct args *a, const struct job_permissions *all,
+                         const struct job_names *names, int *warnings)
+{
+    int code = EXIT_OK;
+
+    for (size_t i = 0; i < all->n; i++) {
+        struct err e = {0};
+        int rc = job_permissions_check_name(all, i, names->at, names->n, &e);
+
+        *warnings += rc == LEAT_ENOTFOUND;
+        if (rc == LEAT_ENOTFOUND && output_format(a) == TABLE_LINES)
+            diagnostic_print(all->file, "warning", bytes_str(e.text));
+        else if (rc == LEAT_ENOTFOUND)
+            terminal_printf(args_has(a, "--json") ? stderr : stdout, "warning: %s\n", e.text);
+        else if (rc != 0)
+            code = report_error(a, all->file, &e);
+    }
+    return code;
+}
+
 // Checks a job file, or a leat.lua and then the jobs that it lists. Returns an exit code.
 static int check_argument(struct args *a, struct script_options *o, const char *file, int *warnings)
 {
@@ -208,16 +238,21 @@ static int check_argument(struct args *a, struct script_options *o, const char *
     int code = EXIT_OK;
 
     if (!settings_is_file(file))
-        return check_file(a, o, file, warnings, &e) == 0 ? EXIT_OK : report_error(a, file, &e);
+        return check_file(a, o, file, warnings, NULL, &e) == 0 ? EXIT_OK
+                                                               : report_error(a, file, &e);
     settings_init(&s);
     if (check_settings(a, file, &s, warnings, &e) != 0)
         code = report_error(a, file, &e);
+    struct job_names names = {.arena = &s.arena,
+                              .at = arena_alloc(&s.arena, (s.n_jobs + 1) * sizeof *names.at)};
     o->permissions = &s.job_permissions;
     for (size_t i = 0; i < s.n_jobs; i++) {
         err_clear(&e);
-        if (check_file(a, o, s.jobs[i], warnings, &e) != 0)
+        if (check_file(a, o, s.jobs[i], warnings, &names, &e) != 0)
             code = report_error(a, s.jobs[i], &e);
     }
+    if (code == EXIT_OK)
+        code = check_entries(a, &s.job_permissions, &names, warnings);
     o->permissions = NULL;
     settings_deinit(&s);
     return code;

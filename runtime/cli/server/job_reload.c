@@ -5,6 +5,7 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
+#include "runtime/server/server_hardening.h"
 
 void job_reload_init(struct job_reload *r, struct serve_settings *s)
 {
@@ -29,8 +30,10 @@ static void reload(struct job_reload *r, size_t i)
     int rc = server_reload(r->server, i, false, &e);
 
     (void)server_jobs(r->server, &jobs);
-    if (rc == 0)
+    if (rc == 0) {
+        server_audit_job(r->server, i, "ReloadJob");
         live_say(r->live, hosted_job_name(jobs[i]), "reloaded");
+    }
     if (rc != 0 && hosted_job_passing(rc))
         watch_again(&r->watches[i]);
     if (rc != 0 && !live_draws(r->live))

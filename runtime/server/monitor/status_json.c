@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "runtime/server/monitor/process_stats.h"
+#include "runtime/server/server_hardening.h"
 #include "runtime/server/listeners.h"
 #include "runtime/base/host_port_address.h"
 #include "runtime/http/request_stats.h"
@@ -79,6 +80,8 @@ void status_write(struct monitor *m, const struct http_caller *caller, const cha
     json_put_time(json, "now", m->snapshot.now);
     json_put_bool(json, "broker", backend->broker != NULL);
     write_machine(m, json);
+    if (details)
+        server_hardening_status(s, json);
     json_put_open(json, "problems", '[');
     for (size_t i = 0; i < m->problems.n; i++)
         if (m->problems.list[i].number != 0 && status_shows_problem(caller, &m->problems.list[i]))

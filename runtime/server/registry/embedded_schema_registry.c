@@ -36,6 +36,7 @@ static bool listen_on(struct embedded_registry *r, const struct server_config *c
                                                            .hosts = c->http_hosts,
                                                            .n_hosts = c->n_http_hosts,
                                                            .token = c->auth.admin_token,
+                                                           .audit = c->audit,
                                                            .routes = no_routes,
                                                            .registry = r->registry});
 

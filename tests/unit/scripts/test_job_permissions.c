@@ -105,16 +105,18 @@ static void a_missing_list_allows_nothing_and_the_default_entry_covers_new_names
     assert_int_equal(load_rights("j = { read = '*', write = '*' }, ['*'] = { read = 'a' }"), 0);
     allowed("job 'j' from 'b' :to 'c'");
     expect_error(load_job("job 'renamed' from 'a' :to 'c'"), "may not write");
-    expect_error(load_job("job 'j' from.outbox { name = 'o', sqlite = 'a.db', table = 't' } :to 'c'"),
-                 "may not open the outbox file \"a.db\"");
+    expect_error(
+        load_job("job 'j' from.outbox { name = 'o', sqlite = 'a.db', table = 't' } :to 'c'"),
+        "may not open the outbox file \"a.db\"");
     expect_error(load_job("job 'j' from.table { postgres = 'env:A', table = 't' } :to 'c'"),
                  "may not connect to \"env:A\"");
 }
 
 static int load_outbox(const char *setting, const char *value)
 {
-    return load_job(arena_printf(
-        &arena, "job 'j' from.outbox { name = 'o', %s = '%s', table = 't' } :to 'c'", setting, value));
+    return load_job(
+        arena_printf(&arena, "job 'j' from.outbox { name = 'o', %s = '%s', table = 't' } :to 'c'",
+                     setting, value));
 }
 
 static void no_path_leads_out_of_a_directory(void **state)

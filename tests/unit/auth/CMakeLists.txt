@@ -1,0 +1,1 @@
+leat_test(auth_audit_queue SOURCES test_audit_queue.c USES auth)
