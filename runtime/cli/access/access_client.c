@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/cli/access/access_client.h"
+
+#include <errno.h>
+#include <grp.h>
+#include <poll.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "runtime/base/http_escape.h"
+#include "runtime/broker/metadata/metadata.h"
+#include "runtime/cli/json_rows_as_table.h"
+#include "runtime/cli/output.h"
+#include "runtime/datadir/datadir.h"
+#include "runtime/datadir/layout.h"
+#include "runtime/record/json_put.h"
+
+enum { LOCK_RETRY_MS = 20, LOCK_RETRIES = 500 };
+
+// --- through a server ---
+
+static void append_parameter(struct buf *path, const char *name, struct bytes value)
+{
+    if (bytes_is_null(value))
+        return;
+    buf_printf(path, "%c%s=", memchr(path->p, '?', path->n) != NULL ? '&' : '?', name);
+    http_escape(value, path);
+}
+
+static int send_to_server(struct api_client *q, const struct access_request *request,
+                          struct buf *response, struct err *e)
+{
+    struct api_client server;
+    struct buf path = BUF_EMPTY;
+    int rc = api_client_open(&server, q->args, e);
+
+    buf_append_str(&path, request->path);
+    http_escape(bytes_str(request->name), &path);
+    append_parameter(&path, "principal", request->filter.principal);
+    append_parameter(&path, "resource_type", request->filter.resource);
+    append_parameter(&path, "pattern_type", request->filter.pattern);
+    append_parameter(&path, "name", request->filter.name);
+    if (rc == 0)
+        rc = api_client_send(&server, request->method, buf_cstr(&path), request->body, response, e);
+    buf_deinit(&path);
+    api_client_close(&server);
+    return rc;
+}
+
+// --- in a data directory ---
+
+static int commit_in_metadata(void *metadata, const struct access_update *u, struct err *e)
+{
+    return metadata_update_access(metadata, u, e);
+}
+
+// Makes root act as the owner of the directory, whose server could not open root's files.
+static int become_owner(const char *dir, struct err *e)
+{
+    struct stat owner;
+
+    if (geteuid() != 0 || stat(dir, &owner) != 0 || owner.st_uid == 0)
+        return 0;
+    if (setgroups(0, NULL) != 0 || setegid(owner.st_gid) != 0 || seteuid(owner.st_uid) != 0)
+        return err_errno(e, errno, "cannot act as the owner of %s", dir);
+    return 0;
+}
+
+// Returns 0 if the action may open the directory, and sets `is_new` if that would initialize it.
+static int check_directory(const char *dir, const struct access_request *request, bool *is_new,
+                           struct err *e)
+{
+    int format = datadir_check(fs_posix(), dir, e);
+
+    *is_new = format == LEAT_ENOTFOUND;
+    if (format == DATADIR_EXTERNAL)
+        return err_set(
+            e, LEAT_EUNSUPPORTED,
+            "%s belongs to a server on an external Kafka cluster, which stores no users, "
+            "ACLs or tokens. Its tokens are in the file that auth.tokens names: use "
+            "`leat token --file`",
+            dir);
+    return format >= 0 || (*is_new && request->may_create) ? 0 : format;
+}
+
+static int run_in_metadata(const struct datadir *dir, const struct access_request *request,
+                           struct access_call *call, struct err *e)
+{
+    struct topic_config defaults;
+    struct metadata metadata;
+
+    topic_config_default(&defaults);
+    int rc = metadata_open_in(&metadata, dir, &defaults, e);
+
+    if (rc != 0)
+        return rc;
+    call->authorizer = metadata.authorizer;
+    call->commit = commit_in_metadata;
+    call->store = &metadata;
+    rc = request->action(call, e);
+    call->store = NULL;
+    metadata_close(&metadata);
+    return rc;
+}
+
+// Returns LEAT_ELOCKED if a server is using the directory.
+static int run_in_directory(const char *path, const struct access_request *request,
+                            struct access_call *call, struct err *e)
+{
+    struct datadir dir;
+    bool is_new = false;
+    int rc = check_directory(path, request, &is_new, e);
+
+    if (rc == 0)
+        rc = become_owner(path, e);
+    if (rc != 0)
+        return rc;
+    rc = datadir_open(&dir, fs_posix(), path, DATADIR_EMBEDDED, e);
+    if (rc == 0 && is_new)
+        terminal_printf(stderr, "note: created the data directory %s\n", path);
+    if (rc == 0)
+        rc = run_in_metadata(&dir, request, call, e);
+    datadir_close(&dir);
+    if (getuid() == 0 && seteuid(0) != 0)
+        return err_errno(e, errno, "cannot become root again");
+    return rc;
+}
+
+// Like run_in_directory, but waits while the directory is locked without a server to ask: another
+// command is using it, or a server is starting or stopping.
+static int run_when_unlocked(const char *path, const struct access_request *request,
+                             struct access_call *call, struct err *e)
+{
+    const char *admin_file = arena_printf(call->arena, PATH_ADMIN, path);
+    int rc = run_in_directory(path, request, call, e);
+
+    for (int i = 0; rc == LEAT_ELOCKED && access(admin_file, F_OK) != 0 && i < LOCK_RETRIES; i++) {
+        (void)poll(NULL, 0, LOCK_RETRY_MS);
+        rc = run_in_directory(path, request, call, e);
+    }
+    return rc;
+}
+
+// --- choosing among them ---
+
+static bool names_server(const struct args *a)
+{
+    return args_has(a, "--http") || args_has(a, "--wait") ||
+           (!args_has(a, "--data") && endpoint_option(a, "--http", "LEAT_HTTP") != NULL);
+}
+
+static int dispatch(struct api_client *q, const struct access_request *request,
+                    struct buf *response, struct err *e)
+{
+    const char *file = args_get(q->args, "--file", NULL);
+    struct access_call call = {.name = bytes_str(request->name),
+                               .filter = request->filter,
+                               .body = VALUE_OF_MISSING,
+                               .arena = &q->arena,
+                               .out = response};
+
+    if (request->body.n > 0 &&
+        value_decode(FORMAT_JSON, request->body, &q->arena, &call.body, NULL) != 0)
+        return err_set(e, LEAT_EUSAGE, "an argument is not valid UTF-8");
+    if (file != NULL)
+        return token_file_run(file, request, &call, e);
+    int rc = names_server(q->args) ? LEAT_ELOCKED
+                                   : run_when_unlocked(endpoint_data(q->args), request, &call, e);
+
+    return rc == LEAT_ELOCKED ? send_to_server(q, request, response, e) : rc;
+}
+
+int access_client_run(struct api_client *q, const struct access_request *request, struct err *e)
+{
+    struct buf response = BUF_EMPTY;
+    int rc = dispatch(q, request, &response, e);
+
+    q->json = arena_move(&q->arena, &response);
+    if (rc == 0 && (value_decode(FORMAT_JSON, q->json, &q->arena, &q->root, NULL) != 0 ||
+                    !value_is_object(&q->root)))
+        return err_set(e, LEAT_EPROTO, "the server is not leat: its response is no JSON object");
+    return rc;
+}
+
+// --- shared by the commands ---
+
+int access_command_run(struct args *a)
+{
+    struct api_client q = {.args = a, .root = VALUE_OF_MISSING};
+    struct err e = {0};
+
+    if (a->verb == NULL)
+        return usage_error(a, "\"%s\" is not a subcommand", a->positional[0]);
+    const struct access_verb *verb = a->verb->action;
+    int rc = verb->run(&q, &e);
+
+    api_client_close(&q);
+    return rc == 0 ? EXIT_OK : command_failed(a, &e);
+}
+
+void access_put_option(const struct args *a, const char *option, const char *field, struct buf *out)
+{
+    if (!args_has(a, option))
+        return;
+    json_put_open(out, field, '[');
+    for (size_t i = 0; args_nth(a, option, i) != NULL; i++)
+        json_put_text(out, NULL, args_nth(a, option, i));
+    json_put_close(out, ']');
+}
+
+void access_print_rows(struct api_client *q, const char *field, const char *const *columns,
+                       const char *if_empty)
+{
+    struct value rows = json_get(&q->root, field, &q->arena);
+
+    if (value_count(&rows) > 0 || args_has(q->args, "--json") ||
+        output_format(q->args) != TABLE_ALIGNED)
+        json_rows_print(q->args, q->root, rows, columns);
+    else if (if_empty != NULL)
+        puts(if_empty);
+}
+
+void access_print_acls(struct api_client *q, const char *field, const char *if_empty)
+{
+    static const char *const columns[] = {
+        "principal",     "host",         "permission", "operation",
+        "resource_type", "pattern_type", "name",       NULL};
+    struct value enforced = json_get(&q->root, "enforced", &q->arena);
+
+    access_print_rows(q, field, columns, if_empty);
+    if (!value_is_nil(&enforced) && !json_get_flag(&q->root, "enforced", &q->arena)) {
+        (void)fflush(stdout);
+        terminal_printf(stderr, "note: this server does not enforce ACLs; see `leat docs "
+                                "security/users`\n");
+    }
+}

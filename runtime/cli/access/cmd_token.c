@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// leat token: lists, adds and removes the bearer tokens of the HTTP port.
+#include "runtime/cli/access/access_client.h"
+#include "runtime/cli/output.h"
+#include "runtime/record/json_put.h"
+
+static int list(struct api_client *q, struct err *e)
+{
+    static const char *const columns[] = {"name",    "id",      "scopes[]", "created",
+                                          "expires", "expired", NULL};
+    int rc = access_client_run(
+        q, &(struct access_request){access_list_tokens, "GET", .path = "/v1/tokens"}, e);
+
+    if (rc == 0)
+        access_print_rows(q, "tokens", columns, "no tokens");
+    return rc;
+}
+
+static void print_response(const struct api_client *q)
+{
+    const uint8_t *end = memrchr(q->json.p, '}', q->json.n);
+
+    terminal_write(stdout, bytes_of(q->json.p, (size_t)(end - q->json.p) + 1));
+    putchar('\n');
+}
+
+static int add(struct api_client *q, struct err *e)
+{
+    const struct args *a = q->args;
+    struct buf body = BUF_EMPTY;
+
+    json_put_open(&body, NULL, '{');
+    json_put_text(&body, "name", a->positional[1]);
+    access_put_option(a, "--read", "read", &body);
+    access_put_option(a, "--query", "query", &body);
+    access_put_option(a, "--produce", "produce", &body);
+    json_put_bool(&body, "metrics", args_has(a, "--metrics"));
+    json_put_bool(&body, "admin", args_has(a, "--admin"));
+    json_put_text(&body, "expires", args_get(a, "--expires", "never"));
+    json_put_close(&body, '}');
+    int rc =
+        access_client_run(q,
+                          &(struct access_request){access_add_token, "POST", "/v1/tokens",
+                                                   .body = buf_bytes(&body), .may_create = true},
+                          e);
+
+    buf_deinit(&body);
+    if (rc == 0 && args_has(a, "--json")) {
+        print_response(q);
+    } else if (rc == 0) {
+        terminal_printf(stderr, "added the token %s; it is shown only this once\n",
+                        a->positional[1]);
+        terminal_printf(stdout, "%s\n", api_client_text(q, &q->root, "token"));
+    }
+    return rc;
+}
+
+static int remove_token(struct api_client *q, struct err *e)
+{
+    const char *name = q->args->positional[1];
+    struct token unused;
+
+    if (token_init(&unused, bytes_str(name), e) != 0) // keeps a mistaken token out of the URL
+        return LEAT_EINVAL;
+    int rc = access_client_run(
+        q, &(struct access_request){access_remove_token, "DELETE", "/v1/tokens/", .name = name}, e);
+
+    if (rc == 0 && args_has(q->args, "--json"))
+        print_response(q);
+    else if (rc == 0)
+        terminal_printf(stdout, "removed the token %s\n", name);
+    return rc;
+}
+
+static const struct verb verbs[] = {
+    {"list", ACCESS_VERB(list), .options = "--format"},
+    {"add", ACCESS_VERB(add), 1, 1, "needs a name",
+     .options = "--read --query --produce --metrics --admin --expires"},
+    {"remove", ACCESS_VERB(remove_token), 1, 1, .missing = "needs a name"},
+    {0},
+};
+
+const struct command command_token = {
+    .name = "token",
+    .arguments = "[list | add NAME | remove NAME]",
+    .summary = "manage the tokens with which applications use HTTP",
+    .details =
+        "An application sends its token in the header `Authorization: Bearer TOKEN`. add prints "
+        "the "
+        "token once; only its hash is stored. A PATTERN is the name of a job or topic, a prefix "
+        "followed by *, or *; the options with one can be repeated.\n"
+        "If no server is running, the command changes the data directory itself. A server on an "
+        "external Kafka cluster reads its tokens from the file that auth.tokens in leat.lua names: "
+        "give that file with --file.",
+    .examples = "  leat token add shop --query 'shop*' --produce shop.events --expires 90d\n"
+                "  leat token add prometheus --metrics --file tokens.txt\n"
+                "  leat token remove shop",
+    .max_positional = 2,
+    .options = {SERVER_OPTIONS,
+                FORMAT_OPTIONS,
+                {"--file", 0, "FILE", "use this file of token hashes instead of a server"},
+                {"--read", 0, "PATTERN", "add: allow reading everything of these jobs and topics"},
+                {"--query", 0, "PATTERN", "add: allow the named and live queries of these jobs"},
+                {"--produce", 0, "PATTERN", "add: allow producing to these topics"},
+                {"--metrics", 0, NULL, "add: allow reading the metrics"},
+                {"--admin", 0, NULL, "add: allow everything"},
+                {"--expires", 0, "WHEN", "add: a duration such as 90d, or a time (never)"}},
+    .verbs = verbs,
+    .run = access_command_run,
+};

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// leat user: lists, adds and removes the users that log in with a password.
+#include "runtime/cli/access/access_client.h"
+#include "runtime/cli/access/password_input.h"
+#include "runtime/cli/output.h"
+#include "runtime/record/json_put.h"
+
+static int list(struct api_client *q, struct err *e)
+{
+    static const char *const columns[] = {"user", "mechanisms[]", NULL};
+    int rc = access_client_run(
+        q, &(struct access_request){access_list_users, "GET", .path = "/v1/users"}, e);
+
+    if (rc == 0)
+        access_print_rows(q, "users", columns, "no users");
+    return rc;
+}
+
+// Prints the result of setting a password. A generated one is alone on standard output, so that it
+// can be redirected to a file.
+static void print_outcome(struct api_client *q, const char *what, struct bytes password)
+{
+    const struct args *a = q->args;
+    bool generated = args_has(a, "--generate");
+    struct buf json = BUF_EMPTY;
+
+    if (args_has(a, "--json")) {
+        const uint8_t *end = memrchr(q->json.p, '}', q->json.n);
+
+        buf_append(&json, q->json.p, (size_t)(end - q->json.p));
+        if (generated)
+            json_put_bytes(&json, "password", password);
+        buf_append_str(&json, "}\n");
+        terminal_write(stdout, buf_bytes(&json));
+        buf_deinit(&json);
+    } else if (generated) {
+        terminal_printf(stderr, "%s %s; the password is shown only this once\n", what,
+                        a->positional[1]);
+        printf("%.*s\n", BYTES_FMT(password));
+    } else {
+        terminal_printf(stdout, "%s %s\n", what, a->positional[1]);
+        access_print_acls(q, "added", NULL);
+    }
+}
+
+// Reads a password, adds it to the open object in `body`, and runs the request. Frees `body`.
+static int send_password(struct api_client *q, struct access_request request, struct buf *body,
+                         const char *what, struct err *e)
+{
+    const char *user = q->args->positional[1];
+    struct buf password = BUF_EMPTY;
+    int rc = user_name_is_valid(bytes_str(user)) ? password_input_read(q->args, user, &password, e)
+                                                 : err_set(e, LEAT_EUSAGE, USER_NAME_RULE);
+
+    json_put_bytes(body, "password", buf_bytes(&password));
+    json_put_close(body, '}');
+    request.body = buf_bytes(body);
+    if (rc == 0)
+        rc = access_client_run(q, &request, e);
+    if (rc == 0)
+        print_outcome(q, what, buf_bytes(&password));
+    buf_deinit(&password);
+    buf_deinit(body);
+    return rc;
+}
+
+static int add(struct api_client *q, struct err *e)
+{
+    const struct args *a = q->args;
+    struct access_request request = {access_add_user, "POST", "/v1/users", .may_create = true};
+    struct buf body = BUF_EMPTY;
+
+    if (bytes_starts(bytes_str(a->positional[1]), BYTES_LIT(PRINCIPAL_USER_PREFIX)))
+        return err_set(e, LEAT_EUSAGE, "give the name without " PRINCIPAL_USER_PREFIX);
+    json_put_open(&body, NULL, '{');
+    json_put_text(&body, "user", a->positional[1]);
+    access_put_option(a, "--read", "read", &body);
+    access_put_option(a, "--write", "write", &body);
+    access_put_option(a, "--group", "groups", &body);
+    access_put_option(a, "--transactional-id", "transactional_ids", &body);
+    return send_password(q, request, &body, "added the user", e);
+}
+
+static int change_password(struct api_client *q, struct err *e)
+{
+    struct access_request request = {access_set_password, "PATCH", "/v1/users/",
+                                     .name = q->args->positional[1]};
+    struct buf body = BUF_EMPTY;
+
+    json_put_open(&body, NULL, '{');
+    return send_password(q, request, &body, "changed the password of", e);
+}
+
+static int remove_user(struct api_client *q, struct err *e)
+{
+    const char *user = q->args->positional[1];
+    int rc = access_client_run(
+        q, &(struct access_request){access_remove_user, "DELETE", "/v1/users/", .name = user}, e);
+
+    if (rc != 0)
+        return rc;
+    if (!args_has(q->args, "--json"))
+        terminal_printf(stdout, "removed the user %s%s\n", user,
+                        api_client_array(q, &q->root, "removed").n > 0 ? " and these ACLs" : "");
+    access_print_acls(q, "removed", NULL);
+    return 0;
+}
+
+#define ONE_NAME "takes one name; a password comes from a prompt, standard input or --password-file"
+
+static const struct verb verbs[] = {
+    {"list", ACCESS_VERB(list), .options = "--format"},
+    {"add", ACCESS_VERB(add), 1, 1, "needs a name", ONE_NAME,
+     "--password-file --generate --read --write --group --transactional-id"},
+    {"password", ACCESS_VERB(change_password), 1, 1, "needs a name", ONE_NAME,
+     "--password-file --generate"},
+    {"remove", ACCESS_VERB(remove_user), 1, 1, .missing = "needs a name"},
+    {0},
+};
+
+const struct command command_user = {
+    .name = "user",
+    .arguments = "[list | add NAME | password NAME | remove NAME]",
+    .summary = "manage the users that log in with a password",
+    .details =
+        "A user logs in to the Kafka port with SCRAM or PLAIN, and to HTTP with Basic. The "
+        "password "
+        "is read from --password-file, from a prompt, or from standard input. Only its hashes are "
+        "stored. A PATTERN is a name, a prefix followed by *, or *; the options with one can be "
+        "repeated. `leat acl` grants other permissions.\n"
+        "remove closes the user's connections, and removes the ACLs that allow it something. If no "
+        "server is running, the command changes the data directory itself, so the first user can "
+        "be "
+        "added before the first start.",
+    .examples =
+        "  leat user add admin\n"
+        "  leat user add billing --generate --read 'shop.*' --group 'billing*' --write bills\n"
+        "  leat user password billing --password-file billing.password\n"
+        "  leat user remove billing",
+    .max_positional = -1,
+    .options = {SERVER_OPTIONS,
+                FORMAT_OPTIONS,
+                {"--password-file", 0, "FILE", "add, password: read the password from this file"},
+                {"--generate", 0, NULL, "add, password: choose a random password, and print it"},
+                {"--read", 0, "PATTERN", "add: allow consuming from these topics"},
+                {"--write", 0, "PATTERN", "add: allow producing to these topics"},
+                {"--group", 0, "PATTERN", "add: allow joining these consumer groups"},
+                {"--transactional-id", 0, "PATTERN", "add: allow using these transactional ids"}},
+    .verbs = verbs,
+    .run = access_command_run,
+};

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Edits a file of token hashes by atomic replacement, so that a server never reads half of it.
+// Comments, the mode and the owner are kept. A lock on the directory serializes commands.
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "runtime/cli/access/access_client.h"
+#include "runtime/io/file.h"
+#include "runtime/io/fs.h"
+
+enum { FILE_BYTES_MAX = 16 * 1024 * 1024 };
+
+struct token_file {
+    const char *path;
+    const char *dir;
+    const char *temporary;
+    struct buf text;
+    struct authorizer *tokens;
+};
+
+// Appends the lines of `text`, except that of the token which `change` names. Then appends the
+// change's line, if it has one.
+static void edit(struct bytes text, struct access_entry change, struct buf *out)
+{
+    struct bytes name = access_entry_name(change.key);
+
+    for (size_t at = 0; at < text.n;) {
+        const uint8_t *end = memchr(text.p + at, '\n', text.n - at);
+        struct bytes line = bytes_of(text.p + at, end ? (size_t)(end - text.p) - at : text.n - at);
+
+        at += line.n + 1;
+        if (line.n > name.n && bytes_starts(line, name) && line.p[name.n] == ' ')
+            continue;
+        buf_append_bytes(out, line);
+        buf_append_byte(out, '\n');
+    }
+    if (!bytes_is_null(change.value))
+        buf_printf(out, "%.*s\n", BYTES_FMT(change.value));
+}
+
+static int replace(const struct token_file *f, struct bytes text, struct err *e)
+{
+    struct stat old;
+    int fd = plain_create(f->temporary, e);
+
+    if (fd < 0)
+        return fd;
+    int rc = plain_append(fd, f->temporary, text, e);
+
+    if (rc == 0 && stat(f->path, &old) == 0 &&
+        (fchown(fd, old.st_uid, old.st_gid) != 0 || fchmod(fd, old.st_mode & ACCESSPERMS) != 0))
+        rc = err_errno(e, errno, "cannot keep the owner and mode of %s", f->path);
+    rc = plain_finish(fd, f->temporary, rc, e);
+    if (rc == 0)
+        rc = fs_posix()->rename(fs_posix(), f->temporary, f->path, e);
+    if (rc != 0)
+        (void)unlink(f->temporary);
+    return rc == 0 ? plain_sync(f->dir, e) : rc;
+}
+
+static int commit_in_file(void *store, const struct access_update *u, struct err *e)
+{
+    const struct token_file *f = store;
+    struct access_changes changes;
+    struct buf edited = BUF_EMPTY;
+
+    access_changes_init(&changes);
+    int rc = u->plan(u->arg, f->tokens, &changes, e);
+
+    if (rc == 0)
+        rc = authorizer_check(f->tokens, changes.items, changes.n, e);
+    if (rc == 0) {
+        ASSERT(changes.n == 1 && access_key_kind(changes.items[0].key) == ACCESS_TOKEN);
+        edit(buf_bytes(&f->text), changes.items[0], &edited);
+        rc = replace(f, buf_bytes(&edited), e);
+    }
+    buf_deinit(&edited);
+    access_changes_deinit(&changes);
+    return rc;
+}
+
+static int load(struct token_file *f, bool may_create, struct err *e)
+{
+    int rc = plain_load(f->path, FILE_BYTES_MAX, &f->text, e);
+
+    if (rc != 0)
+        return rc == LEAT_ENOTFOUND && may_create ? 0 : rc;
+    if (f->text.n >= FILE_BYTES_MAX)
+        return err_set(e, LEAT_ETOOBIG, "%s is too large for a file of tokens", f->path);
+    rc = authorizer_load_tokens(f->tokens, buf_bytes(&f->text), e);
+    return rc == 0 ? 0 : err_wrap(e, rc, "%s", f->path);
+}
+
+int token_file_run(const char *path, const struct access_request *request, struct access_call *call,
+                   struct err *e)
+{
+    char resolved[PATH_MAX];
+    struct token_file f = {.path = realpath(path, resolved) != NULL ? resolved : path};
+
+    f.dir = dirname(arena_strdup(call->arena, f.path));
+    f.temporary = arena_printf(call->arena, "%s.tmp", f.path);
+    int lock = open(f.dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+    if (lock < 0)
+        return err_errno(e, errno, "%s", f.dir);
+    (void)flock(lock, LOCK_EX); // some network file systems have no locks
+    f.tokens = authorizer_new();
+    call->authorizer = f.tokens;
+    call->commit = commit_in_file;
+    call->store = &f;
+    int rc = load(&f, request->may_create, e);
+
+    if (rc == 0)
+        rc = request->action(call, e);
+    call->store = NULL;
+    authorizer_free(f.tokens);
+    buf_deinit(&f.text);
+    (void)close(lock);
+    return rc;
+}
