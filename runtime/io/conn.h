@@ -121,6 +121,8 @@ void conn_close_notify(struct conn *c);
 
 void handshakes_init(struct handshakes *all);
 void handshakes_deinit(struct handshakes *all);
+// Closes the connections whose handshakes are too slow at the time `now`.
+void handshakes_expire(struct net *n, int64_t now);
 // Closes the connection with the oldest handshake. There must be one.
 void handshakes_make_room(struct net *n);
 void handshake_begin(struct conn *c);

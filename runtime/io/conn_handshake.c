@@ -238,31 +238,39 @@ static struct handshake *oldest(const struct net *n)
     return list_empty(all) ? NULL : container_of(all->next, struct handshake, by_age);
 }
 
-// Closes slow peers while others queue. Each passes its slot on, to the end of the list.
+// Closes slow peers while others queue. Their successors are appended, and are not examined.
 static void evict_slow(struct net *n, int64_t now)
 {
     struct handshakes *all = &n->handshakes;
     struct link *next = all->reading.next;
+    const struct link *last = all->reading.prev;
+    bool is_last = list_empty(&all->reading);
 
-    while (next != &all->reading && !list_empty(&all->queued)) {
+    while (!is_last && !list_empty(&all->queued)) {
         struct handshake *h = container_of(next, struct handshake, by_state);
 
+        is_last = next == last;
         next = next->next;
         if (h->waited_ms + now - h->reading_since_ms > n->config.handshake_ms / SLOW_SHARE)
             give_up(h, TRACE_DEBUG, "the TLS handshake is slow, and other clients wait");
     }
 }
 
-static void tick(void *arg)
+void handshakes_expire(struct net *n, int64_t now)
 {
-    struct net *n = arg;
-    int64_t now = loop_now_ms(n->loop);
     struct handshake *h;
 
     while ((h = oldest(n)) != NULL && now - h->began_ms > n->config.handshake_ms)
         give_up(h, TRACE_DEBUG, "the TLS handshake was not completed in time");
     if (!fail_switch("tls_keeps_slow_handshakes"))
         evict_slow(n, now);
+}
+
+static void tick(void *arg)
+{
+    struct net *n = arg;
+
+    handshakes_expire(n, loop_now_ms(n->loop));
     if (oldest(n) != NULL)
         timer_arm(n->handshakes.timer, n->config.handshake_ms / TICK_SHARE + 1);
 }
