@@ -8,6 +8,8 @@
 #include "runtime/auth/audit_queue.h"
 #include "runtime/datadir/admin.h"
 #include "runtime/io/file.h"
+#include "runtime/io/tls.h"
+#include "runtime/server/certificates.h"
 #include "runtime/io/privileges.h"
 #include "runtime/jobs/parallel_load.h"
 #include "runtime/jobs/unused_param_check.h"
@@ -354,6 +356,7 @@ int server_start(struct server **out, const struct server_config *c, struct err 
     pthread_mutex_init(&s->calls_lock, NULL);
     pthread_cond_init(&s->call_done, NULL);
     list_init(&s->main_calls);
+    rc = certificates_open(&s->config, e);
     s->http = make_http(s);
     s->started_ms = clock_mono_ms(clock_system());
     for (size_t i = 0; i < ARRAY_LEN(steps) && rc == 0; i++)
@@ -406,6 +409,7 @@ void server_stop(struct server *s)
     if (s->backend != NULL)
         s->backend->ops->free(s->backend);
     audit_free(s->config.audit);
+    tls_identities_free(s->config.certificates);
     pthread_rwlock_destroy(&s->lock);
     pthread_mutex_destroy(&s->gate);
     pthread_mutex_destroy(&s->calls_lock);

@@ -52,6 +52,20 @@ static void put_problems(struct prometheus *s, const struct problems *ps)
     }
 }
 
+// Adds the expiry of each certificate file once, although several identities may share a file.
+static void put_certificates(struct prometheus *s, const struct server_snapshot *f)
+{
+    for (size_t i = 0; i < f->n_certificates; i++) {
+        const struct tls_status *c = &f->certificates[i], *first = f->certificates;
+
+        while (strcmp(first->cert, c->cert) != 0)
+            first++;
+        prometheus_labels(s, c->cert, NULL);
+        if (first == c)
+            prometheus_ms(s, "leat_certificate_expiry_timestamp_seconds", c->expires_ms);
+    }
+}
+
 static void put_group(struct prometheus *s, const struct group_snapshot *g)
 {
     prometheus_labels(s, g->name, NULL);
@@ -244,6 +258,7 @@ static void put_snapshot(struct prometheus *s, struct server *server)
 
     put_process(s, m);
     put_problems(s, &m->problems);
+    put_certificates(s, f);
     for (size_t i = 0; i < f->n_jobs; i++)
         if (!f->jobs[i].duplicate)
             put_job(s, &f->jobs[i], f->now);
