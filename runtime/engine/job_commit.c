@@ -41,12 +41,25 @@ void job_commit_deinit(struct job *j)
     heap_free(j->sealed.meters);
 }
 
+bool job_expects_no_rollback(const struct job *j)
+{
+    return j->plain_left <= 0 && !j->constrained && j->careful_left == 0 &&
+           !parking_is_active(&j->parking);
+}
+
+// Tests whether each step rewrites far more pages than the store can cache. The time then goes into
+// the disk and depends on the number of steps, so the queue's memory is better spent on the step.
+static bool is_disk_bound(const struct job *j)
+{
+    return j->store->spare_bytes > 0;
+}
+
 // Tests whether writes may be deferred: the job has no recent error, retry or parked record.
 static bool may_defer(const struct job *j)
 {
-    return j->committed_once && j->backoff_ms == 0 && j->plain_left <= 0 && !j->constrained &&
-           j->careful_left == 0 && j->suspect.phase == FLIGHT_IDLE && !j->just_promoted &&
-           !j->run.overrun.known && !parking_is_active(&j->parking);
+    return j->committed_once && j->backoff_ms == 0 && job_expects_no_rollback(j) &&
+           j->suspect.phase == FLIGHT_IDLE && !j->just_promoted && !j->run.overrun.known &&
+           !is_disk_bound(j);
 }
 
 // Tests whether the open step would be sealed, unless it makes a write that cannot be deferred.
@@ -63,6 +76,9 @@ void job_commit_begin(struct job *j)
 
     if (j->sealed.waiting || lags)
         pipeline_set_mode(j->pipeline, PIPELINE_UNTIL_READ);
+    j->run.memory.lent = j->store->spare_bytes;
+    if (j->pipeline != NULL && !j->sealed.waiting && is_disk_bound(j))
+        j->run.memory.lent += pipeline_release_queue(j->pipeline);
 }
 
 void job_commit_flush(struct job *j)

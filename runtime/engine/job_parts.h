@@ -183,7 +183,10 @@ int job_run_again(struct job *j, const struct parked_row *row, struct err *e) LE
 // Puts a pipeline in front of the store, if the job can use one.
 void job_commit_init(struct job *j);
 void job_commit_deinit(struct job *j);
-// These choose which writes are deferred: before a step begins, and before its flush.
+// Tests whether the next step is unlikely to roll a record back.
+bool job_expects_no_rollback(const struct job *j);
+// These choose which writes are deferred: before a step begins, and before its flush. The first
+// also sets the memory that the step borrows.
 void job_commit_begin(struct job *j);
 void job_commit_flush(struct job *j);
 // Commits or seals the open step. After an error the caller aborts.

@@ -300,8 +300,7 @@ static void defer_tables(struct job *j)
     struct tables *t = j->store->tables;
 
     j->optimistic = t != NULL && t->ops->defer != NULL && j->plan->n_tables > 0 &&
-                    j->plain_left <= 0 && !j->constrained && j->careful_left == 0 &&
-                    !j->mode.dictates_steps && !parking_is_active(&j->parking);
+                    job_expects_no_rollback(j) && !j->mode.dictates_steps;
     if (j->optimistic)
         t->ops->defer(t);
 }
@@ -354,7 +353,6 @@ static int transaction(struct job *j, bool *worked, struct err *e)
     j->timing.last_ms = 0;
     if (rc != 0)
         return fail(j, STEP_COMMIT, rc, e);
-    j->run.memory.lent = j->store->spare_bytes;
     run_begin(&j->run, job_clock(j));
     defer_tables(j);
     rc = work(j, e);

@@ -27,10 +27,10 @@
 //
 // The cap of time is for latency. Where writing takes a good part of that anyway, because the keys
 // are many, a step may collect for four times as long as the last one took to write, up to ten
-// times the cap: fewer, larger steps write each page less often. The cap of records grows in the
-// same proportion, unless the job has written one. It does not grow for a step that has as many
-// outputs as the cap was: these cost the same in a step of any size. A job that keeps up meets
-// neither cap.
+// times the cap or half of that write: fewer, larger steps write each page less often. The cap of
+// records grows in the same proportion up to ten times, unless the job has written one. It does not
+// grow for a step that has as many outputs as the cap was: these cost the same in a step of any
+// size. A job that keeps up meets neither cap.
 #include "runtime/engine/step.h"
 
 #include "runtime/base/limits.h"
@@ -61,7 +61,7 @@ int64_t step_collect_ms(int64_t every_ms, int64_t write_ms)
     int64_t longest = every_ms < INT64_MAX / 10 ? every_ms * 10 : INT64_MAX;
 
     if (write_ms >= longest / COLLECT_PER_WRITE)
-        return longest;
+        return longest > write_ms / 2 ? longest : write_ms / 2;
     return write_ms * COLLECT_PER_WRITE < every_ms ? every_ms : write_ms * COLLECT_PER_WRITE;
 }
 
@@ -69,6 +69,7 @@ int64_t step_collect_records(int64_t written, int64_t write_ms)
 {
     if (written > 0)
         return written;
+    write_ms = write_ms < (int64_t)10 * STEP_MS_MAX ? write_ms : (int64_t)10 * STEP_MS_MAX;
     return STEP_RECORDS_MAX / STEP_MS_MAX * step_collect_ms(STEP_MS_MAX, write_ms);
 }
 

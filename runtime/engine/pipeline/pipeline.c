@@ -186,6 +186,14 @@ bool pipeline_confirm(struct pipeline *p, struct pipeline_times *times)
     return durable;
 }
 
+size_t pipeline_release_queue(struct pipeline *p)
+{
+    if (write_queue_is_busy(p->queue))
+        return 0;
+    write_queue_trim(p->queue);
+    return WRITE_QUEUE_BYTES;
+}
+
 int pipeline_drain(struct pipeline *p, struct err *e)
 {
     return write_queue_drain(p->queue, e);

@@ -44,6 +44,16 @@ static bool queue_is_sound(const struct write_queue *q)
            (q->done < q->submitted || q->bytes == 0);
 }
 
+// Prefetches a write's data, which the other core wrote. It usually ends where the next one begins.
+static void prefetch_write(const struct queued_write *w)
+{
+    enum { LINE = 64, BYTES_MAX = 128 * 1024 };
+    uintptr_t size = (uintptr_t)w->next - (uintptr_t)w;
+
+    for (size_t at = LINE; size <= BYTES_MAX && at <= size; at += LINE)
+        __builtin_prefetch((const char *)w + at);
+}
+
 // Runs the oldest chunk. The lock is held, and released meanwhile.
 static void run_head(struct write_queue *q)
 {
@@ -57,8 +67,10 @@ static void run_head(struct write_queue *q)
     q->running = true;
     pthread_mutex_unlock(&q->lock);
     err_clear(&e);
-    for (struct queued_write *w = c->first; w != NULL && rc == 0 && !drop; w = w->next)
+    for (struct queued_write *w = c->first; w != NULL && rc == 0 && !drop; w = w->next) {
+        prefetch_write(w);
         rc = w->run(w, &e);
+    }
     if (bytes > (size_t)2 * CHUNK_BYTES)
         arena_deinit(&c->arena);
     else

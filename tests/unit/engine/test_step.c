@@ -89,7 +89,8 @@ static void test_slow_writing(void **state)
     assert_int_equal(step_collect_ms(100, 0), 100);
     assert_int_equal(step_collect_ms(100, 25), 100);
     assert_int_equal(step_collect_ms(100, 110), 440);
-    assert_int_equal(step_collect_ms(100, 5000), 1000);
+    assert_int_equal(step_collect_ms(100, 1500), 1000);
+    assert_int_equal(step_collect_ms(100, 5000), 2500);
     assert_int_equal(step_collect_ms(INT64_MAX, 5000), INT64_MAX);
 
     // The cap of records grows with it, unless the job has written one.
