@@ -31,7 +31,8 @@ struct operator_type {
     int (*process)(struct operator *o, struct event *ev, int input, struct err *e);
     // Names with leads_add the expressions that process evaluates first, in their order, so that
     // another thread can do it earlier (early_exprs.h). Returns true if process reads nothing else
-    // of the value, and emits the event once with that value. Optional.
+    // of the value, and emits the event at most once, with that value or that of leads_add_map.
+    // Optional.
     bool (*leads)(struct operator *o, struct early_exprs *l);
     // A record of a changelog source has gone all its ways: what has reached this operator in the
     // meantime is what that row stands for here now. Rows may be written. Only of nodes that follow
@@ -139,6 +140,8 @@ int operator_eval(struct operator *o, const struct plan_expr *x, struct event *e
                   struct value *out, struct err *e) LEAT_CHECKED;
 // Only inside leads(). With `filters`, a record goes no further if the value is false or nil.
 void leads_add(struct early_exprs *l, const struct plan_expr *x, bool filters);
+// Like leads_add, for a function whose result is emitted in place of the record's value.
+void leads_add_map(struct early_exprs *l, struct fn *f, const struct fieldplan *result_fields);
 // Like operator_eval, for a value that the operator only moves: a field comes as its token.
 int operator_eval_token(struct operator *o, const struct plan_expr *x, struct event *ev,
                         struct value *out, struct err *e) LEAT_CHECKED;

@@ -51,11 +51,14 @@ struct fn_call {
     struct fn_keyed *keyed; // what ctx.state and ctx:timer work on; NULL outside of :process
     int64_t upgrade_from;   // `from` in a call of upgrade(old, from); 0 in every other call
     bool decoded;           // the caller computes with the result, so it must hold no tokens
+    const struct value *precomputed; // the result of a pure copy for this record, or NULL
     // What comes out.
     struct value result; // MISSING when nil was returned
     struct fn_emit *emits;
     size_t n_emits;
 };
+
+struct fieldplan;
 
 struct fn_ops {
     // 0, or the class of the error: LEAT_ELUA (error(), assert; text with the job's file:line),
@@ -75,6 +78,12 @@ struct fn_ops {
     // Whether the function, or code that it calls, moves a field into the field `name` in a way
     // that leaves a null out. Without this hook it does not.
     bool (*drops_null)(struct fn *f, struct bytes name);
+    // Adds the fields that the function reads by constant names to `fields`. Returns false if it may
+    // well read others. This is only a hint: a field that is not planned costs a second scan.
+    bool (*plan_fields)(struct fn *f, struct fieldplan *fields);
+    // Returns a copy for one other thread, or NULL. Its `call` returns LEAT_EAGAIN unless the result
+    // depends on the record's value alone. The copy's results must not outlive it.
+    struct fn *(*copy_pure)(struct fn *f);
     void (*free)(struct fn *f);
 };
 

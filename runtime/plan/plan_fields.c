@@ -73,14 +73,31 @@ static int compile_expr(void *arg, struct plan_expr *x)
     return plan_outbox_reads(c->plan, c->node, x, c->err);
 }
 
+static void plan_fn_fields(void *arg, struct fn *f)
+{
+    struct fieldplan *fields = arg;
+
+    if (f->ops->plan_fields == NULL || !f->ops->plan_fields(f, fields))
+        fieldplan_add_members(fields);
+}
+
+static int plan_expr_fn_fields(void *arg, struct plan_expr *x)
+{
+    if (x->fn != NULL)
+        plan_fn_fields(arg, x->fn);
+    return 0;
+}
+
 // A function may reach ctx.db wherever it stands, so with tables around it counts as a writer.
 static void set_flags(struct plan *p, struct plan_node *n)
 {
     bool lua = plan_node_calls_lua(n);
 
     n->native = !lua;
-    if (lua || n->kind == NODE_INTO)
-        fieldplan_add_members(n->fields); // both read by name
+    plan_node_fns(n, plan_fn_fields, n->fields);
+    (void)plan_node_exprs(n, plan_expr_fn_fields, n->fields);
+    if (n->kind == NODE_INTO)
+        fieldplan_add_members(n->fields); // it reads by name
     n->writes_rows = lua && p->n_tables > 0;
     for (int i = 0; n->kind == NODE_MATCH && i < n->match.n; i++)
         if (n->match.cases[i].n_actions > 0)

@@ -379,6 +379,11 @@ int view_member_token(struct view *v, struct bytes name, struct value *out, stru
         return value_member_token(&v->root, name, v->arena, out, e);
     }
     if (v->members == NULL) {
+        const struct field_node *node =
+            v->slots != NULL && v->format == FORMAT_JSON ? plan_member(&v->plan->root, name) : NULL;
+
+        if (node != NULL && node->slot >= 0 && v->known[node->slot] != SLOT_UNRESOLVED)
+            return view_slot_token(v, node->slot, out, e);
         rc = members_index(v, e);
         if (rc != 0)
             return rc;

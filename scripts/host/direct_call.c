@@ -165,7 +165,7 @@ static bool get_field(struct frame *f, struct instruction *x, const struct value
     else if (value_is_object(of))
         rc = value_member_token(of, name, view->arena, &token, &e);
     else if (of->type == HANDLE_CTX)
-        return get_context_field(f, name, out);
+        return !f->code->pure && get_context_field(f, name, out);
     else
         return of->type == HANDLE_DB && get_table(f, x, name, out);
     return rc == 0 && enter(f, &(struct origin_site){.name = name, .index = 1}, &token, out);
@@ -574,7 +574,8 @@ static int execute(struct frame *f, struct instruction *x)
             r[i] = VALUE_OF_MISSING;
         return 1;
     case OP_GETUPVAL:
-        return direct_code_upvalue(f->code, (int)b, &r[a]);
+        r[a] = f->code->upvalues[b];
+        return r[a].type != VALUE_OBJECT;
     case OP_GETFIELD:
         return get_field(f, x, &r[b], constants[c].s, &r[a]);
     case OP_SETFIELD:
@@ -584,7 +585,7 @@ static int execute(struct frame *f, struct instruction *x)
     case OP_SELF:
         r[a + 1] = r[b];
         if (k && r[b].type == HANDLE_CTX)
-            return get_method(f, constants[c].s, &r[a]);
+            return !f->code->pure && get_method(f, constants[c].s, &r[a]);
         return k && r[b].type == HANDLE_TABLE && get_verb(x, constants[c].s, &r[a]);
     case OP_NOT:
         r[a] = value_bool(!direct_is_true(&r[b]));

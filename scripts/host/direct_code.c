@@ -2,6 +2,8 @@
 #include "scripts/host/direct_code.h"
 
 #include "runtime/base/heap.h"
+#include "runtime/record/view.h"
+#include "scripts/host/direct_opcodes.h"
 #include "scripts/sandbox/equality_bytecode_patch.h"
 #include "scripts/sandbox/lua_bytecode_io.h"
 
@@ -45,6 +47,7 @@ static bool read_function(struct direct_code *d, struct dump_reader *r)
     if (shape[1] != 0 || original.stack > REGISTERS_MAX || original.n_code > CODE_MAX)
         return false;
     d->n_params = shape[0];
+    d->n_code = original.n_code;
     d->code = arena_zalloc(&d->arena, original.n_code * sizeof *d->code);
     for (size_t pc = 0; pc < original.n_code; pc++)
         memcpy(&d->code[pc].word, original.code + 4 * pc, 4);
@@ -58,14 +61,33 @@ static bool read_function(struct direct_code *d, struct dump_reader *r)
     return true;
 }
 
-// Pushes the table of functions and the function itself. Does not raise.
-static void push_function(const struct direct_code *d)
+// Converts the value on top of the stack, as direct_code.upvalues keeps it.
+static struct value take_upvalue(lua_State *L, struct arena *a)
 {
-    lua_State *L = d->host->L;
+    int type = lua_type(L, -1);
 
-    ASSERT(lua_checkstack(L, 4));
-    host_push_key(L, KEY_FUNCTIONS);
-    (void)lua_rawgeti(L, -1, d->index);
+    if (type == LUA_TBOOLEAN)
+        return value_bool(lua_toboolean(L, -1));
+    if (type == LUA_TNUMBER)
+        return lua_isinteger(L, -1) ? value_int(lua_tointeger(L, -1))
+                                    : value_float(lua_tonumber(L, -1));
+    if (type == LUA_TSTRING && lua_rawlen(L, -1) <= STRING_BYTES_MAX)
+        return value_text(arena_copy(a, lua_bytes(L, -1)));
+    return type == LUA_TNIL ? VALUE_OF_MISSING : (struct value){.type = VALUE_OBJECT};
+}
+
+// Copies the upvalues of the function on top of the stack. Does not raise.
+static void read_upvalues(struct direct_code *d, lua_State *L)
+{
+    int n = 0;
+
+    for (; lua_getupvalue(L, -1, n + 1) != NULL; n++)
+        lua_pop(L, 1);
+    d->upvalues = arena_alloc(&d->arena, (size_t)(n + 1) * sizeof *d->upvalues);
+    for (int i = 0; lua_getupvalue(L, -1, i + 1) != NULL; i++) {
+        d->upvalues[i] = take_upvalue(L, &d->arena);
+        lua_pop(L, 1);
+    }
 }
 
 struct direct_code *direct_code_new(struct host *h, int index)
@@ -74,11 +96,13 @@ struct direct_code *direct_code_new(struct host *h, int index)
     struct buf dump = BUF_EMPTY;
 
     d->host = h;
-    d->index = index;
     arena_init(&d->arena);
-    push_function(d);
-    if (lua_type(h->L, -1) == LUA_TFUNCTION && !lua_iscfunction(h->L, -1))
+    ASSERT(lua_checkstack(h->L, 4));
+    host_push_key(h->L, KEY_FUNCTIONS);
+    if (lua_rawgeti(h->L, -1, index) == LUA_TFUNCTION && !lua_iscfunction(h->L, -1)) {
         dump_function(h->L, -1, true, &dump);
+        read_upvalues(d, h->L);
+    }
     lua_pop(h->L, 2);
     if (dump.n == 0 || !read_function(d, &(struct dump_reader){dump.p, dump.p + dump.n, false})) {
         direct_code_free(d);
@@ -96,22 +120,27 @@ void direct_code_free(struct direct_code *code)
     heap_free(code);
 }
 
-bool direct_code_upvalue(const struct direct_code *code, int n, struct value *out)
+// Tests whether an instruction passes the record, which is in register 0, to other code, or reads
+// it with a computed name.
+static bool lets_record_escape(uint32_t word)
 {
-    lua_State *L = code->host->L;
-    int top = lua_gettop(L), type;
+    uint32_t op = word & 0x7f, b = word >> 16 & 0xff;
 
-    push_function(code);
-    type = lua_getupvalue(L, -1, n + 1) != NULL ? lua_type(L, -1) : LUA_TNONE;
-    *out = VALUE_OF_MISSING;
-    if (type == LUA_TBOOLEAN)
-        *out = value_bool(lua_toboolean(L, -1));
-    else if (type == LUA_TNUMBER && lua_isinteger(L, -1))
-        *out = value_int(lua_tointeger(L, -1));
-    else if (type == LUA_TNUMBER)
-        *out = value_float(lua_tonumber(L, -1));
-    else if (type == LUA_TSTRING && lua_rawlen(L, -1) <= STRING_BYTES_MAX)
-        *out = value_text(lua_bytes(L, -1)); // the upvalue keeps the string alive
-    lua_settop(L, top);
-    return out->type != VALUE_MISSING || type == LUA_TNIL;
+    return op == OP_CLOSURE || (b == 0 && (op == OP_MOVE || op == OP_GETTABLE));
+}
+
+bool direct_code_plan_fields(const struct direct_code *code, struct fieldplan *fields)
+{
+    if (code->n_params == 0)
+        return true;
+    for (size_t pc = 0; pc < code->n_code; pc++)
+        if (lets_record_escape(code->code[pc].word))
+            return false;
+    for (size_t pc = 0; pc < code->n_code; pc++) {
+        uint32_t word = code->code[pc].word;
+
+        if ((word & 0x7f) == OP_GETFIELD && (word >> 16 & 0xff) == 0)
+            (void)fieldplan_add(fields, &(struct path_step){code->constants[word >> 24].s, 0}, 1);
+    }
+    return true;
 }

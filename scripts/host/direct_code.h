@@ -28,18 +28,20 @@ struct instruction {
 
 struct direct_code {
     struct host *host;
-    int index; // the function's place in KEY_FUNCTIONS
     struct arena arena;
     struct instruction *code;
+    size_t n_code;
     struct value *constants;
+    struct value *upvalues; // they never change (freeze.c); VALUE_OBJECT for all but scalars
     int n_params;
+    bool pure; // whether a call gives up at any use of ctx, and so never needs `host`
     int misses, paused;
 };
 
 // Copies the code of the function at `index` in KEY_FUNCTIONS. Returns NULL if it is unsuitable.
 struct direct_code *direct_code_new(struct host *h, int index);
 void direct_code_free(struct direct_code *code);
-// Reads the function's upvalue n, from 0. Returns false if it is not a scalar.
-bool direct_code_upvalue(const struct direct_code *code, int n, struct value *out);
+// Implements fn_ops.plan_fields.
+bool direct_code_plan_fields(const struct direct_code *code, struct fieldplan *fields);
 
 #endif

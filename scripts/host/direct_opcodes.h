@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The instruction format of Lua 5.4's bytecode, and the opcodes that direct_call.c executes.
+// The instruction format of Lua 5.4's bytecode, and the opcodes that direct calls need to know.
 #ifndef LEAT_SCRIPTS_HOST_DIRECT_OPCODES_H
 #define LEAT_SCRIPTS_HOST_DIRECT_OPCODES_H
 
@@ -18,6 +18,7 @@ enum opcode {
     OP_LOADTRUE = 7,
     OP_LOADNIL = 8,
     OP_GETUPVAL = 9,
+    OP_GETTABLE = 12,
     OP_GETFIELD = 14,
     OP_SETFIELD = 18,
     OP_NEWTABLE = 19,
@@ -47,6 +48,7 @@ enum opcode {
     OP_RETURN = 70,
     OP_RETURN0 = 71,
     OP_RETURN1 = 72,
+    OP_CLOSURE = 79,
 };
 
 #endif

@@ -110,6 +110,10 @@ static int lua_fn_call(struct fn *base, struct fn_call *c, struct err *e)
     ASSERT(f->script->host.call == NULL); // functions do not call functions
     failpoint_value("lua_call",
                     bytes_is_null(c->event->view.raw) ? c->event->key_raw : c->event->view.raw);
+    if (c->precomputed != NULL) {
+        c->result = *c->precomputed;
+        return 0;
+    }
     if (f->direct == NULL || !direct_call(f->direct, c, buf_bytes(&f->assignments), &writes))
         return call_in_lua(f, c, e);
     if (writes.n == 0 || actions_run_writes(&f->script->host, c->tables, &writes))
@@ -227,6 +231,20 @@ static bool lua_fn_drops_null(struct fn *base, struct bytes name)
     return drops;
 }
 
+static bool lua_fn_plan_fields(struct fn *base, struct fieldplan *fields)
+{
+    struct lua_fn *f = container_of(base, struct lua_fn, base);
+    struct host *h = &f->script->host;
+
+    if (h->L == NULL || h->spent || !fast_path("lua_fields"))
+        return false;
+    struct direct_code *code = direct_code_new(h, f->index);
+    bool planned = code != NULL && direct_code_plan_fields(code, fields);
+
+    direct_code_free(code);
+    return planned;
+}
+
 static void lua_fn_free(struct fn *base)
 {
     struct lua_fn *f = container_of(base, struct lua_fn, base);
@@ -236,6 +254,36 @@ static void lua_fn_free(struct fn *base)
     heap_free(f);
 }
 
+// --- pure copies, which run only direct calls and have no script ---
+
+static int pure_fn_call(struct fn *base, struct fn_call *c, struct err *e)
+{
+    struct lua_fn *f = container_of(base, struct lua_fn, base);
+    struct table_writes none;
+
+    (void)e;
+    return direct_call(f->direct, c, buf_bytes(&f->assignments), &none) ? 0 : LEAT_EAGAIN;
+}
+
+static struct fn *lua_fn_copy_pure(struct fn *base)
+{
+    static const struct fn_ops pure_ops = {.call = pure_fn_call, .free = lua_fn_free};
+    struct lua_fn *f = container_of(base, struct lua_fn, base);
+    struct err e = {0};
+
+    if (prepare(f, &e) != 0 || f->direct == NULL)
+        return NULL;
+    struct lua_fn *copy = heap_zalloc(sizeof *copy);
+
+    copy->base = (struct fn){.ops = &pure_ops, .file = base->file, .line = base->line};
+    buf_append_bytes(&copy->assignments, buf_bytes(&f->assignments));
+    copy->direct = direct_code_new(&f->script->host, f->index);
+    ASSERT(copy->direct != NULL);
+    copy->direct->host = NULL;
+    copy->direct->pure = true;
+    return &copy->base;
+}
+
 static const struct fn_ops lua_fn_ops = {
     .call = lua_fn_call,
     .fingerprint = lua_fn_fingerprint,
@@ -243,6 +291,8 @@ static const struct fn_ops lua_fn_ops = {
     .names_sql = lua_fn_names_sql,
     .sets_state = lua_fn_sets_state,
     .drops_null = lua_fn_drops_null,
+    .plan_fields = lua_fn_plan_fields,
+    .copy_pure = lua_fn_copy_pure,
     .free = lua_fn_free,
 };
 

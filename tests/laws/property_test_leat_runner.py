@@ -166,6 +166,13 @@ class Engine:
     def __init__(self, leat, directory):
         self.leat, self.directory = leat, Path(directory)
         self.switches = os.environ.get("LEAT_FAIL", "")
+        self.env = {}
+
+    def with_decode_ahead(self):
+        """Returns a copy whose jobs always wait for the decode-ahead thread."""
+        engine = copy.copy(self)
+        engine.env = {"LEAT_SCOUT": "always"}
+        return engine
 
     def with_switch(self, switch):
         """Returns a copy that adds a switch or a failpoint to LEAT_FAIL."""
@@ -193,7 +200,7 @@ class Engine:
         done = subprocess.run(
             [self.leat, verb, "--json", *(f"{i}/job.lua" for i in range(count))],
             cwd=self.directory,
-            env=os.environ | {"LEAT_FAIL": self.switches},
+            env=os.environ | self.env | {"LEAT_FAIL": self.switches},
             capture_output=True,
             preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_CPU, limit),
         )

@@ -187,8 +187,10 @@ void decode_ahead_free(struct decode_ahead *s)
     }
     if (s->n_sources > 0)
         schemas_free(s->sources[0].input->schemas);
-    for (int i = 0; i < s->n_sources; i++)
+    for (int i = 0; i < s->n_sources; i++) {
+        early_exprs_deinit(&s->sources[i].early);
         heap_free(s->sources[i].input);
+    }
     (void)sem_destroy(&s->offered);
     (void)sem_destroy(&s->decoded);
     heap_free(s->sources);

@@ -529,6 +529,12 @@ void run_where(const struct run *r, char *out, size_t n)
 
 // --- what operators ask for ---
 
+static const struct value *take_known(struct early_exprs_known *known)
+{
+    *known = (struct early_exprs_known){known->exprs + 1, known->values + 1, known->n - 1};
+    return known->values - 1;
+}
+
 int operator_eval(struct operator *o, const struct plan_expr *x, struct event *ev,
                   struct value *out, struct err *e)
 {
@@ -536,8 +542,7 @@ int operator_eval(struct operator *o, const struct plan_expr *x, struct event *e
     struct early_exprs_known *known = &o->run->known;
 
     if (known->n > 0 && known->exprs[0] == x) {
-        *out = known->values[0];
-        *known = (struct early_exprs_known){known->exprs + 1, known->values + 1, known->n - 1};
+        *out = *take_known(known);
         return 0;
     }
     if (o->run->probe != 0)
@@ -550,7 +555,10 @@ int operator_eval(struct operator *o, const struct plan_expr *x, struct event *e
 int operator_call(struct operator *o, struct fn *f, struct event *ev, struct fn_call *out,
                   struct err *e)
 {
+    struct early_exprs_known *known = &o->run->known;
+
     *out = (struct fn_call){
+        .precomputed = known->n > 0 && known->exprs[0]->fn == f ? take_known(known) : NULL,
         .event = ev,
         .now = o->run->now,
         .arena = o->run->arena,

@@ -49,6 +49,18 @@ JSON_JOBS = {
     "typed": """local reading = schema "reading" { site = "text", n = "integer", at = "time" }
         from "in" { time = "at", schema = reading }
         :set { big = "n > 5" } :to "typed.out" """,
+    "mapped": """local factor, skip = 2, "skip"
+        from "in" { time = "at" }
+        :where(function(r) return r.kind ~= skip end)
+        :map(function(r, ctx)
+          if r.n == 0 then return nil elseif r.n == 1 then return r end
+          if r.n == 2 then return { site = ctx.key, n = 1, price = r.price } end
+          if r.n == 3 then ctx:emit { site = "more", n = 3, price = 0 } end
+          return { site = r.site, n = r.n * factor, price = r.price }
+        end)
+        :map(function(r) return { site = r.site, n = r.n + 1, price = r.price } end)
+        :where "n ~= 9" :by(function(r) return r.site end)
+        :select { "site", "n", "price" } :to "mapped.out" """,
     "lua": """local input = from "in" { time = function(r) return r.at end }
         input :map(function(r) return { site = r.site, n = r.n + 1 } end) :to "lua.out"
         input :where "n > 2" :to "lua.many" """,
@@ -93,15 +105,17 @@ class Case(unittest.TestCase):
         with Server(data=self.template, settings=f"return {{ topics = {{ {settings} }} }}") as s:
             send(s)
 
-    def server(self, scout: str, *args: str) -> Server:
+    def server(self, scout: str, *args: str, fail: str = "") -> Server:
         data = self.folder / "data"
         shutil.rmtree(data, ignore_errors=True)
         shutil.copytree(self.template, data)
-        return Server(*self.files, *args, data=str(data), env={"LEAT_SCOUT": scout})
+        env = {"LEAT_SCOUT": scout} | ({"LEAT_FAIL": fail} if fail else {})
+        return Server(*self.files, *args, data=str(data), env=env)
 
-    def outcome(self, scout: str, *args: str) -> tuple[dict[str, list[str]], dict[str, int]]:
+    def outcome(self, scout: str, *args: str,
+                fail: str = "") -> tuple[dict[str, list[str]], dict[str, int]]:
         """Returns the jobs' rows and outputs, and each job's count of records decoded ahead."""
-        with self.server(scout, *args) as server:
+        with self.server(scout, *args, fail=fail) as server:
             for job in self.jobs:
                 server.wait_job(job.name, lambda j: j["records_in"] >= self.committed)
                 server.settled(job.name)
@@ -155,6 +169,11 @@ class Json(Case):
         self.assertGreater(len(made["leads: table sums"]), 9)
         exact = set(re.findall(r'"exact":"(0[^"]*)"', "".join(made["order: topic order.out/0"])))
         self.assertTrue(exact, "no long decimal has come through")
+        mapped = "mapped: topic mapped.out/0"
+        self.assertIn('"price":0.12345678901234567', "".join(made[mapped]))
+        self.assertEqual(self.outcome("", fail="plain")[0][mapped], made[mapped])
+        self.assertNotEqual(self.outcome("always", fail="early_map_ignored")[0][mapped],
+                            made[mapped])
 
 
 class Avro(Case):
