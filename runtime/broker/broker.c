@@ -321,7 +321,6 @@ int broker_start(struct broker *b, struct err *e)
     ASSERT(!b->started);
     signal(SIGPIPE, SIG_IGN);
     b->net = net_new(b->loop, &c, &hooks, b);
-    net_on_refusal(b->net, logins_certificate_refused);
     net_on_refusal(b->net, logins_audit_certificate);
     b->housekeeping = timer_new(b->loop, housekeep, b);
     timer_arm(b->housekeeping, HOUSEKEEPING_MS);

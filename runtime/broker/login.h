@@ -40,8 +40,6 @@ void logins_close(struct broker *b);
 // These two return objects for the HTTP port to share, or NULL if nothing authenticates.
 struct password_checker *broker_password_checker(struct broker *b);
 struct login_throttle *broker_login_throttle(struct broker *b);
-// Audits a missing or refused client certificate; a net_refusal_hook.
-void logins_certificate_refused(void *broker, const char *address, const char *why);
 // Closes the connections whose credential has been removed. It must be called on the loop.
 void logins_close_revoked(struct broker *b);
 // Records a client certificate that TLS has refused. It is the net's refusal hook.
