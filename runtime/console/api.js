@@ -7,7 +7,8 @@ import { parse, stringify } from "./parts/json.js";
 
 const RETRY_MS = 2000;
 
-// `epoch` is incremented to invalidate cached responses.
+// `epoch` is incremented to invalidate cached responses. `principal` is unset on a server without
+// authentication, and null until the user has logged in.
 export const server = { canWrite: false, epoch: 0 };
 
 export const at = (texts, ...inserts) => String.raw(texts, ...inserts.map(encodeURIComponent));
@@ -57,23 +58,43 @@ export async function change(method, address, body) {
 // The channel on which tabs share the session token; null requests it.
 const tabs = new BroadcastChannel("session");
 
-const isValid = async (token) => Boolean(token) && (await request("GET", "/v1/session", null,
-    { headers: { "Leat-Token": token } })).data.may_change;
-
-tabs.onmessage = async ({ data: token }) => {
-    if (!token && server.canWrite) tabs.postMessage(sessionStorage.token);
-    if (!await isValid(token).catch(() => false)) return;
-    sessionStorage.token = token;
-    server.canWrite = true;
+// Asks who is logged in, and adopts the session token if it is valid.
+async function checkSession(token = "") {
+    const { data } = await request("GET", "/v1/session", null, { headers: { "Leat-Token": token } })
+        .catch((error) => (error.status === 401 ? { data: { principal: null } }
+            : Promise.reject(error)));
+    const valid = data.session ?? data.may_change;
+    if (valid) sessionStorage.token = token;
+    // The page must not keep what another user has loaded.
+    if (data.principal && "principal" in server && data.principal !== server.principal)
+        location.reload();
+    else if (valid || token === (sessionStorage.token ?? ""))
+        Object.assign(server, { canWrite: data.may_change, principal: data.principal, valid });
     redraw();
+}
+
+tabs.onmessage = ({ data: token }) => {
+    if (token) checkSession(token).catch(() => {});
+    else if (server.valid) tabs.postMessage(sessionStorage.token);
 };
 
 // Starts a session with a code from `leat console` or, without a code, checks for a session.
 export async function login(code) {
-    if (code) sessionStorage.token = (await request("POST", "/v1/session", { code })).data.token;
-    server.canWrite = await isValid(sessionStorage.token);
-    tabs.postMessage(server.canWrite ? sessionStorage.token : null);
-    redraw();
+    try {
+        if (code)
+            sessionStorage.token = (await request("POST", "/v1/session", { code })).data.token;
+    } finally {
+        await checkSession(sessionStorage.token);
+        tabs.postMessage(server.valid ? sessionStorage.token : null);
+    }
+}
+
+// Starts a session with a user's password or, without a user, with a token.
+export async function loginWith({ user, secret }) {
+    const pair = String.fromCharCode(...new TextEncoder().encode(`${user}:${secret}`));
+    const headers = { "Content-Type": "application/json",
+        Authorization: user ? `Basic ${btoa(pair)}` : `Bearer ${encodeURI(secret.trim())}` };
+    await login((await request("POST", "/v1/session/codes", {}, { headers })).data.code);
 }
 
 async function* events(response) {
@@ -98,6 +119,7 @@ export function stream(address, on, { signal, once, body } = {}) {
     let attempt, timer;
     if (body) headers["Content-Type"] = "application/json";
     async function connect() {
+        if (body && sessionStorage.token) headers["Leat-Token"] = sessionStorage.token;
         attempt?.abort();
         clearTimeout(timer);
         if (document.hidden && !once) return;

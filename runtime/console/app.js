@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The application shell: routing, menu, toggles, keyboard shortcuts and the status stream.
-import { login, server, stream } from "./api.js";
+import { change, login, server, stream } from "./api.js";
 import { clock, rate, zone } from "./parts/format.js";
 import { h, notice, noticeText, redraw, views } from "./parts/html.js";
 import { Page } from "./parts/page.js";
-import { button, closeButton, empty, explainLogin, head, href, link, note } from "./parts/ui.js";
+import {
+    button, closeButton, empty, explainLogin, head, href, link, loginPage, note, problem,
+} from "./parts/ui.js";
 import { routes } from "./routes.js";
 
 // Menu entries: path, label, and the shortcut key that follows `g`.
@@ -20,7 +22,7 @@ const find = (selector) => document.querySelector(selector);
 const report = (error) => notice(error.detail);
 const prefersDark = matchMedia("(prefers-color-scheme: dark)");
 const firstStatus = Promise.withResolvers();
-let page, afterG, lastSeen = Date.now(), shownAt = lastSeen;
+let page, afterG, refusal, lastSeen = Date.now(), shownAt = lastSeen;
 
 function go(address) {
     history.pushState(null, "", href(address));
@@ -47,6 +49,7 @@ async function navigate() {
     const code = /^#code=(.+)/.exec(location.hash)?.[1];
     if (code) history.replaceState(null, "", location.pathname + location.search);
     const session = (code || !last) && login(code).catch(report);
+    if (!last) session.then(followStatus);
     if (path === last?.path) return redraw();
     last?.leave();
     find("dialog")?.close();
@@ -59,7 +62,7 @@ async function navigate() {
 }
 
 async function help() {
-    if (!server.down) (await import("./pages/help.js")).openHelp(page);
+    if (!server.down || server.principal === null) (await import("./pages/help.js")).openHelp(page);
 }
 
 function choice(name, current, options, chosen) {
@@ -81,8 +84,14 @@ function menuItem([address, name]) {
         name, n > 0 && h("span.count", rate(total), h("span.sr-only", " to check")));
 }
 
+async function logout() {
+    await change("DELETE", "/v1/session");
+    location.reload();
+}
+
 function frame() {
-    const { status, down } = server, local = localStorage.zone === "local";
+    const { status, principal } = server, local = localStorage.zone === "local";
+    const locked = principal === null, down = server.down && !locked && !refusal;
     const theme = localStorage.theme ?? (prefersDark.matches ? "dark" : "light");
     document.documentElement.className = localStorage.theme ?? "";
     document.title = [...page.path.split("/").reverse(), "leat"].filter(Boolean).join(" · ");
@@ -94,7 +103,9 @@ function frame() {
             MENU.map(menuItem)),
         h("header.top.row",
             h("div.grow", h("b", status?.name), " ", h("span.dim.minor", location.host)),
-            !server.canWrite && button("Read-only", explainLogin, { small: true }),
+            principal && h("span.dim", principal),
+            principal && server.valid && button("Log out", logout, { small: true }),
+            !server.canWrite && !locked && button("Read-only", explainLogin, { small: true }),
             button("Help", help, { small: true }),
             h("div.row",
                 choice("range", page.range, { "15m": "15 min", "24h": "24 h" },
@@ -104,7 +115,8 @@ function frame() {
                 choice("theme", theme, { light: "Light", dark: "Dark" }))),
         h("div.offline", { role: "alert" }, down &&
             note("warn", `No response since ${clock(lastSeen)} ${zone()}. Retrying every 2 s.`)),
-        h("main.stack", { key: page.path, tabindex: -1, class: down && "stale" }, page.draw()),
+        h("main.stack", { key: page.path, tabindex: -1, class: down && "stale" },
+            locked ? loginPage() : problem(refusal) || page.draw()),
         h("div.notice", { role: "status" },
             noticeText && h("div.card.row", h("span.grow", noticeText),
                 closeButton(() => notice("")))),
@@ -121,6 +133,19 @@ function onStatus(status) {
     Object.assign(server, { status, down: false });
     lastSeen = Date.now();
     firstStatus.resolve();
+}
+
+function followStatus() {
+    if (server.principal === null) return;
+    stream("/v1/events", {
+        status: onStatus,
+        end: ({ code }) => code === "login" && login().catch(report),
+        error(error) {
+            if (error.status === 401) server.principal = null;
+            if (error.status === 403) refusal = error;
+            server.down = true;
+        },
+    });
 }
 
 // Finds the row for the down arrow to focus: that of the next table, if it is visible.
@@ -174,5 +199,4 @@ setInterval(() => {
 }, 1000);
 
 views.set(find("#console"), frame);
-stream("/v1/events", { status: onStatus, error: () => (server.down = true) });
 navigate();

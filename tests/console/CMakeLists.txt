@@ -8,6 +8,7 @@ foreach(area
         topic_group_pages
         dlq_outbox_pages
         schemas_page
+        login_and_origins
     )
     leat_outside_test(console_${area} ${CMAKE_CURRENT_SOURCE_DIR}/${area}.py)
 endforeach()

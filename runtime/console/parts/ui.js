@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Basic UI components. A tone is "good", "warn", "bad" or unset.
-import { at, server } from "../api.js";
+import { at, loginWith, server } from "../api.js";
 import { modal } from "./dialog.js";
 import { ago, visible } from "./format.js";
 import { h, notice } from "./html.js";
@@ -82,10 +82,20 @@ export const loaded = ({ data, error }, view) => [
     (error?.status || data === undefined) && problem(error),
     data !== undefined ? view(data) : !error && h("p.loading.dim", "Loading…")];
 
+const loginFields = () => [field("User", "user", { autocomplete: "username" }),
+    field("Password or token", "secret", { type: "password", autocomplete: "current-password" })];
+
+export const loginPage = () => [head("Log in"),
+    h("p", "Enter your user name and password, or a token without a user name."),
+    form(loginWith, loginFields(), button("Log in", null, { primary: true })),
+    h("p", "The administrator can get a link in the server's directory:"), command("console")];
+
 export const explainLogin = () => modal({
     title: "This page is read-only", until: () => server.canWrite,
     body: [h("p", prose("To make changes, run `leat console` in the server's directory, " +
-        "then continue in this tab.")), command("console")],
+        "then continue in this tab.")), command("console"),
+    server.principal && [h("p", "Or log in as a user who may make them."), loginFields()]],
+    verb: server.principal && "Log in", run: loginWith,
 });
 
 // Renders a button, which submits its form if it has no `onclick`. `changes` requires a session.
