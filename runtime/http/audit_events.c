@@ -96,7 +96,7 @@ static void describe_change(struct http_call *c, struct buf *out)
 void audit_route(struct http_call *c)
 {
     const struct http_route *route = c->route;
-    const struct permission_rule *rule = permission_rule(route->permission);
+    const struct http_rule *rule = http_rule(route->permission);
     struct buf detail = BUF_EMPTY;
 
     if (c->server->config.audit == NULL || route->scope != SCOPE_ADMIN || route->audits_itself ||

@@ -114,7 +114,7 @@ static void refuse_scope(struct http_call *c, enum http_scope scope)
 }
 
 // Returns the resource on which a user needs the operation of `rule`, in words.
-static const char *acl_target(const struct permission_rule *rule)
+static const char *acl_target(const struct http_rule *rule)
 {
     if (rule->resource == NULL)
         return "the cluster";
@@ -127,7 +127,7 @@ static const char *acl_target(const struct permission_rule *rule)
 static void refuse(struct http_call *c, enum http_permission permission, struct bytes name,
                    struct bytes shown)
 {
-    const struct permission_rule *rule = permission_rule(permission);
+    const struct http_rule *rule = http_rule(permission);
     const char *who = c->caller->principal.name, *gap = shown.n > 0 ? " " : "";
     const char *scope = token_scope_name(rule->scope);
     bool is_token = c->caller->kind == CALLER_TOKEN;
@@ -201,7 +201,7 @@ static bool checks_permission(const struct http_call *c)
 // Checks the route's permission, unless its resource is named by a parameter or by the body.
 static bool check_path(struct http_call *c)
 {
-    const char *field = permission_rule(c->route->permission)->resource;
+    const char *field = http_rule(c->route->permission)->resource;
     struct route_match m;
 
     if (field == NULL)
@@ -258,7 +258,7 @@ void access_check(struct http_call *c)
 bool access_check_fields(struct http_call *c)
 {
     const struct http_route *route = c->route;
-    const char *field = permission_rule(route->permission)->resource;
+    const char *field = http_rule(route->permission)->resource;
     const char *job = NULL;
 
     if (!checks_permission(c) || c->caller->kind == CALLER_ADMIN)

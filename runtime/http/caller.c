@@ -22,7 +22,7 @@
 const struct http_caller caller_server = {.kind = CALLER_ADMIN};
 
 // clang-format off
-static const struct permission_rule rules[HTTP_PERMISSIONS] = {
+static const struct http_rule rules[HTTP_PERMISSIONS] = {
     [PERMIT_ALTER_SERVER] =
         {"alter-server", NULL, "administer the server", TOKEN_ADMIN, ACL_ALTER, "Alter"},
     [PERMIT_DESCRIBE_SERVER] =
@@ -70,7 +70,7 @@ static const struct permission_rule rules[HTTP_PERMISSIONS] = {
 };
 // clang-format on
 
-const struct permission_rule *permission_rule(enum http_permission permission)
+const struct http_rule *http_rule(enum http_permission permission)
 {
     ASSERT(permission < HTTP_PERMISSIONS && rules[permission].name != NULL);
     return &rules[permission];
@@ -86,7 +86,7 @@ const char *http_scope_name(enum http_scope scope)
     return names[scope];
 }
 
-static bool is_about(const struct permission_rule *rule, const char *resource)
+static bool is_about(const struct http_rule *rule, const char *resource)
 {
     return rule->resource != NULL && strcmp(rule->resource, resource) == 0;
 }
@@ -108,7 +108,7 @@ static struct bytes topic_of_subject(struct bytes subject)
 
 static bool token_may(const struct token *t, enum http_permission permission, struct bytes name)
 {
-    const struct permission_rule *rule = permission_rule(permission);
+    const struct http_rule *rule = http_rule(permission);
 
     if (rule->resource == NULL)
         return token_allows_all(t, rule->scope);
@@ -176,7 +176,7 @@ static bool acl_allows_on_job(const struct http_caller *c, enum acl_operation op
 static bool user_may(const struct http_caller *c, enum http_permission permission,
                      struct bytes name)
 {
-    const struct permission_rule *rule = permission_rule(permission);
+    const struct http_rule *rule = http_rule(permission);
 
     if (rule->resource == NULL)
         return acl_allows_on_cluster(c, rule->operation);
@@ -219,7 +219,7 @@ bool caller_has_scope(const struct http_caller *c, enum http_scope scope)
 
 bool caller_may(const struct http_caller *c, enum http_permission permission, struct bytes name)
 {
-    enum token_scope scope = permission_rule(permission)->scope;
+    enum token_scope scope = http_rule(permission)->scope;
 
     if (c->kind == CALLER_ADMIN || (c->open && (scope == TOKEN_READ || scope == TOKEN_QUERY)))
         return true;

@@ -35,7 +35,7 @@ struct http_caller {
 extern const struct http_caller caller_server;
 
 // What grants a permission.
-struct permission_rule {
+struct http_rule {
     const char *name;     // the name in /openapi.json, such as "read-topic"
     const char *resource; // the request field that names the resource, such as "topic"; or NULL
     const char *action;   // the action in a message, such as "read the topic"
@@ -44,7 +44,7 @@ struct permission_rule {
     const char *acl; // the name of `operation` in messages and audit records
 };
 
-const struct permission_rule *permission_rule(enum http_permission permission);
+const struct http_rule *http_rule(enum http_permission permission);
 const char *http_scope_name(enum http_scope scope);
 
 // Returns whether the caller has the scope for at least one resource.

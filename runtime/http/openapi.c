@@ -158,7 +158,7 @@ static void put_route(struct http_call *c, const struct http_route *r)
     json_put_text(out, "summary", r->summary);
     put(out, "'tags':['server']");
     json_put_text(out, "x-leat-scope", http_scope_name(r->scope));
-    json_put_text(out, "x-leat-permission", permission_rule(r->permission)->name);
+    json_put_text(out, "x-leat-permission", http_rule(r->permission)->name);
     if (r->events != NULL)
         json_put_text(out, "x-leat-events", r->events);
     if (c->caller->open ? http_scope_is_guarded(r->scope) : r->scope != SCOPE_NONE)
