@@ -15,7 +15,8 @@
 //   bench_client nexmark HOST:PORT TOPIC COUNT 0          NEXMark's persons, auctions and bids
 //   bench_client spread HOST:PORT TOPIC COUNT KEYS        small events: each key once, then random
 //
-// Prints one number per line, "name value", which the runner reads.
+// Prints one number per line, "name value", which the runner reads. The environment variable
+// BENCH_CLIENT_FILE may name a file of further client properties, one NAME=VALUE per line.
 #include <librdkafka/rdkafka.h>
 #include <math.h>
 #include <poll.h>
@@ -46,6 +47,20 @@ static void set(rd_kafka_conf_t *c, const char *name, const char *value)
     }
 }
 
+static void set_from_file(rd_kafka_conf_t *c, const char *path)
+{
+    FILE *f = fopen(path, "re");
+    char name[128], value[1024];
+
+    if (f == NULL) {
+        perror(path);
+        exit(1);
+    }
+    while (fscanf(f, " %127[^=]=%1023[^\n]", name, value) == 2)
+        set(c, name, value);
+    fclose(f);
+}
+
 static rd_kafka_t *connect_as(rd_kafka_type_t type, const char *brokers, const char *linger_ms)
 {
     rd_kafka_conf_t *c = rd_kafka_conf_new();
@@ -71,6 +86,8 @@ static rd_kafka_t *connect_as(rd_kafka_type_t type, const char *brokers, const c
         set(c, "auto.offset.reset", "earliest");
         set(c, "isolation.level", "read_committed");
     }
+    if (getenv("BENCH_CLIENT_FILE") != NULL)
+        set_from_file(c, getenv("BENCH_CLIENT_FILE"));
     rk = rd_kafka_new(type, c, text, sizeof text);
     if (rk == NULL) {
         fprintf(stderr, "bench: %s\n", text);
