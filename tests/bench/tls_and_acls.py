@@ -65,7 +65,7 @@ class Bench(Table):
         self.leat("tls", "init")
 
     def leat(self, *args, **more):
-        subprocess.run([LEAT, *args], cwd=self.home, check=True, text=True, stdout=subprocess.DEVNULL, **more)
+        subprocess.check_output([os.path.abspath(LEAT), *args], cwd=self.home, text=True, **more)
 
     def configure_client(self, who):
         lines = []

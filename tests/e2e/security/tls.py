@@ -26,6 +26,7 @@ from tests.support.server import binary, leat, main, until
 
 SUPER = 'super = { "User:admin", "User:CN=admin", "User:CN=billing" }'
 REVOKED = 'revoked = "tls/revoked.pem"'
+PLAIN_LISTENER = '{ at = "127.0.0.2:0", tls = false }'
 
 
 def tls(server, *args):
@@ -58,7 +59,8 @@ def replace_certificate(server):
 
 def client_hello():
     incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
-    client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_bio(incoming, outgoing, False, "localhost")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    client = context.wrap_bio(incoming, outgoing, server_hostname="localhost")
     with contextlib.suppress(ssl.SSLWantReadError):
         client.do_handshake()
     return outgoing.read()
@@ -72,8 +74,8 @@ def peak_mib(server):
 class Ports(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        plain = '{ at = "127.0.0.2:0", tls = false }'
-        cls.server = SecuredServer("--topic", "t=1", settings=SUPER, tls_fields=REVOKED, kafka=plain)
+        lua = {"settings": SUPER, "tls_fields": REVOKED, "kafka": PLAIN_LISTENER}
+        cls.server = SecuredServer("--topic", "t=1", **lua)
         cls.addClassCleanup(cls.server.close)
         cls.server.start()
         cls.ports = (cls.server.kafka_port, cls.server.http_port, cls.server.registry_port)
@@ -172,15 +174,15 @@ class Ports(unittest.TestCase):
         until("no problems", lambda: not problems(server))
 
     def test_100_reloads_under_load_lose_no_connection(self):
-        server, done, failures, counts = self.server, threading.Event(), [], {}
+        server, done, failures, succeeded = self.server, threading.Event(), [], set()
 
-        def repeat(name, action):
+        def repeat(action):
             try:
                 while not done.wait(0.01):
                     action()
-                    counts[name] = counts.get(name, 0) + 1
+                    succeeded.add(action)
             except Exception as e:
-                failures.append((name, e))
+                failures.append(e)
 
         def produce():
             self.assertEqual(c.produce("t", 0, records)[0], 0)
@@ -190,7 +192,7 @@ class Ports(unittest.TestCase):
 
         records = batch([(None, bytes(20_000))])
         with server.connect(cert="admin") as c:
-            threads = [threading.Thread(target=repeat, args=(f.__name__, f)) for f in (produce, ask)]
+            threads = [threading.Thread(target=repeat, args=(f,)) for f in (produce, ask)]
             for thread in threads:
                 thread.start()
             try:
@@ -199,7 +201,7 @@ class Ports(unittest.TestCase):
                 done.set()
                 for thread in threads:
                     thread.join()
-        self.assertEqual((failures, len(set(served)), len(counts)), ([], 100, 2))
+        self.assertEqual((failures, len(set(served)), len(succeeded)), ([], 100, 2))
         self.assertEqual({served_certificate(server, port) for port in self.ports}, {served[-1]})
 
 

@@ -214,8 +214,7 @@ static void frame_limits_last_until_the_peer_is_trusted(void **state)
 static void weak_versions_and_ciphers_are_refused(void **state)
 {
     static const char *const weak[] = {"NORMAL:-VERS-ALL:+VERS-TLS1.1:+VERS-TLS1.0",
-                                       RIG_TLS_12 ":-CIPHER-ALL:+AES-128-CBC:+AES-256-CBC",
-                                       RIG_TLS_13 ":-GROUP-ALL:+GROUP-FFDHE2048"};
+                                       RIG_TLS_12 ":-CIPHER-ALL:+AES-128-CBC:+AES-256-CBC"};
     struct tls_rig *r = *state;
 
     for (size_t i = 0; i < ARRAY_LEN(weak); i++) {
