@@ -13,9 +13,9 @@
 #include "runtime/base/host_port_address.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/access_control.h"
+#include "runtime/broker/api/request_refusal.h"
 #include "runtime/broker/password_queue.h"
 #include "runtime/io/crypto.h"
-#include "runtime/wire/error_response.h"
 #include "runtime/wire/errors.h"
 
 #define REFUSAL_TEXT "Authentication failed: invalid user name or password"
@@ -224,11 +224,25 @@ static void close_after(struct request *r, const void *response)
     }
 }
 
-static void reject(struct request *r, const void *response, const char *why)
+static void log_rejection(const struct request *r, const char *why)
 {
     trace(TRACE_INFO, "login", "%s: closed at a %s request: %s", conn_peer(r->session->conn),
           r->q.api->name, why);
+}
+
+static void reject(struct request *r, const void *response, const char *why)
+{
+    log_rejection(r, why);
     close_after(r, response);
+}
+
+static void refuse_during_exchange(struct request *r)
+{
+    const char *why = "the SASL exchange has not ended";
+
+    log_rejection(r, why);
+    r->session->closing = true;
+    request_refuse(r, KAFKA_ILLEGAL_SASL_STATE, why);
 }
 
 static struct sasl_authenticate_response *token_response(struct request *r, int16_t error,
@@ -338,7 +352,7 @@ static void conclude(struct request *r)
         delay_ms =
             login_throttle_record(r->broker->passwords->throttle, l->host, x->reason == NULL);
     delay_ms -= (now_ns() - l->token_ns) / NS_PER_MS;
-    if (delay_ms <= 0 || s->conn == NULL || fail_switch("no_login_delay")) {
+    if (delay_ms <= 0 || s->conn == NULL) {
         send_verdict(r);
         return;
     }
@@ -473,8 +487,7 @@ bool login_admits(struct request *r)
         if (r->q.key == WIRE_SASL_AUTHENTICATE)
             handle_token(r);
         else
-            reject(r, wire_error_response(&r->q, r->body, KAFKA_ILLEGAL_SASL_STATE, &r->arena),
-                   "the SASL exchange has not ended");
+            refuse_during_exchange(r);
         break;
     }
     return false;

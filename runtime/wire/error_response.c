@@ -81,14 +81,8 @@ static void fill_errors(const struct error_context *r, const struct wire_message
     }
 }
 
-void *wire_error_response(const struct wire_request *q, const void *body, int16_t error,
+void *wire_error_response(const struct wire_request *q, const void *body, struct wire_error error,
                           struct arena *a)
-{
-    return wire_error_response_of(q, body, (struct wire_error){error, BYTES_NULL, false}, a);
-}
-
-void *wire_error_response_of(const struct wire_request *q, const void *body,
-                             struct wire_error error, struct arena *a)
 {
     void *response = wire_new(a, q->api->response, 1);
 

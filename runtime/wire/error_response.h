@@ -7,18 +7,14 @@
 
 #include "runtime/wire/wire.h"
 
-// Returns the response, which is allocated in the arena and borrows from `body`.
-void *wire_error_response(const struct wire_request *q, const void *body, int16_t error,
-                          struct arena *a);
-
 struct wire_error {
     int16_t code;
     struct bytes message; // the text for each error_message field, or null to leave them alone
     bool on_items;        // the items get the code even if the response has a top-level one
 };
 
-// Like wire_error_response, with more options. The response also borrows the message.
-void *wire_error_response_of(const struct wire_request *q, const void *body,
-                             struct wire_error error, struct arena *a);
+// Returns the response, which is allocated in the arena and borrows from `body` and the message.
+void *wire_error_response(const struct wire_request *q, const void *body, struct wire_error error,
+                          struct arena *a);
 
 #endif

@@ -18,6 +18,21 @@ static void clear_offsets(struct produce_response *res)
     }
 }
 
+// Lists the requested topics. The response's first list is that of the brokers, which stays empty.
+static void list_topics(struct request *r, struct metadata_response *res, int16_t error)
+{
+    const struct metadata_request *q = r->body;
+
+    res->brokers.n = 0;
+    API_ARRAY(r, res->topics, metadata_response_topic, q->topics.n > 0 ? q->topics.n : 0);
+    for (int32_t i = 0; i < res->topics.n; i++) {
+        res->topics.items[i].error_code = error;
+        res->topics.items[i].topic_id = q->topics.items[i].topic_id;
+        if (!bytes_is_null(q->topics.items[i].name))
+            res->topics.items[i].name = q->topics.items[i].name;
+    }
+}
+
 // Repeats each entry's entity, by which clients find its result.
 static void name_entities(struct request *r, struct alter_client_quotas_response *res)
 {
@@ -75,7 +90,7 @@ void request_refuse(struct request *r, int16_t error, const char *message)
     refusal.on_items = r->q.key == WIRE_ELECT_LEADERS ||
                        r->q.key == WIRE_ALTER_PARTITION_REASSIGNMENTS ||
                        r->q.key == WIRE_DESCRIBE_USER_SCRAM_CREDENTIALS;
-    void *res = wire_error_response_of(&r->q, r->body, refusal, &r->arena);
+    void *res = wire_error_response(&r->q, r->body, refusal, &r->arena);
 
     switch (r->q.key) {
     case WIRE_PRODUCE:
@@ -84,6 +99,9 @@ void request_refuse(struct request *r, int16_t error, const char *message)
             return;
         }
         clear_offsets(res);
+        break;
+    case WIRE_METADATA:
+        list_topics(r, res, error);
         break;
     case WIRE_INIT_PRODUCER_ID:
         ((struct init_producer_id_response *)res)->producer_epoch = -1;
