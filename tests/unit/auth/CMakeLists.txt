@@ -1,1 +1,2 @@
 leat_test(auth_audit_queue SOURCES test_audit_queue.c USES auth)
+leat_test(auth_sasl SOURCES test_sasl.c USES auth)
