@@ -63,9 +63,11 @@ static int remove_token(struct api_client *q, struct err *e)
 
     if (token_init(&unused, bytes_str(name), e) != 0) // keeps a mistaken token out of the URL
         return LEAT_EINVAL;
-    int rc = access_client_run(
-        q, &(struct access_request){access_remove_token, "DELETE", "/v1/tokens/", .name = name}, e);
+    struct access_request request = {access_remove_token, "DELETE", "/v1/tokens/", .name = name};
+    int rc = output_is_interactive() ? output_confirm(q->args, e, "revokes the token %s", name) : 0;
 
+    if (rc == 0)
+        rc = access_client_run(q, &request, e);
     if (rc == 0 && args_has(q->args, "--json"))
         print_response(q);
     else if (rc == 0)
@@ -77,7 +79,7 @@ static const struct verb verbs[] = {
     {"list", ACCESS_VERB(list), .options = "--format"},
     {"add", ACCESS_VERB(add), 1, 1, "needs a name",
      .options = "--read --query --produce --metrics --admin --expires"},
-    {"remove", ACCESS_VERB(remove_token), 1, 1, .missing = "needs a name"},
+    {"remove", ACCESS_VERB(remove_token), 1, 1, "needs a name", .options = "--yes"},
     {0},
 };
 
@@ -99,6 +101,7 @@ const struct command command_token = {
     .max_positional = 2,
     .options = {SERVER_OPTIONS,
                 FORMAT_OPTIONS,
+                YES_OPTION,
                 {"--file", 0, "FILE", "use this file of token hashes instead of a server"},
                 {"--read", 0, "PATTERN", "add: allow reading everything of these jobs and topics"},
                 {"--query", 0, "PATTERN", "add: allow the named and live queries of these jobs"},

@@ -95,9 +95,13 @@ static int change_password(struct api_client *q, struct err *e)
 static int remove_user(struct api_client *q, struct err *e)
 {
     const char *user = q->args->positional[1];
-    int rc = access_client_run(
-        q, &(struct access_request){access_remove_user, "DELETE", "/v1/users/", .name = user}, e);
+    struct access_request request = {access_remove_user, "DELETE", "/v1/users/", .name = user};
+    int rc = output_is_interactive()
+                 ? output_confirm(q->args, e, "removes the user %s and its permissions", user)
+                 : 0;
 
+    if (rc == 0)
+        rc = access_client_run(q, &request, e);
     if (rc != 0)
         return rc;
     if (!args_has(q->args, "--json"))
@@ -115,7 +119,7 @@ static const struct verb verbs[] = {
      "--password-file --generate --read --write --group --transactional-id"},
     {"password", ACCESS_VERB(change_password), 1, 1, "needs a name", ONE_NAME,
      "--password-file --generate"},
-    {"remove", ACCESS_VERB(remove_user), 1, 1, .missing = "needs a name"},
+    {"remove", ACCESS_VERB(remove_user), 1, 1, "needs a name", .options = "--yes"},
     {0},
 };
 
@@ -141,6 +145,7 @@ const struct command command_user = {
     .max_positional = -1,
     .options = {SERVER_OPTIONS,
                 FORMAT_OPTIONS,
+                YES_OPTION,
                 {"--password-file", 0, "FILE", "add, password: read the password from this file"},
                 {"--generate", 0, NULL, "add, password: choose a random password, and print it"},
                 {"--read", 0, "PATTERN", "add: allow consuming from these topics"},
