@@ -43,6 +43,8 @@ struct http_listener {
     struct listener_config config;
     struct MHD_Daemon *daemon; // NULL unless the listener is open
     atomic_int port;
+    struct link newcomers; // TLS connections without a request, the oldest first; polling thread
+    int n_newcomers;
 };
 
 struct http_server {

@@ -2,14 +2,28 @@
 //
 // The listeners of an HTTP server. Each is a libmicrohttpd daemon with its own polling thread, and
 // all of them share the server's routes, jobs, sessions and workers.
+//
+// libmicrohttpd runs TLS handshakes itself, on sessions that get the listener's current certificate
+// when they are accepted. A stalled handshake holds memory and one of the connections, so only the
+// newest NEWCOMERS_MAX connections may be without their first request.
 #include <netdb.h>
 #include <stdio.h>
 
+#include "runtime/base/heap.h"
 #include "runtime/base/host_port_address.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/trace.h"
 #include "runtime/http/http_internal.h"
 #include "runtime/io/tls_session.h"
+
+enum { NEWCOMERS_MAX = 1024 };
+
+// The state of a connection with TLS. One without TLS has none.
+struct tls_connection {
+    struct link link; // in http_listener.newcomers until the first request
+    int fd;
+    struct tls_session *session; // NULL if it could not be set up, which fails the handshake
+};
 
 void listeners_init(struct http_server *s)
 {
@@ -25,6 +39,7 @@ void listeners_init(struct http_server *s)
                         ? list->at[i]
                         : (struct listener_config){.host = s->config.host, .port = s->config.port};
         l->port = l->config.port;
+        list_init(&l->newcomers);
     }
 }
 
@@ -53,38 +68,74 @@ static int no_certificate(void)
     return -1;
 }
 
-// Gives a new connection the listener's current certificate. Returns NULL on failure.
-static struct tls_session *start_tls(const struct http_listener *l, struct MHD_Connection *c)
+static struct tls_connection *tls_of(const struct mhd *mhd, struct MHD_Connection *c)
+{
+    return mhd->get_connection_info(c, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+}
+
+static void forget_newcomer(struct http_listener *l, struct tls_connection *t)
+{
+    l->n_newcomers -= !list_empty(&t->link);
+    list_remove(&t->link);
+}
+
+// Makes libmicrohttpd close the oldest newcomer. Its descriptor is still open, since the library
+// reports the end of a connection before it closes the socket.
+static void evict_newcomer(struct http_listener *l)
+{
+    struct tls_connection *oldest = container_of(l->newcomers.next, struct tls_connection, link);
+
+    (void)shutdown(oldest->fd, SHUT_RDWR);
+    forget_newcomer(l, oldest);
+}
+
+// Gives a new connection the listener's current certificate.
+static struct tls_connection *start_tls(struct http_listener *l, struct MHD_Connection *c)
 {
     const struct mhd *mhd = &l->server->mhd;
     void *native = mhd->get_connection_info(c, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session;
-    int fd = mhd->get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    struct tls_connection *t = heap_zalloc(sizeof *t);
     struct sockaddr_storage peer;
     socklen_t size = sizeof peer;
     char host[64] = "unknown";
-    struct tls_session *session;
     struct err e;
 
-    if (getpeername(fd, (struct sockaddr *)&peer, &size) == 0)
+    t->fd = mhd->get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    if (getpeername(t->fd, (struct sockaddr *)&peer, &size) == 0)
         (void)getnameinfo((struct sockaddr *)&peer, size, host, sizeof host, NULL, 0,
                           NI_NUMERICHOST);
-    if (tls_session_adopt(&session, &l->config, native, fd, host, &e) == 0)
-        return session;
-    trace(TRACE_WARN, "http", "%s: closed: %s", host, e.text);
-    return NULL;
+    if (tls_session_adopt(&t->session, &l->config, native, t->fd, host, &e) < 0)
+        trace(TRACE_WARN, "http", "%s: closed: %s", host, e.text);
+    list_push(&l->newcomers, &t->link);
+    if (++l->n_newcomers > NEWCOMERS_MAX)
+        evict_newcomer(l);
+    return t;
 }
 
-// A connection's state is its TLS session, or NULL.
 static void on_connection(void *cls, struct MHD_Connection *c, void **state,
                           enum MHD_ConnectionNotificationCode what)
 {
     struct http_listener *l = cls;
 
     l->server->n_connections += what == MHD_CONNECTION_NOTIFY_STARTED ? 1 : -1;
-    if (what == MHD_CONNECTION_NOTIFY_STARTED)
+    if (what == MHD_CONNECTION_NOTIFY_STARTED) {
         *state = l->config.tls != NULL ? start_tls(l, c) : NULL;
-    else
-        tls_session_free(*state);
+    } else if (*state != NULL) {
+        struct tls_connection *t = *state;
+
+        forget_newcomer(l, t);
+        tls_session_free(t->session);
+        heap_free(t);
+    }
+}
+
+static void *on_target(void *cls, const char *target, struct MHD_Connection *c)
+{
+    struct http_listener *l = cls;
+
+    if (l->config.tls != NULL)
+        forget_newcomer(l, tls_of(&l->server->mhd, c));
+    return request_on_target(l, target, c);
 }
 
 static int listener_start(struct http_listener *l, struct err *e)
@@ -110,7 +161,7 @@ static int listener_start(struct http_listener *l, struct err *e)
         MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)(HTTP_REQUEST_MS_MAX / 1000),
         MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_CONN_BYTES, MHD_OPTION_NOTIFY_COMPLETED,
         request_on_completed, NULL, MHD_OPTION_NOTIFY_CONNECTION, on_connection, l,
-        MHD_OPTION_URI_LOG_CALLBACK, request_on_target, l, MHD_OPTION_STRICT_FOR_CLIENT, 1,
+        MHD_OPTION_URI_LOG_CALLBACK, on_target, l, MHD_OPTION_STRICT_FOR_CLIENT, 1,
         l->config.tls != NULL ? MHD_OPTION_HTTPS_CERT_CALLBACK : MHD_OPTION_END, no_certificate,
         MHD_OPTION_END);
     if (l->daemon == NULL)
@@ -157,9 +208,8 @@ int http_port(const struct http_server *s)
 
 bool request_certificate_user(const struct request *r, struct buf *user)
 {
-    const union MHD_ConnectionInfo *info =
-        mhd_of(r)->get_connection_info(r->connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
-    const char *name = info->socket_context != NULL ? tls_client_name(info->socket_context) : NULL;
+    const struct tls_connection *t = tls_of(mhd_of(r), r->connection);
+    const char *name = t != NULL && t->session != NULL ? tls_client_name(t->session) : NULL;
 
     if (name != NULL)
         buf_append_str(user, name);

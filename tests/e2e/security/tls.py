@@ -206,29 +206,40 @@ class Ports(unittest.TestCase):
 
 
 class HalfOpen(unittest.TestCase):
-    def stall_5000(self, server, port, stack):
-        """Opens connections that send a ClientHello and never continue."""
-        hello = client_hello()
-        for i in range(5000):
-            stack.enter_context(socket.create_connection(("127.0.0.1", port), 60)).sendall(hello)
-            if i % 250 == 0:  # keeps the kernel's accept queue from overflowing
-                self.established()
-
-    def test_5000_half_open_handshakes_take_little_memory_and_lock_nobody_out(self):
+    def setUp(self):
         _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
         if most < 10_000:
             self.skipTest("the limit of open files is too low")
         resource.setrlimit(resource.RLIMIT_NOFILE, (min(most, 65536), most))
-        with SecuredServer(settings=SUPER) as server, server.connect(cert="admin") as old:
-            self.established = old.metadata
-            with contextlib.ExitStack() as stack:
-                self.stall_5000(server, server.kafka_port, stack)
-                with server.connect(cert="admin") as new:
-                    self.assertEqual(new.create_topics({"t": 1}), {"t": 0})
-                self.assertIn("t", old.metadata()[1])
-                self.assertEqual(server.get("/healthz").status, 200)
-            if b"libasan" not in Path(binary()).read_bytes():
-                self.assertLess(peak_mib(server), 64)
+        self.server = self.enterContext(SecuredServer(settings=SUPER))
+
+    def stall_5000(self, port, sent, be_served):
+        """Opens connections that send the beginning of a handshake, and never continue."""
+        for i in range(5000):
+            self.enterContext(socket.create_connection(("127.0.0.1", port), 60)).sendall(sent)
+            if i % 100 == 0:  # also keeps the kernel's accept queue from overflowing
+                be_served()
+
+    def check_memory(self):
+        if b"libasan" not in Path(binary()).read_bytes():
+            self.assertLess(peak_mib(self.server), 64)
+
+    def test_5000_on_the_kafka_port_take_little_memory_and_lock_nobody_out(self):
+        with self.server.connect(cert="admin") as old:
+            self.stall_5000(self.server.kafka_port, client_hello(), old.metadata)
+            with self.server.connect(cert="admin") as new:
+                self.assertEqual(new.create_topics({"t": 1}), {"t": 0})
+            self.assertIn("t", old.metadata()[1])
+        self.check_memory()
+
+    def test_5000_on_the_http_port_take_little_memory_and_lock_nobody_out(self):
+        def be_served():
+            self.assertEqual(self.server.get("/healthz").status, 200)
+
+        # A whole ClientHello would make the server sign 5,000 times, which takes seconds.
+        hello = client_hello() if os.environ.get("LEAT_LONG") else client_hello()[:-1]
+        self.stall_5000(self.server.http_port, hello, be_served)
+        self.check_memory()
 
 
 class Command(unittest.TestCase):
