@@ -8,8 +8,8 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-int parse_authority(const char *text, const char *option, char host[ADDRESS_HOST_SIZE], int *port,
-                    struct err *e)
+static int parse_authority(const char *text, const char *option, char host[ADDRESS_HOST_SIZE],
+                           int *port, struct err *e)
 {
     if (address_parse(text, host, port, -1) != 0)
         return err_set(e, LEAT_EUSAGE, "%s expects HOST:PORT, not \"%s\"", option, text);

@@ -9,9 +9,6 @@
 #include "runtime/base/err.h"
 #include "runtime/io/tls_client.h"
 
-// Like address_parse, but fails with LEAT_EUSAGE and a message that names `option`.
-int parse_authority(const char *text, const char *option, char host[ADDRESS_HOST_SIZE], int *port,
-                    struct err *e) LEAT_CHECKED;
 // Connects a socket whose operations time out after `ms`. Returns LEAT_ECONNECT if connecting
 // fails. `option` (the command-line flag) and `scheme` (the URL prefix) are used only in error
 // messages.

@@ -99,6 +99,8 @@ static int choose_auth(struct decision *d, struct err *e)
         ASSERT(d->out->methods != 0); // 0 would turn authentication off
         return rc;
     }
+    if (listed == 0 && d->out->tls_files->clients != NULL)
+        d->out->methods |= AUTH_CERT;
     if ((listed & AUTH_CERT) && d->out->tls_files->clients == NULL)
         return err_set(e, LEAT_EUSAGE,
                        "\"cert\" in auth.by needs the authority of the clients' certificates: add "
@@ -130,7 +132,7 @@ static int check_exposure(const struct decision *d, struct err *e)
                        d->out->host, TLS_LINE, TLS_INIT, otherwise);
     return err_set(e, LEAT_EUSAGE,
                    "%slistening on %s would admit anyone who can reach it: add auth = true%s to "
-                   "leat.lua (see `leat docs security`), or %s",
+                   "leat.lua (see `leat docs quickstart`), or %s",
                    d->protocol == REGISTRY
                        ? "the registry listens on loopback only unless it authenticates; "
                        : "",

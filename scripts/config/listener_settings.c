@@ -261,8 +261,9 @@ static const struct server_setting rows[] = {
               .example = "auth = true"}},
     {read_methods, IN_AUTH(methods),
      .term = {"auth.by", "string[]",
-              .about = "The ways to log in: `\"scram\"`, `\"plain\"` and `\"cert\"`. The default "
-                       "is SCRAM, and PLAIN over TLS or loopback.",
+              .about =
+                  "The ways to log in: `\"scram\"`, `\"plain\"` and `\"cert\"`. The default "
+                  "is SCRAM, PLAIN over TLS or loopback, and certificates if `tls.clients` is set.",
               .example = "auth = { by = { \"scram\" } }"}},
     {read_session, IN_AUTH(session_ms),
      .term = {"auth.session", "string",
