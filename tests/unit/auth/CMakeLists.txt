@@ -1,2 +1,3 @@
 leat_test(auth_audit_queue SOURCES test_audit_queue.c USES auth)
 leat_test(auth_sasl SOURCES test_sasl.c USES auth)
+leat_test(auth_authorizer SOURCES test_authorizer.c USES auth)
