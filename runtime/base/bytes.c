@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "runtime/base/endian.h"
+#include "runtime/base/keyed_hash.h"
 
 // The multiply-and-fold of the wyhash family: one 64x64->128 product per 16 bytes.
 static uint64_t mix(uint64_t a, uint64_t b)
@@ -26,7 +27,8 @@ static inline uint64_t load_tail(const uint8_t *p, size_t n)
     return low | (uint64_t)high << (n - 4) * 8;
 }
 
-uint64_t bytes_hash(struct bytes b, uint64_t seed)
+// A product with a zero factor forgets the seed. `mask` hides which input makes that factor zero.
+static inline uint64_t hash(struct bytes b, uint64_t seed, uint64_t mask)
 {
     const uint64_t k0 = 0x9e3779b97f4a7c15u, k1 = 0xd6e8feb86659fd93u;
     const uint8_t *p = b.p;
@@ -34,12 +36,22 @@ uint64_t bytes_hash(struct bytes b, uint64_t seed)
     uint64_t h = seed ^ k0;
 
     for (; n >= 16; p += 16, n -= 16)
-        h = mix(load_tail(p, 8) ^ k1 ^ h, load_tail(p + 8, 8) ^ k0);
+        h = mix(load_tail(p, 8) ^ k1 ^ h, load_tail(p + 8, 8) ^ k0 ^ mask);
     if (n >= 8)
-        h = mix(load_tail(p, 8) ^ k1 ^ h, load_tail(p + n - 8, 8) ^ k0);
+        h = mix(load_tail(p, 8) ^ k1 ^ h, load_tail(p + n - 8, 8) ^ k0 ^ mask);
     else if (n > 0)
         h = mix(load_tail(p, n) ^ k1 ^ h, k0);
     return mix(h ^ b.n, k1);
+}
+
+uint64_t bytes_hash(struct bytes b, uint64_t seed)
+{
+    return hash(b, seed, 0);
+}
+
+uint64_t bytes_hash_keyed(struct bytes b, uint64_t secret)
+{
+    return hash(b, secret, secret * 0xbf58476d1ce4e5b9u);
 }
 
 uint32_t bytes_murmur2(struct bytes b)

@@ -3,6 +3,7 @@
 
 #include "runtime/base/hashmap_borrowed.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/keyed_hash.h"
 
 // The capacity is a power of two, and a quarter of it is free, so that every probe ends.
 static bool hashmap_is_sound(const struct hashmap *m)
@@ -45,7 +46,7 @@ void *hashmap_get(const struct hashmap *m, struct bytes key)
 {
     if (m->n == 0)
         return NULL;
-    return m->slots[find(m, key, bytes_hash(key, m->seed))].value;
+    return m->slots[find(m, key, bytes_hash_keyed(key, m->seed))].value;
 }
 
 static void grow(struct hashmap *m)
@@ -62,7 +63,7 @@ static void grow(struct hashmap *m)
 
 void *hashmap_put(struct hashmap *m, struct bytes key, void *value)
 {
-    uint64_t hash = bytes_hash(key, m->seed);
+    uint64_t hash = bytes_hash_keyed(key, m->seed);
     struct hashmap_slot *s;
 
     ASSERT(value != NULL);
@@ -85,7 +86,7 @@ void *hashmap_put(struct hashmap *m, struct bytes key, void *value)
 
 void hashmap_add_borrowed(struct hashmap *m, struct bytes key, void *value)
 {
-    uint64_t hash = bytes_hash(key, m->seed);
+    uint64_t hash = bytes_hash_keyed(key, m->seed);
     struct hashmap_slot *s;
 
     if ((m->n + 1) * 4 > m->cap * 3)
@@ -119,7 +120,7 @@ static void *remove_key(struct hashmap *m, struct bytes key, bool owned)
 
     if (m->n == 0)
         return NULL;
-    i = find(m, key, bytes_hash(key, m->seed));
+    i = find(m, key, bytes_hash_keyed(key, m->seed));
     if (m->slots[i].key.p == NULL)
         return NULL;
     value = m->slots[i].value;

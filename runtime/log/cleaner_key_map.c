@@ -4,6 +4,7 @@
 #include "runtime/base/endian.h"
 #include "runtime/base/err.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/keyed_hash.h"
 
 enum { POS_LENGTH = 8, POS_KEY = 12, SLOTS_MIN = 4 };
 
@@ -28,7 +29,7 @@ static struct bytes key_at(const struct key_map *m, size_t pos)
 
 static uint32_t *slot_of(const struct key_map *m, struct bytes key)
 {
-    size_t mask = m->n_slots - 1, i = bytes_hash(key, m->seed) & mask;
+    size_t mask = m->n_slots - 1, i = bytes_hash_keyed(key, m->seed) & mask;
 
     while (m->slots[i] != 0 && !bytes_eq(key_at(m, m->slots[i] - 1), key))
         i = (i + 1) & mask;

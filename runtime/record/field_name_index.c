@@ -4,6 +4,8 @@
 // a producer cannot choose names that all collide.
 #include "runtime/record/field_name_index.h"
 
+#include "runtime/base/keyed_hash.h"
+
 enum { SLOTS_MIN = 8 };
 
 void name_index_init(struct name_index *x, size_t n, struct arena *a)
@@ -19,7 +21,7 @@ void name_index_init(struct name_index *x, size_t n, struct arena *a)
 
 uint32_t *name_index_slot(const struct name_index *x, const struct bytes *list, struct bytes name)
 {
-    size_t slot = (size_t)bytes_hash(name, x->seed) & x->mask;
+    size_t slot = (size_t)bytes_hash_keyed(name, x->seed) & x->mask;
 
     while (x->at[slot] != 0 && !bytes_eq(list[x->at[slot] - 1], name))
         slot = (slot + 1) & x->mask;
