@@ -130,22 +130,37 @@ int type_parse(struct bytes text, struct arena *a, const struct type **out, stru
 
 // --- making ---
 
+// Types share their parts, so each operator or schema can double a type's size at no cost, while
+// printing and comparing visit every repeat. A size counts fields, and long names as several.
+enum { TYPE_SIZE_MAX = 1000000, NAME_BYTES_PER_SIZE = 64 };
+
 static int field_order(const void *a, const void *b)
 {
     return bytes_cmp(((const struct type_field *)a)->name, ((const struct type_field *)b)->name);
 }
 
-// Stable, because few and often in order already.
-static void sort_fields(struct type_field *f, size_t n)
+// Sorts by name with a merge sort, which is stable. `scratch` has room for n fields.
+static void sort_fields(struct type_field *f, size_t n, struct type_field *scratch)
 {
-    for (size_t i = 1; i < n; i++) {
-        struct type_field x = f[i];
-        size_t k = i;
+    for (size_t run = 1; run < n; run *= 2) {
+        for (size_t from = 0; from + run < n; from += 2 * run) {
+            size_t left = 0, right = from + run, end = right + run < n ? right + run : n;
 
-        for (; k > 0 && field_order(&x, &f[k - 1]) < 0; k--)
-            f[k] = f[k - 1];
-        f[k] = x;
+            memcpy(scratch, f + from, run * sizeof *f);
+            for (size_t to = from; left < run; to++)
+                f[to] = right < end && field_order(&f[right], &scratch[left]) < 0 ? f[right++]
+                                                                                  : scratch[left++];
+        }
     }
+}
+
+static size_t size_of_fields(const struct type_field *f, size_t n)
+{
+    size_t size = 0;
+
+    for (size_t i = 0; i < n; i++)
+        size += 1 + f[i].name.n / NAME_BYTES_PER_SIZE + f[i].type->size;
+    return size;
 }
 
 const struct type *type_object(struct arena *a, struct type_field *fields, size_t n, bool open)
@@ -153,13 +168,18 @@ const struct type *type_object(struct arena *a, struct type_field *fields, size_
     struct type *t = arena_zalloc(a, sizeof *t);
     struct type_field *kept = arena_alloc(a, (n > 0 ? n : 1) * sizeof *kept);
 
-    sort_fields(fields, n);
+    sort_fields(fields, n, kept);
     t->kind = TYPE_OBJECT;
     t->open = open;
     t->fields = kept;
     for (size_t i = 0; i < n; i++)
         if (i + 1 == n || !bytes_eq(fields[i].name, fields[i + 1].name))
             kept[t->n_fields++] = fields[i];
+    if (size_of_fields(kept, t->n_fields) > TYPE_SIZE_MAX)
+        for (size_t i = 0; i < t->n_fields; i++)
+            if (kept[i].type->size > 0)
+                kept[i].type = &type_any;
+    t->size = size_of_fields(kept, t->n_fields);
     return t;
 }
 
@@ -169,6 +189,7 @@ const struct type *type_array(struct arena *a, const struct type *element)
 
     t->kind = TYPE_ARRAY;
     t->element = element;
+    t->size = 1 + element->size;
     return t;
 }
 

@@ -35,6 +35,7 @@ struct type {
     const struct type *element;
     const struct type_field *fields; // the fields of an object, sorted by name
     size_t n_fields;
+    size_t size; // the size of the nested types when written out, with shared parts repeated
 };
 
 struct type_field {
@@ -51,6 +52,7 @@ extern const struct type type_any, type_nil, type_bool, type_integer, type_time,
 int type_parse(struct bytes text, struct arena *a, const struct type **out,
                struct err *e) LEAT_CHECKED;
 // Makes an object type of `fields`, which it sorts. Of two fields with one name the last counts.
+// If the type would be too large to write out, its nested objects and arrays become type_any.
 const struct type *type_object(struct arena *a, struct type_field *fields, size_t n, bool open);
 const struct type *type_array(struct arena *a, const struct type *element);
 

@@ -222,6 +222,10 @@ end
 
 local shape = handle_kind("a schema", {})
 local schemas = {}
+-- A schema that names another shares its table, but C writes out every repeat, at each use. So each
+-- type knows its size and depth when written out. A size counts fields, and long names as several.
+local SIZE_MAX, DEPTH_MAX, NAME_BYTES_PER_SIZE = 250000, 100, 64
+local size_used = 0
 
 -- Converts "text?", { "text" }, { name = "text" } or a schema to what C reads: { kind = "text" },
 -- { element = ... } or { fields = { { name = ..., type = ... } } }.
@@ -230,7 +234,7 @@ local function field_type(line, path, t, depth)
   if type(t) == "string" then
     local wrong = host.type(t)
     if wrong then fail(line, "in schema: %s: %s", path, wrong) end
-    return { kind = t }
+    return { kind = t, size = 0, depth = 0 }
   elseif type(t) == "table" and data[t] and data[t].kind == shape then
     return data[t].type
   elseif type(t) ~= "table" or data[t] then
@@ -240,17 +244,21 @@ local function field_type(line, path, t, depth)
     for k in pairs(t) do
       if k ~= 1 then fail(line, "in schema: %s: a list has one type: { \"text\" }", path) end
     end
-    return { element = field_type(line, path .. "[]", t[1], depth + 1) }
+    local element = field_type(line, path .. "[]", t[1], depth + 1)
+    return { element = element, size = element.size + 1, depth = element.depth + 1 }
   end
-  local list = {}
+  local list, size, deepest = {}, 0, 0
   for name, x in pairs(t) do
     if type(name) ~= "string" or name == "" then
       fail(line, "in schema: %s: fields need names: { name = \"text\" }", path)
     end
-    list[#list + 1] = { name = name, type = field_type(line, path .. "." .. name, x, depth + 1) }
+    local inner = field_type(line, path .. "." .. name, x, depth + 1)
+    list[#list + 1] = { name = name, type = inner }
+    size = size + 1 + #name // NAME_BYTES_PER_SIZE + inner.size
+    if inner.depth > deepest then deepest = inner.depth end
   end
   if #list == 0 then fail(line, "in schema: %s has no fields", path) end
-  return { fields = list }
+  return { fields = list, size = size, depth = deepest + 1 }
 end
 
 function words.schema(name, ...)
@@ -266,6 +274,13 @@ function words.schema(name, ...)
     end
     more.done = true
     local t = field_type(line, name, fields, 0)
+    if t.depth > DEPTH_MAX then
+      fail(line, 'schema "%s" is nested more than %d levels deep: use "json" for the inner levels',
+          name, DEPTH_MAX)
+    elseif t.size > SIZE_MAX then
+      fail(line, 'schema "%s" has %d fields with the schemas that it names, and the limit is %d: '
+          .. 'use "json" for parts that the job does not read', name, t.size, SIZE_MAX)
+    end
     t.name = "schema " .. name
     return handle(shape, { type = t, line = line })
   end, ...)
@@ -276,6 +291,11 @@ function schema_of(line, word, s)
   if type(s) == "string" then return { subject = text(line, "in " .. word, "the subject", s) } end
   if type(s) ~= "table" or not data[s] or data[s].kind ~= shape then
     fail(line, "in %s: a schema is a subject, or the result of schema \"name\" { ... }", word)
+  end
+  size_used = size_used + data[s].type.size
+  if size_used > SIZE_MAX then
+    fail(line, 'in %s: the schemas of all sources and outputs have more than %d fields together: '
+        .. 'use "json" for parts that the job does not read', word, SIZE_MAX)
   end
   return data[s].type
 end

@@ -8,8 +8,6 @@
 // explicitly expects other properties.
 #include "runtime/schema/json/json_static_type.h"
 
-#include <stdlib.h>
-
 enum { DESCRIBED_DEPTH_MAX = 4 };
 
 static void describe(const struct json_shape *s, int depth, struct buf *out)
@@ -48,11 +46,6 @@ static void add_annotations(const struct json_notes *notes, struct field_tree *o
 
 static void fill_from_shape(const struct json_shape *s, struct field_tree *o, struct arena *a);
 
-static int by_field_name(const void *a, const void *b)
-{
-    return bytes_cmp(((const struct type_field *)a)->name, ((const struct type_field *)b)->name);
-}
-
 // Appends the properties of `s` to `fields`, the children of `o`. Returns the object's type.
 static const struct type *visit_object(const struct json_shape *s, struct field_tree *o,
                                        struct field_tree *fields, struct arena *a)
@@ -71,7 +64,6 @@ static const struct type *visit_object(const struct json_shape *s, struct field_
         all[i] = (struct type_field){field->name,
                                      f->required ? field->type : type_as_optional(field->type, a)};
     }
-    qsort(all, s->names.n, sizeof *all, by_field_name); // type_object is slow on unsorted input
     return type_object(a, all, s->names.n,
                        !json_shape_is_sealed(s) && (!s->has_properties || s->expects_others));
 }

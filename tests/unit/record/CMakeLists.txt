@@ -3,3 +3,4 @@ leat_test(record_value SOURCES test_value.c test_json.c test_view.c USES record 
 leat_test(record_token SOURCES test_passthrough_token.c USES record)
 leat_test(record_conform SOURCES test_conform.c USES record)
 leat_test(record_json_fields SOURCES test_json_get_put.c USES record)
+leat_test(record_type_size SOURCES test_type_size.c USES record)
