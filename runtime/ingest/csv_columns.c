@@ -6,6 +6,7 @@
 #include "runtime/base/datetime.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/number.h"
+#include "runtime/base/random.h"
 #include "runtime/base/suggest.h"
 #include "runtime/record/value.h"
 
@@ -17,6 +18,8 @@ void csv_columns_init(struct csv_columns *cs)
 
 void csv_columns_deinit(struct csv_columns *cs)
 {
+    hashmap_deinit(&cs->by_name);
+    hashmap_deinit(&cs->declared);
     arena_deinit(&cs->arena);
     buf_deinit(&cs->notes);
 }
@@ -36,33 +39,52 @@ static enum column_type type_of_field(const struct field_tree *field)
     return kind == TYPE_TEXT ? COLUMN_TEXT : kind == TYPE_BOOL ? COLUMN_BOOL : COLUMN_OPEN;
 }
 
-static void take_declared(const struct field_tree *schema, struct column *c)
+// Indexes a schema's fields by name. Of several with one name, the first with a known type counts.
+static void index_fields(struct hashmap *declared, const struct field_tree *schema)
 {
-    for (size_t i = 0; schema != NULL && !c->declared && i < schema->n_fields; i++) {
+    for (size_t i = 0; schema != NULL && i < schema->n_fields; i++) {
         const struct field_tree *field = &schema->fields[i];
-        const char *last = strrchr(field->form, '|');
+        const struct field_tree *earlier = hashmap_get(declared, field->name);
 
-        if (!bytes_eq(field->name, c->name))
-            continue;
-        c->type = type_of_field(field);
-        c->explicit_type = c->declared = c->type != COLUMN_OPEN;
-        c->nullable = last != NULL && (strcmp(last, "|null") == 0 ||
-                                       bytes_starts(bytes_str(field->form), BYTES_LIT("null|")));
+        if (earlier == NULL || type_of_field(earlier) == COLUMN_OPEN)
+            hashmap_put(declared, field->name, (void *)(uintptr_t)field);
     }
+}
+
+static void take_declared(struct csv_columns *cs, struct column *c)
+{
+    if (cs->declared.n == 0) {
+        hashmap_init(&cs->declared, cs->by_name.seed);
+        for (size_t i = 0; i < ARRAY_LEN(cs->schemas); i++)
+            index_fields(&cs->declared, cs->schemas[i]);
+    }
+    const struct field_tree *field = hashmap_get(&cs->declared, c->name);
+
+    if (field == NULL)
+        return;
+    const char *last = strrchr(field->form, '|');
+
+    c->type = type_of_field(field);
+    c->explicit_type = c->declared = c->type != COLUMN_OPEN;
+    c->nullable = last != NULL && (strcmp(last, "|null") == 0 ||
+                                   bytes_starts(bytes_str(field->form), BYTES_LIT("null|")));
 }
 
 struct column *csv_columns_get(struct csv_columns *cs, struct bytes name)
 {
-    struct column **last = &cs->all;
+    struct column *c = hashmap_get(&cs->by_name, name);
     struct buf json = BUF_EMPTY;
 
-    for (; *last != NULL; last = &(*last)->next)
-        if (bytes_eq((*last)->name, name))
-            return *last;
-    struct column *c = *last = arena_alloc(&cs->arena, sizeof *c);
+    if (c != NULL)
+        return c;
+    if (cs->all == NULL) // input without columns does not pay for the system call
+        hashmap_init(&cs->by_name, random_entropy_u64());
+    c = arena_alloc(&cs->arena, sizeof *c);
     *c = (struct column){.name = arena_copy(&cs->arena, name)};
-    for (size_t i = 0; i < ARRAY_LEN(cs->schemas); i++)
-        take_declared(cs->schemas[i], c);
+    *(cs->last != NULL ? &cs->last->next : &cs->all) = c;
+    cs->last = c;
+    hashmap_put(&cs->by_name, c->name, c);
+    take_declared(cs, c);
     json_write_text(name, &json);
     buf_append_byte(&json, ':');
     c->json = arena_move(&cs->arena, &json);

@@ -19,6 +19,7 @@
 #include "runtime/ingest/csv_cell_classifier.h"
 #include "runtime/ingest/csv.h"
 #include "runtime/base/buf.h"
+#include "runtime/base/hashmap.h"
 #include "runtime/schema/field_tree.h"
 
 enum column_type {
@@ -47,6 +48,7 @@ struct column {
     bool declared;      // a schema has set the type
     bool nullable;      // the schema allows null, so an empty cell is null
     bool in_file;       // the column is in a file's header, not only named by an option
+    size_t position;    // the column's index in the header that named it last
     struct column *next;
     // The statistics of the first pass over the input, from which the type is inferred.
     int64_t seen[CELL_CLASSES];
@@ -68,7 +70,9 @@ struct csv_columns {
     size_t n_nulls;
     const struct field_tree *schemas[2]; // value and key schemas, for types; each may be NULL
     // The remaining fields are internal.
-    struct column *all;
+    struct column *all, *last;
+    struct hashmap by_name;  // the columns
+    struct hashmap declared; // the struct field_tree of each name in `schemas`; filled on first use
     bool unquoted_numbers;
     bool comma_decimals;  // a cell like 3,50 or the separator ";" suggests decimal commas
     bool comma_separated; // some file is separated by commas, so decimal commas are unlikely

@@ -62,12 +62,12 @@ static int add_name(struct lines *l, size_t i, struct bytes name, struct err *e)
     if (lines_is_set(l->options, name))
         return 0; // skip the column, since --set gives this field's value
     struct column *c = csv_columns_get(l->columns, name);
-    for (size_t k = 0; k < i; k++)
-        if (l->csv.of[k] == c)
-            return err_set_tagged(e, LEAT_EDECODE, ERR_TAG_NEEDS_OPTION,
-                                  "columns %zu and %zu are both named \"%.*s\"; --header %lld "
-                                  "--columns a,b,... renames them",
-                                  k + 1, i + 1, BYTES_FMT(name), (long long)l->line);
+    if (c->position < i && l->csv.of[c->position] == c)
+        return err_set_tagged(e, LEAT_EDECODE, ERR_TAG_NEEDS_OPTION,
+                              "columns %zu and %zu are both named \"%.*s\"; --header %lld "
+                              "--columns a,b,... renames them",
+                              c->position + 1, i + 1, BYTES_FMT(name), (long long)l->line);
+    c->position = i;
     c->in_file = true;
     l->csv.of[i] = c;
     l->csv.name_bytes += c->json.n + 1;
