@@ -297,7 +297,9 @@ static int configure(struct db *db, const char *path, const struct db_options *o
 
     if (o->mode == DB_GUEST)
         return db_guest_configure(db, o, e);
-    rc = set_common(db, o, e);
+    rc = db_bounded_functions_install(db, e);
+    if (rc == 0)
+        rc = set_common(db, o, e);
     if (rc == 0 && o->mode != DB_READER)
         rc = set_writer(db, path, o, e);
     // Also makes SQLite read the file: one that is no database is found here and not at the first
@@ -399,6 +401,7 @@ void db_close(struct db *db)
         // A statement that was not freed: our bug, and it would keep the file's locks.
         ASSERT(rc != SQLITE_BUSY);
     }
+    db_bounded_functions_close(db);
     db_vfs_free(db->vfs);
     heap_free(db);
 }

@@ -8,12 +8,13 @@
 //                else is refused
 //   query_only   what slips through cannot write
 //   limits       lengths, depths and counts, so that a small statement stays small
-//   deadline     a progress handler every thousand operations
+//   deadline     a progress handler every hundred or thousand operations
 //   one          one statement, nothing after it (db_stmt.c)
 //
 // The list of functions has what answers in time linear to its input, and its input is bounded by
 // the length limit. printf and replace are not on it: both make much of little inside one call,
-// where no progress handler runs.
+// where no progress handler runs. instr, trim and json_patch are quadratic in SQLite, and are
+// replaced (db_bounded_functions.c). like and glob are bounded by the limit on their pattern.
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -210,10 +211,8 @@ static int64_t thread_cpu_ns(void)
     return ts.tv_sec * INT64_C(1000000000) + ts.tv_nsec;
 }
 
-static int on_progress(void *ctx)
+bool db_is_past_deadline(struct db *db)
 {
-    struct db *db = ctx;
-
     // Reading the CPU time is a system call, which short statements never get to.
     if (db->cpu_limit_ns != 0 && db->cpu_end_ns == 0)
         db->cpu_end_ns = thread_cpu_ns() + db->cpu_limit_ns;
@@ -221,20 +220,28 @@ static int on_progress(void *ctx)
            (db->cpu_limit_ns == 0 || thread_cpu_ns() > db->cpu_end_ns);
 }
 
-void db_set_cpu_limit(struct db *db, int64_t ms)
+static int on_progress(void *db)
 {
-    db_set_deadline(db, clock_mono_ns(db->clock) + ms * 1000000);
-    db->cpu_limit_ns = ms * 1000000;
+    return db_is_past_deadline(db);
 }
 
-void db_set_deadline(struct db *db, int64_t mono_ns)
+static void set_deadline(struct db *db, int64_t mono_ns, int operations_per_check)
 {
     db->deadline_ns = mono_ns;
     db->cpu_limit_ns = db->cpu_end_ns = 0;
-    if (mono_ns != 0)
-        sqlite3_progress_handler(db->h, 1000, on_progress, db);
-    else
-        sqlite3_progress_handler(db->h, 0, NULL, NULL);
+    sqlite3_progress_handler(db->h, operations_per_check, mono_ns != 0 ? on_progress : NULL, db);
+}
+
+void db_set_cpu_limit(struct db *db, int64_t ms)
+{
+    set_deadline(db, clock_mono_ns(db->clock) + ms * 1000000, 1000);
+    db->cpu_limit_ns = ms * 1000000;
+}
+
+// One operation on a string of the maximum length takes milliseconds, so this checks more often.
+void db_set_deadline(struct db *db, int64_t mono_ns)
+{
+    set_deadline(db, mono_ns, 100);
 }
 
 static bool may_nothing(void *ctx, const struct db_access *a)

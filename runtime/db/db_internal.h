@@ -95,6 +95,7 @@ struct db {
     int64_t commit_pages; // pages that the last commit added to the WAL
     uint32_t commits;     // how often this connection has committed to the WAL
     sqlite3_stmt *own[DB_OWN_N];
+    sqlite3_stmt *json_patch; // a call of the built-in function; NULL until it is needed
 };
 
 struct db_stmt {
@@ -125,6 +126,11 @@ bool db_recover(const char *path);
 struct db *db_new(enum db_mode mode, struct clock *clock);
 // Overrides random() and the current_* constants.
 int db_functions_install(struct db *db, struct err *e) LEAT_CHECKED;
+// Replaces the built-in functions whose running time is quadratic (db_bounded_functions.c).
+int db_bounded_functions_install(struct db *db, struct err *e) LEAT_CHECKED;
+void db_bounded_functions_close(struct db *db);
+// Returns whether the running statement has used up its time. Without a deadline it never has.
+bool db_is_past_deadline(struct db *db);
 // Makes SQLite ask the policy.
 void db_guard_install(struct db *db);
 // Gives a reader its limits, and a policy that refuses everything.

@@ -13,3 +13,6 @@ leat_test(db_wal
 leat_test(db_query
     SOURCES test_one_shot_query.c
     USES db base)
+leat_test(db_bounded_functions
+    SOURCES test_bounded_functions.c
+    USES db base)

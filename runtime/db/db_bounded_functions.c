@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Replacements for the SQLite functions whose running time is the product of their arguments'
+// lengths. SQLite checks the deadline only between operations, so one call could run for hours.
+// The results are those of the built-in functions, which other programs use on the same files.
+//
+//   instr                a linear-time search
+//   trim, ltrim, rtrim   with two arguments: check the deadline while they work
+//   json_patch           refuses two large objects, and otherwise calls the built-in function
+#include <string.h>
+
+#include "runtime/db/db_internal.h"
+
+enum {
+    COMPARISONS_PER_CHECK = 100000, // the work of trim between two checks of the deadline
+    PATCH_COMPARISONS_MAX = 100000000,
+    JSON_SUBTYPE = 'J', // the subtype with which SQLite marks a string as JSON
+};
+
+enum trim_side { TRIM_LEFT = 1, TRIM_RIGHT = 2 };
+
+#ifndef SQLITE_RESULT_SUBTYPE // the flag exists since SQLite 3.45
+#define SQLITE_RESULT_SUBTYPE 0
+#endif
+
+static bool is_continuation(uint8_t byte)
+{
+    return (byte & 0xc0) == 0x80;
+}
+
+static bool has_null(sqlite3_value **v)
+{
+    return sqlite3_value_type(v[0]) == SQLITE_NULL || sqlite3_value_type(v[1]) == SQLITE_NULL;
+}
+
+// Returns the bytes of a value that is not NULL, or BYTES_NULL if there is no memory to convert it.
+static struct bytes contents(sqlite3_value *v, bool as_blob)
+{
+    const void *p = as_blob ? sqlite3_value_blob(v) : sqlite3_value_text(v);
+    size_t n = (size_t)sqlite3_value_bytes(v);
+
+    if (p == NULL)
+        return as_blob && n == 0 ? BYTES_LIT("") : BYTES_NULL;
+    return bytes_of(p, n);
+}
+
+// Reads two arguments. Returns false if the result is already decided: NULL, or an error.
+static bool read_both(sqlite3_context *c, sqlite3_value **v, bool as_blobs, struct bytes out[2])
+{
+    if (has_null(v))
+        return false;
+    out[0] = contents(v[0], as_blobs);
+    out[1] = contents(v[1], as_blobs);
+    if (!bytes_is_null(out[0]) && !bytes_is_null(out[1]))
+        return true;
+    sqlite3_result_error_nomem(c);
+    return false;
+}
+
+// --- instr ---
+
+// Returns the 1-based position of `part`, or 0. In a string, only whole characters are counted.
+static int64_t position_of(struct bytes whole, struct bytes part, bool blobs)
+{
+    int64_t position = 1;
+
+    if (bytes_starts(whole, part))
+        return 1;
+    const uint8_t *found = memmem(whole.p, whole.n, part.p, part.n);
+
+    if (found == NULL || (!blobs && is_continuation(part.p[0])))
+        return 0;
+    for (const uint8_t *p = whole.p + 1; p <= found; p++)
+        position += blobs || !is_continuation(*p);
+    return position;
+}
+
+static void sql_instr(sqlite3_context *c, int n, sqlite3_value **v)
+{
+    bool blobs = sqlite3_value_type(v[0]) == SQLITE_BLOB && sqlite3_value_type(v[1]) == SQLITE_BLOB;
+    struct bytes arg[2];
+
+    (void)n;
+    if (read_both(c, v, blobs, arg))
+        sqlite3_result_int64(c, position_of(arg[0], arg[1], blobs));
+}
+
+// --- trim ---
+
+// Returns the length of the first of `letters` that is at this side of `text`, or 0. Adds the
+// number of bytes of `letters` that it has read to *work.
+static size_t letter_at(struct bytes text, enum trim_side side, struct bytes letters, size_t *work)
+{
+    for (size_t at = 0, n; at < letters.n && letters.p[at] != 0; at += n) {
+        n = 1;
+        while (letters.p[at] >= 0xc0 && at + n < letters.n && is_continuation(letters.p[at + n]))
+            n++;
+        *work += n;
+        if (n <= text.n &&
+            memcmp(side == TRIM_LEFT ? text.p : text.p + text.n - n, letters.p + at, n) == 0)
+            return n;
+    }
+    return 0;
+}
+
+// Removes `letters` from one side of *text. Returns false if the deadline has passed.
+static bool trim_side(struct db *db, struct bytes *text, enum trim_side side, struct bytes letters)
+{
+    size_t work = 0;
+
+    for (size_t n; (n = letter_at(*text, side, letters, &work)) > 0;) {
+        *text = bytes_of(side == TRIM_LEFT ? text->p + n : text->p, text->n - n);
+        if (work < COMPARISONS_PER_CHECK)
+            continue;
+        if (db_is_past_deadline(db))
+            return false;
+        work = 0;
+    }
+    return true;
+}
+
+static void trim(sqlite3_context *c, sqlite3_value **v, int sides)
+{
+    struct db *db = sqlite3_user_data(c);
+    struct bytes arg[2];
+
+    if (!read_both(c, v, false, arg))
+        return;
+    if (((sides & TRIM_LEFT) && !trim_side(db, &arg[0], TRIM_LEFT, arg[1])) ||
+        ((sides & TRIM_RIGHT) && !trim_side(db, &arg[0], TRIM_RIGHT, arg[1])))
+        sqlite3_result_error_code(c, SQLITE_INTERRUPT);
+    else
+        sqlite3_result_text(c, (const char *)arg[0].p, (int)arg[0].n, SQLITE_TRANSIENT);
+}
+
+static void sql_trim(sqlite3_context *c, int n, sqlite3_value **v)
+{
+    (void)n;
+    trim(c, v, TRIM_LEFT | TRIM_RIGHT);
+}
+
+static void sql_ltrim(sqlite3_context *c, int n, sqlite3_value **v)
+{
+    (void)n;
+    trim(c, v, TRIM_LEFT);
+}
+
+static void sql_rtrim(sqlite3_context *c, int n, sqlite3_value **v)
+{
+    (void)n;
+    trim(c, v, TRIM_RIGHT);
+}
+
+// --- json_patch ---
+
+// Returns an upper bound for the number of keys in a JSON text.
+static int64_t count_keys(sqlite3_value *v)
+{
+    if (sqlite3_value_type(v) != SQLITE_TEXT && sqlite3_value_type(v) != SQLITE_BLOB)
+        return 0;
+    struct bytes json = contents(v, sqlite3_value_type(v) == SQLITE_BLOB);
+    bool quoted = false;
+    int64_t n = 0;
+
+    for (size_t i = 0; i < json.n; i++) {
+        if (json.p[i] == '"')
+            quoted = !quoted;
+        else if (json.p[i] == '\\')
+            i++;
+        else
+            n += json.p[i] == ':' && !quoted;
+    }
+    return n;
+}
+
+// Prepares a call of the built-in function. That needs another connection, where it is not hidden.
+static int prepare_patch(struct db *db)
+{
+    sqlite3 *plain = NULL;
+    int rc = sqlite3_open_v2(":memory:", &plain, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL);
+
+    if (rc == SQLITE_OK)
+        rc = sqlite3_prepare_v2(plain, "SELECT json_patch(?1, ?2)", -1, &db->json_patch, NULL);
+    if (rc != SQLITE_OK)
+        (void)sqlite3_close(plain);
+    return rc;
+}
+
+static void call_patch(sqlite3_context *c, sqlite3_stmt *s, sqlite3_value **v)
+{
+    int rc = sqlite3_bind_value(s, 1, v[0]);
+
+    if (rc == SQLITE_OK)
+        rc = sqlite3_bind_value(s, 2, v[1]);
+    if (rc == SQLITE_OK)
+        rc = sqlite3_step(s);
+    if (rc != SQLITE_ROW) {
+        sqlite3_result_error(c, sqlite3_errmsg(sqlite3_db_handle(s)), -1);
+        sqlite3_result_error_code(c, rc);
+    } else if (sqlite3_column_type(s, 0) != SQLITE_NULL) {
+        sqlite3_result_value(c, sqlite3_column_value(s, 0));
+        sqlite3_result_subtype(c, JSON_SUBTYPE);
+    }
+    (void)sqlite3_reset(s);
+    (void)sqlite3_clear_bindings(s);
+}
+
+static void sql_json_patch(sqlite3_context *c, int n, sqlite3_value **v)
+{
+    struct db *db = sqlite3_user_data(c);
+    int rc = db->json_patch != NULL ? SQLITE_OK : prepare_patch(db);
+
+    (void)n;
+    if (rc != SQLITE_OK)
+        sqlite3_result_error_code(c, rc);
+    else if (db_is_past_deadline(db))
+        sqlite3_result_error_code(c, SQLITE_INTERRUPT);
+    else if (db->deadline_ns != 0 && count_keys(v[0]) * count_keys(v[1]) > PATCH_COMPARISONS_MAX)
+        sqlite3_result_error(c,
+                             "json_patch: the product of the two arguments' numbers of keys is "
+                             "above 100,000,000; use a smaller patch",
+                             -1);
+    else
+        call_patch(c, db->json_patch, v);
+}
+
+// --- installing ---
+
+int db_bounded_functions_install(struct db *db, struct err *e)
+{
+    static const struct {
+        const char *name;
+        void (*run)(sqlite3_context *c, int n, sqlite3_value **v);
+        int flags;
+    } functions[] = {
+        {"instr", sql_instr, 0},
+        {"trim", sql_trim, 0},
+        {"ltrim", sql_ltrim, 0},
+        {"rtrim", sql_rtrim, 0},
+        {"json_patch", sql_json_patch, SQLITE_RESULT_SUBTYPE},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(functions); i++) {
+        int flags = SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS | functions[i].flags;
+        int rc = sqlite3_create_function_v2(db->h, functions[i].name, 2, flags, db,
+                                            functions[i].run, NULL, NULL, NULL);
+
+        if (rc != SQLITE_OK)
+            return db_error(db, rc, e);
+    }
+    return 0;
+}
+
+void db_bounded_functions_close(struct db *db)
+{
+    sqlite3 *plain = sqlite3_db_handle(db->json_patch);
+
+    (void)sqlite3_finalize(db->json_patch);
+    (void)sqlite3_close(plain);
+}
