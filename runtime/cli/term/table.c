@@ -8,6 +8,8 @@
 #include "runtime/record/value.h"
 
 enum { TEXT_WIDTH_MIN = 12 };
+// The memory at which a table is full: CSV and TSV lose nothing by being printed in parts.
+enum { SEPARATED_BYTES_MAX = 1 << 20, ALIGNED_BYTES_MAX = 16 << 20 };
 
 const char *const table_format_names[] = {"table", "json",     "ndjson", "csv",
                                           "tsv",   "markdown", "lines",  NULL};
@@ -68,6 +70,15 @@ void table_print_null(struct table_print *t)
 void table_print_whole(struct table_print *t)
 {
     t->cells[t->n_cells - 1].whole = true;
+}
+
+bool table_print_is_full(const struct table_print *t, enum table_format format)
+{
+    size_t bytes = t->arena.used + t->n_cells * sizeof *t->cells;
+
+    ASSERT(format != TABLE_JSON); // one array cannot be printed in parts
+    return bytes >
+           (format == TABLE_CSV || format == TABLE_TSV ? SEPARATED_BYTES_MAX : ALIGNED_BYTES_MAX);
 }
 
 void table_print_free(struct table_print *t)
@@ -161,7 +172,7 @@ static void write_lines(struct table_print *t, struct buf *out)
     for (size_t i = t->n_columns; i < t->n_cells; i++) {
         struct bytes name = t->cells[i % t->n_columns].text, rest = t->cells[i].text;
 
-        if (i > t->n_columns && i % t->n_columns == 0)
+        if ((i > t->n_columns || t->style.continued) && i % t->n_columns == 0)
             buf_append_byte(out, '\n');
         do {
             struct bytes part = t->cells[i].whole ? rest : escape_prefix(rest, room);
@@ -230,7 +241,7 @@ static void write_markdown(struct table_print *t, struct buf *out)
 {
     static const char markup[] = "\\|`*_[<&~";
 
-    for (size_t i = 0; i < t->n_cells; i++) {
+    for (size_t i = t->style.continued ? t->n_columns : 0; i < t->n_cells; i++) {
         buf_append_str(out, "| ");
         if (!t->cells[i].null)
             put_escaped(t->cells[i].text, markup, markup, out);
@@ -249,7 +260,7 @@ static void write_separated(struct table_print *t, struct buf *out)
 {
     bool csv = t->style.format == TABLE_CSV;
 
-    for (size_t i = 0; i < t->n_cells; i++) {
+    for (size_t i = t->style.continued ? t->n_columns : 0; i < t->n_cells; i++) {
         struct bytes text = t->cells[i].null ? BYTES_NULL : t->cells[i].text;
         if (csv)
             csv_put_cell(out, text, false);

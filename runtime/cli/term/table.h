@@ -32,6 +32,7 @@ struct table_style {
     bool color;         // use terminal colours: null cells are dimmed
     bool auto_vertical; // print one line per cell if the table is too wide for the terminal
     bool whole;         // never truncate or round a cell
+    bool continued;     // the rows continue a table that is already printed
 };
 
 struct table_print;
@@ -42,6 +43,9 @@ void table_print_number(struct table_print *t, int64_t v);
 void table_print_null(struct table_print *t);
 // Protects the last added cell from truncation, e.g. an id that the user needs to copy.
 void table_print_whole(struct table_print *t);
+// Returns whether the table has grown so large that a caller with more rows should print it now,
+// and continue with a new one. Aligned columns are then measured again, under a new header.
+bool table_print_is_full(const struct table_print *t, enum table_format format);
 // Appends the table with its header, and frees it. Returns the number of lines.
 int table_print_append(struct table_print *t, const struct table_style *style, struct buf *out);
 void table_print_free(struct table_print *t); // accepts NULL

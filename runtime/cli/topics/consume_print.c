@@ -35,6 +35,7 @@ struct printer {
     const char *topic;
     struct bytes key; // the --key filter, or BYTES_NULL
     int format;
+    enum table_format table_format;
     bool follow, json;
     bool reads_fields; // an expression in the options reads a field of the record's value
     struct fieldplan *fields;
@@ -45,6 +46,7 @@ struct printer {
     struct selected selects[SELECTS_MAX];
     size_t n_selects;
     struct table_print *table; // NULL unless --format requests a table
+    bool continued;            // earlier rows of the table are already printed
     int64_t n_passed;
     struct err first_bad;
     int64_t n_bad;                    // records that could not be read
@@ -166,6 +168,7 @@ int printer_open(struct printer **out, const struct args *a, struct err *e)
                        "--format %s prints a table at the end, so it cannot be combined with "
                        "--follow or --plot",
                        args_get(a, "--format", ""));
+    p->table_format = output_format(a);
     open_table(p);
     return 0;
 }
@@ -299,6 +302,19 @@ static void add_cell(struct printer *p, struct bytes text, bool is_number)
         table_print_cell(p->table, text, is_number);
 }
 
+// Prints the rows collected so far, without a pager, and frees the table.
+static void print_part(struct printer *p)
+{
+    struct table_style style = output_style(p->args);
+    struct buf text = BUF_EMPTY;
+
+    style.continued = p->continued;
+    table_print_append(p->table, &style, &text);
+    fwrite(text.p, 1, text.n, stdout);
+    buf_deinit(&text);
+    p->continued = true;
+}
+
 static int add_row(struct printer *p, const struct expr_env *env, const struct kafka_message *m,
                    struct err *e)
 {
@@ -308,6 +324,10 @@ static int add_row(struct printer *p, const struct expr_env *env, const struct k
     for (size_t i = 0; i < p->n_selects; i++)
         if (eval_to_text(p, p->selects[i].expr, env, &cells[i], e) != 0)
             return e->code;
+    if (table_print_is_full(p->table, p->table_format)) {
+        print_part(p);
+        open_table(p);
+    }
     for (size_t i = 0; i < p->n_selects; i++)
         add_cell(p, cells[i].text, cells[i].is_number);
     if (p->n_selects > 0)
@@ -492,7 +512,9 @@ static void printer_free(struct printer *p)
 
 int printer_end(struct printer *p, int rc, struct err *e)
 {
-    if (p->table != NULL && (rc == 0 || p->n_passed > 0))
+    if (p->continued)
+        print_part(p);
+    else if (p->table != NULL && (rc == 0 || p->n_passed > 0))
         output_table(p->args, p->table);
     else
         table_print_free(p->table);
