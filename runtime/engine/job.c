@@ -478,6 +478,7 @@ static void publish_status(struct job *j)
     struct job_status s = {.seen_ms = j->in.seen_ms,
                            .state = j->state,
                            .absent = j->state == JOB_WAITING && j->absent,
+                           .no_space = j->state == JOB_WAITING && j->why.code == LEAT_ENOSPC,
                            .missed_ms = j->missed_ms,
                            .records_in = j->records_in,
                            .records_out = j->records_out,

@@ -71,12 +71,29 @@ static void note_refusal(struct kafka_client *c, const char *text)
     pthread_mutex_unlock(&c->refusal_lock);
 }
 
+// librdkafka also retries a refused producer id without end, and reports that only in its log.
+static void note_producer_id(struct kafka_client *c, const char *text)
+{
+    static const char says[] = ": Broker: ";
+    const char *why = strstr(text, says);
+
+    if (why == NULL)
+        return;
+    why += sizeof says - 1;
+    pthread_mutex_lock(&c->refusal_lock);
+    snprintf(c->refusal, sizeof c->refusal, KAFKA_NO_PRODUCER_ID ": %.*s", (int)strcspn(why, ":"),
+             why);
+    pthread_mutex_unlock(&c->refusal_lock);
+}
+
 static void on_log(const rd_kafka_t *rk, int level, const char *facility, const char *text)
 {
     struct kafka_client *c = rdk_opaque(rk);
 
     if (c != NULL && strcmp(facility, "MSGSET") == 0)
         note_refusal(c, text);
+    if (c != NULL && strcmp(facility, "GETPID") == 0)
+        note_producer_id(c, text);
     if (c != NULL)
         auth_error_note(&c->hindrance, facility, text);
     kafka_conf_log(rk, level, facility, text);

@@ -19,6 +19,9 @@ enum {
     KAFKA_STALL_MS = 30000 // the wait for a server that has answered before
 };
 
+// The start of kafka_client.refusal while the broker refuses InitProducerId.
+#define KAFKA_NO_PRODUCER_ID "it assigns no producer id"
+
 struct kafka_ack {
     int64_t last_offset; // per partition; -1: none yet
     int64_t unknown;     // records without an answer

@@ -89,6 +89,17 @@ void kafka_delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
     }
 }
 
+static const char *likely_cause(const char *refusal)
+{
+    if (strstr(refusal, "Disk error") != NULL)
+        return " (its disk is full or failing, or the partition is damaged and read-only: "
+               "`leat status` or the broker's log shows which)";
+    if (strstr(refusal, KAFKA_NO_PRODUCER_ID) != NULL)
+        return " (its disk is full or failing, or it is still starting: `leat status` or the "
+               "broker's log shows which)";
+    return "";
+}
+
 // Whether the broker has stopped taking records. It may only be slow, so any answer counts.
 static int check_progress(struct kafka_client *c, struct err *e)
 {
@@ -107,10 +118,7 @@ static int check_progress(struct kafka_client *c, struct err *e)
     else if (c->refusal[0] != 0)
         err_set(&c->delivery, LEAT_EIO, "the broker at %s has accepted nothing for %lld s: %s%s",
                 c->access.brokers, (long long)silent_ms / 1000, c->refusal,
-                strstr(c->refusal, "Disk error") != NULL
-                    ? " (its disk is full or failing, or the partition is damaged and read-only: "
-                      "`leat status` or the broker's log shows which)"
-                    : "");
+                likely_cause(c->refusal));
     pthread_mutex_unlock(&c->refusal_lock);
     if (c->delivery.code == 0 && c->gone.code != 0)
         c->delivery = c->gone;

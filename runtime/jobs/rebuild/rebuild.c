@@ -34,6 +34,7 @@ struct rebuild {
     struct job_status status;       // the new version's status
     int64_t parked_then;            // the new version's failed records at the last comparison
     struct err obstacle;            // why the last switchover attempt was abandoned
+    struct err old_no_space;        // the full disk that the old version waits for; code 0: none
     struct buf objections;          // why the switchover needs a user's approval
     struct table_comparison *check; // compares the two versions' tables, or NULL
     struct buf own_input;           // a topic that the job writes with changed code, and also reads
@@ -73,6 +74,12 @@ static bool has_failed(const struct rebuild *r)
            !hosted_job_passing(r->failure.code);
 }
 
+static bool start_lacks_space(const struct rebuild *r)
+{
+    return r->failure.code == LEAT_ENOSPC ||
+           (r->migration != NULL && state_migration_lacks_space(r->migration));
+}
+
 static const char *describe(struct rebuild *r, struct buf *out)
 {
     const char *why = r->next != NULL ? r->status.why : r->failure.text;
@@ -91,8 +98,13 @@ static const char *describe(struct rebuild *r, struct buf *out)
                    r->back ? "rollback" : "switch", plan_of(r)->job, buf_cstr(&r->objections));
         return "held";
     }
-    if (r->obstacle.code != 0 || (r->next != NULL && r->status.absent)) {
+    if (r->obstacle.code != 0 ||
+        (r->next != NULL ? r->status.absent || r->status.no_space : start_lacks_space(r))) {
         buf_printf(out, "cannot take over yet: %s", why[0] != 0 ? why : r->obstacle.text);
+        return "blocked";
+    }
+    if (r->old_no_space.code != 0) {
+        buf_printf(out, "cannot take over yet: %s", r->old_no_space.text);
         return "blocked";
     }
     buf_printf(out, "is catching up with version %d: ", r->from);
@@ -452,6 +464,17 @@ static enum rebuild_do advance(struct rebuild *r, struct hosted_job *old,
     return r->switched ? REBUILD_DO_SWITCH : REBUILD_DO_NOTHING;
 }
 
+// Notes whether the old version waits for disk space. It cannot hand over until there is some.
+static void check_old_space(struct rebuild *r, struct hosted_job *old)
+{
+    struct job_status s;
+
+    hosted_job_read(old, &s);
+    err_clear(&r->old_no_space);
+    if (s.no_space)
+        (void)err_set(&r->old_no_space, LEAT_ENOSPC, "version %d waits: %s", r->from, s.why);
+}
+
 enum rebuild_do rebuild_tick(struct rebuild *r, struct hosted_job *old, struct http_server *http)
 {
     int64_t now = clock_mono_ms(clock_system());
@@ -459,6 +482,7 @@ enum rebuild_do rebuild_tick(struct rebuild *r, struct hosted_job *old, struct h
 
     ASSERT(!r->switched);
     r->old_paused = old->state == HOSTED_QUERIES_ONLY;
+    check_old_space(r, old);
     if (r->next == NULL) {
         what = prepare(r, old, now);
     } else {

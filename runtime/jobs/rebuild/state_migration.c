@@ -35,6 +35,7 @@ struct state_migration {
     pthread_t thread;
     bool started;
     atomic_bool cancelled;
+    atomic_bool no_space; // the backfill waits because the disk is full
     pthread_mutex_t lock; // guards `progress`
     struct err progress;  // what state_migration_poll returns
 };
@@ -77,6 +78,7 @@ static int on_turn(void *arg, const struct job_status *s, bool worked, struct er
     snprintf(left, sizeof left, "%lld %s left to read", (long long)s->lag,
              plural_of(s->lag, "record is", "records are"));
     set_progress(c, LEAT_EAGAIN, s->why[0] ? s->why : left);
+    c->no_space = s->no_space;
     if (!worked)
         (void)poll(NULL, 0, PAUSE_MS);
     return c->cancelled ? err_set(e, LEAT_ECANCELED, "cancelled") : 0;
@@ -208,6 +210,11 @@ int state_migration_poll(struct state_migration *c, struct err *e)
     int rc = c->progress.code != 0 ? err_set(e, c->progress.code, "%s", c->progress.text) : 0;
     pthread_mutex_unlock(&c->lock);
     return rc;
+}
+
+bool state_migration_lacks_space(const struct state_migration *c)
+{
+    return c->no_space;
 }
 
 void state_migration_free(struct state_migration *c)

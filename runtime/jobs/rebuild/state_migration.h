@@ -29,6 +29,8 @@ struct state_migration *state_migration_start(const char *data_dir, const struct
                                               struct backend *backend, struct catalog *registry);
 // Returns 0 once the migration is done, LEAT_EAGAIN with its progress in `e`, or a final error.
 int state_migration_poll(struct state_migration *c, struct err *e) LEAT_CHECKED;
+// Returns whether the migration waits because the disk is full.
+bool state_migration_lacks_space(const struct state_migration *c);
 // Cancels the migration if it is unfinished, joins its thread and frees it. Accepts NULL.
 void state_migration_free(struct state_migration *c);
 

@@ -13,7 +13,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.e2e.operate.monitoring import expect
 from tests.support.disk import Disk, no_disk_here
 from tests.support.raw_kafka import batch
-from tests.support.server import Server, main, until
+from tests.support.server import Server, leat, main, until
 
 SHOP = str(Path(__file__).resolve().parents[1] / "jobs/shop.lua")
 KAFKA_STORAGE_ERROR = 56
@@ -90,6 +90,33 @@ class FullDisk(unittest.TestCase):
         with self.server.connect() as c:
             self.assertEqual(stored(c), acked)
             self.assertEqual(c.list_offsets("t", 0)[2], max(acked) + 1)
+
+    def test_commands_name_the_full_disk(self):
+        """Commands that wait for the server end with the cause, and work once there is space."""
+        self.prepare(64)
+        source = 'job "notes" { version = %d }\nfrom "in" :into(table "t" "id text primary key")'
+        server = Server("--topic", "in=1", data=f"{self.disk.mount}/data")
+        server.args.append(server.file("notes.lua", source % 1))
+        self.enterContext(server)
+        # Records that come over HTTP need no producer id, so `leat produce` must request the first.
+        records = "".join(f'{{"id":"{i:01000}"}}\n' for i in range(3000))
+        sent = server.request("POST", "/v1/topics/in/records", records,
+                              {"Content-Type": "application/x-ndjson"})
+        self.assertEqual(sent.status, 200, sent.body)
+        server.settled("notes")
+        ballast = Ballast(self.disk.mount, shutil.disk_usage(self.disk.mount).free // MIB - 1)
+        with open(f"{self.disk.mount}/rest", "wb", buffering=0) as rest:
+            with self.assertRaises(OSError):
+                while True:
+                    rest.write(b"x" * 4096)
+            refused = server.leat("produce", "in", "--timeout", 2, stdin='{"id":"a"}\n', code=1)
+            self.assertRegex(refused.err, "assigns no producer id.*disk is full")
+            rest.truncate(MIB)
+        server.file("notes.lua", source % 2)
+        self.assertRegex(leat("switch", "notes", "--data", server.data, code=1).out,
+                         "cannot take over yet.*(full|space)")
+        ballast.drop()
+        until("version 2 takes over", lambda: server.job("notes")["version"] == 2)
 
     def test_file_of_a_job(self):
         """The step is undone, the job waits, and goes on by itself."""
