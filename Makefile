@@ -95,6 +95,7 @@ bench: release
 	tests/bench/http_produce.py $(BESIDE) || broker=1; \
 	tests/bench/publish_partition_fanout.py $(BESIDE) || broker=1; \
 	tests/bench/large_table.py $(BESIDE) || broker=1; \
+	LEAT=build/leat tests/bench/scaling.py || broker=1; \
 	tests/bench/nexmark/run $(BESIDE) || broker=1; \
 	LEAT=build/leat /usr/bin/python3 tests/bench/schema_validation_cost.py || broker=1; \
 	tests/bench/flink/run $(BESIDE) || broker=1; \

@@ -118,3 +118,31 @@ int parked_file_outline(const char *path, int (*each)(void *arg, const struct pa
     return rc == LEAT_ESQL ? scan(path, OUTLINE " FROM _leat_parked ORDER BY id", each, arg, e)
                            : rc;
 }
+
+int parked_file_outline_range(struct parked_file *f, struct parked_range range,
+                              int (*each)(void *arg, const struct parked_row *r), void *arg,
+                              struct err *e)
+{
+    static const char plain[] =
+        OUTLINE ", waits_for FROM _leat_parked WHERE id BETWEEN ?1 AND ?2 ORDER BY id";
+    static const char with_blocked[] =
+        "WITH blocked AS MATERIALIZED (SELECT id, entry, key, waits_for FROM _leat_parked"
+        " WHERE state = 'sequence') " OUTLINE ", waits_for FROM _leat_parked WHERE id IN ("
+        " SELECT id FROM _leat_parked WHERE id BETWEEN ?1 AND ?2"
+        " UNION ALL SELECT id FROM blocked UNION ALL SELECT waits_for FROM blocked"
+        " UNION ALL SELECT id FROM (SELECT DISTINCT entry, key FROM blocked)"
+        " CROSS JOIN _leat_parked USING (entry, key)) ORDER BY id";
+    struct db_stmt *s = NULL;
+    int rc = db_prepare(f->db, range.with_blocked ? with_blocked : plain, &s, e);
+
+    if (rc == 0) {
+        db_bind_int(s, 1, range.first);
+        db_bind_int(s, 2, range.last);
+    }
+    while (rc == 0 && (rc = db_next(s, e)) == 1) {
+        struct parked_row r = parked_read(s);
+        rc = each(arg, &r);
+    }
+    db_stmt_free(s);
+    return rc < 0 ? rc : 0;
+}

@@ -25,6 +25,17 @@ int parked_file_last_id(struct parked_file *f, int64_t *id, struct err *e) LEAT_
 int parked_file_outline(const char *path, int (*each)(void *arg, const struct parked_row *r),
                         void *arg, struct err *e) LEAT_CHECKED;
 
+struct parked_range {
+    int64_t first, last; // ids, both included
+    bool with_blocked;   // also selects all blocked records, and every record that may block one
+};
+
+// Like parked_file_outline, for a range of ids. It stops when `each` returns a positive number.
+// LEAT_ESQL: the file has format 3, which only parked_file_outline reads.
+int parked_file_outline_range(struct parked_file *f, struct parked_range range,
+                              int (*each)(void *arg, const struct parked_row *r), void *arg,
+                              struct err *e) LEAT_CHECKED;
+
 const char *parked_state_name(enum parked_state state);
 
 #endif

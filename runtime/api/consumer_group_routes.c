@@ -8,6 +8,8 @@
 #include "runtime/browse/seek_position.h"
 #include "runtime/api/broker_call.h"
 #include "runtime/base/array.h"
+#include "runtime/base/hashmap.h"
+#include "runtime/base/random.h"
 #include "runtime/http/pagination_cursor.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
@@ -16,7 +18,8 @@
 #define OTHER_GROUP "group:"
 #define FAR_BEYOND 1000000000 // an offset this far past the end is probably a Unix timestamp
 
-enum { MOVES_MAX = 100000 };
+enum { MOVES_MAX = 100000, OTHER_GROUPS_MAX = 100 };
+enum { READ_AHEAD = 100 }; // groups read beyond a page, in case some are hidden
 
 // --- reading ---
 
@@ -110,26 +113,34 @@ static void hide_groups(const struct broker_call *d, struct describe_groups *all
     all->n = n;
 }
 
+// Lists one page. It reads on past hidden groups, so that the cursor never names one.
 static int list(struct broker_call *d, struct err *e)
 {
-    struct bytes after = http_after(d->call);
-    struct describe_groups *all;
-    size_t i = 0;
-    int rc = describe_groups(d->broker, BYTES_NULL, &all, e);
+    struct bytes after = http_after(d->call), last = BYTES_NULL;
+    size_t limit = d->call->limit, n = 0;
 
-    if (rc != 0)
-        return rc;
-    hide_groups(d, all);
-    while (i < all->n && !bytes_is_null(after) && bytes_cmp(all->groups[i].id, after) <= 0)
-        i++;
     json_put_open(d->out, NULL, '{');
     json_put_open(d->out, "items", '[');
-    for (size_t n = 0; i < all->n && n < d->call->limit; n++)
-        put_group(d, &all->groups[i++], false);
+    for (bool more = true; more && n <= limit;) {
+        struct describe_groups *part;
+        int rc = describe_groups_page(d->broker, after, limit + READ_AHEAD, &part, e);
+
+        if (rc != 0)
+            return rc;
+        more = part->more;
+        if (more)
+            after = arena_copy(d->arena, part->groups[part->n - 1].id);
+        hide_groups(d, part);
+        for (size_t i = 0; i < part->n && n++ < limit; i++) {
+            put_group(d, &part->groups[i], false);
+            if (n == limit)
+                last = arena_copy(d->arena, part->groups[i].id);
+        }
+        describe_groups_free(part);
+    }
     json_put_close(d->out, ']');
-    http_cursor_put(d->out, i < all->n ? all->groups[i - 1].id : BYTES_NULL);
+    http_cursor_put(d->out, n > limit ? last : BYTES_NULL);
     json_put_close(d->out, '}');
-    describe_groups_free(all);
     return 0;
 }
 
@@ -177,7 +188,9 @@ struct move {
 
 struct reset {
     struct broker_call *request;
-    struct describe_groups *own, *other; // the group to reset, and a group to copy offsets from
+    struct describe_groups *own; // the group to reset
+    struct hashmap others;       // the struct describe_groups of each group to copy offsets from
+    struct hashmap planned;      // the index in `moves` of each partition
     bool dry;
     int64_t now_ms;
     struct move *moves;
@@ -187,21 +200,27 @@ struct reset {
 
 static int64_t committed_of(const struct described_group *g, const struct move *m)
 {
-    for (const struct describe_offset *o = g->offsets; o < g->offsets + g->n_offsets; o++)
-        if (o->partition == m->partition && strcmp(o->topic, m->topic) == 0)
-            return o->committed;
-    return -1;
+    const struct describe_offset *o = described_group_offset(g, m->topic, m->partition);
+
+    return o != NULL ? o->committed : -1;
 }
 
 static int read_other(struct reset *r, const char *id, const struct move *m, struct seek *out,
                       struct err *e)
 {
-    if (r->other == NULL || !bytes_eq_str(r->other->groups->id, id)) {
-        describe_groups_free(r->other);
-        if (find_group(r->request, id, &r->other, e) != 0)
+    struct describe_groups *other = hashmap_get(&r->others, bytes_str(id));
+
+    if (other == NULL && r->others.n == OTHER_GROUPS_MAX)
+        return err_set(e, LEAT_ETOOBIG, "a reset is limited to the offsets of %d other groups",
+                       OTHER_GROUPS_MAX);
+    if (other == NULL) {
+        if (find_group(r->request, id, &other, e) != 0) {
+            describe_groups_free(other);
             return e->code;
+        }
+        hashmap_put(&r->others, bytes_str(id), other);
     }
-    *out = (struct seek){SEEK_OFFSET, committed_of(r->other->groups, m)};
+    *out = (struct seek){SEEK_OFFSET, committed_of(other->groups, m)};
     if (out->n >= 0)
         return 0;
     return err_set(e, LEAT_EINVAL, "the group %s has no offset for %s/%d", id, m->topic,
@@ -232,12 +251,17 @@ static int read_target(struct reset *r, const char *to, const struct move *m, st
 // Records a partition's new offset. If a partition is named twice, the last target wins.
 static void note_move(struct reset *r, struct move m)
 {
-    for (size_t i = 0; i < r->n; i++) {
-        if (r->moves[i].partition == m.partition && strcmp(r->moves[i].topic, m.topic) == 0) {
-            r->moves[i] = m;
-            return;
-        }
+    struct arena *arena = r->request->arena;
+    struct bytes key = bytes_str(arena_printf(arena, "%s/%d", m.topic, m.partition));
+    size_t *index = hashmap_get(&r->planned, key);
+
+    if (index != NULL) {
+        r->moves[*index] = m;
+        return;
     }
+    index = arena_alloc(arena, sizeof *index);
+    *index = r->n;
+    hashmap_put(&r->planned, key, index);
     ARRAY_PUSH(r->moves, r->n, r->cap, m);
 }
 
@@ -295,10 +319,14 @@ static int plan_choice(struct reset *r, const struct value *choice, const char *
 
     if (rc == 0 && only.type == VALUE_INT)
         rc = broker_call_check_partition(&t, only.i, e);
-    for (int32_t p = 0; rc == 0 && p < t.n_partitions; p++)
-        if (only.type != VALUE_INT || only.i == p)
-            rc = plan_move(r, t.id, (struct move){.topic = name, .partition = p},
-                           own != NULL ? own : to, e);
+    if (rc != 0)
+        return rc;
+    int32_t first = only.type == VALUE_INT ? (int32_t)only.i : 0;
+    int32_t end = only.type == VALUE_INT ? first + 1 : t.n_partitions;
+
+    for (int32_t p = first; rc == 0 && p < end; p++)
+        rc = plan_move(r, t.id, (struct move){.topic = name, .partition = p},
+                       own != NULL ? own : to, e);
     return rc;
 }
 
@@ -396,7 +424,10 @@ static int reset(struct broker_call *d, struct err *e)
                       .dry = http_bool(d->call, "dry_run"),
                       .now_ms = clock_wall_ms(clock_system())};
     int rc = find_group(d, http_text(d->call, "group"), &r.own, e);
+    void *other;
 
+    hashmap_init(&r.planned, random_entropy_u64());
+    hashmap_init(&r.others, r.planned.seed);
     if (rc == 0)
         rc = plan(&r, e);
     if (rc == 0 && !r.dry)
@@ -405,7 +436,10 @@ static int reset(struct broker_call *d, struct err *e)
         put_reset(&r, d->out);
     heap_free(r.moves);
     describe_groups_free(r.own);
-    describe_groups_free(r.other);
+    for (size_t i = 0; hashmap_next(&r.others, &i, NULL, &other);)
+        describe_groups_free(other);
+    hashmap_deinit(&r.others);
+    hashmap_deinit(&r.planned);
     return rc;
 }
 

@@ -5,6 +5,7 @@
 #include "runtime/jobs/dlq/error_cause_group.h"
 #include "runtime/base/number.h"
 #include "runtime/record/json_put.h"
+#include "runtime/base/minmax.h"
 
 enum { CAUSES_MAX = 100, BLOCKED_MAX = 100 };
 
@@ -19,13 +20,24 @@ enum { CAUSES_MAX = 100, BLOCKED_MAX = 100 };
      HTTP_OPTIONAL}
 // clang-format on
 
+static struct parked_filter filter_of(struct http_call *c)
+{
+    return (struct parked_filter){.class = http_text(c, "class"),
+                                  .key = http_text(c, "key"),
+                                  .cause = http_text(c, "cause"),
+                                  .state = http_text(c, "state")};
+}
+
+static struct parked_set empty_set(struct http_call *c, struct hosted_job *j)
+{
+    return (struct parked_set){
+        .job = hosted_job_name(j), .path = j->db, .deserializer = api_deserializer(c, j)};
+}
+
 static int load_chosen(struct http_call *c, struct hosted_job *j, struct parked_set *l,
                        struct err *e)
 {
-    struct parked_filter f = {.class = http_text(c, "class"),
-                              .key = http_text(c, "key"),
-                              .cause = http_text(c, "cause"),
-                              .state = http_text(c, "state")};
+    struct parked_filter f = filter_of(c);
     int rc = parked_set_load(l, hosted_job_name(j), j->db, false, api_deserializer(c, j), e);
 
     if (rc == 0)
@@ -131,13 +143,19 @@ static int list_job(struct http_call *c, struct hosted_job *j, void *arg, struct
     const char *job = arena_strdup(&c->arena, hosted_job_name(j));
     int order = strcmp(job, at->job);
     struct parked_file *f = NULL;
-    struct parked_set l;
+    struct parked_filter filter = filter_of(c);
+    struct parked_page page = {order == 0 ? add_saturated(at->id, 1) : 0, c->limit - at->n + 1,
+                               &filter};
 
     if (order < 0)
         return 0;
-    int rc = load_chosen(c, j, &l, e);
+    struct parked_set l = empty_set(c, j);
+    int rc = parked_filter_check(&filter, e);
     if (rc == 0)
         rc = parked_file_open(&f, l.path, e);
+    if (rc == 0)
+        rc = parked_set_load_page(&l, f, page, e);
+    parked_set_choose(&l, &filter);
     for (size_t i = 0; i < l.n && rc == 0; i++) {
         const struct parked_record *r = &l.rows[i];
 
@@ -236,7 +254,7 @@ const struct http_route route_parked_causes = {
 
 // --- one record ---
 
-static int put_record(struct http_call *c, const struct parked_set *l, struct parked_file *f,
+static int put_record(struct http_call *c, struct parked_set *l, struct parked_file *f,
                       struct err *e)
 {
     struct buf *out = &c->answer.body;
@@ -245,6 +263,8 @@ static int put_record(struct http_call *c, const struct parked_set *l, struct pa
 
     if (number_parse_int(bytes_str(http_text(c, "id")), &id) != 0)
         return err_set(e, LEAT_EUSAGE, "the id of a parked record must be an integer");
+    if (parked_set_load_page(l, f, (struct parked_page){.first = id, .n = 1}, e) != 0)
+        return e->code;
     const struct parked_record *r = parked_set_find(l, id, e);
     int rc = r != NULL ? parked_file_get(f, id, &row, e) : LEAT_ENOTFOUND;
     if (rc != 1)
@@ -267,12 +287,11 @@ static void show(struct http_call *c)
     struct hosted_job *j = api_job_with_db(c);
     struct parked_file *f = NULL;
     struct err e = {0};
-    struct parked_set l;
 
     if (j == NULL)
         return;
-    if (parked_set_load(&l, hosted_job_name(j), j->db, false, api_deserializer(c, j), &e) != 0 ||
-        parked_file_open(&f, l.path, &e) != 0 || put_record(c, &l, f, &e) < 0)
+    struct parked_set l = empty_set(c, j);
+    if (parked_file_open(&f, l.path, &e) != 0 || put_record(c, &l, f, &e) < 0)
         http_answer_failed(&c->answer, &e);
     parked_file_close(f);
     parked_set_deinit(&l);

@@ -15,6 +15,7 @@
 #include "runtime/record/json_put.h"
 #include "runtime/registry/schema_registry.h"
 #include "runtime/schema/schema_lookup_blocking.h"
+#include "runtime/base/array.h"
 
 // Sends a request to the embedded registry, as remote_perform does to an external one.
 static int request_embedded(void *call, const struct remote_request *q, struct arena *a,
@@ -157,19 +158,34 @@ static bool group_reads(const struct described_group *g, const char *topic)
     return false;
 }
 
+static int find_readers(struct broker *broker, const struct name *topics,
+                        struct describe_groups **out)
+{
+    struct bytes *names = NULL;
+    size_t n = 0, cap = 0;
+
+    for (; topics != NULL; topics = topics->next)
+        ARRAY_PUSH(names, n, cap, bytes_str(topics->text));
+    int rc = describe_groups_reading(broker, names, n, out, NULL);
+
+    heap_free(names);
+    return rc;
+}
+
 // Writes the groups that read the subject's topics; null on an external cluster or after an error.
 static void put_groups(struct http_call *c, const char *subject)
 {
     struct broker *broker = server_home(api_server(c))->broker;
     struct buf *out = &c->answer.body;
+    const struct name *topics = users_of(c, subject).topics;
     struct describe_groups *all;
 
-    if (broker == NULL || describe_groups(broker, BYTES_NULL, &all, NULL) != 0) {
+    if (broker == NULL || find_readers(broker, topics, &all) != 0) {
         json_put_text(out, "groups", NULL);
         return;
     }
     json_put_open(out, "groups", '[');
-    for (const struct name *t = users_of(c, subject).topics; t != NULL; t = t->next) {
+    for (const struct name *t = topics; t != NULL; t = t->next) {
         for (const struct described_group *g = all->groups; g < all->groups + all->n; g++) {
             if (!group_reads(g, t->text) || !caller_may(c->caller, PERMIT_DESCRIBE_GROUP, g->id))
                 continue;

@@ -5,6 +5,7 @@
 #include "projections/jobfile.h"
 #include "runtime/api/broker_call.h"
 #include "runtime/base/array.h"
+#include "runtime/base/hashmap.h"
 #include "runtime/base/limits.h"
 #include "runtime/client/kafka/client.h"
 #include "runtime/record/json_put.h"
@@ -22,8 +23,16 @@ struct job_input {
     int64_t next;
 };
 
+// A group that reads a topic, with its offsets there.
+struct group_reader {
+    struct bytes id;
+    const struct describe_offset *first, *end;
+    struct group_reader *next; // the topic's next group, in the order of their ids
+};
+
 struct topic_consumers {
     struct describe_groups *groups;
+    struct hashmap readers;   // the first struct group_reader of each topic id
     struct hosted_job **jobs; // references to the server's jobs, released by consumers_deinit
     size_t n_jobs;
     struct job_input *inputs;
@@ -40,7 +49,44 @@ static int add_input(void *arg, const struct jobfile_input *in)
     return 0;
 }
 
-static int consumers_gather(struct broker_call *d, struct topic_consumers *a, struct err *e)
+static struct bytes id_bytes(const struct uuid *id)
+{
+    return bytes_of(id->b, sizeof id->b);
+}
+
+// Puts the group at the front of the readers of each of its topics.
+static void index_group(struct topic_consumers *a, const struct described_group *g,
+                        struct arena *arena)
+{
+    struct group_reader *r = NULL;
+
+    for (const struct describe_offset *o = g->offsets; o < g->offsets + g->n_offsets; o++) {
+        if (r == NULL || !uuid_eq(r->first->topic_id, o->topic_id)) {
+            r = arena_alloc(arena, sizeof *r);
+            *r = (struct group_reader){.id = g->id, .first = o};
+            r->next = hashmap_put(&a->readers, id_bytes(&o->topic_id), r);
+        }
+        r->end = o + 1;
+    }
+}
+
+static int gather_groups(struct broker_call *d, const struct broker_topic *topics, size_t n,
+                         struct topic_consumers *a, struct err *e)
+{
+    struct bytes *names = arena_alloc(d->arena, n * sizeof *names);
+
+    for (size_t i = 0; i < n; i++)
+        names[i] = bytes_str(topics[i].name);
+    int rc = describe_groups_reading(d->broker, names, n, &a->groups, e);
+
+    for (size_t i = rc == 0 ? a->groups->n : 0; i-- > 0;)
+        index_group(a, &a->groups->groups[i], d->arena);
+    return rc;
+}
+
+// Finds the jobs and groups that read any of the topics.
+static int consumers_gather(struct broker_call *d, const struct broker_topic *topics,
+                            size_t n_topics, struct topic_consumers *a, struct err *e)
 {
     const char **names;
     size_t n = api_job_names(d->call, &names);
@@ -55,7 +101,7 @@ static int consumers_gather(struct broker_call *d, struct topic_consumers *a, st
         a->known[a->n_jobs] = j->db != NULL && jobfile_inputs(j->db, add_input, a, e) == 0;
         a->jobs[a->n_jobs++] = j;
     }
-    return describe_groups(d->broker, BYTES_NULL, &a->groups, e);
+    return gather_groups(d, topics, n_topics, a, e);
 }
 
 static void consumers_deinit(struct topic_consumers *a)
@@ -63,6 +109,7 @@ static void consumers_deinit(struct topic_consumers *a)
     for (size_t i = 0; i < a->n_jobs; i++)
         hosted_job_release(a->jobs[i]);
     heap_free(a->inputs);
+    hashmap_deinit(&a->readers);
     describe_groups_free(a->groups);
 }
 
@@ -96,19 +143,15 @@ static void put_job(struct broker_call *d, const struct topic_consumers *a, size
     put_reader(d, "job", bytes_str(hosted_job_name(a->jobs[job])), lag);
 }
 
-static void put_group(struct broker_call *d, const struct described_group *g, struct uuid topic)
+static void put_group(struct broker_call *d, const struct group_reader *r)
 {
     struct lag lag = {0, 0};
-    bool reads = false;
 
-    for (const struct describe_offset *o = g->offsets; o < g->offsets + g->n_offsets; o++) {
-        if (!uuid_eq(o->topic_id, topic))
-            continue;
-        reads = true;
+    if (!caller_may(d->call->caller, PERMIT_DESCRIBE_GROUP, r->id))
+        return;
+    for (const struct describe_offset *o = r->first; o < r->end; o++)
         lag_add_offset(&lag, d->broker, o);
-    }
-    if (reads && caller_may(d->call->caller, PERMIT_DESCRIBE_GROUP, g->id))
-        put_reader(d, "group", g->id, lag);
+    put_reader(d, "group", r->id, lag);
 }
 
 // --- reading ---
@@ -170,35 +213,47 @@ static void put_topic(struct broker_call *d, const struct broker_topic *t,
     for (size_t i = 0; i < a->n_jobs; i++)
         if (a->jobs[i]->plan != NULL && plan_reads(a->jobs[i]->plan, bytes_str(t->name)))
             put_job(d, a, i, t);
-    for (size_t i = 0; i < a->groups->n; i++)
-        put_group(d, &a->groups->groups[i], t->id);
+    for (const struct group_reader *r = hashmap_get(&a->readers, id_bytes(&t->id)); r != NULL;
+         r = r->next)
+        put_group(d, r);
     json_put_close(d->out, ']');
+}
+
+// Finds the topics of the requested page, and one more if the list continues. Returns their number.
+static size_t find_page(struct broker_call *d, struct broker_topic **out)
+{
+    struct bytes after = bytes_str(http_text(d->call, "after"));
+    size_t wanted = d->call->limit + 1, n = 0, n_read = wanted;
+
+    *out = arena_alloc(d->arena, wanted * sizeof **out);
+    while (n < wanted && n_read == wanted) {
+        struct broker_topic *read;
+
+        n_read = describe_topics_page(d->broker, after, wanted, d->arena, &read);
+        for (size_t i = 0; i < n_read && n < wanted; i++) {
+            after = bytes_str(read[i].name);
+            if (!read[i].internal && caller_may_describe_topic(d->call->caller, read[i].name))
+                (*out)[n++] = read[i];
+        }
+    }
+    return n;
 }
 
 static int list(struct broker_call *d, struct err *e)
 {
-    const char *last = http_text(d->call, "after"), *next = NULL;
-    struct broker_topic *all;
-    size_t n = describe_all_topics(d->broker, d->arena, &all), n_listed = 0;
+    struct broker_topic *page;
+    size_t n_found = find_page(d, &page), n = n_found - (n_found > d->call->limit);
     struct topic_consumers a;
-    int rc = consumers_gather(d, &a, e);
+    int rc = consumers_gather(d, page, n, &a, e);
 
     json_put_open(d->out, NULL, '{');
     json_put_open(d->out, "items", '[');
     for (size_t i = 0; i < n && rc == 0; i++) {
-        if (all[i].internal || (last != NULL && strcmp(all[i].name, last) <= 0) ||
-            !caller_may_describe_topic(d->call->caller, all[i].name))
-            continue;
-        if (n_listed++ == d->call->limit) {
-            next = last;
-            break;
-        }
-        put_topic(d, &all[i], &a, false);
+        put_topic(d, &page[i], &a, false);
         json_put_close(d->out, '}');
-        last = all[i].name;
     }
     json_put_close(d->out, ']');
-    json_put_text(d->out, "next", next);
+    json_put_text(d->out, "next", n < n_found ? page[n - 1].name : NULL);
     json_put_close(d->out, '}');
     consumers_deinit(&a);
     return rc;
@@ -237,7 +292,7 @@ static int put_settings(struct broker_call *d, struct err *e)
 static int show(struct broker_call *d, struct err *e)
 {
     struct topic_consumers a;
-    int rc = consumers_gather(d, &a, e);
+    int rc = consumers_gather(d, &d->topic, 1, &a, e);
 
     if (rc == 0) {
         put_topic(d, &d->topic, &a, true);

@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "runtime/base/array.h"
+#include "runtime/base/random.h"
 #include "runtime/broker/core.h"
 #include "runtime/broker/groups/consumer_group.h"
 #include "runtime/log/read_committed_scan.h"
@@ -19,7 +20,11 @@ enum { TIMEOUT_S = 30 };
 struct groups_query {
     struct describe_groups result;
     struct broker *broker;
-    struct bytes id;
+    void (*select)(struct groups_query *q, struct groups *gs); // copies the wanted groups
+    struct bytes id;       // the wanted group, or the one before the wanted page
+    size_t limit;          // the size of the wanted page
+    struct hashmap topics; // the names of the wanted topics; empty: all are wanted
+    size_t cap_groups;
     struct loop_message message;
     sem_t done;
     atomic_int refs;
@@ -101,7 +106,8 @@ struct describe_partition describe_partition(struct broker *b, struct uuid topic
 
 static void add_offset(struct groups_query *q, const struct topic *t, struct describe_offset o)
 {
-    if (t == NULL || o.partition < 0 || o.partition >= t->n_partitions)
+    if (t == NULL || o.partition < 0 || o.partition >= t->n_partitions ||
+        (q->topics.n > 0 && hashmap_get(&q->topics, bytes_str(t->name)) == NULL))
         return;
     o.topic = arena_strdup(&q->arena, t->name);
     o.topic_id = t->id;
@@ -168,8 +174,10 @@ static void copy_consumers(struct groups_query *q, const struct consumer_group *
 
 static void copy_group(struct groups_query *q, const struct group_entry *entry)
 {
-    struct described_group *g = &q->result.groups[q->result.n++];
     void *value;
+
+    ARRAY_RESERVE(q->result.groups, q->cap_groups, q->result.n + 1);
+    struct described_group *g = &q->result.groups[q->result.n++];
 
     *g = (struct described_group){.id = arena_copy(&q->arena, entry->group.id)};
     q->n_offsets = 0;
@@ -190,18 +198,62 @@ static void copy_group(struct groups_query *q, const struct group_entry *entry)
         g->offsets[g->n_offsets] = q->offsets[g->n_offsets];
 }
 
+static void select_one(struct groups_query *q, struct groups *gs)
+{
+    const struct group_entry *entry = groups_find(gs, q->id);
+
+    if (entry != NULL)
+        copy_group(q, entry);
+}
+
+static void select_page(struct groups_query *q, struct groups *gs)
+{
+    struct ordered_node *node = ordered_set_after(&gs->in_order, q->id);
+
+    for (; node != NULL && q->result.n < q->limit;
+         node = ordered_set_after(&gs->in_order, node->key))
+        copy_group(q, container_of(node, struct group_entry, in_order));
+    q->result.more = node != NULL;
+}
+
+static void copy_if_reading(struct groups_query *q, struct group_entry *entry, struct hashmap *seen)
+{
+    if (hashmap_put(seen, entry->group.id, entry) != NULL)
+        return;
+    copy_group(q, entry);
+    q->result.n -= q->n_offsets == 0;
+}
+
+// Finds groups by their committed offsets. A group that only has assignments has members, and
+// therefore a pending timeout.
+static void select_reading(struct groups_query *q, struct groups *gs)
+{
+    struct hashmap seen;
+    struct bytes topic;
+    void *unused;
+    size_t n;
+
+    hashmap_init(&seen, q->topics.seed);
+    for (size_t i = 0; hashmap_next(&q->topics, &i, &topic, &unused);) {
+        struct committed **all = committed_of_topic(gs, topic, &n);
+
+        for (size_t k = 0; k < n; k++)
+            copy_if_reading(q, committed_group(all[k]), &seen);
+        heap_free((void *)all);
+    }
+    for (struct ordered_node *node = ordered_set_after(&gs->timed, BYTES_NULL);
+         node != NULL && q->topics.n > 0; node = ordered_set_after(&gs->timed, node->key))
+        copy_if_reading(q, container_of(node, struct group_entry, timed), &seen);
+    hashmap_deinit(&seen);
+}
+
 static void on_query(struct loop_message *m)
 {
     struct groups_query *q = container_of(m, struct groups_query, message);
-    struct groups *gs = &q->broker->groups;
-    struct bytes id;
-    void *entry;
 
     q->is_leader = broker_leads(q->broker);
-    q->result.groups = arena_alloc(&q->arena, (gs->by_id.n + 1) * sizeof *q->result.groups);
-    for (size_t i = 0; q->is_leader && hashmap_next(&gs->by_id, &i, &id, &entry);)
-        if (bytes_is_null(q->id) || bytes_eq(id, q->id))
-            copy_group(q, entry);
+    if (q->is_leader)
+        q->select(q, &q->broker->groups);
     sem_post(&q->done);
     describe_groups_free(&q->result);
 }
@@ -221,6 +273,14 @@ static int by_partition(const void *left, const void *right)
     int by_topic = strcmp(a->topic, b->topic);
 
     return by_topic != 0 ? by_topic : a->partition - b->partition;
+}
+
+const struct describe_offset *described_group_offset(const struct described_group *g,
+                                                     const char *topic, int32_t partition)
+{
+    struct describe_offset wanted = {.topic = topic, .partition = partition};
+
+    return bsearch(&wanted, g->offsets, g->n_offsets, sizeof wanted, by_partition);
 }
 
 // Merges each partition's two entries, its committed offset and its assigned member, into one.
@@ -256,7 +316,7 @@ static bool await_result(struct groups_query *q)
     return true;
 }
 
-int describe_groups(struct broker *b, struct bytes id, struct describe_groups **out, struct err *e)
+static struct groups_query *query_new(struct broker *b, struct bytes id)
 {
     struct groups_query *q = heap_alloc(sizeof *q);
 
@@ -264,17 +324,55 @@ int describe_groups(struct broker *b, struct bytes id, struct describe_groups **
     arena_init(&q->arena);
     sem_init(&q->done, 0, 0);
     q->id = bytes_is_null(id) ? id : arena_copy(&q->arena, id);
-    loop_post(b->loop, &q->message);
+    ARRAY_RESERVE(q->result.groups, q->cap_groups, 1);
+    return q;
+}
+
+static int query_run(struct groups_query *q, struct describe_groups **out, struct err *e)
+{
+    loop_post(q->broker->loop, &q->message);
     *out = NULL;
     if (!await_result(q) || !q->is_leader) {
         describe_groups_free(&q->result);
         return err_set(e, LEAT_EBUSY, "this server does not coordinate groups at the moment");
     }
-    qsort(q->result.groups, q->result.n, sizeof *q->result.groups, by_id);
+    if (q->select == select_reading)
+        qsort(q->result.groups, q->result.n, sizeof *q->result.groups, by_id);
     for (size_t i = 0; i < q->result.n; i++)
         join_offsets(&q->result.groups[i]);
     *out = &q->result;
     return 0;
+}
+
+int describe_groups(struct broker *b, struct bytes id, struct describe_groups **out, struct err *e)
+{
+    struct groups_query *q = query_new(b, id);
+
+    ASSERT(!bytes_is_null(id));
+    q->select = select_one;
+    return query_run(q, out, e);
+}
+
+int describe_groups_page(struct broker *b, struct bytes after, size_t limit,
+                         struct describe_groups **out, struct err *e)
+{
+    struct groups_query *q = query_new(b, after);
+
+    q->select = select_page;
+    q->limit = limit;
+    return query_run(q, out, e);
+}
+
+int describe_groups_reading(struct broker *b, const struct bytes *topics, size_t n,
+                            struct describe_groups **out, struct err *e)
+{
+    struct groups_query *q = query_new(b, BYTES_NULL);
+
+    q->select = select_reading;
+    hashmap_init(&q->topics, random_entropy_u64());
+    for (size_t i = 0; i < n; i++)
+        hashmap_put(&q->topics, topics[i], q);
+    return query_run(q, out, e);
 }
 
 void describe_groups_free(struct describe_groups *c)
@@ -287,6 +385,8 @@ void describe_groups_free(struct describe_groups *c)
         return;
     sem_destroy(&q->done);
     arena_deinit(&q->arena);
+    hashmap_deinit(&q->topics);
+    heap_free(q->result.groups);
     heap_free(q->offsets);
     heap_free(q);
 }

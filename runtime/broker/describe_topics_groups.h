@@ -16,6 +16,9 @@ enum describe_effort {
 
 // Lists all topics, including internal ones, sorted by name.
 size_t describe_all_topics(struct broker *b, struct arena *a, struct broker_topic **out);
+// Lists at most `limit` topics whose names follow `after`, or the first ones for BYTES_NULL.
+size_t describe_topics_page(struct broker *b, struct bytes after, size_t limit, struct arena *a,
+                            struct broker_topic **out);
 
 // Acquires a reference to a partition; *out is NULL if it has never been used. LEAT_EAGAIN: it is
 // closed and `effort` lacks DESCRIBE_OPEN. LEAT_ENOTFOUND: the topic was deleted.
@@ -57,15 +60,27 @@ struct described_group {
     size_t n_members, n_offsets;
 };
 
+// Returns the group's entry for a partition, or NULL.
+const struct describe_offset *described_group_offset(const struct described_group *g,
+                                                     const char *topic, int32_t partition);
+
 struct describe_groups {
     struct described_group *groups; // sorted by id
     size_t n;
+    bool more; // further groups follow this page
 };
 
-// Describes the group with this id, if any, or all groups for BYTES_NULL. The broker must be
-// started. LEAT_EBUSY: it is not the leader, or its loop does not respond.
+// Describes the group with this id, if any. The broker must be started. LEAT_EBUSY: it is not the
+// leader, or its loop does not respond.
 int describe_groups(struct broker *b, struct bytes id, struct describe_groups **out,
                     struct err *e) LEAT_CHECKED;
+// Describes at most `limit` groups whose ids follow `after`, or the first ones for BYTES_NULL.
+int describe_groups_page(struct broker *b, struct bytes after, size_t limit,
+                         struct describe_groups **out, struct err *e) LEAT_CHECKED;
+// Describes the groups that have an offset or an assignment for one of these topics. The offsets of
+// other topics are left out.
+int describe_groups_reading(struct broker *b, const struct bytes *topics, size_t n,
+                            struct describe_groups **out, struct err *e) LEAT_CHECKED;
 void describe_groups_free(struct describe_groups *c);
 
 #endif

@@ -4,26 +4,43 @@
 #include "runtime/broker/access_control.h"
 
 // --- partitions that are being opened ---
+static struct bytes key_of(const struct awaited_slot *a)
+{
+    _Static_assert(offsetof(struct awaited_slot, partition) ==
+                       offsetof(struct awaited_slot, topic) + sizeof a->topic,
+                   "the two fields form one key");
+    return bytes_of(&a->topic, sizeof a->topic + sizeof a->partition);
+}
+
+static void note_unopened(struct request *r, struct awaited_slot *a)
+{
+    if (ordered_set_find(&r->unopened, key_of(a)) == NULL)
+        ordered_set_add(&r->unopened, &a->failed, key_of(a));
+}
+
 int request_slot_by_id(struct request *r, struct uuid topic, int32_t partition, struct slot **out,
                        struct err *e)
 {
-    struct awaited_slot *a;
+    struct awaited_slot wanted = {.topic = topic, .partition = partition}, *a;
+    struct ordered_node *failed = ordered_set_find(&r->unopened, key_of(&wanted));
 
     if (!broker_leads(r->broker))
         return err_set(e, LEAT_EFENCED, "another node is the leader");
     if (r->offloaded)
         return slot_get_by_id(&r->broker->slots, topic, partition, out, e);
-    for (struct link *i = r->unopened.next; i != &r->unopened; i = i->next) {
-        a = container_of(i, struct awaited_slot, link);
-        if (a->partition == partition && uuid_eq(a->topic, topic))
-            return err_set(e, a->rc, "the partition cannot be opened: %s", err_name(a->rc));
+    if (failed != NULL) {
+        a = container_of(failed, struct awaited_slot, failed);
+        return err_set(e, a->rc, "the partition cannot be opened: %s", err_name(a->rc));
     }
     int rc = slot_try_get_by_id(&r->broker->slots, topic, partition, out, e);
     if (rc == 0 || rc == LEAT_ENOTFOUND)
         return rc;
     a = arena_alloc(&r->arena, sizeof *a);
     *a = (struct awaited_slot){.topic = topic, .partition = partition, .rc = rc};
-    list_push(rc == LEAT_EBUSY ? &r->opening : &r->unopened, &a->link);
+    if (rc == LEAT_EBUSY)
+        list_push(&r->opening, &a->link);
+    else
+        note_unopened(r, a);
     return rc;
 }
 
@@ -85,7 +102,10 @@ static bool slots_check(struct wait *w, bool expired)
         if (a->rc == LEAT_EBUSY)
             return false;
         list_remove(&a->link);
-        list_push(a->rc == 0 ? &r->opened : &r->unopened, &a->link);
+        if (a->rc == 0)
+            list_push(&r->opened, &a->link);
+        else
+            note_unopened(r, a);
     }
     resume(r);
     return true;

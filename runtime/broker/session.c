@@ -156,7 +156,6 @@ static struct request *request_new(struct session *s, struct frame *f, struct er
     list_init(&r->wait.link);
     list_init(&r->opening);
     list_init(&r->opened);
-    list_init(&r->unopened);
     list_push(&s->requests, &r->link);
     s->n_requests++;
     arena_init(&r->arena);

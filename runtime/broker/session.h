@@ -57,6 +57,7 @@ struct api;
 // A partition that was not open when a request asked for it (request_wait.h).
 struct awaited_slot {
     struct link link;
+    struct ordered_node failed; // node in request.unopened; its key is `topic` and `partition`
     struct uuid topic;
     int32_t partition;
     struct slot *slot; // keeps the partition open until the request ends
@@ -77,7 +78,8 @@ struct request {
     // Lets go of what op holds when nobody waits for the answer any more. NULL: op cannot be given
     // up, or holds nothing.
     void (*drop)(struct request *r);
-    struct link opening, opened, unopened; // awaited slots: under way, held, and failed
+    struct link opening, opened;           // awaited slots: under way, and held
+    struct ordered_set unopened;           // awaited slots that failed to open
     void (*then)(struct request *r);       // continues the handler after a wait of request_wait.h
     int n_changes;                         // submitted commands of the metadata that have not ended
     bool offloaded;                        // another thread is working on the request

@@ -29,18 +29,24 @@ int broker_topic_info(struct broker *b, struct bytes name, struct broker_topic *
     return t == NULL ? err_set(e, LEAT_ENOTFOUND, "no such topic: %.*s", BYTES_FMT(name)) : 0;
 }
 
-size_t describe_all_topics(struct broker *b, struct arena *a, struct broker_topic **out)
+size_t describe_topics_page(struct broker *b, struct bytes after, size_t limit, struct arena *a,
+                            struct broker_topic **out)
 {
     size_t n;
 
     pthread_mutex_lock(&b->slots.lock);
-    struct topic **all = metadata_topics(&b->metadata, &n);
+    struct topic **all = metadata_topics_page(&b->metadata, after, limit, &n);
     *out = arena_alloc(a, n * sizeof **out);
     for (size_t i = 0; i < n; i++)
         topic_copy(all[i], &(*out)[i]);
     pthread_mutex_unlock(&b->slots.lock);
     heap_free(all);
     return n;
+}
+
+size_t describe_all_topics(struct broker *b, struct arena *a, struct broker_topic **out)
+{
+    return describe_topics_page(b, BYTES_NULL, SIZE_MAX, a, out);
 }
 
 static int create_with(struct broker *b, struct metadata_command c,

@@ -12,6 +12,9 @@
 #include "runtime/base/varint.h"
 #include "runtime/wire/codec.h"
 
+// A short request can name the same large item again and again, so arrays stop at this size.
+#define ENCODED_BYTES_MAX ((size_t)256 * 1024 * 1024)
+
 struct writer {
     struct buf *buf;
     struct wire_gaps *gaps; // NULL: records are copied
@@ -167,7 +170,9 @@ static int write_array(struct writer *w, const struct wire_field *f, const uint8
 
     ASSERT(array.n <= 0 || array.items != NULL);
     for (int32_t i = 0; i < array.n && rc == 0; i++)
-        rc = write_value(w, f, (const uint8_t *)array.items + (size_t)i * size);
+        rc = w->buf->n > ENCODED_BYTES_MAX
+                 ? fail(w, LEAT_ETOOBIG, f->name, "the message is larger than 256 MiB")
+                 : write_value(w, f, (const uint8_t *)array.items + (size_t)i * size);
     return rc;
 }
 

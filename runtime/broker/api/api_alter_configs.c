@@ -4,6 +4,7 @@
 // settings of a resource, the second changes individual ones. A resource's changes are validated
 // and stored atomically, as one metadata command.
 #include "runtime/broker/api/api_handlers.h"
+#include "runtime/broker/api/name_counts.h"
 
 #define CHANGES_MAX 1000 // limit on changed settings per resource
 
@@ -23,28 +24,23 @@ struct alteration {
     struct metadata_command command;
 };
 
-static bool has_item(struct bytes list, struct bytes wanted)
-{
-    struct bytes item;
-
-    while (config_next_item(&list, &item))
-        if (bytes_eq(item, wanted))
-            return true;
-    return false;
-}
-
 // Appends to `out` the items of the comma-separated list `from` that are not in the list `other`.
 static void add_items(struct buf *out, struct bytes from, struct bytes other)
 {
+    struct arena arena = {0};
+    struct name_counts others = {.arena = &arena};
     struct bytes item;
 
+    while (config_next_item(&other, &item))
+        name_counts_add(&others, item);
     while (config_next_item(&from, &item)) {
-        if (has_item(other, item))
+        if (name_counts_find(&others, item) != NULL)
             continue;
         if (out->n > 0)
             buf_append_byte(out, ',');
         buf_append_bytes(out, item);
     }
+    arena_deinit(&arena);
 }
 
 static struct bytes current_value(const struct alteration *a, const struct config_entry *entry)
@@ -131,11 +127,22 @@ static int16_t check_change(const struct alteration *a, const struct change *c,
 
 static bool has_duplicate(const struct alteration *a)
 {
+    struct name_counts names = {.arena = &a->request->arena};
+
     for (int i = 0; i < a->n_changes; i++)
-        for (int k = 0; k < i; k++)
-            if (bytes_eq(a->changes[i].name, a->changes[k].name))
-                return true;
+        if (name_counts_add(&names, a->changes[i].name)->n > 1)
+            return true;
     return false;
+}
+
+static int16_t check_combination(const struct alteration *a, struct err *e)
+{
+    struct topic_change change = {.kept = a->topic->settings,
+                                  .n_kept = a->command.keep ? a->topic->n_settings : 0,
+                                  .changes = a->command.settings,
+                                  .n_changes = a->command.n_settings};
+
+    return topic_config_check_change(&change, e) < 0 ? KAFKA_INVALID_CONFIG : KAFKA_OK;
 }
 
 static int16_t find_resource(struct alteration *a, struct err *e)
@@ -178,7 +185,7 @@ static int16_t make_command(struct alteration *a, struct err *e)
         error = check_change(a, &a->changes[i], &settings[i], e);
     a->command.settings = settings;
     a->command.n_settings = a->n_changes;
-    return error;
+    return error == KAFKA_OK && a->topic != NULL ? check_combination(a, e) : error;
 }
 
 // --- the requests ---

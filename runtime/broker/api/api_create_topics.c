@@ -4,6 +4,7 @@
 // settings, numbers. "Create it unless it is there" depends on that: for a topic that is there the
 // answer is that it is, whatever else was asked.
 #include "runtime/broker/api/api_handlers.h"
+#include "runtime/broker/api/name_counts.h"
 
 static int16_t check_shape(const struct request *r, const struct create_topics_request_topic *in,
                            struct err *e)
@@ -41,24 +42,8 @@ static int16_t check_configs(const struct create_topics_request_topic *in,
             return KAFKA_INVALID_CONFIG;
         settings[i] = (struct topic_setting){c->name, c->value};
     }
-    return KAFKA_OK;
-}
-
-static bool is_twice(const struct create_topics_request *q, struct bytes name)
-{
-    int n = 0;
-
-    for (int32_t i = 0; i < q->topics.n; i++)
-        n += bytes_eq(q->topics.items[i].name, name);
-    return n > 1;
-}
-
-static bool is_answered(const struct create_topics_response *res, struct bytes name)
-{
-    for (int32_t i = 0; i < res->topics.n; i++)
-        if (bytes_eq(res->topics.items[i].name, name))
-            return true;
-    return false;
+    struct topic_change change = {.changes = settings, .n_changes = in->configs.n};
+    return topic_config_check_change(&change, e) < 0 ? KAFKA_INVALID_CONFIG : KAFKA_OK;
 }
 
 static int16_t create_error(int rc)
@@ -95,8 +80,6 @@ static int16_t check_name(struct request *r, const struct create_topics_request_
     struct broker *b = r->broker;
     int rc;
 
-    if (is_twice(r->body, in->name))
-        return err_set(e, 0, "duplicate topic in the request"), KAFKA_INVALID_REQUEST;
     if (permission_check(r, ACL_TOPIC, in->name) != KAFKA_OK)
         return err_set(e, 0, "%.*s", BYTES_FMT(permission_message(r))),
                KAFKA_TOPIC_AUTHORIZATION_FAILED;
@@ -194,6 +177,36 @@ static void create_one(struct request *r, const struct create_topics_request_top
     fill_configs(r, &c, out);
 }
 
+// Answers each name once. Topics beyond the number that can exist are refused without listing their
+// settings, which take a thousand times the memory of their request.
+static void create_all(struct request *r, struct create_topics_response *res)
+{
+    const struct create_topics_request *q = r->body;
+    struct name_counts names = {.arena = &r->arena};
+    struct err twice, too_many;
+
+    err_set(&twice, LEAT_EINVAL, "duplicate topic in the request");
+    err_set(&too_many, LEAT_ELIMIT, "the limit of %d topics is reached", TOPICS_MAX);
+    for (int32_t i = 0; i < q->topics.n; i++)
+        name_counts_add(&names, q->topics.items[i].name);
+    for (int32_t i = 0; i < q->topics.n; i++) {
+        struct name_count *count = name_counts_find(&names, q->topics.items[i].name);
+
+        if (count->flag)
+            continue;
+        count->flag = true;
+        struct create_topics_response_topic *out = &res->topics.items[res->topics.n++];
+
+        out->name = q->topics.items[i].name;
+        if (count->n > 1)
+            refuse(r, out, KAFKA_INVALID_REQUEST, &twice);
+        else if (res->topics.n > TOPICS_MAX)
+            refuse(r, out, KAFKA_POLICY_VIOLATION, &too_many);
+        else
+            create_one(r, &q->topics.items[i], out);
+    }
+}
+
 void api_create_topics(struct request *r)
 {
     const struct create_topics_request *q = r->body;
@@ -205,9 +218,7 @@ void api_create_topics(struct request *r)
     }
     res = WIRE_NEW(&r->arena, create_topics_response, 1);
     res->topics.items = WIRE_NEW(&r->arena, create_topics_response_topic, (size_t)q->topics.n);
-    for (int32_t i = 0; i < q->topics.n; i++)
-        if (!is_answered(res, q->topics.items[i].name))
-            create_one(r, &q->topics.items[i], &res->topics.items[res->topics.n++]);
+    create_all(r, res);
     r->op = res;
     request_after_changes(r, request_reply_op);
 }

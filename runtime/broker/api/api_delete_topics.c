@@ -3,28 +3,49 @@
 // DeleteTopics: by name, or from version 6 by name or id. The topic is invisible to all clients
 // once the response is sent; its files are removed when the last reader is done.
 #include "runtime/broker/api/api_handlers.h"
+#include "runtime/broker/api/name_counts.h"
 
-static bool is_same(const struct delete_topics_response_topic *a, struct bytes name, struct uuid id)
+// The names and the ids in a request.
+struct listed {
+    struct name_counts names, ids;
+};
+
+static struct bytes id_bytes(const struct uuid *id)
 {
-    return bytes_is_null(name) ? uuid_eq(a->topic_id, id)
-                               : !bytes_is_null(a->name) && bytes_eq(a->name, name);
+    return bytes_of(id->b, sizeof id->b);
 }
 
-// Returns whether the request lists the topic twice, or gives both or neither of name and id.
-static bool is_invalid(const struct request *r, struct bytes name, struct uuid id)
+static struct delete_topics_request_topic topic_at(const struct request *r, int32_t i)
 {
     const struct delete_topics_request *q = r->body;
-    bool named = r->q.version < 6;
-    int n = 0;
 
-    if (bytes_is_null(name) == uuid_is_zero(id))
-        return true;
-    for (int32_t i = 0; named && i < q->topic_names.n; i++)
-        n += bytes_eq(q->topic_names.items[i], name);
-    for (int32_t i = 0; !named && i < q->topics.n; i++)
-        n += bytes_is_null(name) ? uuid_eq(q->topics.items[i].topic_id, id)
-                                 : bytes_eq(q->topics.items[i].name, name);
-    return n > 1;
+    return r->q.version < 6 ? (struct delete_topics_request_topic){.name = q->topic_names.items[i]}
+                            : q->topics.items[i];
+}
+
+static void count_listed(const struct request *r, int32_t n, struct listed *l)
+{
+    const struct delete_topics_request *q = r->body;
+
+    for (int32_t i = 0; i < n; i++) {
+        if (!bytes_is_null(topic_at(r, i).name))
+            name_counts_add(&l->names, topic_at(r, i).name);
+        if (r->q.version >= 6)
+            name_counts_add(&l->ids, id_bytes(&q->topics.items[i].topic_id));
+    }
+}
+
+// Notes that the response covers a topic, whether it is listed again by name or by id.
+static void mark_answered(struct listed *l, const struct delete_topics_response_topic *out)
+{
+    struct name_count *name =
+        bytes_is_null(out->name) ? NULL : name_counts_find(&l->names, out->name);
+    struct name_count *id = name_counts_find(&l->ids, id_bytes(&out->topic_id));
+
+    if (name != NULL)
+        name->flag = true;
+    if (id != NULL)
+        id->flag = true;
 }
 
 static void deleted(struct request *r, void *arg, int rc, const struct err *e)
@@ -60,7 +81,7 @@ static bool may_delete(struct request *r, const struct topic *t,
     return false;
 }
 
-static void delete_one(struct request *r, struct bytes name, struct uuid id,
+static void delete_one(struct request *r, struct bytes name, struct uuid id, bool repeated,
                        struct delete_topics_response_topic *out)
 {
     bool by_id = bytes_is_null(name);
@@ -69,7 +90,7 @@ static void delete_one(struct request *r, struct bytes name, struct uuid id,
 
     out->name = name;
     out->topic_id = id;
-    if (is_invalid(r, name, id)) {
+    if (repeated || by_id == uuid_is_zero(id)) {
         out->error_code = KAFKA_INVALID_REQUEST;
         out->error_message = bytes_str("list each topic once, either by name or by id");
         return;
@@ -95,19 +116,21 @@ void api_delete_topics(struct request *r)
 {
     const struct delete_topics_request *q = r->body;
     struct delete_topics_response *res = WIRE_NEW(&r->arena, delete_topics_response, 1);
-    bool named = r->q.version < 6;
-    int32_t n = named ? q->topic_names.n : q->topics.n;
+    struct listed l = {.names.arena = &r->arena, .ids.arena = &r->arena};
+    int32_t n = r->q.version < 6 ? q->topic_names.n : q->topics.n;
 
     res->responses.items = WIRE_NEW(&r->arena, delete_topics_response_topic, (size_t)n);
+    count_listed(r, n, &l);
     for (int32_t i = 0; i < n; i++) {
-        struct bytes name = named ? q->topic_names.items[i] : q->topics.items[i].name;
-        struct uuid id = named ? (struct uuid){{0}} : q->topics.items[i].topic_id;
-        bool seen = false;
+        struct delete_topics_request_topic in = topic_at(r, i);
+        const struct name_count *count = bytes_is_null(in.name)
+                                             ? name_counts_find(&l.ids, id_bytes(&in.topic_id))
+                                             : name_counts_find(&l.names, in.name);
 
-        for (int32_t k = 0; k < res->responses.n; k++)
-            seen = seen || is_same(&res->responses.items[k], name, id);
-        if (!seen)
-            delete_one(r, name, id, &res->responses.items[res->responses.n++]);
+        if (count->flag)
+            continue;
+        delete_one(r, in.name, in.topic_id, count->n > 1, &res->responses.items[res->responses.n]);
+        mark_answered(&l, &res->responses.items[res->responses.n++]);
     }
     r->op = res;
     request_after_changes(r, request_reply_op);

@@ -2,6 +2,7 @@
 //
 // DescribeConfigs: every setting of a topic or of the broker, with the sources of its value.
 #include "runtime/broker/api/api_handlers.h"
+#include "runtime/broker/api/location_settings.h"
 
 // Limit on the resources in one request, because a response is about a thousand times as large as
 // its request. The limit is high enough to describe all topics and the broker at once.
@@ -72,13 +73,28 @@ static void describe_topic(struct request *r, const struct describe_configs_requ
     }
 }
 
+static void describe_locations(struct request *r,
+                               const struct describe_configs_request_resource *in,
+                               struct describe_configs_response_result *out)
+{
+    for (size_t i = 0; i < N_LOCATION_SETTINGS; i++) {
+        struct location_setting s = location_setting(r, i);
+        struct config_origins o = {.items = {{s.entry.name, s.value, CONFIG_SOURCE_START}}, .n = 1};
+
+        if (!is_requested(in, s.entry.name))
+            continue;
+        out->configs.items[out->configs.n].read_only = true;
+        describe(r, &s.entry, &o, &out->configs.items[out->configs.n++]);
+    }
+}
+
 static void describe_server(struct request *r, const struct describe_configs_request_resource *in,
                             struct describe_configs_response_result *out)
 {
     struct config_entry entry;
     enum config_source scope;
     struct err e;
-    size_t n = 0;
+    size_t n = N_LOCATION_SETTINGS;
 
     if (broker_settings_scope(r->broker, in->resource_name, &scope, &e) < 0) {
         out->error_code = KAFKA_INVALID_REQUEST;
@@ -97,6 +113,8 @@ static void describe_server(struct request *r, const struct describe_configs_req
         out->configs.items[out->configs.n].read_only = entry.fixed || entry.at_start;
         describe(r, &entry, &o, &out->configs.items[out->configs.n++]);
     }
+    if (scope == CONFIG_SOURCE_NODE)
+        describe_locations(r, in, out);
 }
 
 void api_describe_configs(struct request *r)

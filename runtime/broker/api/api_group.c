@@ -189,8 +189,8 @@ void api_leave_group(struct request *r)
     struct leave_group_response *res = WIRE_NEW(&r->arena, leave_group_response, 1);
     struct group_effects effects = {0};
 
-    if (q->group_id.n == 0) {
-        res->error_code = KAFKA_INVALID_GROUP_ID;
+    if (q->group_id.n == 0 || q->members.n > GROUP_NAMED_MEMBERS_MAX) {
+        res->error_code = q->group_id.n == 0 ? KAFKA_INVALID_GROUP_ID : KAFKA_INVALID_REQUEST;
         request_reply(r, res);
         return;
     }

@@ -3,6 +3,7 @@
 // DescribeGroups, ListGroups, DeleteGroups.
 #include "runtime/broker/api/api_handlers.h"
 #include "runtime/broker/groups/consumer_group.h"
+#include "runtime/broker/api/name_counts.h"
 
 #define NOT_FOUND_SINCE 6 // before, an unknown group is "Dead"
 
@@ -24,7 +25,7 @@ static void describe_member(const struct group *g, const struct group_member *m,
     out->member_assignment = or_empty(m->assignment);
 }
 
-static void describe_one(struct request *r, struct bytes id,
+static void describe_one(struct request *r, struct bytes id, struct name_counts *seen,
                          struct describe_groups_response_group *out)
 {
     const struct describe_groups_request *q = r->body;
@@ -49,6 +50,10 @@ static void describe_one(struct request *r, struct bytes id,
         }
         return;
     }
+    if (!name_counts_admit(seen, id)) {
+        out->error_code = KAFKA_INVALID_REQUEST;
+        return;
+    }
     g = &entry->group;
     out->group_state = bytes_str(group_state_name(g->state));
     out->protocol_type = or_empty(g->protocol_type);
@@ -63,22 +68,27 @@ void api_describe_groups(struct request *r)
 {
     const struct describe_groups_request *q = r->body;
     struct describe_groups_response *res = WIRE_NEW(&r->arena, describe_groups_response, 1);
+    struct name_counts seen = {.arena = &r->arena};
 
     res->groups.n = q->groups.n;
     res->groups.items = WIRE_NEW(&r->arena, describe_groups_response_group, (size_t)q->groups.n);
     for (int32_t i = 0; i < q->groups.n; i++)
-        describe_one(r, q->groups.items[i], &res->groups.items[i]);
+        describe_one(r, q->groups.items[i], &seen, &res->groups.items[i]);
     request_reply(r, res);
 }
 
-// An empty filter passes all.
-static bool passes(int32_t n, const struct bytes *filter, const char *value)
+// Returns whether a filter names the value; an empty filter passes all. Groups have few distinct
+// states and types, so `verdicts` remembers the result for each.
+static bool passes(int32_t n, const struct bytes *filter, const char *value,
+                   struct name_counts *verdicts)
 {
-    for (int32_t i = 0; i < n; i++)
-        if (filter[i].n == strlen(value) &&
-            strncasecmp((const char *)filter[i].p, value, filter[i].n) == 0)
-            return true;
-    return n <= 0;
+    if (n <= 0)
+        return true;
+    struct name_count *known = name_counts_add(verdicts, bytes_str(value));
+
+    for (int32_t i = 0; known->n == 1 && i < n && !known->flag; i++)
+        known->flag = bytes_eq_nocase(filter[i], value);
+    return known->flag;
 }
 
 void api_list_groups(struct request *r)
@@ -86,6 +96,7 @@ void api_list_groups(struct request *r)
     const struct list_groups_request *q = r->body;
     struct groups *gs = &r->broker->groups;
     struct list_groups_response *res = WIRE_NEW(&r->arena, list_groups_response, 1);
+    struct name_counts states = {.arena = &r->arena}, types = {.arena = &r->arena};
     void *value;
 
     res->groups.items = WIRE_NEW(&r->arena, list_groups_response_group, gs->by_id.n);
@@ -97,8 +108,8 @@ void api_list_groups(struct request *r)
             c != NULL ? consumer_group_state_name(c) : group_state_name(entry->group.state);
         struct list_groups_response_group *out = &res->groups.items[res->groups.n];
 
-        if (!passes(q->states_filter.n, q->states_filter.items, state) ||
-            !passes(q->types_filter.n, q->types_filter.items, type) ||
+        if (!passes(q->states_filter.n, q->states_filter.items, state, &states) ||
+            !passes(q->types_filter.n, q->types_filter.items, type, &types) ||
             !permission_shows(r, ACL_GROUP, entry->group.id))
             continue;
         out->group_id = entry->group.id;

@@ -77,8 +77,11 @@ int16_t api_slot_error(int rc, bool by_id)
 
 int16_t api_epoch_error(const struct slot *s, int32_t epoch)
 {
-    int32_t ours = partition_leader_epoch(s->partition);
+    return api_compare_epochs(partition_leader_epoch(s->partition), epoch);
+}
 
+int16_t api_compare_epochs(int32_t ours, int32_t epoch)
+{
     if (epoch < 0 || epoch == ours)
         return KAFKA_OK;
     return epoch < ours ? KAFKA_FENCED_LEADER_EPOCH : KAFKA_UNKNOWN_LEADER_EPOCH;

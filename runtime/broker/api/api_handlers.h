@@ -88,5 +88,6 @@ int16_t api_change_error(int rc);
 int16_t api_slot_error(int rc, bool by_id);
 // Compares the client's leader epoch with the partition's (KIP-320); -1 skips the check.
 int16_t api_epoch_error(const struct slot *s, int32_t epoch);
+int16_t api_compare_epochs(int32_t ours, int32_t epoch);
 
 #endif

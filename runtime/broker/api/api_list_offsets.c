@@ -3,6 +3,9 @@
 // ListOffsets: the ends of a partition, or the first record at or after a time. Everything is below
 // the high watermark (or the last stable offset, for those who read only committed records). A
 // look-up by time reads files, so a request that has one is answered on another thread.
+//
+// Opening a partition creates and syncs its files. So if the request names a closed partition, a
+// worker first finds those that were never used, which are answered as empty without being opened.
 #include "runtime/broker/api/api_handlers.h"
 
 #include "runtime/base/failpoint.h"
@@ -14,6 +17,15 @@
 #define LAST_TIERED (-5)
 #define FIRST_TO_TIER (-6)
 #define LEADER_EPOCH_SINCE 4
+
+// The request's state between its steps. `unused` has the leader epoch of each partition that was
+// never used, and -1 for the others, in the order of the request. NULL: all partitions were open.
+struct list_op {
+    struct list_offsets_response *response;
+    int32_t *unused;
+    size_t n_partitions;
+    bool by_time;
+};
 
 // Below 0 a timestamp is a word, which a version knows or not. What is no word is no time either:
 // who asks for something newer must hear that, and not an offset.
@@ -49,7 +61,21 @@ static int look_up(struct partition *p, int64_t timestamp, int64_t limit,
     }
 }
 
-static void list_one(struct request *r, struct bytes topic,
+static void list_unused(const struct request *r, int32_t epoch,
+                        const struct list_offsets_request_partition *asked,
+                        struct list_offsets_response_partition *out)
+{
+    int64_t at = asked->timestamp;
+
+    out->error_code = api_compare_epochs(epoch, asked->current_leader_epoch);
+    if (out->error_code != KAFKA_OK || (at != LATEST && at != EARLIEST && at != EARLIEST_LOCAL))
+        return;
+    out->offset = 0;
+    if (r->q.version >= LEADER_EPOCH_SINCE)
+        out->leader_epoch = epoch;
+}
+
+static void list_one(struct request *r, struct bytes topic, int32_t unused_epoch,
                      const struct list_offsets_request_partition *asked,
                      struct list_offsets_response_partition *out)
 {
@@ -66,6 +92,10 @@ static void list_one(struct request *r, struct bytes topic,
         return;
     if (!is_understood(asked->timestamp, r->q.version)) {
         out->error_code = KAFKA_UNSUPPORTED_VERSION;
+        return;
+    }
+    if (unused_epoch >= 0) {
+        list_unused(r, unused_epoch, asked, out);
         return;
     }
     rc = request_slot(r, topic, asked->partition_index, &s, &e);
@@ -87,6 +117,8 @@ static void list_all(struct request *r)
 {
     const struct list_offsets_request *q = r->body;
     struct list_offsets_response *res = WIRE_NEW(&r->arena, list_offsets_response, 1);
+    struct list_op *op = r->op;
+    size_t at = 0;
 
     res->topics.n = q->topics.n;
     res->topics.items = WIRE_NEW(&r->arena, list_offsets_response_topic, (size_t)q->topics.n);
@@ -99,28 +131,65 @@ static void list_all(struct request *r)
         out->partitions.items =
             WIRE_NEW(&r->arena, list_offsets_response_partition, (size_t)t->partitions.n);
         for (int32_t k = 0; k < t->partitions.n; k++)
-            list_one(r, t->name, &t->partitions.items[k], &out->partitions.items[k]);
+            list_one(r, t->name, op->unused != NULL ? op->unused[at++] : -1,
+                     &t->partitions.items[k], &out->partitions.items[k]);
     }
-    r->op = res;
+    op->response = res;
+}
+
+static void reply(struct request *r)
+{
+    request_reply(r, ((struct list_op *)r->op)->response);
+}
+
+static void list_and_reply(struct request *r)
+{
+    if (((struct list_op *)r->op)->by_time) {
+        request_offload(r, list_all, reply);
+        return;
+    }
+    list_all(r);
+    if (!request_await_slots(r, list_and_reply))
+        reply(r);
+}
+
+static void find_unused(struct request *r)
+{
+    const struct list_offsets_request *q = r->body;
+    struct list_op *op = r->op;
+    int32_t *epoch = op->unused = arena_alloc(&r->arena, op->n_partitions * sizeof *op->unused);
+
+    for (const struct list_offsets_request_topic *t = q->topics.items;
+         t < q->topics.items + q->topics.n; t++) {
+        struct broker_topic info;
+        bool exists = broker_topic_info(r->broker, t->name, &info, NULL) == 0;
+
+        for (int32_t k = 0; k < t->partitions.n; k++, epoch++)
+            if (!exists || !slot_is_unused(&r->broker->slots, info.id,
+                                           t->partitions.items[k].partition_index, epoch))
+                *epoch = -1;
+    }
 }
 
 void api_list_offsets(struct request *r)
 {
     const struct list_offsets_request *q = r->body;
-    bool by_time = false;
+    struct list_op *op = r->op = arena_zalloc(&r->arena, sizeof *op);
+    bool any_closed = false;
 
     for (int32_t i = 0; i < q->topics.n; i++) {
         const struct list_offsets_request_topic *t = &q->topics.items[i];
 
-        for (int32_t k = 0; k < t->partitions.n; k++)
-            by_time |= t->partitions.items[k].timestamp >= 0 ||
-                       t->partitions.items[k].timestamp == MAX_TIMESTAMP;
+        for (int32_t k = 0; k < t->partitions.n; k++, op->n_partitions++) {
+            const struct list_offsets_request_partition *p = &t->partitions.items[k];
+
+            op->by_time |= p->timestamp >= 0 || p->timestamp == MAX_TIMESTAMP;
+            any_closed =
+                any_closed || slot_is_closed(&r->broker->slots, t->name, p->partition_index);
+        }
     }
-    if (by_time) {
-        request_offload(r, list_all, request_reply_op);
-        return;
-    }
-    list_all(r);
-    if (!request_await_slots(r, api_list_offsets))
-        request_reply_op(r);
+    if (any_closed)
+        request_offload(r, find_unused, list_and_reply);
+    else
+        list_and_reply(r);
 }

@@ -22,7 +22,7 @@ static int16_t group_error(const struct group_entry *entry)
     return KAFKA_OK;
 }
 
-static int16_t partition_error(struct request *r, const struct group_entry *entry,
+static int16_t partition_error(struct request *r, struct group_topics *subscribed,
                                struct bytes topic, int32_t partition)
 {
     const struct topic *t = metadata_topic(&r->broker->metadata, topic);
@@ -31,7 +31,7 @@ static int16_t partition_error(struct request *r, const struct group_entry *entr
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     if (t == NULL || partition < 0 || partition >= t->n_partitions)
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    return group_entry_has_members(entry) && group_reads(entry, topic)
+    return group_entry_has_members(subscribed->entry) && group_topics_has(subscribed, topic)
                ? KAFKA_GROUP_SUBSCRIBED_TO_TOPIC
                : KAFKA_OK;
 }
@@ -88,7 +88,7 @@ static void on_written(struct journal_write *w, int16_t error)
     request_reply(r, op->response);
 }
 
-static void fill_topic(struct request *r, const struct group_entry *entry,
+static void fill_topic(struct request *r, struct group_topics *subscribed,
                        const struct offset_delete_request_topic *in,
                        struct offset_delete_response_topic *out)
 {
@@ -97,7 +97,7 @@ static void fill_topic(struct request *r, const struct group_entry *entry,
     for (int32_t i = 0; i < in->partitions.n; i++) {
         out->partitions.items[i].partition_index = in->partitions.items[i].partition_index;
         out->partitions.items[i].error_code =
-            partition_error(r, entry, in->name, in->partitions.items[i].partition_index);
+            partition_error(r, subscribed, in->name, in->partitions.items[i].partition_index);
     }
 }
 
@@ -107,6 +107,7 @@ void api_offset_delete(struct request *r)
     struct groups *gs = &r->broker->groups;
     struct group_entry *entry = groups_find(gs, q->group_id);
     struct offset_delete_op *op = arena_zalloc(&r->arena, sizeof *op);
+    struct group_topics subscribed = {.entry = entry};
     struct journal_batch b;
     struct err e;
     int rc = 0;
@@ -121,7 +122,8 @@ void api_offset_delete(struct request *r)
     }
     API_ARRAY(r, op->response->topics, offset_delete_response_topic, q->topics.n);
     for (int32_t i = 0; i < q->topics.n; i++)
-        fill_topic(r, entry, &q->topics.items[i], &op->response->topics.items[i]);
+        fill_topic(r, &subscribed, &q->topics.items[i], &op->response->topics.items[i]);
+    group_topics_deinit(&subscribed);
     journal_batch_init(&b, clock_wall_ms(r->broker->config.clock));
     delete_offsets(op, entry, &b);
     if (b.n > 0)

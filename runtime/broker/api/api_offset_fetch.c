@@ -7,6 +7,7 @@
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/broker/api/name_counts.h"
 
 #define GROUP_ERROR_SINCE 2
 #define GROUPS_SINCE 8
@@ -60,6 +61,8 @@ static void fill_all(struct request *r, const struct group_entry *entry,
         return;
     all = committed_all(entry, &n);
     out->topics.items = WIRE_NEW(&r->arena, offset_fetch_response_group_topic, n);
+    struct offset_fetch_response_group_partition *rest =
+        WIRE_NEW(&r->arena, offset_fetch_response_group_partition, n);
     for (size_t i = 0; i < n; i++) {
         const struct topic *known = metadata_topic(&r->broker->metadata, all[i]->topic);
 
@@ -71,9 +74,10 @@ static void fill_all(struct request *r, const struct group_entry *entry,
             t = &out->topics.items[out->topics.n++];
             t->name = all[i]->topic;
             t->topic_id = known != NULL ? known->id : t->topic_id;
-            t->partitions.items = WIRE_NEW(&r->arena, offset_fetch_response_group_partition, n - i);
+            t->partitions.items = rest;
         }
-        fill_partition(entry, t->name, all[i]->partition, &t->partitions.items[t->partitions.n++]);
+        fill_partition(entry, t->name, all[i]->partition, rest++);
+        t->partitions.n++;
     }
     heap_free(all);
 }
@@ -178,9 +182,16 @@ void api_offset_fetch(struct request *r)
         withhold_unstable(r, g);
         answer_to_old(r, g, res);
     } else {
+        struct name_counts seen = {.arena = &r->arena};
+
         res->groups.n = q->groups.n;
         res->groups.items = WIRE_NEW(&r->arena, offset_fetch_response_group, (size_t)q->groups.n);
         for (int32_t i = 0; i < q->groups.n; i++) {
+            if (!name_counts_admit(&seen, q->groups.items[i].group_id)) {
+                res->groups.items[i].group_id = q->groups.items[i].group_id;
+                res->groups.items[i].error_code = KAFKA_INVALID_REQUEST;
+                continue;
+            }
             fill_group(r, &q->groups.items[i], &res->groups.items[i]);
             withhold_unstable(r, &res->groups.items[i]);
         }

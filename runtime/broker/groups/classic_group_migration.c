@@ -6,7 +6,7 @@
 //
 //   JoinGroup   acts as a heartbeat with the subscription and the partitions still owned.
 //               It waits for no other member, there is no group leader, and the generation is
-//               the member's epoch.
+//               the member's epoch. From version 4 on, a new member first gets its id (KIP-394).
 //   SyncGroup   returns the member's partitions.
 //   Heartbeat   returns REBALANCE_IN_PROGRESS if rejoining would move the member towards its
 //               target.
@@ -15,6 +15,8 @@
 #include "runtime/broker/groups/consumer_group.h"
 
 #include "runtime/base/endian.h"
+#include "runtime/base/heap.h"
+#include "runtime/base/limits.h"
 #include "runtime/wire/wire.h"
 
 #define PROTOCOL_TYPE BYTES_LIT("consumer")
@@ -200,6 +202,33 @@ static int16_t identify(const struct consumer_group *g, struct bytes id, struct 
     return error == KAFKA_OK && !consumer_is_classic(*m) ? KAFKA_UNKNOWN_MEMBER_ID : error;
 }
 
+static uint64_t id_hash(struct bytes id)
+{
+    return bytes_hash(id, 0) | 1;
+}
+
+// Remembers a new member id. It reserves nothing, so a lost response leaves no member behind.
+static void issue_id(struct consumer_group *g, struct bytes id)
+{
+    if (g->issued_ids == NULL)
+        g->issued_ids = heap_zalloc(GROUP_MEMBERS_MAX * sizeof *g->issued_ids);
+    g->issued_ids[g->n_issued++ % GROUP_MEMBERS_MAX] = id_hash(id);
+}
+
+// Returns whether the id was issued and not used yet, and marks it as used.
+static bool redeem_id(struct consumer_group *g, struct bytes id)
+{
+    uint64_t hash = id_hash(id);
+
+    for (size_t i = 0; i < g->n_issued && i < GROUP_MEMBERS_MAX; i++) {
+        if (g->issued_ids[i] == hash) {
+            g->issued_ids[i] = 0;
+            return true;
+        }
+    }
+    return false;
+}
+
 void consumer_classic_join(struct consumer_group *g, const struct group_join *j,
                            const struct consumer_env *w, struct join_group_response *out)
 {
@@ -213,8 +242,18 @@ void consumer_classic_join(struct consumer_group *g, const struct group_join *j,
         out->error_code = KAFKA_INCONSISTENT_GROUP_PROTOCOL;
         return;
     }
+    if (j->member_id.n == 0 && j->id_required) {
+        issue_id(g, j->fresh_id);
+        out->error_code = KAFKA_MEMBER_ID_REQUIRED;
+        out->member_id = j->fresh_id;
+        return;
+    }
     if (j->member_id.n > 0)
         beat.error_code = identify(g, j->member_id, j->instance, &m);
+    if (beat.error_code == KAFKA_UNKNOWN_MEMBER_ID && redeem_id(g, j->member_id)) {
+        beat.error_code = KAFKA_OK;
+        h.q.topic_partitions.n = 0; // a new member owns nothing, whatever it reports
+    }
     if (beat.error_code == KAFKA_OK)
         consumer_step_heartbeat(g, &h, w, &beat);
     out->error_code = beat.error_code;

@@ -19,51 +19,81 @@
 #include "runtime/broker/groups/groups.h"
 #include "runtime/wire/messages.h"
 
-// Returns whether a subscription includes the topic; also true if it cannot be decoded.
-static bool is_subscription_to(struct bytes subscription, struct bytes topic)
+static void add_names(struct group_topics *s, const struct bytes *names, int32_t n)
 {
-    struct consumer_protocol_subscription s;
-    struct arena a;
-    bool yes = true;
-
-    arena_init(&a);
-    if (subscription.n >= 2) {
-        subscription = bytes_of(subscription.p + 2, subscription.n - 2); // skips the int16 version
-        yes = wire_decode_front(&wire_consumer_protocol_subscription, 0, &subscription, &a, &s,
-                                NULL) < 0;
-        for (int32_t i = 0; !yes && i < s.topics.n; i++)
-            yes = bytes_eq(s.topics.items[i], topic);
-    }
-    arena_deinit(&a);
-    return yes;
+    for (int32_t i = 0; i < n; i++)
+        hashmap_put(&s->names, names[i], s);
 }
 
-bool group_reads(const struct group_entry *entry, struct bytes topic)
+// Adds the topics of a classic member's subscription. Returns false if it cannot be decoded.
+static bool add_subscription(struct group_topics *s, struct bytes subscription)
 {
-    const struct group *g = &entry->group;
-    bool yes = !bytes_eq_str(g->protocol_type, "consumer");
+    struct consumer_protocol_subscription decoded;
+    struct arena a;
 
-    if (entry->consumer != NULL)
-        return consumer_group_reads(entry->consumer, topic);
-    for (struct link *l = g->members.next; !yes && l != &g->members; l = l->next) {
+    if (subscription.n < 2)
+        return false;
+    arena_init(&a);
+    subscription = bytes_of(subscription.p + 2, subscription.n - 2); // skips the int16 version
+    int rc = wire_decode_front(&wire_consumer_protocol_subscription, 0, &subscription, &a, &decoded,
+                               NULL);
+    if (rc == 0)
+        add_names(s, decoded.topics.items, decoded.topics.n);
+    arena_deinit(&a);
+    return rc == 0;
+}
+
+static void collect(struct group_topics *s)
+{
+    const struct consumer_group *c = s->entry->consumer;
+    const struct group *g = &s->entry->group;
+
+    s->collected = true;
+    hashmap_init(&s->names, s->entry->offsets.seed);
+    if (c != NULL) {
+        for (int i = 0; i < c->n_patterns; i++)
+            add_names(s, c->patterns[i].topics.items, c->patterns[i].topics.n);
+        for (int i = 0; i < c->n_members; i++)
+            add_names(s, c->members[i]->topics.items, c->members[i]->topics.n);
+        return;
+    }
+    s->unknown = !bytes_eq_str(g->protocol_type, "consumer");
+    for (struct link *l = g->members.next; !s->unknown && l != &g->members; l = l->next) {
         const struct group_member *m = container_of(l, struct group_member, link);
         const struct group_protocol *p = group_member_protocol(m, g->protocol);
 
-        yes = p == NULL || is_subscription_to(p->metadata, topic);
+        s->unknown = p == NULL || !add_subscription(s, p->metadata);
     }
-    return yes;
 }
 
-static bool is_expired(const struct group_entry *entry, const struct committed *c, int64_t now,
-                       int64_t keep_ms)
+bool group_topics_has(struct group_topics *s, struct bytes topic)
+{
+    if (!s->collected)
+        collect(s);
+    return s->unknown || hashmap_get(&s->names, topic) != NULL;
+}
+
+void group_topics_deinit(struct group_topics *s)
+{
+    hashmap_deinit(&s->names);
+}
+
+static bool is_in_use(struct group_topics *subscribed, const struct committed *c)
+{
+    enum group_state state = subscribed->entry->group.state;
+
+    return group_entry_has_members(subscribed->entry) &&
+           (state == GROUP_PREPARING || state == GROUP_COMPLETING ||
+            group_topics_has(subscribed, c->topic));
+}
+
+static bool is_old(const struct group_entry *entry, const struct committed *c, int64_t now,
+                   int64_t keep_ms)
 {
     const struct group *g = &entry->group;
-    bool rebalancing = g->state == GROUP_PREPARING || g->state == GROUP_COMPLETING;
     bool had_members = entry->consumer != NULL || g->protocol_type.n > 0;
     int64_t since = c->commit_ms;
 
-    if (group_entry_has_members(entry) && (rebalancing || group_reads(entry, c->topic)))
-        return false;
     if (had_members && g->empty_since_ms > since)
         since = g->empty_since_ms;
     if (uuid_is_zero(c->topic_id) && entry->groups->opened_ms > since)
@@ -81,15 +111,17 @@ static bool is_being_committed(const struct group_entry *entry, const struct com
 static size_t expire_group(struct group_entry *entry, int64_t now)
 {
     struct groups *gs = entry->groups;
+    struct group_topics subscribed = {.entry = entry};
     struct journal_batch b;
     struct err e;
     size_t n, gone = 0;
 
     struct committed **all = committed_all(entry, &n);
     for (size_t i = 0; i < n; i++)
-        if (is_expired(entry, all[i], now, gs->broker->config.offsets_retention_ms) &&
-            !is_being_committed(entry, all[i]))
+        if (is_old(entry, all[i], now, gs->broker->config.offsets_retention_ms) &&
+            !is_in_use(&subscribed, all[i]) && !is_being_committed(entry, all[i]))
             all[gone++] = all[i];
+    group_topics_deinit(&subscribed);
     journal_batch_init(&b, now);
     for (size_t i = 0; i < gone; i++)
         journal_add_offset_gone(&b, entry->group.id, all[i]);

@@ -92,6 +92,10 @@ struct consumer_group {
     int64_t saving;         // value of `changes` when the running write began; 0 if none runs
     int64_t retry_at;       // when to retry writing the group after a failure
     struct link gone, held;
+    // Hashes of the member ids issued to classic members that have not joined yet; 0: none. This
+    // ring is allocated on first use and is not stored: a member whose id is lost requests another.
+    uint64_t *issued_ids;
+    size_t n_issued;
 };
 
 // The topics, time and settings that the consumer group state machine takes as input.
@@ -138,7 +142,6 @@ struct consumer_group *consumer_group_new(void);
 void consumer_group_free(struct consumer_group *g);
 // Bumps the group epoch, so that the next heartbeat computes a new target.
 void consumer_group_bump_epoch(struct consumer_group *g);
-bool consumer_group_reads(const struct consumer_group *g, struct bytes topic);
 // Removes from `a` every partition that a member owns or is revoking.
 void consumer_group_keep_free(const struct consumer_group *g, struct assignment *a);
 // Frees the entries of removed members and regexes whose tombstones are now on disk.

@@ -29,6 +29,7 @@ void consumer_group_free(struct consumer_group *g)
     consumer_group_prune(g);
     heap_free(g->members);
     heap_free(g->patterns);
+    heap_free(g->issued_ids);
     heap_free(g);
 }
 
@@ -36,17 +37,6 @@ void consumer_group_bump_epoch(struct consumer_group *g)
 {
     g->epoch = g->epoch < INT32_MAX ? g->epoch + 1 : 1; // may wrap: epochs are never ordered
     g->epochs_changed = ++g->changes;
-}
-
-bool consumer_group_reads(const struct consumer_group *g, struct bytes topic)
-{
-    bool yes = false;
-
-    for (int i = 0; !yes && i < g->n_patterns; i++)
-        yes = topic_names_has(&g->patterns[i].topics, topic);
-    for (int i = 0; !yes && i < g->n_members; i++)
-        yes = topic_names_has(&g->members[i]->topics, topic);
-    return yes;
 }
 
 void consumer_group_keep_free(const struct consumer_group *g, struct assignment *a)

@@ -434,7 +434,7 @@ static int16_t sync_check(const struct group *g, const struct group_sync *s,
         return error;
     for (int i = 0; i < s->n_assignments; i++)
         size += s->assignments[i].assignment.n;
-    if (size > GROUP_BYTES_MAX)
+    if (size > GROUP_BYTES_MAX || s->n_assignments > GROUP_NAMED_MEMBERS_MAX)
         return KAFKA_GROUP_MAX_SIZE_REACHED;
     if (!bytes_is_null(s->protocol_type) && !bytes_eq(s->protocol_type, g->protocol_type))
         return KAFKA_INCONSISTENT_GROUP_PROTOCOL;

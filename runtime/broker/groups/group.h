@@ -26,6 +26,8 @@
 // Bounds the subscriptions of a group's members together, and likewise their assignments.
 #define GROUP_BYTES_MAX (16 << 20)
 #define GROUP_PROTOCOLS_MAX 32 // per member; the vote compares each with each
+// Limit on the members that one SyncGroup or LeaveGroup names; each is a search of the member list.
+#define GROUP_NAMED_MEMBERS_MAX 10000
 
 enum group_state { GROUP_EMPTY, GROUP_PREPARING, GROUP_COMPLETING, GROUP_STABLE };
 

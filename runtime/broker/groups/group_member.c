@@ -140,41 +140,34 @@ bool group_compatible(const struct group *g, const struct group_join *j,
     return false;
 }
 
-static struct bytes first_choice(const struct group *g, const struct group_member *m)
+// Returns the index in `common` of the protocol that the member prefers, or n if it has none.
+static int first_choice(const struct group_member *m, const struct bytes *common, int n)
 {
     for (int i = 0; i < m->n_protocols; i++)
-        if (all_speak(g, m->protocols[i].name, NULL))
-            return m->protocols[i].name;
-    return BYTES_NULL;
-}
-
-static int votes_for(const struct group *g, struct bytes name)
-{
-    int n = 0;
-
-    for (struct link *i = g->members.next; i != &g->members; i = i->next)
-        n += bytes_eq(first_choice(g, container_of(i, struct group_member, link)), name);
+        for (int k = 0; k < n; k++)
+            if (bytes_eq(m->protocols[i].name, common[k]))
+                return k;
     return n;
 }
 
 struct bytes group_vote(const struct group *g)
 {
-    struct bytes best = BYTES_NULL;
-    int most = 0;
+    struct bytes common[GROUP_PROTOCOLS_MAX];
+    int votes[GROUP_PROTOCOLS_MAX + 1] = {0}, n = 0, best = 0;
 
     if (g->n_members == 0)
-        return best;
+        return BYTES_NULL;
     // Every candidate is spoken by all, so the first member knows them all.
     const struct group_member *first = container_of(g->members.next, struct group_member, link);
-    for (int i = 0; i < first->n_protocols; i++) {
-        struct bytes name = first->protocols[i].name;
-        int n = all_speak(g, name, NULL) ? votes_for(g, name) : 0;
-        if (n > most) {
-            most = n;
-            best = name;
-        }
-    }
-    return best;
+    for (int i = 0; i < first->n_protocols && n < GROUP_PROTOCOLS_MAX; i++)
+        if (all_speak(g, first->protocols[i].name, NULL))
+            common[n++] = first->protocols[i].name;
+    for (struct link *i = g->members.next; i != &g->members; i = i->next)
+        votes[first_choice(container_of(i, struct group_member, link), common, n)]++;
+    for (int k = 1; k < n; k++)
+        if (votes[k] > votes[best])
+            best = k;
+    return n > 0 ? common[best] : BYTES_NULL;
 }
 
 struct group_pending *group_pending_find(const struct group *g, struct bytes id)

@@ -4,7 +4,7 @@
 // after that, every caller that changes it must also write to the journal.
 #include <stdlib.h>
 
-#include "runtime/base/heap.h"
+#include "runtime/base/array.h"
 #include "runtime/base/random.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/core.h"
@@ -12,6 +12,24 @@
 #include "runtime/broker/groups/groups.h"
 
 // --- committed offsets ---
+struct stored_offset {
+    struct committed committed; // the first field, so that the two pointers are interchangeable
+    struct group_entry *entry;
+    struct link of_topic; // node in the topic's list in groups.by_topic
+};
+
+static struct link *offsets_of_topic(struct groups *gs, struct bytes topic)
+{
+    struct link *head = hashmap_get(&gs->by_topic, topic);
+
+    if (head == NULL) {
+        head = heap_alloc(sizeof *head);
+        list_init(head);
+        hashmap_put(&gs->by_topic, topic, head);
+    }
+    return head;
+}
+
 static struct bytes committed_key(struct bytes topic, int32_t partition, struct buf *buf)
 {
     buf_append_bytes(buf, topic);
@@ -30,25 +48,32 @@ struct committed *committed_find(const struct group_entry *entry, struct bytes t
     return c;
 }
 
-static void committed_free(struct committed *c)
+static void committed_free(struct stored_offset *s)
 {
-    if (c == NULL)
+    if (s == NULL)
         return;
-    group_bytes_set(&c->topic, BYTES_NULL);
-    group_bytes_set(&c->metadata, BYTES_NULL);
-    heap_free(c);
+    bool is_last = s->of_topic.next == s->of_topic.prev;
+
+    list_remove(&s->of_topic);
+    if (is_last)
+        heap_free(hashmap_remove(&s->entry->groups->by_topic, s->committed.topic));
+    group_bytes_set(&s->committed.topic, BYTES_NULL);
+    group_bytes_set(&s->committed.metadata, BYTES_NULL);
+    heap_free(s);
 }
 
 void committed_set(struct group_entry *entry, const struct committed *c)
 {
-    struct committed *copy = heap_alloc(sizeof *copy), *old;
+    struct stored_offset *copy = heap_alloc(sizeof *copy), *old;
     struct buf key = BUF_EMPTY;
 
-    *copy = *c;
-    copy->topic = copy->metadata = BYTES_NULL;
-    group_bytes_set(&copy->topic, c->topic);
-    group_bytes_set(&copy->metadata, c->metadata);
+    *copy = (struct stored_offset){.committed = *c, .entry = entry};
+    copy->committed.topic = copy->committed.metadata = BYTES_NULL;
+    group_bytes_set(&copy->committed.topic, c->topic);
+    group_bytes_set(&copy->committed.metadata, c->metadata);
     old = hashmap_put(&entry->offsets, committed_key(c->topic, c->partition, &key), copy);
+    list_push(old != NULL ? &old->of_topic : offsets_of_topic(entry->groups, c->topic),
+              &copy->of_topic);
     entry->groups->n_offsets += old == NULL;
     committed_free(old);
     buf_deinit(&key);
@@ -58,7 +83,8 @@ void committed_set(struct group_entry *entry, const struct committed *c)
 void committed_forget(struct group_entry *entry, struct bytes topic, int32_t partition)
 {
     struct buf key = BUF_EMPTY;
-    struct committed *old = hashmap_remove(&entry->offsets, committed_key(topic, partition, &key));
+    struct stored_offset *old =
+        hashmap_remove(&entry->offsets, committed_key(topic, partition, &key));
 
     entry->groups->n_offsets -= old != NULL;
     committed_free(old);
@@ -87,6 +113,38 @@ struct committed **committed_all(const struct group_entry *entry, size_t *n)
     return all;
 }
 
+struct group_entry *committed_group(const struct committed *c)
+{
+    return ((const struct stored_offset *)c)->entry;
+}
+
+static int by_group(const void *a, const void *b)
+{
+    const struct committed *x = *(struct committed *const *)a, *y = *(struct committed *const *)b;
+    int c = bytes_cmp(committed_group(x)->group.id, committed_group(y)->group.id);
+
+    return c != 0 ? c : by_topic(a, b);
+}
+
+struct committed **committed_of_topic(const struct groups *gs, struct bytes topic, size_t *n)
+{
+    const struct link *head = hashmap_get(&gs->by_topic, topic);
+    struct committed **all = NULL;
+    size_t cap = 0;
+
+    *n = 0;
+    if (head == NULL)
+        return NULL;
+    for (struct link *l = head->next; l != head; l = l->next) {
+        if (*n == cap)
+            all = array_grow((void *)all, &cap, *n + 1, sizeof(struct committed *));
+        all[(*n)++] = &container_of(l, struct stored_offset, of_topic)->committed;
+    }
+    ASSERT(all != NULL);
+    qsort((void *)all, *n, sizeof(struct committed *), by_group);
+    return all;
+}
+
 // --- entries ---
 struct group_entry *groups_find(struct groups *gs, struct bytes id)
 {
@@ -102,7 +160,7 @@ struct group_entry *groups_ensure(struct groups *gs, struct bytes id)
     entry = heap_zalloc(sizeof *entry);
     entry->groups = gs;
     group_init(&entry->group, &gs->config, id);
-    list_init(&entry->timed);
+    ordered_set_add(&gs->in_order, &entry->in_order, entry->group.id);
     hashmap_init(&entry->offsets, random_entropy_u64());
     hashmap_put(&gs->by_id, id, entry);
     atomic_fetch_add(&gs->n, 1);
@@ -131,7 +189,7 @@ void group_entry_free(struct group_entry *entry)
 {
     void *c;
 
-    list_remove(&entry->timed);
+    ordered_set_remove(&entry->groups->timed, &entry->timed);
     entry->groups->n_offsets -= entry->offsets.n;
 
     for (size_t i = 0; hashmap_next(&entry->offsets, &i, NULL, &c);)
@@ -168,6 +226,7 @@ int64_t group_entry_deadline(const struct group_entry *entry)
 void groups_remove(struct groups *gs, struct group_entry *entry)
 {
     hashmap_remove(&gs->by_id, entry->group.id);
+    ordered_set_remove(&gs->in_order, &entry->in_order);
     atomic_fetch_sub(&gs->n, 1);
     group_entry_free(entry);
     DEBUG_ASSERT(gs->n == (int64_t)gs->by_id.n);
@@ -181,9 +240,10 @@ bool groups_are_valid(const struct groups *gs)
 
     for (size_t i = 0; hashmap_next(&gs->by_id, &i, &id, &value);) {
         const struct group_entry *entry = value;
-        if (entry->groups != gs || !bytes_eq(id, entry->group.id))
+        if (entry->groups != gs || !bytes_eq(id, entry->group.id) ||
+            entry->in_order.key.p != entry->group.id.p)
             return false;
-        if (group_entry_deadline(entry) != INT64_MAX && list_empty(&entry->timed))
+        if (group_entry_deadline(entry) != INT64_MAX && bytes_is_null(entry->timed.key))
             return false;
         n_offsets += entry->offsets.n;
     }

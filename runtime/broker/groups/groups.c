@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// One timer serves all groups: it fires at the earliest deadline of any, and then asks each.
+// One timer serves all groups: it fires at the earliest deadline of any, and takes those that are
+// due from an ordered set.
 // Deadlines that moved later meanwhile (heartbeats do that all the time) only make it fire for
 // nothing.
 //
@@ -8,7 +9,8 @@
 // request of a connection, and that may change the group.
 #include "runtime/broker/groups/groups.h"
 
-#include "runtime/base/heap.h"
+#include "runtime/base/array.h"
+#include "runtime/base/endian.h"
 #include "runtime/base/random.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/groups/group_reply.h"
@@ -122,40 +124,53 @@ bool committed_is_orphan(struct groups *gs, const struct committed *c)
     return t == NULL || (!uuid_is_zero(c->topic_id) && !uuid_eq(c->topic_id, t->id));
 }
 
-// Forgets the group's offsets for a topic, or with a null topic its orphans, in one batch.
-static void forget_topic(struct group_entry *entry, struct bytes topic)
+// Forgets offsets of one group whose topic was deleted, in one batch. After a restart, a tombstone
+// would also drop a pending offset for the next topic of that name, so none is written for those.
+static void forget_offsets(struct group_entry *entry, struct committed **gone, size_t n,
+                           bool restarted)
 {
     struct groups *gs = entry->groups;
     struct journal_batch b;
-    struct committed **all;
     struct err e;
-    size_t n;
 
     journal_batch_init(&b, clock_wall_ms(gs->broker->config.clock));
-    all = committed_all(entry, &n);
     for (size_t k = 0; k < n; k++) {
-        if (bytes_is_null(topic) ? !committed_is_orphan(gs, all[k])
-                                 : !bytes_eq(all[k]->topic, topic))
-            continue;
-        // A tombstone would also drop a pending offset for the next topic of that name.
-        if (!bytes_is_null(topic) ||
-            !pending_has(&gs->pending, entry->group.id, all[k]->topic, all[k]->partition))
-            journal_add_offset_gone(&b, entry->group.id, all[k]);
-        committed_forget(entry, all[k]->topic, all[k]->partition);
+        if (!restarted ||
+            !pending_has(&gs->pending, entry->group.id, gone[k]->topic, gone[k]->partition))
+            journal_add_offset_gone(&b, entry->group.id, gone[k]);
+        committed_forget(entry, gone[k]->topic, gone[k]->partition);
     }
-    heap_free(all);
     if (b.n > 0 && groups_write(gs, entry->group.id, &b, &e) < 0)
         trace(TRACE_WARN, "broker", "cannot remove the committed offsets of a deleted topic: %s",
               e.text);
     journal_batch_deinit(&b);
 }
 
+static void forget_orphans(struct group_entry *entry)
+{
+    size_t n, n_gone = 0;
+    struct committed **all = committed_all(entry, &n);
+
+    for (size_t k = 0; k < n; k++)
+        if (committed_is_orphan(entry->groups, all[k]))
+            all[n_gone++] = all[k];
+    forget_offsets(entry, all, n_gone, true);
+    heap_free(all);
+}
+
 void groups_topic_deleted(struct groups *gs, struct bytes topic)
 {
-    void *value;
+    size_t n;
+    struct committed **all = committed_of_topic(gs, topic, &n);
 
-    for (size_t i = 0; hashmap_next(&gs->by_id, &i, NULL, &value);)
-        forget_topic(value, topic);
+    for (size_t first = 0, end = 0; first < n; first = end) {
+        struct group_entry *entry = committed_group(all[first]);
+
+        while (end < n && committed_group(all[end]) == entry)
+            end++;
+        forget_offsets(entry, all + first, end - first, false);
+    }
+    heap_free(all);
     pending_topic_deleted(&gs->pending, &gs->journal, topic);
     DEBUG_ASSERT(groups_are_valid(gs));
 }
@@ -182,16 +197,28 @@ void groups_drop_if_unused(struct group_entry *entry)
         groups_remove(entry->groups, entry);
 }
 
-// Keeps it among those that are looked at when time passes, as long as there is a reason.
+// Returns the time in a key of groups.timed. Its sign bit is flipped, so that keys sort by time.
+static int64_t time_of(const struct ordered_node *timed)
+{
+    return (int64_t)(load_be64(timed->key.p) ^ (UINT64_C(1) << 63));
+}
+
+// Keeps the group in groups.timed while it has a deadline, at that time or an earlier one.
 static void watch_clock(struct group_entry *entry)
 {
     int64_t deadline = group_entry_deadline(entry);
+    struct groups *gs = entry->groups;
 
-    list_remove(&entry->timed);
+    if (deadline != INT64_MAX && !bytes_is_null(entry->timed.key) &&
+        time_of(&entry->timed) <= deadline)
+        return;
+    ordered_set_remove(&gs->timed, &entry->timed);
     if (deadline == INT64_MAX)
         return;
-    list_push(&entry->groups->timed, &entry->timed);
-    arm(entry->groups, deadline);
+    store_be64(entry->timed_key, (uint64_t)deadline ^ (UINT64_C(1) << 63));
+    store_be64(entry->timed_key + 8, (uint64_t)(uintptr_t)entry);
+    ordered_set_add(&gs->timed, &entry->timed, bytes_of(entry->timed_key, sizeof entry->timed_key));
+    arm(gs, deadline);
 }
 
 static void note_emptiness(struct group_entry *entry)
@@ -241,6 +268,10 @@ static void tick(struct groups *gs, struct bytes id, int64_t now)
 
     if (entry == NULL)
         return; // gone while another group was served
+    if (group_entry_deadline(entry) > now) {
+        watch_clock(entry);
+        return;
+    }
     if (entry->consumer != NULL) {
         consumer_step_tick(entry->consumer, now);
         groups_consumer_perform(entry);
@@ -254,24 +285,19 @@ static void tick(struct groups *gs, struct bytes id, int64_t now)
 static void on_timer(void *arg)
 {
     struct groups *gs = arg;
-    int64_t now = broker_now(gs->broker), next = INT64_MAX;
-    struct bytes *due;
-    size_t n = 0;
+    int64_t now = broker_now(gs->broker);
+    struct ordered_node *first;
+    struct bytes *due = NULL;
+    size_t n = 0, cap = 0;
 
     gs->armed = INT64_MAX;
-    for (struct link *i = gs->timed.next; i != &gs->timed; i = i->next)
-        n++;
-    due = heap_zalloc(n * sizeof *due);
-    n = 0;
-    for (struct link *i = gs->timed.next; i != &gs->timed; i = i->next) {
-        struct group_entry *entry = container_of(i, struct group_entry, timed);
-        int64_t at = group_entry_deadline(entry);
-        if (at <= now)
-            group_bytes_set(&due[n++], entry->group.id);
-        else if (at < next)
-            next = at;
+    while ((first = ordered_set_after(&gs->timed, BYTES_NULL)) != NULL && time_of(first) <= now) {
+        ARRAY_PUSH(due, n, cap, BYTES_NULL);
+        group_bytes_set(&due[n - 1], container_of(first, struct group_entry, timed)->group.id);
+        ordered_set_remove(&gs->timed, first);
     }
-    arm(gs, next);
+    if (first != NULL)
+        arm(gs, time_of(first));
     for (size_t i = 0; i < n; i++) {
         tick(gs, due[i], now);
         group_bytes_set(&due[i], BYTES_NULL);
@@ -288,7 +314,7 @@ static void end_replay(struct groups *gs)
     for (size_t i = 0; hashmap_next(&gs->by_id, &i, NULL, &value);) {
         struct group_entry *entry = value;
         consumer_records_replayed(&entry->consumer, &entry->group, &w);
-        forget_topic(entry, BYTES_NULL); // a crash may have come right after a topic's deletion
+        forget_orphans(entry); // a crash may have come right after a topic's deletion
     }
 }
 
@@ -331,7 +357,7 @@ int groups_open(struct groups *gs, struct broker *b, struct err *e)
     gs->armed = INT64_MAX;
     gs->opened_ms = clock_wall_ms(b->config.clock);
     hashmap_init(&gs->by_id, random_entropy_u64());
-    list_init(&gs->timed);
+    hashmap_init(&gs->by_topic, random_entropy_u64());
     gs->timer = timer_new(b->loop, on_timer, gs);
     pending_init(&gs->pending);
     rc = journal_replay(gs, e);
@@ -373,6 +399,7 @@ void groups_close(struct groups *gs)
     for (size_t i = 0; hashmap_next(&gs->by_id, &i, NULL, &value);)
         group_entry_free(value);
     hashmap_deinit(&gs->by_id);
+    hashmap_deinit(&gs->by_topic);
     pending_deinit(&gs->pending);
     topic_list_deinit(&gs->topics);
     timer_free(gs->timer);

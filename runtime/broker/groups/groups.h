@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #include "runtime/base/hashmap.h"
+#include "runtime/base/ordered_set.h"
 #include "runtime/broker/groups/group.h"
 #include "runtime/broker/groups/group_records.h"
 #include "runtime/broker/groups/txn_pending_offsets.h"
@@ -36,16 +37,20 @@ struct group_entry {
     struct hashmap offsets; // (topic, partition) to struct committed
     int n_committing;       // OffsetCommits that are not durable yet
     struct groups *groups;
-    struct link timed; // node in the list groups.timed while a timeout is pending
+    struct ordered_node in_order; // node in groups.in_order
+    struct ordered_node timed;    // node in groups.timed while a timeout is pending
+    uint8_t timed_key[16];        // a time no later than the deadline, and the entry's address
 };
 
 struct groups {
     struct broker *broker;
     struct group_config config;
     struct hashmap by_id;
-    struct link timed; // the groups with a pending timeout; empty groups have none
-    size_t n_offsets;  // total committed offsets in all groups
-    _Atomic int64_t n; // number of groups, for other threads to read
+    struct ordered_set in_order; // all groups, by id
+    struct ordered_set timed;    // the groups with a pending timeout, by time; no empty group
+    struct hashmap by_topic;     // the list of all groups' committed offsets, for each topic name
+    size_t n_offsets;            // total committed offsets in all groups
+    _Atomic int64_t n;           // number of groups, for other threads to read
     struct timer *timer;
     int64_t armed;            // when the timer fires; INT64_MAX: it is not armed
     struct topic_list topics; // cached topic list for consumer groups
@@ -86,7 +91,7 @@ struct group_entry *groups_find(struct groups *gs, struct bytes id);
 struct group_entry *groups_ensure(struct groups *gs, struct bytes id);
 // Returns whether max.groups is reached. Check this before accepting a new group.
 bool groups_are_full(struct groups *gs);
-// Checks the group and offset counts, and that each group with a timeout is in the list `timed`.
+// Checks the group and offset counts, and that each group with a timeout is in the set `timed`.
 bool groups_are_valid(const struct groups *gs);
 // Removes the entry from the table and frees it; group_entry_free only frees it.
 void groups_remove(struct groups *gs, struct group_entry *entry);
@@ -105,6 +110,11 @@ void committed_set(struct group_entry *entry, const struct committed *c);
 void committed_forget(struct group_entry *entry, struct bytes topic, int32_t partition);
 // Returns the offsets sorted by topic and partition. The caller frees the array.
 struct committed **committed_all(const struct group_entry *entry, size_t *n);
+// Returns all groups' offsets for a topic, sorted by group and partition. The caller frees the
+// array.
+struct committed **committed_of_topic(const struct groups *gs, struct bytes topic, size_t *n);
+// Returns the group of an offset that one of the functions above has returned.
+struct group_entry *committed_group(const struct committed *c);
 
 // --- offset_commit_fencing.c ---
 // The sender of an OffsetCommit or TxnOffsetCommit, as identified in the request.
@@ -129,7 +139,18 @@ int groups_replay_consumer(struct groups *gs, const struct batch_record *r, stru
 // --- committed_offset_expiry.c ---
 // Deletes offsets that have been unused for offsets_retention_ms, and groups left without offsets.
 void groups_expire(struct groups *gs);
+
+// The topics that a group's members subscribe to. They are collected at the first question, and the
+// group must not change afterwards. Initialise `entry` and zero the other fields.
+struct group_topics {
+    const struct group_entry *entry;
+    bool collected;
+    bool unknown; // a subscription cannot be decoded
+    struct hashmap names;
+};
+
 // Returns whether a member subscribes to the topic; also true if that cannot be determined.
-bool group_reads(const struct group_entry *entry, struct bytes topic);
+bool group_topics_has(struct group_topics *s, struct bytes topic);
+void group_topics_deinit(struct group_topics *s);
 
 #endif

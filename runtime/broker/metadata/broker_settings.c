@@ -124,6 +124,11 @@ static int refuse_name(struct bytes name, struct err *e)
     struct suggestion near = {.name = text};
     struct config_entry entry;
 
+    if (bytes_eq_str(name, "listeners") || bytes_eq_str(name, "advertised.listeners") ||
+        bytes_eq_str(name, "log.dirs"))
+        return err_set(e, LEAT_EINVAL,
+                       "%.*s is read-only: set `listen`, `advertise` or `data` in leat.lua",
+                       BYTES_FMT(name));
     if (topic_config_find(name, &entry, NULL) == 0 && entry.broker_name != NULL)
         return err_set(e, LEAT_EINVAL, "%s is a topic setting; the broker setting is %s",
                        entry.name, entry.broker_name);

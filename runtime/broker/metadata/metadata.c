@@ -4,9 +4,6 @@
 // when the transaction fails the image is as it was.
 #include "runtime/broker/metadata/metadata.h"
 
-#include <ctype.h>
-#include <stdlib.h>
-
 #include "runtime/base/blocking_assert.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
@@ -42,17 +39,6 @@ static void topic_free(struct topic *t)
     heap_free(t);
 }
 
-static const char *const internal_names[] = {"__consumer_offsets", "__transaction_state",
-                                             "__share_group_state"};
-
-bool metadata_is_internal(struct bytes name)
-{
-    for (size_t i = 0; i < ARRAY_LEN(internal_names); i++)
-        if (bytes_eq_str(name, internal_names[i]))
-            return true;
-    return false;
-}
-
 // The server's own topics have these settings, whatever is stored. The active segment is never
 // compacted and is read at every start, so it is small.
 static void set_as_internal(struct topic *t)
@@ -75,6 +61,8 @@ static void topic_resolve(const struct metadata *m, struct topic *t)
         int rc = topic_config_set(&t->config, t->settings[i].name, t->settings[i].value, NULL);
         ASSERT(rc == 0);
     }
+    if (t->config.max_message_bytes > BATCH_BYTES_MAX_HARD) // Kafka accepts any value
+        t->config.max_message_bytes = BATCH_BYTES_MAX_HARD;
 }
 
 void metadata_set_defaults(struct metadata *m, const struct topic_config *defaults)
@@ -154,15 +142,6 @@ static void image_epoch(struct metadata *m, int32_t epoch)
         raise_epochs(m, t);
 }
 
-static void image_add(struct metadata *m, struct topic *t)
-{
-    void *old = hashmap_put(&m->by_name, bytes_str(t->name), t);
-
-    ASSERT(old == NULL);
-    old = hashmap_put(&m->by_id, id_bytes(&t->id), t);
-    ASSERT(old == NULL);
-}
-
 struct topic *metadata_topic(struct metadata *m, struct bytes name)
 {
     struct topic *t;
@@ -181,77 +160,6 @@ struct topic *metadata_topic_by_id(struct metadata *m, struct uuid id)
     t = hashmap_get(&m->by_id, id_bytes(&id));
     pthread_mutex_unlock(&m->lock);
     return t;
-}
-
-static int by_topic_name(const void *a, const void *b)
-{
-    return strcmp((*(struct topic *const *)a)->name, (*(struct topic *const *)b)->name);
-}
-
-struct topic **metadata_topics(struct metadata *m, size_t *n)
-{
-    struct topic **all;
-    void *value;
-    size_t k = 0;
-
-    pthread_mutex_lock(&m->lock);
-    all = heap_alloc(m->by_name.n * sizeof *all);
-    for (size_t i = 0; hashmap_next(&m->by_name, &i, NULL, &value);)
-        all[k++] = value;
-    pthread_mutex_unlock(&m->lock);
-    qsort(all, k, sizeof *all, by_topic_name);
-    *n = k;
-    return all;
-}
-
-// --- names ---
-static bool collides(const char *a, struct bytes b)
-{
-    size_t i;
-
-    for (i = 0; i < b.n && a[i] != 0; i++) {
-        int x = a[i] == '.' ? '_' : a[i], y = b.p[i] == '.' ? '_' : b.p[i];
-        if (x != y)
-            return false;
-    }
-    return i == b.n && a[i] == 0;
-}
-
-int metadata_check_spelling(struct bytes name, struct err *e)
-{
-    if (name.n == 0 || name.n > TOPIC_NAME_MAX || bytes_eq_str(name, ".") ||
-        bytes_eq_str(name, ".."))
-        return err_set(e, LEAT_EINVAL,
-                       "a topic name must have 1 to %d characters and must not be . or ..",
-                       TOPIC_NAME_MAX);
-    for (size_t i = 0; i < name.n; i++)
-        if (!isalnum(name.p[i]) && name.p[i] != '.' && name.p[i] != '_' && name.p[i] != '-')
-            return err_set(e, LEAT_EINVAL,
-                           "a topic name may contain only ASCII letters, digits, '.', '_' and '-'");
-    return 0;
-}
-
-int metadata_check_name(struct metadata *m, struct bytes name, struct err *e)
-{
-    int rc = metadata_check_spelling(name, e);
-    void *value;
-
-    if (rc < 0)
-        return rc;
-    for (size_t i = 0; i < ARRAY_LEN(internal_names); i++)
-        if (collides(internal_names[i], name) && !bytes_eq_str(name, internal_names[i]))
-            return err_set(e, LEAT_EINVAL,
-                           "the topic name %.*s collides with the internal topic %s",
-                           BYTES_FMT(name), internal_names[i]);
-    pthread_mutex_lock(&m->lock);
-    for (size_t i = 0; rc == 0 && hashmap_next(&m->by_name, &i, NULL, &value);) {
-        const struct topic *t = value;
-        if (collides(t->name, name) && !bytes_eq_str(name, t->name))
-            rc = err_set(e, LEAT_EINVAL, "the topic name %.*s collides with the topic %s",
-                         BYTES_FMT(name), t->name);
-    }
-    pthread_mutex_unlock(&m->lock);
-    return rc;
 }
 
 // --- opening ---
@@ -304,7 +212,7 @@ static int load_topic(struct metadata *m, struct db_stmt *s, struct err *e)
     if (db_column_int(s, 4) != 0)
         list_push(&m->graves, &t->grave);
     else
-        image_add(m, t);
+        metadata_index_add(m, t);
     return 0;
 }
 
@@ -399,6 +307,7 @@ int metadata_open(struct metadata *m, const char *path, const struct topic_confi
     pthread_mutex_init(&m->lock, NULL);
     hashmap_init(&m->by_name, random_entropy_u64());
     hashmap_init(&m->by_id, random_entropy_u64());
+    hashmap_init(&m->by_metric_name, m->by_name.seed);
     resources_init(&m->resources);
     list_init(&m->graves);
     rc = db_open(&m->db, path, &o, e);
@@ -418,6 +327,7 @@ void metadata_close(struct metadata *m)
         topic_free(container_of(i, struct topic, grave));
     hashmap_deinit(&m->by_name);
     hashmap_deinit(&m->by_id);
+    hashmap_deinit(&m->by_metric_name);
     resources_deinit(&m->resources);
     authorizer_free(m->authorizer);
     heap_free(m->path);
@@ -534,16 +444,10 @@ static int write_command(struct metadata *m, const struct metadata_command *c,
 
 static int check_room(const struct metadata *m, int32_t more, struct err *e)
 {
-    struct bytes name;
-    int64_t n = 0;
-    void *t;
-
-    for (size_t i = 0; hashmap_next(&m->by_name, &i, &name, &t);)
-        n += ((const struct topic *)t)->n_partitions;
-    if (n + more <= PARTITIONS_MAX)
+    if (m->n_partitions + more <= PARTITIONS_MAX)
         return 0;
-    return err_set(e, LEAT_ELIMIT, "there are %lld partitions, and the maximum is %d", (long long)n,
-                   PARTITIONS_MAX);
+    return err_set(e, LEAT_ELIMIT, "there are %lld partitions, and the maximum is %d",
+                   (long long)m->n_partitions, PARTITIONS_MAX);
 }
 
 // The server's own topics are made even at the bounds: groups and transactions need them.
@@ -640,11 +544,10 @@ static void image_apply(struct metadata *m, const struct metadata_command *c, st
     case METADATA_TOPIC_CREATE:
         topic_resolve(m, t); // the defaults may have changed during the commit
         raise_epochs(m, t);
-        image_add(m, t);
+        metadata_index_add(m, t);
         return;
     case METADATA_TOPIC_DELETE:
-        hashmap_remove(&m->by_name, bytes_str(t->name));
-        hashmap_remove(&m->by_id, id_bytes(&t->id));
+        metadata_index_remove(m, t);
         t->in_use = true;
         list_push(&m->graves, &t->grave);
         return;
@@ -659,6 +562,7 @@ static void image_apply(struct metadata *m, const struct metadata_command *c, st
             heap_realloc(t->partitions, (size_t)c->n_partitions * sizeof *t->partitions);
         memset(t->partitions + t->n_partitions, 0,
                (size_t)(c->n_partitions - t->n_partitions) * sizeof *t->partitions);
+        m->n_partitions += c->n_partitions - t->n_partitions;
         t->n_partitions = c->n_partitions;
         raise_epochs(m, t);
         return;

@@ -26,6 +26,7 @@
 #include "runtime/base/hashmap.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/list.h"
+#include "runtime/base/ordered_set.h"
 #include "runtime/base/uuid.h"
 #include "runtime/broker/metadata/config_resources.h"
 #include "runtime/broker/metadata/topic_config.h"
@@ -60,6 +61,7 @@ struct topic {
     struct link grave; // in metadata.graves while the topic is deleted and its files remain
     bool in_use;     // the deletion has not yet let go of the partitions; under the metadata's lock
     bool grave_said; // a failure to remove the files has been logged
+    struct ordered_node in_order; // node in metadata.in_order
     char name[TOPIC_NAME_MAX + 1];
     struct uuid id;
     // the name is one of the server's own, or the topic is claimed (reserved_topics.h)
@@ -122,6 +124,9 @@ struct metadata {
     char cluster_id[UUID_BASE64_SIZE];
     int64_t next_producer_id; // first id of the next block
     struct hashmap by_name, by_id;
+    struct hashmap by_metric_name;   // the topics by their names with '_' for each '.'
+    struct ordered_set in_order;     // the topics, by name
+    int64_t n_partitions;            // the total of all topics
     _Atomic int64_t n_topic_changes; // counts the topics that were made, grown or deleted
     const char *claimed[2];          // names that only the server may give a topic, or NULL
     struct resources resources;
@@ -152,8 +157,16 @@ int metadata_apply(struct metadata *m, const struct metadata_command *c,
 void metadata_set_defaults(struct metadata *m, const struct topic_config *defaults);
 struct topic *metadata_topic(struct metadata *m, struct bytes name);
 struct topic *metadata_topic_by_id(struct metadata *m, struct uuid id);
+
+// --- topic_index.c ---
+// Add a topic to all indexes, or remove it from them. The caller holds the lock.
+void metadata_index_add(struct metadata *m, struct topic *t);
+void metadata_index_remove(struct metadata *m, struct topic *t);
 // In name order. The array is the caller's, the topics are not.
 struct topic **metadata_topics(struct metadata *m, size_t *n);
+// Like metadata_topics, for at most `limit` topics whose names follow `after` (BYTES_NULL: any).
+struct topic **metadata_topics_page(struct metadata *m, struct bytes after, size_t limit,
+                                    size_t *n);
 // Whether the topic of this name is the server's own, as in Kafka: clients may read it, and nothing
 // else.
 bool metadata_is_internal(struct bytes name);

@@ -84,8 +84,9 @@ const struct config_entry topic_config_entries[] = {
     {"max.compaction.lag.ms", CONFIG_LONG, NO_LIMIT, 1, INT64_MAX, FIELD(max_compaction_lag_ms),
      .broker_name = "log.cleaner.max.compaction.lag.ms",
      .about = "The record age that triggers compaction, regardless of the dirty ratio."},
-    {"max.message.bytes", CONFIG_INT, NULL, 0, BATCH_BYTES_MAX_HARD, FIELD(max_message_bytes),
-     .broker_name = "message.max.bytes", .about = "The maximum size of a batch, at most 64 MiB."},
+    {"max.message.bytes", CONFIG_INT, NULL, 0, INT32_MAX, FIELD(max_message_bytes),
+     .broker_name = "message.max.bytes",
+     .about = "The maximum size of a batch. A value above 64 MiB acts as 64 MiB."},
     {"message.timestamp.after.max.ms", CONFIG_LONG, "3600000", 0, INT64_MAX,
      FIELD(timestamp_after_max_ms), .broker_name = "log.message.timestamp.after.max.ms",
      .about = "How far in the future a produced record's timestamp may be, with CreateTime."},
@@ -187,4 +188,36 @@ int topic_config_set(struct topic_config *c, struct bytes name, struct bytes val
     int rc = topic_config_find(name, &entry, e);
 
     return rc < 0 ? rc : config_set(&entry, c, value, e);
+}
+
+// Returns a setting's value after the changes: the last change, else the earlier value, else null.
+static struct bytes value_after(const struct topic_change *c, const char *name, bool *changed)
+{
+    for (int i = c->n_changes; i-- > 0;) {
+        if (bytes_eq_str(c->changes[i].name, name)) {
+            *changed = true;
+            return c->changes[i].value;
+        }
+    }
+    return config_list_get(c->kept, c->n_kept, bytes_str(name));
+}
+
+int topic_config_check_change(const struct topic_change *c, struct err *e)
+{
+    static const char *const lags[] = {"min.compaction.lag.ms", "max.compaction.lag.ms"};
+    struct topic_config after = {.max_compaction_lag_ms = INT64_MAX};
+    bool changed = false;
+
+    for (size_t i = 0; i < ARRAY_LEN(lags); i++) {
+        struct bytes value = value_after(c, lags[i], &changed);
+        int rc = bytes_is_null(value) ? 0 : topic_config_set(&after, bytes_str(lags[i]), value, e);
+
+        if (rc < 0)
+            return rc;
+    }
+    if (!changed || after.min_compaction_lag_ms <= after.max_compaction_lag_ms)
+        return 0;
+    return err_set(e, LEAT_EINVAL, "%s (%lld) must not be above %s (%lld)", lags[0],
+                   (long long)after.min_compaction_lag_ms, lags[1],
+                   (long long)after.max_compaction_lag_ms);
 }

@@ -48,4 +48,14 @@ int topic_config_find(struct bytes name, struct config_entry *out, struct err *e
 int topic_config_set(struct topic_config *c, struct bytes name, struct bytes value,
                      struct err *e) LEAT_CHECKED;
 
+struct topic_change {
+    const struct topic_setting *kept;    // the topic's earlier settings that stay unless changed
+    const struct topic_setting *changes; // the new settings; a null value removes one
+    int n_kept, n_changes;
+};
+
+// Returns LEAT_EINVAL if the change would make two of the topic's own settings contradict each
+// other. A contradiction that an earlier version has stored does not prevent other changes.
+int topic_config_check_change(const struct topic_change *c, struct err *e) LEAT_CHECKED;
+
 #endif

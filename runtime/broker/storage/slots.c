@@ -391,6 +391,34 @@ bool slot_has_files(struct slots *s, struct uuid topic, int32_t partition)
     return has;
 }
 
+bool slot_is_unused(struct slots *s, struct uuid topic, int32_t partition, int32_t *leader_epoch)
+{
+    ASSERT_MAY_BLOCK();
+    struct fs_stat stat;
+
+    pthread_mutex_lock(&s->lock);
+    struct topic_partition *tp = partition_of(metadata_topic_by_id(s->metadata, topic), partition);
+    bool closed = tp != NULL && tp->slot == NULL && !tp->in_transit && tp->start == 0;
+    *leader_epoch = closed ? tp->leader_epoch : -1;
+    pthread_mutex_unlock(&s->lock);
+    if (!closed)
+        return false;
+    char *dir = slot_dir(s, topic, partition);
+    int rc = s->fs->look(s->fs, dir, &stat, NULL);
+
+    heap_free(dir);
+    return rc == LEAT_ENOTFOUND;
+}
+
+bool slot_is_closed(struct slots *s, struct bytes topic, int32_t partition)
+{
+    pthread_mutex_lock(&s->lock);
+    struct topic_partition *tp = partition_of(metadata_topic(s->metadata, topic), partition);
+    bool closed = tp != NULL && tp->slot == NULL;
+    pthread_mutex_unlock(&s->lock);
+    return closed;
+}
+
 void slot_close_unused(struct slots *s, struct uuid topic, int32_t partition)
 {
     struct topic_partition *tp;
@@ -552,20 +580,12 @@ void slots_topic_deleted(struct slots *s, struct topic *t)
     pthread_mutex_unlock(&s->metadata->lock);
 }
 
-static bool has_topic(const struct link *slots, struct uuid id)
+static void add_topic_ids(struct hashmap *ids, const struct link *slots)
 {
-    for (struct link *i = slots->next; i != slots; i = i->next)
-        if (uuid_eq(container_of(i, struct slot, link)->topic_id, id))
-            return true;
-    return false;
-}
-
-static bool held(struct slots *s, struct uuid id)
-{
-    pthread_mutex_lock(&s->lock);
-    bool yes = has_topic(&s->open, id) || has_topic(&s->in_transit, id);
-    pthread_mutex_unlock(&s->lock);
-    return yes;
+    for (struct link *i = slots->next; i != slots; i = i->next) {
+        struct slot *slot = container_of(i, struct slot, link);
+        hashmap_put(ids, bytes_of(slot->topic_id.b, sizeof slot->topic_id.b), ids);
+    }
 }
 
 struct removal {
@@ -627,13 +647,26 @@ static struct topic *grave_after(struct metadata *m, const struct link *l)
 void slots_sweep(struct slots *s)
 {
     ASSERT_MAY_BLOCK();
-    for (struct topic *t = grave_after(s->metadata, &s->metadata->graves), *next; t != NULL;
-         t = next) {
+    struct topic *first = grave_after(s->metadata, &s->metadata->graves);
+    struct hashmap held; // the ids of the topics that have a slot
+    size_t n = 0;
+
+    // The graves are counted first: a topic that is deleted later may get a slot before that.
+    for (struct topic *t = first; t != NULL; t = grave_after(s->metadata, &t->grave))
+        n++;
+    if (n == 0)
+        return;
+    hashmap_init(&held, 0); // seed 0 is safe: clients cannot choose topic ids
+    pthread_mutex_lock(&s->lock);
+    add_topic_ids(&held, &s->open);
+    add_topic_ids(&held, &s->in_transit);
+    pthread_mutex_unlock(&s->lock);
+    for (struct topic *t = first, *next; n > 0; t = next, n--) {
         struct metadata_command c = {.kind = METADATA_TOPIC_GONE, .id = t->id};
         struct err e = {0};
 
         next = grave_after(s->metadata, &t->grave);
-        if (held(s, t->id))
+        if (hashmap_get(&held, bytes_of(t->id.b, sizeof t->id.b)) != NULL)
             continue;
         if (remove_topic(s, t->id, &e) == 0 && metadata_apply(s->metadata, &c, &e) == 0)
             continue;
@@ -642,4 +675,5 @@ void slots_sweep(struct slots *s)
                   t->name, e.text);
         t->grave_said = true;
     }
+    hashmap_deinit(&held);
 }

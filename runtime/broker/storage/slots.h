@@ -87,6 +87,11 @@ int slots_unopened(struct slots *s, struct err *why);
 char *slot_dir(const struct slots *s, struct uuid topic, int32_t partition);
 // Whether the partition was ever opened. Asks the disk.
 bool slot_has_files(struct slots *s, struct uuid topic, int32_t partition);
+// Returns whether the partition exists and is not open.
+bool slot_is_closed(struct slots *s, struct bytes topic, int32_t partition);
+// Returns whether the partition has no directory yet, so that all its offsets are 0.
+// If so, it sets *leader_epoch. It waits for the disk.
+bool slot_is_unused(struct slots *s, struct uuid topic, int32_t partition, int32_t *leader_epoch);
 // Closes the partition unless somebody holds it or has appended to it. Waits for the disk.
 void slot_close_unused(struct slots *s, struct uuid topic, int32_t partition);
 

@@ -7,53 +7,75 @@
 #include "runtime/client/kafka/admin_request.h"
 #include "runtime/client/kafka/handle.h"
 
+// librdkafka searches a request's partition list once for each partition, so lists are kept short.
+enum { PARTITIONS_PER_REQUEST = 250 };
+
+struct wanted_partition {
+    const char *topic;
+    int32_t partition, leader;
+    int64_t *start, *end; // where the offsets go; they are -1 until they are known
+};
+
+// The partitions, of any topics, whose offsets are requested together.
+struct offsets_batch {
+    struct kafka_client *client;
+    struct wanted_partition items[PARTITIONS_PER_REQUEST];
+    int n;
+    int32_t silent; // a leader that has timed out, and is not waited for again; -1: none
+};
+
 // Asks each leader once for the starts, or the ends, of all its partitions. False if one fails.
-static bool ask_all(struct kafka_client *c, const struct rd_kafka_metadata_topic *t, int64_t which,
-                    int64_t *out)
+static bool ask_all(struct offsets_batch *b, int64_t which)
 {
-    rd_kafka_topic_partition_list_t *list =
-        c->rdk.rd_kafka_topic_partition_list_new(t->partition_cnt);
+    const struct rdk *rdk = &b->client->rdk;
+    rd_kafka_topic_partition_list_t *list = rdk->rd_kafka_topic_partition_list_new(b->n);
     bool told;
 
-    for (int i = 0; i < t->partition_cnt; i++)
-        if (t->partitions[i].leader >= 0)
-            c->rdk.rd_kafka_topic_partition_list_add(list, t->topic, t->partitions[i].id)->offset =
-                which;
-    told = c->rdk.rd_kafka_offsets_for_times(c->rk, list, KAFKA_TIMEOUT_MS) ==
+    for (const struct wanted_partition *w = b->items; w < b->items + b->n; w++) {
+        rd_kafka_topic_partition_t *p =
+            rdk->rd_kafka_topic_partition_list_add(list, w->topic, w->partition);
+
+        p->offset = which;
+        p->opaque = which == RD_KAFKA_OFFSET_BEGINNING ? w->start : w->end;
+    }
+    told = rdk->rd_kafka_offsets_for_times(b->client->rk, list, KAFKA_TIMEOUT_MS) ==
            RD_KAFKA_RESP_ERR_NO_ERROR;
     for (int i = 0; i < list->cnt && told; i++) {
-        const rd_kafka_topic_partition_t *p = &list->elems[i];
-        told = p->offset >= 0 && p->partition >= 0 && p->partition < t->partition_cnt;
+        told = list->elems[i].offset >= 0;
         if (told)
-            out[p->partition] = p->offset;
+            *(int64_t *)list->elems[i].opaque = list->elems[i].offset;
     }
-    c->rdk.rd_kafka_topic_partition_list_destroy(list);
+    rdk->rd_kafka_topic_partition_list_destroy(list);
     return told;
 }
 
 // Finds out as much as the leaders tell. One that is silent is waited for only once.
-static void ask_each(struct kafka_client *c, const struct rd_kafka_metadata_topic *t,
-                     struct kafka_topic *out)
+static void ask_each(struct offsets_batch *b)
 {
-    int32_t silent = -1;
+    struct kafka_client *c = b->client;
 
-    for (int i = 0; i < t->partition_cnt; i++) {
-        int32_t p = t->partitions[i].id, leader = t->partitions[i].leader;
+    for (const struct wanted_partition *w = b->items; w < b->items + b->n; w++) {
         rd_kafka_resp_err_t code = RD_KAFKA_RESP_ERR__TIMED_OUT;
 
-        if (p < 0 || p >= t->partition_cnt || leader < 0)
-            continue;
-        if (leader != silent)
-            code = c->rdk.rd_kafka_query_watermark_offsets(c->rk, t->topic, p, &out->start[p],
-                                                           &out->end[p], KAFKA_TIMEOUT_MS);
+        if (w->leader != b->silent)
+            code = c->rdk.rd_kafka_query_watermark_offsets(c->rk, w->topic, w->partition, w->start,
+                                                           w->end, KAFKA_TIMEOUT_MS);
         if (code != RD_KAFKA_RESP_ERR_NO_ERROR)
-            out->start[p] = out->end[p] = -1;
+            *w->start = *w->end = -1;
         if (code == RD_KAFKA_RESP_ERR__TIMED_OUT)
-            silent = leader;
+            b->silent = w->leader;
     }
 }
 
-static void describe(struct kafka_client *c, const struct rd_kafka_metadata_topic *t,
+static void ask_batch(struct offsets_batch *b)
+{
+    if (b->n > 0 && (!ask_all(b, RD_KAFKA_OFFSET_BEGINNING) || !ask_all(b, RD_KAFKA_OFFSET_END)))
+        ask_each(b);
+    b->n = 0;
+}
+
+// Describes a topic. Its offsets are complete after the next ask_batch.
+static void describe(struct offsets_batch *b, const struct rd_kafka_metadata_topic *t,
                      struct arena *a, struct kafka_topic *out)
 {
     size_t n = (size_t)t->partition_cnt;
@@ -67,9 +89,16 @@ static void describe(struct kafka_client *c, const struct rd_kafka_metadata_topi
         if (i == 0 || t->partitions[i].replica_cnt < out->n_replicas)
             out->n_replicas = t->partitions[i].replica_cnt;
     }
-    if (!ask_all(c, t, RD_KAFKA_OFFSET_BEGINNING, out->start) ||
-        !ask_all(c, t, RD_KAFKA_OFFSET_END, out->end))
-        ask_each(c, t, out);
+    for (size_t i = 0; i < n; i++) {
+        int32_t p = t->partitions[i].id, leader = t->partitions[i].leader;
+
+        if (p < 0 || p >= t->partition_cnt || leader < 0 || leader == b->silent)
+            continue;
+        b->items[b->n++] =
+            (struct wanted_partition){out->name, p, leader, &out->start[p], &out->end[p]};
+        if (b->n == PARTITIONS_PER_REQUEST)
+            ask_batch(b);
+    }
 }
 
 int kafka_offsets_at(struct kafka_client *c, const struct kafka_topic *t, int64_t ms,
@@ -125,6 +154,7 @@ static bool internal(const char *name)
 int kafka_topics(struct kafka_client *c, const char *name, struct arena *a,
                  struct kafka_topic **topics, size_t *n, struct err *e)
 {
+    struct offsets_batch batch = {.client = c, .silent = -1};
     const struct rd_kafka_metadata *md;
     rd_kafka_resp_err_t code = c->rdk.rd_kafka_metadata(c->rk, 1, NULL, &md, KAFKA_TIMEOUT_MS);
 
@@ -135,8 +165,9 @@ int kafka_topics(struct kafka_client *c, const char *name, struct arena *a,
     for (int i = 0; i < md->topic_cnt; i++) {
         const struct rd_kafka_metadata_topic *t = &md->topics[i];
         if (name != NULL ? strcmp(name, t->topic) == 0 : !internal(t->topic))
-            describe(c, t, a, &(*topics)[(*n)++]);
+            describe(&batch, t, a, &(*topics)[(*n)++]);
     }
+    ask_batch(&batch);
     c->rdk.rd_kafka_metadata_destroy(md);
     if (name != NULL && *n == 0)
         return err_set(e, LEAT_ENOTFOUND, "there is no topic %s%s; `leat topics` lists them", name,

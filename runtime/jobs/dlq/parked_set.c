@@ -252,6 +252,42 @@ void parked_set_choose(struct parked_set *l, const struct parked_filter *f)
         l->rows[i].chosen = matches(l, &l->rows[i].row, f);
 }
 
+struct page_search {
+    struct parked_set *set;
+    const struct parked_filter *filter;
+    size_t left;  // how many more matching records the page needs
+    int64_t last; // the id at which the page ends
+};
+
+static int count_match(void *arg, const struct parked_row *row)
+{
+    struct page_search *s = arg;
+
+    if (s->filter != NULL && !matches(s->set, row, s->filter))
+        return 0;
+    if (--s->left == 0)
+        s->last = row->id;
+    return s->left == 0;
+}
+
+int parked_set_load_page(struct parked_set *l, struct parked_file *f, struct parked_page page,
+                         struct err *e)
+{
+    struct page_search s = {l, page.filter, page.n, INT64_MAX};
+    int rc = parked_file_outline_range(f, (struct parked_range){page.first, INT64_MAX, false},
+                                       count_match, &s, e);
+
+    ASSERT(page.n > 0 && l->n == 0 && !l->whole);
+    if (rc == 0)
+        rc = parked_file_outline_range(f, (struct parked_range){page.first, s.last, true}, take, l,
+                                       e);
+    else if (rc == LEAT_ESQL)
+        rc = parked_file_outline(l->path, take, l, e);
+    if (rc == 0)
+        link_sequences(l);
+    return rc;
+}
+
 int parked_set_check_filter(struct parked_set *l, const struct parked_filter *f, struct err *e)
 {
     for (size_t i = 0; i < l->n; i++) {

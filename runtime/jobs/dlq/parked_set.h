@@ -60,6 +60,18 @@ struct parked_filter {
     const char *class, *key, *cause, *state;
 };
 
+// The first `n` records, from the id `first` on, that match a filter.
+struct parked_page {
+    int64_t first;
+    size_t n;
+    const struct parked_filter *filter; // NULL matches every record
+};
+
+// Reads one page of records without their values, and the records that are needed to link the
+// blocked ones. The caller has set job, path and deserializer of `l`, and zeroed the rest.
+int parked_set_load_page(struct parked_set *l, struct parked_file *f, struct parked_page page,
+                         struct err *e) LEAT_CHECKED;
+
 // Returns LEAT_EUSAGE if the filter names an unknown error class or state.
 int parked_filter_check(const struct parked_filter *f, struct err *e) LEAT_CHECKED;
 void parked_set_choose(struct parked_set *l, const struct parked_filter *f);

@@ -151,8 +151,8 @@ static void refresh(struct monitor *m)
     arena_reset(&m->arena);
     *f = (struct server_snapshot){.now = clock_wall_ms(clock_system()),
                                   .data_dir = c->data_dir,
-                                  .groups = m->sample.groups,
-                                  .n_groups = m->sample.n_groups};
+                                  .groups = m->groups.groups,
+                                  .n_groups = m->groups.n};
     if (exposed != NULL) {
         f->open_host = exposed->host;
         f->open_host_authenticates = exposed->methods != 0;
@@ -226,11 +226,22 @@ static void record(struct monitor *m)
         if (topics[i].counters.appended_records > 0)
             timeseries_add_rate(h, TIMESERIES_TOPIC_IN, topics[i].name,
                                 topics[i].counters.appended_records, ms);
-    for (size_t i = 0; i < m->sample.n_groups; i++) {
-        struct group_snapshot *g = &m->sample.groups[i];
+    for (size_t i = 0; i < m->groups.n; i++) {
+        struct group_snapshot *g = &m->groups.groups[i];
         timeseries_add(h, TIMESERIES_GROUP_LAG, g->name, (double)g->lag);
         g->lag_grows = timeseries_grows(h, TIMESERIES_GROUP_LAG, g->name);
     }
+}
+
+// Continues the pass over the groups, and returns whether it is complete. A user who asks for the
+// metrics of all groups gets them from every sample.
+static bool sample_groups(struct monitor *m)
+{
+    struct broker *broker = server_home(m->server)->broker;
+    size_t limit = server_settings(m->server)->options.all_metrics ? SIZE_MAX : GROUPS_PER_SAMPLE;
+
+    return broker != NULL && group_pass_step(&m->next_groups, broker, limit,
+                                             clock_mono_ms(clock_system()) < m->times_until_ms);
 }
 
 // Collects slow_stats. This thread is the only writer of m->sample, so it reads without the lock.
@@ -240,9 +251,14 @@ static void take_sample(struct thread_pool_task *task)
     struct slow_stats sample;
 
     tls_identities_reload(server_settings(m->server)->certificates);
-    slow_stats_take(&sample, m->server, &m->sample,
-                    clock_mono_ms(clock_system()) < m->times_until_ms);
+    slow_stats_take(&sample, m->server, &m->sample);
+    bool has_groups = sample_groups(m);
     pthread_mutex_lock(&m->lock);
+    if (has_groups) {
+        group_pass_clear(&m->groups);
+        m->groups = m->next_groups;
+        m->next_groups = (struct group_pass){0};
+    }
     arena_deinit(&m->sample.arena);
     m->sample = sample;
     refresh(m);
@@ -333,6 +349,8 @@ static void monitor_stop(void *state)
     hashmap_deinit(&m->trackers);
     timeseries_deinit(&m->history);
     problems_deinit(&m->problems);
+    group_pass_clear(&m->groups);
+    group_pass_clear(&m->next_groups);
     arena_deinit(&m->sample.arena);
     arena_deinit(&m->arena);
     pthread_mutex_destroy(&m->lock);

@@ -10,6 +10,7 @@
 #ifndef LEAT_SERVER_MONITOR_MONITOR_H
 #define LEAT_SERVER_MONITOR_MONITOR_H
 
+#include "runtime/server/monitor/group_sampler.h"
 #include "runtime/server/monitor/timeseries.h"
 #include "runtime/server/monitor/problem_detection.h"
 #include "runtime/server/monitor/slow_stats.h"
@@ -24,9 +25,11 @@ struct monitor {
     int64_t slot;                   // the number of the 5 s interval that was last sampled
     _Atomic int64_t times_until_ms; // group lag is also measured in seconds until this time
     atomic_bool history_loaded;     // monitor_load_history has been called
+    struct group_pass next_groups;  // the pass in progress; only the sampling thread uses it
 
     pthread_mutex_t lock; // guards the fields below
     struct slow_stats sample;
+    struct group_pass groups; // the last complete pass
     int64_t sampled_ms;
     struct timeseries history;
     struct hashmap trackers; // struct job_tracker of each job, by job file

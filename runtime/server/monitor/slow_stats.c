@@ -6,11 +6,10 @@
 #include "runtime/server/monitor/timeseries.h"
 #include "runtime/jobs/watch.h"
 #include "runtime/base/array.h"
-#include "runtime/broker/describe_topics_groups.h"
 #include "runtime/db/db.h"
 #include "runtime/db/db_query.h"
 
-enum { CACHE_BYTES = 256 * 1024, PAST_COMMITS_MAX = 200000, SMALL_LAG = 1000 };
+enum { CACHE_BYTES = 256 * 1024, PAST_COMMITS_MAX = 200000 };
 
 static struct db *open_file(const char *path)
 {
@@ -66,58 +65,7 @@ static void list_jobs(struct slow_stats *out, struct server *s)
     server_jobs_unlock(s);
 }
 
-static void read_group(struct broker *b, const struct described_group *from, int effort,
-                       struct arena *a, struct group_snapshot *g)
-{
-    struct group_topic_snapshot *r = NULL;
-
-    *g = (struct group_snapshot){.name = (const char *)arena_copy(a, from->id).p,
-                                 .members = (int64_t)from->n_members,
-                                 .topics = arena_alloc(a, (from->n_offsets + 1) * sizeof *r)};
-    for (size_t i = 0; i < from->n_offsets; i++) {
-        const struct describe_offset *o = &from->offsets[i];
-        if (o->committed < 0)
-            continue;
-        struct describe_partition p =
-            describe_partition(b, o->topic_id, o->partition, o->committed, effort);
-        // A small lag may be only transaction markers or aborted records, so read them to check.
-        if (!(effort & DESCRIBE_TIMES) && p.lag > 0 && p.lag <= SMALL_LAG)
-            p = describe_partition(b, o->topic_id, o->partition, o->committed,
-                                   effort | DESCRIBE_TIMES);
-        if (p.lag < 0)
-            continue;
-        if (r == NULL || strcmp(r->topic, o->topic) != 0) {
-            r = &g->topics[g->n_topics++];
-            *r = (struct group_topic_snapshot){.topic = arena_strdup(a, o->topic), .lag_ms = -1};
-        }
-        g->lag += p.lag;
-        r->lag += p.lag;
-        r->removed += p.start > o->committed ? p.start - o->committed : 0;
-        if ((effort & DESCRIBE_TIMES) && p.lag_ms > r->lag_ms)
-            r->lag_ms = p.lag_ms;
-    }
-}
-
-// Reads all consumer groups. Skips group ids that are not UTF-8, which /metrics cannot contain.
-static void read_groups(struct slow_stats *out, struct broker *b, int effort)
-{
-    struct describe_groups *all;
-    struct broker_stats stats;
-
-    broker_stats(b, &stats);
-    if (stats.groups == 0 || describe_groups(b, BYTES_NULL, &all, NULL) != 0)
-        return;
-    out->groups = arena_alloc(&out->arena, (all->n + 1) * sizeof *out->groups);
-    for (size_t i = 0; i < all->n; i++) {
-        struct bytes id = all->groups[i].id;
-        if (bytes_is_utf8(id) && strlen((const char *)id.p) == id.n)
-            read_group(b, &all->groups[i], effort, &out->arena, &out->groups[out->n_groups++]);
-    }
-    describe_groups_free(all);
-}
-
-void slow_stats_take(struct slow_stats *out, struct server *s, const struct slow_stats *before,
-                     bool times)
+void slow_stats_take(struct slow_stats *out, struct server *s, const struct slow_stats *before)
 {
     *out = (struct slow_stats){0};
     list_jobs(out, s);
@@ -130,8 +78,6 @@ void slow_stats_take(struct slow_stats *out, struct server *s, const struct slow
         if (j->db != NULL)
             read_outbox(j, &out->arena);
     }
-    if (server_home(s)->broker != NULL)
-        read_groups(out, server_home(s)->broker, DESCRIBE_OPEN | (times ? DESCRIBE_TIMES : 0));
 }
 
 const struct job_sample *slow_stats_job(const struct slow_stats *s, const char *file)

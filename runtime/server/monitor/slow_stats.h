@@ -21,13 +21,10 @@ struct job_sample {
 struct slow_stats {
     struct arena arena;
     struct job_sample *jobs;
-    struct group_snapshot *groups;
-    size_t n_jobs, n_groups;
+    size_t n_jobs;
 };
 
-// Collects the statistics. With `times`, also reads records to measure group lag in seconds.
-void slow_stats_take(struct slow_stats *out, struct server *s, const struct slow_stats *before,
-                     bool times);
+void slow_stats_take(struct slow_stats *out, struct server *s, const struct slow_stats *before);
 const struct job_sample *slow_stats_job(const struct slow_stats *s, const char *file);
 
 // A summary of a job's commits in one 5 s interval before the server started.

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Listeners are written as in Kafka, PROTOCOL://HOST:PORT, and named by their security protocol.
+#include "runtime/broker/api/location_settings.h"
+
+#include <limits.h>
+#include <unistd.h>
+
+static void put_listener(const struct listener_config *l, const char *host, int port,
+                         struct buf *out)
+{
+    bool sasl = (l->methods & (AUTH_SCRAM | AUTH_PLAIN)) != 0, ipv6 = strchr(host, ':') != NULL;
+
+    buf_printf(out, "%s%s%s://%s%s%s:%d", out->n > 0 ? "," : "", sasl ? "SASL_" : "",
+               l->tls_files != NULL ? "SSL" : "PLAINTEXT", ipv6 ? "[" : "", host, ipv6 ? "]" : "",
+               port);
+}
+
+static void put_listeners(const struct request *r, struct buf *out)
+{
+    const struct listener_list *all = &r->broker->config.listeners;
+
+    for (const struct listener_config *l = all->at; l < all->at + all->n; l++)
+        if (!l->token_only)
+            put_listener(l, l->host, l->port, out);
+}
+
+// A listener on all interfaces advertises the address that the client has connected to.
+static void put_advertised(const struct request *r, struct buf *out)
+{
+    const struct listener_list *all = &r->broker->config.listeners;
+
+    for (const struct listener_config *l = all->at; l < all->at + all->n; l++)
+        if (!l->token_only)
+            put_listener(l,
+                         l->advertised_host != NULL ? l->advertised_host : r->session->local_host,
+                         l->advertised_port > 0 ? l->advertised_port : l->port, out);
+}
+
+static void put_directory(const struct request *r, struct buf *out)
+{
+    const char *dir = r->broker->config.data_dir;
+    char cwd[PATH_MAX];
+
+    if (dir[0] != '/' && getcwd(cwd, sizeof cwd) != NULL)
+        buf_printf(out, "%s/", strcmp(cwd, "/") != 0 ? cwd : "");
+    buf_append_str(out, dir);
+}
+
+struct location_setting location_setting(struct request *r, size_t i)
+{
+    static const struct {
+        const char *name, *about;
+        void (*put)(const struct request *r, struct buf *out);
+    } all[N_LOCATION_SETTINGS] = {
+        {"advertised.listeners", "The addresses that clients are told to connect to.",
+         put_advertised},
+        {"listeners", "The addresses on which the server accepts Kafka clients.", put_listeners},
+        {"log.dirs", "The data directory.", put_directory},
+    };
+    struct buf value = BUF_EMPTY;
+
+    ASSERT(i < N_LOCATION_SETTINGS);
+    all[i].put(r, &value);
+    return (struct location_setting){
+        .entry = {.name = all[i].name, .type = CONFIG_STRING, .about = all[i].about},
+        .value = arena_move(&r->arena, &value)};
+}
