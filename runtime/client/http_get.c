@@ -104,13 +104,6 @@ static int exchange_begin(struct exchange *x, const struct http_ask *how, const 
         rc = send_request(x, accept, json, e);
     while (rc >= 0 && end == NULL && (rc = receive(x, e)) == 1)
         end = strstr(buf_cstr(&x->in), "\r\n\r\n");
-    bool hung_up = x->stream.fd >= 0 && x->in.n == 0 && how->tls == NULL &&
-                   (rc == 0 || errno == ECONNRESET);
-    if (hung_up)
-        return err_set(e, rc == 0 ? LEAT_EPROTO : rc,
-                       "http://%s does not speak HTTP, or has closed the connection; if it uses "
-                       "TLS, write --http https://%s",
-                       how->authority, how->authority);
     if (rc < 0)
         return rc;
     if (end == NULL || x->in.n < 12 || memcmp(x->in.p, "HTTP/1.", 7) != 0)

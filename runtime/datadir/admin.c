@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "runtime/base/buf.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/io/file.h"
@@ -162,5 +163,5 @@ bool admin_is_stale(const char *data_dir)
     if (fd >= 0)
         (void)close(fd);
     heap_free(path);
-    return unlocked;
+    return unlocked && !fail_switch("stale_admin_file_trusted");
 }
