@@ -21,6 +21,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+from tests.support import kafka_acl_client as k
 from tests.support.bulk_requests import ask, commit, create_topics, memory_kib, pages
 from tests.support.failing_job import Payments, payment
 from tests.support.server import Server, binary, until
@@ -141,8 +142,80 @@ def parked_records(n):
         return meter.cost()
 
 
+def in_batches(client, api, version, field, items):
+    """Sends the items in requests of 100, and returns the responses, which have no errors."""
+    return [client.succeed(api, version, {field: items[at:at + 100]})
+            for at in range(0, len(items), 100)]
+
+
+@contextlib.contextmanager
+def metered_with_acls():
+    with k.server_with_acls() as (server, admin):
+        yield server, admin, Meter(server)
+
+
+def quotas(n):
+    """set for users and client ids, describe, remove"""
+    entities = [[{"entity_type": ("user", "client-id")[i % 2], "entity_name": f"q{i}"}]
+                for i in range(n)]
+    with metered_with_acls() as (_, admin, meter):
+        for remove, left in ((False, n), (True, 0)):
+            ops = [{"key": "producer_byte_rate", "value": 1e6, "remove": remove}]
+            in_batches(admin, "AlterClientQuotas", 1, "entries",
+                       [{"entity": entity, "ops": ops} for entity in entities])
+            assert len(admin.succeed("DescribeClientQuotas", 1, {})["entries"]) == left
+        return meter.cost()
+
+
+def users(n):
+    """add, list by command and Kafka, remove"""
+    keys = {"iterations": 4096, "salt": b"s" * 32, "salted_password": b"p" * 32}
+    names = [{"name": f"u{i}", "mechanism": 1} for i in range(n)]
+    with metered_with_acls() as (_, admin, meter):
+        in_batches(admin, "AlterUserScramCredentials", 0, "upsertions", [u | keys for u in names])
+        assert meter.leat("user", "list", "--format", "csv").count("\n") == n + 1
+        assert len(admin.succeed("DescribeUserScramCredentials", 0, {})["results"]) == n
+        in_batches(admin, "AlterUserScramCredentials", 0, "deletions", names)
+        return meter.cost()
+
+
+def acls(n):
+    """add, check as many names, list by command and Kafka, remove by principal"""
+    entries = [k.acl("ann" if i % 2 else f"u{i}", k.DESCRIBE, k.GROUP, f"g{i}.", k.PREFIXED)
+               for i in range(n)]
+    anything = {"resource_type_filter": 1, "resource_name_filter": None, "pattern_type_filter": 1,
+                "principal_filter": None, "host_filter": None, "operation": 1, "permission_type": 1}
+    with metered_with_acls() as (server, admin, meter):
+        admin.add_users(["ann"])
+        in_batches(admin, "CreateAcls", 3, "creations", entries)
+        with k.Client(server.kafka_port, "ann") as ann:
+            in_batches(ann, "FindCoordinator", 4, "coordinator_keys",
+                       [f"g{i}.x" for i in range(1, n, 2)])
+        assert meter.leat("acl", "list", "--format", "csv").count("\n") == n + 1
+        assert len(admin.succeed("DescribeAcls", 3, anything)["resources"]) == n
+        in_batches(admin, "DeleteAcls", 3, "filters",
+                   [anything | {"principal_filter": principal}
+                    for principal in {entry["principal"] for entry in entries}])
+        assert not admin.succeed("DescribeAcls", 3, anything)["resources"]
+        return meter.cost()
+
+
+def tokens(n):
+    """add, use and remove by HTTP, list by command"""
+    with metered_with_acls() as (server, _, meter):
+        for i in range(n):
+            body = json.dumps({"name": f"t{i}", "read": ["shop*"]})
+            token = server.request("POST", "/v1/tokens", body).json["token"]
+            assert server.get("/v1/jobs", {"Authorization": f"Bearer {token}"}).status == 200
+        assert meter.leat("token", "list", "--format", "csv").count("\n") == n + 1
+        for i in range(n):
+            assert server.request("DELETE", f"/v1/tokens/t{i}").status == 200
+        return meter.cost()
+
+
 # Each workload, with its small size.
-ROWS = [(groups, 10000), (topics, 990), (partitions, 1000), (columns, 1000), (parked_records, 1000)]
+ROWS = [(groups, 10000), (topics, 990), (partitions, 1000), (columns, 1000), (parked_records, 1000),
+        (quotas, 1000), (users, 9000), (acls, 10000), (tokens, 1000)]
 
 
 def idle_share():

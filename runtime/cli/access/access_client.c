@@ -80,7 +80,8 @@ static int check_directory(const char *dir, const struct access_request *request
             "ACLs or tokens. Its tokens are in the file that auth.tokens names: use "
             "`leat token --file`",
             dir);
-    return format >= 0 || (*is_new && request->may_create) ? 0 : format;
+    // Other errors are left to datadir_open, which sees the directory under its lock.
+    return *is_new && !request->may_create ? format : 0;
 }
 
 static int run_in_metadata(const struct datadir *dir, const struct access_request *request,
