@@ -43,6 +43,7 @@ static const char *add_token(struct authorizer *authorizer)
     require(token_init(&t, BYTES_LIT("t"), NULL) == 0 &&
             token_add_grant(&t, TOKEN_READ, BYTES_LIT("*"), NULL) == 0 &&
             token_generate(&t, &text, NULL) == 0);
+    t.created_ms = 1000;
     token_format(&t, &line);
     require(authorizer_load_tokens(authorizer, buf_bytes(&line), NULL) == 0);
     buf_deinit(&line);

@@ -12,6 +12,7 @@ from tests.support.secured_server import SecuredServer, bearer
 from tests.support.server import until
 
 TEAMS = ("shop", "vault")
+NOT_JSON = {"value": "not JSON", "as": "text"}
 JOB = """job "TEAM" { version = 1 }
 local orders = table "orders" [[ id text primary key, n integer not null ]]
 from "TEAM.in" :into(orders, { id = "id", n = "n" })
@@ -42,7 +43,7 @@ class TwoTeams(SecuredServer):
     def fill(self):
         self.add_user("admin")
         for team in TEAMS:
-            records = [{"value": {"id": f"{team}-order", "n": 1}}, {"value": {"id": "bad"}}]
+            records = [{"value": {"id": f"{team}-order", "n": 1}}, NOT_JSON]
             self.must("POST", f"/v1/topics/{team}.in/records", {"records": records})
             self.register(f"{team}.in-value", "int")
             self.wait_job(team, lambda job: job["parked"] == 1)

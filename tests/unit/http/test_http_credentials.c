@@ -102,6 +102,7 @@ static void add_token(struct fixture *fx)
     assert_int_equal(token_init(&t, BYTES_LIT("t"), NULL), 0);
     assert_int_equal(token_add_grant(&t, TOKEN_READ, BYTES_LIT("*"), NULL), 0);
     assert_int_equal(token_generate(&t, &fx->token, NULL), 0);
+    t.created_ms = 1000;
     t.expires_ms = TOKEN_EXPIRES_MS;
     token_format(&t, &line);
     assert_int_equal(authorizer_load_tokens(fx->config.authorizer, buf_bytes(&line), NULL), 0);
