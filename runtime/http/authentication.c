@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Authentication: finds the caller of a request from its headers, before the body is read. The first
-// of these that the request has decides:
+// Authentication: finds the caller of a request from its headers, before the body is read. The
+// first of these that the request has decides:
 //
 //   1. Authorization: Bearer with the token of admin.json or a stored token, or Basic
 //   2. the cookie of an open console session

@@ -10,7 +10,7 @@ enum { CREDENTIAL_HEADER_BYTES_MAX = 2048 };
 
 enum credential_scheme {
     CREDENTIAL_ABSENT,
-    CREDENTIAL_MALFORMED, // an unknown scheme, an empty or invalid value, or a header that is too long
+    CREDENTIAL_MALFORMED, // an unknown scheme, or a value that is empty, invalid or too long
     CREDENTIAL_BEARER,
     CREDENTIAL_BASIC,
 };

@@ -156,9 +156,7 @@ bool request_certificate_user(const struct request *r, struct buf *user);
 
 // The callbacks of libmicrohttpd for the life of a request (server.c). `cls` is the listener.
 void *request_on_target(void *cls, const char *target, struct MHD_Connection *c);
-enum MHD_Result request_on_data(void *cls, struct MHD_Connection *c, const char *url,
-                                const char *method, const char *version, const char *body,
-                                size_t *body_size, void **state);
+extern const MHD_AccessHandlerCallback request_on_data;
 void request_on_completed(void *cls, struct MHD_Connection *c, void **state,
                           enum MHD_RequestTerminationCode how);
 

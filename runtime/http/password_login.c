@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Basic authentication with a password that is not cached. PBKDF2 takes milliseconds, so the
-// connection is suspended after its headers, and a worker checks the password. Delays take no thread.
+// connection is suspended after its headers, and a worker checks the password. Delays take no
+// thread.
 //
 //   state      event                                   next state
 //   (new)      the address is throttled                delayed

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The scopes and permissions that a route can require. A caller needs both: the scope says what kind
-// of request it may send at all, and the permission applies to the job, topic, group or subject that
-// the request names. caller.c has the tokens and ACLs that grant each permission.
+// The scopes and permissions that a route can require. A caller needs both: the scope says what
+// kind of request it may send at all, and the permission applies to the job, topic, group or
+// subject that the request names. caller.c has the tokens and ACLs that grant each permission.
 #ifndef LEAT_HTTP_PERMISSION_H
 #define LEAT_HTTP_PERMISSION_H
 

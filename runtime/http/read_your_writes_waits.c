@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Read-your-writes: requests that wait until a job has consumed given offsets. This file also has
-// the timer thread that checks the deadlines of such requests, of streaming responses and of delayed
-// logins. The thread starts on demand and sleeps while there are none.
+// the timer thread that checks the deadlines of such requests, of streaming responses and of
+// delayed logins. The thread starts on demand and sleeps while there are none.
 //
 // A waiting request holds only its job's name, and so survives a reload of the job. The request is
 // rerun after each commit. A commit between the handler's check and waits_park is not missed,

@@ -146,6 +146,10 @@ static void handle(struct http_call *c)
     struct registry_viewer viewer = http_registry_viewer(c);
     struct registry_reply reply;
 
+    if (!call_is_read(c) && access_check_fields(c)) // sending the body may have taken long
+        registry_route_check(c);
+    if (c->answer.problem)
+        return;
     registry_call_as(c->server->config.registry, &q, &viewer, &c->arena, &reply);
     c->answer.status = reply.status;
     buf_append_bytes(&c->answer.body, reply.body);

@@ -33,9 +33,13 @@ enum {
     STREAMS_MAX = 8192,
     OPEN_BODY_BYTES_MAX = 2 * 1024 * 1024,    // for routes that need no token
     OPEN_BODIES_BYTES_MAX = 32 * 1024 * 1024, // all such bodies together
-    GUARDED_BODIES_BYTES_MAX = 256 * 1024 * 1024, // all other bodies, except the administrator's
-    REFUSED_BODY_BYTES_MAX = 64 * 1024,       // the longest body that is skipped after a 401 or 403
     FAREWELL_MS = 1000,                       // how long a stopping server writes its last answers
+};
+
+enum {
+    GUARDED_BODIES_BYTES_MAX = 256 * 1024 * 1024, // all other bodies, except the administrator's
+    STRANGER_BODY_BYTES_MAX = 1024,     // a body without a credential, where one is required
+    REFUSED_BODY_BYTES_MAX = 64 * 1024, // the longest body that is skipped after a 401 or 403
 };
 
 static void call_begin(struct http_call *c)
@@ -183,7 +187,7 @@ static bool is_refused_at_once(const struct request *r)
     const struct http_call *c = &r->call;
     int64_t n;
 
-    if (!c->answer.problem || r->caller.open || (c->answer.status != 401 && c->answer.status != 403))
+    if (r->caller.open || (c->answer.status != 401 && c->answer.status != 403))
         return false;
     const char *length = http_header(c, "Content-Length");
 
@@ -211,6 +215,8 @@ static void request_body(struct request *r, const char *body, size_t n)
     bool open = !http_scope_is_guarded(c->route->scope);
     atomic_size_t *budget = body_budget(r);
     size_t max = open ? OPEN_BODY_BYTES_MAX : HTTP_BODY_BYTES_MAX;
+    if (r->caller.kind == CALLER_NOBODY)
+        max = STRANGER_BODY_BYTES_MAX;
     if (n > max - r->body.n)
         http_answer_problem(&c->answer, 413, NULL, "the body is larger than %zu bytes", max);
     else if (budget != NULL &&
@@ -281,9 +287,9 @@ static bool request_suspend(struct request *r)
     return true;
 }
 
-enum MHD_Result request_on_data(void *cls, struct MHD_Connection *c, const char *url,
-                                const char *method, const char *version, const char *body,
-                                size_t *body_size, void **state)
+static enum MHD_Result on_request(void *cls, struct MHD_Connection *c, const char *url,
+                                  const char *method, const char *version, const char *body,
+                                  size_t *body_size, void **state)
 {
     struct request *r = *state;
 
@@ -312,6 +318,8 @@ enum MHD_Result request_on_data(void *cls, struct MHD_Connection *c, const char 
         stream_attach(r->stream, r);
     return mhd_of(r)->queue_response(c, (unsigned)r->call.answer.status, r->response);
 }
+
+const MHD_AccessHandlerCallback request_on_data = on_request;
 
 void request_on_completed(void *cls, struct MHD_Connection *c, void **state,
                           enum MHD_RequestTerminationCode how)

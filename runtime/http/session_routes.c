@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The routes of console sessions (login_sessions.h). A session has the principal and the permissions
-// of the caller that asked for its login code.
+// The routes of console sessions (login_sessions.h). A session has the principal and the
+// permissions of the caller that asked for its login code.
 //
-// A browser sends a cookie to every port of a host, so another server on that host may learn it. The
-// session's token is therefore issued only in exchange for a login code, never for the cookie.
+// A browser sends a cookie to every port of a host, so another server on that host may learn it.
+// The session's token is therefore issued only in exchange for a login code, never for the cookie.
 #include <stdio.h>
 
 #include "runtime/base/heap.h"

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The source of the credentials that HTTP accepts. With the embedded broker, these are the broker's
-// users and tokens. On an external cluster they are the tokens in the file that `auth.tokens` names,
-// which is polled for changes.
+// users and tokens. On an external cluster they are the tokens in the file that `auth.tokens`
+// names, which is polled for changes.
 #ifndef LEAT_SERVER_HTTP_LOGINS_H
 #define LEAT_SERVER_HTTP_LOGINS_H
 

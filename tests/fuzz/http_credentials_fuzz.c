@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Fuzzes the Authorization and Cookie headers, through a real HTTP server on loopback. A request may
-// succeed only if it contains a whole secret.
+// Fuzzes the Authorization and Cookie headers, through a real HTTP server on loopback. A request
+// may succeed only if it contains a whole secret.
 //
 // The bytes 1 to 8 of the input expand to header names and valid secrets, so that no corpus is
 // needed to get near a valid request. Passwords reach only the parser, since checking one is slow.

@@ -65,6 +65,14 @@ class Teams(unittest.TestCase):
                 self.assertEqual([p["job"] for p in status.json["problems"]], ["shop"])
                 self.assertNotIn("vault", status.data)
 
+    def test_leat_status_works_with_a_limited_token(self):
+        s = self.server
+        file = s.secret_file("shop.token", self.token["Authorization"].split()[1])
+        login = ("--http", s.url, "--ca-file", s.ca, "--token-file", file)
+        text = s.run("status", *login, code=None).out
+        self.assertIn("shop", text)
+        self.assertNotIn("vault", text)
+
     def test_a_user_gets_the_metrics_of_what_it_may_describe(self):
         s = self.server
         until("groups are sampled", lambda: 'group="vault' in s.must("GET", "/metrics").body)
@@ -156,6 +164,25 @@ class Teams(unittest.TestCase):
                 with self.server.open_socket(self.server.http_port, source="127.0.0.3") as sock:
                     sock.sendall(f"{head}{lines}{length}\r\n\r\n".encode())
                     self.assertEqual(sock.recv(12), f"HTTP/1.1 {status}".encode())
+
+    def test_a_stranger_may_send_only_a_short_body(self):
+        self.refused({}, "POST", "/v1/session", {"code": "0" * 64}, status=401)
+        self.refused({}, "POST", "/v1/session", {"code": "0" * 2000}, status=413)
+
+    def test_a_credential_that_is_removed_during_an_upload_changes_nothing(self):
+        s, body = self.server, b'{"value": 1}'
+        token = s.add_token("slow", "--produce", "shop*")
+        targets = [(s.http_port, "/v1/topics/shop.in/records"), (s.registry_port, "/subjects/shop")]
+        sockets = [self.enterContext(s.open_socket(port)) for port, _ in targets]
+        for sock, (_, path) in zip(sockets, targets, strict=True):
+            head = f"POST {path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}\r\n"
+            head += f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n"
+            sock.sendall(f"{head}Expect: 100-continue\r\n\r\n".encode())
+            self.assertIn(b"100 Continue", sock.recv(100))
+        s.leat("token", "remove", "slow")
+        for sock in sockets:
+            sock.sendall(body)
+            self.assertEqual(sock.recv(12), b"HTTP/1.1 401")
 
     # --- the registry ---
 
