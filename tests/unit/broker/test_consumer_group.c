@@ -26,7 +26,11 @@ static int setup(void **state)
     topic_list_init(&f->topics, 1, 2);
     topic_list_add(&f->topics, BYTES_LIT("t"), (struct uuid){{1}}, 4);
     topic_list_add(&f->topics, BYTES_LIT("vast"), (struct uuid){{2}}, CONSUMER_PARTITIONS_MAX - 3);
-    f->w = (struct consumer_env){&f->topics, 0, SESSION_MS, 100, MEMBERS_MAX, &f->arena};
+    f->w = (struct consumer_env){.topics = &f->topics,
+                                 .session_ms = SESSION_MS,
+                                 .heartbeat_ms = 100,
+                                 .members_max = MEMBERS_MAX,
+                                 .arena = &f->arena};
     return 0;
 }
 
