@@ -91,7 +91,7 @@ static void topics_and_dead_letters(void **state)
                  "(leat.lua:3) has no such pattern in `write`");
     expect_error(load_job("job 'j'\nfrom 'shop' :to 'bills'"), "j.lua:2: job j may not read");
     expect_error(load_job("job 'j' from 'bills' :to 'shop.a'"), "may not read");
-    expect_error(load_job("job 'j' from 'x' :union(from 'y') :to 'bills'"), "the topic \"y\"");
+    expect_error(load_job("job 'j' from 'x' :merge(from 'y') :to 'bills'"), "the topic \"y\"");
     expect_error(load_job("\njob 'j' { errors = { dead = 'dead' } }\nfrom 'x' :to 'bills'"),
                  "j.lua:2: job j may not write dead letters to \"dead\"");
     failpoint_arm("jobs_may_do_anything");
