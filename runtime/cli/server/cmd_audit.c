@@ -105,8 +105,9 @@ static int find_range(struct reader *r, int64_t *start, int64_t *end, struct err
     rc = kafka_topics(r->client, AUDIT_TOPIC, &r->names, &t, &n, e);
     if (rc == LEAT_ENOTFOUND || (rc == 0 && t->n_partitions != 1))
         return err_set(e, LEAT_ENOTFOUND,
-                       "there is no audit topic: a server writes one only if it has `auth`, and "
-                       "with an external cluster it writes the records to its log");
+                       "there is no audit topic, or no permission to read it: only a server with "
+                       "`auth` writes " AUDIT_TOPIC
+                       ", and with an external cluster it uses its log");
     if (rc != 0)
         return rc;
     if (t->end[0] < 0)

@@ -54,7 +54,7 @@ class Events(unittest.TestCase):
         self.admin.create_acls([k.acl("nobody", k.READ, k.TOPIC, mark)])
 
         def read():
-            found = [json.loads(r["value"]) for r in self.admin.records(AUDIT, 0, cls.seen)]
+            found = [json.loads(r.value) for r in self.admin.records(AUDIT, 0, cls.seen)]
             return found if any(mark in str(r) for r in found) else None
 
         found = until("the mark is in the audit topic", read)
@@ -138,9 +138,9 @@ class Events(unittest.TestCase):
 
     def test_users_acls_and_tokens_by_commands(self):
         self.server.add_user("carol", "--write", "in")
-        self.server.leat("user", "remove", "carol", "--yes")
+        self.server.leat("user", "remove", "carol")
         self.server.add_token("brief", "--read", "in")
-        self.server.leat("token", "remove", "brief", "--yes")
+        self.server.leat("token", "remove", "brief")
         records = self.news()
         self.assertEqual(set(fields(records, "via", "principal")), {("http", "User:leat")})
         changes = {(r["operation"].split()[0], r["resource_type"]) for r in records}
@@ -189,8 +189,8 @@ class Events(unittest.TestCase):
         self.assertEqual(
             [(r["operation"].split("/")[-1], r["resource"], r["reason"]) for r in records],
             [
-                ("decisions", "sums", "a test record"),
-                ("decisions", "sums", "the rest"),
+                ("parked", "sums", "a test record"),
+                ("parked", "sums", "the rest"),
                 ("reload", "sums", None),
                 ("ReloadJob", "sums", None),
                 ("rollback", "sums", None),
@@ -230,7 +230,7 @@ class Topic(unittest.TestCase):
             self.assertEqual(server.leat("audit", "--user", "nobody").out, "")
             server.add_user("alice")
             refused = server.run("audit", "--client-file", server.client_file("alice"), code=1)
-            self.assertRegex(refused.err, "(?i)authoriz|permission")
+            self.assertIn("no permission to read it", refused.err)
 
     def test_records_that_cannot_be_appended_are_reported_and_then_logged(self):
         with SecuredServer(tls=False, env={"LEAT_FAIL": "audit_append=enospc"}) as server:
