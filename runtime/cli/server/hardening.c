@@ -50,9 +50,17 @@ static void allow_around(struct allowed *a, const char *file)
 
 static void allow_system(struct allowed *a)
 {
-    static const char *const paths[] = {
-        "/usr",       "/lib",           "/lib64",    "/etc",         "/run",
-        "/proc/self", "/sys/fs/cgroup", "/dev/null", "/dev/urandom", "/sys/devices/system/cpu"};
+    static const char *const paths[] = {"/usr",
+                                        "/lib",
+                                        "/lib64",
+                                        "/etc",
+                                        "/run",
+                                        "/proc/self",
+                                        "/sys/fs/cgroup",
+                                        "/dev/null",
+                                        "/dev/urandom",
+                                        "/sys/devices/system/cpu",
+                                        "/proc/sys/vm/overcommit_memory"};
     static const char *const variables[] = {"TZDIR",         "LEAT_RDKAFKA",     "LEAT_LIBPQ",
                                             "LEAT_LIBCURL",  "LEAT_CONSOLE_DIR", "SSL_CERT_FILE",
                                             "SSL_CERT_DIR",  "PGSSLCERT",        "PGSSLKEY",
