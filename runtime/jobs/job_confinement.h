@@ -18,7 +18,7 @@ const char *job_address_file(const struct plan_node *n);
 
 // Fails with LEAT_ELOAD if a source of the job needs a file that the process may not use.
 int job_confinement_check(const struct plan *p, struct err *e) LEAT_CHECKED;
-// Adds advice to the error of a job that has not loaded, if its code may be outside the confinement.
+// Adds advice to the error of a job that has not loaded, if its code may be out of reach.
 void job_confinement_explain(const char *file, struct err *e);
 
 #endif

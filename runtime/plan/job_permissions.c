@@ -7,7 +7,8 @@
 #include "runtime/plan/plan_errors.h"
 #include "runtime/plan/plan_schema_subjects.h"
 
-const char *const job_access_names[JOB_ACCESS_KINDS] = {
+// The names of the lists in leat.lua.
+static const char *const job_access_names[JOB_ACCESS_KINDS] = {
     [JOB_ACCESS_READ] = "read",       [JOB_ACCESS_WRITE] = "write",
     [JOB_ACCESS_OUTBOX] = "outbox",   [JOB_ACCESS_POSTGRES] = "postgres",
     [JOB_ACCESS_SCHEMAS] = "schemas",

@@ -25,9 +25,6 @@ enum job_access {
     JOB_ACCESS_KINDS
 };
 
-// The names of the lists in leat.lua.
-extern const char *const job_access_names[JOB_ACCESS_KINDS];
-
 // A list of patterns: a name, a prefix with "*" after it, or "*" for everything.
 struct job_patterns {
     const char **at;
