@@ -593,9 +593,13 @@ static void load_when_there(struct server *s, size_t i)
     pthread_rwlock_wrlock(&s->lock);
     s->jobs[i]->missed_ms = clock_mono_ms(clock_system());
     pthread_rwlock_unlock(&s->lock);
-    if (!job_subjects_available(s->jobs[i], &s->config.script) ||
-        server_reload(s, i, false, &e) == 0 ||
-        s->jobs[i]->state != HOSTED_AWAITS_SUBJECT) // an older version has taken the slot
+    if (!job_subjects_available(s->jobs[i], &s->config.script))
+        return;
+    if (server_reload(s, i, false, &e) == 0) {
+        server_audit_job(s, i, "StartJob");
+        return;
+    }
+    if (s->jobs[i]->state != HOSTED_AWAITS_SUBJECT) // an older version has taken the slot
         return;
     pthread_rwlock_wrlock(&s->lock);
     hosted_job_step(s->jobs[i], HOSTED_ON_SUBJECT_FOUND, NULL);
