@@ -25,6 +25,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/io/fs_pool_descriptors.h"
+#include "runtime/io/privileges.h"
 #include "runtime/io/tls.h"
 #include "runtime/record/value.h"
 #include "runtime/api/routes.h"
@@ -279,6 +280,7 @@ static int serve(struct args *a, bool development)
             rc = judge_ends(server, &e);
     }
     server_stop(server);
+    (void)!privileges_settle(NULL); // a start that has failed did not get that far
     job_reload_deinit(&reloading);
     settings_merge_deinit(&settings);
     return rc == 0 ? EXIT_OK : command_failed(a, &e);

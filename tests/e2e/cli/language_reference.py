@@ -7,6 +7,7 @@ LEAT_BUILD is leat's build directory (default: build/dev).
 
 import json
 import os
+import pwd
 import re
 import shlex
 import subprocess
@@ -59,7 +60,10 @@ class Reference(InDirectory):
         for setting in TABLES["server"]:
             # The --kafka option overrides the addresses in the example.
             home = ["--kafka", cluster.address] if setting["name"].startswith("kafka") else []
-            (self.folder / "leat.lua").write_text(f"return {{ {setting['example']} }}")
+            example = setting["example"]
+            if setting["name"] == "user":  # this machine may lack the example's user
+                example = example.replace("leat", pwd.getpwuid(os.geteuid()).pw_name)
+            (self.folder / "leat.lua").write_text(f"return {{ {example} }}")
             server = Server(f"{self.folder}/leat.lua", *home,
                             own_registry="url" not in setting["example"])
             with self.subTest(setting["name"]), server:
