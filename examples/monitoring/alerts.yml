@@ -120,5 +120,5 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The server listens without authentication ({{ $labels.subject }})"
+          summary: "The server listens without authentication or TLS ({{ $labels.subject }})"
           runbook: leat docs insecure

@@ -19,10 +19,24 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/http/http_internal.h"
+#include "runtime/io/tls.h"
 
 enum { NAME_SHOWN_MAX = 250 };
 
 // --- the origin ---
+
+// Returns whether `name` is the listener's address, or a name in its certificate.
+static bool is_name_of(const struct listener_config *l, struct bytes name)
+{
+    char host[TLS_NAME_SIZE];
+
+    if (bytes_eq_nocase(name, l->host))
+        return true;
+    if (l->tls == NULL || name.n >= sizeof host)
+        return false;
+    snprintf(host, sizeof host, "%.*s", BYTES_FMT(name));
+    return tls_identity_covers(l->tls, host);
+}
 
 // Checks "name", "name:port" or "[::1]:port" against the allowed hosts, to prevent DNS rebinding.
 static bool host_allowed(const struct http_call *c, const char *header)
@@ -42,7 +56,7 @@ static bool host_allowed(const struct http_call *c, const char *header)
             return true;
     if (name.n > 2 && name.p[0] == '[')
         name = bytes_of(name.p + 1, name.n - 2);
-    return bytes_eq_nocase(name, request_of(c)->listener->config.host);
+    return is_name_of(&request_of(c)->listener->config, name);
 }
 
 // HTTP/1.0 requests may lack Host. Browsers always send it, so this does not permit DNS rebinding.

@@ -189,6 +189,14 @@ void tls_identity_advertise(struct tls_identity *identity, const char *host)
     pthread_mutex_unlock(&identity->lock);
 }
 
+bool tls_identity_covers(struct tls_identity *identity, const char *host)
+{
+    pthread_mutex_lock(&identity->lock);
+    bool covers = gnu.x509_crt_check_hostname(identity->current->chain[0], host) != 0;
+    pthread_mutex_unlock(&identity->lock);
+    return covers;
+}
+
 static void identity_status(struct tls_identity *id, struct tls_status *out)
 {
     pthread_mutex_lock(&id->lock);

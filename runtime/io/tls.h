@@ -43,6 +43,8 @@ int tls_identity_open(struct tls_identities *all, const struct tls_files *files,
 // Notes a host name or address that clients are told to connect to. The status warns while the
 // certificate is not valid for it.
 void tls_identity_advertise(struct tls_identity *identity, const char *host);
+// Returns whether the certificate in use is valid for a host name or address.
+bool tls_identity_covers(struct tls_identity *identity, const char *host);
 
 // Reads all files again, and uses those that have changed. An identity whose new files do not work
 // keeps its old certificate, and has a `reload_error`. `all` may be NULL.

@@ -8,6 +8,7 @@ All tests run in a network namespace of their own, which nothing else can reach.
 import json
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -56,7 +57,15 @@ class SeveralListeners(unittest.TestCase):
         kafka = [(x["tls"], x["auth"]) for x in status["listeners"] if x["protocol"] == "kafka"]
         self.assertEqual(kafka, [(True, ["scram", "plain", "cert"]), (False, []),
                                  (False, ["scram"]), (False, ["admin-token"])])
-        self.assertIn("listens on 0.0.0.0 without TLS", self.server.leat("status", "--check", code=4).out)
+        problems = self.server.leat("status", "--check", code=4).out
+        self.assertIn("listens on 0.0.0.0 without TLS", problems)
+
+    def test_https_accepts_only_the_hosts_of_its_certificate(self):
+        leat("tls", "renew", "new.example", "--dir", self.server.tls_file(""))
+        self.server.process.send_signal(signal.SIGHUP)
+        until("the certificate is reloaded",
+              lambda: self.server.get("/healthz", {"Host": "new.example:1"}).status == 200)
+        self.assertEqual(self.server.get("/healthz", {"Host": "other.example"}).status, 421)
 
     def test_the_local_kafka_listener_takes_only_the_token(self):
         host, port = self.admin["kafka"].split(":")

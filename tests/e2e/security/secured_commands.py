@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs every command against a server with TLS and authentication: locally, and as a remote user."""
+"""Runs every command against a server with TLS and authentication, locally and remotely."""
 
 import json
 import re
@@ -172,7 +172,8 @@ class Remote(unittest.TestCase):
         leat_lua.write_text(leat_lua.read_text().replace(s.http, f"127.0.0.2:{s.http_port}"))
         self.addCleanup(s.close)
         s.start()
-        said = s.run("status", "--http", f"https://127.0.0.2:{s.http_port}", "--ca-file", s.ca, code=3)
+        url = f"https://127.0.0.2:{s.http_port}"
+        said = s.run("status", "--http", url, "--ca-file", s.ca, code=3)
         self.assertIn("not valid for the name 127.0.0.2", said.err)
 
     def test_kafka_with_each_way_to_log_in(self):
