@@ -105,7 +105,9 @@ class Teams(unittest.TestCase):
             self.refused(self.token, "GET", "/q/vault/orders")
 
     def test_a_job_needs_read_on_every_input_and_health_checks_do_not_name_it(self):
-        with SecuredServer("--topic", "a=1", "--topic", "b=1", tls=False) as s:
+        with SecuredServer(
+            "--topic", "a=1", "--topic", "b=1", tls=False, settings="sql = true"
+        ) as s:
             s.terminate()
             job = 'job "both" { version = 1 }\nfrom "a" :to "out"\nfrom "b" :to "out"'
             s.args += [s.file("both.lua", job), s.file("vault.lua", "not Lua")]
@@ -113,6 +115,11 @@ class Teams(unittest.TestCase):
             self.assertEqual(s.get("/v1/jobs/both", basic("ann")).status, 403)
             s.leat("acl", "add", *acl("ann", "Read", "topic", "b"))
             self.assertEqual(s.get("/v1/jobs/both", basic("ann")).status, 200)
+            with s.events("/v1/jobs/both/sql", basic("ann"), {"sql": "select 1"}) as stream:
+                stream.until("rows")
+                s.file("both.lua", job + '\nfrom "c" :to "out"')
+                s.request("POST", "/v1/jobs/both/reload", {"from_now": True})
+                self.assertEqual(stream.until("end").json["code"], "permission")
             self.assertIn("vault", s.request("GET", "/healthz/jobs").body)
             for headers in ({}, basic("ann")):
                 answer = s.get("/healthz/jobs", headers)
@@ -206,6 +213,28 @@ class Teams(unittest.TestCase):
         self.assertIn("has no version 1", s.ask_registry(self.token, "POST", path, body).body)
         self.refused(self.token, "POST", "/v1/schemas/shop.other/check", body)
 
+    def test_a_hidden_job_rejects_a_schema_without_being_named(self):
+        s, subject = self.enterContext(TwoTeams(tls=False)), "shop.in-value"
+
+        def record(field):
+            return {"type": "record", "name": "R", "fields": [field]}
+
+        s.register(subject, record({"name": "n", "type": "int", "default": 0}))
+        job = f"""job "vault2" {{ version = 1 }}
+            from "shop.in" {{ schema = "{subject}" }} :where "n > 0" :to "out" """
+        s.terminate()
+        s.args[-1] = s.file("hidden.lua", job)
+        token = bearer(s.start().add_token("t", "--read", "shop*", "--produce", "shop*"))
+        body = {"schema": json.dumps(record({"name": "m", "type": "int", "default": 0}))}
+        path = f"/subjects/{subject}/versions"
+        self.assertIn("job vault2", s.ask_registry(bearer(s.token), "POST", path, body).body)
+        answers = [s.ask_registry(token, "POST", path, body)]
+        answers += [s.send(token, "POST", f"/v1/schemas/{subject}/check", body)]
+        self.assertEqual([answer.status for answer in answers], [409, 200])
+        for answer in answers:
+            self.assertIn("a job that you may not read", answer.body)
+            self.assertNotRegex(answer.body, "vault|hidden.lua")
+
     # --- sessions and streams ---
 
     def test_a_session_has_the_principal_of_its_code(self):
@@ -238,6 +267,12 @@ class Teams(unittest.TestCase):
                 self.assertEqual((answer.status, answer.json["code"]), (403, "origin"))
                 answer = s.ask_registry(credential | foreign, "GET", "/subjects")
                 self.assertEqual(answer.status, 403)
+
+    def test_a_client_certificate_is_refused_from_another_origin(self):
+        s = self.server
+        shown = s.get("/v1/session", {"Origin": s.url}, cert="admin").json
+        self.assertEqual(shown["principal"], "User:CN=admin")
+        self.assertEqual(s.get("/v1/session", {"Origin": "null"}, cert="admin").status, 403)
 
     def streams(self, credential):
         """Opens a stream of each kind, and waits for its first event."""
@@ -361,6 +396,14 @@ class OtherSetups(unittest.TestCase):
             self.assertEqual(s.get("/v1/topics/a/records", bearer("wrong")).status, 401)
             for path in ("/v1/topics/a/records", "/v1/session/codes"):
                 self.assertEqual(s.request("POST", path, {}, token=False).status, 401)
+
+    def test_without_acls_every_user_may_do_everything_but_a_token_keeps_its_scopes(self):
+        with SecuredServer(tls=False, settings="acls = false") as s:
+            s.add_user("ann")
+            callers = [{}, bearer(s.add_token("t", "--read", "*")), basic("ann")]
+            answers = [s.request("POST", "/v1/topics", {"topic": "a"}, h, False) for h in callers]
+            self.assertEqual([answer.status for answer in answers], [401, 403, 200])
+            self.assertEqual(s.get("/v1/topics").status, 401)
 
     def test_on_an_external_cluster_tokens_come_from_a_file(self):
         cluster = self.enterContext(Server())
