@@ -27,6 +27,12 @@ assertions: those are in the scenarios, which are the same for all clients.
     members GROUP                                  their number
     group_offset GROUP TOPIC                       the committed offset of partition 0
     delete_group GROUP
+
+A driver connects securely if these environment variables are set. All files are PEM.
+
+    CLIENT_CA                                          the server's authority; turns TLS on
+    CLIENT_CERT, CLIENT_KEY                            a client certificate and its key
+    CLIENT_MECHANISM, CLIENT_USER, CLIENT_PASSWORD     a SASL login
 """
 import select
 import subprocess

@@ -52,11 +52,13 @@ def python(driver: str, newest: bool) -> list[str]:
     return ["env", f"PYTHONPATH={packages}", str(program), "-B", str(HERE / "python" / driver)]
 
 
+def debian_python(driver: str) -> list[str]:
+    """Needs no download, and has only the codecs that Debian has installed."""
+    return ["/usr/bin/python3", "-B", str(HERE / "python" / driver)]
+
+
 def kcat(newest: bool) -> list[str]:
-    driver = ["/usr/bin/python3", "-B", str(HERE / "python/drive_kcat.py")]
-    if not newest:
-        return driver
-    return ["env", f"LD_PRELOAD={with_newest_clients.librdkafka()}", *driver]
+    return with_librdkafka(newest, debian_python("drive_kcat.py"))
 
 
 def serializers(packages: str) -> list[str]:
@@ -74,6 +76,35 @@ def node(folder: str = "node") -> list[str]:
 
     modules = made("node", [pins], fetch) / "node_modules"
     return ["env", f"NODE_PATH={modules}", "node", str(HERE / folder / "driver.js")]
+
+
+def with_librdkafka(newest: bool, command: list[str]) -> list[str]:
+    """Runs a program that is linked with Debian's librdkafka, with that or with the newest."""
+    if not newest:
+        return command
+    return ["env", f"LD_PRELOAD={with_newest_clients.librdkafka()}", *command]
+
+
+def c(newest: bool) -> list[str]:
+    source = HERE / "c/driver.c"
+    built = made("c", [source], lambda where: call(
+        where, "cc", "-Wall", "-o", "driver", source, "-lrdkafka"))
+    return with_librdkafka(newest, [str(built / "driver")])
+
+
+def node_rdkafka(newest: bool) -> list[str]:
+    """Compiles only the binding, against Debian's librdkafka and the installed Node's headers."""
+    pins = HERE / "node/rdkafka/package.json"
+    prefix = Path(shutil.which("node") or "/usr/bin/node").resolve().parents[1]
+
+    def build(where: Path) -> None:
+        shutil.copy(pins, where)
+        call(where, "env", "BUILD_LIBRDKAFKA=0", f"npm_config_nodedir={prefix}", "CXXFLAGS=-O0",
+             "npm", "install", "--no-audit", "--no-fund")
+
+    modules = made("node-rdkafka", [pins], build) / "node_modules"
+    return with_librdkafka(newest, ["env", f"NODE_PATH={modules}", "node",
+                                    str(HERE / "node/rdkafka/driver.js")])
 
 
 def go(driver: str) -> list[str]:

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+import java.io.*;
+import java.nio.file.*;
 import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.Future;
@@ -23,7 +25,30 @@ public class Driver {
     Map<String, Object> settings(Map<String, Object> more) {
         var all = new HashMap<>(more);
         all.put("bootstrap.servers", address);
+        String ca = System.getenv("CLIENT_CA"), user = System.getenv("CLIENT_USER");
+        all.put("security.protocol", (user != null ? "SASL_" : "") + (ca != null ? "SSL" : "PLAINTEXT"));
+        if (ca != null)
+            all.putAll(Map.of("ssl.truststore.type", "PEM", "ssl.truststore.location", ca));
+        if (System.getenv("CLIENT_CERT") != null)
+            all.putAll(Map.of("ssl.keystore.type", "PEM", "ssl.keystore.key", file("CLIENT_KEY"),
+                "ssl.keystore.certificate.chain", file("CLIENT_CERT")));
+        if (user != null) {
+            String mechanism = System.getenv("CLIENT_MECHANISM");
+            all.put("sasl.mechanism", mechanism);
+            all.put("sasl.jaas.config", "org.apache.kafka.common.security.%s required username='%s' password='%s';"
+                .formatted(mechanism.equals("PLAIN") ? "plain.PlainLoginModule" : "scram.ScramLoginModule",
+                    user, System.getenv("CLIENT_PASSWORD")));
+        }
         return all;
+    }
+
+    /** Reads the file that an environment variable names. */
+    static String file(String variable) {
+        try {
+            return Files.readString(Path.of(System.getenv(variable)));
+        } catch (IOException error) {
+            throw new UncheckedIOException(error);
+        }
     }
 
     String version() throws Exception {

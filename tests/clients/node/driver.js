@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The driver of kafkajs; ../driver.py lists the steps.
+const fs = require('fs')
 const readline = require('readline')
 const { Kafka, CompressionCodecs, CompressionTypes, ConfigResourceTypes, logLevel } = require('kafkajs')
 const lz4 = require('lz4js')
@@ -16,15 +17,19 @@ CompressionCodecs[CompressionTypes.Snappy] = plugin(snappy.compress, snappy.unco
 CompressionCodecs[CompressionTypes.LZ4] = plugin(lz4.compress, lz4.decompress)
 CompressionCodecs[CompressionTypes.ZSTD] = plugin(zstd.compress, zstd.decompress)
 
+const { CLIENT_CA, CLIENT_CERT, CLIENT_KEY, CLIENT_MECHANISM, CLIENT_USER, CLIENT_PASSWORD } = process.env
+const read = path => path && fs.readFileSync(path)
 const kafka = new Kafka({
   brokers: [process.argv[2]],
+  ssl: CLIENT_CA && { ca: read(CLIENT_CA), cert: read(CLIENT_CERT), key: read(CLIENT_KEY) },
+  sasl: CLIENT_USER && { mechanism: CLIENT_MECHANISM, username: CLIENT_USER, password: CLIENT_PASSWORD },
   connectionTimeout: 30000,
   logLevel: logLevel.ERROR,
 })
 const admin = kafka.admin()
 const type = ConfigResourceTypes.TOPIC
 const records = []
-let producer, compression, transaction, consumer, consumerGroupId
+let producer, compression, transaction, consumer, consumerGroupId, crash
 let owned = []
 
 // Steps that return values.
@@ -37,7 +42,11 @@ const questions = {
     const [report] = await (transaction ?? producer).send({ topic, compression, messages })
     return +report.baseOffset + pairs.length - 1
   },
-  poll: () => new Promise(resolve => setTimeout(() => resolve(records.splice(0)), 100)),
+  async poll() {
+    await new Promise(resolve => setTimeout(resolve, 100))
+    if (crash) throw crash
+    return records.splice(0)
+  },
   assignment: () => owned,
   topics: () => admin.listTopics(),
   partitions: async topic =>
@@ -76,6 +85,7 @@ const orders = {
       maxWaitTimeInMs: 300,
     })
     consumer.on(consumer.events.GROUP_JOIN, event => (owned = event.payload.memberAssignment[topic] ?? []))
+    consumer.on(consumer.events.CRASH, ({ payload }) => (crash = payload.restart ? crash : payload.error))
     await consumer.connect()
     await consumer.subscribe({ topic, fromBeginning: true })
     await consumer.run({
@@ -99,10 +109,11 @@ const orders = {
 
 async function main() {
   await zstd.init()
-  await admin.connect()
+  let connected
   for await (const line of readline.createInterface({ input: process.stdin })) {
     const [step, ...words] = line.split(' ')
     try {
+      await (connected ??= admin.connect())
       const answer = await (questions[step] ?? orders[step])(...words)
       console.log(['ok', step in questions ? answer : []].flat().join(' '))
     } catch (error) {

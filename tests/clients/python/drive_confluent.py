@@ -5,7 +5,15 @@ from typing import Any
 
 import confluent_kafka as ck
 from confluent_kafka import admin
-from driver_main_loop import HEADERS, PATIENCE_MS, PATIENT_LIBRDKAFKA, serve, split, worded
+from driver_main_loop import (
+    HEADERS,
+    PATIENCE_MS,
+    PATIENT_LIBRDKAFKA,
+    SECURE_LIBRDKAFKA,
+    serve,
+    split,
+    worded,
+)
 
 
 def result(futures: dict[Any, Any]) -> Any:
@@ -13,15 +21,22 @@ def result(futures: dict[Any, Any]) -> Any:
     return future.result()
 
 
+def raise_login_failure(error: Any) -> None:
+    """Ends the current call. librdkafka itself only reports a failed login, and tries again."""
+    if error.code() == ck.KafkaError._AUTHENTICATION:
+        raise ck.KafkaException(error)
+
+
 class Confluent:
     def __init__(self, address: str):
-        self.common = {"bootstrap.servers": address, **PATIENT_LIBRDKAFKA}
+        self.common = {"bootstrap.servers": address, **PATIENT_LIBRDKAFKA, **SECURE_LIBRDKAFKA}
 
     def version(self) -> str:
         return f"{ck.__version__}, librdkafka {ck.libversion()[0]}"
 
     def producer(self, codec: str, kind: str) -> None:
-        settings = {**self.common, "compression.type": codec, "enable.idempotence": kind != "plain"}
+        settings = {**self.common, "compression.type": codec, "enable.idempotence": kind != "plain",
+                    "error_cb": raise_login_failure}
         if kind == "transactional":
             self.writer = ck.Producer({**settings, "transactional.id": "writer",
                                        "transaction.timeout.ms": PATIENCE_MS})

@@ -4,7 +4,15 @@ from functools import cached_property
 from typing import Any
 
 import kafka
-from driver_main_loop import HEADERS, PATIENCE_MS, serve, split, worded
+from driver_main_loop import (
+    HEADERS,
+    PATIENCE_MS,
+    SECURITY_PROTOCOL,
+    from_environment,
+    serve,
+    split,
+    worded,
+)
 from kafka.admin import ConfigResource, NewPartitions, NewTopic
 from kafka.structs import OffsetAndMetadata, TopicPartition
 
@@ -13,7 +21,10 @@ OLD = kafka.__version__.startswith("2.0")
 
 class KafkaPython:
     def __init__(self, address: str):
-        self.address = address
+        self.common = {"bootstrap_servers": address, "security_protocol": SECURITY_PROTOCOL}
+        self.common |= from_environment(
+            CA="ssl_cafile", CERT="ssl_certfile", KEY="ssl_keyfile", MECHANISM="sasl_mechanism",
+            USER="sasl_plain_username", PASSWORD="sasl_plain_password")
 
     def version(self) -> str:
         return kafka.__version__
@@ -22,7 +33,7 @@ class KafkaPython:
         more = {} if OLD else {"enable_idempotence": kind != "plain",
                                "transaction_timeout_ms": PATIENCE_MS,
                                "transactional_id": "writer" if kind == "transactional" else None}
-        self.writer = kafka.KafkaProducer(bootstrap_servers=self.address, acks="all", **more,
+        self.writer = kafka.KafkaProducer(**self.common, acks="all", **more,
                                           compression_type=None if codec == "none" else codec)
         if kind == "transactional":
             self.writer.init_transactions()
@@ -48,7 +59,7 @@ class KafkaPython:
 
     def subscribe(self, topic: str, group: str, _: str, isolation: str, commits: str) -> None:
         self.reader = kafka.KafkaConsumer(
-            topic, bootstrap_servers=self.address, group_id=group, auto_offset_reset="earliest",
+            topic, **self.common, group_id=group, auto_offset_reset="earliest",
             enable_auto_commit=commits == "auto", auto_commit_interval_ms=200,
             heartbeat_interval_ms=300, **({} if OLD else {"isolation_level": isolation}))
 
@@ -64,7 +75,7 @@ class KafkaPython:
 
     @cached_property
     def admin(self) -> Any:
-        return kafka.KafkaAdminClient(bootstrap_servers=self.address)
+        return kafka.KafkaAdminClient(**self.common)
 
     def topics(self) -> list[str]:
         return self.admin.list_topics()

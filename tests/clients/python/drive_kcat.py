@@ -4,6 +4,7 @@
 kcat commits at the end of its input and aborts on a signal.
 """
 import contextlib
+import os
 import queue
 import re
 import subprocess
@@ -11,7 +12,7 @@ import sys
 import threading
 from typing import Any
 
-from driver_main_loop import PATIENCE_MS, PATIENT_LIBRDKAFKA, serve
+from driver_main_loop import PATIENCE_MS, PATIENT_LIBRDKAFKA, SECURE_LIBRDKAFKA, serve
 
 
 class Kcat:
@@ -20,12 +21,20 @@ class Kcat:
         self.transaction: list[str] = []
         self.records: queue.Queue[str] = queue.Queue()
         self.owned: set[str] = set()
+        # The password goes into a file, to keep it out of the process list.
+        self.config = os.memfd_create("kcat.conf")
+        os.write(self.config, "".join(f"{k}={v}\n" for k, v in SECURE_LIBRDKAFKA.items()).encode())
+        self.last_error = ""
 
     def start(self, settings: list[str], *arguments: str) -> Any:
         settings = settings + [f"{name}={ms}" for name, ms in PATIENT_LIBRDKAFKA.items()]
-        command = ["kcat", "-E", "-b", self.address, "-m", "100", *(f"-X{s}" for s in settings)]
+        command = ["kcat", "-F", f"/dev/fd/{self.config}", "-b", self.address, "-m", "100",
+                   *(f"-X{s}" for s in settings)]
+        if "sasl.username" not in SECURE_LIBRDKAFKA or "-G" in arguments:
+            command.append("-E")  # otherwise kcat ends with its first lost connection
         return subprocess.Popen([*command, *arguments], text=True, stdin=subprocess.PIPE,
-                                stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+                                stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                                pass_fds=[self.config])
 
     def version(self) -> str:
         said = self.start([], "-V").communicate()[0]
@@ -65,7 +74,8 @@ class Kcat:
         settings = [more, f"isolation.level={isolation}", "auto.offset.reset=earliest"]
         self.reader = self.start(settings, "-u", "-f", "%p:%o:%k:%s:%h\n", "-G", group, topic)
         for follow in (self.follow_records, self.follow_rebalances):
-            threading.Thread(target=follow, daemon=True).start()
+            self.follower = threading.Thread(target=follow, daemon=True)
+            self.follower.start()
 
     def follow_records(self) -> None:
         for line in self.reader.stdout:
@@ -74,13 +84,16 @@ class Kcat:
     def follow_rebalances(self) -> None:
         for line in self.reader.stderr:
             sys.stderr.write(line)
+            if "ERROR" in line:
+                self.last_error = line
             if "rebalanced" in line:
                 named = set(re.findall(r"\[(\d+)\]", line))
                 self.owned = self.owned - named if "revoke" in line else self.owned | named
 
     def poll(self) -> list[str]:
         if self.reader.poll() is not None:
-            raise RuntimeError(f"kcat ended with {self.reader.returncode}")
+            self.follower.join()
+            raise RuntimeError(f"kcat ended with {self.reader.returncode}: {self.last_error}")
         found = []
         with contextlib.suppress(queue.Empty):
             while True:

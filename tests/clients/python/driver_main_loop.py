@@ -3,6 +3,7 @@
 method."""
 import asyncio
 import inspect
+import os
 import sys
 import traceback
 from collections.abc import Callable, Iterable
@@ -12,6 +13,20 @@ HEADERS = [("h", b"v")]
 PATIENCE_MS = 120000
 PATIENT_LIBRDKAFKA = {"api.version.request.timeout.ms": PATIENCE_MS,
                       "socket.connection.setup.timeout.ms": PATIENCE_MS}
+
+SECURITY_PROTOCOL = ("SASL_" if "CLIENT_USER" in os.environ else "") + (
+    "SSL" if "CLIENT_CA" in os.environ else "PLAINTEXT")
+
+
+def from_environment(**options: str) -> dict[str, str]:
+    """Maps the variables CLIENT_* that are set to a library's names of its options."""
+    return {option: os.environ[f"CLIENT_{name}"] for name, option in options.items()
+            if f"CLIENT_{name}" in os.environ}
+
+
+SECURE_LIBRDKAFKA = {"security.protocol": SECURITY_PROTOCOL} | from_environment(
+    CA="ssl.ca.location", CERT="ssl.certificate.location", KEY="ssl.key.location",
+    MECHANISM="sasl.mechanism", USER="sasl.username", PASSWORD="sasl.password")
 
 
 def worded(partition: int, offset: int, key: bytes, value: bytes,

@@ -16,6 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 var ctx = context.Background()
@@ -28,6 +30,17 @@ type driver struct {
 }
 
 func options(more ...kgo.Opt) []kgo.Opt {
+	if config := TLS(); config != nil {
+		more = append(more, kgo.DialTLSConfig(config))
+	}
+	switch Mechanism {
+	case "PLAIN":
+		more = append(more, kgo.SASL(plain.Auth{User: User, Pass: Password}.AsMechanism()))
+	case "SCRAM-SHA-256":
+		more = append(more, kgo.SASL(scram.Auth{User: User, Pass: Password}.AsSha256Mechanism()))
+	case "SCRAM-SHA-512":
+		more = append(more, kgo.SASL(scram.Auth{User: User, Pass: Password}.AsSha512Mechanism()))
+	}
 	return append(more, kgo.SeedBrokers(os.Args[1]), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelWarn, nil)))

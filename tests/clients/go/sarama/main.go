@@ -17,6 +17,7 @@ import (
 	. "clients/steps"
 
 	"github.com/IBM/sarama"
+	"github.com/xdg-go/scram"
 )
 
 type driver struct {
@@ -29,9 +30,24 @@ type driver struct {
 	ended        chan error
 }
 
+// sarama leaves SCRAM to another library.
+type scramClient struct{ *scram.ClientConversation }
+
+func (s *scramClient) Begin(user, password, authorizationID string) error {
+	hash := map[string]scram.HashGeneratorFcn{"SCRAM-SHA-256": scram.SHA256, "SCRAM-SHA-512": scram.SHA512}
+	s.ClientConversation = Must(hash[Mechanism].NewClient(user, password, authorizationID)).NewConversation()
+	return nil
+}
+
 func settings() *sarama.Config {
 	c := sarama.NewConfig()
 	c.Version = sarama.MaxVersion
+	c.Net.TLS.Config = TLS()
+	c.Net.TLS.Enable = c.Net.TLS.Config != nil
+	c.Net.SASL.Enable = Mechanism != ""
+	c.Net.SASL.Mechanism = sarama.SASLMechanism(Mechanism)
+	c.Net.SASL.User, c.Net.SASL.Password = User, Password
+	c.Net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &scramClient{} }
 	return c
 }
 
@@ -145,6 +161,9 @@ func (d *driver) run(step string, a []string) any {
 }
 
 func (d *driver) administer(step string, a []string) any {
+	if d.admin == nil {
+		d.admin = Must(sarama.NewClusterAdmin(os.Args[1:], settings()))
+	}
 	switch step {
 	case "topics":
 		return slices.Collect(maps.Keys(Must(d.admin.ListTopics())))
@@ -181,7 +200,6 @@ func (d *driver) administer(step string, a []string) any {
 
 func main() {
 	sarama.Logger = log.Default()
-	d := driver{admin: Must(sarama.NewClusterAdmin(os.Args[1:], settings())),
-		records: make(chan string), ended: make(chan error)}
+	d := driver{records: make(chan string), ended: make(chan error)}
 	Serve(d.run)
 }

@@ -5,6 +5,8 @@ package steps
 
 import (
 	"bufio"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"os"
 	"runtime/debug"
@@ -39,6 +41,22 @@ func Version(module string) string {
 		}
 	}
 	panic("no module " + module)
+}
+
+// The SASL login; Mechanism is empty if there is none.
+var Mechanism, User, Password = os.Getenv("CLIENT_MECHANISM"), os.Getenv("CLIENT_USER"), os.Getenv("CLIENT_PASSWORD")
+
+// TLS returns the configuration that the environment asks for, or nil.
+func TLS() *tls.Config {
+	if os.Getenv("CLIENT_CA") == "" {
+		return nil
+	}
+	config := &tls.Config{RootCAs: x509.NewCertPool()}
+	config.RootCAs.AppendCertsFromPEM(Must(os.ReadFile(os.Getenv("CLIENT_CA"))))
+	if cert := os.Getenv("CLIENT_CERT"); cert != "" {
+		config.Certificates = []tls.Certificate{Must(tls.LoadX509KeyPair(cert, os.Getenv("CLIENT_KEY")))}
+	}
+	return config
 }
 
 // Serve calls run for each line. run returns nil, a value or a slice.
