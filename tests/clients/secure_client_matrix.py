@@ -39,12 +39,13 @@ class Errors:
     password: str
     topic: str
     group: str
+    only_logged: str = ""  # the one of these that it logs, while the caller gets a generic error
 
 
 LIBRDKAFKA = Errors(
     f"SASL authentication error: {REFUSAL}",
     "Topic authorization failed",
-    "Group authorization failed",
+    "Group authorization failed|FindCoordinator response error: permission denied",
 )
 JAVA = Errors(
     f"SaslAuthenticationException: {REFUSAL}",
@@ -55,6 +56,7 @@ KAFKA_PYTHON = Errors(
     "SaslAuthenticationFailedError",
     "TopicAuthorizationFailedError",
     "GroupAuthorizationFailedError",
+    only_logged="password",
 )
 # Bare tokens cannot carry an error, so this version only sees the connection close.
 KAFKA_PYTHON_2 = Errors("NoBrokersAvailable", KAFKA_PYTHON.topic, KAFKA_PYTHON.group)
@@ -62,6 +64,7 @@ KAFKAJS = Errors(
     f"KafkaJSSASLAuthenticationError: .*{REFUSAL}",
     "Not authorized to access topics",
     "Not authorized to access group",
+    only_logged="group",
 )
 FRANZ = Errors(
     "SASL_AUTHENTICATION_FAILED", "TOPIC_AUTHORIZATION_FAILED", "GROUP_AUTHORIZATION_FAILED"
@@ -122,9 +125,9 @@ class Fixture:
         self.ports = {listener: free_port() for listener in fields}
         listeners = (f'{{ at = "127.0.0.1:{self.ports[k]}", {v} }}' for k, v in fields.items())
         self.server = SecuredServer(
-            *(word for topic in (*SCENARIOS, "secret") for word in ("--topic", f"t.{topic}=1")),
+            *(word for topic in (*SCENARIOS, "secret", "read-only") for word in ("--topic", f"t.{topic}=1")),
             kafka=", ".join(listeners),
-            command="run",  # a new group forms without a delay
+            settings='broker = { ["group.initial.rebalance.delay.ms"] = 0 }',
         )
         self.ports["default"] = self.server.kafka_port
         self.log = Path(self.server.folder, "secrets", "clients.log")
@@ -137,7 +140,9 @@ class Fixture:
         allow.append("--resource-pattern-type=prefixed")
         self.server.leat("acl", "add", *allow, "--operation=read", "--topic=t.", "--group=g.")
         self.server.leat("acl", "add", *allow, "--operation=write", "--topic=t.")
-        self.server.leat("acl", "add", "--deny-principal=User:*", "--topic=t.secret")
+        deny = ("acl", "add", "--deny-principal=User:*")
+        self.server.leat(*deny, "--topic=t.secret")
+        self.server.leat(*deny, "--topic=t.read-only", "--operation=write")
 
     def driver(self, listener="default", mechanism=None, password=None):
         variables = {} if listener == "cleartext" else {"CA": self.server.ca}
@@ -188,32 +193,45 @@ def round_trip(name, driver):
     return "yes"
 
 
-def expect_error(pattern, action):
-    try:
-        action()
-    except StepError as error:
-        if not re.search(pattern, str(error)):
-            raise AssertionError(f"the error is not {pattern}: {error}") from None
-        return
-    raise AssertionError(f"success instead of {pattern}")
+def expect_error(f, kind, action):
+    """Runs an action that must fail with the library's error of this kind. Returns the cell."""
+    pattern = getattr(f.errors, kind)
+    with ThreadPoolExecutor(1) as pool:
+        outcome = pool.submit(action)
+        try:
+            if kind == f.errors.only_logged:
+                until(f"{pattern} is logged", lambda: re.search(pattern, f.log.read_text()))
+                return "logged"
+            error = outcome.exception()
+        finally:
+            f.stop_drivers()
+    if not isinstance(error, StepError) or not re.search(pattern, str(error)):
+        raise AssertionError(f"{error!r} instead of {pattern}")
+    return "own error"
 
 
 def wrong_password(f):
     for mechanism in ("SCRAM-SHA-512", "PLAIN"):
         driver = f.driver(mechanism=mechanism, password=password_of("somebody-else"))
-        expect_error(f.errors.password, partial(produce, driver, "t.wrong-password"))
-        f.stop_drivers()
-    return "no reason" if f.errors is KAFKA_PYTHON_2 else "own error"
+        cell = expect_error(f, "password", partial(produce, driver, "t.wrong-password"))
+        until("the reason is logged", lambda m=mechanism: f"{m} login of" in f.server.trace())
+    return "no reason" if f.errors is KAFKA_PYTHON_2 else cell
 
 
 def no_permission(f):
-    driver = f.driver(mechanism="SCRAM-SHA-256")
-    expect_error(f.errors.topic, partial(produce, driver, "t.secret"))
-    expect_error(
-        f.errors.group,
-        lambda: (subscribe(driver, "t.no-permission", "secret"), next_records(driver)),
-    )
-    return "own error"
+    def consume(driver):
+        subscribe(driver, "t.no-permission", "secret")
+        next_records(driver)
+
+    def driver():
+        return f.driver(mechanism="SCRAM-SHA-256")
+
+    expect_error(f, "topic", partial(produce, driver(), "t.read-only"))
+    cell = expect_error(f, "group", partial(consume, driver()))
+    if f.errors is KAFKA_PYTHON_2:  # it drops the error of a Metadata response with one topic
+        return "partly"
+    expect_error(f, "topic", partial(produce, driver(), "t.secret"))
+    return cell
 
 
 def expiry(f):

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The driver for kafka-python 3 and for 2.0, whose admin API differs."""
+import logging
 from functools import cached_property
 from typing import Any
 
@@ -123,4 +124,5 @@ class KafkaPython:
         (self.admin.delete_consumer_groups if OLD else self.admin.delete_groups)([group])
 
 
+logging.basicConfig(level=logging.WARNING)
 serve(KafkaPython)
