@@ -34,7 +34,7 @@ struct login {
     int64_t expires_ns;            // the monotonic time at which the login expires; 0: never
     struct sasl *exchange;         // the exchange, while EXCHANGING
     int64_t token_ns;              // the monotonic time at which the last token was started
-    struct timer *deadline;        // the end of the time for a login, or NULL
+    struct timer *deadline;        // the timer that closes the connection, or NULL
     struct timer *delay;           // the end of a verdict's delay, or NULL
 };
 
@@ -130,18 +130,25 @@ static void on_deadline(void *arg)
 
     if (s->conn == NULL)
         return;
-    trace(TRACE_INFO, "login", "%s: closed: the client has not logged in within %d s",
-          conn_peer(s->conn), LOGIN_DEADLINE_MS / 1000);
+    if (!s->closing)
+        trace(TRACE_INFO, "login", "%s: closed: the client has not logged in within %d s",
+              conn_peer(s->conn), LOGIN_DEADLINE_MS / 1000);
     s->closing = true;
     conn_close(s->conn);
 }
 
+static void set_deadline(struct session *s, int64_t ms)
+{
+    if (s->login->deadline == NULL)
+        s->login->deadline = timer_new(s->broker->loop, on_deadline, s);
+    timer_arm(s->login->deadline, ms);
+}
+
+// Starts the time for a login, unless it runs already.
 static void arm_deadline(struct session *s)
 {
-    if (s->login->deadline != NULL)
-        return;
-    s->login->deadline = timer_new(s->broker->loop, on_deadline, s);
-    timer_arm(s->login->deadline, fail_switch("no_time_to_log_in") ? 0 : LOGIN_DEADLINE_MS);
+    if (s->login->deadline == NULL)
+        set_deadline(s, fail_switch("no_time_to_log_in") ? 0 : LOGIN_DEADLINE_MS);
 }
 
 int login_begin(struct session *s)
@@ -212,13 +219,22 @@ static void set_logged_in(struct session *s)
 
 // --- responses ---
 
+// Closes a connection whose last response is a refusal. It stays open for a moment, because some
+// clients (kafka-python 3) discard a response that they read together with the end of the stream.
+static void close_lingering(struct session *s)
+{
+    s->closing = s->lingering = true;
+    set_deadline(s, LOGIN_LINGER_MS);
+}
+
 // Closes the connection after the responses so far, and `response` unless that is NULL.
 static void close_after(struct request *r, const void *response)
 {
-    r->session->closing = true;
     if (response != NULL) {
+        close_lingering(r->session);
         request_reply(r, response);
     } else {
+        r->session->closing = true;
         r->error = KAFKA_SASL_AUTHENTICATION_FAILED;
         request_reply_nothing(r);
     }
@@ -241,7 +257,7 @@ static void refuse_during_exchange(struct request *r)
     const char *why = "the SASL exchange has not ended";
 
     log_rejection(r, why);
-    r->session->closing = true;
+    close_lingering(r->session);
     request_refuse(r, KAFKA_ILLEGAL_SASL_STATE, why);
 }
 

@@ -25,6 +25,7 @@
 enum {
     LOGIN_FRAME_BYTES_MAX = 64 * 1024, // the longest frame before the first login
     LOGIN_DEADLINE_MS = 30 * 1000,     // the time for a login, and for each renewal
+    LOGIN_LINGER_MS = 1000,            // the time for which a refused connection stays open
     LOGIN_API_VERSIONS_MAX = 8,        // the number of ApiVersions requests before the first login
 };
 

@@ -290,6 +290,7 @@ static bool start_next(struct session *s)
     if (r->api == &undecoded && !s->closing)
         decode_deferred(r);
     if (s->closing) {
+        s->lingering = false;
         request_free(r);
         return true;
     }
@@ -312,7 +313,7 @@ static void session_pump(struct session *s)
     if (s->conn != NULL) {
         conn_set_busy(s->conn, s->n_requests > 0);
         update_pause(s);
-        if (s->closing && s->n_requests == 0)
+        if (s->closing && !s->lingering && s->n_requests == 0)
             conn_close_after_replies(s->conn);
     } else if (s->n_requests == 0) {
         session_free(s);

@@ -53,6 +53,12 @@ class LoginTest(unittest.TestCase):
             sasl.receive_exactly(sock, 1)
         self.assertNotIsInstance(caught.exception, TimeoutError)
 
+    def assert_serves_nothing(self, sock):
+        """Checks a refused connection, which lingers until the client sends more."""
+        with contextlib.suppress(OSError):
+            sock.sendall(API_VERSIONS)
+        self.assert_closed(sock)
+
     def assert_refused(self, sock, code, action, *args, **options):
         """Checks that action(sock, ...) gets `code`, and that the connection is then closed."""
         with self.assertRaises(LoginError) as caught:
@@ -60,7 +66,7 @@ class LoginTest(unittest.TestCase):
         self.assertEqual(caught.exception.code, code)
         if code == AUTHENTICATION_FAILED:
             self.assertEqual(caught.exception.detail, REFUSAL)
-        self.assert_closed(sock)
+        self.assert_serves_nothing(sock)
         return caught.exception.detail
 
     def assert_sees(self, sock, topics):
@@ -199,7 +205,7 @@ class Logins(LoginTest):
                     sasl.handshake(sock, "PLAIN")
                     fields = {"acks": 1} if name == "Produce" else {}
                     ask(sock, name, api["max_version"], **fields)
-                    self.assert_closed(sock)
+                    self.assert_serves_nothing(sock)
                     self.assertIn(f"{name} request: the SASL exchange has not", self.server.trace())
 
     def test_sasl_requests_out_of_place_leave_the_connection_usable(self):
