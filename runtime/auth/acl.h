@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Kafka's access control lists (KIP-11, KIP-290): an ACL allows or denies one operation to one
-// principal and host, on the resources that match a pattern. All numbers are Kafka's, and are stored.
+// principal and host, on the resources that match a pattern. The numbers are Kafka's, and are
+// stored.
 #ifndef LEAT_AUTH_ACL_H
 #define LEAT_AUTH_ACL_H
 

@@ -25,8 +25,8 @@ struct principal {
     char name[PRINCIPAL_NAME_MAX + 1]; // "User:alice", "User:CN=billing,O=Shop" or "Token:shop"
     char host[46];                     // the client's IP address as text, or "" if it is unknown
     bool super;                        // a super user, to whom ACLs do not apply
-    // The serial number of the stored credential or token that the login used, or 0 for none. Whoever
-    // checks the credential sets this; see authorizer_login_valid.
+    // The serial number of the stored credential or token that the login used, or 0 for none.
+    // Whoever checks the credential sets this; see authorizer_login_valid.
     uint64_t credential;
 };
 

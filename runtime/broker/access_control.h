@@ -38,7 +38,8 @@ struct access_update {
 // errors of the plan and the disk, it returns LEAT_ELIMIT, and LEAT_EBUSY unless the broker leads.
 int broker_update_access(struct broker *b, const struct access_update *u,
                          struct err *e) LEAT_CHECKED;
-// Runs an update on the metadata of a data directory whose server is not running. It is not audited.
+// Runs an update on the metadata of a data directory whose server is not running, without an audit
+// record.
 int metadata_update_access(struct metadata *m, const struct access_update *u,
                            struct err *e) LEAT_CHECKED;
 

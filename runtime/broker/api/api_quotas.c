@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // DescribeClientQuotas and AlterClientQuotas (KIP-546), and the throttling of other requests. Only
-// the quotas that quotas.h enforces can be set. Filters by IP match nothing. All changes of a request
-// are committed together.
+// the quotas that quotas.h enforces can be set. Filters by IP match nothing. All changes of a
+// request are committed together.
 #include "runtime/auth/audit.h"
 #include "runtime/broker/api/api_handlers.h"
 

@@ -154,7 +154,7 @@ struct bytes resources_batch_name(enum config_resource kind, struct bytes resour
     return arena_move(a, &name);
 }
 
-// Decodes an item of a batch into a change with the setting `one`. A malformed item has no settings.
+// Decodes an item of a batch into a change with the setting `one`. A malformed item gives none.
 static struct resource_change unpack(struct topic_setting item, struct topic_setting *one)
 {
     size_t n = strnlen((const char *)item.name.p, item.name.n);

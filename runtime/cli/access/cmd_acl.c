@@ -290,7 +290,7 @@ const struct command command_acl = {
                 {"--group", 0, "NAME", "a consumer group, or * for all"},
                 {"--transactional-id", 0, "NAME", "a transactional id, or * for all"},
                 {"--cluster", 0, NULL, "the cluster"},
-                {"--resource-pattern-type", 0, "TYPE",
+                {"--resource-pattern-type", 0, "HOW",
                  "literal or prefixed; list, remove: any, match"},
                 {"--principal", 0, "PRINCIPAL", "list: only the ACLs of this principal"},
                 {"--allow-principal", 0, "PRINCIPAL", "who is allowed: User:NAME or User:*"},

@@ -178,12 +178,12 @@ static int parse_new_acl(const struct acl_text *text, struct acl *out, struct er
 {
     int rc = acl_parse(text, out, e);
 
-    if (rc != 0 || out->resource != ACL_TOPIC || memchr(out->name.p, '*', out->name.n) == NULL ||
+    if (rc != 0 || memchr(out->name.p, '*', out->name.n) == NULL ||
         (out->pattern == ACL_LITERAL && out->name.n == 1))
         return rc;
     return err_set(e, LEAT_EINVAL,
-                   "no topic matches \"%.*s\": for a prefix, leave out the * and use the pattern "
-                   "type prefixed",
+                   "the * in \"%.*s\" would match only itself: for a prefix, leave it out and use "
+                   "the pattern type prefixed",
                    BYTES_FMT(out->name));
 }
 
