@@ -57,9 +57,10 @@ class Reference(InDirectory):
         cluster = self.enterContext(Server())
         for file in "sr.pw", "ca.pem":  # the example settings of a registry refer to these files
             (self.folder / file).write_text("unused")
+        (self.folder / "tokens").touch()
         for setting in TABLES["server"]:
             # The --kafka option overrides the addresses in the example.
-            home = ["--kafka", cluster.address] if setting["name"].startswith("kafka") else []
+            home = ["--kafka", cluster.address] if setting["example"].startswith("kafka") else []
             example = setting["example"]
             if setting["name"] == "user":  # this machine may lack the example's user
                 example = example.replace("leat", pwd.getpwuid(os.geteuid()).pw_name)
