@@ -84,12 +84,6 @@ static const char *first_message_bare(struct arena *a, const char *user, const c
     return arena_move_str(a, &text);
 }
 
-struct challenge {
-    const char *text, *nonce;
-    struct bytes salt;
-    int64_t iterations;
-};
-
 // Takes the next attribute from `rest`. Returns its value, or "" if it has another name.
 static const char *next_attribute(char **rest, char name)
 {
@@ -98,8 +92,8 @@ static const char *next_attribute(char **rest, char name)
     return field != NULL && field[0] == name && field[1] == '=' ? field + 2 : "";
 }
 
-static bool parse_challenge(struct bytes message, const char *own_nonce, struct arena *a,
-                            struct challenge *out)
+bool wire_challenge_parse(struct bytes message, const char *own_nonce, struct arena *a,
+                          struct wire_challenge *out)
 {
     out->text = (const char *)arena_copy(a, message).p;
     char *rest = arena_strdup(a, out->text);
@@ -112,7 +106,7 @@ static bool parse_challenge(struct bytes message, const char *own_nonce, struct 
 
 // Sends the client's proof, and checks the server's signature in the response.
 static int prove(const struct login *l, enum crypto_hash hash, const char *first,
-                 const struct challenge *c, struct err *e)
+                 const struct wire_challenge *c, struct err *e)
 {
     uint8_t salted[CRYPTO_DIGEST_BYTES_MAX], key[CRYPTO_DIGEST_BYTES_MAX];
     uint8_t stored[CRYPTO_DIGEST_BYTES_MAX], proof[CRYPTO_DIGEST_BYTES_MAX];
@@ -141,7 +135,7 @@ static int log_in_scram(const struct login *l, enum crypto_hash hash, struct err
 {
     struct arena *a = &l->client->arena;
     uint8_t entropy[NONCE_BYTES];
-    struct challenge challenge;
+    struct wire_challenge challenge;
     struct bytes reply = BYTES_NULL;
 
     random_entropy(entropy, sizeof entropy);
@@ -152,7 +146,7 @@ static int log_in_scram(const struct login *l, enum crypto_hash hash, struct err
         rc = exchange(l, bytes_str(arena_printf(a, "n,,%s", first)), &reply, e);
     if (rc != 0)
         return rc;
-    if (!parse_challenge(reply, nonce, a, &challenge))
+    if (!wire_challenge_parse(reply, nonce, a, &challenge))
         return refused(l, "the server's challenge is invalid", e);
     return prove(l, hash, first, &challenge, e);
 }

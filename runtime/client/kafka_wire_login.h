@@ -14,4 +14,16 @@
 int wire_client_connect(struct wire_client *c, const struct kafka_access *access,
                         struct err *e) LEAT_CHECKED;
 
+// The first message of a SCRAM server.
+struct wire_challenge {
+    const char *text, *nonce;
+    struct bytes salt;
+    int64_t iterations;
+};
+
+// Parses that message into the arena. Returns false if it is malformed, if its nonce does not begin
+// with `own_nonce`, or if its iteration count is too low or too high.
+bool wire_challenge_parse(struct bytes message, const char *own_nonce, struct arena *a,
+                          struct wire_challenge *out) LEAT_CHECKED;
+
 #endif

@@ -237,8 +237,8 @@ static void find_warnings(const struct settings *s, bool external, struct listen
 }
 
 // Adds the listener for local commands if they cannot use the first one. They speak no TLS, and the
-// admin token counts only from loopback. A Kafka client would also take the token to whatever address
-// the listener advertises.
+// admin token counts only from loopback. A Kafka client would also take the token to whatever
+// address the listener advertises.
 static void add_token_listener(struct listener_list *list, enum protocol protocol, bool auth)
 {
     if (list->n == 0 || (list->at[0].tls_files == NULL &&

@@ -7,7 +7,7 @@
 //   loopback            off    off while `auth` is not set; then on
 //   any other address   on     on
 //
-// A listener's own `tls` and `auth` override this table. A non-loopback listener may lack either one
+// A listener's own `tls` and `auth` override this table. A non-loopback listener may lack either
 // only with `insecure = true`, or with --insecure if the server has no such setting at all.
 #ifndef LEAT_SERVER_LISTENER_POLICY_H
 #define LEAT_SERVER_LISTENER_POLICY_H
@@ -26,7 +26,7 @@ struct listener_plan {
     struct buf warnings; // settings that have no effect, one per line; the caller frees it
 };
 
-// Plans the listeners of settings that settings_complete has been applied to. `out` points into `s`.
+// Plans the listeners for `s`, after settings_complete. `out` points into `s`.
 // Returns LEAT_EUSAGE with a message that names the listener and the setting to add.
 int listener_policy_plan(struct settings *s, struct listener_facts facts, struct listener_plan *out,
                          struct err *e) LEAT_CHECKED;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Parses the settings of leat.lua for listeners, TLS and authentication. Only the form of each value
-// is checked here; runtime/server/listener_policy.c checks their combination.
+// Parses the settings of leat.lua for listeners, TLS and authentication. Only the form of each
+// value is checked here; runtime/server/listener_policy.c checks their combination.
 #include "runtime/base/datetime.h"
 #include "runtime/base/suggest.h"
 #include "scripts/config/settings_reader.h"

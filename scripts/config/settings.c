@@ -56,7 +56,7 @@ static int check_path(struct loading *x, const char *path)
 }
 
 // Resolves the path of a file that may hold a secret. systemd passes credential:NAME in a directory
-// of its own. Outside of systemd such a path stays as it is, so that commands can load the settings.
+// of its own. Outside of systemd such a path stays as it is, so that commands can load the file.
 static int resolve_file(struct loading *x, const char **path)
 {
     static const char prefix[] = "credential:";
@@ -80,7 +80,8 @@ static int resolve_file(struct loading *x, const char **path)
 static int read_group(struct loading *x, void *into, const struct value *v)
 {
     (void)into;
-    return settings_read_table(x, v, arena_printf(&x->out->arena, "%s.", x->row->term.name), x->out);
+    return settings_read_table(x, v, arena_printf(&x->out->arena, "%s.", x->row->term.name),
+                               x->out);
 }
 
 int settings_read_bool(struct loading *x, void *into, const struct value *v)

@@ -100,6 +100,11 @@ static void fetch_parked(struct top *t)
 
 // --- on a terminal ---
 
+static const char *shown_address(const struct top *t)
+{
+    return t->api.at.public_address != NULL ? t->api.at.public_address : t->api.at.address;
+}
+
 static void draw(struct top *t)
 {
     struct overview *o = &t->overview;
@@ -110,11 +115,11 @@ static void draw(struct top *t)
     arena_init(&o->arena);
     if (t->down_since[0] != 0)
         height -= wrap_append(&lines, stdout, 1, "! no response from %s since %.8s UTC",
-                              t->api.at.address, strchr(t->down_since, 'T') + 1);
+                              shown_address(t), strchr(t->down_since, 'T') + 1);
     else
         height -= wrap_append(&lines, stdout, 1, "leat %s  kafka %s  http %s",
                               overview_text(o, &o->status, "version"),
-                              overview_text(o, &o->status, "kafka"), t->api.at.address);
+                              overview_text(o, &o->status, "kafka"), shown_address(t));
     buf_append_str(&parked, buf_cstr(&t->parked));
     if (t->view == VIEW_JOBS)
         overview_screen(o, height, &lines);
