@@ -106,6 +106,7 @@ check-long: crash
 	@LEAT=build/crash/runtime/app/leat tests/clients/run
 	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/schemas/registry_external.py
 	@LEAT=build/crash/runtime/app/leat tests/clients/kafka_admin_tools_security.py
+	@LEAT=build/crash/runtime/app/leat tests/clients/kafka_permissions.py --live
 	@LEAT=build/crash/runtime/app/leat tests/clients/schema_registry_serializers.py
 	@LEAT=build/crash/runtime/app/leat tests/e2e/api/live_many_subscribers.py --subscribers 1000 --waves 20
 	@LEAT=build/crash/runtime/app/leat tests/clients/read_your_writes.py --rounds 10000
