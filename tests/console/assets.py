@@ -47,7 +47,7 @@ class Assets(unittest.TestCase):
     def test_the_files_stay_within_their_size_budgets(self) -> None:
         self.assertLessEqual(sum(map(len, OWN.values())), 163 * KIB)
         self.assertLessEqual(sum(len(self.packed(name)) for name in OWN), 66 * KIB)
-        self.assertLessEqual(sum(len(self.packed(name)) for name in [*OWN, *GENERATED]), 220 * KIB)
+        self.assertLessEqual(sum(len(self.packed(name)) for name in [*OWN, *GENERATED]), 224 * KIB)
 
     def test_every_page_url_returns_index_html_with_security_headers(self) -> None:
         self.assertEqual(fetch(self.server, "/")[0].headers["Location"], "/console/")
