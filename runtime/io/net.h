@@ -86,7 +86,7 @@ const struct listener_config *conn_listener(const struct conn *c);
 bool conn_is_encrypted(const struct conn *c);
 // Returns the user name of the verified client certificate ("CN=billing,O=Shop"), or NULL.
 const char *conn_client_name(const struct conn *c);
-// Writes the host name that a TLS client asked for (SNI), if the certificate is valid for that name.
+// Writes the host name that a TLS client asked for (SNI), if the certificate is valid for it.
 // Otherwise leaves `host` as it is.
 void conn_server_name(const struct conn *c, char *host, size_t size);
 // Replaces the net's bounds on the length of the next frames, until conn_trust. `min` is not 0.

@@ -7,7 +7,7 @@
 
 #include "runtime/server/server.h"
 
-// Sets `tls` in each listener that has `tls_files`, and c->certificates if there is such a listener.
+// Sets `tls` in each listener that has `tls_files`, and c->certificates if there is one.
 // The caller frees c->certificates with tls_identities_free, also after a failure.
 int certificates_open(struct server_config *c, struct err *e) LEAT_CHECKED;
 

@@ -106,7 +106,7 @@ static void send_after_handshake(const char *version, struct bytes input)
         else if (action == 1)
             (void)gnutls_session_key_update(c.session, chunk.n % 2 == 0 ? 0 : GNUTLS_KU_PEER);
         else if (action == 2)
-            (void)gnutls_alert_send(c.session, GNUTLS_AL_WARNING, (gnutls_alert_description_t)chunk.n);
+            (void)gnutls_alert_send(c.session, GNUTLS_AL_WARNING, (unsigned)chunk.n);
         else if (action == 3)
             rig_settle(&rig);
         else
