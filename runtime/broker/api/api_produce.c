@@ -208,7 +208,7 @@ static int16_t add_part(struct request *r, const struct produce_request_topic *t
         return error;
     if (!(h.attributes & BATCH_TRANSACTIONAL) &&
         (error = permission_claim_producer(r, h.producer_id)) != KAFKA_OK)
-        return produce_reject(r, out, error, "the producer id belongs to another principal");
+        return produce_reject(r, out, error, "the producer id was not given to this principal");
     if (op->txn_partitions != NULL)
         op->txn_partitions[op->n_parts] =
             (struct txn_partition){arena_copy(&r->arena, bytes_str(t->name)), in->index};

@@ -285,11 +285,14 @@ static struct producer_owners *owners_of(struct broker *b)
 
 int16_t permission_claim_producer(struct request *r, int64_t producer_id)
 {
-    if (producer_id < 0 || !in_force(r) || fail_switch("shared_producer_ids") ||
+    if (producer_id < 0 || !in_force(r) || fail_switch("shared_producer_ids"))
+        return KAFKA_OK;
+    // A batch with a future id would fence the producer that is given that id later.
+    if (!producer_id_is_future(r->broker, producer_id) &&
         producer_owners_claim(owners_of(r->broker), producer_id, r->session->principal.name))
         return KAFKA_OK;
     audit_denial(r, ACL_IDEMPOTENT_WRITE, ACL_CLUSTER, CLUSTER_RESOURCE,
-                 "Produce with the producer id of another principal");
+                 "Produce with a producer id that was not given to the principal");
     return KAFKA_CLUSTER_AUTHORIZATION_FAILED;
 }
 

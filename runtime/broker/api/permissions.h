@@ -39,8 +39,8 @@ bool permission_has(const struct request *r, enum acl_operation operation, enum 
                     struct bytes name);
 // Checks what an idempotent producer needs: Write on any topic, or IdempotentWrite on the cluster.
 int16_t permission_check_idempotence(struct request *r);
-// Returns CLUSTER_AUTHORIZATION_FAILED if the producer id belongs to another principal. Otherwise
-// the id now belongs to this one. Only for the event loop.
+// Returns CLUSTER_AUTHORIZATION_FAILED if the producer id belongs to another principal, or has not
+// been allocated yet. Otherwise the id now belongs to this one. Only for the event loop.
 int16_t permission_claim_producer(struct request *r, int64_t producer_id);
 // Gives a producer id to the request's principal, whoever had it. Only for the event loop.
 void permission_assign_producer(struct request *r, int64_t producer_id);

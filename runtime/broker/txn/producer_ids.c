@@ -46,3 +46,10 @@ int producer_id_take(struct broker *b, int64_t *id)
     ids->reserving = true;
     return LEAT_EBUSY;
 }
+
+bool producer_id_is_future(const struct broker *b, int64_t id)
+{
+    const struct producer_ids *ids = &b->producer_ids;
+
+    return (id >= ids->next && id < ids->end) || id >= b->metadata.next_producer_id;
+}

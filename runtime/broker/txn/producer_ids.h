@@ -23,5 +23,7 @@ struct producer_ids {
 // Allocates a producer id. Returns LEAT_EBUSY while more ids are being reserved; broker_wake is
 // called when that ends. Other errors have already been logged.
 int producer_id_take(struct broker *b, int64_t *id) LEAT_CHECKED;
+// Returns whether producer_id_take may still return this id.
+bool producer_id_is_future(const struct broker *b, int64_t id);
 
 #endif

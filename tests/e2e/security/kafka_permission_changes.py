@@ -174,14 +174,15 @@ class Permissions(Scenarios):
     def test_a_producer_id_belongs_to_one_principal(self):
         self.assertEqual(self.produce_with_a_foreign_id(), (31, 0))
 
-    def test_a_guessed_producer_id_goes_to_the_principal_that_is_given_it(self):
-        squatter, late = self.user("squatter", k.WRITE), self.user("late", k.WRITE)
-        guess = record(producer_id=squatter.init_producer_id()[1] + 1, epoch=0, sequence=0)
-        self.assertEqual(squatter.produce("squatter", 0, guess)[0], 0)
-        self.assertEqual(late.produce("late", 0, guess)[0], 31)
-        late.init_producer_id()
-        self.assertEqual(late.produce("late", 0, guess)[0], 0)
-        self.assertEqual(squatter.produce("squatter", 0, guess)[0], 31)
+    def test_a_producer_id_cannot_be_used_before_it_is_given_out(self):
+        early, late = self.user("early", k.WRITE), self.user("late", k.WRITE, topic="early")
+        next_id = early.init_producer_id()[1] + 1
+        for id_ in (next_id, next_id + 5000):  # within the reserved block of ids, and beyond it
+            guess = record(producer_id=id_, epoch=9, sequence=0)
+            self.assertEqual(early.produce("early", 0, guess)[0], 31)
+        self.assertEqual(late.init_producer_id(), (0, next_id, 0))
+        first = record(producer_id=next_id, epoch=0, sequence=0)
+        self.assertEqual(late.produce("early", 0, first), (0, 0))
 
     def test_a_transactional_id_takes_its_producer_id_to_another_principal(self):
         blue, green = self.user("blue", k.WRITE), self.user("green", k.WRITE, topic="blue")
