@@ -20,8 +20,12 @@ struct write {
 
 static struct consumer_env world_of(struct sim *s)
 {
-    return (struct consumer_env){
-        &s->topics, s->now, SESSION_MS, HEARTBEAT_MS, s->server.config.members_max, &s->arena};
+    return (struct consumer_env){.topics = &s->topics,
+                                 .now = s->now,
+                                 .session_ms = SESSION_MS,
+                                 .heartbeat_ms = HEARTBEAT_MS,
+                                 .members_max = s->server.config.members_max,
+                                 .arena = &s->arena};
 }
 
 static void respond(struct sim *s, struct call *c)
