@@ -91,6 +91,7 @@ test-all: packages-test-all release dev crash tsan
 bench: release
 	@tests/bench/run; broker=$$?; \
 	LEAT=build/leat tests/bench/topic_record_search.py --records 10000000 --check || broker=1; \
+	tests/bench/tls_and_acls.py || broker=1; \
 	tests/bench/avro_vs_json.py || broker=1; \
 	tests/bench/http_produce.py $(BESIDE) || broker=1; \
 	tests/bench/publish_partition_fanout.py $(BESIDE) || broker=1; \
@@ -112,6 +113,7 @@ check-long: crash
 	@LEAT=build/crash/runtime/app/leat tests/clients/read_your_writes.py --rounds 10000
 	@LEAT=build/crash/runtime/app/leat tests/bench/monitoring_cost.py streams
 	@LEAT=build/crash/runtime/app/leat tests/crash/fault_inject_example_jobs.py --seeds 2000
+	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/security/tls.py -k HalfOpen
 	@tests/tools/promtool --version >/dev/null
 	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 PROMTOOL=tests/tools/promtool tests/e2e/operate/monitoring.py
 	@LEAT=build/crash/runtime/app/leat LEAT_COMMITS=10000 tests/console/sql_data_page.py -k no_gap

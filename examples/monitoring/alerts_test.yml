@@ -121,15 +121,6 @@ tests:
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
   - interval: 1m
     input_series:
-      - series: 'leat_problem_start_timestamp_seconds{code="insecure"}'
-        values: 1 1 1 stale
-    promql_expr_test:
-      - expr: count by (alertname, alertstate) (ALERTS)
-        eval_time: 2m
-        exp_samples: [{labels: '{alertname="LeatInsecure", alertstate="firing"}', value: 1}]
-      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
-  - interval: 1m
-    input_series:
       - series: 'leat_problem_start_timestamp_seconds{code="certificate-expiring"}'
         values: 1 1 1 stale
     promql_expr_test:
@@ -154,4 +145,13 @@ tests:
       - expr: count by (alertname, alertstate) (ALERTS)
         eval_time: 2m
         exp_samples: [{labels: '{alertname="LeatKeyReadable", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="insecure"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatInsecure", alertstate="firing"}', value: 1}]
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}

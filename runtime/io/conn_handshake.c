@@ -18,7 +18,8 @@
 // Peers that never finish must not lock out those that would. So a slow peer loses its slot, a new
 // client does not queue after thousands of stalled ones, and at the limit of connections the oldest
 // handshake makes room. A peer is slow by the time that it has kept the server waiting, not by the
-// time spent waiting for a worker, so a busy server does not drop its own work.
+// time spent waiting for a worker, so a busy server does not drop its own work. Each arrival and
+// each tick evicts at most one peer, so a burst of honest but slow clients mostly survives.
 #include <sys/param.h>
 
 #include "runtime/base/cpu_count.h"
@@ -130,6 +131,23 @@ static void give_up(struct handshake *h, enum trace_level level, const char *why
     conn_close(h->conn);
 }
 
+// Closes one slow peer if another client waits for its slot.
+static void evict_slow(struct net *n, int64_t now)
+{
+    const struct link *reading = &n->handshakes.reading;
+
+    if (list_empty(&n->handshakes.queued) || fail_switch("tls_keeps_slow_handshakes"))
+        return;
+    for (struct link *i = reading->next; i != reading; i = i->next) {
+        struct handshake *h = container_of(i, struct handshake, by_state);
+
+        if (h->waited_ms + now - h->reading_since_ms > n->config.handshake_ms / SLOW_SHARE) {
+            give_up(h, TRACE_DEBUG, "the TLS handshake is slow, and other clients wait");
+            return;
+        }
+    }
+}
+
 // --- steps ---
 
 // Runs on a worker. Bytes that follow the handshake stay in the input.
@@ -221,6 +239,7 @@ void handshake_receive(struct conn *c, struct bytes ciphertext)
     } else if (h->state == GREETING) {
         enter(h, QUEUED);
         fill_slots(c->net);
+        evict_slow(c->net, loop_now_ms(c->net->loop));
     } else if (h->n_received > TLS_HANDSHAKE_BYTES_MAX) {
         give_up(h, TRACE_INFO, "the TLS handshake is larger than 64 KiB");
     } else {
@@ -238,32 +257,13 @@ static struct handshake *oldest(const struct net *n)
     return list_empty(all) ? NULL : container_of(all->next, struct handshake, by_age);
 }
 
-// Closes slow peers while others queue. Their successors are appended, and are not examined.
-static void evict_slow(struct net *n, int64_t now)
-{
-    struct handshakes *all = &n->handshakes;
-    struct link *next = all->reading.next;
-    const struct link *last = all->reading.prev;
-    bool is_last = list_empty(&all->reading);
-
-    while (!is_last && !list_empty(&all->queued)) {
-        struct handshake *h = container_of(next, struct handshake, by_state);
-
-        is_last = next == last;
-        next = next->next;
-        if (h->waited_ms + now - h->reading_since_ms > n->config.handshake_ms / SLOW_SHARE)
-            give_up(h, TRACE_DEBUG, "the TLS handshake is slow, and other clients wait");
-    }
-}
-
 void handshakes_expire(struct net *n, int64_t now)
 {
     struct handshake *h;
 
     while ((h = oldest(n)) != NULL && now - h->began_ms > n->config.handshake_ms)
         give_up(h, TRACE_DEBUG, "the TLS handshake was not completed in time");
-    if (!fail_switch("tls_keeps_slow_handshakes"))
-        evict_slow(n, now);
+    evict_slow(n, now);
 }
 
 static void tick(void *arg)

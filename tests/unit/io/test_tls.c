@@ -261,6 +261,7 @@ static bool is_served_among_stalled_peers(struct tls_rig *r)
 
     bool served = rig_client_handshake(&c) == 0 && rig_client_echo(&c, 8);
     assert_int_equal(is_closed(stalled[0]), served);
+    assert_false(is_closed(stalled[1])); // one is evicted at a time
     assert_false(is_closed(stalled[2])); // it still waits, because the newest went first
     rig_client_close(&c);
     for (size_t i = 0; i < ARRAY_LEN(stalled); i++)
