@@ -73,11 +73,6 @@ void topic_names_clear(struct topic_names *s)
     *s = (struct topic_names){0};
 }
 
-bool topic_names_has(const struct topic_names *s, struct bytes name)
-{
-    return s->n > 0 && bsearch(&name, s->items, (size_t)s->n, sizeof name, bytes_sort_cmp) != NULL;
-}
-
 bool topic_names_eq(const struct topic_names *a, const struct topic_names *b)
 {
     bool same = a->n == b->n;

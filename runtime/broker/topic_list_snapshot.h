@@ -50,7 +50,6 @@ struct topic_names {
 // Replaces the set by a copy of `names`, and returns whether it has changed.
 bool topic_names_set(struct topic_names *s, const struct bytes *names, int32_t n);
 void topic_names_clear(struct topic_names *s);
-bool topic_names_has(const struct topic_names *s, struct bytes name);
 bool topic_names_eq(const struct topic_names *a, const struct topic_names *b);
 size_t topic_names_size(const struct bytes *names, int32_t n);
 // Sets `out` to the visible topics that the pattern matches. Fails as pattern_filter does.

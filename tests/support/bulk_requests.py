@@ -44,11 +44,11 @@ def commit(server, commits):
         sender.join()
 
 
-def pages(server, path, limit):
+def pages(server, path, limit, headers=None):
     """Returns the items of each page of a list route."""
     found, after = [], ""
     while after is not None:
-        page = server.get(f"{path}{'&' if '?' in path else '?'}limit={limit}{after}").json
+        page = server.get(f"{path}{'&' if '?' in path else '?'}limit={limit}{after}", headers).json
         found.append(page["items"])
         after = None if page["next"] is None else f"&after={page['next']}"
     return found

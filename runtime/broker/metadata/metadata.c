@@ -380,7 +380,8 @@ static int write_deleted(struct metadata *m, const struct metadata_command *c, s
 
     if (rc == 0)
         rc = db_query_run(m->db, remember, args, e);
-    return rc == 0 ? db_exec(m->db, forget, e) : rc;
+    // Forgetting sorts all that are remembered, which costs more than the rest of a deletion.
+    return rc == 0 && m->n_deleted++ % 100 == 0 ? db_exec(m->db, forget, e) : rc;
 }
 
 static int write_gone(struct metadata *m, const struct metadata_command *c, struct err *e)

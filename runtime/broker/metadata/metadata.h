@@ -35,8 +35,8 @@
 #define METADATA_FORMAT 1
 #define PARTITIONS_MAX 1000000 // partitions of all topics together; more are refused
 #define PRODUCER_ID_BLOCK 1000
-// The last 1,000 deleted topics are remembered in the table `meta`, under this prefix and their
-// name. The value is "COMMAND PARTITIONS", followed by a line NAME=VALUE for each setting.
+// At least the last 1,000 deleted topics are remembered in the table `meta`, under this prefix and
+// their name. The value is "COMMAND PARTITIONS", followed by a line NAME=VALUE per setting.
 #define METADATA_DELETED "deleted:"
 
 struct access_entry;
@@ -131,6 +131,7 @@ struct metadata {
     const char *claimed[2];          // names that only the server may give a topic, or NULL
     struct resources resources;
     struct authorizer *authorizer; // the users, ACLs and tokens; it has a lock of its own
+    int64_t n_deleted;  // the deletions written since the start; under db_lock
     struct link graves; // deleted topics with files
 };
 

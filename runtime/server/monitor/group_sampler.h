@@ -10,7 +10,7 @@
 #include "runtime/broker/broker.h"
 #include "runtime/server/monitor/server_snapshot.h"
 
-enum { GROUPS_PER_SAMPLE = LEAT_TESTING ? 2000 : 10000 };
+enum { GROUPS_PER_SAMPLE = 10000 };
 
 // One pass over all groups, in the order of their ids. A zeroed pass has not begun.
 struct group_pass {

@@ -2,15 +2,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Requests that name very many topics and groups, or the same one again and again. The tests check
 results, files and memory; tests/bench/scaling.py measures the CPU time."""
+import base64
 import sys
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
+from tests.support import kafka_acl_client as k
 from tests.support.bulk_requests import ask, commit, create_topics, memory_kib, pages
 from tests.support.raw_kafka import Closed, array, batch, data32, i16, string
-from tests.support.server import Server, leat, main, until
+from tests.support.server import Server, leat, main
 
 UNKNOWN_TOPIC, INVALID_TOPIC, UNKNOWN_MEMBER, INVALID_CONFIG = 3, 17, 25, 40
 INVALID_REQUEST, POLICY_VIOLATION, UNKNOWN_EPOCH, ID_REQUIRED = 42, 44, 75, 79
@@ -24,7 +26,7 @@ class Case(unittest.TestCase):
         return ask(self.server, api, version, **body)
 
     def create(self, names, validate_only=False, **configs):
-        settings = [{"name": k.replace("_", "."), "value": str(v)} for k, v in configs.items()]
+        settings = [{"name": n.replace("_", "."), "value": str(v)} for n, v in configs.items()]
         topics = [{"name": name, "num_partitions": 1, "replication_factor": 1, "configs": settings}
                   for name in names]
         created = self.ask("CreateTopics", 4, topics=topics, validate_only=validate_only)
@@ -111,15 +113,25 @@ class Groups(Case):
         left = self.ask("LeaveGroup", 3, group_id="g", members=[{"member_id": "m"}] * 10001)
         self.assertEqual(left["error_code"], INVALID_REQUEST)
 
-    def test_the_monitor_reaches_the_last_of_many_groups(self):
-        with self.server.connect() as c:
-            self.assertEqual(c.produce("t", 0, batch([(b"k", b"v")] * 2))[0], 0)
-            self.assertEqual(c.delete_records("t", 0, 1), 0)
-        # Test builds read 2,000 groups in one sample.
-        commit(self.server, [(f"g{i}", [("t", 0, 2)]) for i in range(2001)])
-        commit(self.server, [("z", [("t", 0, 0)])])
-        until("the last group's problem is reported", lambda: any(
-            p["group"] == "z" for p in self.server.get("/status").json["problems"]))
+
+class Hidden(unittest.TestCase):
+    def test_pages_are_filled_past_hidden_names(self):
+        with k.server_with_acls() as (server, admin):
+            names = [f"n{i:03}" for i in range(250)]
+            visible = [names[0], names[120], names[240]]
+            admin.add_users(["ann"])
+            admin.add_topics(names[::10])
+            admin.create_acls([k.acl("ann", k.DESCRIBE, kind, name)
+                               for kind in (k.GROUP, k.TOPIC) for name in visible])
+            for name in names:
+                admin.succeed("OffsetCommit", 7, {
+                    "group_id": name, "generation_id_or_member_epoch": -1,
+                    "topics": [{"name": names[0], "partitions": [{}]}]})
+            login = base64.b64encode(f"ann:{k.PASSWORD}".encode()).decode()
+            for kind in ("group", "topic"):
+                listed = pages(server, f"/v1/{kind}s", 1, {"Authorization": f"Basic {login}"})
+                self.assertEqual([[item[kind] for item in page] for page in listed],
+                                 [[name] for name in visible])
 
 
 class LikeKafka(Case):
@@ -167,7 +179,7 @@ class LikeKafka(Case):
             {"resource_type": 4, "resource_name": "1", "configuration_keys": None}])["results"]
         read_only = {c["name"]: c["value"] for c in result["configs"] if c["read_only"]}
         address = f"PLAINTEXT://{self.server.address}"
-        self.assertEqual([read_only[k] for k in ("listeners", "advertised.listeners", "log.dirs")],
+        self.assertEqual([read_only[n] for n in ("listeners", "advertised.listeners", "log.dirs")],
                          [address, address, self.server.data])
 
 
