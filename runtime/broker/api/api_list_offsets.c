@@ -162,7 +162,8 @@ static void find_unused(struct request *r)
     for (const struct list_offsets_request_topic *t = q->topics.items;
          t < q->topics.items + q->topics.n; t++) {
         struct broker_topic info;
-        bool exists = broker_topic_info(r->broker, t->name, &info, NULL) == 0;
+        bool exists = permission_shows(r, ACL_TOPIC, t->name) &&
+                      broker_topic_info(r->broker, t->name, &info, NULL) == 0;
 
         for (int32_t k = 0; k < t->partitions.n; k++, epoch++)
             if (!exists || !slot_is_unused(&r->broker->slots, info.id,
@@ -179,13 +180,14 @@ void api_list_offsets(struct request *r)
 
     for (int32_t i = 0; i < q->topics.n; i++) {
         const struct list_offsets_request_topic *t = &q->topics.items[i];
+        bool visible = permission_shows(r, ACL_TOPIC, t->name);
 
         for (int32_t k = 0; k < t->partitions.n; k++, op->n_partitions++) {
             const struct list_offsets_request_partition *p = &t->partitions.items[k];
 
             op->by_time |= p->timestamp >= 0 || p->timestamp == MAX_TIMESTAMP;
-            any_closed =
-                any_closed || slot_is_closed(&r->broker->slots, t->name, p->partition_index);
+            any_closed = any_closed || (visible && slot_is_closed(&r->broker->slots, t->name,
+                                                                  p->partition_index));
         }
     }
     if (any_closed)
