@@ -191,7 +191,7 @@ int access_command_run(struct args *a)
     struct err e = {0};
 
     if (a->verb == NULL)
-        return usage_error(a, "\"%s\" is not a subcommand", a->positional[0]);
+        return usage_error(a, "\"%s\" is not one of %s", a->positional[0], a->command->arguments);
     const struct access_verb *verb = a->verb->action;
     int rc = verb->run(&q, &e);
 

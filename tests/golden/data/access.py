@@ -16,7 +16,6 @@ HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[2]))
 
 from tests.support.kafka_acl_client import Client  # noqa: E402
-
 from tests.support.raw_kafka import batch  # noqa: E402
 from tests.support.secured_server import SecuredServer, bearer  # noqa: E402
 
