@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Any bytes as a file of tokens, as stored entries, and as the text of an ACL. Nothing crashes,
-// what is accepted can be stored and read back, and removing it leaves the authorizer empty.
+// what is accepted can be stored and read back, and removing it leaves the authorizer empty. The
+// bytes are also scanned as a leat.lua for the line of a job's permissions.
 #include <stdlib.h>
+#include <string.h>
 
 #include "runtime/auth/authorizer_entries.h"
+#include "runtime/base/heap.h"
+#include "scripts/config/settings_lines.h"
 
 enum { SEPARATOR = 0xff, PARTS_MAX = 16 }; // the separator does not occur in UTF-8
 
@@ -77,6 +81,22 @@ static void use_and_remove(struct authorizer *a, enum access_kind kind, struct a
     require(authorizer_count(a, kind) == 0);
 }
 
+// Checks that the scanner stays within the text, and returns 0 or a line that the text has.
+static void find_settings_line(struct bytes input)
+{
+    char *source = heap_zalloc(input.n + 1);
+    int n_lines = 1;
+
+    for (size_t i = 0; i < input.n; i++) {
+        source[i] = (char)input.p[i];
+        n_lines += source[i] == '\n';
+    }
+    int line = settings_line_of(source, "rights", "orders");
+    require(line >= 0 && line <= n_lines);
+    require(line == 0 || strstr(source, "rights") != NULL);
+    heap_free(source);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct authorizer *a = authorizer_new();
@@ -99,6 +119,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     for (enum access_kind kind = 0; kind < ACCESS_SECRET; kind++)
         use_and_remove(a, kind, &arena);
+    find_settings_line(bytes_of(data, size));
     authorizer_free(a);
     arena_deinit(&arena);
     return 0;
