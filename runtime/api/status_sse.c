@@ -10,7 +10,8 @@
 #include "runtime/http/streaming_response.h"
 
 enum { EVERY_MS = 1000 };
-enum { LIMITED_MAX = 512 }; // the subscribers that need a status of their own
+// The subscribers that need a status of their own: in all, and of one principal.
+enum { LIMITED_MAX = 512, LIMITED_PER_CALLER_MAX = 128 };
 
 struct subscriber {
     struct http_stream *stream;
@@ -136,6 +137,16 @@ static void add_subscriber(struct subscribers *s, struct http_call *c, bool limi
     ARRAY_PUSH(s->list, s->n, s->cap, u);
 }
 
+static int count_limited_of(const struct subscribers *s, const char *principal)
+{
+    int n = 0;
+
+    for (size_t i = 0; i < s->n; i++)
+        n += s->list[i].limited != NULL &&
+             strcmp(s->list[i].limited->principal.name, principal) == 0;
+    return n;
+}
+
 static void subscribe(struct http_call *c)
 {
     struct subscribers *s = server_part(api_server(c), &part_events);
@@ -146,6 +157,10 @@ static void subscribe(struct http_call *c)
         http_answer_problem(&c->answer, 503, NULL,
                             "%d streams with a filtered status are already open: try again",
                             LIMITED_MAX);
+    else if (limited && count_limited_of(s, http_principal(c)->name) == LIMITED_PER_CALLER_MAX)
+        http_answer_problem(&c->answer, 503, NULL,
+                            "%s already has %d status streams, the most for one caller: close some",
+                            http_principal(c)->name, LIMITED_PER_CALLER_MAX);
     else
         add_subscriber(s, c, limited);
     pthread_mutex_unlock(&s->lock);

@@ -134,8 +134,11 @@ static void accept_certificate(struct request *r)
 
     if ((r->listener->config.methods & AUTH_CERT) == 0 || authorizer == NULL)
         return;
-    if (request_certificate_user(r, &user)) {
-        if (principal_init_user(&r->caller.principal, authorizer, buf_bytes(&user), r->address))
+    if (request_certificate_user(r, &user, &r->caller.certificate)) {
+        if (tls_client_is_revoked(&r->caller.certificate)) // since the connection's handshake
+            authentication_failed(r, "certificate", "the client certificate has been revoked");
+        else if (principal_init_user(&r->caller.principal, authorizer, buf_bytes(&user),
+                                     r->address))
             r->caller.kind = CALLER_USER;
         else
             authentication_failed(r, "certificate",

@@ -314,6 +314,11 @@ struct stream_guard *stream_guard_new(const struct http_call *c)
     return g;
 }
 
+bool stream_guard_is_of(const struct stream_guard *g, const char *principal)
+{
+    return strcmp(g->caller.principal.name, principal) == 0;
+}
+
 const char *stream_guard_check(const struct stream_guard *g)
 {
     if (fail_switch("http_streams_outlive_credentials"))

@@ -260,7 +260,7 @@ bool caller_sees_all(const struct http_caller *c)
 bool caller_is_valid(const struct http_caller *c)
 {
     struct http_server *s = c->server;
-    bool valid = c->kind != CALLER_NOBODY;
+    bool valid = c->kind != CALLER_NOBODY && !tls_client_is_revoked(&c->certificate);
 
     if (c->session != 0) {
         pthread_mutex_lock(&s->lock);

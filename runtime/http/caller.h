@@ -9,6 +9,7 @@
 #include "runtime/auth/acl.h"
 #include "runtime/auth/token.h"
 #include "runtime/http/permission.h"
+#include "runtime/io/tls.h"
 
 struct http_server;
 struct plan;
@@ -28,7 +29,8 @@ struct http_caller {
     bool open; // the listener requires no credential and no ACLs are in force, so anyone may read
     uint64_t session; // the serial number of the console session that was used, or 0
     struct principal principal;
-    struct token token; // the grants of a CALLER_TOKEN
+    struct token token;                        // the grants of a CALLER_TOKEN
+    struct tls_client_certificate certificate; // the certificate that a CALLER_USER has used
 };
 
 // The server itself, which may do everything.
@@ -57,7 +59,8 @@ bool caller_may_read_plan(const struct http_caller *c, const char *job, const st
 bool caller_may_produce(const struct http_caller *c);
 // Returns whether the caller may read everything, so that nothing needs to be filtered.
 bool caller_sees_all(const struct http_caller *c);
-// Returns false once the caller's token, user or console session has expired or been removed.
+// Returns false once the caller's token, user or console session has expired or been removed, or
+// its client certificate has been revoked.
 bool caller_is_valid(const struct http_caller *c);
 
 static inline bool caller_has_logged_in(const struct http_caller *c)

@@ -150,9 +150,10 @@ static inline int64_t http_now_ms(const struct http_server *s)
 // Set up the listeners without opening them, and close those that are open (listener.c).
 void listeners_init(struct http_server *s);
 void listeners_stop(struct http_server *s);
-// Appends the user name of the connection's verified client certificate, without "User:". Returns
-// false if there is no such certificate.
-bool request_certificate_user(const struct request *r, struct buf *user);
+// Appends the user name of the connection's verified client certificate, without "User:", and sets
+// `certificate`. Returns false if there is no such certificate.
+bool request_certificate_user(const struct request *r, struct buf *user,
+                              struct tls_client_certificate *certificate);
 
 // The callbacks of libmicrohttpd for the life of a request (server.c). `cls` is the listener.
 void *request_on_target(void *cls, const char *target, struct MHD_Connection *c);
@@ -188,6 +189,8 @@ bool call_has_tls_origin(const struct http_call *c);
 // Copies what a stream needs to repeat the checks of its request. Returns NULL if their result
 // cannot change. The caller frees it with heap_free.
 struct stream_guard *stream_guard_new(const struct http_call *c);
+// Returns whether the guard's caller has this principal name.
+bool stream_guard_is_of(const struct stream_guard *g, const char *principal);
 // Returns NULL if the stream may continue, and otherwise the code to end it with.
 const char *stream_guard_check(const struct stream_guard *g);
 

@@ -206,12 +206,15 @@ int http_port(const struct http_server *s)
     return http_listener_port(s, 0);
 }
 
-bool request_certificate_user(const struct request *r, struct buf *user)
+bool request_certificate_user(const struct request *r, struct buf *user,
+                              struct tls_client_certificate *certificate)
 {
     const struct tls_connection *t = tls_of(mhd_of(r), r->connection);
     const char *name = t != NULL && t->session != NULL ? tls_client_name(t->session) : NULL;
 
-    if (name != NULL)
-        buf_append_str(user, name);
-    return name != NULL;
+    if (name == NULL)
+        return false;
+    buf_append_str(user, name);
+    *certificate = tls_client_certificate(t->session);
+    return true;
 }

@@ -45,6 +45,7 @@ enum {
     FEED_AHEAD_BYTES = 16 * 1024, // feed.step is not called while more bytes are unsent
     SOCKET_BYTES = 128 * 1024,    // limits the kernel's send buffer, which could reach megabytes
     PIECE_BYTES = 16 * 1024,      // the most bytes given to libmicrohttpd in one read callback
+    CALLER_SHARE = 4,             // one principal may have this fraction of all streams
     COMMENT_MS = 15000,
     PROBE_MS = 1000,
     RECHECK_MS = 1000, // how soon a stream ends after its token or session has expired
@@ -205,15 +206,20 @@ bool http_stream_is_over(struct http_stream *s)
     return over;
 }
 
+static void stream_free(struct http_stream *s)
+{
+    pthread_mutex_destroy(&s->lock);
+    heap_free(s->guard);
+    heap_free(s);
+}
+
 void http_stream_release(struct http_stream *s)
 {
     http_stream_end(s, "done", "there is nothing more to send");
     if (--s->holds > 0)
         return;
     ASSERT(s->detached && backlog(s) == 0);
-    pthread_mutex_destroy(&s->lock);
-    heap_free(s->guard);
-    heap_free(s);
+    stream_free(s);
 }
 
 // --- feeds ---
@@ -251,6 +257,40 @@ static void feed_run(struct thread_pool_task *t)
     unlock_and_feed(s, now);
 }
 
+// Returns whether the caller has its share of the streams. The administrator has no such limit, and
+// nor do the callers of a server without authentication, which cannot be told apart.
+static bool has_its_share(struct http_server *server, const struct http_caller *caller)
+{
+    int share = server->streams_max / CALLER_SHARE, n = 0;
+
+    ASSERT_LOCKED(&server->streams_lock);
+    if (caller->open || caller->kind == CALLER_ADMIN || server->n_streams < share)
+        return false;
+    for (struct link *l = server->streams.next; l != &server->streams; l = l->next) {
+        const struct http_stream *s = container_of(l, struct http_stream, link);
+
+        n += s->guard != NULL && stream_guard_is_of(s->guard, caller->principal.name);
+    }
+    return n >= share;
+}
+
+// Adds the stream to the server's list, or sets an error response if its caller has too many.
+static bool admit(struct http_call *c, struct http_stream *s)
+{
+    struct http_server *server = c->server;
+
+    pthread_mutex_lock(&server->streams_lock);
+    bool admitted = !has_its_share(server, c->caller);
+    if (admitted)
+        list_push(&server->streams, &s->link);
+    pthread_mutex_unlock(&server->streams_lock);
+    if (!admitted)
+        http_answer_problem(&c->answer, 503, NULL,
+                            "%s already has %d open streams, the most for one caller: close some",
+                            c->caller->principal.name, server->streams_max / CALLER_SHARE);
+    return admitted;
+}
+
 static struct http_stream *stream_new(struct http_call *c, const struct http_feed *feed)
 {
     struct http_server *server = c->server;
@@ -265,7 +305,7 @@ static struct http_stream *stream_new(struct http_call *c, const struct http_fee
         server->n_streams--;
         return NULL;
     }
-    s = request_of(c)->stream = heap_alloc(sizeof *s);
+    s = heap_alloc(sizeof *s);
     *s = (struct http_stream){.server = server,
                               .holds = 3,
                               .feed = *feed,
@@ -276,10 +316,13 @@ static struct http_stream *stream_new(struct http_call *c, const struct http_fee
                               .probed_ms = now,
                               .feeding = feed->step != NULL ? FEED_IDLE : FEED_NONE};
     pthread_mutex_init(&s->lock, NULL);
+    if (!admit(c, s)) {
+        server->n_streams--;
+        stream_free(s);
+        return NULL;
+    }
+    request_of(c)->stream = s;
     c->answer.type = feed->type != NULL ? feed->type : http_format_type(HTTP_EVENTS);
-    pthread_mutex_lock(&server->streams_lock);
-    list_push(&server->streams, &s->link);
-    pthread_mutex_unlock(&server->streams_lock);
     return s;
 }
 

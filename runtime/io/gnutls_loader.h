@@ -64,8 +64,11 @@
     X(x509_crl_export2)                                                                            \
     X(x509_crl_get_crt_count)                                                                      \
     X(x509_crl_get_crt_serial)                                                                     \
+    X(x509_crl_get_raw_issuer_dn)                                                                  \
     X(x509_crl_import)                                                                             \
     X(x509_crl_init)                                                                               \
+    X(x509_crl_iter_crt_serial)                                                                    \
+    X(x509_crl_iter_deinit)                                                                        \
     X(x509_crl_list_import2)                                                                       \
     X(x509_crl_set_crt)                                                                            \
     X(x509_crl_set_crt_serial)                                                                     \
@@ -86,6 +89,8 @@
     X(x509_crt_get_expiration_time)                                                                \
     X(x509_crt_get_key_id)                                                                         \
     X(x509_crt_get_pk_algorithm)                                                                   \
+    X(x509_crt_get_raw_issuer_dn)                                                                  \
+    X(x509_crt_get_serial)                                                                         \
     X(x509_crt_get_subject_alt_name)                                                               \
     X(x509_crt_get_subject_key_id)                                                                 \
     X(x509_crt_import)                                                                             \

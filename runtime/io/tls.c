@@ -20,6 +20,7 @@
 
 #include "runtime/base/array.h"
 #include "runtime/base/datetime.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/io/crypto.h"
@@ -195,6 +196,18 @@ bool tls_identity_covers(struct tls_identity *identity, const char *host)
     bool covers = gnu.x509_crt_check_hostname(identity->current->chain[0], host) != 0;
     pthread_mutex_unlock(&identity->lock);
     return covers;
+}
+
+bool tls_client_is_revoked(const struct tls_client_certificate *certificate)
+{
+    struct tls_identity *identity = certificate->identity;
+
+    if (identity == NULL || fail_switch("tls_revocation_spares_logins"))
+        return false;
+    pthread_mutex_lock(&identity->lock);
+    bool revoked = tls_credentials_revoke(identity->current, &certificate->id);
+    pthread_mutex_unlock(&identity->lock);
+    return revoked;
 }
 
 static void identity_status(struct tls_identity *id, struct tls_status *out)

@@ -21,6 +21,17 @@ enum {
 
 struct tls_identities; // the identities of one server
 
+// A digest of a certificate's issuer and serial number, by which a revocation list names it.
+struct tls_certificate_id {
+    uint8_t digest[16];
+};
+
+// A verified client certificate. It is a plain value that may outlive its connection.
+struct tls_client_certificate {
+    struct tls_identity *identity; // the identity that has verified it; NULL: no certificate
+    struct tls_certificate_id id;
+};
+
 struct tls_status {
     const char *cert, *key;             // the paths; they live as long as the identity
     char subject[TLS_NAME_SIZE];        // the subject of the certificate in use
@@ -45,6 +56,9 @@ int tls_identity_open(struct tls_identities *all, const struct tls_files *files,
 void tls_identity_advertise(struct tls_identity *identity, const char *host);
 // Returns whether the certificate in use is valid for a host name or address.
 bool tls_identity_covers(struct tls_identity *identity, const char *host);
+
+// Returns whether the revocation lists that are now in use name the certificate.
+bool tls_client_is_revoked(const struct tls_client_certificate *certificate);
 
 // Reads all files again, and uses those that have changed. An identity whose new files do not work
 // keeps its old certificate, and has a `reload_error`. `all` may be NULL.

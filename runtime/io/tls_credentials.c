@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/io/tls_credentials.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
+#include "runtime/base/array.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/heap.h"
@@ -19,7 +21,7 @@
     "-GROUP-ALL:+GROUP-X25519:+GROUP-SECP256R1:+GROUP-SECP384R1:+GROUP-SECP521R1:"                 \
     "-SIGN-RSA-SHA1:-SIGN-ECDSA-SHA1:%SERVER_PRECEDENCE:%PROFILE_MEDIUM"
 
-enum { RSA_BITS_MIN = 2048 };
+enum { RSA_BITS_MIN = 2048, SERIAL_BYTES_MAX = 128 };
 
 static gnutls_datum_t datum_of(const struct buf *b)
 {
@@ -141,6 +143,75 @@ static int load_key(struct tls_credentials *c, const struct tls_files *files, co
     return 0;
 }
 
+static struct tls_certificate_id id_of(gnutls_datum_t issuer, struct bytes serial)
+{
+    uint8_t digest[CRYPTO_SHA256_BYTES];
+    struct tls_certificate_id id;
+
+    crypto_hmac(CRYPTO_SHA256, bytes_of(issuer.data, issuer.size), serial, digest);
+    memcpy(id.digest, digest, sizeof id.digest);
+    return id;
+}
+
+bool tls_identify(gnutls_x509_crt_t cert, struct tls_certificate_id *out)
+{
+    uint8_t serial[SERIAL_BYTES_MAX];
+    size_t n = sizeof serial;
+    gnutls_datum_t issuer;
+
+    if (gnu.x509_crt_get_serial(cert, serial, &n) < 0 ||
+        gnu.x509_crt_get_raw_issuer_dn(cert, &issuer) < 0)
+        return false;
+    *out = id_of(issuer, bytes_of(serial, n));
+    (*gnu.free)(issuer.data);
+    return true;
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct tls_certificate_id));
+}
+
+bool tls_credentials_revoke(const struct tls_credentials *c, const struct tls_certificate_id *id)
+{
+    return c->n_revoked > 0 &&
+           bsearch(id, c->revoked, c->n_revoked, sizeof *id, compare_ids) != NULL;
+}
+
+// Appends the entries of a revocation list to c->revoked. Returns false if one cannot be read.
+static bool add_revoked(struct tls_credentials *c, gnutls_x509_crl_t list)
+{
+    gnutls_x509_crl_iter_t iterator = NULL;
+    gnutls_datum_t issuer;
+    int rc = gnu.x509_crl_get_raw_issuer_dn(list, &issuer);
+
+    if (rc < 0)
+        return false;
+    while (rc >= 0) {
+        uint8_t serial[SERIAL_BYTES_MAX];
+        size_t n = sizeof serial;
+
+        rc = gnu.x509_crl_iter_crt_serial(list, &iterator, serial, &n, NULL);
+        if (rc >= 0)
+            ARRAY_PUSH(c->revoked, c->n_revoked, c->revoked_cap,
+                       id_of(issuer, bytes_of(serial, n)));
+    }
+    gnu.x509_crl_iter_deinit(iterator);
+    (*gnu.free)(issuer.data);
+    return rc == GNUTLS_E_REQUESTED_DATA_NOT_AVAILABLE;
+}
+
+// Indexes the revocation lists, for logins that have outlived their handshake.
+static bool index_revoked(struct tls_credentials *c, const gnutls_x509_crl_t *lists, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++)
+        if (!add_revoked(c, lists[i]))
+            return false;
+    if (c->n_revoked > 0)
+        qsort(c->revoked, c->n_revoked, sizeof *c->revoked, compare_ids);
+    return true;
+}
+
 static bool has_issuer(gnutls_x509_crl_t list, const gnutls_x509_crt_t *authorities, unsigned n)
 {
     for (unsigned i = 0; i < n; i++)
@@ -171,7 +242,8 @@ static int load_revoked(struct tls_credentials *c, const struct tls_files *files
                          "a revocation list in %s comes from an authority that is not in %s: add "
                          "that authority, or remove the list",
                          files->revoked, files->clients);
-    if (rc == 0 && gnu.certificate_set_x509_crl(c->native, lists, (int)n) <= 0)
+    if (rc == 0 && (!index_revoked(c, lists, n) ||
+                    gnu.certificate_set_x509_crl(c->native, lists, (int)n) <= 0))
         rc = err_set(e, LEAT_ELOAD, "cannot use the revocation lists in %s", files->revoked);
     for (unsigned i = 0; i < n; i++)
         gnu.x509_crl_deinit(lists[i]);
@@ -236,6 +308,7 @@ void tls_credentials_release(struct tls_credentials *c)
     if (c->priorities != NULL)
         gnu.priority_deinit(c->priorities);
     free_certificates(c->chain, c->n_chain);
+    heap_free(c->revoked);
     crypto_wipe(c->ticket_key, sizeof c->ticket_key);
     heap_free(c);
 }

@@ -24,6 +24,8 @@ struct tls_credentials {
     gnutls_priority_t priorities;
     gnutls_x509_crt_t *chain; // the server's certificate, then its issuers
     unsigned n_chain;
+    struct tls_certificate_id *revoked; // the entries of all revocation lists, sorted
+    size_t n_revoked, revoked_cap;
     // The key of session tickets. Each version has its own, so a reload ends resumption.
     uint8_t ticket_key[TLS_TICKET_KEY_BYTES];
     bool common_name; // the setting of tls_files
@@ -36,6 +38,11 @@ int tls_credentials_new(struct tls_credentials **out, const struct tls_files *fi
                         const struct tls_contents *contents, struct err *e) LEAT_CHECKED;
 // Drops a reference. `c` may be NULL.
 void tls_credentials_release(struct tls_credentials *c);
+// Returns whether a revocation list of these credentials names the certificate.
+bool tls_credentials_revoke(const struct tls_credentials *c, const struct tls_certificate_id *id);
+// Computes the id of a certificate. Returns false if its issuer or serial number cannot be read.
+bool tls_identify(gnutls_x509_crt_t cert, struct tls_certificate_id *out);
+
 // Returns a new reference to the current version of an identity (tls.c).
 struct tls_credentials *tls_identity_credentials(struct tls_identity *identity);
 

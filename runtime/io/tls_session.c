@@ -25,6 +25,7 @@ enum verdict { VERDICT_PENDING, VERDICT_ANONYMOUS, VERDICT_VERIFIED, VERDICT_REF
 struct tls_session {
     gnutls_session_t native;
     struct tls_credentials *credentials;
+    struct tls_client_certificate client; // its id is set with VERDICT_VERIFIED
     enum tls_client_auth client_auth;
     enum verdict verdict;
     const char *refusal;      // the reason for VERDICT_REFUSED
@@ -92,8 +93,8 @@ static bool is_user_name(const char *name)
            strcmp(name, "ANONYMOUS") != 0 && strcmp(name, "*") != 0;
 }
 
-// Sets s->name from the certificate. Returns false, and leaves the subject there, if the
-// certificate has no usable name.
+// Sets s->name and s->client.id from the certificate. Returns false, and leaves the subject in
+// s->name, if the certificate has no usable name.
 static bool read_name(struct tls_session *s, const gnutls_datum_t *der)
 {
     char name[TLS_NAME_SIZE] = "";
@@ -105,6 +106,7 @@ static bool read_name(struct tls_session *s, const gnutls_datum_t *der)
     if (gnu.x509_crt_import(cert, der, GNUTLS_X509_FMT_DER) == 0) {
         (void)tls_subject(cert, s->name);
         found = s->credentials->common_name ? common_name(cert, name) : tls_subject(cert, name);
+        found = found && tls_identify(cert, &s->client.id);
     }
     gnu.x509_crt_deinit(cert);
     if (!found || !is_user_name(name))
@@ -176,6 +178,12 @@ const char *tls_client_name(struct tls_session *s)
 {
     authenticate(s);
     return s->verdict == VERDICT_VERIFIED ? s->name : NULL;
+}
+
+struct tls_client_certificate tls_client_certificate(const struct tls_session *s)
+{
+    ASSERT(s->verdict == VERDICT_VERIFIED);
+    return s->client;
 }
 
 void tls_server_name(const struct tls_session *s, char *host, size_t size)
@@ -266,6 +274,7 @@ static struct tls_session *session_new(struct tls_identity *identity,
     struct tls_session *s = heap_zalloc(sizeof *s);
 
     s->credentials = tls_identity_credentials(identity);
+    s->client.identity = identity;
     s->client_auth = client_auth;
     s->fd = fd;
     return s;
