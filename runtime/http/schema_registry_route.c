@@ -102,7 +102,10 @@ static bool may_read_subject(const void *caller, struct bytes subject)
 struct registry_viewer http_registry_viewer(const struct http_call *c)
 {
     return (struct registry_viewer){
-        .may_read = caller_sees_all(c->caller) ? NULL : may_read_subject, .caller = c->caller};
+        .may_read = caller_sees_all(c->caller) ? NULL : may_read_subject,
+        .caller = c->caller,
+        .may_not_import =
+            !c->caller->open && !caller_may(c->caller, PERMIT_ALTER_SERVER, BYTES_NULL)};
 }
 
 static struct registry_request read_request(struct http_call *c, struct arena *a)
@@ -153,6 +156,8 @@ static void handle(struct http_call *c)
     registry_call_as(c->server->config.registry, &q, &viewer, &c->arena, &reply);
     c->answer.status = reply.status;
     buf_append_bytes(&c->answer.body, reply.body);
+    if (reply.error_code == REGISTRY_FORBIDDEN) // an import, which only the registry can recognize
+        audit_denied(c, "Alter", "cluster", BYTES_LIT(ACL_CLUSTER_NAME));
     if (reply.changed && c->server->config.audit != NULL) {
         struct registry_requirement need = requirement_of(c, &c->arena);
         bool global = bytes_is_null(need.subject);

@@ -37,7 +37,8 @@ struct registry_requirement registry_requirement(const struct registry_request *
 struct registry_viewer {
     // Returns whether the subject may appear in a reply. It may run under the registry's locks.
     bool (*may_read)(const void *caller, struct bytes subject);
-    const void *caller; // also the argument of the registry_readers hook
+    const void *caller;  // also the argument of the registry_readers hook
+    bool may_not_import; // true: the caller may not choose a schema's id
 };
 
 static inline bool registry_viewer_sees(const struct registry_viewer *v, struct bytes subject)

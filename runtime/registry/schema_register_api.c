@@ -350,6 +350,13 @@ void register_api_add(struct registry_call *c)
         return;
 
     bool importing = o.id != 0 && c->rules.of[RULE_MODE] == MODE_IMPORT;
+    // All subjects share the ids, and importing the highest one would stop every registration.
+    if (importing && c->context->viewer.may_not_import) {
+        call_refuse(c, REGISTRY_FORBIDDEN,
+                    "importing a schema with its id requires Alter on the cluster, or a token "
+                    "with the scope admin");
+        return;
+    }
     if (!read_submission(c, importing, &o))
         return;
     if (importing) {

@@ -213,6 +213,20 @@ class Teams(unittest.TestCase):
         self.assertIn("has no version 1", s.ask_registry(self.token, "POST", path, body).body)
         self.refused(self.token, "POST", "/v1/schemas/shop.other/check", body)
 
+    def test_only_an_administrator_chooses_a_schema_id(self):
+        s, path = self.server, "/subjects/legacy/versions"
+        s.add_user("owner", "--write", "legacy")
+        s.leat("acl", "add", *acl("owner", "Alter", "topic", "legacy"))
+        answer = s.ask_registry(basic("owner"), "PUT", "/mode/legacy", {"mode": "IMPORT"})
+        self.assertEqual(answer.status, 200, answer.body)
+        body = {"schema": '"float"', "id": 2**31 - 1, "version": 1}
+        for member in (basic("owner"), bearer(s.add_token("legacy", "--produce", "legacy"))):
+            answer = s.ask_registry(member, "POST", path, body)
+            self.assertEqual((answer.status, answer.json["error_code"]), (403, 40301))
+        s.audit(verdict="denied", via="registry", principal="User:owner", resource_type="cluster")
+        answer = s.ask_registry(basic("admin"), "POST", path, body | {"id": 500})
+        self.assertEqual(answer.json["id"], 500)
+
     def test_a_hidden_job_rejects_a_schema_without_being_named(self):
         s, subject = self.enterContext(TwoTeams(tls=False)), "shop.in-value"
 
