@@ -105,6 +105,7 @@ bench: release
 check-long: crash
 	@tests/tools/lint analyze
 	@LEAT=build/crash/runtime/app/leat tests/clients/run
+	@LEAT=build/crash/runtime/app/leat tests/clients/secure_client_matrix.py
 	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/schemas/registry_external.py
 	@LEAT=build/crash/runtime/app/leat tests/clients/kafka_admin_tools_security.py
 	@LEAT=build/crash/runtime/app/leat tests/clients/kafka_permissions.py --live

@@ -5,7 +5,7 @@
 //
 //   mechanism   token          result
 //   PLAIN       the only one   SASL_CHECK_PASSWORD; a verdict for the admin token or bad syntax
-//   SCRAM       client-first   SASL_CHALLENGE, also for an unknown user; SASL_REFUSED for bad syntax
+//   SCRAM       client-first   SASL_CHALLENGE, also for an unknown user; SASL_REFUSED if malformed
 //               client-final   SASL_ACCEPTED or SASL_REFUSED
 //
 // An unknown user's challenge has a salt that is derived from the name and the server's secret. It

@@ -303,6 +303,8 @@ static void accept_login(struct request *r)
     bool expires = lifetime_ms > 0 && lifetime_ms < (INT64_MAX - now) / NS_PER_MS;
 
     s->principal = l->exchange->principal;
+    trace(TRACE_DEBUG, "login", "%s: %s has %s", conn_peer(s->conn), s->principal.name,
+          l->by_sasl ? "renewed its login" : "logged in");
     l->by_sasl = true;
     l->mechanism = l->exchange->mechanism;
     l->expires_ns = expires ? now + lifetime_ms * NS_PER_MS : 0;

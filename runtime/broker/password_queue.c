@@ -80,7 +80,7 @@ static void start_checks(struct password_queue *q)
     }
 }
 
-// An abandoned check counts as a failure: the client has seen that the cache did not know its guess.
+// An abandoned check counts as a failure: the client has seen that its guess is not cached.
 static void leave_queue(struct request *r)
 {
     struct check *c = r->op;

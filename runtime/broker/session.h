@@ -41,10 +41,10 @@ struct session {
     struct request *stalled; // see request_stall; NULL: none is
     bool pumping, paused;
     bool closing; // no further request starts, and the connection closes after the running ones
-    bool lingering; // the close is left to the client's next frame, or to the login's timer
+    bool lingering; // the close waits for the client's next frame or the login's timer
     int64_t put_off_producer; // the last one that was told to retry because the registry is away
     char peer_host[64];
-    char local_host[ADDRESS_HOST_SIZE]; // the address, or with TLS the name, that the client connected to
+    char local_host[ADDRESS_HOST_SIZE]; // the address or TLS name that the client connected to
     int local_port;
     struct principal principal;     // the sender of the requests
     struct login *login;            // the state of login.h, or NULL without authentication

@@ -22,3 +22,10 @@ leat_outside_test(clients_kafka_permissions ${CMAKE_CURRENT_SOURCE_DIR}/kafka_pe
 leat_outside_test(clients_markers ${CMAKE_CURRENT_SOURCE_DIR}/txn_markers.py)
 # Applications that use the HTTP port.
 leat_outside_test(clients_read_your_writes ${CMAKE_CURRENT_SOURCE_DIR}/read_your_writes.py)
+# The slice of the secured matrix that needs only Debian's clients.
+leat_outside_test(clients_secured_slice ${CMAKE_CURRENT_SOURCE_DIR}/secure_client_matrix.py
+                  c-debian kafka-python-debian scram-512 plain certificate wrong-password
+                  no-permission)
+# That script builds the C driver itself. This target only keeps it compiled and linted.
+add_library(clients_c_driver OBJECT c/driver.c)
+target_link_libraries(clients_c_driver PRIVATE leat_flags)

@@ -47,6 +47,7 @@ LIBRDKAFKA = Errors(
     "Topic authorization failed",
     "Group authorization failed|FindCoordinator response error: permission denied",
 )
+NODE_RDKAFKA = Errors("authentication failure", "[Tt]opic authorization failed", LIBRDKAFKA.group)
 JAVA = Errors(
     f"SaslAuthenticationException: {REFUSAL}",
     "TopicAuthorizationException",
@@ -93,8 +94,8 @@ CLIENTS = {
         partial(install.debian_python, "drive_confluent.py"),
         LIBRDKAFKA,
     ),
-    "node-rdkafka": ("node-rdkafka", partial(install.node_rdkafka, True), LIBRDKAFKA),
-    "node-rdkafka-debian": ("node-rdkafka", partial(install.node_rdkafka, False), LIBRDKAFKA),
+    "node-rdkafka": ("node-rdkafka", partial(install.node_rdkafka, True), NODE_RDKAFKA),
+    "node-rdkafka-debian": ("node-rdkafka", partial(install.node_rdkafka, False), NODE_RDKAFKA),
     "kafka-python": (
         "kafka-python",
         partial(install.python, "drive_kafka_python.py", True),
@@ -125,7 +126,8 @@ class Fixture:
         self.ports = {listener: free_port() for listener in fields}
         listeners = (f'{{ at = "127.0.0.1:{self.ports[k]}", {v} }}' for k, v in fields.items())
         self.server = SecuredServer(
-            *(word for topic in (*SCENARIOS, "secret", "read-only") for word in ("--topic", f"t.{topic}=1")),
+            *(f"--topic=t.{topic}=1" for topic in (*SCENARIOS, "secret", "read-only")),
+            "--verbose",
             kafka=", ".join(listeners),
             settings='broker = { ["group.initial.rebalance.delay.ms"] = 0 }',
         )
@@ -196,6 +198,7 @@ def round_trip(name, driver):
 def expect_error(f, kind, action):
     """Runs an action that must fail with the library's error of this kind. Returns the cell."""
     pattern = getattr(f.errors, kind)
+    f.log.write_text("")
     with ThreadPoolExecutor(1) as pool:
         outcome = pool.submit(action)
         try:
@@ -243,7 +246,11 @@ def expiry(f):
         same("the records", driver("poll"), [])
     same("the offset", produce(f.driver("anonymous"), "t.expiry", "k:later"), ["1"])
     same("the records", next_records(driver), ["0:1:k:later:h=v"])
-    return "reconnects" if "the login has expired" in f.server.trace() else "renews"
+    log = Path(f.server.trace_path).read_text()
+    if "renewed its login" in log:
+        return "renews"
+    assert "the login has expired" in log, "the login was neither renewed nor ended"
+    return "reconnects"
 
 
 # Failed logins come last, because they throttle the address.

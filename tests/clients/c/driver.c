@@ -80,13 +80,14 @@ static void send_record(struct driver *d, const char *topic, const char *partiti
 {
     size_t key_size = strcspn(pair, ":");
     char *value = pair + key_size + 1;
+    rd_kafka_resp_err_t error = rd_kafka_producev(
+        d->producer, RD_KAFKA_V_TOPIC(topic),
+        RD_KAFKA_V_PARTITION((int32_t)strtol(partition, NULL, 0)), RD_KAFKA_V_KEY(pair, key_size),
+        RD_KAFKA_V_VALUE(value, strlen(value)), RD_KAFKA_V_HEADER("h", "v", 1),
+        RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_END);
 
-    if (rd_kafka_producev(d->producer, RD_KAFKA_V_TOPIC(topic),
-                          RD_KAFKA_V_PARTITION((int32_t)strtol(partition, NULL, 0)),
-                          RD_KAFKA_V_KEY(pair, key_size), RD_KAFKA_V_VALUE(value, strlen(value)),
-                          RD_KAFKA_V_HEADER("h", "v", 1), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
-                          RD_KAFKA_V_END) != 0)
-        abort();
+    if (error != RD_KAFKA_RESP_ERR_NO_ERROR)
+        on_delivery(d->producer, &(rd_kafka_message_t){.err = error}, d);
     while (!d->answered)
         rd_kafka_poll(d->producer, POLL_MS);
 }

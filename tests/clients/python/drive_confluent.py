@@ -21,22 +21,17 @@ def result(futures: dict[Any, Any]) -> Any:
     return future.result()
 
 
-def raise_login_failure(error: Any) -> None:
-    """Ends the current call. librdkafka itself only reports a failed login, and tries again."""
-    if error.code() == ck.KafkaError._AUTHENTICATION:
-        raise ck.KafkaException(error)
-
-
 class Confluent:
     def __init__(self, address: str):
         self.common = {"bootstrap.servers": address, **PATIENT_LIBRDKAFKA, **SECURE_LIBRDKAFKA}
+        self.errors: list[Any] = []
 
     def version(self) -> str:
         return f"{ck.__version__}, librdkafka {ck.libversion()[0]}"
 
     def producer(self, codec: str, kind: str) -> None:
         settings = {**self.common, "compression.type": codec, "enable.idempotence": kind != "plain",
-                    "error_cb": raise_login_failure}
+                    "error_cb": self.errors.append}
         if kind == "transactional":
             self.writer = ck.Producer({**settings, "transactional.id": "writer",
                                        "transaction.timeout.ms": PATIENCE_MS})
@@ -49,7 +44,10 @@ class Confluent:
         for key, value in split(pairs):
             self.writer.produce(topic, value, key, int(partition), headers=HEADERS,
                                 on_delivery=lambda *report: reports.append(report))
-        self.writer.flush()
+        while self.writer.flush(0.1):
+            for error in self.errors:  # librdkafka only reports a failed login, and tries again
+                if error.code() == ck.KafkaError._AUTHENTICATION:
+                    raise ck.KafkaException(error)
         for error, _ in reports:
             if error:
                 raise ck.KafkaException(error)

@@ -57,6 +57,9 @@ func (d *driver) producer(codec, kind string) {
 		all = append(all, kgo.TransactionalID("writer"))
 	}
 	d.writer = Must(kgo.NewClient(all...))
+	if Mechanism != "" {
+		Check(d.writer.Ping(ctx)) // a produce call would only log a failed login, and try again
+	}
 }
 
 func (d *driver) send(topic string, partition int32, pairs []string) int64 {

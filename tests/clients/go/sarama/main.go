@@ -73,7 +73,11 @@ func (d *driver) send(topic string, partition int32, pairs []string) int64 {
 			Key: sarama.StringEncoder(key), Value: sarama.StringEncoder(value),
 			Headers: []sarama.RecordHeader{{Key: []byte("h"), Value: []byte("v")}}})
 	}
-	Check(d.writer.SendMessages(messages))
+	err := d.writer.SendMessages(messages)
+	if each, ok := err.(sarama.ProducerErrors); ok {
+		err = each[0]
+	}
+	Check(err)
 	return messages[len(messages)-1].Offset
 }
 

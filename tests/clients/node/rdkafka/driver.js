@@ -27,15 +27,16 @@ let producer, consumer
 // Connects, or fails with the first refused login; librdkafka itself would try again.
 const connect = client =>
   new Promise((resolve, reject) => {
-    client.on('event.error', error => error.code === Kafka.CODES.ERRORS.ERR__AUTHENTICATION && reject(error))
+    client.on('event.error', error => error.message === 'authentication failure' && reject(error))
     client.connect({ timeout: 60000 }, error => (error ? reject(error) : resolve()))
   })
 
 const steps = {
-  version: () => `${require('node-rdkafka/package.json').version}, librdkafka ${Kafka.librdkafkaVersion}`,
+  version: () => `${require('node-rdkafka/package.json').version.replace('v', '')}, librdkafka ${Kafka.librdkafkaVersion}`,
   producer() {
     producer = new Kafka.Producer({ ...common, dr_cb: true })
-    producer.setPollInterval(20)
+    // Unlike setPollInterval, this also delivers the errors that occur while connecting.
+    setInterval(() => producer.isConnected() && producer.poll(), 20)
     return connect(producer)
   },
   send: (topic, partition, pair) =>
