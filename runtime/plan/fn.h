@@ -78,11 +78,11 @@ struct fn_ops {
     // Whether the function, or code that it calls, moves a field into the field `name` in a way
     // that leaves a null out. Without this hook it does not.
     bool (*drops_null)(struct fn *f, struct bytes name);
-    // Adds the fields that the function reads by constant names to `fields`. Returns false if it may
-    // well read others. This is only a hint: a field that is not planned costs a second scan.
+    // Adds the fields that the function reads by constant names to `fields`. Returns false if it
+    // may read others. This is only a hint: a field that is not planned costs a second scan.
     bool (*plan_fields)(struct fn *f, struct fieldplan *fields);
-    // Returns a copy for one other thread, or NULL. Its `call` returns LEAT_EAGAIN unless the result
-    // depends on the record's value alone. The copy's results must not outlive it.
+    // Returns a copy for one other thread, or NULL. Its `call` returns LEAT_EAGAIN unless the
+    // result depends on the record's value alone. The copy's results must not outlive it.
     struct fn *(*copy_pure)(struct fn *f);
     void (*free)(struct fn *f);
 };

@@ -56,8 +56,8 @@ void pipeline_seal(struct pipeline *p, const struct store_commit *c);
 bool pipeline_is_ready(struct pipeline *p);
 // Waits for the commit of the sealed step, and returns whether it is durable.
 bool pipeline_confirm(struct pipeline *p, struct pipeline_times *times);
-// Frees the queue's memory and thread, if it is empty. Returns the bytes that it does not need until
-// the next deferred call.
+// Frees the queue's memory and thread, if it is empty. Returns the bytes that it does not need
+// until the next deferred call.
 size_t pipeline_release_queue(struct pipeline *p);
 // Waits for all queued calls, and returns the first error among them since the last abort.
 int pipeline_drain(struct pipeline *p, struct err *e);
