@@ -412,10 +412,26 @@ static void put_success(const struct append *a)
     json_put_close(out, '}');
 }
 
+static void put_over_quota(const struct broker_call *d)
+{
+    int seconds = (d->local.retry_after_ms + 999) / 1000;
+
+    http_answer_problem(&d->call->answer, 429, NULL,
+                        "%s is over its quota producer_byte_rate, and no record was appended; "
+                        "send the request again in %d s",
+                        d->call->caller->principal.name, seconds);
+    http_answer_header(&d->call->answer, "Retry-After", "%d", seconds);
+}
+
 // Writes the error response for a round that has failed.
 static void put_failure(const struct append *a, int rc, struct err *e)
 {
     const struct broker_call *d = a->request;
+
+    if (d->local.retry_after_ms > 0) {
+        put_over_quota(d);
+        return;
+    }
     const char *more = arena_printf(d->arena, ", and up to %lld more may be in the topic",
                                     (long long)a->n_unknown);
 
@@ -476,6 +492,7 @@ static int find_schemas(struct broker_call *d, struct serializer *x, struct err 
 
 static void append_init(struct append *a, struct broker_call *d)
 {
+    const struct http_caller *caller = d->call->caller;
     size_t n = (size_t)d->topic.n_partitions;
 
     *a = (struct append){.request = d,
@@ -483,6 +500,8 @@ static void append_init(struct append *a, struct broker_call *d)
                          .now_ms = clock_wall_ms(clock_system()),
                          .keyless = (int32_t)(random_entropy_u64() % n)};
     batch_builder_init(&a->batch);
+    if (caller->kind == CALLER_USER || caller->kind == CALLER_ANONYMOUS)
+        d->local.user = principal_user(&caller->principal);
 }
 
 static int append(struct broker_call *d, struct err *e)

@@ -16,6 +16,7 @@
 #include "runtime/registry/schema_registry.h"
 #include "runtime/schema/schema_lookup_blocking.h"
 #include "runtime/base/array.h"
+#include "runtime/base/limits.h"
 
 // Sends a request to the embedded registry, as remote_perform does to an external one.
 static int request_embedded(void *call, const struct remote_request *q, struct arena *a,
@@ -310,9 +311,11 @@ const struct http_route route_schema = {
                {"against", HTTP_INT, "an older version to compare it with", HTTP_OPTIONAL}},
     REGISTRY_HANDLER(show)};
 
-// Checks that the caller may read each subject that a schema refers to.
+// Checks that the caller may read each version that a schema refers to.
 static bool may_read_references(struct http_call *c, const struct value *references)
 {
+    struct registry *embedded = server_registry(api_server(c));
+    struct registry_viewer viewer = http_registry_viewer(c);
     struct value_iter it;
     struct value reference;
     struct bytes name;
@@ -320,10 +323,18 @@ static bool may_read_references(struct http_call *c, const struct value *referen
     if (value_is_nil(references) || caller_sees_all(c->caller))
         return true;
     value_iter_init(&it, references, &c->arena);
-    while (value_iter_next(&it, &name, &reference, NULL) == 1)
-        if (!http_require(c, PERMIT_READ_SUBJECT,
-                          bytes_str(json_get_text(&reference, "subject", "", &c->arena))))
+    for (int i = 0; value_iter_next(&it, &name, &reference, NULL) == 1; i++) {
+        struct bytes subject = bytes_str(json_get_text(&reference, "subject", "", &c->arena));
+        struct value version = json_get(&reference, "version", &c->arena);
+
+        if (registry_viewer_sees(&viewer, subject) ||
+            (embedded != NULL && i < SCHEMA_PARTS_MAX && version.type == VALUE_INT &&
+             version.i > 0 && version.i <= INT32_MAX &&
+             registry_references_reach(embedded, &viewer, subject, (int32_t)version.i)))
+            continue;
+        if (!http_require(c, PERMIT_READ_SUBJECT, subject))
             return false;
+    }
     return true;
 }
 

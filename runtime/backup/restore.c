@@ -120,7 +120,7 @@ static int prepare_datadir(const struct restore *r, struct err *e)
     return rc == 0 ? plain_sync(r->data_dir, e) : rc;
 }
 
-static int advance_epoch_and_ids(const struct restore *r, struct err *e)
+static int advance_epoch_and_ids(struct restore *r, struct err *e)
 {
     struct metadata_command ids = {.kind = METADATA_PRODUCER_IDS,
                                    .offset = clock_wall_ms(clock_system()) * PRODUCER_IDS_PER_MS};
@@ -134,11 +134,13 @@ static int advance_epoch_and_ids(const struct restore *r, struct err *e)
             &m,
             &(struct metadata_command){.kind = METADATA_LEADER_EPOCH, .epoch = m.leader_epoch + 1},
             e);
+    if (rc == 0)
+        r->access = access_table_count(m.authorizer, &r->repo->arena);
     metadata_close(&m);
     return rc;
 }
 
-static int restore_datadir(const struct restore *r, struct err *e)
+static int restore_datadir(struct restore *r, struct err *e)
 {
     const char *version = path_in(r, r->data_dir, "VERSION.tmp");
     int rc = prepare_datadir(r, e);

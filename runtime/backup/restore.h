@@ -18,13 +18,15 @@
 #define LEAT_BACKUP_RESTORE_H
 
 #include "runtime/backup/repository.h"
+#include "runtime/broker/metadata/access_table.h"
 
 struct restore {
     struct repository *repo;
     const struct manifest *manifest;
     const char *data_dir;
-    const char *job;      // the job to restore; NULL: the whole data directory
-    const char *replaced; // out: where the job's previous files are, if it had any
+    const char *job;             // the job to restore; NULL: the whole data directory
+    const char *replaced;        // out: where the job's previous files are, if it had any
+    struct access_counts access; // out: what a restore of the whole directory has brought back
 };
 
 // Returns LEAT_ESTOPPED, with nothing changed, if the directory's contents prevent the restore.

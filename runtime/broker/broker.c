@@ -219,6 +219,7 @@ static void housekeep(void *arg)
     if (b->stopping)
         return;
     sessions_expire_local(b);
+    logins_close_revoked_certificates(b);
     if (!b->is_tending) {
         b->is_tending = true;
         b->tending = (struct work){.run = tend, .done = tended};

@@ -45,13 +45,28 @@ void local_call_end(struct local_call *call, const struct buf *pieces, int n)
         call->done(call);
 }
 
+// Returns whether the quota of the call's user, if there is one, lets the request begin.
+static bool quota_admits(struct local_call *call)
+{
+    struct broker *b = call->broker;
+    struct quota_client client = {call->user, call->header.client_id};
+
+    call->is_metered = quotas_limit_user(&b->quotas, QUOTA_PRODUCE, client);
+    if (!call->is_metered || call->header.correlation_id > 1)
+        return true;
+    call->retry_after_ms = quotas_take(&b->quotas, QUOTA_PRODUCE, client, 0, broker_now(b));
+    if (call->retry_after_ms > 0)
+        atomic_fetch_add_explicit(&b->n_throttled, 1, memory_order_relaxed);
+    return call->retry_after_ms == 0;
+}
+
 static void call_start(struct loop_message *m)
 {
     struct local_call *call = container_of(m, struct local_call, start);
     struct broker *b = call->broker;
     struct frame *request = call->request;
 
-    if (b->stopping) {
+    if (b->stopping || !quota_admits(call)) {
         local_call_discard(call);
         local_call_end(call, NULL, 0);
         return;

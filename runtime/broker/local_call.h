@@ -10,7 +10,8 @@
 //   posted ──► running ──► ended with the response
 //      │          └──────► ended with LEAT_ECONNECT: the request was aborted or has timed out, or
 //      │                   the broker has stopped or changed its role. It may have taken effect
-//      └─────────────────► ended with LEAT_ECONNECT: the broker is stopping
+//      └─────────────────► ended with LEAT_ECONNECT: the broker is stopping, or the
+//                          call's user is over its quota
 //
 // Calls may be posted between broker_start and broker_stop. The loop checks timeouts once a second.
 #ifndef LEAT_BROKER_LOCAL_CALL_H
@@ -30,9 +31,14 @@ struct local_call {
     struct arena *arena; // the memory for the response
     int64_t timeout_ms;
     void (*done)(struct local_call *call); // the callback of local_call_post; it must not block
+    // The user whose produce quota the requests count against, or null. While that user is over
+    // the quota, the first request is refused. Later ones are served without a pause, so that an
+    // upload is not cut off halfway.
+    struct bytes user;
 
-    int rc;           // the result: 0 if the response has been decoded
-    struct err error; // the reason for another result
+    int rc;                 // the result: 0 if the response has been decoded
+    struct err error;       // the reason for another result
+    int32_t retry_after_ms; // the time until the user may produce again, if the call was refused
 
     struct wire_request header;
     struct frame *request; // the encoded request, until the loop starts it
@@ -41,6 +47,7 @@ struct local_call {
     sem_t *waiter;          // the semaphore of local_call_run, or NULL
     int64_t deadline_ms;    // the loop's time at which the call times out
     int64_t muted_until_ns; // the end of the pause that a quota has imposed on the next request
+    bool is_metered;        // whether a quota of `user` applies
 };
 
 // Encodes a request. After success the call must be posted, run or discarded. A call that has ended

@@ -29,6 +29,7 @@ struct login {
     char host[CONN_HOST_SIZE]; // the client's IP address
     int n_api_versions;
     bool bare;                     // whether tokens come without a request around them
+    bool has_certificate;          // whether the client has sent a valid certificate
     bool by_sasl;                  // whether a SASL exchange has succeeded
     enum sasl_mechanism mechanism; // the mechanism of that exchange
     int64_t expires_ns;            // the monotonic time at which the login expires; 0: never
@@ -122,6 +123,23 @@ void logins_close_revoked(struct broker *b)
     }
 }
 
+void logins_close_revoked_certificates(struct broker *b)
+{
+    if (b->passwords == NULL) // nothing authenticates
+        return;
+    for (struct link *i = b->sessions.next; i != &b->sessions; i = i->next) {
+        struct session *s = container_of(i, struct session, link);
+
+        if (s->conn == NULL || s->closing || s->login == NULL || !s->login->has_certificate ||
+            !conn_client_is_revoked(s->conn))
+            continue;
+        trace(TRACE_INFO, "login", "%s: closed: the client certificate of %s was revoked",
+              conn_peer(s->conn), s->principal.name);
+        s->closing = true;
+        conn_close(s->conn);
+    }
+}
+
 // --- the life of a login ---
 
 static void on_deadline(void *arg)
@@ -172,6 +190,7 @@ int login_begin(struct session *s)
         arm_deadline(s);
         return 0;
     }
+    s->login->has_certificate = true;
     if (principal_init_user(&s->principal, users, bytes_str(certified), host))
         return 0;
     trace(TRACE_INFO, "login", "%s: closed: the client certificate's name \"%s\" is not valid",

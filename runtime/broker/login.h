@@ -43,6 +43,9 @@ struct password_checker *broker_password_checker(struct broker *b);
 struct login_throttle *broker_login_throttle(struct broker *b);
 // Closes the connections whose credential has been removed. It must be called on the loop.
 void logins_close_revoked(struct broker *b);
+// Closes the connections whose client certificate is now on a revocation list, even if they have
+// also logged in with SASL. The loop calls it once a second.
+void logins_close_revoked_certificates(struct broker *b);
 // Records a client certificate that TLS has refused. It is the net's refusal hook.
 void logins_audit_certificate(void *broker, const char *address, const char *why);
 

@@ -140,6 +140,14 @@ int64_t quotas_rate(struct quotas *q, enum quota_kind kind, struct quota_client 
     return q->any ? find_rate(q, kind, client, &shared) : 0;
 }
 
+bool quotas_limit_user(struct quotas *q, enum quota_kind kind, struct quota_client client)
+{
+    struct quota_entity shared;
+
+    return q->any && !bytes_is_null(client.user) && find_rate(q, kind, client, &shared) > 0 &&
+           shared.has[QUOTA_USER];
+}
+
 static struct client *client_of(struct quotas *q, const struct quota_entity *shared)
 {
     quota_resource(shared, &q->name);

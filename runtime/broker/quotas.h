@@ -66,6 +66,8 @@ int64_t quota_stored_rate(const struct resource *r, enum quota_kind kind);
 
 // Returns the effective rate for a client, or 0 if it is unlimited.
 int64_t quotas_rate(struct quotas *q, enum quota_kind kind, struct quota_client client);
+// Returns whether the client's rate comes from one of the levels that distinguish users.
+bool quotas_limit_user(struct quotas *q, enum quota_kind kind, struct quota_client client);
 // Counts `bytes`, which may be 0, against a client's quota. Returns the throttle time in ms.
 int32_t quotas_take(struct quotas *q, enum quota_kind kind, struct quota_client client,
                     size_t bytes, int64_t now_ms);

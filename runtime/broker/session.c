@@ -466,6 +466,8 @@ bool session_mute(struct session *s, int64_t ms)
 {
     if (s->conn != NULL)
         conn_mute(s->conn, ms);
+    else if (s->local != NULL && s->local->is_metered)
+        return false; // the user's next call is refused instead
     else if (s->local != NULL)
         s->local->muted_until_ns = cond_deadline(ms);
     return has_client(s);

@@ -87,6 +87,8 @@ int client_access(const struct args *a, struct arena *arena, struct kafka_access
                               : access_of_server(a, arena, out, &at, e);
     if (rc == 0)
         rc = client_options(a, "--brokers", arena, out, e);
+    if (rc == 0 && settings == NULL)
+        rc = endpoint_check_brokers(a, out->brokers, e);
     if (rc == 0 && uses_admin_token(a, &at, out)) {
         out->brokers = at.address;
         add_admin_login(out, at.token, arena);

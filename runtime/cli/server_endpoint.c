@@ -329,6 +329,31 @@ int endpoint_http(const struct args *a, struct arena *arena, struct endpoint *ou
     return rc != 0 ? rc : apply_login(a, arena, out, e);
 }
 
+// Returns whether the command names an HTTP server to which the default Kafka port is unrelated.
+static bool names_remote_server(const struct args *a)
+{
+    char host[ADDRESS_HOST_SIZE];
+    int port;
+
+    if (!has_address(a, &http))
+        return false;
+    const char *address = endpoint_option(a, http.option, http.variable);
+
+    return strncmp(address, HTTPS, strlen(HTTPS)) == 0 ||
+           (args_has(a, http.option) && address_parse(address, host, &port, -1) == 0 &&
+            !address_is_loopback(host) && !address_is_wildcard(host));
+}
+
+int endpoint_check_brokers(const struct args *a, const char *brokers, struct err *e)
+{
+    if (brokers != kafka.fallback || !names_remote_server(a))
+        return 0;
+    return err_set(e, LEAT_EUSAGE,
+                   "this command uses the server's Kafka port, but %s names only its HTTP port: "
+                   "add --brokers HOST:PORT, and --client-file FILE for TLS and a login",
+                   args_has(a, http.option) ? http.option : http.variable);
+}
+
 int endpoint_brokers(const struct args *a, struct arena *arena, struct endpoint *out, struct err *e)
 {
     int rc = args_get(a, "--wait", "")[0] == 0 ? wait_for_admin_file(a, &kafka, arena, e) : 0;

@@ -62,5 +62,7 @@ int endpoint_http(const struct args *a, struct arena *arena, struct endpoint *ou
                   struct err *e) LEAT_CHECKED;
 int endpoint_brokers(const struct args *a, struct arena *arena, struct endpoint *out,
                      struct err *e) LEAT_CHECKED;
+// Fails if `brokers` is only endpoint_brokers' default, although the command names a remote server.
+int endpoint_check_brokers(const struct args *a, const char *brokers, struct err *e) LEAT_CHECKED;
 
 #endif

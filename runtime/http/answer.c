@@ -21,6 +21,7 @@ static const struct problem_kind {
     {413, "too-large", "The content is too large"},
     {415, "content-type", "The Content-Type is not accepted"},
     {421, "host", "The Host is not known"},
+    {429, "quota", "The quota is used up"},
     {501, "unsupported", "The server does not support this"},
     {503, "unavailable", "The service is unavailable"},
     {504, "position", "The position has not been reached"},

@@ -9,7 +9,8 @@
 //   group      the group's name                the group
 //   subject    its topic's name                its topic: the subject without -key or -value
 //
-// The inputs of a job that is not being served are unknown, so only administrators may see it.
+// The inputs of a job that is not being served are unknown, so only administrators may see it. The
+// name of a job that has failed to load is unknown too, so a token needs "*" for it.
 #include "runtime/http/caller.h"
 
 #include "runtime/auth/authorizer.h"
@@ -106,11 +107,21 @@ static struct bytes topic_of_subject(struct bytes subject)
 
 // --- tokens ---
 
+// Returns whether a job's name is the path of a file, which names a job that has failed to load.
+static bool is_job_file(struct bytes name)
+{
+    const struct bytes suffix = BYTES_LIT(".lua");
+
+    return name.n > 0 &&
+           (memchr(name.p, '/', name.n) != NULL ||
+            (name.n >= suffix.n && memcmp(name.p + name.n - suffix.n, suffix.p, suffix.n) == 0));
+}
+
 static bool token_may(const struct token *t, enum http_permission permission, struct bytes name)
 {
     const struct http_rule *rule = http_rule(permission);
 
-    if (rule->resource == NULL)
+    if (rule->resource == NULL || (is_about(rule, "job") && is_job_file(name)))
         return token_allows_all(t, rule->scope);
     if (is_about(rule, "subject"))
         name = topic_of_subject(name);

@@ -138,9 +138,21 @@ void registry_route_check(struct http_call *c)
         return;
     struct registry_requirement need = requirement_of(c, &arena);
 
-    if (http_require(c, permissions[need.permission], need.subject) && need.forces)
+    // The check of a fetched version may search the registry, so check_version does it on a worker.
+    if (need.version == 0 && http_require(c, permissions[need.permission], need.subject) &&
+        need.forces)
         (void)!http_require(c, PERMIT_ALTER_SUBJECT, need.subject);
     arena_deinit(&arena);
+}
+
+// Checks a request for one version of a subject, which registry_route_check has let through.
+static void check_version(struct http_call *c, const struct registry_viewer *viewer)
+{
+    struct registry_requirement need = requirement_of(c, &c->arena);
+
+    if (need.version != 0 && !may_read_subject(c->caller, need.subject) &&
+        !registry_references_reach(c->server->config.registry, viewer, need.subject, need.version))
+        (void)!http_require(c, PERMIT_READ_SUBJECT, need.subject);
 }
 
 static void handle(struct http_call *c)
@@ -151,6 +163,8 @@ static void handle(struct http_call *c)
 
     if (!call_is_read(c) && access_check_fields(c)) // sending the body may have taken long
         registry_route_check(c);
+    if (call_is_read(c) && !c->caller->open)
+        check_version(c, &viewer);
     if (c->answer.problem)
         return;
     registry_call_as(c->server->config.registry, &q, &viewer, &c->arena, &reply);

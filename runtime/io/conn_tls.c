@@ -27,6 +27,13 @@ const char *conn_client_name(const struct conn *c)
     return c->tls != NULL ? tls_client_name(c->tls) : NULL;
 }
 
+bool conn_client_is_revoked(const struct conn *c)
+{
+    struct tls_client_certificate certificate = tls_client_certificate(c->tls);
+
+    return tls_client_is_revoked(&certificate);
+}
+
 void conn_server_name(const struct conn *c, char *host, size_t size)
 {
     if (c->tls != NULL)

@@ -219,7 +219,10 @@ static void identity_status(struct tls_identity *id, struct tls_status *out)
                                .key = id->files->key,
                                .expires_ms = c->expires_ms,
                                .loaded_ms = c->loaded_ms,
-                               .key_is_public = id->key_is_public};
+                               .key_is_public = id->key_is_public,
+                               .clients = id->files->clients,
+                               .authority_expires_ms = c->authority_expires_ms};
+    memcpy(out->authority, c->authority, sizeof out->authority);
     memcpy(out->subject, c->subject, sizeof out->subject);
     memcpy(out->reload_error, id->reload_error.text, sizeof out->reload_error);
     for (size_t i = 0; i < id->n_hosts && out->uncovered_host[0] == 0; i++)
@@ -316,6 +319,10 @@ bool tls_identities_status(struct tls_identities *all, size_t index, struct tls_
     bool found = index < all->n;
     if (found)
         identity_status(all->list[index], out);
+    for (size_t i = 0; found && i < all->n; i++) // each file is reported once
+        if (same_path(out->clients, all->list[i]->files->cert) ||
+            (i < index && same_path(out->clients, all->list[i]->files->clients)))
+            out->clients = NULL;
     pthread_mutex_unlock(&all->lock);
     return found;
 }

@@ -40,6 +40,10 @@ struct tls_status {
     bool key_is_public;                 // every user of the machine may read the key file
     char uncovered_host[TLS_NAME_SIZE]; // an advertised host that it is not valid for, or ""
     char reload_error[ERR_TEXT_MAX];    // the reason why the present files are not in use, or ""
+    // The path of the clients' authorities. It is NULL without any, and if another status has it.
+    const char *clients;
+    char authority[TLS_NAME_SIZE]; // the subject of the authority that expires first
+    int64_t authority_expires_ms;
 };
 
 // Creates an empty set, without loading GnuTLS.

@@ -264,6 +264,14 @@ static int load_clients(struct tls_credentials *c, const struct tls_files *files
                        "%s has no certificate in PEM format: it must hold the authorities that "
                        "issue client certificates",
                        files->clients);
+    for (unsigned i = 0; i < n; i++) {
+        int64_t expires_ms = ms_of(gnu.x509_crt_get_expiration_time(authorities[i]));
+
+        if (i == 0 || expires_ms < c->authority_expires_ms) {
+            c->authority_expires_ms = expires_ms;
+            (void)tls_subject(authorities[i], c->authority);
+        }
+    }
     if (gnu.certificate_set_x509_trust(c->native, authorities, (int)n) <= 0)
         rc = err_set(e, LEAT_ELOAD, "cannot use the authorities in %s", files->clients);
     if (rc == 0 && files->revoked != NULL)

@@ -31,6 +31,8 @@ struct tls_credentials {
     bool common_name; // the setting of tls_files
     char subject[TLS_NAME_SIZE];
     int64_t expires_ms, loaded_ms;
+    char authority[TLS_NAME_SIZE]; // the subject of the clients' authority that expires first
+    int64_t authority_expires_ms;
 };
 
 // Builds credentials with one reference. Fails with LEAT_ELOAD and a sentence about the bad file.

@@ -292,6 +292,15 @@ static void strip_context(struct registry_call *c)
         c->subject = bytes_of(c->subject.p + 3, c->subject.n - 3);
 }
 
+// Returns the version number whose schema the request fetches, or 0. "latest" has no number.
+static int32_t fetched_version(struct registry_call *c, const struct route *route)
+{
+    bool fetches = route->handle == read_api_version || route->handle == read_api_version_text;
+    int32_t number = 0;
+
+    return fetches && call_version_number(c, &number) && number > 0 ? number : 0;
+}
+
 struct registry_requirement registry_requirement(const struct registry_request *q, struct arena *a)
 {
     struct registry_decision unused = {0};
@@ -302,6 +311,7 @@ struct registry_requirement registry_requirement(const struct registry_request *
         return (struct registry_requirement){.permission = REGISTRY_ANYONE, .pattern = "*"};
     strip_context(&c);
     return (struct registry_requirement){.permission = route->permission,
+                                         .version = fetched_version(&c, route),
                                          .subject = c.subject,
                                          .forces = route->handle == register_api_add &&
                                                    call_flag(&c, "force"),

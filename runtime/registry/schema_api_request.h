@@ -26,7 +26,10 @@ struct registry_requirement {
     enum registry_permission permission;
     struct bytes subject; // the subject in the path; BYTES_NULL if it has none
     bool forces;          // the request registers with force=true, which also needs REGISTRY_ALTER
-    const char *pattern;  // the route's path pattern, such as "subjects/S/versions"
+    // The version number that the request fetches, or 0. A reference to that version from a
+    // readable subject also grants the permission.
+    int32_t version;
+    const char *pattern; // the route's path pattern, such as "subjects/S/versions"
 };
 
 // Returns what the request requires, from its method, path and query. An unknown route requires

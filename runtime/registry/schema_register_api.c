@@ -9,6 +9,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/record/json_put.h"
 #include "runtime/registry/handler_context.h"
+#include "runtime/registry/readable_references.h"
 #include "runtime/schema/json_object.h"
 
 struct submission {
@@ -47,10 +48,17 @@ static bool pin_references(struct registry_call *c, struct contents *contents, b
         struct contents_reference *r = &contents->references[i];
         const struct image_version *v = image_version(image_subject(c->image, r->subject),
                                                       r->version, deleted_too && r->version > 0);
-        if (v == NULL || !call_sees(c, v->subject->name))
-            return call_refuse(c, REGISTRY_BAD_SCHEMA,
-                               "invalid schema: the reference %.*s: subject %.*s has no version %d",
-                               BYTES_FMT(r->name), BYTES_FMT(r->subject), r->version);
+        const struct registry_viewer *viewer = &c->context->viewer;
+        bool readable = registry_viewer_sees(viewer, r->subject) ||
+                        (i < SCHEMA_PARTS_MAX &&
+                         readable_references_reach(c->image, viewer, r->subject, r->version));
+
+        if (v == NULL || !readable)
+            return call_refuse(
+                c, REGISTRY_BAD_SCHEMA,
+                "invalid schema: the reference %.*s: subject %.*s has no version %d%s",
+                BYTES_FMT(r->name), BYTES_FMT(r->subject), r->version,
+                readable ? "" : " that you may read");
         r->version = v->number;
     }
     return true;

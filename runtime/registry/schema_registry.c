@@ -10,6 +10,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/record/json_put.h"
 #include "runtime/registry/decide_request.h"
+#include "runtime/registry/readable_references.h"
 
 struct registry {
     struct catalog catalog;
@@ -114,6 +115,15 @@ void registry_call_as(struct registry *r, const struct registry_request *q,
                       struct registry_reply *out)
 {
     call(r, q, *viewer, true, a, out);
+}
+
+bool registry_references_reach(struct registry *r, const struct registry_viewer *viewer,
+                               struct bytes subject, int32_t version)
+{
+    pthread_rwlock_rdlock(&r->lock);
+    bool reached = readable_references_reach(&r->image, viewer, subject, version);
+    pthread_rwlock_unlock(&r->lock);
+    return reached;
 }
 
 bool registry_has_id(struct registry *r, struct bytes subject, int32_t id)

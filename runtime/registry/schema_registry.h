@@ -77,6 +77,9 @@ void registry_call_as(struct registry *r, const struct registry_request *q,
 
 // Returns the registry's schema lookup interface, which is valid as long as the registry is.
 struct catalog *registry_catalog(struct registry *r);
+// Returns whether a subject that the viewer may read refers to this version, directly or not.
+bool registry_references_reach(struct registry *r, const struct registry_viewer *viewer,
+                               struct bytes subject, int32_t version);
 // Returns whether a non-deleted version of the subject has this id.
 bool registry_has_id(struct registry *r, struct bytes subject, int32_t id);
 

@@ -128,6 +128,15 @@ static void put_certificates(const struct server *s, struct buf *json)
         json_put_time(json, "loaded", c.loaded_ms);
         json_put_text(json, "reload_error", c.reload_error[0] != 0 ? c.reload_error : NULL);
         json_put_close(json, '}');
+        if (c.clients == NULL)
+            continue;
+        json_put_open(json, NULL, '{');
+        json_put_text(json, "file", c.clients);
+        json_put_text(json, "subject", c.authority);
+        json_put_time(json, "expires", c.authority_expires_ms);
+        json_put_time(json, "loaded", c.loaded_ms);
+        json_put_text(json, "reload_error", NULL);
+        json_put_close(json, '}');
     }
     json_put_close(json, ']');
 }

@@ -33,6 +33,18 @@ static enum acl_resource resource_of(const struct find_coordinator_request *q)
     return q->key_type == KEY_TRANSACTION ? ACL_TRANSACTIONAL_ID : ACL_CLUSTER;
 }
 
+// Returns the text of a refusal. It names what the client needs next, which includes Describe.
+static struct bytes refusal_of(const struct request *r, enum acl_resource type)
+{
+    if (type == ACL_TRANSACTIONAL_ID)
+        return bytes_str("permission denied: a producer needs an ACL that allows Write on its "
+                         "transactional id");
+    if (type == ACL_GROUP)
+        return bytes_str("permission denied: a consumer needs an ACL that allows Read on its "
+                         "group, and other clients need Describe");
+    return permission_message(r);
+}
+
 // Returns the coordinator of one key. `error` and `message` apply if the principal may describe it.
 static struct find_coordinator_response_coordinator
 coordinator_of(struct request *r, struct bytes key, int16_t error, struct bytes message)
@@ -42,7 +54,7 @@ coordinator_of(struct request *r, struct bytes key, int16_t error, struct bytes 
         .key = key, .node_id = -1, .host = bytes_str(""), .port = -1};
 
     c.error_code = permission_check(r, type, type == ACL_CLUSTER ? CLUSTER_RESOURCE : key);
-    c.error_message = c.error_code != KAFKA_OK ? permission_message(r) : message;
+    c.error_message = c.error_code != KAFKA_OK ? refusal_of(r, type) : message;
     if (c.error_code == KAFKA_OK)
         c.error_code = error;
     if (c.error_code == KAFKA_OK) {

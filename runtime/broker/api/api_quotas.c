@@ -5,17 +5,22 @@
 // request are committed together.
 #include "runtime/auth/audit.h"
 #include "runtime/broker/api/api_handlers.h"
+#include "runtime/broker/local_call.h"
 
 enum match { MATCH_EXACT, MATCH_DEFAULT, MATCH_ANY };
 enum { TYPE_IP = QUOTA_TYPES, TYPE_UNKNOWN }; // these continue enum quota_type
 
-// The quotas of users do not apply to in-process requests, which stand for many HTTP callers.
+// An in-process request counts against the user that its call names, and not against User:leat.
 struct quota_client api_quota_client(const struct request *r)
 {
-    bool by_user = r->broker->quotas.any && r->session->listener != NULL;
+    const struct session *s = r->session;
+    struct quota_client client = {BYTES_NULL, r->q.client_id};
 
-    return (struct quota_client){by_user ? principal_user(&r->session->principal) : BYTES_NULL,
-                                 r->q.client_id};
+    if (r->broker->quotas.any && s->listener != NULL)
+        client.user = principal_user(&s->principal);
+    else if (s->local != NULL && s->local->is_metered)
+        client.user = s->local->user;
+    return client;
 }
 
 int32_t api_throttle(struct request *r, enum quota_kind kind, size_t bytes)

@@ -30,6 +30,20 @@ int access_table_load(struct db *db, struct authorizer *a, struct err *e)
     return rc;
 }
 
+struct access_counts access_table_count(struct authorizer *a, struct arena *scratch)
+{
+    struct access_counts counts = {.n_tokens = authorizer_count(a, ACCESS_TOKEN),
+                                   .n_acls = authorizer_count(a, ACCESS_ACL)};
+    struct access_entry *credentials;
+    size_t n = authorizer_list(a, ACCESS_CREDENTIAL, scratch, &credentials);
+
+    for (size_t i = 0; i < n; i++) // a user has one credential for each mechanism
+        if (i == 0 || !bytes_eq(access_entry_name(credentials[i].key),
+                                access_entry_name(credentials[i - 1].key)))
+            counts.n_users++;
+    return counts;
+}
+
 int access_table_write(struct db *db, const struct access_entry *changes, size_t n, struct err *e)
 {
     struct db_stmt *put = NULL;

@@ -22,4 +22,11 @@ int access_table_write(struct db *db, const struct access_entry *changes, size_t
 // with the database's mode. Fails if a file remains open to all users.
 int access_table_protect(const char *path, struct err *e) LEAT_CHECKED;
 
+struct access_counts {
+    size_t n_users, n_tokens, n_acls;
+};
+
+// Counts the entries that have been loaded into `a`. `scratch` is for temporary memory.
+struct access_counts access_table_count(struct authorizer *a, struct arena *scratch);
+
 #endif

@@ -192,6 +192,37 @@ static int check_options(const struct args *a, struct err *e)
 
 // --- adding and removing ---
 
+// Returns whether a principal looks like a certificate's subject with spaces around its separators,
+// as `openssl x509 -subject` and `keytool` print it.
+static bool is_spaced_subject(const char *principal)
+{
+    const char *equals = strchr(principal, '=');
+
+    if (equals == NULL)
+        return false;
+    for (const char *c = equals; *c != 0; c++) {
+        if (c[0] == '\\' && c[1] != 0)
+            c++;
+        else if (c[0] == ',' && c[1] == ' ')
+            return true;
+    }
+    return equals > principal && equals[-1] == ' ';
+}
+
+static void warn_about_principals(const struct args *a)
+{
+    const char *principal;
+
+    for (size_t i = 0; i < ARRAY_LEN(principal_options); i++)
+        for (size_t k = 0; (principal = args_nth(a, principal_options[i].principal, k)) != NULL;
+             k++)
+            if (is_spaced_subject(principal))
+                terminal_printf(stderr,
+                                "warning: no client certificate matches \"%s\": write its subject "
+                                "without spaces around , and =, as in User:CN=app,OU=ops\n",
+                                principal);
+}
+
 static int add(struct api_client *q, struct err *e)
 {
     struct access_request request = {access_add_acls, "POST", "/v1/acls", .may_create = true};
@@ -208,6 +239,8 @@ static int add(struct api_client *q, struct err *e)
     rc = access_client_run(q, &request, e);
     if (rc == 0)
         access_print_acls(q, "added", "these ACLs already exist");
+    if (rc == 0)
+        warn_about_principals(q->args);
     buf_deinit(&body);
     return rc;
 }

@@ -79,7 +79,14 @@ static int add(struct api_client *q, struct err *e)
     access_put_option(a, "--write", "write", &body);
     access_put_option(a, "--group", "groups", &body);
     access_put_option(a, "--transactional-id", "transactional_ids", &body);
-    return send_password(q, request, &body, "added the user", e);
+    int rc = send_password(q, request, &body, "added the user", e);
+
+    if (rc == 0 && strchr(a->positional[1], ':') != NULL)
+        terminal_printf(stderr,
+                        "warning: %s can log in only on the Kafka port: HTTP and the schema "
+                        "registry use Basic authentication, which allows no colon in a name\n",
+                        a->positional[1]);
+    return rc;
 }
 
 static int change_password(struct api_client *q, struct err *e)

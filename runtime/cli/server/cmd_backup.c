@@ -304,12 +304,37 @@ const struct command command_backup = {
 
 // --- restoring ---
 
+#define ACCESS_WARNING                                                                             \
+    "Users, passwords, tokens and ACLs that were removed after the backup work again, and those "  \
+    "added since are gone. Check `leat user list`, `leat token list` and `leat acl list` before "  \
+    "you start the server."
+
+static bool has_restored_access(const struct restore *r)
+{
+    return r->access.n_users + r->access.n_tokens + r->access.n_acls > 0;
+}
+
+static void put_restored_access(const struct restore *r, struct buf *out)
+{
+    json_put_open(out, "access", '{');
+    json_put_int(out, "users", (int64_t)r->access.n_users);
+    json_put_int(out, "tokens", (int64_t)r->access.n_tokens);
+    json_put_int(out, "acls", (int64_t)r->access.n_acls);
+    json_put_text(out, "warning", ACCESS_WARNING);
+    json_put_close(out, '}');
+}
+
 static void append_restored(const struct restore *r, struct buf *out)
 {
     if (r->job != NULL)
         buf_printf(out, "\nrestored job %s in %s\n", r->job, r->data_dir);
     else
         buf_printf(out, "\nrestored into %s\n", r->data_dir);
+    if (has_restored_access(r))
+        wrap_append(out, stdout, 0, "Restored %zu %s, %zu %s and %zu %s. " ACCESS_WARNING,
+                    r->access.n_users, r->access.n_users == 1 ? "user" : "users",
+                    r->access.n_tokens, r->access.n_tokens == 1 ? "token" : "tokens",
+                    r->access.n_acls, r->access.n_acls == 1 ? "ACL" : "ACLs");
     if (r->replaced != NULL)
         wrap_append(out, stdout, 0, "Its previous files are in %s.", r->replaced);
     if (r->job == NULL && manifest_file(r->manifest, DATADIR_META) != NULL)
@@ -345,6 +370,8 @@ static int restore(const struct args *a, struct repository *s, struct buf *out, 
     if (args_has(a, "--json")) {
         json_put_text(out, "data", r.data_dir);
         json_put_text(out, "replaced", r.replaced);
+        if (has_restored_access(&r))
+            put_restored_access(&r, out);
     } else {
         append_restored(&r, out);
     }

@@ -90,10 +90,15 @@ static int load_pair(struct authority *ca, const char *name, struct tls_pair *ou
 {
     int rc = plain_load(path_of(ca, name, ".pem"), FILE_BYTES_MAX, &out->cert, e);
 
+    if (rc == LEAT_ENOTFOUND)
+        return err_wrap(e, rc, "run `leat tls init` first, or name its directory with --dir");
     if (rc == 0)
         rc = plain_load(path_of(ca, name, ".key"), FILE_BYTES_MAX, &out->key, e);
     if (rc == LEAT_ENOTFOUND)
-        err_wrap(e, rc, "run `leat tls init` first, or name its directory with --dir");
+        return err_set(e, rc,
+                       "this command needs the key %s, which is missing: copy it back, or run the "
+                       "command where you keep it",
+                       path_of(ca, name, ".key"));
     return rc;
 }
 

@@ -63,6 +63,10 @@ static void put_certificates(struct prometheus *s, const struct server_snapshot 
         prometheus_labels(s, c->cert, NULL);
         if (first == c)
             prometheus_ms(s, "leat_certificate_expiry_timestamp_seconds", c->expires_ms);
+        if (c->clients == NULL)
+            continue;
+        prometheus_labels(s, c->clients, NULL);
+        prometheus_ms(s, "leat_certificate_expiry_timestamp_seconds", c->authority_expires_ms);
     }
 }
 

@@ -133,9 +133,28 @@ static void find_in_partitions(struct search *s)
     }
 }
 
+static bool expires_soon(const struct search *s, int64_t expires_ms)
+{
+    return expires_ms - s->snapshot->now < TLS_EXPIRY_WARN_DAYS * INT64_C(24) * 60 * MINUTE_MS;
+}
+
+static void find_in_authorities(struct search *s, const struct tls_status *c)
+{
+    size_t first = s->found.n;
+    char when[DATETIME_TEXT_SIZE];
+
+    if (c->clients == NULL || !expires_soon(s, c->authority_expires_ms))
+        return;
+    datetime_format(c->authority_expires_ms, when);
+    add(s, PROBLEM_CERTIFICATE_EXPIRING, "The clients' authority \"%s\" in %s %s on %.19sZ",
+        c->authority, c->clients,
+        c->authority_expires_ms < s->snapshot->now ? "expired" : "expires", when);
+    for (size_t i = first; i < s->found.n; i++)
+        s->found.list[i].subject = arena_printf(&s->found.arena, "certificate %s", c->clients);
+}
+
 static void find_in_certificate(struct search *s, const struct tls_status *c)
 {
-    const int64_t warn_ms = TLS_EXPIRY_WARN_DAYS * INT64_C(24) * 60 * MINUTE_MS;
     size_t first = s->found.n;
     char when[DATETIME_TEXT_SIZE];
 
@@ -143,7 +162,7 @@ static void find_in_certificate(struct search *s, const struct tls_status *c)
     if (c->expires_ms < s->snapshot->now)
         add(s, PROBLEM_CERTIFICATE_EXPIRING,
             "The certificate %s expired on %.19sZ, and clients refuse it", c->cert, when);
-    else if (c->expires_ms - s->snapshot->now < warn_ms)
+    else if (expires_soon(s, c->expires_ms))
         add(s, PROBLEM_CERTIFICATE_EXPIRING, "The certificate %s expires on %.19sZ", c->cert, when);
     if (c->reload_error[0] != 0)
         add(s, PROBLEM_CERTIFICATE_REJECTED, "The previous certificate stays in use: %s",
@@ -156,6 +175,7 @@ static void find_in_certificate(struct search *s, const struct tls_status *c)
         add(s, PROBLEM_KEY_READABLE, "Every user of this machine may read the key %s", c->key);
     for (size_t i = first; i < s->found.n; i++)
         s->found.list[i].subject = arena_printf(&s->found.arena, "certificate %s", c->cert);
+    find_in_authorities(s, c);
 }
 
 static void find_in_server(struct search *s)

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests what HTTP callers see and do: filtering, sessions, streams, passwords and audit records."""
 
+import contextlib
 import json
 import sys
 import unittest
@@ -10,7 +11,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.secured_server import SecuredServer, basic, bearer
+from tests.support.kafka_acl_client import Client
+from tests.support.secured_server import SecuredServer, basic, bearer, password_of
 from tests.support.server import Server, leat, main, until
 from tests.support.two_teams_server import TwoTeams, acl
 
@@ -213,6 +215,45 @@ class Teams(unittest.TestCase):
         self.assertIn("has no version 1", s.ask_registry(self.token, "POST", path, body).body)
         self.refused(self.token, "POST", "/v1/schemas/shop.other/check", body)
 
+    def test_the_references_of_a_readable_schema_are_readable(self):
+        s = self.server
+
+        def record(name, field_type):
+            return {"type": "record", "name": name, "fields": [{"name": "f", "type": field_type}]}
+
+        def to(name):
+            return [{"name": name, "subject": f"common.{name}", "version": 1}]
+
+        cents = {"type": "enum", "name": "Cents", "symbols": ["A"]}
+        s.register("common.Cents", cents)
+        s.register("common.Cents", cents | {"symbols": ["A", "B"]})
+        s.register("common.Money", record("Money", "Cents"), references=to("Cents"))
+        s.register("common.Card", record("Card", "Cents"), references=to("Cents"))
+        bill = record("Bill", "Money")
+        bill_id = s.register("shop.bills-value", bill, references=to("Money"))
+        body = {"schema": json.dumps(bill), "references": to("Money")}
+        for member in (self.token, basic("ann")):
+            for path, status in [
+                ("Money/versions/1?deleted=true", 200),
+                ("Cents/versions/1/schema", 200),
+                ("Cents/versions/2", 403),
+                ("Money/versions/latest", 403),
+                ("Money/versions", 403),
+                ("Money/versions/1/referencedby", 403),
+                ("Card/versions/1", 403),
+                ("Missing/versions/1", 403),
+            ]:
+                answer = s.ask_registry(member, "GET", f"/subjects/common.{path}")
+                self.assertEqual(answer.status, status, path)
+            for path in ("/subjects/shop.bills-value", "/subjects/shop.bills-value/versions"):
+                self.assertEqual(s.ask_registry(member, "POST", path, body).json["id"], bill_id)
+            checked = s.send(member, "POST", "/v1/schemas/shop.bills-value/check", body)
+            self.assertEqual(checked.status, 200, checked.body)
+            self.assertNotIn("common", s.ask_registry(member, "GET", "/subjects").body)
+        stranger = bearer(s.add_token("stranger", "--read", "other"))
+        answer = s.ask_registry(stranger, "GET", "/subjects/common.Money/versions/1")
+        self.assertEqual(answer.status, 403)
+
     def test_only_an_administrator_chooses_a_schema_id(self):
         s, path = self.server, "/subjects/legacy/versions"
         s.add_user("owner", "--write", "legacy")
@@ -378,6 +419,41 @@ class Teams(unittest.TestCase):
 
 
 class OtherSetups(unittest.TestCase):
+    def test_a_users_quota_applies_to_http(self):
+        s = self.enterContext(TwoTeams(tls=False))
+        for user in ("admin", "ann", "bob"):
+            s.add_user(user, "--write", "shop.in")
+        quota = {
+            "entity": [{"entity_type": "user", "entity_name": "ann"}],
+            "ops": [{"key": "producer_byte_rate", "value": 100.0}],
+        }
+        with Client(s.kafka_port, "admin", password_of("admin")) as admin:
+            admin.succeed("AlterClientQuotas", 1, {"entries": [quota]})
+
+        def produce(user, n):
+            records = [{"value": "x" * 600_000}] * n if n > 1 else [{"value": 1}]
+            return s.send(basic(user), "POST", "/v1/topics/shop.in/records", {"records": records})
+
+        self.assertEqual(produce("ann", 2).json["records"], 2)  # two rounds, without a pause
+        for n in (1, 2):  # on the I/O thread, and on a worker
+            answer = produce("ann", n)
+            self.assertEqual((answer.status, answer.json["code"]), (429, "quota"))
+            self.assertEqual(answer.headers["Retry-After"], "300")
+        self.assertEqual(produce("bob", 1).json["positions"], "shop.in:0@2")
+
+    def test_a_job_that_failed_to_load_is_shown_only_for_the_pattern_star(self):
+        s = SecuredServer(tls=False)
+        s.file("vault.lua", "not Lua")
+        Path(s.folder, "jobs").mkdir()
+        s.file("jobs/vault.lua", "not Lua")
+        s.args += ["jobs/vault.lua", "vault.lua"]
+        with contextlib.chdir(s.folder), s:
+            some = bearer(s.add_token("some", "--read", "job*", "--read", "vault*"))
+            every = bearer(s.add_token("every", "--read", "*"))
+            until("it is shown", lambda: '"jobs/vault.lua"' in s.get("/status", every).body)
+            for path in ("/status", "/v1/jobs", "/healthz/jobs"):
+                self.assertNotIn("vault", s.get(path, some).body, path)
+
     def test_a_token_produces_on_a_server_without_auth(self):
         with Server("--topic", "a=1", "--topic", "b=1") as s:
             made = leat("token", "add", "app", "--produce", "a", "--data", s.data, "--json")

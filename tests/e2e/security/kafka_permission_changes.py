@@ -122,6 +122,12 @@ class Permissions(Scenarios):
         response = client.ask("Fetch", 12, {"session_id": id_, "session_epoch": 2})
         self.assertEqual(error_codes(response), [0, 29])
 
+    def test_a_refused_coordinator_lookup_names_what_the_client_needs(self):
+        client = self.user("seeker")
+        for key_type, needed in [(0, "Read on its group"), (1, "Write on its transactional id")]:
+            response = client.ask("FindCoordinator", 3, {"key": "x", "key_type": key_type})
+            self.assertIn(needed, response["error_message"])
+
     def test_a_refusal_without_acks_closes_the_connection(self):
         for name, operations, transaction in (("mute", [], None), ("mute-txn", [k.WRITE], "t")):
             client = self.user(name, *operations)

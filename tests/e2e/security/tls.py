@@ -100,10 +100,13 @@ class Ports(unittest.TestCase):
         for port, path in paths.items():
             self.assertEqual(server.get(path, port=port).status, 401)
             self.assertEqual(server.get(path, port=port, cert="billing").status, 200)
-        with server.connect(cert="billing") as old:
+        with server.connect(cert="billing") as old, server.connect(cert="admin") as other:
+            self.assertEqual(old.produce("t", 0, batch([(None, b"x")]))[0], 0)
             tls(server, "revoke", "billing")
             replace_certificate(server)
-            self.assertEqual(old.produce("t", 0, batch([(None, b"x")]))[0], 0)
+            logged(server, "closed: the client certificate of User:CN=billing was revoked")
+            self.assertTrue(old.is_closed())
+            self.assertEqual(other.produce("t", 0, batch([(None, b"x")]))[0], 0)
         for port in self.ports:
             with server.open_socket(port, cert="billing") as s:
                 self.assertRaisesRegex(ssl.SSLError, "CERTIFICATE_REVOKED", s.recv, 1)
@@ -205,6 +208,24 @@ class Ports(unittest.TestCase):
         self.assertEqual({served_certificate(server, port) for port in self.ports}, {served[-1]})
 
 
+class Authorities(unittest.TestCase):
+    def test_the_authority_that_expires_first_is_reported(self):
+        server = SecuredServer()
+        self.addCleanup(server.close)
+        openssl = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
+        command = [*openssl.split(), "-subj", "/CN=brief", "-keyout", server.tls_file("brief.key")]
+        with open(server.ca, "ab") as authorities:
+            authorities.write(subprocess.run(command, capture_output=True, check=True).stdout)
+        server.start()
+        why = until("the problem", lambda: problems(server).get("certificate-expiring"))
+        self.assertRegex(why, r'authority "CN=brief" in .*tls/ca.pem expires on')
+        _, authority = server.request("GET", "/status").json["certificates"]
+        self.assertIn(f"ca.pem  valid until {authority['expires'][:10]}", server.leat("status").out)
+        metrics = server.request("GET", "/metrics").body
+        own, brief = re.findall(r"leat_certificate_expiry_timestamp_seconds{.*} (\d+)", metrics)
+        self.assertLess(int(brief), int(own))
+
+
 class HalfOpen(unittest.TestCase):
     def setUp(self):
         _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -260,6 +281,10 @@ class Command(unittest.TestCase):
         self.assertEqual(json.loads(self.tls("renew", "--json").out)["hosts"], hosts)
         self.tls("revoke", "admin")
         self.assertIn("already revoked", self.tls("revoke", "admin", code=1).err)
+        Path(self.dir, "tls/ca.key").unlink()
+        error = self.tls("renew", code=1).err
+        self.assertIn("needs the key tls/ca.key", error)
+        self.assertNotIn("tls init", error)
 
     def test_bad_names_are_refused_before_anything_is_written(self):
         self.assertIn("not a host name", self.tls("init", "shop.example:9093", code=2).err)

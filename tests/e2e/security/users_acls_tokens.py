@@ -203,6 +203,32 @@ class WithoutServer(Commands, unittest.TestCase):
         self.assertNotIn(token, error)
 
 
+class Advice(unittest.TestCase):
+    def setUp(self):
+        self.dir = self.enterContext(tempfile.TemporaryDirectory())
+
+    def warning(self, *args):
+        return leat(*args, "--data", self.dir, stdin="secret\n").err
+
+    def test_a_name_with_a_colon_cannot_use_http(self):
+        self.assertIn("only on the Kafka port", self.warning("user", "add", "svc:billing"))
+        self.assertNotIn("warning", self.warning("user", "add", "billing"))
+
+    def test_a_subject_with_spaces_matches_no_certificate(self):
+        for name, warns in [("CN=a, OU=b", True), ("CN = a", True), (r"CN=a b,O=c\, d", False)]:
+            said = self.warning("acl", "add", "--deny-principal", f"User:{name}", "--topic", "t")
+            self.assertEqual("no client certificate matches" in said, warns, name)
+
+    def test_a_remote_http_address_does_not_select_the_local_broker(self):
+        with SecuredServer() as server:
+            named = {"LEAT_HTTP": server.url}
+            for args, env in [(["topics", "--http", server.url], {}), (["audit"], named)]:
+                error = leat(*args, env=env, cwd=self.dir, code=2).err
+                self.assertIn("add --brokers HOST:PORT, and --client-file FILE", error)
+            login = ("--brokers", server.address, "--client-file", server.client_file(cert="admin"))
+            leat("topics", *login, env=named, cwd=self.dir)
+
+
 class Storage(unittest.TestCase):
     def test_users_from_before_the_first_start_survive_a_kill_and_a_restore(self):
         server = SecuredServer("--topic", "in=1", tls=False)
@@ -217,7 +243,12 @@ class Storage(unittest.TestCase):
             self.assertEqual({mode(file) for file in files}, {0o600})
             server.terminate()
             Path(server.data).rename(Path(server.folder, "lost"))
-            server.leat("restore", backups)
+            said = " ".join(server.leat("restore", backups).out.split())
+            self.assertRegex(said, "Restored 1 user, 1 token and 1 ACL. .*removed .* work again")
+            copy = Path(server.folder, "copy")
+            counts = json.loads(leat("restore", backups, "--data", copy, "--json").out)["access"]
+            self.assertIn("work again", counts.pop("warning"))
+            self.assertEqual(counts, {"users": 1, "tokens": 1, "acls": 1})
             self.assertEqual(mode(meta), 0o600)
             server.start()
             self.assertEqual(produce(server, "ann", "in"), 0)
