@@ -17,7 +17,8 @@ static const struct metric process[] = {
     {"leat_certificate_expiry_timestamp_seconds",
      "gauge",
      {"file"},
-     .help = "When the TLS certificate in use expires; absent without TLS."},
+     .help = "When the TLS certificate in use expires; absent without TLS.",
+     .optional = true},
     {"leat_resident_bytes", "gauge", .help = "Resident memory.",
      .newer = "process_resident_memory_bytes"},
 };

@@ -5,6 +5,7 @@
 #ifndef LEAT_SERVER_MONITOR_METRIC_TABLE_H
 #define LEAT_SERVER_MONITOR_METRIC_TABLE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 enum { METRIC_LABELS_MAX = 2 };
@@ -14,6 +15,7 @@ struct metric {
     const char *labels[METRIC_LABELS_MAX];
     const char *help;
     const char *newer; // the metric that supersedes this one, or NULL
+    bool optional;     // the metric is not even declared while it has no samples
 };
 
 enum metric_scope { METRICS_ALWAYS, METRICS_OF_BROKER, METRICS_OF_EXTERNAL };

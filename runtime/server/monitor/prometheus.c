@@ -119,8 +119,9 @@ void prometheus_end(struct prometheus *s, enum metric_scope scope, bool older, s
     for (const struct metric_section *in = metric_sections; in->title != NULL; in++)
         for (const struct metric *m = in->metrics; m < in->metrics + in->n; m++) {
             struct family *f = hashmap_get(&s->families, bytes_str(m->name));
+            bool in_scope = in->scope == METRICS_ALWAYS || in->scope == scope;
 
-            if ((in->scope == METRICS_ALWAYS || in->scope == scope) && (older || m->newer == NULL))
+            if (in_scope && (older || m->newer == NULL) && (!m->optional || f->samples.n > 0))
                 buf_printf(text, "# HELP %s %s\n# TYPE %s %s\n%s", m->name, m->help, m->name,
                            m->type, buf_cstr(&f->samples));
             buf_deinit(&f->samples);
