@@ -226,6 +226,11 @@ void leads_add_token(struct early_exprs *l, const struct plan_expr *x)
     leads_add(l, x, false);
 }
 
+void leads_add_map(struct early_exprs *l, struct fn *f, const struct fieldplan *result_fields)
+{
+    (void)l, (void)f, (void)result_fields;
+}
+
 static int eval(struct operator *o, const struct plan_expr *x, struct event *ev, bool tokens,
                 struct value *out, struct err *e)
 {
