@@ -228,7 +228,8 @@ void leads_add_token(struct early_exprs *l, const struct plan_expr *x)
 
 void leads_add_map(struct early_exprs *l, struct fn *f, const struct fieldplan *result_fields)
 {
-    (void)l, (void)f, (void)result_fields;
+    (void)f, (void)result_fields;
+    leads_add(l, NULL, false);
 }
 
 static int eval(struct operator *o, const struct plan_expr *x, struct event *ev, bool tokens,
