@@ -17,7 +17,7 @@ leat_outside_test(clients_shop ${CMAKE_CURRENT_SOURCE_DIR}/with_newest_clients.p
                   --from serializers.txt ${CMAKE_CURRENT_SOURCE_DIR}/shop_example.py)
 # What a real Kafka said to the same requests.
 leat_outside_test(clients_kafka_equivalence ${CMAKE_CURRENT_SOURCE_DIR}/kafka_equivalence.py)
-leat_outside_test(clients_kafka_permissions ${CMAKE_CURRENT_SOURCE_DIR}/kafka_permissions.py)
+leat_outside_test(clients_kafka_permissions ${CMAKE_CURRENT_SOURCE_DIR}/kafka_permissions.py TIER fast)
 # leat's own client reads what only other brokers write.
 leat_outside_test(clients_markers ${CMAKE_CURRENT_SOURCE_DIR}/txn_markers.py)
 # Applications that use the HTTP port.

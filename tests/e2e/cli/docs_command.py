@@ -197,7 +197,7 @@ class Reference(unittest.TestCase):
 
     def test_operators_settings_errors_options_and_pages(self) -> None:
         for word, said in (("window", "^window\n---"), ("$key", "The record's key"),
-                           ("listen.http", "The address for HTTP"),
+                           ("listen.http", "The listener for HTTP"),
                            ("constraint", "A row violates"),
                            ("min-position", "leat query --help"), ("cli", "LEAT_BROKERS"),
                            ("time", "See also `leat docs jobs/time.md`")):
