@@ -4,16 +4,18 @@
 
 import contextlib
 import json
+import os
 import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest import mock
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.kafka_acl_client import Client
 from tests.support.secured_server import SecuredServer, basic, bearer, password_of
-from tests.support.server import Server, leat, main, until
+from tests.support.server import Server, binary, leat, main, until
 from tests.support.two_teams_server import TwoTeams, acl
 
 # Each of these shows something of the shop and, to the administrator, something of the vault.
@@ -447,7 +449,7 @@ class OtherSetups(unittest.TestCase):
         Path(s.folder, "jobs").mkdir()
         s.file("jobs/vault.lua", "not Lua")
         s.args += ["jobs/vault.lua", "vault.lua"]
-        with contextlib.chdir(s.folder), s:
+        with mock.patch.dict(os.environ, LEAT=binary()), contextlib.chdir(s.folder), s:
             some = bearer(s.add_token("some", "--read", "job*", "--read", "vault*"))
             every = bearer(s.add_token("every", "--read", "*"))
             until("it is shown", lambda: '"jobs/vault.lua"' in s.get("/status", every).body)
