@@ -6,6 +6,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/keyed_hash.h"
 #include "runtime/base/list.h"
 #include "runtime/base/random.h"
 #include "runtime/record/json_put.h"
@@ -222,7 +223,7 @@ static void record_refusal(struct audit *a, struct audit_event event)
     struct bytes caller = bytes_str(event.principal != NULL ? event.principal : event.address);
     int bucket = bytes_is_null(event.resource)
                      ? NO_BUCKET
-                     : (int)(bytes_hash(caller, a->seed) % CALLER_BUCKETS);
+                     : (int)(bytes_hash_keyed(caller, a->seed) % CALLER_BUCKETS);
     struct fields f = fields_of(verdict, &event);
 
     pthread_mutex_lock(&a->lock);

@@ -5,6 +5,7 @@
 #include "runtime/broker/fetch_sessions.h"
 
 #include "runtime/base/heap.h"
+#include "runtime/base/keyed_hash.h"
 #include "runtime/wire/errors.h"
 
 enum { EPOCH_FINAL = -1, EPOCH_INITIAL = 0 };
@@ -251,7 +252,7 @@ int16_t fetch_sessions_expand(struct fetch_sessions *all, struct fetch_request *
                               struct arena *a, struct fetch_ticket *t)
 {
     struct fetch_session *s = find(all, q->session_id);
-    uint64_t owner = bytes_hash(t->owner, all->by_id.seed);
+    uint64_t owner = bytes_hash_keyed(t->owner, all->by_id.seed);
 
     if (s != NULL && s->owner != owner)
         s = NULL;

@@ -2,6 +2,7 @@
 #include "runtime/broker/quotas.h"
 
 #include "runtime/base/heap.h"
+#include "runtime/base/keyed_hash.h"
 #include "runtime/base/number.h"
 #include "runtime/broker/token_bucket.h"
 
@@ -151,7 +152,7 @@ bool quotas_limit_user(struct quotas *q, enum quota_kind kind, struct quota_clie
 static struct client *client_of(struct quotas *q, const struct quota_entity *shared)
 {
     quota_resource(shared, &q->name);
-    uint64_t hash = bytes_hash(buf_bytes(&q->name), q->clients.seed);
+    uint64_t hash = bytes_hash_keyed(buf_bytes(&q->name), q->clients.seed);
     struct client *c = hashmap_get(&q->clients, bytes_of(&hash, sizeof hash));
 
     if (c != NULL) {
