@@ -76,4 +76,7 @@ void token_format(const struct token *t, struct buf *out);
 // Parses a line without its end. The error does not quote the line.
 int token_parse(struct bytes line, struct token *out, struct err *e) LEAT_CHECKED;
 
+// The largest file of token hashes that a server loads.
+enum { TOKEN_FILE_BYTES_MAX = 4 << 20 };
+
 #endif

@@ -8,7 +8,7 @@
 #include "runtime/http/server.h"
 #include "runtime/io/file.h"
 
-enum { POLL_MS = 1000, FILE_BYTES_MAX = 4 << 20 };
+enum { POLL_MS = 1000 };
 
 void http_logins_of_broker(struct http_server *http, struct broker *b)
 {
@@ -18,10 +18,11 @@ void http_logins_of_broker(struct http_server *http, struct broker *b)
 
 static int read_file(const char *path, struct buf *text, struct err *e)
 {
-    int rc = plain_load(path, (size_t)FILE_BYTES_MAX + 1, text, e);
+    int rc = plain_load(path, (size_t)TOKEN_FILE_BYTES_MAX + 1, text, e);
 
-    if (rc == 0 && text->n > FILE_BYTES_MAX)
-        return err_set(e, LEAT_ETOOBIG, "the file is larger than %d MiB", FILE_BYTES_MAX >> 20);
+    if (rc == 0 && text->n > TOKEN_FILE_BYTES_MAX)
+        return err_set(e, LEAT_ETOOBIG, "the file is larger than %d MiB",
+                       TOKEN_FILE_BYTES_MAX >> 20);
     return rc;
 }
 

@@ -15,8 +15,6 @@
 #include "runtime/io/file.h"
 #include "runtime/io/fs.h"
 
-enum { FILE_BYTES_MAX = 16 * 1024 * 1024 };
-
 struct token_file {
     const char *path;
     const char *dir;
@@ -79,7 +77,11 @@ static int commit_in_file(void *store, const struct access_update *u, struct err
     if (rc == 0) {
         ASSERT(changes.n == 1 && access_key_kind(changes.items[0].key) == ACCESS_TOKEN);
         edit(buf_bytes(&f->text), changes.items[0], &edited);
-        rc = replace(f, buf_bytes(&edited), e);
+        if (edited.n >= TOKEN_FILE_BYTES_MAX)
+            rc = err_set(e, LEAT_ETOOBIG, "%s would exceed %d MiB: remove unused tokens first",
+                         f->path, TOKEN_FILE_BYTES_MAX >> 20);
+        else
+            rc = replace(f, buf_bytes(&edited), e);
     }
     buf_deinit(&edited);
     access_changes_deinit(&changes);
@@ -88,11 +90,11 @@ static int commit_in_file(void *store, const struct access_update *u, struct err
 
 static int load(struct token_file *f, bool may_create, struct err *e)
 {
-    int rc = plain_load(f->path, FILE_BYTES_MAX, &f->text, e);
+    int rc = plain_load(f->path, TOKEN_FILE_BYTES_MAX, &f->text, e);
 
     if (rc != 0)
         return rc == LEAT_ENOTFOUND && may_create ? 0 : rc;
-    if (f->text.n >= FILE_BYTES_MAX)
+    if (f->text.n >= TOKEN_FILE_BYTES_MAX)
         return err_set(e, LEAT_ETOOBIG, "%s is too large for a file of tokens", f->path);
     rc = authorizer_load_tokens(f->tokens, buf_bytes(&f->text), e);
     return rc == 0 ? 0 : err_wrap(e, rc, "%s", f->path);
@@ -109,7 +111,7 @@ int token_file_run(const char *path, const struct access_request *request, struc
     int lock = open(f.dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
     if (lock < 0)
-        return err_errno(e, errno, "%s", f.dir);
+        return err_errno(e, errno, "cannot open %s, the directory of --file", f.dir);
     (void)flock(lock, LOCK_EX); // some network file systems have no locks
     f.tokens = authorizer_new();
     call->authorizer = f.tokens;
