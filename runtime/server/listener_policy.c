@@ -92,6 +92,8 @@ static int choose_auth(struct decision *d, struct err *e)
     if (own->choice == SETTINGS_OFF ||
         (own->choice == SETTINGS_UNSET && shared->choice == SETTINGS_UNSET))
         return 0;
+    if (own->session_ms != 0 && d->protocol != KAFKA)
+        return err_set(e, LEAT_EUSAGE, "auth.session applies only to Kafka listeners: remove it");
     d->out->methods = listed != 0 ? listed : AUTH_SCRAM | AUTH_PLAIN;
     d->out->session_ms = own->session_ms != 0 ? own->session_ms : shared->session_ms;
     if (d->out->tls_files == NULL) {

@@ -152,6 +152,8 @@ static void unsafe_and_malformed_settings_are_refused(void **state)
         {"auth = false", .expected = "auth: must be true, or a table"},
         {"auth = { by = {} }", .expected = "auth: by: must name at least one"},
         {"auth = { by = { 'scrum' } }", .expected = "(did you mean 'scram'?)"},
+        {"listen = { http = { at = '127.0.0.1:1', auth = { session = '1h' } } }",
+         .expected = "only to Kafka listeners"},
         {"auth = { session = 5 }", .expected = "session: must be a duration"},
         {"tls = { cert = 'c' }", .expected = "tls: needs both cert and key"},
         {"tls = { cert = 'c', key = 'k', revoked = 'r' }", .expected = "which need clients"},
