@@ -215,7 +215,7 @@ def tokens(n):
 
 # Each workload, with its small size.
 ROWS = [(groups, 10000), (topics, 990), (partitions, 1000), (columns, 1000), (parked_records, 1000),
-        (quotas, 1000), (users, 9000), (acls, 10000), (tokens, 500)]
+        (quotas, 1000), (users, 9000), (acls, 10000), (tokens, 1000)]
 
 
 def idle_share():

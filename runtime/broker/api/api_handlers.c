@@ -5,7 +5,7 @@
 
 #include "runtime/base/heap.h"
 
-// Returns the listener whose address the client is told. In-process callers get the first one.
+// Returns the listener to advertise to the client. In-process callers get the first one.
 static const struct listener_config *listener_of(const struct request *r)
 {
     return r->session->listener != NULL ? r->session->listener : r->broker->config.listeners.at;
