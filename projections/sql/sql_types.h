@@ -25,6 +25,8 @@ struct sql_request {
     struct bytes sql;
     bool names; // rewritten result columns must keep their names
     bool file;  // the SQL is a view stored in the job database, which other programs read too
+    // JSON functions yield the type json, and embed arguments of that type instead of quoting them.
+    bool json;
 };
 
 // Returns LEAT_EINVAL, with a suggested fix, for SQL that would give a wrong result.
