@@ -43,6 +43,9 @@ static const char *const steps[JF_FORMAT] = {
     // Format 6 adds the queues of sinks and the results of commands, which system_tables_complete
     // creates. Older releases would run a parked delivery as a record, and never send the rest.
     [5] = "",
+    // Format 7 adds the errors and the unpublished changes of materialized views, which
+    // system_tables_complete creates. Older releases would leave the views' tables stale.
+    [6] = "",
 };
 
 static int batch_outbox(struct jobfile *jf, struct err *e)

@@ -133,7 +133,7 @@ enum jf_statement {
         JF_N
 };
 
-#define JF_FORMAT 6          // the format that this program writes, and the newest it reads
+#define JF_FORMAT 7          // the format that this program writes, and the newest it reads
 #define JF_SAVEPOINTS_MAX 16 // how deeply savepoints can nest
 
 // A row of _leat_offsets as committed.
@@ -173,6 +173,8 @@ struct jf_savepoint {
     struct jf_counts counts;
     size_t n_added;
     int64_t mark; // the result of write_back_savepoint
+    int64_t view_mark;   // the position of the refresh in its log of before-images
+    size_t view_changes; // the number of logged changes of materialized views
 };
 
 struct jobfile {
@@ -224,6 +226,12 @@ struct jobfile {
     struct history *history;      // NULL: no table has a history (history.c)
     struct opstates *states_open; // the operator states that are open (state.c)
     struct readahead *ahead;      // the threads of readahead.c; NULL until they are needed
+    // Materialized views. Each pointer is NULL unless the job needs it.
+    struct view_refresh *refresh;      // incremental maintenance (views/view_refresh.h)
+    struct view_changes *view_changes; // the changelogs of views (views/view_changes.h)
+    struct view_counters *view_counters; // statistics for status and metrics
+    struct view_deltas *view_deltas;     // the changed rows, for live queries
+    int64_t refresh_micros;              // the time that the open step has spent refreshing
 };
 
 static inline struct jobfile *jobfile_of(struct store *s)

@@ -11,6 +11,8 @@
 // Packed operator state in the rows of an aggregate's table; left out of what people read.
 #define HIDDEN_COLUMN "_leat_state"
 
+struct view_compiled;
+
 struct foreign_key {
     const char *parent;
     int n;
@@ -41,6 +43,10 @@ struct jobtable {
     // The table of versions, with the same columns and then valid_from and valid_to; NULL: none.
     struct jobtable *history;
     int64_t history_ms; // how long a version is kept after its end
+    // Set for a materialized view. This struct then describes what readers see: the columns of the
+    // select, and the declared key, which may be nullable or empty. The table that `create` makes
+    // may have hidden columns after them, and another primary key: see view->table.
+    const struct view_compiled *view;
 };
 
 struct jobindex {
@@ -64,6 +70,12 @@ struct ddl {
     int n_indexes;
     struct jobview *views;
     int n_views;
+    // The materialized views, each after those that it reads (views/compile/view_compile.h).
+    struct view_compiled *materialized;
+    int n_materialized;
+    // The tables of all their stages as they are stored, in the order of refresh, follow the plan's
+    // tables in `tables`. The last stage of a view has the view's name.
+    int n_stage_tables;
 };
 
 // Makes all of the plan's tables, indexes and views in `scratch`, an empty database in memory, and

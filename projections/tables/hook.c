@@ -38,6 +38,11 @@ struct value hook_value(sqlite3_value *v, struct arena *a)
     }
 }
 
+static int n_hooked(const struct jobfile *jf)
+{
+    return jf->ddl.n_tables + jf->ddl.n_stage_tables;
+}
+
 static void before_update(void *arg, sqlite3 *h, int op, const char *db, const char *name,
                           sqlite3_int64 from, sqlite3_int64 to)
 {
@@ -46,14 +51,15 @@ static void before_update(void *arg, sqlite3 *h, int op, const char *db, const c
     (void)from, (void)to;
     if (strcmp(db, "main") != 0)
         return;
-    for (int i = 0; i < jf->ddl.n_tables; i++) {
+    for (int i = 0; i < n_hooked(jf); i++) {
         const struct hook_table *t = &jf->hooked[i];
         if (t->defaults == NULL || strcmp(jf->ddl.tables[i].name, name) != 0)
             continue;
         for (int k = 0; k < HOOK_READERS; k++)
             if (t->notes[k] != NULL)
                 t->notes[k](jf, h, op, i);
-        return;
+        if (jf->ddl.tables[i].view == NULL) // a materialized view is also among the stage tables
+            return;
     }
 }
 
@@ -116,7 +122,7 @@ int hook_old(const struct jobfile *jf, sqlite3 *h, int table, int i, int place, 
 void hook_watch(struct jobfile *jf, int table, enum hook_reader reader, hook_note_cb note)
 {
     if (jf->hooked == NULL) {
-        jf->hooked = heap_zalloc((size_t)jf->ddl.n_tables * sizeof *jf->hooked);
+        jf->hooked = heap_zalloc((size_t)n_hooked(jf) * sizeof *jf->hooked);
         jf->not_there = not_there(jf);
         (void)sqlite3_preupdate_hook(db_handle(jf->db), before_update, jf);
     }
@@ -127,7 +133,7 @@ void hook_watch(struct jobfile *jf, int table, enum hook_reader reader, hook_not
 bool hook_is_watched(const struct jobfile *jf, int table)
 {
     for (int k = 0; jf->hooked != NULL && k < HOOK_READERS; k++)
-        if (k != HOOK_MIRROR && jf->hooked[table].notes[k] != NULL)
+        if (k != HOOK_MIRROR && k != HOOK_VIEWS && jf->hooked[table].notes[k] != NULL)
             return true;
     return false;
 }
@@ -136,7 +142,7 @@ void hook_unwatch(struct jobfile *jf, enum hook_reader reader)
 {
     bool watched = false;
 
-    for (int t = 0; jf->hooked != NULL && t < jf->ddl.n_tables; t++) {
+    for (int t = 0; jf->hooked != NULL && t < n_hooked(jf); t++) {
         jf->hooked[t].notes[reader] = NULL;
         for (int k = 0; k < HOOK_READERS; k++)
             watched = watched || jf->hooked[t].notes[k] != NULL;
@@ -149,7 +155,7 @@ void hook_unload(struct jobfile *jf)
 {
     if (jf->hooked != NULL)
         (void)sqlite3_preupdate_hook(db_handle(jf->db), NULL, NULL);
-    for (int t = 0; jf->hooked != NULL && t < jf->ddl.n_tables; t++) {
+    for (int t = 0; jf->hooked != NULL && t < n_hooked(jf); t++) {
         for (int i = 0; jf->hooked[t].defaults != NULL && i < jf->ddl.tables[t].n_columns; i++)
             sqlite3_value_free(jf->hooked[t].defaults[i]);
         heap_free(jf->hooked[t].defaults);

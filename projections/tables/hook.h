@@ -12,16 +12,27 @@ struct sqlite3;
 struct sqlite3_value;
 
 // The readers of a table are called in this order.
-enum hook_reader { HOOK_EXPIRY, HOOK_HISTORY, HOOK_CHANGES, HOOK_TAP, HOOK_MIRROR, HOOK_READERS };
+enum hook_reader {
+    HOOK_EXPIRY,
+    HOOK_HISTORY,
+    HOOK_CHANGES,
+    HOOK_TAP,
+    HOOK_MIRROR,
+    HOOK_VIEWS,        // the before-images of the inputs of materialized views
+    HOOK_VIEW_CHANGES, // the changelogs of materialized views
+    HOOK_VIEW_DELTAS,  // their changed rows, for live queries
+    HOOK_READERS
+};
 
 // Called before a row is written, with SQLITE_INSERT, SQLITE_UPDATE or SQLITE_DELETE as `op`. It
 // must not run a statement on the connection.
 typedef void (*hook_note_cb)(struct jobfile *jf, struct sqlite3 *h, int op, int table);
 
+// `table` is an index into ddl.tables, and may be that of a stage table.
 void hook_watch(struct jobfile *jf, int table, enum hook_reader reader, hook_note_cb note);
 // Ends a reader's watch of all tables, and removes the hook if no reader is left.
 void hook_unwatch(struct jobfile *jf, enum hook_reader reader);
-// Tests whether a reader needs the table's writes one by one. A mirror needs only their keys.
+// Tests whether a reader needs the table's writes one by one. Mirrors and views do not.
 bool hook_is_watched(const struct jobfile *jf, int table);
 void hook_unload(struct jobfile *jf);
 

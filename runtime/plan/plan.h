@@ -319,6 +319,11 @@ struct plan_index {
     int line;
 };
 
+struct plan_key_column {
+    const char *name;
+};
+
+// A table, or a materialized view: a read-only table with a `select` and an empty `body`.
 struct plan_table {
     const char *name;
     const char *body; // the text between the parentheses of CREATE TABLE
@@ -338,8 +343,18 @@ struct plan_table {
     bool by_key;      // the table relies on plan.rows_by_key; set by plan_finish
     bool constrained; // an aggregate's table has CHECK, UNIQUE or REFERENCES; set by plan_finish
     const struct type *row; // the type of its rows; set by plan_finish
+    // --- materialized views ---
+    const char *select;          // the view's SQL; NULL for a table
+    struct plan_key_column *key; // the view's primary key; none for a one-row aggregate
+    int n_key;
+    bool full_scan; // whether one change may require reading a whole table
+    // The names of the tables that the view reads, also through other views; set by plan_finish.
+    const char **sources;
+    int n_sources;
+    bool over_aggregate; // whether one of the sources belongs to an aggregate; set by plan_finish
 };
 
+// A plain view. Materialized views are among plan.tables.
 struct plan_view {
     const char *name, *sql;
     int line;
