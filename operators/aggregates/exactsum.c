@@ -3,10 +3,8 @@
 // Exact, retractable sum and avg for changelogs: after any sequence of additions and retractions,
 // the result is the sum of the remaining values to the last bit.
 //
-// Integers and decimals are exact by nature. Floats are summed in a fixed-point number wide enough
-// for every bit of every double: 32 bits per limb, the lowest bit being that of the smallest
-// subnormal (Kulisch's long accumulator). The result is rounded once. A sum without floats has no
-// limbs.
+// Integers and decimals are exact by nature. Floats are summed in the limbs of a long accumulator
+// (long_accumulator.h), and the result is rounded once. A sum without floats has no limbs.
 //
 // Stored formats: a sum of only integers or only decimals uses the format of sum.c. A sum of both
 // is KIND_MIXED, the fields of sum.c, and the count of decimals. A sum with floats is KIND_LONG,
@@ -14,13 +12,11 @@
 // limbs.
 #include "operators/aggregates/aggregates.h"
 #include "operators/cache/pack.h"
+#include "runtime/base/long_accumulator.h"
 
 #include <math.h>
 
-#define LIMB_BITS 32
-#define LIMBS 68
-#define LOWEST (-1074) // the binary exponent of the smallest subnormal double
-#define FULL (INT64_C(1) << 60)
+#define LIMBS LONG_ACCUMULATOR_LIMBS
 #define KIND_LONG 0x10
 #define KIND_MIXED 0x11
 
@@ -32,93 +28,6 @@ struct acc_exact {
     int64_t *limbs; // the sum of floats in fixed point; NULL before the first float
     uint8_t scale;
 };
-
-// --- limbs ---
-
-// Propagates carries, so that each limb is in [0, 2^32) except the highest, which has the sign.
-static void normalise(int64_t *limbs)
-{
-    for (int i = 0; i + 1 < LIMBS; i++) {
-        int64_t carry = limbs[i] >> LIMB_BITS;
-
-        limbs[i] -= carry * (INT64_C(1) << LIMB_BITS);
-        limbs[i + 1] += carry;
-    }
-}
-
-static void limbs_add_at(int64_t *limbs, int pos, uint64_t m, int sign)
-{
-    unsigned __int128 wide = (unsigned __int128)m << (pos % LIMB_BITS);
-
-    bool full = false;
-
-    for (int i = pos / LIMB_BITS; wide != 0; i++, wide >>= LIMB_BITS) {
-        limbs[i] += sign * (int64_t)(uint32_t)wide;
-        full = full || limbs[i] > FULL || limbs[i] < -FULL;
-    }
-    if (full)
-        normalise(limbs);
-}
-
-static void limbs_add(int64_t *limbs, double f, int sign)
-{
-    int exponent;
-    double m = frexp(fabs(f), &exponent);
-    int pos = exponent - 53 - LOWEST;
-    uint64_t bits = (uint64_t)ldexp(m, 53);
-
-    if (pos < 0) { // a subnormal double: the bits shifted out are all 0
-        bits >>= -pos;
-        pos = 0;
-    }
-    limbs_add_at(limbs, pos, bits, f < 0 ? -sign : sign);
-}
-
-static void negate(int64_t *limbs)
-{
-    for (int i = 0; i < LIMBS; i++)
-        limbs[i] = -limbs[i];
-    normalise(limbs);
-}
-
-// Returns the 64 bits from bit `top` of limb k downward. Bit 0 is a sticky bit for rounding.
-static uint64_t highest(const int64_t *limbs, int k, int top)
-{
-    unsigned __int128 wide = 0;
-    bool below = false;
-
-    for (int i = k; i > k - 3; i--)
-        wide = wide << LIMB_BITS | (uint64_t)(i >= 0 ? limbs[i] : 0);
-    for (int i = k - 3; i >= 0; i--)
-        below = below || limbs[i] != 0;
-    wide <<= LIMB_BITS - 1 - top;
-    return (uint64_t)(wide >> LIMB_BITS) | (below || (uint32_t)wide != 0);
-}
-
-// Converts the limbs to a double, rounding half to even.
-static double limbs_value(int64_t *limbs)
-{
-    int k = LIMBS - 1, top = LIMB_BITS - 1, pos;
-    uint64_t bits, kept;
-    bool minus;
-
-    normalise(limbs);
-    minus = limbs[LIMBS - 1] < 0;
-    if (minus)
-        negate(limbs);
-    while (k >= 0 && limbs[k] == 0)
-        k--;
-    if (k < 0)
-        return 0;
-    while ((limbs[k] >> top & 1) == 0)
-        top--;
-    bits = highest(limbs, k, top);
-    pos = k * LIMB_BITS + top - 63;
-    kept = bits >> 11;
-    if ((bits & 0x7ff) > 0x400 || ((bits & 0x7ff) == 0x400 && (kept & 1)))
-        kept++;
-    return (minus ? -1 : 1) * ldexp((double)kept, pos + 11 + LOWEST);
-}
 
 // --- adding and retracting ---
 
@@ -157,8 +66,8 @@ static double total(const struct acc_exact *s)
 
     if (s->limbs != NULL)
         memcpy(limbs, s->limbs, sizeof(limbs));
-    limbs_add_at(limbs, -LOWEST, whole, s->i < 0 ? -1 : 1);
-    return limbs_value(limbs);
+    long_accumulator_add_integer(limbs, whole, s->i < 0 ? -1 : 1);
+    return long_accumulator_round(limbs);
 }
 
 static int add_float(struct agg_env *env, struct acc_exact *s, double f, int sign, struct err *e)
@@ -168,7 +77,7 @@ static int add_float(struct agg_env *env, struct acc_exact *s, double f, int sig
     if (s->limbs == NULL)
         s->limbs = block_begin(env, LIMBS * sizeof(*s->limbs));
     agg_undo_bytes(env, s->limbs, LIMBS * sizeof(*s->limbs));
-    limbs_add(s->limbs, f, sign);
+    long_accumulator_add(s->limbs, f, sign);
     if (fabs(f) > 1e300 && !isfinite(total(s)))
         return err_set(e, LEAT_ENUMBER, "the sum is not finite");
     return 0;
@@ -244,7 +153,7 @@ static int pack_long(const struct acc_exact *s, struct buf *out)
     int first = 0, end = LIMBS;
 
     memcpy(limbs, s->limbs, sizeof(limbs));
-    normalise(limbs);
+    long_accumulator_normalise(limbs);
     while (first < end && limbs[first] == 0)
         first++;
     while (end > first && limbs[end - 1] == 0)
@@ -307,8 +216,8 @@ static int unpack_floats(struct agg_env *env, struct acc_exact *s, struct bytes 
         return LEAT_ECORRUPT;
     s->floats = s->n;
     s->limbs = block_new(env, LIMBS * sizeof(*s->limbs));
-    limbs_add(s->limbs, f[0], 1);
-    limbs_add(s->limbs, f[1], 1);
+    long_accumulator_add(s->limbs, f[0], 1);
+    long_accumulator_add(s->limbs, f[1], 1);
     return 0;
 }
 
