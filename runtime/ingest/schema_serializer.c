@@ -51,6 +51,8 @@ int serializer_find(struct catalog *c, const char *name, struct arena *a,
         return err_wrap(e, e->code = LEAT_EINVAL,
                         "there is no schema %s (`leat schema list` shows the subjects)", name);
     if (rc == 0)
+        rc = catalog_check_rules(&entry, true, e);
+    if (rc == 0)
         rc = json_encoding_make(&entry.text, a, &out->encoding, e);
     if (rc != 0)
         return err_wrap(e, rc, "schema %s", name);

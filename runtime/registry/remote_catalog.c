@@ -194,6 +194,10 @@ static void entry_copy(const struct catalog_entry *from, struct arena *a, struct
     to->text = schema_text_copy(&from->text, a);
     if (from->subject != NULL)
         to->subject = arena_strdup(a, from->subject);
+    if (from->read_rule != NULL)
+        to->read_rule = arena_strdup(a, from->read_rule);
+    if (from->write_rule != NULL)
+        to->write_rule = arena_strdup(a, from->write_rule);
     if (from->n_ids > 0)
         to->ids = memcpy(arena_alloc(a, from->n_ids * sizeof *to->ids), from->ids,
                          from->n_ids * sizeof *to->ids);

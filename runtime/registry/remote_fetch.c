@@ -6,6 +6,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
 #include "runtime/record/json_put.h"
+#include "runtime/registry/schema_rules.h"
 #include "runtime/schema/json_object.h"
 
 struct fetch {
@@ -135,6 +136,7 @@ static int take_schema(struct fetch *f, const struct value_object *o)
     while (type.n > 0 && !bytes_eq_str(type, schema_kind_names[t.kind]))
         if (schema_kind_names[++t.kind] == NULL)
             return err_set(f->e, LEAT_ENOTFOUND, "its schema type is not supported");
+    schema_rules_find(json_object_find(o, "ruleSet"), &f->out->arena, &f->out->entry);
     int rc = take_references(f, o);
     t.n_parts = f->n_parts;
     if (rc == 0)

@@ -11,6 +11,7 @@
 #include "runtime/record/json_put.h"
 #include "runtime/registry/decide_request.h"
 #include "runtime/registry/readable_references.h"
+#include "runtime/registry/schema_rules.h"
 
 struct registry {
     struct catalog catalog;
@@ -178,6 +179,7 @@ static int copy_entry(const struct registry *r, const struct image_version *v, s
                       struct catalog_entry *out, struct err *e)
 {
     struct schema_text text;
+    struct value rule_set;
     struct err why;
 
     if (image_text(&r->image, &v->schema->contents, a, &text, &why) != 0)
@@ -186,6 +188,9 @@ static int copy_entry(const struct registry *r, const struct image_version *v, s
                                   .id = v->schema->id,
                                   .subject = arena_strdup(a, v->subject->name),
                                   .version = v->number};
+    if (v->schema->contents.rule_set.n > 0 &&
+        value_decode(FORMAT_JSON, v->schema->contents.rule_set, a, &rule_set, NULL) == 0)
+        schema_rules_find(&rule_set, a, out);
     return 0;
 }
 

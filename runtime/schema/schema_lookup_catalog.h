@@ -25,7 +25,23 @@ struct catalog_entry {
     // The ids of all versions of the subject, including this one. Set only by by_subject.
     const int32_t *ids;
     size_t n_ids;
+    // A rule that transforms values, such as "hide (ENCRYPT)", and that a reader or a writer would
+    // have to execute; NULL: there is none.
+    const char *read_rule, *write_rule;
 };
+
+// Fails with LEAT_EINVAL if reading, or writing, with the schema requires executing a rule.
+static inline int catalog_check_rules(const struct catalog_entry *entry, bool writes, struct err *e)
+{
+    const char *rule = writes ? entry->write_rule : entry->read_rule;
+
+    if (rule == NULL)
+        return 0;
+    return err_set(e, LEAT_EINVAL,
+                   "its rule %s changes values when they are %s, and leat cannot execute rules: "
+                   "use a subject without the rule, or a client that executes it",
+                   rule, writes ? "written" : "read");
+}
 
 struct catalog;
 

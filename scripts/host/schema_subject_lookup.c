@@ -95,7 +95,9 @@ int subjects_find(struct script *s, const struct script_options *o, struct plan 
             struct plan_schema *schema = plan_node_schema(n, k);
             struct err why = {0};
 
-            if (schema->written != NULL && bind(&x, schema, &why) != 0)
+            if (schema->written != NULL &&
+                (bind(&x, schema, &why) != 0 ||
+                 catalog_check_rules(&schema->subject->entry, n->kind == NODE_TO, &why) != 0))
                 return plan_reject(p, n->line, e, "in %s: subject %s: %s", plan_node_word(n),
                                    schema->written, why.text);
         }
