@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/cli/schema/registry_dump.h"
 
+#include <time.h>
+
 #include "runtime/cli/term/terminal.h"
 #include "runtime/base/number.h"
 #include "runtime/client/kafka/client.h"
@@ -15,6 +17,8 @@ enum {
     LEFT_OUT_BYTES_MAX = 1024 * 1024,
     CONSUME_TIMEOUT_MS = 30000,
     FROM_THE_BEGINNING = -2,
+    FIRST_RETRY_MS = 125,
+    LAST_RETRY_MS = 32000, // the delays add up to more than a minute, a common rate limit's period
 };
 
 void registry_dump_init(struct registry_dump *h)
@@ -63,13 +67,31 @@ static int bad_response(struct rest_reader *x, const char *path)
                    remote_url(x->remote), path);
 }
 
+// Sends a GET, and repeats it with exponential backoff while the registry is overloaded.
+static int get_with_retries(struct rest_reader *x, const char *path, struct arena *a,
+                            struct remote_response *out)
+{
+    for (long ms = FIRST_RETRY_MS;; ms *= 2) {
+        int rc = remote_perform(x->remote, &(struct remote_request){.path = path}, a, out, x->e);
+        bool transient =
+            out->status == 408 || out->status == 429 || (out->status >= 502 && out->status <= 504);
+
+        if (!transient || ms > LAST_RETRY_MS)
+            return rc;
+        if (ms >= 1000)
+            terminal_printf(stderr, "the registry responded with status %d; retrying in %ld s\n",
+                            out->status, ms / 1000);
+        nanosleep(&(struct timespec){ms / 1000, ms % 1000 * 1000000}, NULL);
+    }
+}
+
 // Sends a GET and returns the fields or elements of the response. A missing resource yields none;
 // some registries have no /mode route at all.
 static int get(struct rest_reader *x, const char *path, struct arena *a, bool is_list,
                struct value_object *out)
 {
     struct remote_response response;
-    int rc = remote_perform(x->remote, &(struct remote_request){.path = path}, a, &response, x->e);
+    int rc = get_with_retries(x, path, a, &response);
 
     *out = (struct value_object){0};
     if (rc == LEAT_ENOTFOUND || (response.status == 404 && strncmp(path, "/mode", 5) == 0))

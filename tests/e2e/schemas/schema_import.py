@@ -112,7 +112,8 @@ class Import(unittest.TestCase):
             old.answers["/config/s"] = (500, b"")
             leat("schema", "import", old.url, "--data", new.data, code=3)
             self.assertEqual(ask(new, "GET", "/subjects"), [])
-            del old.answers["/config/s"]
+            responses = iter([(429, b""), (503, b""), {}])  # an overloaded registry is retried
+            old.answers["/config/s"] = lambda: next(responses, {})
             said = imported(new, old.url)
             self.assertEqual((said["added"], said["level"], said["left_out"]), (1, "FORWARD", [
                 "the setting defaultRuleSet of the registry",
