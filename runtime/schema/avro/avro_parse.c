@@ -400,11 +400,39 @@ static int parse_type(struct parser *p, const struct value *json, struct bytes s
                    value_type_name(json));
 }
 
+// Returns the text with spaces in place of the comments that Avro's Java parser accepts.
+static struct bytes blank_comments(struct bytes text, struct arena *a)
+{
+    if (text.n == 0 || memchr(text.p, '/', text.n) == NULL)
+        return text;
+
+    uint8_t *s = memcpy(arena_alloc(a, text.n), text.p, text.n);
+    bool in_string = false;
+    for (size_t i = 0; i + 1 < text.n; i++) {
+        if (in_string && s[i] == '\\') {
+            i++;
+        } else if (s[i] == '"') {
+            in_string = !in_string;
+        } else if (!in_string && s[i] == '/' && (s[i + 1] == '/' || s[i + 1] == '*')) {
+            bool is_block = s[i + 1] == '*';
+            const char *closing = is_block ? "*/" : "\n";
+            const uint8_t *end = memmem(s + i + 2, text.n - i - 2, closing, strlen(closing));
+
+            if (end == NULL && is_block)
+                break;
+            size_t stop = end != NULL ? (size_t)(end - s) + strlen(closing) : text.n;
+            memset(s + i, ' ', stop - i);
+            i = stop - 1;
+        }
+    }
+    return bytes_of(s, text.n);
+}
+
 static int parse_text(struct parser *p, struct bytes text, const struct avro **out)
 {
     struct value json;
     struct err why;
-    int rc = value_decode(FORMAT_JSON, text, p->arena, &json, &why);
+    int rc = value_decode(FORMAT_JSON, blank_comments(text, p->arena), p->arena, &json, &why);
 
     if (rc == 0)
         rc = value_force(&json, p->arena, &why);

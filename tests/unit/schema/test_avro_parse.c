@@ -250,11 +250,26 @@ static void a_type_round_trips_through_its_schema(void **state)
     buf_deinit(&text);
 }
 
+static void comments_are_ignored_outside_strings(void **state)
+{
+    struct rig *r = *state;
+    struct schema_text t = {.kind = SCHEMA_AVRO};
+    const struct schema *s;
+
+    t.text = BYTES_LIT("/* a \"licence */ {\"type\": // the kind\n \"fixed\", \"name\":\"F\","
+                       "\"doc\":\"\\\" /* stays */ http://a\", /**/ \"size\":1} // end");
+    assert_int_equal(schema_parse(&t, SCHEMA_AS_NEW, &r->arena, &s, &r->e), 0);
+    assert_non_null(strstr(printed(r, s, 0), "/* stays */ http://a"));
+    t.text = BYTES_LIT("\"int\" /* unterminated");
+    assert_int_equal(schema_parse(&t, SCHEMA_AS_NEW, &r->arena, &s, &r->e), LEAT_EINVAL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(a_bad_schema_is_refused_with_its_place_and_reason),
         RIG_TEST(a_schema_from_another_registry_only_has_to_be_readable),
+        RIG_TEST(comments_are_ignored_outside_strings),
         RIG_TEST(each_bound_of_a_schema_holds_exactly),
         RIG_TEST(a_short_schema_cannot_allocate_much_memory),
         RIG_TEST(the_canonical_text_is_that_of_the_java_library),
