@@ -100,18 +100,22 @@ class Flink:
         with suppress(BrokenPipeError):
             self.jvm.communicate()
 
+    def request(self, job: str, backend: str, broker: Leat, watermark: int, directory: str) -> dict:
+        """Runs a job to its end, and returns the response of FlinkBench."""
+        os.sync()
+        with suppress(BrokenPipeError):
+            print(job, backend, broker.kafka, broker.pid, watermark, directory, sep="\t",
+                  file=self.jvm.stdin, flush=True)
+        line = self.jvm.stdout.readline()
+        if not line:
+            raise SystemExit(f"bench: {job}: Flink exited with {self.jvm.wait()}")
+        return json.loads(line)
+
     def run(self, source: Input, backend: str) -> Run:
         """Measures a job that reads from leat's broker, from its first record to its last flush."""
         workload, directory = source.workload, self.bench.fresh("flink/state")
         with Leat(self.bench, source.data, *NO_REGISTRY) as broker:
-            os.sync()
-            with suppress(BrokenPipeError):
-                print(workload.job, backend, broker.kafka, broker.pid, source.watermark, directory,
-                      sep="\t", file=self.jvm.stdin, flush=True)
-            line = self.jvm.stdout.readline()
-        if not line:
-            raise SystemExit(f"bench: {workload.job}: Flink exited with {self.jvm.wait()}")
-        response = json.loads(line)
+            response = self.request(workload.job, backend, broker, source.watermark, directory)
         totals = response["totals"]
         if workload.flink_file:
             totals = read_totals(Path(directory, workload.flink_file), workload)

@@ -51,11 +51,15 @@ public final class FlinkBench {
             case "windows" -> WindowJobs.defineTumbling(env, request);
             case "sessions" -> WindowJobs.defineSessions(env, request);
             case "process" -> ProcessJob.define(env, request);
+            case "roster" -> RosterJob.define(env, request);
             default -> throw new IllegalArgumentException("unknown job " + request.job());
         }
         Stopwatch.reset(request.brokerPid());
         TotalsSink.reset();
         env.execute();
+        if (request.job().equals("roster")) {
+            Stopwatch.stop(); // Kafka's sink does not call it
+        }
         System.gc(); // so that neither the next job nor leat's run pays for this job's garbage
         System.out.println("{\"seconds\": " + Stopwatch.seconds() + ", \"cpu\": "
             + Stopwatch.cpuSeconds() + ", \"totals\": " + TotalsSink.json() + "}");

@@ -49,15 +49,15 @@ public final class StreamsBench {
     private StreamsBench() {
     }
 
-    private static Properties settings(String[] args, String application) {
+    static Properties settings(String bootstrap, String application, String guarantee, String state) {
         Properties p = new Properties();
         p.put(StreamsConfig.APPLICATION_ID_CONFIG, application);
-        p.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, args[0]);
-        p.put(StreamsConfig.PROCESSING_GUARANTEE_CONFIG, args[3]);
+        p.put(StreamsConfig.BOOTSTRAP_SERVERS_CONFIG, bootstrap);
+        p.put(StreamsConfig.PROCESSING_GUARANTEE_CONFIG, guarantee);
         p.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 10 * 1024 * 1024);
         p.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, 100);
         p.put(StreamsConfig.NUM_STREAM_THREADS_CONFIG, 1);
-        p.put(StreamsConfig.STATE_DIR_CONFIG, args[5]);
+        p.put(StreamsConfig.STATE_DIR_CONFIG, state);
         p.put(StreamsConfig.REPLICATION_FACTOR_CONFIG, 1);
         p.put("auto.offset.reset", "earliest");
         p.put("max.poll.records", 10000);
@@ -147,7 +147,7 @@ public final class StreamsBench {
         StreamsBuilder b = new StreamsBuilder();
         if (args[2].equals("copy")) {
             b.stream(args[1], Consumed.with(Serdes.Bytes(), Serdes.Bytes())).to(args[1] + ".out");
-            new KafkaStreams(b.build(), settings(args, application)).start();
+            new KafkaStreams(b.build(), settings(args[0], application, args[3], args[5])).start();
             return;
         }
         if (args[2].equals("rawkey")) {
@@ -157,7 +157,7 @@ public final class StreamsBench {
         }
         Map<String, Object> client = Map.of("bootstrap.servers", args[0]);
         try (Admin admin = Admin.create(client);
-             KafkaStreams ks = new KafkaStreams(b.build(), settings(args, application))) {
+             KafkaStreams ks = new KafkaStreams(b.build(), settings(args[0], application, args[3], args[5]))) {
             admin.createTopics(List.of(new org.apache.kafka.clients.admin.NewTopic("out-" + application, 1, (short) 1)))
                 .all().get();
             long start = System.nanoTime(), first = 0, done = 0, atFirst = 0;
