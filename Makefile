@@ -85,9 +85,11 @@ endif
 
 # Real clients under sanitizers, the campaigns on the optimised build, the threaded parts under
 # ThreadSanitizer, the demo and the manual on the release build. A test that cannot run here (power
-# cuts without root) says so.
-test-all: packages-test-all release dev crash tsan
-	@$(CTEST) --test-dir build/dev -L tier:slow -j 3
+# cuts without root) says so. The other builds use the time in which the slow tests wait.
+test-all: packages-test-all dev
+	@nice -n 19 $(MAKE) release crash tsan >build/other-builds.log 2>&1 & builds=$$!; \
+	$(CTEST) --test-dir build/dev -L tier:slow -j 3; tests=$$?; \
+	wait $$builds || { cat build/other-builds.log; exit 1; }; exit $$tests
 	@$(CTEST) --test-dir build/crash -L tier:crash -j 2
 	@$(CTEST) --test-dir build/tsan -L tier:tsan -j 3
 	@LEAT=build/leat /usr/bin/python3 tests/e2e/operate/demo.py
@@ -101,6 +103,8 @@ bench: release
 	tests/bench/sinks.py || broker=1; \
 	tests/bench/postgres_sink.py || broker=1; \
 	tests/bench/commands.py || broker=1; \
+	tests/bench/views/costs.py || broker=1; \
+	tests/bench/views/foreign_key_join.py || broker=1; \
 	tests/bench/http_produce.py $(BESIDE) || broker=1; \
 	tests/bench/publish_partition_fanout.py $(BESIDE) || broker=1; \
 	tests/bench/large_table.py $(BESIDE) || broker=1; \

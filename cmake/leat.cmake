@@ -37,6 +37,12 @@ endif()
 # apply a million relocations to the sanitizers' descriptors, which takes 30 ms.
 if(LEAT_SANITIZE STREQUAL "address,undefined")
     target_link_options(leat_flags INTERFACE -no-pie)
+    # This build links some 200 test programs, which takes minutes with the default linker.
+    include(CheckLinkerFlag)
+    check_linker_flag(C -fuse-ld=mold LEAT_HAVE_MOLD)
+    if(LEAT_HAVE_MOLD)
+        target_link_options(leat_flags INTERFACE -fuse-ld=mold)
+    endif()
 endif()
 
 function(leat_layer name)
