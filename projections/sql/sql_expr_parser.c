@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "projections/query/query_params.h"
-#include "projections/sql/sql_types_internal.h"
+#include "projections/sql/sql_tree_record.h"
 
 enum {
     LEVEL_OR = 1,
@@ -127,6 +127,7 @@ static void in_select(struct typer *t, struct sql_item *x)
     struct sql_item *parts = x->kind == KIND_ROW ? x->parts : x;
     int n = x->kind == KIND_ROW ? x->n_parts : 1;
 
+    tree_subquery(t, EXPR_IN_SELECT);
     for (int i = 0; i < n && i < r.n; i++) {
         struct sql_item common, column = r.fields[i], *both[] = {&parts[i], &column};
         column.to = column.from; // an empty token range: only the column's type is needed
@@ -218,7 +219,7 @@ static void is(struct typer *t, struct sql_item *x)
     (void)typer_take(t, "not");
     if (typer_take(t, "distinct"))
         typer_expect(t, "from");
-    if (typer_take(t, "true") || typer_take(t, "false")) {
+    if (t->tree == NULL && (typer_take(t, "true") || typer_take(t, "false"))) {
         sql_truth(t, x);
         return;
     }
@@ -259,8 +260,8 @@ static struct sql_item equality(struct typer *t, struct bytes sign, struct sql_i
 static struct sql_item concat(struct typer *t, struct bytes sign, struct sql_item *x,
                               struct sql_item *y)
 {
-    if (!bytes_eq_str(sign, "||"))
-        return of_kind(KIND_ANY); // the JSON operators -> and ->> can yield any type
+    if (!bytes_eq_str(sign, "||")) // the JSON operator ->> can yield any type
+        return of_kind(t->json && bytes_eq_str(sign, "->") ? KIND_JSON : KIND_ANY);
     sql_to_display(t, x);
     sql_to_display(t, y);
     return of_kind(KIND_TEXT);
@@ -371,10 +372,11 @@ static struct sql_item parenthesis(struct typer *t)
 {
     struct sql_item x, *parts;
     struct sql_results r;
-    int n = 0;
+    int n = 0, mark = tree_mark(t);
 
     if (sql_starts_select(t)) {
         r = sql_select(t, NULL);
+        tree_subquery(t, EXPR_SUBQUERY);
         typer_expect(t, ")");
         if (r.n > 1 && r.n_parts == 1)
             return (struct sql_item){.kind = KIND_ROW, .parts = r.fields, .n_parts = r.n};
@@ -393,13 +395,14 @@ static struct sql_item parenthesis(struct typer *t)
     while (typer_take(t, ",") && n < 100)
         parts[n++] = sql_expression(t);
     typer_expect(t, ")");
+    (void)tree_reduce(t, mark, EXPR_ROW, "");
     return (struct sql_item){.kind = KIND_ROW, .parts = parts, .n_parts = n};
 }
 
 static struct sql_item case_of(struct typer *t)
 {
     struct sql_item *results[100], *compared[100], base;
-    int n = 0, n_compared = 0;
+    int n = 0, n_compared = 0, mark = tree_mark(t);
     bool has_base = !typer_is(t, "when");
 
     if (has_base) {
@@ -424,6 +427,11 @@ static struct sql_item case_of(struct typer *t)
             break;
     }
     typer_expect(t, "end");
+    struct sql_expr *node = tree_reduce(t, mark, EXPR_CASE, "case");
+    if (node != NULL) {
+        node->has_base = has_base;
+        node->has_else = (node->n_args - has_base) % 2 == 1;
+    }
     if (has_base)
         (void)sql_coerce(t, compared, n_compared, COERCE_EQUAL);
     return sql_coerce(t, results, n, COERCE_MIX);
@@ -431,7 +439,7 @@ static struct sql_item case_of(struct typer *t)
 
 static struct sql_item cast(struct typer *t)
 {
-    int depth = 0;
+    int depth = 0, mark = tree_mark(t);
 
     typer_expect(t, "(");
     struct sql_item x = sql_expression(t);
@@ -441,6 +449,7 @@ static struct sql_item cast(struct typer *t)
         depth += typer_is(t, "(") - typer_is(t, ")");
         t->at++;
     }
+    tree_reduce_text(t, mark, EXPR_CAST, from);
     x = sql_cast(t, x, from, t->at);
     typer_expect(t, ")");
     return x;
@@ -460,11 +469,16 @@ static struct sql_item name(struct typer *t)
         table = column;
         column = typer_take_name(t);
     }
-    if (sql_find(t, table, column, &x))
+    if (sql_find(t, table, column, &x)) {
+        tree_name(t, table, &x);
         return x;
-    if (first.kind == SQL_NAME && table == NULL && first.text.p[0] == '"')
+    }
+    if (first.kind == SQL_NAME && table == NULL && first.text.p[0] == '"') {
         // SQLite treats a double-quoted name that matches no column as a string literal.
+        tree_string(t, column);
         return (struct sql_item){.kind = KIND_TEXT, .constant = true};
+    }
+    tree_reduce_text(t, tree_mark(t), EXPR_LITERAL, from);
     if (sql_is(first, "true") || sql_is(first, "false"))
         return (struct sql_item){.kind = KIND_INTEGER, .constant = true, .truth = true};
     if (sql_is(first, "current_timestamp") || sql_is(first, "current_date") ||
@@ -480,6 +494,7 @@ static struct sql_item primary(struct typer *t)
 
     if (x.kind == SQL_NUMBER || x.kind == SQL_STRING) {
         t->at++;
+        tree_reduce_text(t, tree_mark(t), EXPR_LITERAL, t->at - 1);
         if (x.kind == SQL_NUMBER)
             return number(x.text);
         return (struct sql_item){.kind = x.text.p[0] == '\'' ? KIND_TEXT : KIND_BLOB,
@@ -488,12 +503,15 @@ static struct sql_item primary(struct typer *t)
     if (x.text.n > 0 && ((x.kind == SQL_PUNCT && strchr(":@?", x.text.p[0]) != NULL) ||
                          (x.kind == SQL_WORD && x.text.p[0] == '$'))) {
         t->at++;
+        tree_reduce_text(t, tree_mark(t), EXPR_PARAMETER, t->at - 1);
         return parameter(t, x.text);
     }
     if (typer_take(t, "("))
         return parenthesis(t);
-    if (typer_take(t, "null"))
+    if (typer_take(t, "null")) {
+        (void)tree_reduce(t, tree_mark(t), EXPR_LITERAL, "null");
         return of_kind(KIND_NULL);
+    }
     if (typer_take(t, "case"))
         return case_of(t);
     if (typer_take(t, "cast"))
@@ -501,6 +519,7 @@ static struct sql_item primary(struct typer *t)
     if (typer_take(t, "exists")) {
         typer_expect(t, "(");
         (void)sql_select(t, NULL);
+        tree_subquery(t, EXPR_EXISTS);
         typer_expect(t, ")");
         return comparison_result();
     }
@@ -513,15 +532,18 @@ static struct sql_item primary(struct typer *t)
 static struct sql_item prefixed(struct typer *t)
 {
     size_t from = t->at;
+    int mark = tree_mark(t);
     struct sql_item x;
 
     if (typer_take(t, "not")) {
         x = parse_level(t, LEVEL_EQUAL);
+        (void)tree_reduce(t, mark, EXPR_UNARY, "not");
         sql_truth(t, &x);
         x = (struct sql_item){.kind = x.kind == KIND_BOOL ? KIND_BOOL : KIND_INTEGER,
                               .truth = true};
     } else if (typer_take(t, "-") || typer_take(t, "+")) {
         x = prefixed(t);
+        (void)tree_reduce(t, mark, EXPR_UNARY, sql_is_punct(t->tokens[from].t, '-') ? "-" : "+");
         if (sql_is_punct(t->tokens[from].t, '-'))
             sql_wide_negate(t, &x, from);
         x.name = NULL;
@@ -531,6 +553,7 @@ static struct sql_item prefixed(struct typer *t)
             x = of_kind(KIND_INTEGER);
     } else if (typer_take(t, "~")) {
         x = prefixed(t);
+        (void)tree_reduce(t, mark, EXPR_UNARY, "~");
         x = bits(t, &x);
     } else {
         x = primary(t);
@@ -544,15 +567,16 @@ static struct sql_item prefixed(struct typer *t)
 static struct sql_item parse_level(struct typer *t, int level)
 {
     size_t from = t->at;
-    int next;
+    int next, mark = tree_mark(t);
 
     if (++t->depth > DEPTH_MAX)
         typer_give_up(t, "it is nested too deeply");
     struct sql_item x = prefixed(t);
     while ((next = level_of(t)) >= level && next > 0) {
         struct bytes sign = typer_peek(t, 0).text;
-        t->at++;
+        size_t at = t->at++;
         x = binary(t, next, sign, x);
+        tree_operator(t, mark, at);
         x.from = from;
         x.to = t->at;
     }

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "projections/sql/sql_types_internal.h"
+#include "projections/sql/sql_tree_record.h"
 #include "runtime/base/number.h"
 
 enum { ARGS_MAX = 128 };
@@ -34,6 +34,7 @@ enum rule {
     STRFTIME, // a date function whose second argument is the time
     SECONDS,  // unixepoch(), whose result is in seconds
     TO_JSON,
+    OF_JSON, // the arguments and the result are JSON
 };
 
 static const struct {
@@ -64,13 +65,16 @@ static const struct {
     {"ifnull", COMMON},
     {"iif", COMMON_LAST},
     {"instr", TEXT_TO_INTEGER},
+    {"json", OF_JSON},
     {"json_array", TO_JSON},
     {"json_array_length", TO_INTEGER},
     {"json_group_array", TO_JSON},
     {"json_group_object", TO_JSON},
     {"json_insert", TO_JSON},
     {"json_object", TO_JSON},
+    {"json_patch", OF_JSON},
     {"json_quote", TO_JSON},
+    {"json_remove", OF_JSON},
     {"json_replace", TO_JSON},
     {"json_set", TO_JSON},
     {"json_valid", TO_INTEGER},
@@ -224,7 +228,8 @@ static void as_json(struct typer *t, struct sql_item *x)
     bool truth = x->kind == KIND_BOOL;
 
     sql_to_display(t, x);
-    if (truth)
+    // SQLite forgets that a text is JSON when it passes through a table or a subquery.
+    if (truth || (t->json && x->kind == KIND_JSON))
         typer_wrap(t, x, "json(", ")");
 }
 
@@ -303,7 +308,8 @@ static struct sql_item result(struct typer *t, struct call *c, enum rule rule)
     first.constant = false;
     switch (rule) {
     case AS_STORED:
-        return of_kind(KIND_ANY);
+    case OF_JSON:
+        return of_kind(rule == OF_JSON && t->json ? KIND_JSON : KIND_ANY);
     case TO_INTEGER:
         return of_kind(KIND_INTEGER);
     case SAME:
@@ -362,13 +368,14 @@ static struct sql_item result(struct typer *t, struct call *c, enum rule rule)
         return in_unit(KIND_INTEGER, UNIT_SECONDS);
     case TO_JSON:
         each(t, c, as_json);
-        return of_kind(KIND_TEXT);
+        return of_kind(t->json ? KIND_JSON : KIND_TEXT);
     }
     return of_kind(KIND_ANY);
 }
 
 static void arguments(struct typer *t, struct call *c)
 {
+    int mark = tree_mark(t);
     bool distinct;
 
     typer_expect(t, "(");
@@ -385,9 +392,11 @@ static void arguments(struct typer *t, struct call *c)
         } while (typer_take(t, ","));
     if (typer_take(t, "order")) {
         typer_expect(t, "by");
-        (void)sql_terms(t, NULL);
+        tree_refuse(t, "order by in the arguments of an aggregate");
+        (void)sql_terms(t, NULL, NULL);
     }
     typer_expect(t, ")");
+    tree_call(t, mark, c->from);
 }
 
 static void filter_and_over(struct typer *t)
@@ -396,14 +405,10 @@ static void filter_and_over(struct typer *t)
         typer_expect(t, "(");
         typer_expect(t, "where");
         sql_condition(t);
+        tree_filter(t);
         typer_expect(t, ")");
     }
-    if (!typer_take(t, "over"))
-        return;
-    if (typer_is(t, "("))
-        (void)sql_window(t);
-    else
-        t->at++;
+    tree_over(t, typer_take(t, "over") ? sql_window(t).over : NULL);
 }
 
 // Converts decimal arguments (1.50 is stored as 150) for functions that expect a plain value.
@@ -412,7 +417,7 @@ static void plain_arguments(struct typer *t, struct call *c, enum rule rule)
     for (int i = 0; i < c->n; i++) {
         if (c->args[i].kind != KIND_DECIMAL && c->args[i].kind != KIND_WIDE)
             continue;
-        if (rule == AS_STORED && strncasecmp(c->name, "json", 4) == 0)
+        if ((rule == AS_STORED || rule == OF_JSON) && strncasecmp(c->name, "json", 4) == 0)
             sql_to_display(t, &c->args[i]);
         else if (strcasecmp(c->name, "ntile") == 0 || strcasecmp(c->name, "char") == 0 ||
                  (i == 1 && (rule == LAG_LEAD || rule == ROUND || rule == SAME)))

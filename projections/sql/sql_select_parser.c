@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "projections/sql/sql_types_internal.h"
+#include "projections/sql/sql_tree_record.h"
 #include "runtime/db/db_query.h"
 
 static struct sql_item of_kind(enum sql_kind kind, const char *name)
@@ -101,6 +101,15 @@ static void read_table(struct typer *t, const char *name, struct sql_relation *o
     db_stmt_free(s);
 }
 
+// Lists the columns of a table for the tree, without asking the database.
+static void read_declared(struct typer *t, const struct jobtable *table, struct sql_relation *out)
+{
+    out->n = table->n_columns;
+    out->fields = arena_zalloc(t->arena, (size_t)(out->n + 1) * sizeof *out->fields);
+    for (int i = 0; i < out->n; i++)
+        out->fields[i].name = table->columns[i].name;
+}
+
 static const struct jobview *find_view(const struct ddl *d, const char *name)
 {
     for (int i = 0; i < d->n_views; i++)
@@ -117,6 +126,8 @@ static void read_view(struct typer *t, const struct jobview *v, size_t at, struc
                           .ddl = t->ddl,
                           .ascii = t->ascii,
                           .file = t->file,
+                          .json = t->json,
+                          .tree = t->tree,
                           .e = t->e};
 
     inner.depth = t->depth + 10;
@@ -134,7 +145,8 @@ static void read_view(struct typer *t, const struct jobview *v, size_t at, struc
     sql_keep_names(&inner, &r);
     out->fields = as_fields(t, &r);
     out->n = r.n;
-    if (!inner.edited)
+    tree_from(t, out, FROM_SELECT, 0);
+    if (!inner.edited || t->tree != NULL)
         return;
     t->edited = true;
     t->needs_leat = t->needs_leat || inner.needs_leat;
@@ -147,6 +159,7 @@ static void read_function(struct typer *t, struct sql_relation *out)
 {
     static const char *const names[] = {"key", "value",  "type",    "atom",
                                         "id",  "parent", "fullkey", "path"};
+    int mark = tree_mark(t);
 
     typer_expect(t, "(");
     while (!typer_is(t, ")") && typer_peek(t, 0).kind != SQL_END) {
@@ -161,6 +174,7 @@ static void read_function(struct typer *t, struct sql_relation *out)
     out->fields = arena_zalloc(t->arena, sizeof names / sizeof *names * sizeof *out->fields);
     for (int i = 0; i < out->n; i++)
         out->fields[i] = of_kind(KIND_ANY, names[i]);
+    tree_from(t, out, FROM_FUNCTION, mark);
 }
 
 static void read_named(struct typer *t, struct sql_relation *out)
@@ -181,16 +195,25 @@ static void read_named(struct typer *t, struct sql_relation *out)
     while (cte != NULL && strcasecmp(cte->name, out->name) != 0)
         cte = cte->next;
     const struct jobview *view = cte == NULL ? find_view(t->ddl, out->name) : NULL;
+    const struct jobtable *table = tree_table(t, out->name);
+    if (cte != NULL && cte->select == NULL)
+        tree_refuse(t, "a recursive CTE");
     if (cte != NULL && cte->fields == NULL) {
         typer_give_up(t, arena_printf(t->arena, "%s is used before it is defined", cte->name));
     } else if (cte != NULL) {
         cte->recursive = true;
         out->fields = cte->fields;
         out->n = cte->n;
+        tree_end_select(t, cte->select);
+        tree_from(t, out, FROM_SELECT, 0);
+    } else if (table != NULL) {
+        read_declared(t, table, out);
+        tree_from(t, out, FROM_TABLE, 0);
     } else if (view != NULL) {
         read_view(t, view, at, out);
     } else {
         read_table(t, out->name, out);
+        tree_from(t, out, FROM_TABLE, 0);
     }
     if (t->tokens[at].replacement != NULL && !typer_is(t, "as") && !is_alias(typer_peek(t, 0)))
         t->tokens[at].after = arena_printf(t->arena, "as %s", db_quoted(out->name, t->arena));
@@ -214,11 +237,14 @@ static void merge(struct typer *t, struct sql_scope *s, const char *name)
     struct sql_relation *last = &s->relations[s->n - 1];
     int mine = field_of(last, name);
 
+    if (mine >= 64)
+        tree_refuse(t, "using with a column after a table's 64th");
     for (int i = 0; i < s->n - 1 && mine >= 0 && mine < 64; i++) {
         int other = field_of(&s->relations[i], name);
         if (other < 0)
             continue;
         last->merged |= UINT64_C(1) << mine;
+        tree_using(t, &s->relations[i].fields[other], &last->fields[mine]);
         if ((sql_is_typed(&last->fields[mine]) || sql_is_typed(&s->relations[i].fields[other])) &&
             (last->fields[mine].kind != s->relations[i].fields[other].kind ||
              (last->fields[mine].kind != KIND_WIDE &&
@@ -235,8 +261,10 @@ static void condition(struct typer *t, struct sql_scope *s, bool natural)
 
     for (int i = 0; natural && i < last->n; i++)
         merge(t, s, last->fields[i].name);
-    if (typer_take(t, "on"))
+    if (typer_take(t, "on")) {
         sql_condition(t);
+        tree_on(t);
+    }
     if (!typer_take(t, "using"))
         return;
     typer_expect(t, "(");
@@ -256,6 +284,8 @@ static void relation(struct typer *t, struct sql_scope *s, bool natural)
     }
     *out = (struct sql_relation){.name = ""};
     if (typer_is(t, "(") && !begins_select(typer_peek(t, 1))) {
+        if (s->n > 0)
+            tree_refuse(t, "a join in parentheses after another table");
         t->at++;
         from_list(t, s);
         typer_expect(t, ")");
@@ -271,11 +301,14 @@ static void relation(struct typer *t, struct sql_scope *s, bool natural)
         sql_keep_names(t, &r);
         out->fields = as_fields(t, &r);
         out->n = r.n;
+        tree_from(t, out, FROM_SELECT, 0);
     } else {
         read_named(t, out);
     }
     const char *alias_name = alias(t);
     out->name = alias_name != NULL ? alias_name : out->name;
+    if (out->from != NULL && alias_name != NULL)
+        out->from->label = alias_name;
     if (typer_take(t, "indexed"))
         t->at += 2;
     else if (typer_take(t, "not"))
@@ -286,15 +319,20 @@ static void relation(struct typer *t, struct sql_scope *s, bool natural)
 
 static void from_list(struct typer *t, struct sql_scope *s)
 {
-    static const char *const words[] = {"left", "right", "full", "outer", "inner", "cross"};
     bool more = true, natural = false;
 
     while (more && typer_peek(t, 0).kind != SQL_END) {
         relation(t, s, natural);
         more = typer_take(t, ",");
         natural = typer_take(t, "natural");
-        for (size_t i = 0; i < ARRAY_LEN(words); i++)
-            (void)typer_take(t, words[i]);
+        s->join = typer_take(t, "left") ? JOIN_LEFT : JOIN_INNER;
+        if (typer_take(t, "right"))
+            s->join = s->join == JOIN_LEFT ? JOIN_FULL : JOIN_RIGHT;
+        if (typer_take(t, "full"))
+            s->join = JOIN_FULL;
+        (void)typer_take(t, "outer");
+        (void)typer_take(t, "inner");
+        s->cross = typer_take(t, "cross");
         more = typer_take(t, "join") || more;
     }
 }
@@ -388,8 +426,10 @@ static void add_all(struct typer *t, struct columns *c, const char *table)
         for (int k = 0; k < r->n; k++) {
             struct sql_item x = r->fields[k];
             x.from = x.to = 0;
-            if (table != NULL || k >= 64 || (r->merged >> k & 1) == 0)
-                add_column(t, c, x);
+            if (table == NULL && k < 64 && (r->merged >> k & 1) != 0)
+                continue;
+            tree_result(t, &x, true);
+            add_column(t, c, x);
         }
     }
 }
@@ -411,22 +451,38 @@ static void result_column(struct typer *t, struct columns *c)
         x.name = alias_name;
     else if (x.name == NULL)
         x.name = (const char *)arena_copy(t->arena, typer_text(t, &x)).p;
+    x.aliased = alias_name != NULL;
+    tree_result(t, &x, false);
     add_column(t, c, x);
 }
 
-static void clauses(struct typer *t, size_t after_windows)
+// Parses WHERE or HAVING, if it is there. Returns its node if a tree is recorded.
+static struct sql_expr *filter(struct typer *t, const char *keyword)
 {
-    if (typer_take(t, "where"))
-        sql_condition(t);
+    if (!typer_take(t, keyword))
+        return NULL;
+    sql_condition(t);
+    return tree_pop(t);
+}
+
+static void clauses(struct typer *t, size_t after_windows, bool distinct)
+{
+    struct sql_expr *where = filter(t, "where"), *having;
+
     if (typer_take(t, "group")) {
         typer_expect(t, "by");
         do {
             struct sql_item term = sql_expression(t);
+            tree_group_term(t, &term);
             sql_inferred_group(t, &term);
         } while (typer_take(t, ","));
     }
-    if (typer_take(t, "having"))
-        sql_condition(t);
+    having = filter(t, "having");
+    if (t->tree != NULL) {
+        t->scope->core->distinct = distinct;
+        t->scope->core->where = where;
+        t->scope->core->having = having;
+    }
     if (after_windows > 0 && typer_is(t, "window"))
         t->at = after_windows;
 }
@@ -459,7 +515,7 @@ static struct columns select_one(struct typer *t)
         t->at = after_from;
     t->scope->results = c.items;
     t->scope->n_results = c.n;
-    clauses(t, after_windows);
+    clauses(t, after_windows, distinct);
     return c;
 }
 
@@ -471,6 +527,7 @@ static struct columns values_row(struct typer *t)
     do {
         struct sql_item x = sql_expression(t);
         x.name = arena_printf(t->arena, "column%d", c.n + 1);
+        tree_result(t, &x, false);
         add_column(t, &c, x);
     } while (typer_take(t, ","));
     typer_expect(t, ")");
@@ -519,6 +576,7 @@ static void one_cte(struct typer *t)
     c->n_names = names.n;
     struct sql_results r = sql_select(t, c);
     typer_expect(t, ")");
+    tree_cte(t, c);
     if (names.n == 0)
         sql_keep_names(t, &r);
     name_fields(t, c, &r);
@@ -577,9 +635,13 @@ static void order(struct typer *t, const struct sql_results *r)
     int depth = 0;
 
     typer_expect(t, "by");
-    t->scope->results_first = true;
+    t->scope->results_first = t->tree == NULL; // tree_order_term applies SQLite's exact rule
     if (r->n_parts == 1) {
-        (void)sql_terms(t, r);
+        (void)sql_terms(t, r, NULL);
+        return;
+    }
+    if (t->tree != NULL) {
+        tree_compound_order(t, r);
         return;
     }
     while (typer_peek(t, 0).kind != SQL_END && (depth > 0 || !typer_is(t, ")")) &&
@@ -594,16 +656,47 @@ static void order(struct typer *t, const struct sql_results *r)
     }
 }
 
+static void values(struct typer *t, struct sql_results *r, enum sql_set_op op)
+{
+    add_part(t, r, values_row(t));
+    while (typer_take(t, ",")) {
+        if (op == SET_INTERSECT)
+            tree_refuse(t, "intersect with several rows of values");
+        tree_begin_core(t, op);
+        add_part(t, r, values_row(t));
+    }
+}
+
+static void limit(struct typer *t)
+{
+    struct sql_select *s = t->scope->select;
+    bool is_offset = false;
+
+    do {
+        struct sql_item count = sql_expression(t);
+        if (count.kind == KIND_DECIMAL || count.kind == KIND_WIDE)
+            sql_number(t, &count);
+        if (s != NULL && is_offset) {
+            s->offset = tree_pop(t);
+        } else if (s != NULL) { // in LIMIT a, b the first number is the offset
+            s->offset = s->limit;
+            s->limit = tree_pop(t);
+        }
+        is_offset = typer_take(t, "offset");
+    } while (is_offset || typer_take(t, ","));
+}
+
 static void parts(struct typer *t, struct sql_results *r, struct sql_cte *self)
 {
     struct sql_scope *outer = t->scope->outer;
+    struct sql_select *select = t->scope->select;
+    enum sql_set_op op = SET_UNION_ALL;
 
     do {
-        *t->scope = (struct sql_scope){.outer = outer};
+        *t->scope = (struct sql_scope){.outer = outer, .select = select};
+        tree_begin_core(t, op);
         if (typer_take(t, "values")) {
-            do
-                add_part(t, r, values_row(t));
-            while (typer_take(t, ","));
+            values(t, r, op);
         } else {
             typer_expect(t, "select");
             add_part(t, r, select_one(t));
@@ -613,8 +706,12 @@ static void parts(struct typer *t, struct sql_results *r, struct sql_cte *self)
             self->recursive = false;
         }
         if (typer_take(t, "union"))
-            (void)typer_take(t, "all");
-        else if (!typer_take(t, "intersect") && !typer_take(t, "except"))
+            op = typer_take(t, "all") ? SET_UNION_ALL : SET_UNION;
+        else if (typer_take(t, "intersect"))
+            op = SET_INTERSECT;
+        else if (typer_take(t, "except"))
+            op = SET_EXCEPT;
+        else
             break;
     } while (typer_peek(t, 0).kind != SQL_END);
 }
@@ -629,6 +726,7 @@ struct sql_results sql_select(struct typer *t, struct sql_cte *self)
         typer_give_up(t, "it is nested too deeply");
     scope->outer = t->scope;
     t->scope = scope;
+    tree_begin_select(t);
     if (typer_take(t, "with")) {
         (void)typer_take(t, "recursive");
         do
@@ -641,13 +739,9 @@ struct sql_results sql_select(struct typer *t, struct sql_cte *self)
     unify_columns(t, &r, self);
     if (typer_take(t, "order"))
         order(t, &r);
-    if (typer_take(t, "limit")) {
-        do {
-            struct sql_item count = sql_expression(t);
-            if (count.kind == KIND_DECIMAL || count.kind == KIND_WIDE)
-                sql_number(t, &count);
-        } while (typer_take(t, "offset") || typer_take(t, ","));
-    }
+    if (typer_take(t, "limit"))
+        limit(t);
+    tree_end_select(t, scope->select);
     t->scope = scope->outer;
     t->ctes = ctes;
     t->depth--;

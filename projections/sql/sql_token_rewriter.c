@@ -152,7 +152,7 @@ void typer_reject(struct typer *t, const char *fmt, ...)
     char text[ERR_TEXT_MAX];
     va_list ap;
 
-    if (t->rc < 0 || t->unparsed != NULL)
+    if (t->rc < 0 || t->unparsed != NULL || t->tree != NULL)
         return;
     va_start(ap, fmt);
     vsnprintf(text, sizeof text, fmt, ap);
@@ -175,7 +175,7 @@ void typer_wrap(struct typer *t, struct sql_item *x, const char *before, const c
 {
     const char **first, **last;
 
-    if (t->unparsed != NULL || t->rc < 0)
+    if (t->unparsed != NULL || t->rc < 0 || t->tree != NULL)
         return;
     if (x->from >= x->to) {
         typer_reject(t,

@@ -44,7 +44,9 @@ enum sql_expr_kind {
 
 struct sql_order_term {
     struct sql_expr *expr; // after a compound SELECT: the first part's result expression
-    int result;            // the index of the result column that the term names, or -1
+    // The result column that the term equals, or -1. After a compound SELECT it is always set,
+    // and `expr` may add a COLLATE.
+    int result;
     bool descending;
     const char *nulls; // "first", "last" or NULL
 };

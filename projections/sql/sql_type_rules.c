@@ -177,6 +177,11 @@ static struct sql_item text_and_number(const struct sql_item *text, const struct
     return of_kind(number->kind == KIND_REAL ? KIND_REAL : KIND_INTEGER, -1);
 }
 
+static bool is_empty_json(const struct typer *t, const struct sql_item *x)
+{
+    return bytes_eq_str(typer_text(t, x), "'[]'") || bytes_eq_str(typer_text(t, x), "'{}'");
+}
+
 static struct sql_item common_kind(struct typer *t, struct sql_item a, struct sql_item b,
                                    enum sql_coercion how)
 {
@@ -209,6 +214,8 @@ static struct sql_item common_kind(struct typer *t, struct sql_item a, struct sq
         return of_kind(KIND_REAL, -1);
     if (a.kind == KIND_TEXT && (b.kind == KIND_INTEGER || b.kind == KIND_REAL) && how != COERCE_MIX)
         return text_and_number(&a, &b);
+    if (t->json && a.kind == KIND_JSON && is_empty_json(t, &b)) // as in coalesce(x, '[]')
+        return of_kind(KIND_JSON, 0);
     return of_kind(a.kind == KIND_JSON && b.kind == KIND_TEXT ? KIND_TEXT : KIND_ANY, 0);
 }
 

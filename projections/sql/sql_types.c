@@ -41,6 +41,7 @@
 //   sql_wide_decimal.c   decimals of more than 18 digits
 //   sql_window.c         ORDER BY terms, and the offsets of RANGE frames
 //   sql_dates.c          arguments and results of SQLite's date functions
+//   sql_tree*.c          the syntax tree, which the same parser records on request
 //   sql_functions.c      the run-time conversion functions
 //   sql_time_zones.c          the run-time time zone functions
 #include "projections/sql/sql_types.h"
@@ -79,6 +80,7 @@ int sql_types(const struct sql_request *q, struct arena *a, struct sql_typed *ou
                       .ddl = q->ddl,
                       .named = q->named,
                       .file = q->file,
+                      .json = q->json,
                       .ascii = q->file || has_case_index(q->ddl),
                       .e = e};
     struct sql_results r = {0};

@@ -5,7 +5,7 @@
 #ifndef LEAT_PROJECTIONS_SQL_SQL_TYPES_INTERNAL_H
 #define LEAT_PROJECTIONS_SQL_SQL_TYPES_INTERNAL_H
 
-#include "projections/sql/sql_types.h"
+#include "projections/sql/sql_tree.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/record/timestamp.h"
@@ -62,6 +62,10 @@ struct sql_item {
     int n_parts;
     size_t from, to;
     const char *name; // the name, if the expression is a result column
+    bool aliased;     // the name was given with AS
+    // While a tree is recorded: the node of a field or result column, and for a USING column of a
+    // right or full join, the node that its unqualified name stands for.
+    struct sql_expr *node, *joined;
 };
 
 struct sql_edit_token {
@@ -75,6 +79,7 @@ struct sql_relation {
     struct sql_item *fields;
     int n;
     uint64_t merged; // bit i is set if column i is a USING column, which SELECT * omits
+    struct sql_from *from;
 };
 
 struct sql_cte {
@@ -84,6 +89,7 @@ struct sql_cte {
     bool recursive;               // the CTE refers to itself
     const struct sql_item *names; // the names of the columns, if the definition lists them
     int n_names;
+    struct sql_select *select; // the tree, once the definition has ended
     struct sql_cte *next;
 };
 
@@ -92,6 +98,7 @@ enum { RELATIONS_MAX = 64 };
 struct sql_named_window {
     const char *name;
     struct sql_item *term; // the last term of the window's ORDER BY, or NULL
+    struct sql_over *over;
     struct sql_named_window *next;
 };
 
@@ -103,6 +110,10 @@ struct sql_scope {
     bool results_first; // result columns take precedence in name lookup, as in ORDER BY
     struct sql_named_window *windows;
     struct sql_scope *outer;
+    struct sql_select *select; // the tree's nodes for this SELECT and its current part
+    struct sql_core *core;
+    enum sql_join join; // how the FROM item being parsed is joined
+    bool cross;
 };
 
 // The result columns of a SELECT and, if it is compound (UNION etc.), of each of its parts.
@@ -125,11 +136,14 @@ struct typer {
     int depth;  // the current nesting depth of expressions, SELECTs and views
     bool ascii; // use SQLite's built-in, ASCII-only lower, upper and like
     bool file;  // the SQL is a view stored in the job database, which other programs read too
+    bool json;  // see sql_request
     bool edited;
     bool needs_leat;      // the rewritten SQL calls functions that only leat registers
     const char *unparsed; // why the SQL could not be analyzed, or NULL
     int rc;               // negative once the SQL has been rejected
     struct err *e;
+    // If set, a syntax tree is recorded (sql_tree_record.h), and types and edits are ignored.
+    struct sql_recorder *tree;
 };
 
 // --- tokens: sql_token_rewriter.c ---
@@ -278,10 +292,10 @@ struct sql_item sql_call(struct typer *t, const char *name, size_t from);
 // Checks the other modifiers. Returns the zone as written, or null. Defined in sql_time_zones.c.
 struct bytes sql_in_zone(struct typer *t, struct sql_item *args, int n, int time);
 // Parses ORDER BY terms such as "a, b desc nulls last", and returns the last one. `r` has the
-// result columns that the terms may refer to, or is NULL.
-struct sql_item sql_terms(struct typer *t, const struct sql_results *r);
-// Parses the parentheses after OVER or WINDOW x AS. Returns the last ORDER BY term, or NULL.
-struct sql_item *sql_window(struct typer *t);
+// result columns that the terms may refer to, or is NULL. `over` is the window's node, or NULL.
+struct sql_item sql_terms(struct typer *t, const struct sql_results *r, struct sql_over *over);
+// Parses what follows OVER or WINDOW x AS: a definition in parentheses, or a window's name.
+struct sql_named_window sql_window(struct typer *t);
 // Looks ahead to parse the SELECT's WINDOW clause. Returns the token index after it, or 0 if none.
 size_t sql_named_windows(struct typer *t);
 // Handles CAST(x AS type), where the tokens [from, to) name the type. Returns the result's type.

@@ -6,17 +6,18 @@
 //   order by price range 1.5 preceding       order by price range 150 preceding
 #include <strings.h>
 
-#include "projections/sql/sql_types_internal.h"
+#include "projections/sql/sql_tree_record.h"
 
 // The most fractional digits that a wide decimal keeps when a RANGE frame makes it an integer.
 enum { RANGE_SCALE_MAX = 6 };
 
-struct sql_item sql_terms(struct typer *t, const struct sql_results *r)
+struct sql_item sql_terms(struct typer *t, const struct sql_results *r, struct sql_over *over)
 {
     struct sql_item term;
 
     do {
         term = sql_expression(t);
+        tree_order_term(t, &term, over);
         sql_inferred_order(t, &term, r);
         if (!typer_take(t, "asc"))
             (void)typer_take(t, "desc");
@@ -26,14 +27,17 @@ struct sql_item sql_terms(struct typer *t, const struct sql_results *r)
     return term;
 }
 
-// Returns the ORDER BY term of the window that the next token names, or NULL.
-static struct sql_item *inherited_term(struct typer *t)
+// Copies the definition of the window that the next token names.
+static void inherit(struct typer *t, struct sql_named_window *out)
 {
     const char *name = typer_take_name(t);
     for (struct sql_named_window *w = t->scope->windows; w != NULL; w = w->next)
-        if (strcasecmp(w->name, name) == 0)
-            return w->term;
-    return NULL;
+        if (strcasecmp(w->name, name) == 0) {
+            out->term = w->term;
+            *out->over = *w->over;
+            return;
+        }
+    tree_refuse(t, "a window that is used before its definition");
 }
 
 // Rewrites a frame offset to floor(offset * 10^scale) without calls, which SQLite forbids there.
@@ -68,7 +72,8 @@ static void range_bound(struct typer *t, struct sql_item *term)
         return;
     }
     struct sql_item offset = sql_expression(t);
-    t->at++; // skip the keyword PRECEDING or FOLLOWING
+    (void)tree_pop(t); // the tree keeps the frame as text
+    t->at++;           // skip the keyword PRECEDING or FOLLOWING
     if (term == NULL || t->unparsed != NULL || t->rc < 0)
         return;
     if (term->kind == KIND_WIDE)
@@ -96,37 +101,49 @@ static void range_bound(struct typer *t, struct sql_item *term)
         sql_number(t, &offset);
 }
 
-struct sql_item *sql_window(struct typer *t)
+struct sql_named_window sql_window(struct typer *t)
 {
-    struct sql_item *term = NULL;
+    struct sql_named_window w = {.over = arena_zalloc(t->arena, sizeof *w.over)};
+    struct sql_item frame = {0};
     int depth = 0;
 
-    typer_expect(t, "(");
+    if (!typer_take(t, "(")) {
+        inherit(t, &w);
+        return w;
+    }
     if (typer_peek(t, 0).kind != SQL_PUNCT && typer_peek(t, 0).kind != SQL_END &&
         !typer_is(t, "partition") && !typer_is(t, "order") && !typer_is(t, "rows") &&
         !typer_is(t, "range") && !typer_is(t, "groups"))
-        term = inherited_term(t);
+        inherit(t, &w);
     if (typer_take(t, "partition")) {
         typer_expect(t, "by");
-        (void)sql_terms(t, NULL);
+        do {
+            struct sql_item term = sql_expression(t);
+            tree_partition_term(t, w.over);
+            sql_inferred_order(t, &term, NULL);
+        } while (typer_take(t, ","));
     }
     if (typer_take(t, "order")) {
         typer_expect(t, "by");
-        term = arena_alloc(t->arena, sizeof *term);
-        *term = sql_terms(t, NULL);
+        w.term = arena_alloc(t->arena, sizeof *w.term);
+        *w.term = sql_terms(t, NULL, w.over);
     }
+    frame.from = t->at;
     if (typer_take(t, "range")) {
         (void)typer_take(t, "between");
         do
-            range_bound(t, term);
+            range_bound(t, w.term);
         while (typer_take(t, "and"));
     }
     while ((depth > 0 || !typer_is(t, ")")) && typer_peek(t, 0).kind != SQL_END) {
         depth += typer_is(t, "(") - typer_is(t, ")");
         t->at++;
     }
+    frame.to = t->at;
+    if (t->tree != NULL && frame.from < frame.to)
+        w.over->frame = arena_printf(t->arena, "%.*s", BYTES_FMT(typer_text(t, &frame)));
     typer_expect(t, ")");
-    return term;
+    return w;
 }
 
 // Finds the WINDOW clause of this SELECT, from the current token on. Returns 0 if it has none.
@@ -157,10 +174,11 @@ size_t sql_named_windows(struct typer *t)
     t->at = clause + 1;
     do {
         struct sql_named_window *w = arena_alloc(t->arena, sizeof *w);
+        const char *name = typer_take_name(t);
 
-        w->name = typer_take_name(t);
         typer_expect(t, "as");
-        w->term = sql_window(t);
+        *w = sql_window(t);
+        w->name = name;
         w->next = t->scope->windows;
         t->scope->windows = w;
     } while (typer_take(t, ","));
