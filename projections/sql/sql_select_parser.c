@@ -91,6 +91,7 @@ static void read_table(struct typer *t, const char *name, struct sql_relation *o
         typer_give_up(t, arena_printf(t->arena, "the columns of %s are not known", name));
         return;
     }
+    out->hides = known != NULL && (known->view != NULL || t->json);
     out->n = db_column_count(s);
     out->fields = arena_zalloc(t->arena, (size_t)(out->n + 1) * sizeof *out->fields);
     for (int i = 0; i < out->n; i++) {
@@ -417,8 +418,37 @@ static void add_column(struct typer *t, struct columns *c, struct sql_item x)
     c->items[c->n++] = x;
 }
 
+// Appends field `k` of relation `i` to the list that stands for `*`.
+static void list_field(const struct sql_scope *s, int i, int k, struct buf *list)
+{
+    const struct sql_relation *r = &s->relations[i];
+    bool qualify = r->name[0] != '\0';
+
+    for (int later = i + 1; later < s->n; later++) { // a USING column may come from either side
+        int same = field_of(&s->relations[later], r->fields[k].name);
+        if (same >= 0 && same < 64 && (s->relations[later].merged >> same & 1) != 0)
+            qualify = false;
+    }
+    buf_append_str(list, list->n > 0 ? ", " : "");
+    if (qualify) {
+        sql_append_name(list, r->name);
+        buf_append_byte(list, '.');
+    }
+    sql_append_name(list, r->fields[k].name);
+}
+
+static bool is_hidden(const struct sql_relation *r, int k)
+{
+    return r->hides && strncmp(r->fields[k].name, "_leat_", 6) == 0;
+}
+
+// Adds the columns of `*` or `table.*`, which has just been parsed. If that omits hidden columns,
+// it is replaced by a list.
 static void add_all(struct typer *t, struct columns *c, const char *table)
 {
+    struct buf list = BUF_EMPTY;
+    bool omitted = false;
+
     for (int i = 0; i < t->scope->n; i++) {
         const struct sql_relation *r = &t->scope->relations[i];
         if (table != NULL && strcasecmp(r->name, table) != 0)
@@ -428,10 +458,22 @@ static void add_all(struct typer *t, struct columns *c, const char *table)
             x.from = x.to = 0;
             if (table == NULL && k < 64 && (r->merged >> k & 1) != 0)
                 continue;
+            if (is_hidden(r, k)) {
+                omitted = true;
+                continue;
+            }
+            list_field(t->scope, i, k, &list);
             tree_result(t, &x, true);
             add_column(t, c, x);
         }
     }
+    if (omitted) {
+        t->tokens[t->at - 1].replacement = arena_strdup(t->arena, buf_cstr(&list));
+        if (table != NULL)
+            t->tokens[t->at - 2].replacement = t->tokens[t->at - 3].replacement = "";
+        t->edited = true;
+    }
+    buf_deinit(&list);
 }
 
 static void result_column(struct typer *t, struct columns *c)
@@ -441,8 +483,9 @@ static void result_column(struct typer *t, struct columns *c)
         return;
     }
     if (sql_is_punct(typer_peek(t, 1), '.') && sql_is_punct(typer_peek(t, 2), '*')) {
-        add_all(t, c, sql_name(typer_peek(t, 0), t->arena));
-        t->at += 3;
+        const char *table = typer_take_name(t);
+        t->at += 2;
+        add_all(t, c, table);
         return;
     }
     struct sql_item x = sql_expression(t);

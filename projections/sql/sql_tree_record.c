@@ -196,7 +196,9 @@ static bool is_aggregate(const struct sql_expr *x)
 
     if (strcmp(x->op, "min") == 0 || strcmp(x->op, "max") == 0)
         return x->n_args == 1;
-    return is_one_of(x->op, names, ARRAY_LEN(names));
+    // The last two prefixes belong to the aggregates of view_stage.h.
+    return is_one_of(x->op, names, ARRAY_LEN(names)) || strncmp(x->op, "leat_exact_", 11) == 0 ||
+           strncmp(x->op, "leat_sorted_", 12) == 0;
 }
 
 struct owners {

@@ -79,6 +79,7 @@ struct sql_relation {
     struct sql_item *fields;
     int n;
     uint64_t merged; // bit i is set if column i is a USING column, which SELECT * omits
+    bool hides;      // SELECT * omits the columns whose names begin with _leat_
     struct sql_from *from;
 };
 
