@@ -18,8 +18,7 @@ import sys
 import time
 from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
-sys.path += [str(HERE.parent), str(HERE.parent / "flink"), str(HERE.parents[2])]
+sys.path += [str(Path(__file__).resolve().parents[1] / path) for path in (".", "flink", "../..")]
 
 import kafka_peer
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
@@ -28,6 +27,7 @@ from engines import NO_REGISTRY, Flink, build_flink
 from servers import LEAT, ROOT, Leat
 from table import Table
 
+HERE = Path(__file__).resolve().parent
 PEOPLE, TEAMS = 100_000, 10_000
 TEAM_SHARE = 0.02  # the share of the updates that rename a team
 STREAMS_TARGET, FLINK_CPU_TARGET = 5, 1

@@ -18,7 +18,8 @@ RULES = [({}, True, True),
          ({"mode": "READ"}, True, False),
          ({"disabled": True}, False, False),
          ({"kind": "CONDITION", "type": "CEL"}, False, False)]
-JOBS = ['from "in" { schema = "SUBJECT" } :to "out"', 'from "in" :to("out", { schema = "SUBJECT" })']
+JOBS = ['from "in" { schema = "SUBJECT" } :to "out"',
+        'from "in" :to("out", { schema = "SUBJECT" })']
 
 
 def version(rule, kind="domainRules"):
