@@ -9,7 +9,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.mock_schema_registry import MockRegistry
 from tests.support.schema_validation_client import ask, record_schema
-from tests.support.server import Server, leat, main
+from tests.support.server import Server, leat, main, until
 
 ENCRYPT = {"name": "hide", "kind": "TRANSFORM", "type": "ENCRYPT", "mode": "WRITEREAD"}
 # The differences from ENCRYPT, and whether reading and writing are refused.
@@ -28,15 +28,25 @@ def version(rule, kind="domainRules"):
 
 class Rules(unittest.TestCase):
     def test_a_job_is_refused_in_the_direction_of_the_rule(self):
-        with Server() as server:
-            for n, (changes, *refusals) in enumerate(RULES):
+        server, expected = Server(), {}
+        for n, (_, *refusals) in enumerate(RULES):
+            for k, text in enumerate(JOBS):
+                name = f"j{n}-{k}"
+                expected[name] = refusals[k]
+                server.args.append(server.file(f"{name}.lua", f'job "{name}" {{ version = 1 }}\n'
+                                               + text.replace("SUBJECT", f"s{n}")))
+        server.args += ["--topic", "in=1"]
+
+        def refused():
+            return {Path(job["job"]).stem: "its rule hide (ENCRYPT)" in (job.get("why") or "")
+                    for job in server.get("/status").json["jobs"]
+                    if job["version"] or "its rule" in (job.get("why") or "")}
+
+        with server:
+            for n, (changes, *_) in enumerate(RULES):
                 ask(server, "POST", f"/subjects/s{n}/versions", version(ENCRYPT | changes))
-                for text, refused in zip(JOBS, refusals):
-                    job = server.file("job.lua", 'job "j" { version = 1 }\n'
-                                      + text.replace("SUBJECT", f"s{n}"))
-                    done = leat("check", job, "--registry", f"http://{server.registry}",
-                                code=int(refused))
-                    self.assertEqual("its rule hide (ENCRYPT)" in done.err, refused, changes)
+            until("each job is loaded or refused", lambda: len(refused()) == len(expected))
+            self.assertEqual(refused(), expected)
 
     def test_produce_is_refused_with_another_registry(self):
         with MockRegistry() as other, Server() as server:
@@ -45,7 +55,7 @@ class Rules(unittest.TestCase):
                 "/subjects/s/versions/latest": {"id": 1, "version": 1,
                                                 **version(ENCRYPT, "encodingRules")}})
             done = leat("produce", "in", server.file("in.json", '{"n":1}'), "--schema", "s",
-                        "-b", server.address, "--registry", other.url, code=1)
+                        "--create", "1", "-b", server.address, "--registry", other.url, code=1)
             self.assertIn("leat cannot execute rules", done.err)
 
 
