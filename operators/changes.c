@@ -70,7 +70,7 @@ static int keep(struct changes *c, const struct event *ev, struct err *e)
     return 0;
 }
 
-// A change caused by expiry arrives as one value, {old, row}.
+// A change caused by expiry, or one of a materialized view, arrives as one value, {old, row}.
 static int split(struct operator *o, const struct event *ev, struct event *out, struct view *old,
                  struct err *e)
 {
@@ -89,6 +89,24 @@ static int split(struct operator *o, const struct event *ev, struct event *out, 
     return 0;
 }
 
+static bool is_of_view(const struct operator *o)
+{
+    return o->node->changes.table >= 0 &&
+           run_plan(o->run)->tables[o->node->changes.table].select != NULL;
+}
+
+// Passes on a change of a materialized view, which is already the net change of its key.
+static int emit_of_view(struct operator *o, struct event *ev, struct err *e)
+{
+    const struct plan_table *view = &run_plan(o->run)->tables[o->node->changes.table];
+
+    if (value_is_nil(&ev->key))
+        return err_set(e, LEAT_EKEY,
+                       "a row of view %s has the key NULL: filter it out, or use coalesce()",
+                       view->name);
+    return operator_emit(o, OUT_MAIN, ev, e);
+}
+
 static int changes_process(struct operator *o, struct event *ev, int input, struct err *e)
 {
     struct event told;
@@ -101,6 +119,8 @@ static int changes_process(struct operator *o, struct event *ev, int input, stru
             return rc;
         ev = &told;
     }
+    if (is_of_view(o))
+        return emit_of_view(o, ev, e);
     if (o->node->changes.latest)
         return keep((struct changes *)o, ev, e);
     return operator_emit(o, OUT_MAIN, ev, e);
@@ -248,8 +268,8 @@ static const struct setting settings[] = {
 
 const struct word word_changes = {
     .name = "changes",
-    .about = "Creates a changelog stream from a table or an aggregate. `$old` is the previous row, "
-             "and a deletion is a tombstone.",
+    .about = "Creates a changelog stream from a table, a materialized view or an aggregate. "
+             "`$old` is the previous row, and a deletion is a tombstone.",
     .example = ":by \"customer\" :aggregate { n = count() } :changes()",
     .after = PLACE_TABLE | PLACE_AGGREGATE,
     .settings = settings,

@@ -33,6 +33,7 @@
 #include "projections/sinks/deliveries.h"
 #include "projections/sinks/sink_queues.h"
 #include "projections/state/readahead.h"
+#include "projections/views/view_maintenance.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
@@ -91,7 +92,8 @@ static int furnish(struct jobfile *jf, struct err *e)
     int rc = put_identity(jf, e);
 
     for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++)
-        rc = db_exec(jf->db, jf->ddl.tables[i].create, e);
+        if (jf->ddl.tables[i].view == NULL)
+            rc = db_exec(jf->db, jf->ddl.tables[i].create, e);
     if (rc == 0)
         rc = history_create(jf, e);
     if (rc == 0)
@@ -226,6 +228,8 @@ static int set_up(struct jobfile *jf, const struct jobfile_options *o, const str
         rc = system_tables_complete(jf->db, e);
     if (rc == 0 && jf->plan != NULL)
         rc = sink_queues_declare(jf->db, jf->plan, e);
+    if (rc == 0)
+        rc = view_maintenance_open(jf, e);
     if (rc == 0)
         rc = take_over(jf, e);
     if (rc == 0)
@@ -476,6 +480,7 @@ void jobfile_close(struct store *s)
     history_unload(jf);
     changes_unload(jf);
     mirror_capture_unload(jf);
+    view_maintenance_unload(jf);
     hook_unload(jf);
     states_unload(jf);
     deliveries_unload(jf);

@@ -231,7 +231,6 @@ struct jobfile {
     struct view_changes *view_changes; // the changelogs of views (views/view_changes.h)
     struct view_counters *view_counters; // statistics for status and metrics
     struct view_deltas *view_deltas;     // the changed rows, for live queries
-    int64_t refresh_micros;              // the time that the open step has spent refreshing
 };
 
 static inline struct jobfile *jobfile_of(struct store *s)

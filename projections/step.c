@@ -5,7 +5,7 @@
 //   begin            BEGIN IMMEDIATE; nobody else may have written since it was opened
 //   savepoint...     one per record whose path writes rows at once; only counted in an
 //                    optimistic step (tables/write_back.h)
-//   commit           marks, owner_epoch, offsets compared and set, commit row, COMMIT
+//   commit           views, marks, owner_epoch, offsets compared and set, commit row, COMMIT
 //
 // How it fails. An error of a record leaves the transaction open; the caller rolls back to its
 // savepoint. An error of the machine ends in abort: the file is as it was before begin, and what
@@ -20,6 +20,7 @@
 #include "projections/tables/history.h"
 #include "projections/tables/write_back.h"
 #include "projections/shadow_version_outputs.h"
+#include "projections/views/view_maintenance.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
@@ -51,7 +52,7 @@ static bool step_is_sound(const struct jobfile *jf)
            now->outbox_id - save->counts.outbox_id >= (int64_t)(jf->n_added - save->n_added);
 }
 
-static void forget_step(struct jobfile *jf)
+static void forget_step(struct jobfile *jf, bool committed)
 {
     jf->in_step = false;
     jf->n_saves = 0;
@@ -60,6 +61,7 @@ static void forget_step(struct jobfile *jf)
     changes_forget(jf);
     history_forget(jf);
     mirror_capture_forget(jf);
+    view_maintenance_end_step(jf, committed);
 }
 
 static void step_abort(struct store *s)
@@ -73,7 +75,7 @@ static void step_abort(struct store *s)
     expire_forget(jf);
     states_taken_back(jf);
     jf->counts = jf->committed;
-    forget_step(jf);
+    forget_step(jf, false);
     DEBUG_ASSERT(step_is_sound(jf));
 }
 
@@ -170,6 +172,8 @@ static int step_savepoint(struct store *s, struct err *e)
     if (rc == 0)
         jf->saves[jf->n_saves++] =
             (struct jf_savepoint){.counts = jf->counts, .n_added = jf->n_added, .mark = mark};
+    if (rc == 0 && jf->refresh != NULL)
+        view_maintenance_savepoint(jf, &jf->saves[jf->n_saves - 1]);
     DEBUG_ASSERT(step_is_sound(jf));
     return jf_error(jf, rc, e);
 }
@@ -201,6 +205,7 @@ static int step_rollback_to(struct store *s, struct err *e)
     DEBUG_ASSERT(step_is_sound(jf));
     if (save->mark != WRITE_BACK_REAL_SAVEPOINT)
         return write_back_rollback(jf, save->mark, e);
+    view_maintenance_rollback_to(jf, save);
     return jf_error(jf, db_rollback_to(jf->db, e), e);
 }
 
@@ -251,6 +256,8 @@ static int write_all(struct jobfile *jf, const struct store_commit *c, int64_t i
 
     if (rc == 0)
         rc = write_back_flush(jf, e);
+    if (rc == 0)
+        rc = view_maintenance_before_commit(jf, e);
     if (rc == 0)
         rc = mirror_capture_flush(jf, e);
     if (rc == 0)
@@ -313,7 +320,7 @@ static int step_commit(struct store *s, const struct store_commit *c, int64_t *c
     jf->commit_id = id;
     jf->unused_state = false;
     jf->committed = jf->counts;
-    forget_step(jf);
+    forget_step(jf, true);
     s->spare_bytes = (size_t)db_spare_cache(jf->db);
     s->rewrites_pages = db_commit_rewrote_pages(jf->db);
     if (commit_id != NULL)

@@ -273,6 +273,25 @@ static const struct system_column history_writes[] = {
     {"columns", "TEXT", "", "The columns that the write set, as `,a,b,`, or `*` for all."},
 };
 
+static const struct system_column view_errors[] = {
+    {"view", "TEXT", "NOT NULL", "The name of the materialized view."},
+    {"stage", "TEXT", "NOT NULL", "The table of the stage that failed, as in `leat explain`."},
+    {"key", "TEXT", "NOT NULL", "The key of the input row, group or partition, as a JSON array."},
+    {"message", "TEXT", "NOT NULL", "The message of the error."},
+    {"unit", "BLOB", "NOT NULL", "The same key in an internal encoding."},
+};
+
+static const struct system_column view_changes[] = {
+    {"id", "INTEGER", "PRIMARY KEY", "The position in the queue."},
+    {"view", "TEXT", "NOT NULL", "The name of the materialized view."},
+    {"time", "INTEGER", "",
+     "The event time of the change, in milliseconds since 1970. It is null if no record caused "
+     "it."},
+    {"key", "BLOB", "", "The key of the row, as MessagePack."},
+    {"old", "BLOB", "", "The row before the change, as MessagePack, or null for an insert."},
+    {"new", "BLOB", "", "The row after the change, as MessagePack, or null for a deletion."},
+};
+
 static const struct system_column late[] = {
     {"op", "TEXT", "", "The id of the operator for which the record was late."},
     {"slot", "INTEGER", "",
@@ -517,6 +536,14 @@ static const struct system_table tables[] = {
            "The results of the commands of entities, by which a repeated command is recognized. "
            "Expired rows are deleted."),
      .indexes = "CREATE UNIQUE INDEX IF NOT EXISTS _leat_results_key ON _leat_results (user, key);",
+     .created = CREATED_IF_MISSING},
+    {TABLE("_leat_view_errors", view_errors,
+           "The input rows, groups and partitions on which the SQL of a materialized view fails. "
+           "They contribute no rows to the view, and are retried when they change."),
+     .key = "stage, unit", .created = CREATED_IF_MISSING},
+    {TABLE("_leat_view_changes", view_changes,
+           "The changes of materialized views that did not fit into their commit. The job emits "
+           "them before it reads more input."),
      .created = CREATED_IF_MISSING},
     {TABLE("_leat_columns", columns,
            "The type that each column of the job's tables was declared with. SQLite itself only "

@@ -19,6 +19,7 @@
 
 #include "projections/tables/computed_columns.h"
 #include "projections/tables/hook.h"
+#include "projections/views/view_changes.h"
 #include "runtime/base/heap.h"
 
 struct change {
@@ -46,9 +47,9 @@ static bool changes_are_sound(const struct changes *ch)
 }
 
 // A whole number may be stored as an integer in a column of reals.
-static struct value cell_value(sqlite3_value *v, const struct column *c, struct arena *a)
+struct value changes_cell_value(struct value stored, const struct column *c, struct arena *a)
 {
-    struct value stored = hook_value(v, a), decoded;
+    struct value decoded;
 
     if (c->type == LOGICAL_REAL && stored.type == VALUE_INT)
         return value_float((double)stored.i);
@@ -89,7 +90,7 @@ static int read_row(const struct jobfile *jf, int table, sqlite3 *h, enum side s
                              : sqlite3_preupdate_new(h, place, &v);
         if (rc != SQLITE_OK)
             return rc == SQLITE_NOMEM ? LEAT_ENOMEM : LEAT_EIO;
-        o->values[i] = cell_value(v, &t->columns[i], &ch->arena);
+        o->values[i] = changes_cell_value(hook_value(v, &ch->arena), &t->columns[i], &ch->arena);
     }
     *out = (struct value){.type = VALUE_OBJECT, .object = o};
     return 0;
@@ -184,8 +185,12 @@ static int watch_as(struct jobfile *jf, int table, enum hook_reader reader, hook
 
 int changes_watch(struct tables *tables, int table, struct err *e)
 {
-    return watch_as(container_of(tables, struct jobfile, tables), table, HOOK_CHANGES, changes_note,
-                    e);
+    struct jobfile *jf = container_of(tables, struct jobfile, tables);
+
+    if (jf->ddl.tables[table].view == NULL)
+        return watch_as(jf, table, HOOK_CHANGES, changes_note, e);
+    view_changes_watch(jf, table);
+    return 0;
 }
 
 static struct value key_of(const struct jobtable *t, const struct value *row, struct arena *a)

@@ -17,4 +17,7 @@ void changes_undo(struct jobfile *jf, size_t mark);
 void changes_forget(struct jobfile *jf); // empties the queue, as after a rollback
 void changes_unload(struct jobfile *jf);
 
+// Converts a stored value to the value that a change has for a column of that type.
+struct value changes_cell_value(struct value stored, const struct column *c, struct arena *a);
+
 #endif

@@ -22,6 +22,7 @@
 #include "projections/sql/inferred_types.h"
 #include "projections/tables/history.h"
 #include "projections/tables/table_ttl.h"
+#include "projections/views/view_tables.h"
 #include "runtime/base/sql_text.h"
 #include "projections/sql/sql_types.h"
 #include "projections/sql/wide_decimal.h"
@@ -501,7 +502,8 @@ static int check_foreign_keys(struct db *db, const struct ddl *d, const struct j
     for (int i = 0; i < t->n_fks; i++) {
         bool found = false;
         for (int j = 0; j < d->n_tables; j++)
-            found = found || strcasecmp(d->tables[j].name, t->fks[i].parent) == 0;
+            found = found || (d->tables[j].create != NULL && // NULL: a materialized view
+ strcasecmp(d->tables[j].name, t->fks[i].parent) == 0);
         if (!found)
             return err_set(e, LEAT_ELOAD,
                            "it references the table %s, which this job does not have",
@@ -625,12 +627,15 @@ static int build_tables(struct db *db, const struct plan *p, struct arena *a, st
     out->tables = arena_zalloc(a, (size_t)(p->n_tables + 1) * sizeof *out->tables);
     for (int i = 0; i < p->n_tables && rc == 0; i++) {
         struct draft d = {.plan = &p->tables[i], .arena = a};
-        rc = build_table(db, &d, &out->tables[out->n_tables++], e);
+        out->tables[out->n_tables++].name = p->tables[i].name;
+        rc = p->tables[i].select == NULL ? build_table(db, &d, &out->tables[i], e) : 0;
         buf_deinit(&d.sql);
         if (rc < 0)
             return blame(p, p->tables[i].line, "table", p->tables[i].name, rc, e);
     }
     for (int i = 0; i < out->n_tables; i++) {
+        if (p->tables[i].select != NULL)
+            continue;
         rc = read_foreign_keys(db, &out->tables[i], a, e);
         if (rc == 0)
             rc = check_foreign_keys(db, out, &out->tables[i], e);
@@ -685,6 +690,23 @@ static int build_time_indexes(struct db *db, const struct jobtable *t, struct ar
     return rc;
 }
 
+static int build_declared_indexes(struct db *db, const struct plan *p, int table, struct arena *a,
+                                  struct ddl *out, struct err *e)
+{
+    const struct plan_table *t = &p->tables[table];
+
+    for (int i = 0; i < t->n_indexes; i++) {
+        struct jobindex *x = &out->indexes[out->n_indexes++];
+
+        *x = (struct jobindex){.declared = &t->indexes[i], .table = table};
+        int rc = build_index(db, &out->tables[table], &t->indexes[i], a, x, e);
+        if (rc < 0)
+            return blame(p, t->indexes[i].line, t->select ? "index of view" : "index of table",
+                         t->name, rc, e);
+    }
+    return 0;
+}
+
 static int build_indexes(struct db *db, const struct plan *p, struct arena *a, struct ddl *out,
                          struct err *e)
 {
@@ -694,20 +716,50 @@ static int build_indexes(struct db *db, const struct plan *p, struct arena *a, s
         n += p->tables[i].n_indexes;
     out->indexes = arena_zalloc(a, (size_t)(n + 1) * sizeof *out->indexes);
     for (int i = 0; i < p->n_tables; i++) {
-        const struct plan_table *t = &p->tables[i];
-        for (int j = 0; j < t->n_indexes; j++) {
-            struct jobindex *x = &out->indexes[out->n_indexes++];
-
-            *x = (struct jobindex){.declared = &t->indexes[j], .table = i};
-            rc = build_index(db, &out->tables[i], &t->indexes[j], a, x, e);
-            if (rc < 0)
-                return blame(p, t->indexes[j].line, "index of table", t->name, rc, e);
-        }
+        rc = p->tables[i].select == NULL ? build_declared_indexes(db, p, i, a, out, e) : 0;
+        if (rc < 0)
+            return rc;
         rc = build_time_indexes(db, &out->tables[i], a, out, e);
         if (rc < 0)
-            return blame(p, t->line, "ttl of table", t->name, rc, e);
+            return blame(p, p->tables[i].line, "ttl of table", p->tables[i].name, rc, e);
     }
     return 0;
+}
+
+static int build_materialized(struct db *db, const struct plan *p, int table, struct arena *a,
+                              struct ddl *out, struct err *e)
+{
+    const struct jobtable *t = &out->tables[table];
+    int rc = view_tables_compile(db, p, table, a, out, e);
+    const char *key = rc == 0 ? view_tables_key_index(t, a) : NULL;
+
+    if (key != NULL)
+        rc = build_own(db, arena_printf(a, "_leat_index_%s_key", t->name),
+                       arena_printf(a, "%s (%s)", db_quoted(t->name, a), key), a, out, e);
+    if (rc < 0)
+        return blame(p, p->tables[table].line, "view", t->name, rc, e);
+    return build_declared_indexes(db, p, table, a, out, e);
+}
+
+static int build_views(struct db *db, const struct plan *p, struct arena *a, struct ddl *out,
+                       struct err *e)
+{
+    int *order, n = view_tables_order(p, a, &order, e), rc = n < 0 ? n : 0;
+
+    out->views = arena_zalloc(a, (size_t)(p->n_views + 1) * sizeof *out->views);
+    for (const struct plan_view *v = p->views; out->n_views < p->n_views; v++)
+        out->views[out->n_views++] = (struct jobview){.name = v->name, .sql = v->sql};
+    for (int k = 0; k < n && rc == 0; k++) {
+        int i = order[k] - p->n_tables;
+
+        if (i < 0)
+            rc = build_materialized(db, p, order[k], a, out, e);
+        else if ((rc = build_view(db, &p->views[i], a, &out->views[i], e)) < 0)
+            return blame(p, p->views[i].line, "view", p->views[i].name, rc, e);
+        else
+            convert_view(db, out, a, &out->views[i]);
+    }
+    return rc;
 }
 
 int ddl_build(struct db *scratch, const struct plan *p, struct arena *a, struct ddl *out,
@@ -725,12 +777,5 @@ int ddl_build(struct db *scratch, const struct plan *p, struct arena *a, struct 
         rc = history_build(scratch, p, a, out, e);
     if (rc == 0)
         rc = build_indexes(scratch, p, a, out, e);
-    out->views = arena_zalloc(a, (size_t)(p->n_views + 1) * sizeof *out->views);
-    for (int i = 0; i < p->n_views && rc == 0; i++) {
-        rc = build_view(scratch, &p->views[i], a, &out->views[out->n_views++], e);
-        if (rc < 0)
-            return blame(p, p->views[i].line, "view", p->views[i].name, rc, e);
-        convert_view(scratch, out, a, &out->views[i]);
-    }
-    return rc;
+    return rc == 0 ? build_views(scratch, p, a, out, e) : rc;
 }

@@ -314,6 +314,9 @@ static int rows_prepare(struct tables *tables, const struct table_shape *shape,
     int rc;
 
     ASSERT(shape->table >= 0 && shape->table < jf->ddl.n_tables);
+    if (jf->ddl.tables[shape->table].view != NULL)
+        return err_set(e, LEAT_EINVAL, "view %s is read-only: write the tables that it reads",
+                       jf->ddl.tables[shape->table].name);
     a = heap_zalloc(sizeof *a);
     *a = (struct table_action){.jf = jf,
                                .t = &jf->ddl.tables[shape->table],

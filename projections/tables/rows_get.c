@@ -5,6 +5,7 @@
 #include "projections/tables/history.h"
 #include "projections/tables/rows.h"
 #include "projections/tables/write_back.h"
+#include "projections/views/view_maintenance.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/sql_text.h"
 
@@ -85,7 +86,8 @@ int rows_get_now(struct tables *tables, const struct table_moment *m, struct are
     if (m->n_key != t->n_pk)
         return err_set(e, LEAT_EINVAL, "table %s: the primary key has %d column%s, not %d", t->name,
                        t->n_pk, plural(t->n_pk), m->n_key);
-    rc = write_back_get(jf, m, a, row, e);
+    rc = t->view != NULL ? view_maintenance_before_get(jf, m->table, e)
+                         : write_back_get(jf, m, a, row, e);
     arena_reset(&jf->scratch);
     if (rc == 0)
         rc = rows_get_stored(jf, m->table, m->key, a, row, e);

@@ -13,6 +13,7 @@
 #include "projections/tables/rows.h"
 #include "projections/tables/write_back.h"
 #include "projections/sql/wide_decimal.h"
+#include "projections/views/view_maintenance.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/time_limit.h"
@@ -28,13 +29,21 @@ const struct jobtable *rows_table_named(const struct ddl *d, const char *name)
     return NULL;
 }
 
-// Returns whether the table is the job's, and not one of which every shard has the same copy.
+// Returns whether the table is the job's, and neither a view nor the same in every shard.
 static bool is_writable(const struct jobfile *jf, const char *name)
 {
     for (int i = 0; i < jf->plan->n_tables; i++)
-        if (jf->plan->tables[i].broadcast && strcasecmp(jf->plan->tables[i].name, name) == 0)
+        if ((jf->plan->tables[i].broadcast || jf->plan->tables[i].select != NULL) && strcasecmp(jf->plan->tables[i].name, name) == 0)
             return false;
     return rows_table_named(&jf->ddl, name) != NULL;
+}
+
+// Returns whether the table is a materialized view that is current only at a commit.
+static bool lags(const struct jobfile *jf, const char *name)
+{
+    const struct jobtable *t = rows_table_named(&jf->ddl, name);
+
+    return t != NULL && jf->plan->tables[t - jf->ddl.tables].over_aggregate;
 }
 
 static bool may(void *ctx, const struct db_access *a)
@@ -43,7 +52,7 @@ static bool may(void *ctx, const struct db_access *a)
 
     switch (a->kind) {
     case DB_ACCESS_READ:
-        return query_may(&jf->ddl, a);
+        return query_may(&jf->ddl, a) && !lags(jf, a->table);
     case DB_ACCESS_INSERT:
     case DB_ACCESS_DELETE:
         return is_writable(jf, a->table);
@@ -183,6 +192,9 @@ static int find_statement(struct jobfile *jf, struct bytes sql, struct db_stmt *
                       "only the job's own tables and SQL's pure functions are allowed here%s",
                       plan_is_sharded(jf->plan)
                           ? ", and no writes to a table that every shard has whole"
+                      : jf->refresh != NULL
+                          ? "; materialized views are read-only, and those over the table of an "
+                            "aggregate cannot be read here"
                           : "");
     return rc;
 }
@@ -295,6 +307,8 @@ int rows_sql(struct tables *tables, struct bytes sql, const struct value *params
     bool reads;
     int rc = write_back_flush(jf, e);
 
+    if (rc == 0 && jf->refresh != NULL)
+        rc = view_maintenance_before_sql(jf, sql, e);
     if (rc < 0)
         return rc;
     rc = find_statement(jf, sql, &s, e);

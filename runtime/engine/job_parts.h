@@ -44,6 +44,7 @@ struct step_timing {
     int64_t gap;             // records between the last reading and that one
     int64_t last_ms;         // the last reading, in ms since collect_started
     int64_t write_started;   // ns when its flush began
+    int64_t refresh_cap;     // the most records that the refresh of views allows; 0: any number
     int64_t write_ms;        // time of the last step's flush and commit, plus this step's begin
 };
 

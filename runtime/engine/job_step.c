@@ -9,8 +9,9 @@
 //     retries, ticks
 //     records         merged, until full; rounds of deadlines come before or between them
 //     settle          what waits for the end of the step goes out
-//     flush, write    buffered rows of tables; operators' rows;
-//                     outbox, deliveries, samples, counters; marks of what was published
+//     flush           buffered rows of tables; operators' rows
+//     views           materialized views are refreshed; if they emit changes, again from settle
+//     write           outbox, deliveries, samples, counters; marks of what was published
 //   commit            with the offsets (job_commit.c)
 //
 // Any failure between begin and commit goes through fail(): abort, everything in memory back to
@@ -25,6 +26,7 @@
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/input/partition_idleness.h"
 #include "runtime/engine/output/routed_topics.h"
+#include "runtime/engine/view_store.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/plural.h"
 
@@ -219,9 +221,10 @@ static int64_t look_at_clock(struct job *j)
 static int64_t records_cap(const struct job *j)
 {
     int64_t write_ms = j->mode.dictates_steps ? INT64_MAX : j->timing.write_ms;
-
-    return step_collect_records(j->plan->commit.records,
+    int64_t cap = step_collect_records(j->plan->commit.records,
                                 j->run.out.n < STEP_RECORDS_MAX ? write_ms : 0);
+
+    return j->timing.refresh_cap > 0 && j->timing.refresh_cap < cap ? j->timing.refresh_cap : cap;
 }
 
 static bool full(struct job *j)
@@ -369,6 +372,43 @@ static int flush_tables(struct job *j, int rc, struct err *e)
     return flushed;
 }
 
+// Refreshes the materialized views and emits their changes, which may write tables again. Sets the
+// phase to which an error belongs.
+static int maintain_views(struct job *j, enum step_phase *phase, struct err *e)
+{
+    enum { ROUNDS_MAX = 100 };
+    int64_t refresh_ms = 0;
+    int rc;
+
+    for (int round = 0;; round++) {
+        int64_t started = clock_mono_ns(j->config.clock);
+
+        *phase = STEP_COMMIT;
+        rc = j->store->views->refresh(j->store, e);
+        refresh_ms += elapsed_ms(j, started);
+        if (rc != 0)
+            return rc;
+        *phase = STEP_RECORDS;
+        j->run.arena = &j->arena;
+        rc = run_view_changes(&j->run, e);
+        if (rc != 1)
+            break;
+        if (round == ROUNDS_MAX + j->plan->n_tables) // each view takes a round of its own
+            return err_set(e, LEAT_ESTOPPED,
+                           "the changes of a materialized view cause further changes in an endless "
+                           "loop: a function after its changes() writes a table that it reads");
+        if ((rc = settle(j, e)) != 0)
+            return rc;
+        *phase = STEP_FLUSH;
+        if ((rc = run_flush(&j->run, e)) != 0)
+            return rc;
+    }
+    if (!j->mode.dictates_steps && j->step_records > 0)
+        j->timing.refresh_cap = step_refresh_cap(j->timing.refresh_cap, j->step_records, refresh_ms,
+                                                 j->plan->commit.every_ms);
+    return rc;
+}
+
 // Old outbox rows leave before new ones come.
 static int write_all(struct job *j, struct err *e)
 {
@@ -428,8 +468,11 @@ static int transaction(struct job *j, bool *worked, struct err *e)
     if (rc != 0)
         return fail(j, STEP_RECORDS, rc, e);
     rc = run_flush(&j->run, e);
+    enum step_phase phase = STEP_FLUSH;
+    if (rc == 0 && j->store->views != NULL)
+        rc = maintain_views(j, &phase, e);
     if (rc != 0)
-        return fail(j, STEP_FLUSH, rc, e);
+        return fail(j, phase, rc, e);
     if (j->mode.dictates_steps) // a replay's topics are not real, so they open at once
         rc = outputs_open(&j->run.out, j->config.publisher, e);
     else if (j->mode.take_outputs == NULL && routed_topics_request(&j->run.out))

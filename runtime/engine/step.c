@@ -36,7 +36,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/engine/class.h"
 
-enum { COLLECT_PER_WRITE = 4 };
+enum { COLLECT_PER_WRITE = 4, REFRESH_RECORDS_MIN = 1000 };
 
 enum step_verdict step_judge(enum step_phase phase, int rc, bool careful)
 {
@@ -71,6 +71,19 @@ int64_t step_collect_records(int64_t written, int64_t write_ms)
         return written;
     write_ms = write_ms < (int64_t)10 * STEP_MS_MAX ? write_ms : (int64_t)10 * STEP_MS_MAX;
     return STEP_RECORDS_MAX / STEP_MS_MAX * step_collect_ms(STEP_MS_MAX, write_ms);
+}
+
+// The lower bound keeps the cost of a large fan-out, which is the same for one record as for many,
+// from being paid for each record.
+int64_t step_refresh_cap(int64_t cap, int64_t records, int64_t refresh_ms, int64_t every_ms)
+{
+    if (refresh_ms > every_ms) {
+        cap = records * every_ms / refresh_ms;
+        return cap > REFRESH_RECORDS_MIN ? cap : REFRESH_RECORDS_MIN;
+    }
+    if (refresh_ms > every_ms / 2 || records < cap)
+        return cap;
+    return cap < STEP_RECORDS_MAX ? 2 * cap : 0;
 }
 
 bool step_full(const struct step_size *s, const struct step_caps *c)

@@ -46,6 +46,9 @@ int64_t step_collect_ms(int64_t every_ms, int64_t write_ms);
 // How many records a step may take when the last one took so long to write. `written` is the job's
 // commit.records, or 0.
 int64_t step_collect_records(int64_t written, int64_t write_ms);
+// Returns the cap of records after a step of `records` whose materialized views took `refresh_ms`
+// to refresh. `cap` is the previous result, and 0 stands for no cap.
+int64_t step_refresh_cap(int64_t cap, int64_t records, int64_t refresh_ms, int64_t every_ms);
 
 bool step_full(const struct step_size *s, const struct step_caps *c);
 

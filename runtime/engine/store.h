@@ -317,7 +317,6 @@ struct store {
     struct delivery_store *deliveries; // NULL: the store cannot queue deliveries for sinks
     const struct result_store *results; // the results of commands; may be NULL without entities
     const struct view_store *views; // materialized views (view_store.h); NULL if the job has none
-    int64_t refresh_micros;         // how long the last committed step spent refreshing them
     struct uuid incarnation;
     int64_t owner_epoch;
     int64_t producer_id; // the producer id of this incarnation, from PRODUCER_ID_RESERVED up

@@ -177,6 +177,14 @@ static const struct setting index_settings[] = {
     {0},
 };
 
+static const struct setting key_column_settings[] = {
+    {SETTING("name", TEXT, struct plan_key_column, name), .flags = SETTING_DERIVED},
+    {0},
+};
+
+// The settings that a job cannot write for a table are those of a materialized view.
+#define OF_VIEW (SETTING_DERIVED | SETTING_UNSTORED)
+
 static const struct setting table_settings[] = {
     {SETTING("name", TEXT, struct plan_table, name), .flags = SETTING_ARGUMENT | SETTING_REQUIRED,
      .about = "Letters, digits and `_`, not beginning with `_leat` or `sqlite_`."},
@@ -205,6 +213,10 @@ static const struct setting table_settings[] = {
                      "orders:into(seen)"},
     {SETTING("dropped", TEXT, struct plan_table, dropped),
      .flags = SETTING_DERIVED | SETTING_WHEN | SETTING_UNSTORED},
+    {SETTING("select", TEXT, struct plan_table, select), .flags = OF_VIEW},
+    {SETTING_ARRAY("key", LIST, struct plan_table, key, n_key), .flags = OF_VIEW,
+     .rows = key_column_settings, .element_size = sizeof(struct plan_key_column)},
+    {SETTING("full_scan", FLAG, struct plan_table, full_scan), .flags = OF_VIEW},
     SETTING_LINE(struct plan_table),
     {0},
 };
@@ -214,18 +226,40 @@ const struct word declaration_table = {
     .example = SEEN "orders:into(seen)", .settings = table_settings,
     .size = sizeof(struct plan_table)};
 
+// The start of an example of a materialized view.
+#define BUYERS                                                                                     \
+    SEEN "orders:into(seen)\n"                                                                     \
+         "view \"buyers\" [[ select customer, count(*) as n from seen group by customer ]]\n"
+
 static const struct setting view_settings[] = {
     {SETTING("name", TEXT, struct plan_view, name), .flags = SETTING_ARGUMENT | SETTING_REQUIRED,
      .about = "The name of the view in SQL."},
     {SETTING("sql", TEXT, struct plan_view, sql), .flags = SETTING_ARGUMENT | SETTING_REQUIRED,
      .about = "The `select` statement."},
+    {SPELLING("materialized"), .type = "boolean",
+     .about = "Stores the view's rows, and updates them incrementally in each commit. The view is "
+              "then a read-only table, also for `:join`, `:changes()` and `ctx.db`.",
+     .example = BUYERS "  { materialized = true, key = \"customer\" }"},
+    {SPELLING("key"), .type = "string|string[]",
+     .about = "The columns that identify a row of a materialized view. Only an aggregate without "
+              "`group by` has none.",
+     .example = BUYERS "  { materialized = true, key = { \"customer\" } }"},
+    {SPELLING("index"), .type = "string[]",
+     .about = "The indexes of a materialized view, written as for a table.",
+     .example = BUYERS "  { materialized = true, key = \"customer\", index = { \"n desc\" } }"},
+    {SPELLING("full_scan"), .type = "boolean",
+     .about = "Permits a materialized view in which one change can require reading a whole table.",
+     .example = SEEN "orders:into(seen)\n"
+                     "view \"newest\" [[ select id from seen where at = (select max(at) from "
+                     "seen) ]]\n"
+                     "  { materialized = true, key = \"id\", full_scan = true }"},
     SETTING_LINE(struct plan_view),
     {0},
 };
 
 const struct word declaration_view = {
-    DECLARATION("view", FILE, FILE),
-    .about = "Declares an SQL view over the job's tables.",
+    DECLARATION("view", FILE, TABLE),
+    .about = "Declares an SQL view over the job's tables, or a materialized view.",
     .example = "orders:into(totals)\n"
                "view \"large\" [[ select customer from totals where amount > 50 ]]",
     .settings = view_settings,

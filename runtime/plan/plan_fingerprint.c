@@ -82,7 +82,8 @@ void plan_pass_fingerprints(struct plan *p)
     for (int i = 0; i < p->n_nodes; i++)
         buf_append_be64(&b, p->nodes[i].fingerprint);
     for (int i = 0; i < p->n_tables; i++)
-        buf_printf(&b, "%s(%s)", p->tables[i].name, p->tables[i].body);
+        buf_printf(&b, "%s(%s)", p->tables[i].name,
+                   p->tables[i].select != NULL ? p->tables[i].select : p->tables[i].body);
     p->fingerprint = bytes_hash(buf_bytes(&b), 0);
     buf_deinit(&b);
 }

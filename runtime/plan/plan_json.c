@@ -52,6 +52,14 @@ static void table_json(const struct plan_table *t, struct buf *out)
     for (int i = 0; i < t->n_indexes; i++)
         json_put_text(out, NULL, t->indexes[i].sql);
     json_put_close(out, ']');
+    if (t->select != NULL) {
+        json_put_text(out, "select", t->select);
+        json_put_bool(out, "full_scan", t->full_scan);
+        json_put_open(out, "key", '[');
+        for (int i = 0; i < t->n_key; i++)
+            json_put_text(out, NULL, t->key[i].name);
+        json_put_close(out, ']');
+    }
     json_put_close(out, '}');
 }
 

@@ -37,7 +37,7 @@ static void lint_unread(struct plan *p, struct plan_node *n)
 
 static void lint_unwritten(struct plan *p, int table)
 {
-    bool written = false;
+    bool written = p->tables[table].select != NULL;
 
     for (int i = 0; i < p->n_nodes; i++)
         written = written || !p->nodes[i].native || plan_node_writes(&p->nodes[i], table);

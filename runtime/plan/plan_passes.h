@@ -8,6 +8,8 @@
 #include "runtime/plan/plan_errors.h"
 #include "runtime/plan/operator_definition.h"
 
+// Finds the tables that each materialized view reads, and rejects writes to such a view.
+int plan_pass_view_sources(struct plan *p, struct err *e) LEAT_CHECKED;
 // Makes the writers of a table the inputs of its changes().
 int plan_pass_writers(struct plan *p, struct err *e) LEAT_CHECKED;
 // Puts each node after its inputs, otherwise in file order, and lists the readers of each port.
@@ -25,6 +27,8 @@ int plan_key_names(struct plan *p, struct plan_node *n, struct err *e) LEAT_CHEC
 int plan_pass_names(struct plan *p, struct err *e) LEAT_CHECKED;
 // Finds or creates the tables of aggregates.
 int plan_pass_tables(struct plan *p, struct err *e) LEAT_CHECKED;
+// Finds the materialized views over the tables of aggregates, and rejects joins with them.
+int plan_pass_view_readers(struct plan *p, struct err *e) LEAT_CHECKED;
 // Finds the nodes that changelog rows reach, and rejects those that cannot handle row updates.
 int plan_pass_changelog(struct plan *p, struct err *e) LEAT_CHECKED;
 // Rejects a plan whose shards would compute other results than one job, and finds the inputs that

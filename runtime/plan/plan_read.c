@@ -57,10 +57,18 @@ static int fill_index(struct plan_reader *r, const struct value *from, void *ite
     return 0;
 }
 
+static int fill_column(struct plan_reader *r, const struct value *from, void *item, struct err *e)
+{
+    if (from->type != VALUE_TEXT)
+        return damaged("column", e);
+    *(const char **)item = (const char *)arena_copy(r->arena, from->s).p;
+    return 0;
+}
+
 static int fill_table(struct plan_reader *r, const struct value *from, void *item, struct err *e)
 {
     struct plan_table *t = item;
-    void *indexes = NULL;
+    void *indexes = NULL, *key = NULL;
     int rc;
 
     t->name = json_get_text(from, "name", NULL, r->arena);
@@ -74,6 +82,12 @@ static int fill_table(struct plan_reader *r, const struct value *from, void *ite
     rc = list_of(r, from, &(struct plan_list){"indexes", sizeof(struct plan_index), fill_index},
                  &indexes, &t->n_indexes, e);
     t->indexes = indexes;
+    t->select = json_get_text(from, "select", NULL, r->arena);
+    t->full_scan = json_get_flag(from, "full_scan", r->arena);
+    if (rc == 0 && t->select != NULL)
+        rc = list_of(r, from, &(struct plan_list){"key", sizeof *t->key, fill_column}, &key,
+                     &t->n_key, e);
+    t->key = key;
     return rc;
 }
 
@@ -103,14 +117,6 @@ static int fill_param(struct plan_reader *r, const struct value *from, void *ite
     if (rc == 0)
         p->fallback = value_copy(&fallback, r->arena);
     return rc;
-}
-
-static int fill_column(struct plan_reader *r, const struct value *from, void *item, struct err *e)
-{
-    if (from->type != VALUE_TEXT)
-        return damaged("column", e);
-    *(const char **)item = (const char *)arena_copy(r->arena, from->s).p;
-    return 0;
 }
 
 static int fill_query(struct plan_reader *r, const struct value *from, void *item, struct err *e)

@@ -2,6 +2,7 @@
 //
 // The compiler passes that turn the loader's nodes into a plan that the engine can run:
 //
+//   view sources  finds the tables that materialized views read
 //   writers       makes the writers of a table the inputs of its changes()
 //   checks        each operator validates its settings
 //   order         sorts the nodes topologically and finds the readers of each port
@@ -9,6 +10,7 @@
 //                 input types, and names the key parts
 //   names         assigns operator ids
 //   tables        merges an aggregate with the table that shows its results
+//   view readers  rejects joins with materialized views over the tables of aggregates
 //   changelog     finds the nodes that the rows of changelog sources reach
 //   shards        checks that a job with shards groups its records by their partition key
 //   uses          finds the fields of its subjects that the job uses
@@ -128,7 +130,9 @@ int plan_finish(struct plan *p, struct err *e)
 
     for (int i = 0; i < p->n_tables; i++)
         p->tables[i].aggregate = -1;
-    rc = plan_pass_writers(p, e);
+    rc = plan_pass_view_sources(p, e);
+    if (rc == 0)
+        rc = plan_pass_writers(p, e);
     if (rc == 0)
         rc = check_plan(p, e);
     if (rc == 0)
@@ -141,6 +145,8 @@ int plan_finish(struct plan *p, struct err *e)
         rc = plan_pass_names(p, e);
     if (rc == 0)
         rc = plan_pass_tables(p, e);
+    if (rc == 0)
+        rc = plan_pass_view_readers(p, e);
     if (rc == 0)
         rc = plan_pass_changelog(p, e);
     if (rc == 0 && plan_is_sharded(p))

@@ -7,12 +7,26 @@
 // What stands after changes() cannot stand before it too. A function there is left out (that it
 // does not write this table is checked as it runs: the engine bounds how long one record may go
 // on), an into or an action there would feed itself and is refused.
+//
+// The writers of a materialized view are those of the tables that it reads.
 #include "runtime/plan/plan_passes.h"
 
-static bool writes_table(const struct plan *p, const struct plan_node *n, int table)
+static bool writes_table(const struct plan *p, const struct plan_node *n, const char *name)
 {
-    return plan_node_writes(n, table) || (n->kind == NODE_INTO && n->into.name != NULL &&
-                                          strcmp(n->into.name, p->tables[table].name) == 0);
+    int table = plan_table_find(p, name); // -1 for the table of an aggregate that is generated later
+
+    return (table >= 0 && plan_node_writes(n, table)) ||
+           (n->kind == NODE_INTO && n->into.name != NULL && strcmp(n->into.name, name) == 0);
+}
+
+// Returns the name of the table `t`, or of a source of the view `t`, if the node writes it.
+static const char *written_by(const struct plan *p, const struct plan_node *n,
+                              const struct plan_table *t)
+{
+    for (int i = 0; i < t->n_sources; i++)
+        if (writes_table(p, n, t->sources[i]))
+            return t->sources[i];
+    return writes_table(p, n, t->name) ? t->name : NULL;
 }
 
 static bool reads_marked(const struct plan_node *n, const bool *marked)
@@ -42,13 +56,20 @@ static bool *mark_behind(struct plan *p, int from)
 static int stand_behind(struct plan *p, int index, struct err *e)
 {
     struct plan_node *n = &p->nodes[index];
+    const struct plan_table *t = &p->tables[n->changes.table];
     const bool *behind = mark_behind(p, index);
 
     n->inputs = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof *n->inputs);
     n->n_inputs = 0;
     for (int i = 0; i < p->n_nodes; i++) {
-        bool writes = writes_table(p, &p->nodes[i], n->changes.table);
+        const char *written = written_by(p, &p->nodes[i], t);
+        bool writes = written != NULL;
 
+        if (writes && behind[i] && t->select != NULL)
+            return plan_reject(p, t->line, e,
+                               "view %s: depends on itself: %s -> %s -> %s, because its changes() "
+                               "write table %s on line %d",
+                               t->name, t->name, written, t->name, written, p->nodes[i].line);
         if (writes && behind[i])
             return plan_reject(p, p->nodes[i].line, e,
                                "in %s: it writes table %s, whose changes() (line %d) are its "
@@ -58,6 +79,9 @@ static int stand_behind(struct plan *p, int index, struct err *e)
             (writes || plan_node_calls_lua(&p->nodes[i])))
             n->inputs[n->n_inputs++] = (struct plan_input){.node = i, .port = OUT_CHANGES};
     }
+    if (n->n_inputs == 0 && t->select != NULL)
+        return plan_reject(p, n->line, e, "in changes: nothing writes a table that view %s reads",
+                           t->name);
     if (n->n_inputs == 0)
         return plan_reject(p, n->line, e, "in changes: nothing writes table %s", n->changes.name);
     return 0;
@@ -75,6 +99,7 @@ int plan_pass_writers(struct plan *p, struct err *e)
         n->changes.table = plan_table_find(p, n->changes.name);
         if (n->changes.table < 0)
             return plan_reject(p, n->line, e, "in changes: unknown table \"%s\"", n->changes.name);
+        n->changes.latest |= p->tables[n->changes.table].select != NULL;
         rc = stand_behind(p, i, e);
     }
     return rc;

@@ -120,6 +120,7 @@ static void read_sql(struct plan_loader *r, int t)
     for (int i = 0; i < p->n_tables; i++) {
         p->tables[i].aggregate = -1;
         check_sql(r, "table", p->tables[i].name, p->tables[i].body, p->tables[i].line);
+        check_sql(r, "view", p->tables[i].name, p->tables[i].select, p->tables[i].line);
     }
     for (int i = 0; i < p->n_views; i++)
         check_sql(r, "view", p->views[i].name, p->views[i].sql, p->views[i].line);

@@ -133,31 +133,40 @@ for verb, w in pairs(declarations) do
 end
 stored = handle_kind("a table", methods.table)
 
+local function check_table_name(line, word, name)
+  if not name:match "^[%a_][%w_]*$" or name:lower():match "^_leat"
+      or name:lower():match "^sqlite_" then
+    fail(line,
+        "%s '%s': a name is letters, digits and _, and does not start with _leat or sqlite_",
+        word, name)
+  end
+  if plan.table_by_name[name] then fail(line, "%s '%s' is declared twice", word, name) end
+end
+
+-- Adds a table or a materialized view to the plan, and returns its handle.
+local function add_table(t)
+  plan.tables[#plan.tables + 1] = t
+  plan.table_by_name[t.name] = #plan.tables
+  return handle(stored, { name = t.name, line = t.line, index = #plan.tables })
+end
+
 local table_meta = { __metatable = false }
 table_meta.__call = function(_, name, ...)
   local line = at_load("table")
   text(line, "table", "the name", name)
-  if not name:match "^[%a_][%w_]*$" or name:lower():match "^_leat"
-      or name:lower():match "^sqlite_" then
-    fail(line,
-        "table '%s': a name is letters, digits and _, and does not start with _leat or sqlite_",
-        name)
-  end
-  if plan.table_by_name[name] then fail(line, "table '%s' is declared twice", name) end
+  check_table_name(line, "table", name)
   local more = expect_more(line, string.format('table "%s" has no columns: table "%s" [[ ... ]]',
       name, name))
   return given(line, "table", function(body)
     text(line, "table \"" .. name .. "\"", "the column list", body)
     more.done = true
-    local t = { name = name, columns = body, line = line, index = {} }
-    plan.tables[#plan.tables + 1] = t
-    plan.table_by_name[name] = #plan.tables
-    return handle(stored, { name = name, line = line, index = #plan.tables })
+    return add_table { name = name, columns = body, line = line, index = {} }
   end, ...)
 end
 stored.__call = function(h, written)
   local before = plan.tables[data[h].index]
   local line = before.line
+  if before.select then fail(line, "view takes no further argument") end
   local t, o = settings_of(line, declarations.table, before.name, before.columns, written)
   t.line, t.index, t.history = line, before.index, before.history
   t.dropped = before.dropped or before.ttl and not t.ttl and "ttl"
@@ -182,8 +191,46 @@ function words.view(name, ...)
     local v = settings_of(line, declarations.view, name, text(line, "view", "the select", sql))
     v.line = line
     plan.views[#plan.views + 1] = v
-    return handle(view_kind, { name = name, line = line })
+    return handle(view_kind, { name = name, line = line, view = v })
   end, ...)
+end
+
+-- Converts an option that is a list of strings to a list of { [field] = string }.
+local function string_list(line, option, field, written)
+  local list = {}
+  for i, s in ipairs(written or {}) do
+    list[i] = { [field] = text(line, "in view", "each element of " .. option, s), line = line }
+  end
+  for k in pairs(written or {}) do
+    if not list[k] then fail(line, "in view: %s must be a list of strings", option) end
+  end
+  return list
+end
+
+-- Takes the options of a view. A materialized view moves from plan.views to plan.tables.
+view_kind.__call = function(h, written)
+  local v = data[h].view
+  local line = v.line
+  if data[h].has_options then fail(line, "view takes no further argument") end
+  data[h].has_options = true
+  local _, o = settings_of(line, declarations.view, v.name, v.sql, written)
+  if not own_option(line, "view", o, "materialized", "boolean") then
+    for _, name in ipairs { "key", "index", "full_scan" } do
+      if o[name] ~= nil then fail(line, "view %s: %s needs materialized = true", v.name, name) end
+    end
+    return h
+  end
+  check_table_name(line, "view", v.name)
+  for i = #plan.views, 1, -1 do
+    if plan.views[i] == v then table.remove(plan.views, i) end
+  end
+  local key = type(o.key) == "string" and { o.key } or own_option(line, "view", o, "key", "table")
+  return add_table {
+    name = v.name, columns = "", select = v.sql, line = line,
+    key = string_list(line, "key", "name", key),
+    index = string_list(line, "index", "sql", own_option(line, "view", o, "index", "table")),
+    full_scan = own_option(line, "view", o, "full_scan", "boolean"),
+  }
 end
 
 local param_types = { text = true, integer = true, number = true, real = true, bool = true,

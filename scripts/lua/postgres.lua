@@ -44,5 +44,7 @@ local view_kind = handle_kind("a view", {
     s.line, s.of_view = line, true
     add_mirror(s, d.name)
   end,
-})
-view_kind.__call = function(h) fail(data[h].line, "view takes no further argument") end
+}, function(name)
+  if name == "changes" then return ': add { materialized = true, key = "..." } to the view' end
+  return host.suggest(name, { "postgres" })
+end)

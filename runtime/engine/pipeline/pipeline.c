@@ -10,7 +10,7 @@
 bool pipeline_suits(const struct plan *p)
 {
     for (int i = 0; i < p->n_tables; i++)
-        if (p->tables[i].ttl != NULL || p->tables[i].history != NULL)
+        if (p->tables[i].ttl != NULL || p->tables[i].history != NULL || p->tables[i].select != NULL)
             return false;
     for (int i = 0; i < p->n_nodes; i++)
         if (p->nodes[i].kind == NODE_CHANGES && p->nodes[i].changes.table >= 0)

@@ -376,6 +376,8 @@ int run_enter(struct run *r, int node, enum plan_port port, struct event *ev, st
         r->sp = false;
         rc = r->store->ops->release(r->store, e);
     }
+    if (rc == 0 && ev->time > r->latest_time)
+        r->latest_time = ev->time;
     if (r->tracer != NULL && rc == 0)
         rc = r->tracer->admitted(r->tracer, e);
     r->n_undo = 0;
@@ -444,6 +446,9 @@ void operator_waits(struct operator *o, int64_t ms)
 void run_begin(struct run *r, int64_t now)
 {
     r->now = now;
+    r->latest_time = INT64_MIN;
+    r->view_changes = 0;
+    r->views_full = false;
     outputs_begin(&r->out);
     DEBUG_ASSERT(run_is_sound(r));
 }

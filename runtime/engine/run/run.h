@@ -120,6 +120,11 @@ struct run {
     int64_t wait_ms; // how long the last record waits for a missing row; -1: the job's retries
     const struct plan_node *guilty; // where the last error came from
 
+    // For the changes of materialized views in the open step (run_views.c).
+    int64_t latest_time;  // the latest event time of a record, or INT64_MIN
+    int64_t view_changes; // the number that have been emitted
+    bool views_full;      // the step has no room for more
+
     struct delivery_buffer *deliveries; // the job owns it; NULL for a plan without sinks
     struct outputs out;
     struct outputs_mark out_start; // where the outputs of the running record start
@@ -167,6 +172,14 @@ bool run_leaves_out(const struct run *r, const struct plan_node *n);
 int run_watch(struct run *r, struct err *e) LEAT_CHECKED;
 // Sends what the record has changed in watched tables, inside the record.
 int run_changes(struct run *r, const struct event *cause, struct err *e) LEAT_CHECKED;
+// Has a changes() node emit the change as a record of its own. Needs `closing`.
+int run_emit_change(struct operator *o, const struct table_change *c, int64_t at, struct arena *a,
+                    struct err *e) LEAT_CHECKED;
+// After a refresh, emits changes of materialized views and returns 1: then run_settle, run_flush
+// and the refresh must be repeated. Returns 0 once all are emitted, or stored for later steps.
+int run_view_changes(struct run *r, struct err *e) LEAT_CHECKED;
+// Tests whether stored changes of materialized views must be emitted before anything else runs.
+bool run_has_view_backlog(const struct run *r);
 // Has the operators emit what waits for the end of the step. Comes before the flush.
 int run_settle(struct run *r, struct err *e) LEAT_CHECKED;
 // At the end of a step run_flush has the operators write their rows, and returns a record's class

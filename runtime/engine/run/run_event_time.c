@@ -158,10 +158,10 @@ static void bounds_at(const struct run_time *rt, int64_t now, struct source_boun
 
 bool run_time_is_due(struct run_time *rt, int64_t now)
 {
+    if (run_time_was_held(rt)) // the last step ended early, and may have left work
+        return true;
     if (!rt->closes && !rt->expires)
         return false;
-    if (rt->was_held) // the last step ended early, and may have left work
-        return true;
     for (int i = 0; i < rt->run->plan->n_nodes; i++)
         rt->forecast[i] = rt->sources[i] != NULL ? watermark_at(rt->sources[i], now) : now;
     bounds_at(rt, now, rt->forecast_bounds);
@@ -210,6 +210,10 @@ int run_time_begin(struct run_time *rt, struct err *e)
 
     ASSERT(!rt->held);
     rt->expire_left = EXPIRE_ROWS_MAX;
+    if (run_has_view_backlog(r)) { // the step only emits it (run_views.c)
+        rt->held = rt->paused = true;
+        return 0;
+    }
     if (!rt->was_held) // interrupted work keeps the watermark limits that it started with
         bounds_at(rt, r->now, rt->bounds);
     rc = run_catch_up(rt, e);
@@ -270,7 +274,7 @@ bool run_time_is_held(const struct run_time *rt)
 
 bool run_time_was_held(const struct run_time *rt)
 {
-    return rt->was_held;
+    return rt->was_held || run_has_view_backlog(rt->run);
 }
 
 void run_time_committed(struct run_time *rt)

@@ -34,13 +34,14 @@ static struct value as_value(const struct table_change *c, struct arena *a)
         o->names[o->n] = BYTES_LIT("row");
         o->values[o->n++] = c->row;
     }
-    o->names[o->n] = BYTES_LIT("old");
-    o->values[o->n++] = c->old;
+    if (!value_is_nil(&c->old)) {
+        o->names[o->n] = BYTES_LIT("old");
+        o->values[o->n++] = c->old;
+    }
     return (struct value){.type = VALUE_OBJECT, .object = o};
 }
 
-// Has a changes() node emit the change as a record of its own.
-static int tell_node(struct operator *o, const struct table_change *c, int64_t at, struct arena *a,
+int run_emit_change(struct operator *o, const struct table_change *c, int64_t at, struct arena *a,
                      struct err *e)
 {
     struct event ev = {.partition = -1, .offset = -1, .timestamp = at, .time = at, .key = c->key};
@@ -58,7 +59,7 @@ static int tell_one(struct run_time *rt, const struct table_change *c, int64_t a
     r->closing = true;
     for (int i = 0; i < r->plan->n_nodes && rc == 0; i++)
         if (r->plan->nodes[i].kind == NODE_CHANGES && r->plan->nodes[i].changes.table == c->table)
-            rc = tell_node(r->ops[i], c, at, &rt->expire_arena, e);
+            rc = run_emit_change(r->ops[i], c, at, &rt->expire_arena, e);
     r->closing = false;
     return rc;
 }
@@ -72,7 +73,7 @@ int operator_expired(struct operator *o, const struct value *key, const struct v
 
     arena_reset(a);
     for (int i = 0; i < o->node->n_outs[OUT_CHANGES] && rc == 0; i++)
-        rc = tell_node(o->run->ops[o->node->outs[OUT_CHANGES][i].node], &c, at, a, e);
+        rc = run_emit_change(o->run->ops[o->node->outs[OUT_CHANGES][i].node], &c, at, a, e);
     return rc;
 }
 

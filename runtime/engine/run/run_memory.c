@@ -10,6 +10,7 @@
 // memory that the store has no use for (runtime/db/db_page_cache_sizing.c).
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/state_blocks.h"
+#include "runtime/engine/view_store.h"
 
 size_t run_held(const struct run *r)
 {
@@ -26,6 +27,8 @@ bool run_is_full(const struct run *r)
     const struct tables *t = r->store->tables;
     size_t buffered = t != NULL && t->ops->held != NULL ? t->ops->held(t) : 0;
 
+    if (r->store->views != NULL)
+        buffered += r->store->views->held(r->store);
     return run_held(r) + buffered >= r->memory.step + r->memory.lent;
 }
 

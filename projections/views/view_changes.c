@@ -1,0 +1,512 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Change data capture for materialized views, with log compaction by key.
+//
+// The preupdate hook appends an entry for the old row and one for the new row of each write. A
+// view's entries are then sorted by key and position. The net change of a key leads from its first
+// entry, if that is an old row, to its last, if that is a new row. An update of the key needs no
+// special case, and a rollback truncates the log.
+//
+// The backlog is a queue in _leat_view_changes. Its rows name their view and columns, so they stay
+// valid when the job changes.
+#include "projections/views/view_changes.h"
+
+#define SQLITE_ENABLE_PREUPDATE_HOOK
+#include <sqlite3.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "projections/tables/changes.h"
+#include "projections/tables/hook.h"
+#include "runtime/base/array.h"
+#include "runtime/base/heap.h"
+#include "runtime/db/db_query.h"
+#include "runtime/record/fieldplan.h"
+
+// The header of an entry of the log. The key follows, encoded so that memcmp sorts it, and then the
+// row's cells: each an SQLite type, and 8 bytes of a number or a length and the bytes of a string.
+struct __attribute__((packed)) entry {
+    int32_t table;
+    uint32_t key_size, row_size;
+    bool is_new;
+};
+
+struct view_changes {
+    struct buf log;
+    int failed;                 // the error that kept the hook from logging a row, or 0
+    struct buf taken;           // the entries of the batch
+    const struct entry **batch; // pointers into `taken`, sorted
+    size_t n_batch, cap_batch, next;
+    int64_t backlog, committed_backlog; // the number of waiting changes
+    int64_t last_id;                    // the last row of the backlog that this step has read
+    struct db_stmt *insert, *read;
+    struct buf encoded;
+    struct arena scratch; // memory for one change
+};
+
+// --- the log ---
+
+// Appends a part of a key. NULL sorts first, then integers, other numbers, strings and blobs.
+static void append_key_part(struct buf *out, sqlite3_value *v)
+{
+    const uint64_t sign = UINT64_C(1) << 63;
+    int type = sqlite3_value_type(v);
+    double f = type == SQLITE_FLOAT ? sqlite3_value_double(v) : 0;
+    uint64_t bits;
+
+    if (type == SQLITE_FLOAT && f > -0x1p63 && f < 0x1p63 && f == (double)(int64_t)f)
+        type = SQLITE_INTEGER; // 1 and 1.0 are the same key
+    buf_append_byte(out, type == SQLITE_NULL ? 0 : (uint8_t)type);
+    if (type == SQLITE_INTEGER) {
+        buf_append_be64(out, (uint64_t)sqlite3_value_int64(v) ^ sign);
+    } else if (type == SQLITE_FLOAT) {
+        memcpy(&bits, &f, sizeof bits);
+        buf_append_be64(out, f < 0 ? ~bits : bits | sign);
+    } else if (type != SQLITE_NULL) {
+        const uint8_t *p = sqlite3_value_blob(v);
+
+        for (int i = 0, n = sqlite3_value_bytes(v); i < n; i++) {
+            buf_append_byte(out, p[i]);
+            if (p[i] == 0)
+                buf_append_byte(out, 1);
+        }
+        buf_append(out, "\0", 2);
+    }
+}
+
+static void append_cell(struct buf *out, sqlite3_value *v)
+{
+    int type = sqlite3_value_type(v);
+
+    buf_append_byte(out, (uint8_t)type);
+    if (type == SQLITE_INTEGER) {
+        buf_append(out, &(int64_t){sqlite3_value_int64(v)}, sizeof(int64_t));
+    } else if (type == SQLITE_FLOAT) {
+        buf_append(out, &(double){sqlite3_value_double(v)}, sizeof(double));
+    } else if (type != SQLITE_NULL) {
+        const void *p = sqlite3_value_blob(v);
+        uint32_t n = (uint32_t)sqlite3_value_bytes(v);
+
+        buf_append(out, &n, sizeof n);
+        if (n > 0)
+            buf_append(out, p, n);
+    }
+}
+
+static struct value read_cell(const uint8_t **at)
+{
+    int type = *(*at)++;
+    int64_t i;
+    double f;
+    uint32_t n;
+
+    if (type == SQLITE_NULL)
+        return VALUE_OF_NULL;
+    if (type == SQLITE_INTEGER || type == SQLITE_FLOAT) {
+        memcpy(&i, *at, sizeof i);
+        memcpy(&f, *at, sizeof f);
+        *at += sizeof i;
+        return type == SQLITE_INTEGER ? value_int(i) : value_float(f);
+    }
+    memcpy(&n, *at, sizeof n);
+    *at += sizeof n + n;
+    return (struct value){.type = type == SQLITE_TEXT ? VALUE_TEXT : VALUE_BYTES,
+                          .s = bytes_of(*at - n, n)};
+}
+
+static void log_row(struct view_changes *ch, sqlite3 *h, const struct jobtable *t, int table,
+                    bool is_new)
+{
+    int (*get)(sqlite3 *, int, sqlite3_value **) =
+        is_new ? sqlite3_preupdate_new : sqlite3_preupdate_old;
+    struct entry x = {.table = table, .is_new = is_new};
+    size_t start = ch->log.n;
+    sqlite3_value *v;
+    int rc = SQLITE_OK;
+
+    buf_append(&ch->log, &x, sizeof x);
+    for (int i = 0; i < t->n_pk && (rc = get(h, t->pk[i], &v)) == SQLITE_OK; i++)
+        append_key_part(&ch->log, v);
+    x.key_size = (uint32_t)(ch->log.n - start - sizeof x);
+    for (int i = 0; i < t->n_columns && rc == SQLITE_OK && (rc = get(h, i, &v)) == SQLITE_OK; i++)
+        append_cell(&ch->log, v);
+    x.row_size = (uint32_t)(ch->log.n - start - sizeof x - x.key_size);
+    memcpy(ch->log.p + start, &x, sizeof x);
+    if (rc != SQLITE_OK) {
+        ch->failed = rc == SQLITE_NOMEM ? LEAT_ENOMEM : LEAT_EIO;
+        ch->log.n = start;
+    }
+}
+
+static void note_write(struct jobfile *jf, sqlite3 *h, int op, int table)
+{
+    if (op != SQLITE_INSERT)
+        log_row(jf->view_changes, h, &jf->ddl.tables[table], table, false);
+    if (op != SQLITE_DELETE)
+        log_row(jf->view_changes, h, &jf->ddl.tables[table], table, true);
+}
+
+void view_changes_watch(struct jobfile *jf, int table)
+{
+    hook_watch(jf, table, HOOK_VIEW_CHANGES, note_write);
+}
+
+size_t view_changes_mark(const struct jobfile *jf)
+{
+    return jf->view_changes != NULL ? jf->view_changes->log.n : 0;
+}
+
+void view_changes_rollback_to(struct jobfile *jf, size_t mark)
+{
+    if (jf->view_changes != NULL)
+        jf->view_changes->log.n = mark;
+}
+
+// --- the batch ---
+
+static struct bytes key_of(const struct entry *x)
+{
+    return bytes_of((const uint8_t *)(x + 1), x->key_size);
+}
+
+static struct bytes row_of(const struct entry *x)
+{
+    return bytes_of((const uint8_t *)(x + 1) + x->key_size, x->row_size);
+}
+
+static size_t size_of(const struct entry *x)
+{
+    return sizeof *x + x->key_size + x->row_size;
+}
+
+static int by_key_and_position(const void *a, const void *b)
+{
+    const struct entry *x = *(const struct entry *const *)a, *y = *(const struct entry *const *)b;
+    int c = bytes_cmp(key_of(x), key_of(y));
+
+    return c != 0 ? c : (x > y) - (x < y);
+}
+
+bool view_changes_take(struct store *s, int table)
+{
+    struct view_changes *ch = jobfile_of(s)->view_changes;
+    struct buf all = ch->log;
+
+    ASSERT(ch->next == ch->n_batch && jobfile_of(s)->n_saves == 0);
+    ch->next = ch->n_batch = 0;
+    for (size_t at = 0; at < all.n; at += size_of((const void *)(all.p + at))) {
+        const struct entry *x = (const void *)(all.p + at);
+
+        if (x->table != table)
+            continue;
+        ARRAY_RESERVE(ch->batch, ch->cap_batch, ch->n_batch + 1);
+        ch->batch[ch->n_batch++] = x;
+    }
+    if (ch->n_batch == 0)
+        return false;
+    // The batch keeps the memory, since emitting it may make the log grow and move.
+    ch->log = ch->taken;
+    ch->taken = all;
+    buf_clear(&ch->log);
+    for (size_t at = 0; at < all.n; at += size_of((const void *)(all.p + at))) {
+        const struct entry *x = (const void *)(all.p + at);
+
+        if (x->table != table)
+            buf_append(&ch->log, x, size_of(x));
+    }
+    qsort((void *)ch->batch, ch->n_batch, sizeof *ch->batch, by_key_and_position);
+    return true;
+}
+
+// Decodes the row of an entry. Its strings point into the batch.
+static struct value decode_row(const struct jobtable *t, const struct entry *x, struct arena *a)
+{
+    struct value_object *o = arena_alloc(a, sizeof *o);
+    const uint8_t *at = row_of(x).p;
+    size_t n = (size_t)t->n_columns;
+
+    *o = (struct value_object){.n = n,
+                               .names = arena_alloc(a, n * sizeof *o->names),
+                               .values = arena_alloc(a, n * sizeof *o->values)};
+    for (size_t i = 0; i < n; i++) {
+        o->names[i] = bytes_str(t->columns[i].name);
+        o->values[i] = changes_cell_value(read_cell(&at), &t->columns[i], a);
+    }
+    return (struct value){.type = VALUE_OBJECT, .object = o};
+}
+
+// Sets the key of a change. A one-row view has its name as the key. A composite key with a NULL is
+// given as the bytes under which it is published, since a record's key cannot have a nil part.
+static int set_key(const struct jobtable *t, struct table_change *c, struct arena *a, struct err *e)
+{
+    const struct value *row = value_is_nil(&c->row) ? &c->old : &c->row;
+    struct value_array *parts = arena_alloc(a, sizeof *parts);
+    struct buf packed = BUF_EMPTY;
+    bool has_null = false;
+    int rc = 0;
+
+    *parts = (struct value_array){.n = (size_t)t->n_pk,
+                                  .items = arena_alloc(a, ((size_t)t->n_pk + 1) * sizeof c->key)};
+    for (int i = 0; i < t->n_pk && rc == 0; i++) {
+        rc = value_member(row, bytes_str(t->pk_names[i]), a, &parts->items[i], e);
+        has_null = has_null || (rc == 0 && value_is_nil(&parts->items[i]));
+    }
+    if (rc != 0 || t->n_pk <= 1) {
+        c->key = rc == 0 && t->n_pk == 1 ? parts->items[0] : value_text(bytes_str(t->name));
+        return rc;
+    }
+    c->key = (struct value){.type = VALUE_ARRAY, .array = parts};
+    if (!has_null)
+        return 0;
+    rc = msgpack_write_key(&c->key, &packed, e);
+    c->key = (struct value){.type = VALUE_BYTES, .s = arena_copy(a, buf_bytes(&packed))};
+    buf_deinit(&packed);
+    return rc;
+}
+
+// Returns 1 and the next net change of the batch, or 0.
+static int next_of_batch(struct jobfile *jf, struct arena *a, struct table_change *out,
+                         struct err *e)
+{
+    struct view_changes *ch = jf->view_changes;
+
+    while (ch->next < ch->n_batch) {
+        const struct entry *first = ch->batch[ch->next++], *last = first;
+        const struct jobtable *t = &jf->ddl.tables[first->table];
+
+        while (ch->next < ch->n_batch && bytes_eq(key_of(ch->batch[ch->next]), key_of(first)))
+            last = ch->batch[ch->next++];
+        bool existed = !first->is_new, exists = last->is_new;
+        if (existed == exists && (!exists || bytes_eq(row_of(first), row_of(last))))
+            continue;
+        *out = (struct table_change){.table = first->table,
+                                     .old = existed ? decode_row(t, first, a) : VALUE_OF_MISSING,
+                                     .row = exists ? decode_row(t, last, a) : VALUE_OF_MISSING};
+        // Equal values can be stored differently, as a real without a fraction is.
+        if (existed && exists && value_same(&out->old, &out->row, a))
+            continue;
+        int rc = set_key(t, out, a, e);
+        return rc < 0 ? rc : 1;
+    }
+    return 0;
+}
+
+// --- the backlog ---
+
+static int enqueue(struct jobfile *jf, const struct table_change *c, int64_t time, struct err *e)
+{
+    struct view_changes *ch = jf->view_changes;
+    const struct value *values[] = {&c->key, &c->old, &c->row};
+    size_t ends[ARRAY_LEN(values)];
+    int rc = 0;
+
+    if (ch->insert == NULL)
+        rc = db_prepare(jf->db,
+                        "INSERT OR ABORT INTO _leat_view_changes VALUES (NULL, ?1, ?2, ?3, ?4, ?5)",
+                        &ch->insert, e);
+    buf_clear(&ch->encoded);
+    for (size_t i = 0; i < ARRAY_LEN(values) && rc == 0; i++) {
+        rc = value_is_nil(values[i]) ? 0 : value_write_state(values[i], &ch->encoded, e);
+        ends[i] = ch->encoded.n;
+    }
+    if (rc != 0)
+        return rc;
+    db_bind_str(ch->insert, 1, jf->ddl.tables[c->table].name);
+    if (time > INT64_MIN)
+        db_bind_int(ch->insert, 2, time);
+    else
+        db_bind_null(ch->insert, 2);
+    for (size_t i = 0, from = 0; i < ARRAY_LEN(values); from = ends[i++]) {
+        if (ends[i] > from)
+            db_bind_blob(ch->insert, 3 + (int)i, bytes_of(ch->encoded.p + from, ends[i] - from));
+        else
+            db_bind_null(ch->insert, 3 + (int)i);
+    }
+    ch->backlog++;
+    return db_run(ch->insert, e);
+}
+
+static int read_stored(const struct jobfile *jf, struct db_stmt *s, struct arena *a,
+                       struct table_change *out, struct err *e)
+{
+    struct value *values[] = {&out->key, &out->old, &out->row};
+    int rc = 0;
+
+    *out = (struct table_change){
+        .table = plan_table_find(jf->plan, (const char *)db_column_text(s, 1).p),
+        .stamped = db_column_type(s, 2) != DB_NULL,
+        .time = db_column_int(s, 2)};
+    ASSERT(out->table >= 0); // view_changes_open has deleted the others
+    for (int i = 0; i < (int)ARRAY_LEN(values) && rc == 0; i++) {
+        *values[i] = VALUE_OF_MISSING;
+        if (db_column_type(s, 3 + i) != DB_NULL)
+            rc = value_decode(FORMAT_STATE, arena_copy(a, db_column_blob(s, 3 + i)), a, values[i],
+                              e);
+    }
+    return rc < 0 ? err_set(e, LEAT_ECORRUPT, "a row of _leat_view_changes cannot be decoded") : 1;
+}
+
+static int dequeue(struct jobfile *jf, struct arena *a, struct table_change *out, struct err *e)
+{
+    struct view_changes *ch = jf->view_changes;
+    int rc = 0;
+
+    if (ch->read == NULL)
+        rc = db_prepare(jf->db, "SELECT * FROM _leat_view_changes WHERE id > ?1 ORDER BY id",
+                        &ch->read, e);
+    if (rc < 0)
+        return rc;
+    db_bind_int(ch->read, 1, ch->last_id);
+    rc = db_next(ch->read, e);
+    if (rc == 0)
+        rc = err_set(e, LEAT_ECORRUPT, "_leat_view_changes has lost rows");
+    if (rc == 1) {
+        ch->last_id = db_column_int(ch->read, 0);
+        ch->backlog--;
+        rc = read_stored(jf, ch->read, a, out, e);
+    }
+    db_reset(ch->read);
+    return rc;
+}
+
+int view_changes_next(struct store *s, struct arena *a, struct table_change *out, struct err *e)
+{
+    struct jobfile *jf = jobfile_of(s);
+
+    if (jf->view_changes->backlog > 0)
+        return jf_error(jf, dequeue(jf, a, out, e), e);
+    return next_of_batch(jf, a, out, e);
+}
+
+int view_changes_store_rest(struct store *s, int64_t time, struct err *e)
+{
+    struct jobfile *jf = jobfile_of(s);
+    struct view_changes *ch = jf->view_changes;
+    struct table_change c;
+    int rc;
+
+    do {
+        arena_reset(&ch->scratch);
+        rc = next_of_batch(jf, &ch->scratch, &c, e);
+        if (rc == 1)
+            rc = enqueue(jf, &c, time, e);
+        else if (rc == 0 && ch->log.n == 0)
+            return 0;
+        else if (rc == 0)
+            (void)view_changes_take(s, ((const struct entry *)ch->log.p)->table);
+    } while (rc == 0);
+    return jf_error(jf, rc, e);
+}
+
+int64_t view_changes_backlog(const struct store *s)
+{
+    return container_of((uintptr_t)s, struct jobfile, store)->view_changes->backlog;
+}
+
+bool view_changes_are_read(const struct jobfile *jf, int table)
+{
+    for (int i = 0; i < jf->plan->n_nodes; i++)
+        if (jf->plan->nodes[i].kind == NODE_CHANGES && jf->plan->nodes[i].changes.table == table)
+            return jf->plan->tables[table].select != NULL;
+    return false;
+}
+
+int view_changes_add(struct jobfile *jf, int table, const struct value *old,
+                     const struct value *row, struct err *e)
+{
+    struct view_changes *ch = jf->view_changes;
+    struct table_change c = {.table = table, .old = *old, .row = *row};
+
+    if (!view_changes_are_read(jf, table))
+        return 0;
+    arena_reset(&ch->scratch);
+    int rc = set_key(&jf->ddl.tables[table], &c, &ch->scratch, e);
+    if (rc == 0)
+        rc = enqueue(jf, &c, INT64_MIN, e);
+    ch->committed_backlog = ch->backlog; // the file is closed if its first transaction fails
+    return rc;
+}
+
+// --- steps ---
+
+int view_changes_flush(struct jobfile *jf, struct err *e)
+{
+    struct view_changes *ch = jf->view_changes;
+
+    if (ch == NULL)
+        return 0;
+    if (ch->failed != 0)
+        return err_set(e, ch->failed, "a change of a materialized view could not be recorded");
+    int rc = view_changes_store_rest(&jf->store, INT64_MIN, e);
+    if (rc == 0 && ch->last_id > 0)
+        rc = db_query_run(jf->db, "DELETE FROM _leat_view_changes WHERE id <= ?1",
+                          DB_ARGS(db_int(ch->last_id)), e);
+    return rc;
+}
+
+static void release_log(struct view_changes *ch)
+{
+    buf_deinit(&ch->log);
+    buf_deinit(&ch->taken);
+    heap_free((void *)ch->batch);
+    ch->log = ch->taken = (struct buf){0};
+    ch->batch = NULL;
+    ch->next = ch->n_batch = ch->cap_batch = 0;
+}
+
+void view_changes_end_step(struct jobfile *jf, bool committed)
+{
+    struct view_changes *ch = jf->view_changes;
+
+    if (ch == NULL)
+        return;
+    if (committed)
+        ch->committed_backlog = ch->backlog;
+    ch->backlog = ch->committed_backlog;
+    ch->last_id = 0;
+    ch->failed = 0;
+    release_log(ch);
+}
+
+static int delete_unread(struct jobfile *jf, struct err *e)
+{
+    struct buf sql = BUF_EMPTY;
+
+    buf_append_str(&sql, "DELETE FROM _leat_view_changes WHERE view NOT IN (''");
+    for (int i = 0; i < jf->plan->n_tables; i++)
+        if (view_changes_are_read(jf, i)) // a name has only letters, digits and _
+            buf_printf(&sql, ", '%s'", jf->plan->tables[i].name);
+    buf_append_str(&sql, ")");
+    int rc = db_exec(jf->db, buf_cstr(&sql), e);
+    buf_deinit(&sql);
+    return rc;
+}
+
+int view_changes_open(struct jobfile *jf, struct err *e)
+{
+    // A plan that was read back from a database has no nodes.
+    int rc = jf->plan->n_nodes > 0 ? delete_unread(jf, e) : 0;
+
+    if (rc < 0 || jf->ddl.n_materialized == 0)
+        return rc;
+    struct view_changes *ch = jf->view_changes = heap_zalloc(sizeof *ch);
+    arena_init(&ch->scratch);
+    rc = db_query_int(jf->db, "SELECT count(*) FROM _leat_view_changes", &ch->backlog, e);
+    ch->committed_backlog = ch->backlog;
+    return rc;
+}
+
+void view_changes_unload(struct jobfile *jf)
+{
+    struct view_changes *ch = jf->view_changes;
+
+    if (ch == NULL)
+        return;
+    release_log(ch);
+    db_stmt_free(ch->insert);
+    db_stmt_free(ch->read);
+    buf_deinit(&ch->encoded);
+    arena_deinit(&ch->scratch);
+    heap_free(ch);
+    jf->view_changes = NULL;
+}

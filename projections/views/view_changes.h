@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Change data capture for materialized views: the log of a step's changes, and the backlog of those
+// that wait in _leat_view_changes. runtime/engine/view_store.h describes take, next and store_rest.
+#ifndef LEAT_PROJECTIONS_VIEWS_VIEW_CHANGES_H
+#define LEAT_PROJECTIONS_VIEWS_VIEW_CHANGES_H
+
+#include "projections/jobfile_internal.h"
+
+// Counts the backlog, after deleting the changes that the plan no longer reads.
+int view_changes_open(struct jobfile *jf, struct err *e) LEAT_CHECKED;
+void view_changes_unload(struct jobfile *jf);
+
+// Tests whether the plan has a changes() of the view.
+bool view_changes_are_read(const struct jobfile *jf, int table);
+// Appends a change to the backlog if the view's changes are read, while the file is being opened.
+// A row is an object as jobtable_read_row gives it, or MISSING.
+int view_changes_add(struct jobfile *jf, int table, const struct value *old,
+                     const struct value *row, struct err *e) LEAT_CHECKED;
+
+// Starts to log the changes of a view.
+void view_changes_watch(struct jobfile *jf, int table);
+bool view_changes_take(struct store *s, int table);
+int view_changes_next(struct store *s, struct arena *a, struct table_change *out, struct err *e);
+int view_changes_store_rest(struct store *s, int64_t time, struct err *e);
+int64_t view_changes_backlog(const struct store *s);
+
+// Returns the size of the log in bytes, which is also the mark for view_changes_rollback_to.
+size_t view_changes_mark(const struct jobfile *jf);
+void view_changes_rollback_to(struct jobfile *jf, size_t mark);
+// Before a commit: deletes the emitted changes from the backlog, and stores all others.
+int view_changes_flush(struct jobfile *jf, struct err *e) LEAT_CHECKED;
+void view_changes_end_step(struct jobfile *jf, bool committed);
+
+#endif

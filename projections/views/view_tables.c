@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Presents a compiled materialized view as a table. Readers see the columns of the select and the
+// declared key; the hidden columns and the stored primary key concern only the refresh.
+#include "projections/views/view_tables.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "projections/views/compile/view_compile.h"
+#include "projections/views/view_stage.h"
+#include "runtime/db/db_query.h"
+#include "runtime/plan/plan_errors.h"
+
+static struct view_source source_of(const struct plan_table *t, struct arena *a)
+{
+    const char **key = (const char **)arena_alloc(a, ((size_t)t->n_key + 1) * sizeof *key);
+
+    for (int i = 0; i < t->n_key; i++)
+        key[i] = t->key[i].name;
+    return (struct view_source){t->name, t->select, key, t->n_key, t->full_scan};
+}
+
+int view_tables_order(const struct plan *p, struct arena *a, int **order, struct err *e)
+{
+    size_t most = (size_t)p->n_tables + (size_t)p->n_views + 1;
+    struct view_source *views = arena_alloc(a, most * sizeof *views);
+    int *ids = arena_alloc(a, most * sizeof *ids), *sorted = arena_zalloc(a, most * sizeof *sorted);
+    int n = 0;
+
+    for (int i = 0; i < p->n_tables; i++) {
+        if (p->tables[i].select == NULL)
+            continue;
+        views[n] = source_of(&p->tables[i], a);
+        ids[n++] = i;
+    }
+    for (int i = 0; i < p->n_views; i++) {
+        views[n] = (struct view_source){.name = p->views[i].name, .sql = p->views[i].sql};
+        ids[n++] = p->n_tables + i;
+    }
+    *order = ids;
+    if (n == p->n_views) // without materialized views, they stay in the order of the file
+        return n;
+    struct err why = {0};
+    if (view_order(views, n, a, sorted, &why) < 0) {
+        int id = ids[sorted[0]];
+        return plan_reject(p,
+                           id < p->n_tables ? p->tables[id].line : p->views[id - p->n_tables].line,
+                           e, "view %s: %s", views[sorted[0]].name, why.text);
+    }
+    for (int i = 0; i < n; i++)
+        sorted[i] = ids[sorted[i]];
+    *order = sorted;
+    return n;
+}
+
+static int set_key(struct jobtable *t, const struct plan_table *declared, struct err *e)
+{
+    for (int k = 0; k < declared->n_key; k++) {
+        int i = 0;
+
+        while (i < t->n_columns && strcasecmp(t->columns[i].name, declared->key[k].name) != 0)
+            i++;
+        if (i == t->n_columns)
+            return err_set(e, LEAT_ELOAD, "key: the select has no column %s",
+                           declared->key[k].name);
+        if (t->columns[i].pk > 0)
+            return err_set(e, LEAT_ELOAD, "key: column %s is listed twice", t->columns[i].name);
+        t->pk_names[t->n_pk] = t->columns[i].name;
+        t->pk[t->n_pk++] = i;
+        t->columns[i].pk = t->n_pk;
+    }
+    return 0;
+}
+
+static void set_columns(struct jobtable *t, const struct view_compiled *v, struct arena *a)
+{
+    size_t n = (size_t)v->n_shown + 1;
+
+    t->columns = arena_alloc(a, n * sizeof *t->columns);
+    t->names = (const char **)arena_alloc(a, n * sizeof *t->names);
+    t->types = (const char **)arena_alloc(a, n * sizeof *t->types);
+    t->pk = arena_zalloc(a, n * sizeof *t->pk);
+    t->pk_names = (const char **)arena_zalloc(a, n * sizeof *t->pk_names);
+    t->n_columns = t->n_names = v->n_shown;
+    for (int i = 0; i < v->n_shown; i++) {
+        t->columns[i] = v->table->columns[i];
+        t->columns[i].pk = 0;
+        t->names[i] = t->columns[i].name;
+        t->types[i] = t->columns[i].type_text;
+    }
+}
+
+int view_tables_compile(struct db *scratch, const struct plan *p, int table, struct arena *a,
+                        struct ddl *d, struct err *e)
+{
+    struct view_source source = source_of(&p->tables[table], a);
+    struct jobtable *t = &d->tables[table];
+
+    if (d->materialized == NULL)
+        d->materialized = arena_zalloc(a, (size_t)p->n_tables * sizeof *d->materialized);
+    struct view_compiled *v = &d->materialized[d->n_materialized];
+    int rc = view_compile(scratch, d, &source, a, v, e);
+    if (rc < 0)
+        return rc;
+    d->n_materialized++;
+    *t =
+        (struct jobtable){.name = source.name, .create = v->table->create, .bare = true, .view = v};
+    set_columns(t, v, a);
+    for (int i = 0; i < v->n_reads; i++) {
+        const struct jobtable *input = ddl_readable(d, v->reads[i]);
+
+        if (input != NULL && input->by_time != BY_TIME_NOTHING)
+            t->by_time = BY_TIME_GONE;
+    }
+    return set_key(t, &p->tables[table], e);
+}
+
+const char *view_tables_key_index(const struct jobtable *t, struct arena *a)
+{
+    const struct jobtable *stored = t->view->table;
+    const char *columns = "";
+    bool serves = true;
+
+    for (int i = 0; i < stored->n_pk; i++)
+        serves = serves && stored->pk[i] < t->n_columns && t->columns[stored->pk[i]].pk > 0;
+    if (serves || t->n_pk == 0)
+        return NULL;
+    for (int i = 0; i < t->n_pk; i++)
+        columns =
+            arena_printf(a, "%s%s%s", columns, i > 0 ? ", " : "", db_quoted(t->pk_names[i], a));
+    return columns;
+}
+
+const struct view_stages *view_tables_stages(const struct ddl *d, struct arena *a)
+{
+    struct view_stages *all = arena_zalloc(a, sizeof *all);
+    size_t n = 1;
+
+    for (int i = 0; i < d->n_materialized; i++)
+        n += (size_t)d->materialized[i].n_stages;
+    all->stages = arena_alloc(a, n * sizeof *all->stages);
+    for (int i = 0; i < d->n_materialized; i++)
+        for (int k = 0; k < d->materialized[i].n_stages; k++)
+            all->stages[all->n_stages++] = *d->materialized[i].stages[k];
+    return all;
+}

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Publishes the changelogs of materialized views, with backpressure on the job's inputs.
+//
+// At the end of a step the views are refreshed, and each change is emitted as a record of its own.
+// Changes that do not fit are stored in the same transaction, as the backlog:
+//
+//   state     event                          action                                     next
+//   empty     a step begins                  run it                                     empty
+//   backlog   a step begins                  pause it: no input, retry or timer runs,   backlog
+//                                            and no watermark moves (run_time_begin)
+//   either    the views are refreshed        emit the backlog, then the new changes     empty
+//   either    the step is full meanwhile     append the rest to the backlog             backlog
+//   either    an abort or a crash            the rollback restores the backlog with     as at the
+//                                            the tables, the views and the outbox       last commit
+//   either    a start, a takeover            count the rows of _leat_view_changes       by the count
+//
+// So each change is emitted once, and the changes of a key keep their order. A round emits the new
+// changes of one view only, the first in the order of the nodes. Views that those changes feed come
+// later in that order, so they too emit one net change per key and step.
+#include "runtime/engine/run/run.h"
+
+#include "runtime/base/minmax.h"
+#include "runtime/engine/sinks/delivery_buffer.h"
+#include "runtime/engine/view_store.h"
+
+// How often the memory of a step is measured, in changes.
+enum { CHECK_MEMORY_EVERY = 64 };
+
+static bool is_view_changes(const struct plan *p, const struct plan_node *n)
+{
+    return n->kind == NODE_CHANGES && n->changes.table >= 0 &&
+           p->tables[n->changes.table].select != NULL;
+}
+
+// Tests whether the step has room for another change. The first always fits, to ensure progress.
+static bool has_room(const struct run *r)
+{
+    if (r->view_changes == 0)
+        return true;
+    if (r->view_changes % CHECK_MEMORY_EVERY == 0 && run_is_full(r))
+        return false;
+    return (int64_t)r->out.bytes.n < r->plan->commit.bytes &&
+           !delivery_buffer_is_full(r->deliveries);
+}
+
+// Emits a change from each changes() of its view. It is never late there, although a watermark can
+// pass the step's latest record, or the step may have none.
+static int emit(struct run *r, const struct table_change *c, struct err *e)
+{
+    int rc = 0;
+
+    r->closing = true;
+    for (int i = 0; i < r->plan->n_nodes && rc == 0; i++) {
+        struct operator *o = r->ops[i];
+
+        if (o->node->kind != NODE_CHANGES || o->node->changes.table != c->table)
+            continue;
+        int64_t at = max_i64(c->stamped ? c->time : r->latest_time, o->watermark);
+        rc = run_emit_change(o, c, at > INT64_MIN ? at : r->now, r->arena, e);
+    }
+    r->closing = false;
+    return rc;
+}
+
+// Emits the backlog and the batch, until they are empty or the step is full.
+static int emit_all(struct run *r, struct err *e)
+{
+    struct table_change c;
+    int rc = 0;
+
+    while (rc == 0 && !(r->views_full = !has_room(r))) {
+        arena_reset(r->arena);
+        rc = r->store->views->next(r->store, r->arena, &c, e);
+        if (rc <= 0)
+            break;
+        r->view_changes++;
+        rc = emit(r, &c, e);
+    }
+    return rc;
+}
+
+static bool take_next_view(struct run *r)
+{
+    const struct plan *p = r->plan;
+
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (is_view_changes(p, n) && r->store->views->take(r->store, n->changes.table))
+            return true;
+    return false;
+}
+
+int run_view_changes(struct run *r, struct err *e)
+{
+    const struct view_store *v = r->store->views;
+
+    if (r->views_full)
+        return v->store_rest(r->store, r->latest_time, e);
+    if (v->backlog(r->store) == 0 && !take_next_view(r))
+        return 0;
+    int rc = emit_all(r, e);
+    return rc < 0 ? rc : 1;
+}
+
+bool run_has_view_backlog(const struct run *r)
+{
+    return r->store->views != NULL && r->store->views->backlog(r->store) > 0;
+}
