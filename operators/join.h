@@ -79,6 +79,8 @@ int64_t join_wait_due(struct join *j);
 int64_t join_wait_output_watermark(struct join *j, int64_t w);
 int join_wait_flush(struct join *j, struct err *e) LEAT_CHECKED;
 
+// Returns the advice for a changelog's join with a table: the materialized view to write instead.
+const char *join_view_advice(struct plan *p, const struct plan_node *n);
 void join_lint(struct plan *p, const struct plan_node *n);
 // Finds the join of streams that gave the records of this input their event time; NULL: none.
 const struct plan_node *join_that_times(const struct plan *p, const struct plan_input *in);

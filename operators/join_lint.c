@@ -31,8 +31,7 @@ static void lint_lookup(struct plan *p, const struct plan_node *n)
     if (from == NULL)
         return;
     if (n->on_changelog)
-        advice = "Rows of a changelog cannot wait, and are not joined again: write both into "
-                 "tables, and join those in a view";
+        advice = join_view_advice(p, n);
     else if (join_settings(n)->with == JOIN_AS_OF)
         advice = "To hold the record until the table has reached its time, add wait = \"1m\"";
     else if (table->history != NULL)

@@ -29,4 +29,7 @@ struct event event_with_value(const struct event *ev, struct value v, struct are
 // the row as it was, which is put into `before`.
 struct event *event_or_old(struct operator *o, struct event *ev, struct event *before);
 
+// Returns the fields of a :select node, or NULL with *n = 0 for another operator.
+const struct plan_field *select_fields(const struct plan_node *node, int *n);
+
 #endif

@@ -174,3 +174,9 @@ const struct word word_set = {
     .shard = select_shard,
     .runs = &operator_set,
 };
+
+const struct plan_field *select_fields(const struct plan_node *node, int *n)
+{
+    *n = node->word == &word_select ? settings_of(node)->n : 0;
+    return *n > 0 ? settings_of(node)->fields : NULL;
+}

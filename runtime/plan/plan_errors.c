@@ -29,16 +29,17 @@ int plan_error(const struct plan *p, const struct plan_node *n, int line, struct
 
 void plan_warn(struct plan *p, int line, const char *fmt, ...)
 {
-    char text[ERR_TEXT_MAX];
+    struct buf text = BUF_EMPTY;
     const char **grown = arena_alloc(&p->arena, ((size_t)p->n_warnings + 1) * sizeof *grown);
     va_list ap;
 
     va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
+    buf_printf(&text, "%s:%d: ", p->file, line);
+    buf_vprintf(&text, fmt, ap);
     va_end(ap);
     if (p->n_warnings > 0)
         memcpy(grown, p->warnings, (size_t)p->n_warnings * sizeof *grown);
-    grown[p->n_warnings++] = arena_printf(&p->arena, "%s:%d: %s", p->file, line, text);
+    grown[p->n_warnings++] = arena_move_str(&p->arena, &text);
     p->warnings = grown;
 }
 
