@@ -33,6 +33,7 @@
 #include "projections/sinks/deliveries.h"
 #include "projections/sinks/sink_queues.h"
 #include "projections/state/readahead.h"
+#include "projections/upgrade/view_upgrade.h"
 #include "projections/views/view_maintenance.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/base/heap.h"
@@ -96,6 +97,8 @@ static int furnish(struct jobfile *jf, struct err *e)
             rc = db_exec(jf->db, jf->ddl.tables[i].create, e);
     if (rc == 0)
         rc = history_create(jf, e);
+    if (rc == 0)
+        rc = view_upgrade_create(jf, e);
     if (rc == 0)
         rc = upgrade_make_views(jf, e);
     if (rc == 0)
@@ -230,6 +233,8 @@ static int set_up(struct jobfile *jf, const struct jobfile_options *o, const str
         rc = sink_queues_declare(jf->db, jf->plan, e);
     if (rc == 0)
         rc = view_maintenance_open(jf, e);
+    if (rc == 0)
+        rc = view_upgrade_build(jf, e);
     if (rc == 0)
         rc = take_over(jf, e);
     if (rc == 0)

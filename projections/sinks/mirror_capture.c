@@ -9,6 +9,7 @@
 #include "projections/sinks/sink_timelines.h"
 #include "projections/tables/computed_columns.h"
 #include "projections/tables/hook.h"
+#include "projections/upgrade/view_upgrade.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/hex.h"
 #include "runtime/base/number.h"
@@ -254,7 +255,8 @@ static uint64_t mark_reads(struct jobfile *jf, const char *name, bool *reads, bo
         if (strcasecmp(t->name, name) == 0 ||
             (t->history != NULL && strcasecmp(t->history->name, name) == 0)) {
             reads[i] = true;
-            hash = bytes_hash(bytes_str(t->create), 0);
+            hash = bytes_hash(bytes_str(t->create),
+                              t->view != NULL ? view_definition_hash(&jf->ddl, t->view) : 0);
         }
     }
     for (int i = 0; i < jf->plan->n_views; i++) {

@@ -154,8 +154,7 @@ int trial_new_columns(const struct column_trial *t, struct differences *d, struc
     int rc = 0;
 
     for (int i = 0; i < t->is->n_tables && rc == 0; i++) {
-        const struct sketch_table *now = &t->is->tables[i],
-                                  *then = sketch_find_table(t->was, now->name);
+        const struct sketch_table *now = &t->is->tables[i], *then = sketch_find_like(t->was, now);
         if (then == NULL || d->class == UPGRADE_REBUILD || !adds_check(then, now))
             continue;
         if (scratch == NULL)

@@ -76,6 +76,7 @@ int sketch_of_plan(const struct plan *p, const struct ddl *d, struct arena *a, s
     plan_write_json(p, &json);
     rc = sketch_read(o, buf_bytes(&json), a, e);
     buf_deinit(&json);
+    o->code = p->code;
     for (int i = 0; i < p->n_nodes && rc == 0; i++)
         o->nodes[i].settings = p->nodes[i].word->settings;
     for (int i = 0; i < d->n_tables && rc == 0; i++) {

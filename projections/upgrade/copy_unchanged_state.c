@@ -4,6 +4,7 @@
 #include <sqlite3.h>
 
 #include "projections/upgrade/version_pair_databases.h"
+#include "projections/upgrade/view_upgrade.h"
 #include "projections/state/state_rows.h"
 #include "runtime/engine/modes/primary_version_position.h"
 #include "runtime/engine/state_blocks.h"
@@ -61,6 +62,8 @@ static struct part_table *tables_of(const struct jobfile *jf, const struct linea
     for (int i = 0; i < l->ddl.n_tables; i++) {
         const struct jobtable *t = &l->ddl.tables[i];
 
+        if (t->view != NULL)
+            continue;
         all = add_table(l, all, t->name, l->is.n_nodes + i);
         if (t->history != NULL)
             all = add_table(l, all, t->history->name, l->is.n_nodes + i);
@@ -162,6 +165,24 @@ static void copy_parked(struct pair *p, const struct lineage *l)
              last);
 }
 
+// Has the materialized views built from the copied tables when the database is next opened. The
+// changes that the old version has yet to emit are missing from the copied state, so they move too.
+static void migrate_views(struct pair *p, const struct lineage *l)
+{
+    pair_run(p, "UPDATE main._leat_parts SET content = %Q WHERE kind = 'view'", VIEW_MIGRATED);
+    for (int i = 0; i < l->ddl.n_tables; i++) {
+        const char *name = l->ddl.tables[i].name;
+
+        if (l->ddl.tables[i].view == NULL || l->changed[l->is.n_nodes + i])
+            continue;
+        pair_run(p, "DELETE FROM main._leat_view_changes WHERE view = %Q", name);
+        pair_run(p,
+                 "INSERT INTO main._leat_view_changes SELECT NULL, view, time, key, old, new"
+                 " FROM old._leat_view_changes WHERE view = %Q ORDER BY id",
+                 name);
+    }
+}
+
 static void copy_metadata(struct pair *p, const struct lineage *l)
 {
     pair_run(p,
@@ -219,6 +240,7 @@ int copy_unchanged_into(struct store *s, const struct lineage *l, const char *ol
             copy_offsets(&p, n->source.topic, !l->changed[i]);
     }
     copy_parked(&p, l);
+    migrate_views(&p, l);
     copy_metadata(&p, l);
     int rc = pair_close(&p, e);
     return rc == 0 ? checkpoint(path, e) : rc;

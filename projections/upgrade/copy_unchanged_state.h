@@ -4,6 +4,7 @@
 // database into the new one's, which has read to the same offsets. One transaction does all this:
 //
 //   tables, histories, state   replaced by the old version's, where the part is unchanged
+//   materialized views         marked, so that they are built when the database is opened
 //   named numbers              copied, except those about a changed part or a partition
 //   offsets                    the old version's, with the watermarks of unchanged sources
 //   old parked records         copied with their ids; the new version has not processed them

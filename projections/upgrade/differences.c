@@ -42,7 +42,7 @@ static void table_differs(struct finding *f, const struct sketch_table *t, char 
 
     finding_add(f, &(struct difference){.class = class,
                                         .sign = sign,
-                                        .what = "table",
+                                        .what = t->select != NULL ? "materialized view" : "table",
                                         .name = t->name,
                                         .text = text,
                                         .why = why != NULL ? why : "",
@@ -243,16 +243,22 @@ static void compare_history(struct finding *f, const struct sketch_table *was,
     finding_add(f, &d);
 }
 
+void find_indexes(struct finding *f, const struct sketch_table *was, const struct sketch_table *is)
+{
+    struct value old = json_get(&was->config, "indexes", f->arena),
+                 new = json_get(&is->config, "indexes", f->arena);
+
+    indexes_only_in(f, is, '+', &new, &old);
+    indexes_only_in(f, is, '-', &old, &new);
+}
+
 static void compare_options(struct finding *f, const struct sketch_table *was,
                             const struct sketch_table *is)
 {
     struct arena *a = f->arena;
-    struct value old = json_get(&was->config, "indexes", a),
-                 new = json_get(&is->config, "indexes", a);
     const char *text;
 
-    indexes_only_in(f, is, '+', &new, &old);
-    indexes_only_in(f, is, '-', &old, &new);
+    find_indexes(f, was, is);
     text = settings_text(a, declaration_table.settings, &was->config, &is->config, SETTINGS_TIMING);
     if (text[0])
         table_differs(f, is, '~', text, NULL);
@@ -261,7 +267,9 @@ static void compare_options(struct finding *f, const struct sketch_table *was,
 static void find_tables(struct finding *f)
 {
     for (int i = 0; i < f->is->n_tables; i++) {
-        const struct sketch_table *t = &f->is->tables[i], *old = sketch_find_table(f->was, t->name);
+        const struct sketch_table *t = &f->is->tables[i], *old = sketch_find_like(f->was, t);
+        if (t->select != NULL)
+            continue;
         if (old != NULL) {
             compare_statements(f, old, t);
             compare_options(f, old, t);
@@ -278,7 +286,7 @@ static void find_tables(struct finding *f)
                                             .line = line_of(&t->config)});
     }
     for (int i = 0; i < f->was->n_tables; i++)
-        if (sketch_find_table(f->is, f->was->tables[i].name) == NULL)
+        if (f->was->tables[i].select == NULL && sketch_find_like(f->is, &f->was->tables[i]) == NULL)
             finding_add(f, &(struct difference){.class = UPGRADE_REMOVED,
                                                 .sign = '-',
                                                 .what = "table",
@@ -370,6 +378,7 @@ void differences_find(const struct sketch *was, const struct sketch *is, struct 
     find_tables(&f);
     find_nodes(&f);
     find_list(&f, &(struct list){"views", "view"});
+    find_materialized_views(&f);
     find_list(&f, &(struct list){"queries", "query"});
     find_list(&f, &(struct list){"mirrors", "mirror"});
     find_settings(&f);

@@ -14,6 +14,10 @@ struct finding {
 };
 
 void finding_add(struct finding *f, const struct difference *d);
+void find_indexes(struct finding *f, const struct sketch_table *was, const struct sketch_table *is);
+
+// differences_views.c
+void find_materialized_views(struct finding *f);
 
 // differences_nodes.c
 void find_nodes(struct finding *f);

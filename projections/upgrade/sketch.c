@@ -134,6 +134,7 @@ static int read_tables(struct sketch *o, struct arena *a, struct err *e)
     while ((rc = value_iter_next(&it, &none, &o->tables[o->n_tables].config, e)) == 1) {
         struct sketch_table *t = &o->tables[o->n_tables++];
         t->name = json_get_text(&t->config, "name", NULL, a);
+        t->select = json_get_text(&t->config, "select", NULL, a);
         if (t->name == NULL)
             return err_set(e, LEAT_ECORRUPT, "a table without a name");
     }

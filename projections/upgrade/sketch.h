@@ -35,6 +35,7 @@ struct sketch_column {
 struct sketch_table {
     const char *name;
     const char *create; // the CREATE TABLE statement; NULL: unknown
+    const char *select; // the SQL of a materialized view; NULL for a table
     const char *end;    // the text after the column list, such as STRICT
     struct sketch_column *columns;
     int n_columns;
@@ -52,6 +53,7 @@ struct sketch {
     struct sketch_table *tables;
     int n_tables;
     struct value whole;
+    struct bytes code; // the job's Lua source; empty for a stored plan
 };
 
 // Parses a copy of the plan's JSON into the arena. LEAT_ECORRUPT if the JSON is not a plan.
@@ -69,5 +71,18 @@ struct sketch_table *sketch_find_table(const struct sketch *o, const char *name)
 struct sketch_column *sketch_find_column(const struct sketch_table *t, const char *name);
 // Flags node `from` and all nodes downstream of it.
 bool *sketch_downstream(const struct sketch *o, int from, struct arena *a);
+
+// --- sketch_views.c ---
+
+// Finds the table with the name of `t`, or the materialized view if `t` is one. May return NULL.
+struct sketch_table *sketch_find_like(const struct sketch *o, const struct sketch_table *t);
+// Flags those of o->tables that a materialized view may read, also through other views.
+bool *sketch_view_reads(const struct sketch *o, const struct sketch_table *view, struct arena *a);
+// Tests whether two materialized views have the same SQL and key.
+bool sketch_views_alike(const struct sketch_table *x, const struct sketch_table *y,
+                        struct arena *a);
+// Tests whether a materialized view of `own`, or a view that it reads, is different in `other`.
+bool sketch_view_changed(const struct sketch *other, const struct sketch *own,
+                         const struct sketch_table *view, struct arena *a);
 
 #endif

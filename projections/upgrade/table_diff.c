@@ -2,7 +2,8 @@
 //
 // Tables are compared by a join on their key, in constant memory. Whatever two correct runs may
 // disagree on is ignored: operator state, columns whose default is the time or a random number, the
-// last digits of floats, and rows that are due to expire.
+// last digits of floats, and rows that are due to expire. Materialized views follow from the
+// tables, and are not compared.
 #include "projections/upgrade/table_diff.h"
 
 #include <sqlite3.h>
@@ -356,7 +357,7 @@ int table_diff_run(struct table_diff *d, struct buf *json, struct buf *unexplain
         struct table_result c = {.table = i % 2 == 0 ? owner : owner->history};
         int part = l->is.n_nodes + i / 2;
 
-        if (c.table == NULL ||
+        if (c.table == NULL || owner->view != NULL ||
             !pair_int(&d->pair,
                       "SELECT 1 FROM old.sqlite_schema WHERE type = 'table' AND name = %Q",
                       c.table->name))

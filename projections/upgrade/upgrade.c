@@ -4,7 +4,7 @@
 // that opens the file, or nothing.
 //
 //   same        nothing to do
-//   in place    columns added, views and indexes made anew
+//   in place    columns added, views and indexes made anew (view_upgrade.h)
 //   from now    nothing in the file
 //   removed     refused, or with `drop`: the rows go; the tables of operators go in the first step,
 //               when it is known which of them are still opened
@@ -21,6 +21,7 @@
 #include "projections/sql/inferred_types.h"
 #include "projections/tables/history.h"
 #include "projections/jobfile_internal.h"
+#include "projections/upgrade/view_upgrade.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
@@ -173,7 +174,8 @@ static int drop_tables(struct jobfile *jf, const struct sketch *was, const struc
         for (int i = 0; i < was->n_tables; i++) {
             const char *name = was->tables[i].name;
             int one;
-            if (gone[i] || sketch_find_table(is, name) != NULL)
+            if (gone[i] || was->tables[i].select != NULL ||
+                sketch_find_like(is, &was->tables[i]) != NULL)
                 continue;
             one = drop_table(jf, name, e);
             if (one == 0)
@@ -193,7 +195,9 @@ static int make_tables(struct jobfile *jf, const struct sketch *was, const struc
 
     for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++) {
         const struct jobtable *t = &jf->ddl.tables[i];
-        const struct sketch_table *old = sketch_find_table(was, t->name);
+        const struct sketch_table *old = sketch_find_like(was, &is->tables[i]);
+        if (t->view != NULL)
+            continue;
         if (old == NULL)
             rc = db_exec(jf->db, t->create, e);
         else
@@ -377,6 +381,8 @@ static int stage_old_views(struct upgrading *u, struct err *e)
 {
     int rc = drop_old(u->jf, "view", e);
 
+    if (rc == 0)
+        rc = view_upgrade_drop(u->jf, &u->was, e);
     return rc == 0 ? drop_old(u->jf, "index", e) : rc;
 }
 
@@ -398,6 +404,10 @@ static int stage_history(struct upgrading *u, struct err *e)
 // The indexes that an unchanged plan lacks were deferred, and open_file creates them afterwards.
 static int stage_views(struct upgrading *u, struct err *e)
 {
+    int rc = view_upgrade_create(u->jf, e);
+
+    if (rc != 0)
+        return rc;
     return u->differences.n > 0 ? upgrade_make_views(u->jf, e) : make_views(u->jf, e);
 }
 

@@ -26,7 +26,7 @@ static int counterpart(const struct side *s, int part)
     if (part < s->own->n_nodes)
         return sketch_find_node(s->other, s->own->nodes[part].id);
     const struct sketch_table *t =
-        sketch_find_table(s->other, s->own->tables[part - s->own->n_nodes].name);
+        sketch_find_like(s->other, &s->own->tables[part - s->own->n_nodes]);
     return t != NULL ? s->other->n_nodes + (int)(t - s->other->tables) : -1;
 }
 
@@ -48,6 +48,9 @@ static bool is_equal(const struct side *s, int part)
 
     if (other < 0 || s->own->format != s->other->format)
         return false;
+    if (part >= s->own->n_nodes && s->own->tables[part - s->own->n_nodes].select != NULL)
+        return !sketch_view_changed(s->other, s->own, &s->own->tables[part - s->own->n_nodes],
+                                    s->arena);
     if (part >= s->own->n_nodes)
         return tables_equal(&s->own->tables[part - s->own->n_nodes],
                             &s->other->tables[other - s->other->n_nodes], s->arena);
@@ -98,8 +101,17 @@ static void link_table(struct side *s, int node, int part)
     bool writes = aggregate == node || (named && strcmp(n->kind, "into") == 0) ||
                   has_action_on(n, t->name, s->arena);
 
-    s->feeds[node * s->n + part] = via_db || writes;
+    s->feeds[node * s->n + part] = t->select == NULL && (via_db || writes);
     s->feeds[part * s->n + node] = via_db || (writes ? n->shape != 0 : named);
+}
+
+static void link_view(struct side *s, int part)
+{
+    const struct sketch_table *view = &s->own->tables[part - s->own->n_nodes];
+    const bool *reads = view->select != NULL ? sketch_view_reads(s->own, view, s->arena) : NULL;
+
+    for (int t = 0; reads != NULL && t < s->own->n_tables; t++)
+        s->feeds[(s->own->n_nodes + t) * s->n + part] = reads[t];
 }
 
 static struct side side_of(const struct sketch *own, const struct sketch *other, struct arena *a)
@@ -116,6 +128,8 @@ static struct side side_of(const struct sketch *own, const struct sketch *other,
         for (int part = own->n_nodes; part < s.n; part++)
             link_table(&s, i, part);
     }
+    for (int part = own->n_nodes; part < s.n; part++)
+        link_view(&s, part);
     return s;
 }
 
@@ -186,7 +200,7 @@ const char *lineage_name(const struct lineage *l, int part)
 bool lineage_has_state(const struct lineage *l, int part)
 {
     if (part >= l->is.n_nodes)
-        return true;
+        return l->is.tables[part - l->is.n_nodes].select == NULL;
     const struct plan_node *n = &l->plan->nodes[part];
     return n->shape != 0 && (n->kind != NODE_AGGREGATE || n->aggregate.table < 0);
 }

@@ -4,8 +4,9 @@
 // on, and which of them are unchanged from the previous version. It reads no database.
 //
 // A "part" is an operator (node) or a table. Part A "feeds" part B if A is B's input, A writes B, B
-// looks up rows in A, or B has a foreign key to A. A Lua function that mentions ctx.db may use any
-// table that is not an aggregate's, so it feeds all of those and is fed by them.
+// looks up rows in A, B has a foreign key to A, or B is a materialized view over A. A Lua function
+// that mentions ctx.db may use any table that is not an aggregate's, so it feeds all of those and
+// is fed by them.
 //
 // An operator or table counts as changed if it is new, has a different fingerprint or layout, or
 // depends, in either version, on one that has changed or been removed.
@@ -39,6 +40,7 @@ void lineage_trace(struct lineage *l);
 
 const char *lineage_name(const struct lineage *l, int part);
 // Returns whether index `part` is a table, or an operator that keeps state outside of a table.
+// A materialized view has no state of its own.
 bool lineage_has_state(const struct lineage *l, int part);
 // Returns the index of the operator that owns the state or parked record with this id, or -1.
 int lineage_owner(const struct lineage *l, const char *id);

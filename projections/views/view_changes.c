@@ -411,8 +411,8 @@ bool view_changes_are_read(const struct jobfile *jf, int table)
     return false;
 }
 
-int view_changes_add(struct jobfile *jf, int table, const struct value *old,
-                     const struct value *row, struct err *e)
+int view_changes_add(struct jobfile *jf, int table, const struct jobtable *keyed,
+                     const struct value *old, const struct value *row, struct err *e)
 {
     struct view_changes *ch = jf->view_changes;
     struct table_change c = {.table = table, .old = *old, .row = *row};
@@ -420,7 +420,7 @@ int view_changes_add(struct jobfile *jf, int table, const struct value *old,
     if (!view_changes_are_read(jf, table))
         return 0;
     arena_reset(&ch->scratch);
-    int rc = set_key(&jf->ddl.tables[table], &c, &ch->scratch, e);
+    int rc = set_key(keyed, &c, &ch->scratch, e);
     if (rc == 0)
         rc = enqueue(jf, &c, INT64_MIN, e);
     ch->committed_backlog = ch->backlog; // the file is closed if its first transaction fails

@@ -14,9 +14,10 @@ void view_changes_unload(struct jobfile *jf);
 // Tests whether the plan has a changes() of the view.
 bool view_changes_are_read(const struct jobfile *jf, int table);
 // Appends a change to the backlog if the view's changes are read, while the file is being opened.
-// A row is an object as jobtable_read_row gives it, or MISSING.
-int view_changes_add(struct jobfile *jf, int table, const struct value *old,
-                     const struct value *row, struct err *e) LEAT_CHECKED;
+// A row is an object as jobtable_read_row gives it, or MISSING. `keyed` has the view's name and the
+// key of `row`, or for a deletion that of `old`, which an earlier definition may have produced.
+int view_changes_add(struct jobfile *jf, int table, const struct jobtable *keyed,
+                     const struct value *old, const struct value *row, struct err *e) LEAT_CHECKED;
 
 // Starts to log the changes of a view.
 void view_changes_watch(struct jobfile *jf, int table);

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The differences between the materialized views of two plans. A view depends only on tables, so it
+// is rebuilt in place. The state that operators have derived from its old rows cannot be.
+#include "projections/upgrade/differences_parts.h"
+#include "runtime/record/json_get.h"
+
+#include <string.h>
+
+// Tests whether a Lua function that uses ctx.db may read the view.
+static bool code_may_read(struct finding *f, const char *view)
+{
+    const char *const uses[] = {arena_printf(f->arena, "db.%s", view), "db[", "db:sql"};
+    struct bytes code = f->is->code;
+
+    for (size_t i = 0; i < ARRAY_LEN(uses) && code.n > 0; i++)
+        if (memmem(code.p, code.n, uses[i], strlen(uses[i])) != NULL)
+            return true;
+    return false;
+}
+
+static bool node_reads(struct finding *f, const struct sketch_node *n, const char *view)
+{
+    const char *table = json_get_text(&n->config, "table", NULL, f->arena);
+
+    return (table != NULL && strcmp(table, view) == 0) ||
+           (json_get_flag(&n->config, "writes", NULL) && code_may_read(f, view));
+}
+
+// Returns an operator of both plans whose state or table derives from the view's rows, or NULL.
+static const struct sketch_node *keeper_of(struct finding *f, const char *view)
+{
+    for (int i = 0; i < f->is->n_nodes; i++) {
+        if (!node_reads(f, &f->is->nodes[i], view))
+            continue;
+        const bool *reached = sketch_downstream(f->is, i, f->arena);
+        for (int k = i; k < f->is->n_nodes; k++)
+            if (reached[k] && f->is->nodes[k].stateful &&
+                sketch_find_node(f->was, f->is->nodes[k].id) >= 0)
+                return &f->is->nodes[k];
+    }
+    return NULL;
+}
+
+static void changed_view(struct finding *f, const struct sketch_table *was,
+                         const struct sketch_table *is, struct difference d)
+{
+    const struct sketch_node *keeper = keeper_of(f, is->name);
+
+    d.sign = '~';
+    d.text = sketch_views_alike(was, is, f->arena) ? "a view that it reads has changed"
+                                                   : "its definition has changed";
+    d.why = "it is recomputed from its tables";
+    if (keeper != NULL) {
+        d.class = UPGRADE_REBUILD;
+        d.from_now = true;
+        d.why =
+            arena_printf(f->arena, "it feeds %s, whose state comes from the old logic", keeper->id);
+    }
+    finding_add(f, &d);
+}
+
+static void find_view(struct finding *f, const struct sketch_table *is)
+{
+    const struct sketch_table *was = sketch_find_like(f->was, is);
+    struct difference d = {.class = UPGRADE_IN_PLACE,
+                           .sign = '+',
+                           .what = "materialized view",
+                           .name = is->name,
+                           .text = "is new",
+                           .why = "it is computed from its tables",
+                           .line = (int)json_get_int(&is->config, "line", 0, NULL)};
+
+    if (was == NULL) {
+        finding_add(f, &d);
+        return;
+    }
+    if (sketch_view_changed(f->was, f->is, is, f->arena))
+        changed_view(f, was, is, d);
+    find_indexes(f, was, is);
+    if (json_get_flag(&was->config, "full_scan", NULL) !=
+        json_get_flag(&is->config, "full_scan", NULL)) {
+        d.sign = '~';
+        d.text = "full_scan";
+        d.why = "";
+        finding_add(f, &d);
+    }
+}
+
+void find_materialized_views(struct finding *f)
+{
+    for (int i = 0; i < f->is->n_tables; i++)
+        if (f->is->tables[i].select != NULL)
+            find_view(f, &f->is->tables[i]);
+    for (const struct sketch_table *t = f->was->tables; t < f->was->tables + f->was->n_tables; t++)
+        if (t->select != NULL && sketch_find_like(f->is, t) == NULL)
+            finding_add(f, &(struct difference){.class = UPGRADE_IN_PLACE,
+                                                .sign = '-',
+                                                .what = "materialized view",
+                                                .name = t->name,
+                                                .text = "is gone",
+                                                .why = ""});
+}
