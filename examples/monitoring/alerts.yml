@@ -108,6 +108,13 @@ groups:
         annotations:
           summary: "Parked records require intervention ({{ $labels.subject }})"
           runbook: leat docs parked
+      - alert: LeatViewErrors
+        expr: leat_problem_start_timestamp_seconds{code="view-errors"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A materialized view lacks rows ({{ $labels.subject }})"
+          runbook: leat docs view-errors
       - alert: LeatOutboxOld
         expr: leat_problem_start_timestamp_seconds{code="outbox-old"}
         for: 1m

@@ -6,6 +6,7 @@
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/db/db_query.h"
+#include "runtime/engine/view_store.h"
 
 static void append_columns(struct buf *sql, const struct jobtable *t, bool computed)
 {
@@ -71,7 +72,9 @@ int snapshot_key_parse(struct replay_file *f, int table, const char *const *text
     const char *names = "";
     int rc = 0;
 
-    if (t->n_pk == 0)
+    if (t->n_pk == 0 && t->view != NULL && n > 0)
+        return err_set(e, LEAT_EUSAGE, "view %s has only one row: give no key", t->name);
+    if (t->n_pk == 0 && t->view == NULL)
         return err_set(e, LEAT_EUSAGE, "table %s has no primary key to identify a row", t->name);
     for (int i = 0; i < t->n_pk; i++)
         names = arena_printf(&f->arena, "%s %s", names, t->pk_names[i]);
@@ -142,6 +145,11 @@ int snapshot_row_replayed(struct store *s, int table, const struct snapshot_key 
                           struct value *row, struct err *e)
 {
     return read_row(jobfile_of(s)->db, &jobfile_of(s)->ddl.tables[table], k, a, row, e);
+}
+
+int snapshot_refresh_views(struct store *s, struct err *e)
+{
+    return s->views != NULL && jobfile_of(s)->in_step ? s->views->refresh(s, e) : 0;
 }
 
 static uint64_t hash_row(struct db_stmt *s)

@@ -26,6 +26,8 @@ int snapshot_row_stored(struct replay_file *f, int table, const struct snapshot_
                         struct arena *a, struct value *row, struct err *e) LEAT_CHECKED;
 int snapshot_row_replayed(struct store *s, int table, const struct snapshot_key *k, struct arena *a,
                           struct value *row, struct err *e) LEAT_CHECKED;
+// Brings the materialized views of a replay up to date, if a step is open.
+int snapshot_refresh_views(struct store *s, struct err *e) LEAT_CHECKED;
 
 struct snapshot_digest {
     int64_t rows;

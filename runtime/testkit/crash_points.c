@@ -78,6 +78,14 @@ static void note_step(struct crash_points *c, int64_t records)
     c->records += records;
 }
 
+void crash_points_verify(struct crash_points *c, struct store *s)
+{
+    struct err e = {0};
+
+    if (c->verify != NULL && c->unsound.code == 0 && c->verify(s, &e) != 0)
+        c->unsound = e;
+}
+
 static int commit(struct store *s, const struct store_commit *what, int64_t *id, struct err *e)
 {
     struct crash_points *c = of_store(s);
@@ -89,6 +97,7 @@ static int commit(struct store *s, const struct store_commit *what, int64_t *id,
     rc = c->store_was->commit(s, what, id, e);
     if (rc != 0)
         return rc;
+    crash_points_verify(c, s);
     dies = point(c, "after the commit of step %d", NULL, 0);
     c->committed = dies;
     note_step(c, what->records);

@@ -19,6 +19,8 @@ struct crash_points {
     int64_t *steps;
     size_t n_steps, cap_steps;
     int64_t records; // the records of all committed steps
+    int (*verify)(struct store *s, struct err *e); // checks each commit; may be NULL
+    struct err unsound;                            // the first error of `verify`
     // The store and the publisher are given copies of their tables of functions, with some entries
     // replaced. Such an entry finds this struct from the table that it was called through.
     struct store_ops store_ops;
@@ -32,6 +34,8 @@ void crash_points_deinit(struct crash_points *c);
 // this call again.
 void crash_points_store(struct crash_points *c, struct store *s);
 void crash_points_leave(struct crash_points *c, struct store *s);
+// Calls `verify` on the store, unless it has already failed.
+void crash_points_verify(struct crash_points *c, struct store *s);
 void crash_points_publisher(struct crash_points *c, struct publisher *p);
 // A point of the caller's own. Returns whether the job is dead, since now or earlier.
 bool crash_points_pass(struct crash_points *c, const char *where);

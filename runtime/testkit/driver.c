@@ -103,6 +103,7 @@ static int open_job(struct driver *d, struct err *e)
                            .flight = d->config.flight};
 
     d->sinks.open = open_sink;
+    d->points.verify = d->config.stores.verify;
     if (fail_switch("lazy_pipeline") && c.mode.arg == NULL) {
         // in short steps, so that a few records make a backlog
         c.pipelining = PIPELINING_LAZY;
@@ -361,6 +362,8 @@ int driver_turn(struct driver *d, bool *worked, struct err *e)
     *worked = simulated_receiver_wakes(driver_receiver(d), d->config.plan->shard.index, &t.wait_ms);
     *worked |= t.worked;
     d->wait_ms = t.wait_ms;
+    if (rc == 0 && d->points.unsound.code != 0)
+        return err_set(e, d->points.unsound.code, "%s", d->points.unsound.text);
     return rc != 0 ? rc : simulated_receiver_check(driver_receiver(d), e);
 }
 
@@ -454,6 +457,7 @@ static int upgrade_shard(struct driver *d, const struct driver_version *v, struc
     rc = reopen_store(d, v, e);
     if (rc == 0) {
         d->config.plan = v->plan;
+        crash_points_verify(&d->points, d->store);
         if (d == d->first)
             name_sources(d);
     }

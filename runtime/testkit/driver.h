@@ -38,6 +38,8 @@ struct driver_store_factory {
     int (*unite)(void *arg, struct store *const *shards, int n, struct store **out, struct err *e);
     // The rounds of deadlines that a store has journalled. May be NULL.
     struct deadline_history *(*deadlines)(struct store *s);
+    // Checks the contents of a store after each commit. An error ends driver_run. May be NULL.
+    int (*verify)(struct store *s, struct err *e);
     void *arg;
 };
 

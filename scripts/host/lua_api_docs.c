@@ -247,6 +247,16 @@ static const struct reference_entry test_terms[] = {
                 "  t:send(\"orders\", { amount = \"many\" })\n"
                 "  t:parked { { class = \"type\" } }\n"
                 "end)"},
+    {"t:view_errors", "fun(errors: table[])",
+     .about = "Compares the errors of materialized views by any of `view`, `key` and `message`. A "
+              "test fails if it ends with errors that it has not compared.",
+     .example = "from \"orders\" :into(totals)\n"
+                "view \"parsed\" [[ select customer, json(customer) as doc from totals ]]\n"
+                "  { materialized = true, key = \"customer\" }\n"
+                "test(\"a name is not JSON\", function(t)\n"
+                "  t:send(\"orders\", { customer = \"ann\", amount = 30 })\n"
+                "  t:view_errors { { view = \"parsed\" } }\n"
+                "end)"},
     {"t:skipped", "fun(n: integer)",
      .about = "Compares the number of records that were skipped, such as those without a case in "
               "`:match`.",

@@ -21,6 +21,7 @@ struct testing {
     char why[ERR_TEXT_MAX];  // the reason why the job has stopped
     const char *failure;     // the message of the test's first failure, or NULL
     struct buf checked;      // the hashes of the parked records that the test has looked at
+    const char *view_errors; // the view errors that the test has last looked at, or NULL
     struct response_script responses; // those of t:respond; the bytes are in the arena
 };
 
@@ -46,11 +47,11 @@ bool test_finds(lua_State *L, const char *word, const char *wanted, const char *
 // Keeps the plan until the test ends (trial.c).
 void test_keep_plan(struct testing *t, struct plan *p);
 int test_upgrade(lua_State *L); // trial_upgrade.c
-// Describes the parked records, with a line break before each; empty for none (trial_hint.c).
+// Describes parked records and view errors, with a line break before each (trial_hint.c).
 const char *test_hint(struct testing *t);
 // Notes that the test has looked at the records that are parked now.
 void test_parked_checked(struct testing *t);
-// Like test_hint, without the records that the test has looked at.
+// Describes the parked records that the test has not looked at.
 const char *test_parked_unchecked(struct testing *t);
 
 // --- trial_expect.c ---
@@ -60,6 +61,12 @@ extern const luaL_Reg test_expectations[];
 struct testing *test_observes(lua_State *L);
 // Converts the list of expected values at index i.
 void test_take_list(lua_State *L, struct testing *t, int i, const char *word, struct value *out);
+
+// --- trial_view_errors.c ---
+
+// Lists the errors of materialized views, with a line break before each; empty for none.
+const char *test_view_errors_text(struct testing *t);
+int test_view_errors(lua_State *L);
 
 // --- trial_http.c ---
 

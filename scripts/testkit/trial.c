@@ -155,6 +155,18 @@ static const char *unchecked_parked(struct testing *t, const char *file, int lin
                         file, line, records);
 }
 
+static const char *unchecked_view_errors(struct testing *t, const char *file, int line)
+{
+    const char *errors = test_view_errors_text(t);
+
+    if (errors[0] == 0 || (t->view_errors != NULL && strcmp(errors, t->view_errors) == 0))
+        return NULL;
+    return arena_printf(&t->arena,
+                        "%s:%d: the test ends with view errors that it has not checked; fix their "
+                        "cause, or expect them with t:view_errors%s",
+                        file, line, errors);
+}
+
 // Runs a test that has passed again, in variations.
 static void vary(const struct testing *t, const struct script_test_options *o,
                  const struct driver_config *driver, struct script_test_results *out,
@@ -204,6 +216,8 @@ static void run_one(const struct script_test_options *o, const struct plan *plan
     if (rc == 0)
         rc = host_run(&s->host, run_function, &x, 0, &e);
     message = verdict(&t, rc, &e, tests_file(o), result->line);
+    if (message == NULL)
+        message = unchecked_view_errors(&t, tests_file(o), result->line);
     if (message == NULL)
         unchecked = unchecked_parked(&t, tests_file(o), result->line);
     if (unchecked != NULL && o->strict)

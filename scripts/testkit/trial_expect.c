@@ -199,6 +199,8 @@ static int test_rows(lua_State *L)
     run_sql(L, t, lua_bytes(L, 2), NULL, &got);
     if (strstr(lua_tostring(L, 2), "_leat_parked") != NULL)
         test_parked_checked(t);
+    if (strstr(lua_tostring(L, 2), "_leat_view_errors") != NULL)
+        t->view_errors = test_view_errors_text(t);
     if (strcasestr(lua_tostring(L, 2), "order by") == NULL)
         got = test_interleave(t, &want, &got, NULL, test_row_equals);
     diff = test_diff(t, &want, &got, test_row_equals);
@@ -425,6 +427,6 @@ const luaL_Reg test_expectations[] = {
     {"query", test_query},     {"parked", test_parked},
     {"skipped", test_skipped}, {"late", test_late},
     {"stopped", test_stopped}, {"requests", test_requests},
-    {"written", test_written},
+    {"written", test_written}, {"view_errors", test_view_errors},
     {NULL, NULL},
 };

@@ -80,7 +80,7 @@ static const char *describe_parked(struct testing *t, const struct buf *checked)
 
 const char *test_hint(struct testing *t)
 {
-    return describe_parked(t, NULL);
+    return arena_printf(&t->arena, "%s%s", describe_parked(t, NULL), test_view_errors_text(t));
 }
 
 const char *test_parked_unchecked(struct testing *t)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "operators/operators.h"
+#include "projections/views/view_report.h"
 #include "runtime/cli/command.h"
 #include "runtime/cli/dev/cost.h"
 #include "runtime/cli/job_params.h"
@@ -120,25 +121,29 @@ static void cost_json(const struct plan *p, const struct cost *c, struct buf *ou
     json_put_close(out, '}');
 }
 
-static void print(const struct plan *p, const struct args *a, const struct cost *cost)
+static int print(const struct plan *p, const struct args *a, const struct cost *cost, struct err *e)
 {
     struct buf out = BUF_EMPTY;
+    int rc;
 
     if (args_has(a, "--json")) {
         plan_write_json(p, &out);
-        if (cost != NULL) {
-            out.n--; // the brace that ends it
+        out.n--; // the brace that ends it
+        rc = view_explain(p, true, &out, e);
+        if (cost != NULL)
             cost_json(p, cost, &out);
-            json_put_close(&out, '}');
-        }
+        json_put_close(&out, '}');
         buf_append_byte(&out, '\n');
     } else {
         plan_explain(p, cost != NULL ? cost->nodes : NULL, &out);
         if (cost != NULL)
             cost_text(cost, &out);
+        rc = view_explain(p, false, &out, e);
     }
-    fwrite(out.p, 1, out.n, stdout);
+    if (rc == 0)
+        fwrite(out.p, 1, out.n, stdout);
     buf_deinit(&out);
+    return rc;
 }
 
 static int explain_run(struct args *a)
@@ -166,7 +171,7 @@ static int explain_run(struct args *a)
     if (rc == 0 && with_cost)
         rc = measure(p, a, &arena, &cost, &e);
     if (rc == 0)
-        print(p, a, with_cost ? &cost : NULL);
+        rc = print(p, a, with_cost ? &cost : NULL, &e);
     plan_free(p);
     arena_deinit(&arena);
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
@@ -177,7 +182,9 @@ const struct command command_explain = {
     .arguments = "JOB.lua",
     .summary = "show a job's operators, where Lua runs, and what each costs",
     .details = "With --cost the job runs on the sample with an in-memory database, and each\n"
-               "operator's own time is shown per record that reaches it.",
+               "operator's own time is shown per record that reaches it.\n\n"
+               "Each materialized view is shown with its stages: what they read, their anchors\n"
+               "and indexes, and the work that one change causes.",
     .examples = "  leat explain examples/weather/job.lua\n"
                 "  leat explain job.lua --cost sample.jsonl\n"
                 "  leat explain job.lua --cost o.jsonl --topic orders --cost p.csv --topic paid\n"

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "operators/operators.h"
+#include "projections/views/view_oracle.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/command.h"
 #include "runtime/cli/job_params.h"
@@ -203,6 +204,8 @@ static int test_run(struct args *a)
     };
     bool watch = args_has(a, "--watch");
     struct err e = {0};
+
+    o.stores.verify = view_oracle_check;
     int rc;
 
     if (job_params(a, params, &e) != 0 || shard_option_apply(a, &o.script, &e) != 0)

@@ -44,7 +44,8 @@ static void on_row(struct table_tap *tap, const struct table_change *c, int64_t 
     struct why *y = container_of(tap, struct why, observer.tap);
 
     (void)due;
-    if (strcmp(y->run.plan->tables[c->table].name, y->table->name) == 0 &&
+    if (y->table->select == NULL &&
+        strcmp(y->run.plan->tables[c->table].name, y->table->name) == 0 &&
         snapshot_key_matches(&y->key, &c->key, &y->tmp))
         y->touched = true;
 }
@@ -91,6 +92,21 @@ static int read_row(struct step_replay_observer *w, struct err *e)
 
     buf_clear(&y->row);
     event_list_value(&y->row, &row);
+    return rc;
+}
+
+// Refreshes the views after an event, and notes whether the traced row has changed. The view may be
+// written later than its tables, so the tap cannot tell which event is the cause.
+static int refresh_view(struct why *y, struct err *e)
+{
+    struct bytes before = arena_copy(&y->tmp, buf_bytes(&y->row));
+    int rc = snapshot_refresh_views(y->run.store, e);
+
+    if (rc == 0)
+        rc = read_row(&y->observer, e);
+    y->touched = !bytes_eq(before, buf_bytes(&y->row));
+    buf_clear(&y->row);
+    buf_append_bytes(&y->row, before);
     return rc;
 }
 
@@ -168,6 +184,8 @@ static int on_after(struct step_replay_observer *w, const struct step_replay_ent
 {
     struct why *y = of(w);
 
+    if (y->table->select != NULL && refresh_view(y, e) != 0)
+        return e->code;
     if (!y->touched && y->fed == NULL) {
         reset_event(y);
         return 0;
@@ -226,7 +244,7 @@ static int find_row(struct why *y, const struct args *a, struct err *e)
         return err_set(e, LEAT_ENOTFOUND, "job %s has no table \"%s\"%s", f->plan->job,
                        a->positional[1], names);
     y->table = &f->plan->tables[table];
-    y->observer.eager = y->table->aggregate >= 0;
+    y->observer.eager = y->table->aggregate >= 0 || y->table->select != NULL;
     int rc = snapshot_key_parse(f, table, a->positional + 2, a->n_positional - 2, &y->key, e);
     if (rc == 0)
         rc = snapshot_row_stored(f, table, &y->key, &f->arena, &y->stored, e);
@@ -335,7 +353,8 @@ const struct command command_why = {
     .details = "Replays the job in a scratch database, and lists each record that wrote the row, "
                "in order, with its position and what it changed. For a row written by a closed "
                "window or a timer, it also lists the records that contributed to those. The result "
-               "is checked against the stored row. Deleted rows can be traced too.\n\n"
+               "is checked against the stored row. Deleted rows can be traced too. For a "
+               "materialized view, it lists the records after which the row was different.\n\n"
                "Give one KEY for each column of the table's primary key. The server may be running "
                "or not; nothing is changed or published.",
     .examples = "  leat why library members m1\n"

@@ -228,6 +228,29 @@ static const struct metric sinks[] = {
      .optional = true},
 };
 
+static const struct metric views[] = {
+    {"leat_view_errors",
+     "gauge",
+     {"job", "view"},
+     .help = "Rows, groups or partitions that fail to compute and are missing from the view.",
+     .optional = true},
+    {"leat_view_recomputed_total",
+     "counter",
+     {"job", "view"},
+     .help = "Anchor rows, groups and partitions recomputed, in all stages of the view.",
+     .optional = true},
+    {"leat_view_written_rows_total",
+     "counter",
+     {"job", "view"},
+     .help = "Rows inserted, updated or deleted, in all stages of the view.",
+     .optional = true},
+    {"leat_view_refresh_duration_seconds_total",
+     "counter",
+     {"job", "view"},
+     .help = "Time spent maintaining the view.",
+     .optional = true},
+};
+
 static const struct metric http[] = {
     {"leat_http_requests_total",
      "counter",
@@ -411,6 +434,7 @@ const struct metric_section metric_sections[] = {
     {"Operators", METRICS_ALWAYS, operators, ARRAY_LEN(operators)},
     {"Outboxes", METRICS_ALWAYS, outboxes, ARRAY_LEN(outboxes)},
     {"Sinks", METRICS_ALWAYS, sinks, ARRAY_LEN(sinks)},
+    {"Materialized views", METRICS_ALWAYS, views, ARRAY_LEN(views)},
     {"HTTP", METRICS_ALWAYS, http, ARRAY_LEN(http)},
     {"The Kafka port", METRICS_OF_BROKER, port, ARRAY_LEN(port)},
     {"Topics", METRICS_OF_BROKER, topics, ARRAY_LEN(topics)},

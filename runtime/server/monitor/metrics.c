@@ -5,6 +5,7 @@
 
 #include <sys/stat.h>
 
+#include "projections/views/view_report.h"
 #include "runtime/server/monitor/monitor.h"
 #include "runtime/server/monitor/process_stats.h"
 #include "runtime/server/monitor/sink_metrics.h"
@@ -169,6 +170,8 @@ static void put_job(struct prometheus *s, const struct job_snapshot *j, int64_t 
         put_for(s, "leat_outbox_waiting_records", j->outbox[i].topic, j->outbox[i].waiting);
     if (j->outbox_ms != 0)
         prometheus_ms(s, "leat_outbox_oldest_timestamp_seconds", j->outbox_ms);
+    for (const struct view_sample *v = j->views; v != NULL; v = v->next)
+        put_for(s, "leat_view_errors", v->name, v->errors);
     for (size_t i = 0; i < j->sinks.n; i++)
         sink_metrics_put(s, j->name, &j->sinks.items[i]);
 }
@@ -212,6 +215,19 @@ static void put_nodes(struct prometheus *s, const struct plan *p, struct job *jo
     heap_free(meters);
 }
 
+static void put_views(struct prometheus *s, const struct plan *p, struct store *store)
+{
+    for (const struct plan_table *t = p->tables; t < p->tables + p->n_tables; t++) {
+        if (t->select == NULL)
+            continue;
+        struct view_stage_counts counts = view_work(store, t->name);
+
+        put_for(s, "leat_view_recomputed_total", t->name, counts.units);
+        prometheus_put(s, "leat_view_written_rows_total", counts.rows_written);
+        prometheus_us(s, "leat_view_refresh_duration_seconds_total", counts.ns / 1000);
+    }
+}
+
 static void put_open_job(struct prometheus *s, struct hosted_job *j)
 {
     const struct job_counters *counters = job_counters_of(hosted_job_engine(j));
@@ -228,6 +244,7 @@ static void put_open_job(struct prometheus *s, struct hosted_job *j)
     for (int i = 0; i < j->plan->n_tables; i++)
         put_for(s, "leat_job_expired_rows_total", j->plan->tables[i].name, counters->expired[i]);
     put_nodes(s, j->plan, hosted_job_engine(j));
+    put_views(s, j->plan, j->instance->store);
     s->shard = NULL;
 }
 

@@ -109,6 +109,7 @@ static void refresh_job(struct monitor *m, struct hosted_job *j, struct job_snap
     f->late_ms = t->late_ms;
     f->lag_grows = timeseries_grows(&m->history, TIMESERIES_LAG, f->name);
     f->outdated = sample != NULL && sample->outdated && sample->loaded == j->loaded;
+    f->views = sample != NULL ? sample->views : NULL;
     if (sample != NULL && f->status.outbox_waiting > 0) {
         f->outbox_ms = sample->outbox_ms;
         f->outbox_age_ms = sample->outbox_age_ms;

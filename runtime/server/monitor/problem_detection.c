@@ -35,6 +35,7 @@ const char *const problem_codes[PROBLEM_KINDS] = {
     [PROBLEM_SINK_BLOCKED] = "sink-blocked",
     [PROBLEM_SINK_FAILING] = "sink-failing",
     [PROBLEM_PARKED] = "parked",
+    [PROBLEM_VIEW_ERRORS] = "view-errors",
     [PROBLEM_OUTBOX_OLD] = "outbox-old",
     [PROBLEM_REPLICATION_SLOW] = "replication-slow",
     [PROBLEM_LAG_GROWING] = "lag-growing",
@@ -349,6 +350,32 @@ static void find_in_sinks(struct search *s, const struct job_snapshot *j, enum p
     show_at(s, p, "outbox", "", "");
 }
 
+static void find_in_views(struct search *s, const struct job_snapshot *j)
+{
+    const struct view_sample *first = NULL;
+    int64_t errors = 0, others = 0;
+
+    for (const struct view_sample *v = j->views; v != NULL; v = v->next) {
+        if (v->errors == 0)
+            continue;
+        errors += v->errors;
+        others += first != NULL;
+        first = first != NULL ? first : v;
+    }
+    if (first == NULL)
+        return;
+    const char *more =
+        others > 0 ? arena_printf(&s->found.arena, " (and %s)", count(s, others, "other view"))
+                   : "";
+    struct problem *p =
+        add(s, PROBLEM_VIEW_ERRORS, "In job %s, view %s%s lacks rows because of %s: %s",
+            job_snapshot_instance(j), first->name, more, count(s, errors, "error"), first->message);
+    p->next =
+        arena_printf(&s->found.arena, "%s%s 'select view, key, message from _leat_view_errors'",
+                     command(s, "query", j->name),
+                     s->shard >= 0 ? arena_printf(&s->found.arena, " --shard %d", s->shard) : "");
+}
+
 static void find_in_file(struct search *s, const struct job_snapshot *j)
 {
     struct problem *p;
@@ -452,6 +479,7 @@ void problems_find(struct problems *ps, const struct server_snapshot *f)
         find_in_records(&s, &f->jobs[i]);
         find_in_sinks(&s, &f->jobs[i], PROBLEM_SINK_BLOCKED);
         find_in_sinks(&s, &f->jobs[i], PROBLEM_SINK_FAILING);
+        find_in_views(&s, &f->jobs[i]);
         find_in_file(&s, &f->jobs[i]);
     }
     for (const struct blocked_job *b = f->node != NULL ? f->node->jobs.blocked : NULL; b != NULL;

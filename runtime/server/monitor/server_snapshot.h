@@ -19,6 +19,14 @@ struct outbox_snapshot {
     int64_t waiting;
 };
 
+// A materialized view, and how many of its rows, groups or partitions fail to compute.
+struct view_sample {
+    struct view_sample *next;
+    const char *name;
+    int64_t errors;
+    const char *message; // one of the errors
+};
+
 // Another process's copy of a replicated shard, from its last status report.
 struct remote_copy {
     struct remote_copy *next;
@@ -53,6 +61,7 @@ struct job_snapshot {
     const struct outbox_snapshot *outbox;
     size_t n_outbox;
     struct sink_list sinks;
+    const struct view_sample *views; // up to 5 s old
 };
 
 // Returns the name of the shard, or of the job if it has no shards.

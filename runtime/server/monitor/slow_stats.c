@@ -48,6 +48,40 @@ static void read_outbox(struct job_sample *j, struct arena *a)
     db_close(db);
 }
 
+static void read_view_errors(struct job_sample *j, struct arena *a)
+{
+    static const char sql[] =
+        "SELECT view, count(*), substr(min(message), 1, 200) FROM _leat_view_errors GROUP BY view";
+    struct db *db = open_file(j->views_db);
+    struct db_stmt *s = NULL;
+    int rc = db != NULL ? db_query_first(db, sql, NULL, &s, NULL) : LEAT_ENOTFOUND;
+
+    for (; rc == 1; rc = db_next(s, NULL))
+        for (struct view_sample *v = j->views; v != NULL; v = v->next)
+            if (bytes_eq_str(db_column_text(s, 0), v->name)) {
+                v->errors = db_column_int(s, 1);
+                v->message = (const char *)arena_copy(a, db_column_text(s, 2)).p;
+            }
+    if (rc != 0)
+        j->views = NULL; // unknown is not the same as no errors
+    db_stmt_free(s);
+    db_close(db);
+}
+
+static void list_views(struct job_sample *j, const struct hosted_job *job, struct arena *a)
+{
+    for (int i = hosted_job_engine(job) != NULL ? job->plan->n_tables : 0; i-- > 0;) {
+        const struct plan_table *t = &job->plan->tables[i];
+
+        if (t->select == NULL)
+            continue;
+        struct view_sample *v = arena_alloc(a, sizeof *v);
+        *v = (struct view_sample){.next = j->views, .name = arena_strdup(a, t->name)};
+        j->views = v;
+    }
+    j->views_db = j->views != NULL ? arena_strdup(a, job->db) : NULL;
+}
+
 static void list_jobs(struct slow_stats *out, struct server *s)
 {
     struct hosted_job **jobs;
@@ -62,6 +96,7 @@ static void list_jobs(struct slow_stats *out, struct server *s)
             .shard = jobs[i]->shard,
             .db = status.outbox_waiting > 0 ? arena_strdup(&out->arena, jobs[i]->db) : NULL,
             .loaded = jobs[i]->loaded};
+        list_views(&out->jobs[i], jobs[i], &out->arena);
     }
     server_jobs_unlock(s);
 }
@@ -78,6 +113,8 @@ void slow_stats_take(struct slow_stats *out, struct server *s, const struct slow
                       was->saved != was->loaded;
         if (j->db != NULL)
             read_outbox(j, &out->arena);
+        if (j->views_db != NULL)
+            read_view_errors(j, &out->arena);
     }
 }
 

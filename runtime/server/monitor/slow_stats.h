@@ -16,6 +16,8 @@ struct job_sample {
     int64_t outbox_ms, outbox_age_ms;
     struct outbox_snapshot *outbox;
     size_t n_outbox;
+    const char *views_db; // the path of the database, if the job has materialized views
+    struct view_sample *views;
 };
 
 // One sample of the statistics that are slow to collect. A zeroed struct is an empty sample.

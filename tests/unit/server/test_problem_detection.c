@@ -23,6 +23,7 @@ struct fixture {
     struct tls_status certificate;
     struct node_snapshot node;
     struct sink_status sink;
+    struct view_sample view;
     struct problems problems;
     struct timeseries history;
 };
@@ -154,6 +155,10 @@ static void inject(struct fixture *x, enum problem_kind kind)
         break;
     case PROBLEM_PARKED:
         s->parked = s->parked_final = 1;
+        break;
+    case PROBLEM_VIEW_ERRORS:
+        x->view = (struct view_sample){.name = "totals", .errors = 1, .message = "overflow"};
+        x->job.views = &x->view;
         break;
     case PROBLEM_OUTBOX_OLD:
         s->outbox_waiting = 1;
