@@ -7,6 +7,7 @@
 
 #include "projections/tables/ddl.h"
 
+struct row_facts;
 struct view_stage;
 
 // A materialized view as the job declares it.
@@ -20,7 +21,7 @@ struct view_source {
 struct view_compiled {
     const char *name;
     const char *plain_sql; // the whole select as the typer rewrote it, over the view's inputs
-    // The stages in the order of refresh. Those before the last are named _leat_view_NAME_1, ...
+    // The stages in the order of refresh. Those before the last are named _leat_stage_NAME_1, ...
     struct view_stage **stages;
     int n_stages;
     // The table of the last stage. The select's columns come first, then hidden ones, whose names
@@ -29,6 +30,7 @@ struct view_compiled {
     int n_shown;        // the number of the select's columns
     const char **reads; // the job's tables and materialized views that it reads, each once
     int n_reads;
+    const struct row_facts *facts; // the stages' unique keys, for views that read this one
 };
 
 // Sets order[0..n) to the indexes of `views`, each after those that it reads. Pass plain views too.

@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Compiles a materialized view by query decomposition (view_planner.h). The type checker rewrites
+// the select once, so all stages work on stored values, and only the view's columns have types.
+#include "projections/views/compile/view_compile.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "projections/views/compile/view_planner.h"
+
+// SQLite reads the select first, so that its messages refer to the user's text.
+static void check_statement(struct planner *p)
+{
+    struct db_stmt *s;
+
+    p->rc = db_prepare(p->scratch, p->view->sql, &s, p->e);
+    if (p->rc < 0)
+        return;
+    if (!db_stmt_readonly(s) || db_column_count(s) == 0)
+        planner_refuse(p, "a view must be a select");
+    for (int i = 0; i < db_column_count(s); i++)
+        for (int k = 0; k < i; k++)
+            if (strcasecmp(db_column_name(s, i), db_column_name(s, k)) == 0)
+                planner_refuse(p, "two columns are named %s. Rename one with as",
+                               db_column_name(s, i));
+    db_stmt_free(s);
+}
+
+// The type checker also calls a mix of integers and floats real. A REAL column would convert them.
+static bool is_always_real(const struct sql_select *s, int column)
+{
+    for (int i = 0; i < s->n_parts; i++) {
+        const struct sql_expr *x = s->parts[i]->results[column].expr;
+
+        if (x->kind == EXPR_CALL && x->n_args == 1 &&
+            (strcmp(x->op, "sum") == 0 || strcmp(x->op, "min") == 0 || strcmp(x->op, "max") == 0))
+            x = x->args[0];
+        if (x->kind == EXPR_CALL && (strcmp(x->op, "avg") == 0 || strcmp(x->op, "total") == 0 ||
+                                     strcmp(x->op, "round") == 0))
+            continue;
+        if (x->kind == EXPR_COLUMN && x->from->kind == FROM_SELECT
+                ? !is_always_real(x->from->select, x->column)
+                : strcmp(sql_expr_affinity(x), "REAL") != 0)
+            return false;
+    }
+    return true;
+}
+
+static struct column column_of(const struct sql_tree *tree, int i)
+{
+    const struct column *typed = tree->typed.as_table[i];
+    struct column c = {.name = tree->select->parts[0]->results[i].name,
+                       .type_text = typed->type_text,
+                       .type = typed->type,
+                       .holds = typed->holds,
+                       .precision = typed->precision,
+                       .scale = typed->scale};
+
+    if (column_shows_time(typed))
+        c.type = LOGICAL_TIME;
+    if (c.type == LOGICAL_REAL && !is_always_real(tree->select, i))
+        c.type = LOGICAL_ANY;
+    if (c.type_text == NULL || c.type != typed->type || c.type == LOGICAL_ANY)
+        c.type_text = c.type == LOGICAL_INTEGER ? "integer"
+                      : c.type == LOGICAL_REAL  ? "real"
+                      : c.type == LOGICAL_TEXT  ? "text"
+                      : c.type == LOGICAL_TIME  ? "time"
+                                                : "any";
+    return c;
+}
+
+static void find_columns(struct planner *p, const struct sql_tree *tree)
+{
+    int n = tree->select->parts[0]->n_results;
+    const char *names = "";
+
+    p->out->n_shown = n;
+    p->columns = arena_zalloc(p->arena, (size_t)n * sizeof *p->columns);
+    for (int i = 0; i < n; i++) {
+        p->columns[i] = column_of(tree, i);
+        names = arena_printf(p->arena, "%s%s%s", names, i > 0 ? ", " : "", p->columns[i].name);
+        if (strncasecmp(p->columns[i].name, "_leat", 5) == 0)
+            planner_refuse(p, "column %s: names that begin with _leat are reserved",
+                           p->columns[i].name);
+    }
+    p->key = arena_zalloc(p->arena, (size_t)(p->view->n_key + 1) * sizeof *p->key);
+    for (int k = 0; k < p->view->n_key; k++) {
+        while (p->key[k] < n && strcasecmp(p->columns[p->key[k]].name, p->view->key[k]) != 0)
+            p->key[k]++;
+        if (p->key[k] == n)
+            planner_refuse(p, "key: the view has no column %s. Its columns are %s", p->view->key[k],
+                           names);
+        for (int i = 0; i < k; i++)
+            if (p->key[i] == p->key[k])
+                planner_refuse(p, "key: %s is named twice", p->view->key[k]);
+    }
+}
+
+// Stages read another view's table as it is stored, with its hidden columns and primary key.
+static void read_view(struct planner *p, struct sql_from *f)
+{
+    const struct view_compiled *view = f->table->view;
+
+    for (const struct row_facts *facts = view->facts; facts != NULL; facts = facts->next) {
+        struct row_facts *copy;
+
+        if (planner_facts_of(p, facts->table) != NULL)
+            continue;
+        copy = arena_alloc(p->arena, sizeof *copy);
+        *copy = *facts;
+        copy->next = p->facts;
+        p->facts = copy;
+    }
+    planner_read_table(p, f, view->table);
+}
+
+static bool note_input(struct sql_visitor *v, struct sql_from *f)
+{
+    struct planner *p = v->ctx;
+    int i = 0;
+
+    if (f->kind != FROM_TABLE)
+        return true;
+    if (f->table->view != NULL)
+        read_view(p, f);
+    while (i < p->out->n_reads && strcmp(p->out->reads[i], f->table->name) != 0)
+        i++;
+    if (i == p->out->n_reads)
+        PLANNER_APPEND(p, p->out->reads, p->out->n_reads, f->table->name);
+    return true;
+}
+
+static void cut_into_stages(struct planner *p, struct sql_select *s)
+{
+    struct sql_visitor inputs = {.from = note_input, .ctx = p};
+
+    sql_walk_select(&inputs, s);
+    planner_count_uses(p, s);
+    if (s->limit == NULL)
+        s->n_order = 0;
+    if (s->limit == NULL && s->n_parts == 1)
+        p->outermost = s->parts[0];
+    planner_flatten(p, s);
+    if (p->rc == 0 && p->out->table == NULL)
+        (void)planner_add_row_stage(p, s, true);
+    for (int i = 0; i < p->out->n_shown && p->rc == 0; i++)
+        p->out->table->columns[i].holds = p->columns[i].holds;
+    p->out->facts = p->facts;
+}
+
+int view_compile(struct db *scratch, const struct ddl *d, const struct view_source *v,
+                 struct arena *a, struct view_compiled *out, struct err *e)
+{
+    struct planner p = {.arena = a, .scratch = scratch, .ddl = *d, .view = v, .out = out, .e = e};
+    struct sql_request q = {.db = scratch, .ddl = d, .sql = bytes_str(v->sql)};
+    struct sql_tree tree;
+
+    *out = (struct view_compiled){.name = v->name};
+    check_statement(&p);
+    if (p.rc == 0)
+        p.rc = sql_tree(&q, a, &tree, e);
+    if (p.rc < 0)
+        return p.rc;
+    if (tree.select == NULL) {
+        planner_unsupported(&p, tree.typed.unparsed);
+        return p.rc;
+    }
+    out->plain_sql = (const char *)arena_copy(a, tree.typed.sql).p;
+    planner_check(&p, tree.select);
+    if (p.rc == 0)
+        find_columns(&p, &tree);
+    if (p.rc == 0)
+        cut_into_stages(&p, tree.select);
+    return p.rc;
+}
