@@ -26,18 +26,18 @@ struct view_stage_counts {
     int64_t refreshes;    // refreshes in which an input had changed
     int64_t units;        // units computed
     int64_t rows_written; // rows inserted, updated or deleted
+    int64_t vm_steps;     // steps of SQLite's virtual machine
     int64_t ns;           // time spent
 };
 
-// Registers the functions and creates the temp tables that the stages' statements name, so that
+// Registers the functions and creates the virtual tables that the stages' statements name, so that
 // they can be prepared. The tables of the job and of the stages must exist. view_refresh_open does
 // this for the job's file; the query plan check calls it for its own database.
 int view_refresh_prepare_db(struct db *db, const struct view_stages *stages,
                             struct err *e) LEAT_CHECKED;
 
 // Starts to watch the inputs. The stages' tables and indexes must exist, and `stages` must outlive
-// the result, which is NULL if there are none. If a transaction is open and is then rolled back,
-// the result can only be closed.
+// the result, which is NULL if there are none. It is also stored in jf->refresh, until it is closed.
 int view_refresh_open(struct jobfile *jf, const struct view_stages *stages,
                       struct view_refresh **out, struct err *e) LEAT_CHECKED;
 void view_refresh_close(struct view_refresh *r);
@@ -61,7 +61,7 @@ void view_refresh_end_step(struct view_refresh *r);
 
 // Returns the memory of the log, which counts toward JOB_STEP_BYTES.
 size_t view_refresh_log_bytes(const struct view_refresh *r);
-// Returns the counts of stages->stages[stage].
+// Returns the counts of stages->stages[stage]. Any thread may call it.
 struct view_stage_counts view_refresh_counts(const struct view_refresh *r, int stage);
 
 #endif

@@ -6,7 +6,7 @@
 // of one anchor row, group or partition) and consists of SELECT statements only. For each pass the
 // refresh
 //   1. runs `finds`, which read the images of the changed input rows and return the dirty units;
-//   2. removes duplicates and puts a bounded number of the units into the temp table `batch`;
+//   2. removes duplicates and puts a bounded number of the units into the virtual table `batch`;
 //   3. runs `select` and `stored` for that batch, deletes the stored rows that are not in the
 //      result, and upserts the others by primary key where a value differs.
 // If `select` fails on data, it is rerun for smaller batches, and a unit that fails alone has no
@@ -19,7 +19,7 @@
 #include "runtime/base/arena.h"
 #include "runtime/base/buf.h"
 
-// The images of table T are in the temp table VIEW_IMAGES_PREFIX "T". It has T's primary key and
+// The images of table T are in the virtual table VIEW_IMAGES_PREFIX "T". It has T's primary key and
 // the columns that any stage uses, with their names, types and collations, and no index. A changed
 // row appears as it was at the last refresh (VIEW_SIGN = -1) and as it is now (VIEW_SIGN = 1).
 #define VIEW_IMAGES_PREFIX "_leat_images_"
@@ -30,8 +30,9 @@
 #define VIEW_INDEX_PREFIX "_leat_view_index_"
 // The stand-in for NULL in a primary key: the hidden copy of x is ifnull(x, VIEW_NULL_KEY), an ANY.
 #define VIEW_NULL_KEY "x'006c6561749d41e7b35c08f26e756c6c'"
+#define VIEW_NULL_KEY_BYTES "\x00\x6c\x65\x61\x74\x9d\x41\xe7\xb3\x5c\x08\xf2\x6e\x75\x6c\x6c"
 
-// Functions of the connection that runs the stages (view_functions.h). ORDER... is one or more
+// Functions of the connection that runs the stages. ORDER... is one or more
 // values that sort the elements, ascending and with the binary collation.
 #define VIEW_FN_SUM "leat_exact_sum"                  // (x): sum() that is independent of order
 #define VIEW_FN_TOTAL "leat_exact_total"              // (x)
@@ -74,7 +75,7 @@ struct view_find {
 
 struct view_pass {
     const char *label; // the unit, for people: "lines (order_id, n)"
-    // The temp table with the units to compute, unique in the job. Its columns are `unit`. It has
+    // The virtual table with the units to compute, unique in the job. Its columns are `unit`. It has
     // no index, so statements start from it: FROM batch CROSS JOIN ...
     const char *batch;
     struct view_column *unit; // at least one; a stage that is a single unit uses the constant 0

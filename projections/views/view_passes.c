@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Recomputation of dirty units in batches, with bisection to isolate the units that fail on data.
+//
+// Errors belong to the units of the passes that a build runs, so that the rows depend only on the
+// inputs and not on which of them changed last. The passes that repeat those run first. If one of
+// them fails, the stage is recomputed; if not, the failed units are retried, which removes the rows
+// that it has added to them.
+#include "projections/views/view_stage_run.h"
+
+#define BATCH_UNITS 256
+// A group stage with running totals may scan its input for each batch.
+#define BATCH_GROUPS 65536
+
+static size_t batch_size(const struct view_stage_run *s)
+{
+    return s->stage->group != NULL ? BATCH_GROUPS : BATCH_UNITS;
+}
+
+// --- one batch ---
+
+static int read_result(struct view_stage_run *s, struct view_pass_run *p, struct err *e)
+{
+    int n = s->stage->n_columns, rc;
+
+    while ((rc = view_sql_next(&s->db, p->select, e)) > 0) {
+        view_row_read(p->select, n, s->scratch);
+        rc = view_writer_check(&s->writer, s->scratch, e);
+        if (rc < 0) {
+            view_sql_reset(&s->db, p->select);
+            return rc;
+        }
+        (void)view_row_set_put(&s->result, s->scratch, n, s->rows_arena);
+    }
+    return rc;
+}
+
+static int read_stored(struct view_stage_run *s, struct view_pass_run *p, struct err *e)
+{
+    const struct view_stage *stage = s->stage;
+    int rc;
+
+    for (int i = 0; i < stage->n_columns; i++)
+        s->scratch[i] = VIEW_CELL_NULL;
+    while ((rc = view_sql_next(&s->db, p->stored, e)) > 0) {
+        for (int i = 0; i < stage->n_pk; i++)
+            s->scratch[stage->pk[i]] = view_cell_of(sqlite3_column_value(p->stored, i));
+        (void)view_row_set_put(&s->stored, s->scratch, stage->n_columns, s->rows_arena);
+    }
+    return rc;
+}
+
+static int write_difference(struct view_stage_run *s, struct err *e)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < s->stored.n && rc == 0; i++)
+        if (view_row_set_find(&s->result, s->stored.rows[i]) == VIEW_NOT_FOUND)
+            rc = view_writer_delete(&s->writer, s->stored.rows[i], e);
+    for (size_t i = 0; i < s->result.n && rc == 0; i++) {
+        const struct view_cell *row = s->result.rows[i];
+
+        rc = view_writer_put(&s->writer, row, view_row_set_find(&s->stored, row) == VIEW_NOT_FOUND,
+                             e);
+    }
+    return rc;
+}
+
+// Replaces the stored rows of the batch with its result, or with nothing if it has `failed`.
+static int apply_batch(struct view_stage_run *s, struct view_pass_run *p, bool failed,
+                       struct err *e)
+{
+    int rc = failed ? 0 : read_result(s, p, e);
+
+    if (rc == 0 && (failed || !s->was_empty))
+        rc = read_stored(s, p, e);
+    if (rc == 0)
+        rc = write_difference(s, e);
+    view_row_set_clear(&s->result);
+    view_row_set_clear(&s->stored);
+    arena_reset(s->rows_arena);
+    return rc;
+}
+
+static int compute_units(struct view_stage_run *s, struct view_pass_run *p,
+                         struct view_cell *const *units, size_t n, struct err *e)
+{
+    struct err why;
+
+    err_clear(&why);
+    p->batch->rows = units;
+    p->batch->n = n;
+    int rc = apply_batch(s, p, false, &why);
+    if (rc == 0) {
+        for (size_t i = 0; s->has_errors && !p->pass->repeats && i < n && rc == 0; i++)
+            rc = view_errors_set(s, p, units[i], NULL, e);
+    } else if (!view_sql_failed_on_data(&s->db, rc)) {
+        rc = err_set(e, rc, "%s", why.text);
+    } else if (p->pass->repeats) {
+        s->unsure = true;
+        rc = 0;
+    } else if (n > 1) {
+        rc = compute_units(s, p, units, n / 2, e);
+        if (rc == 0)
+            rc = compute_units(s, p, units + n / 2, n - n / 2, e);
+    } else if ((rc = apply_batch(s, p, true, e)) == 0) {
+        rc = view_errors_set(s, p, units[0], why.text, e);
+    }
+    p->batch->n = 0;
+    return rc;
+}
+
+int view_pass_compute(struct view_stage_run *s, struct view_pass_run *p, struct err *e)
+{
+    size_t size = batch_size(s);
+    int rc = 0;
+
+    s->units += (int64_t)p->dirty.n;
+    for (size_t at = 0; at < p->dirty.n && rc == 0 && !s->unsure; at += size)
+        rc = compute_units(s, p, p->dirty.rows + at,
+                           p->dirty.n - at < size ? p->dirty.n - at : size, e);
+    view_row_set_clear(&p->dirty);
+    arena_reset(s->units_arena);
+    return rc;
+}
+
+// --- finding dirty units ---
+
+// Adds the units that a statement returns. If `streams`, full batches are computed at once.
+static int add_units(struct view_stage_run *s, struct view_pass_run *p, sqlite3_stmt *statement,
+                     bool streams, struct err *e)
+{
+    int n = p->pass->n_unit, rc;
+
+    while ((rc = view_sql_next(&s->db, statement, e)) > 0) {
+        view_row_read(statement, n, s->scratch);
+        (void)view_row_set_put(&p->dirty, s->scratch, n, s->units_arena);
+        if (streams && p->dirty.n >= BATCH_UNITS && (rc = view_pass_compute(s, p, e)) < 0) {
+            view_sql_reset(&s->db, statement);
+            break;
+        }
+    }
+    return rc;
+}
+
+static int add_units_of(struct view_stage_run *s, struct view_pass_run *p, const char *sql,
+                        bool streams, struct err *e)
+{
+    sqlite3_stmt *statement = NULL;
+    int rc = view_sql_prepare(&s->db, sql, &statement, e);
+
+    if (rc == 0)
+        rc = add_units(s, p, statement, streams, e);
+    sqlite3_finalize(statement);
+    return rc;
+}
+
+// Adds the units that the finds return for the images. Sets `unsure` if one fails.
+static int find_units(struct view_stage_run *s, struct view_pass_run *p, struct err *e)
+{
+    int rc = 0;
+
+    for (int i = 0; i < p->pass->n_finds && rc == 0; i++)
+        if (p->finds[i].source->images->n > 0)
+            rc = add_units(s, p, p->finds[i].statement, false, e);
+    if (!view_sql_failed_on_data(&s->db, rc))
+        return rc;
+    s->unsure = true;
+    return 0;
+}
+
+int view_pass_add_known(struct view_stage_run *s, struct view_pass_run *p, struct err *e)
+{
+    int rc = view_errors_retry(s, p, e);
+
+    return rc < 0 || s->was_empty ? rc : add_units_of(s, p, p->pass->stored_units, false, e);
+}
+
+// --- all passes ---
+
+int view_passes_build(struct view_stage_run *s, struct err *e)
+{
+    int rc = 0;
+
+    s->unsure = false;
+    for (int i = 0; i < s->stage->n_passes && rc == 0; i++) {
+        struct view_pass_run *p = &s->passes[i];
+
+        view_row_set_clear(&p->dirty);
+        if (p->pass->repeats)
+            continue;
+        rc = view_pass_add_known(s, p, e);
+        // Anchor rows do not repeat, so they need not be remembered.
+        bool streams = s->stage->kind == VIEW_STAGE_ROW && p->dirty.n == 0;
+        if (rc == 0)
+            rc = add_units_of(s, p, p->pass->find_all, streams, e);
+        if (rc == 0)
+            rc = view_pass_compute(s, p, e);
+    }
+    return rc;
+}
+
+int view_passes_refresh(struct view_stage_run *s, struct err *e)
+{
+    bool repeated = false;
+    int rc = 0;
+
+    for (int repeats = 1; repeats >= 0; repeats--) {
+        for (int i = 0; i < s->stage->n_passes && rc == 0 && !s->unsure; i++) {
+            struct view_pass_run *p = &s->passes[i];
+
+            if (p->pass->repeats != repeats)
+                continue;
+            rc = find_units(s, p, e);
+            if (rc == 0 && repeated && !repeats)
+                rc = view_errors_retry(s, p, e);
+            repeated = repeated || (repeats && p->dirty.n > 0);
+            if (rc == 0)
+                rc = view_pass_compute(s, p, e);
+        }
+    }
+    return rc == 0 && s->unsure ? view_passes_build(s, e) : rc;
+}

@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Incremental aggregation with retraction: sums the signed images by group in a hash table, and
+// adds each group's difference to its stored totals. A build does the same with all input rows.
+//
+// A group that has failed has no stored totals. It is left to the stage's pass, which rereads it.
+#include "projections/views/view_exact_sum.h"
+#include "projections/views/view_group.h"
+#include "projections/views/view_stage_run.h"
+#include "runtime/base/array.h"
+#include "runtime/base/heap.h"
+
+struct group_delta {
+    int64_t rows;
+    bool gains_row;
+    struct view_sum sums[]; // one for each total; a count uses only `n`
+};
+
+struct totals_run {
+    struct view_stage_run *run;
+    const struct view_group *group;
+    struct view_pass_run *pass;
+    bool build; // the deltas are the totals
+    struct view_row_set groups;
+    struct group_delta **deltas; // one for each row of `groups`
+    size_t n_deltas, cap_deltas;
+    struct buf packed;
+};
+
+static size_t find_group(struct totals_run *t, const struct view_cell *unit)
+{
+    size_t i = view_row_set_put(&t->groups, unit, t->groups.key.n, t->run->units_arena);
+
+    if (i == t->n_deltas) {
+        size_t size =
+            sizeof(struct group_delta) + (size_t)t->group->n_totals * sizeof(struct view_sum);
+
+        ARRAY_PUSH(t->deltas, t->n_deltas, t->cap_deltas, arena_zalloc(t->run->units_arena, size));
+    }
+    return i;
+}
+
+static void add_row(struct totals_run *t, sqlite3_stmt *row)
+{
+    struct view_cell *unit = t->run->scratch;
+    int n_unit = t->groups.key.n, sign = sqlite3_column_int(row, n_unit);
+
+    view_row_read(row, n_unit, unit);
+    size_t index = find_group(t, unit);
+    struct group_delta *delta = t->deltas[index];
+    delta->rows += sign;
+    // Of equal keys such as 1 and 1.0, the group shows that of a row which it still has.
+    for (int i = 0; sign > 0 && !delta->gains_row && i < n_unit; i++)
+        if (!view_cell_same(&t->groups.rows[index][i], &unit[i]))
+            t->groups.rows[index][i] = view_cell_copy(unit[i], t->run->units_arena);
+    delta->gains_row = delta->gains_row || sign > 0;
+    for (int i = 0; i < t->group->n_totals; i++) {
+        sqlite3_value *v = sqlite3_column_value(row, n_unit + 1 + i);
+
+        if (t->group->totals[i].state >= 0)
+            view_sum_add(&delta->sums[i], v, sign);
+        else if (sqlite3_value_type(v) != SQLITE_NULL)
+            delta->sums[i].n += sign;
+    }
+}
+
+static int add_rows(struct totals_run *t, sqlite3_stmt *rows, struct err *e)
+{
+    int rc;
+
+    while ((rc = view_sql_next(&t->run->db, rows, e)) > 0)
+        add_row(t, rows);
+    return rc;
+}
+
+// Starts a build: every group that is known may have lost all rows.
+static int add_input(struct totals_run *t, struct err *e)
+{
+    sqlite3_stmt *rows = NULL;
+    int rc = view_pass_add_known(t->run, t->pass, e);
+
+    for (size_t i = 0; i < t->pass->dirty.n; i++)
+        (void)find_group(t, t->pass->dirty.rows[i]);
+    view_row_set_clear(&t->pass->dirty);
+    if (t->group->n_keys == 0)
+        (void)find_group(t, &VIEW_CELL_INT(0));
+    if (rc == 0)
+        rc = view_sql_prepare(&t->run->db, t->group->from_input, &rows, e);
+    if (rc == 0)
+        rc = add_rows(t, rows, e);
+    sqlite3_finalize(rows);
+    return rc;
+}
+
+// --- one group's row ---
+
+static void set_key(const struct totals_run *t, const struct view_cell *unit, struct view_cell *row)
+{
+    static const uint8_t null_key[] = VIEW_NULL_KEY_BYTES;
+    const struct view_stage *stage = t->run->stage;
+
+    for (int i = 0; i < stage->n_pk; i++) {
+        if (i < t->group->n_keys)
+            row[i] = unit[i];
+        row[stage->pk[i]] = unit[i];
+        if (unit[i].type == SQLITE_NULL && stage->pk[i] != i)
+            row[stage->pk[i]] =
+                (struct view_cell){.type = SQLITE_BLOB, .n = sizeof null_key - 1, .p = null_key};
+    }
+}
+
+static int look_up(struct totals_run *t, int total, struct view_cell *row, struct err *e)
+{
+    struct view_stage_run *s = t->run;
+    sqlite3_stmt *lookup = s->lookups[total];
+
+    for (int i = 0; i < t->group->n_keys; i++)
+        view_cell_bind(lookup, i + 1, &row[i]);
+    int rc = view_sql_next(&s->db, lookup, e);
+    if (rc <= 0)
+        return rc;
+    row[t->group->n_keys + total] =
+        view_cell_copy(view_cell_of(sqlite3_column_value(lookup, 0)), s->rows_arena);
+    view_sql_reset(&s->db, lookup);
+    return 0;
+}
+
+static int set_sum(struct totals_run *t, int i, struct view_sum *sum, const struct view_cell *old,
+                   struct view_cell *row, struct err *e)
+{
+    const struct view_total *total = &t->group->totals[i];
+    const struct view_cell *state = old != NULL ? &old[total->state] : NULL;
+
+    if (state != NULL &&
+        (state->type != SQLITE_BLOB || !view_sum_add_packed(sum, bytes_of(state->p, state->n))))
+        return err_set(e, LEAT_ECORRUPT, "a stored sum cannot be read");
+    if (!view_sum_result(sum, total->function, &row[t->group->n_keys + i]))
+        return err_set(e, LEAT_ESQL, "integer overflow");
+    buf_clear(&t->packed);
+    view_sum_pack(sum, &t->packed);
+    row[total->state] = view_cell_copy(
+        (struct view_cell){.type = SQLITE_BLOB, .n = (uint32_t)t->packed.n, .p = t->packed.p},
+        t->run->rows_arena);
+    return 0;
+}
+
+// Sets the row's totals to those of `old`, which may be NULL, plus the delta.
+static int set_totals(struct totals_run *t, struct group_delta *delta, const struct view_cell *old,
+                      struct view_cell *row, struct err *e)
+{
+    int rc = 0;
+
+    for (int i = 0; i < t->group->n_totals && rc == 0; i++) {
+        int column = t->group->n_keys + i;
+
+        if (t->group->totals[i].lookup != NULL)
+            rc = look_up(t, i, row, e);
+        else if (t->group->totals[i].state >= 0)
+            rc = set_sum(t, i, &delta->sums[i], old, row, e);
+        else
+            row[column] = VIEW_CELL_INT(delta->sums[i].n + (old != NULL ? old[column].i : 0));
+    }
+    return rc;
+}
+
+static int write_group(struct totals_run *t, size_t index, struct err *e)
+{
+    struct view_stage_run *s = t->run;
+    struct group_delta *delta = t->deltas[index];
+    struct view_cell *row = s->scratch, *stored = NULL;
+
+    set_key(t, t->groups.rows[index], row);
+    int rc = s->was_empty ? 0 : view_writer_get(&s->writer, row, &stored, e);
+    if (rc < 0)
+        return rc;
+    const struct view_cell *old = t->build ? NULL : stored;
+    if (old != NULL && !delta->gains_row && t->group->n_keys > 0)
+        set_key(t, old, row);
+    row[t->group->rows] = VIEW_CELL_INT(delta->rows + (old != NULL ? old[t->group->rows].i : 0));
+    if (row[t->group->rows].i <= 0 && t->group->n_keys > 0)
+        return view_writer_replace(&s->writer, stored, NULL, e);
+    rc = set_totals(t, delta, old, row, e);
+    if (rc == 0)
+        rc = view_writer_check(&s->writer, row, e);
+    return rc == 0 ? view_writer_replace(&s->writer, stored, row, e) : rc;
+}
+
+// Writes the groups, and makes those that fail or have failed before dirty.
+static int write_groups(struct totals_run *t, struct err *e)
+{
+    struct view_stage_run *s = t->run;
+
+    for (size_t i = 0; i < t->groups.n; i++) {
+        struct view_cell *unit = t->groups.rows[i];
+        int rc = view_errors_find(s, t->pass, unit, e);
+
+        if (rc == 0)
+            rc = write_group(t, i, e);
+        arena_reset(s->rows_arena);
+        if (rc > 0 || view_sql_failed_on_data(&s->db, rc))
+            (void)view_row_set_put(&t->pass->dirty, unit, t->groups.key.n, s->units_arena);
+        else if (rc < 0)
+            return rc;
+        else
+            s->units++;
+    }
+    return 0;
+}
+
+int view_totals_run(struct view_stage_run *s, bool build, struct err *e)
+{
+    struct totals_run t = {.run = s,
+                           .group = s->stage->group,
+                           .pass = &s->passes[0],
+                           .build = build,
+                           .groups.key = s->passes[0].dirty.key};
+    int rc = build ? add_input(&t, e) : add_rows(&t, s->from_images, e);
+    bool an_argument_fails = view_sql_failed_on_data(&s->db, rc);
+
+    if (rc == 0)
+        rc = write_groups(&t, e);
+    for (size_t i = 0; i < t.n_deltas; i++)
+        for (int k = 0; k < t.group->n_totals; k++)
+            view_sum_deinit(&t.deltas[i]->sums[k]);
+    heap_free(t.deltas);
+    view_row_set_deinit(&t.groups);
+    buf_deinit(&t.packed);
+    if (an_argument_fails)
+        return build ? view_passes_build(s, e) : view_passes_refresh(s, e);
+    return rc == 0 ? view_pass_compute(s, t.pass, e) : rc;
+}
