@@ -81,6 +81,8 @@ enum table_cell {
     READABLE,
     USER,
     FILE_NODE,
+    PUBLISHED_ANCESTOR,
+    CHILD,
     TABLE_CELLS
 };
 
@@ -110,7 +112,12 @@ enum table_cell {
     " where indrelid = l.oid and indimmediate and"                                                 \
     " (indisreplident or indisprimary and l.relreplident = 'd'))) from pg_class l"                 \
     " where l.oid in" FAMILY_SQL "), " GENERATING_SQL ","                                          \
-    " has_table_privilege(c.oid, 'select'), quote_ident(current_user), c.relfilenode"              \
+    " has_table_privilege(c.oid, 'select'), quote_ident(current_user), c.relfilenode,"             \
+    " (select min(a.relid::text) from pg_partition_ancestors(c.oid) a, pg_publication_tables t"    \
+    " where a.relid <> c.oid and t.pubname = p.pubname"                                            \
+    " and a.relid = to_regclass(format('%%I.%%I', t.schemaname, t.tablename))),"                   \
+    " (select min(inhrelid::regclass::text) from pg_inherits"                                      \
+    " where inhparent = c.oid and c.relkind = 'r')"                                                \
     " from pg_class c join pg_namespace n on n.oid = c.relnamespace"                               \
     " left join pg_publication p on p.pubname = '%s'"                                              \
     " left join pg_publication_rel r on r.prpubid = p.oid and r.prrelid = c.oid"                   \
@@ -130,6 +137,11 @@ static int check_table(struct pg_session *v, const char **c, struct err *e)
                        "publication %s has only some rows or columns of %s; publish the whole "
                        "table, and filter in the job",
                        v->plan->slot, c[NAME]);
+    if (*c[PUBLISHED_ANCESTOR] != 0)
+        return err_set(e, LEAT_EINVAL,
+                       "%s is a partition of %s, under whose name publication %s sends its "
+                       "changes; read that table and filter in the job, or drop it from both",
+                       c[NAME], c[PUBLISHED_ANCESTOR], v->plan->slot);
     return 0;
 }
 
@@ -163,6 +175,7 @@ static int read_table(struct pg_session *v, struct pg_session_table *t, struct e
     t->published = *c[PUBLISHED] == 't';
     t->identified = *c[IDENTIFIED] == 't';
     t->generating = c[GENERATING];
+    t->child = *c[CHILD] != 0 ? c[CHILD] : NULL;
     t->membership = arena_printf(&v->arena, "%s %s %s", c[OID], c[PUBLISHED], c[ENTRY]);
     rc = check_table(v, c, e);
     return rc == 0 ? read_columns(v, &t->table, (int)strtol(c[N_COLUMNS], NULL, 10), e) : rc;
@@ -301,6 +314,12 @@ static const char *publishing_sql(struct pg_session *v, const char *added)
                         name, all, name, options);
 }
 
+// Raises lock_timeout for one transaction. PostgreSQL cancels an autovacuum only for a session that
+// has waited for deadlock_timeout.
+#define OUTWAIT_AUTOVACUUM_SQL                                                                     \
+    "select set_config('lock_timeout', (setting::int + 1000)::text, true) from pg_settings"        \
+    " where name = 'deadlock_timeout'; "
+
 int catalog_publish(struct pg_session *v, struct err *e)
 {
     const char *added = list_tables(v, false);
@@ -309,11 +328,19 @@ int catalog_publish(struct pg_session *v, struct err *e)
     if (v->publication.fits && added[0] == 0)
         return 0;
     const char *sql = publishing_sql(v, added);
+    const char *patient = arena_printf(&v->scratch, OUTWAIT_AUTOVACUUM_SQL "%s", sql);
     // Locking the tables waits for open transactions that write to them. Otherwise logical decoding
-    // could cache a table as unpublished and skip its changes.
-    if (v->lsn != 0 && added[0] != 0)
+    // could cache a table as unpublished and skip its changes. That lock makes writers wait, so it
+    // is requested with the short timeout, once a weaker lock has displaced autovacuum.
+    if (v->lsn != 0 && added[0] != 0) {
+        patient = arena_printf(&v->scratch,
+                               "begin; " OUTWAIT_AUTOVACUUM_SQL
+                               "lock %s in share update exclusive mode; set local lock_timeout "
+                               "= " PG_SESSION_LOCK_TIMEOUT "; lock %s in share mode; %s; commit",
+                               added, added, sql);
         sql = arena_printf(&v->scratch, "begin; lock %s in share mode; %s; commit", added, sql);
-    int rc = pg_conn_run(v->conn, sql, &why);
+    }
+    int rc = pg_conn_run(v->conn, patient, &why);
     if (rc == LEAT_ESQL)
         return err_set(e, rc, "cannot publish the tables (%s); their owner can run: %s", why.text,
                        sql);

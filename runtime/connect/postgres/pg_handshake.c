@@ -186,8 +186,8 @@ static const char *verdict_message(enum pg_verdict verdict, const struct pg_fact
                             slot, LSN_FMT(f->spool.lsn));
     case PG_SLOT_INVALID:
         return arena_printf(a,
-                            "the server has invalidated slot %s (see max_slot_wal_keep_size), and "
-                            "the changes since %X/%X are gone",
+                            "the server has invalidated slot %s (see max_slot_wal_keep_size and "
+                            "idle_replication_slot_timeout), and the changes since %X/%X are gone",
                             slot, LSN_FMT(f->spool.lsn));
     case PG_SLOT_AHEAD:
         return arena_printf(a,
@@ -303,6 +303,11 @@ static int settle_table(struct pg_session *v, struct pg_session_table *t, enum p
 {
     int rc = lock_table(v, &t->table, e);
 
+    if (rc == 0 && t->child != NULL)
+        trace_job(TRACE_WARN, v->receiver->plan->job,
+                  "PostgreSQL: tables that inherit from %s, such as %s, are not read; give each "
+                  "a source of its own, or use declarative partitioning",
+                  t->table.name, t->child);
     if (rc == 0)
         rc = check_handles(v, t, verdict < PG_OTHER_DATABASE || verdict > PG_WENT_BACK, e);
     if (rc != 0 || t->notes[TABLE_READ].n == 0)

@@ -418,7 +418,7 @@ int pg_session_connect(struct pg_session *v, bool replication, struct err *e)
 
     if (rc != 0 || replication)
         return rc;
-    return pg_conn_run(v->conn, "set lock_timeout = '500ms'", e);
+    return pg_conn_run(v->conn, "set lock_timeout = " PG_SESSION_LOCK_TIMEOUT, e);
 }
 
 static void session_deinit(struct pg_session *v)

@@ -70,6 +70,7 @@ struct pg_session_table {
     // The name of the table or partition whose replica identity has an unpublished generated
     // column, or "". PostgreSQL 18 rejects updates to such a table if updates are published.
     const char *generating;
+    const char *child; // a table that inherits from this one, and is not read; NULL: there is none
     const char *membership; // changes if the table is recreated or leaves the publication
     const char *shape;      // schema fingerprint from pg_table_kind.check
 };
@@ -136,6 +137,7 @@ void pg_session_advance_time(struct pg_session *v, int64_t time_ms);
 
 #define PG_SESSION_SLOT_TASK                                                                       \
     "creating a slot, which waits for the open transactions (see pg_stat_activity)"
+#define PG_SESSION_LOCK_TIMEOUT "'500ms'"
 #define PG_SESSION_NOW_SQL "(extract(epoch from clock_timestamp()) * 1000)::bigint"
 
 // --- catalog.c ---

@@ -270,6 +270,17 @@ class Capture(unittest.TestCase):
             with Server(job, "--kafka", cluster.address, env=self.server.env) as server:
                 until(server.trace, lambda: cluster.consume("out") == [{"id": 1}])
 
+    def test_a_partition_beside_its_parent_is_refused(self):
+        self.app.sql("""create table t (id int primary key) partition by range (id);
+                        create table part partition of t default""")
+        self.start('copy "t" copy "part"')
+        self.expect_reason("public.part is a partition of t")
+
+    def test_children_by_inheritance_are_reported(self):
+        self.app.sql("create table t (id int primary key); create table child () inherits (t)")
+        self.start('copy "t"')
+        until(self.server.trace, lambda: "such as child, are not read" in self.server.trace())
+
     def test_mistakes_are_refused_when_the_job_is_loaded(self) -> None:
         for body, reason in [
             ('from.table "t"', "from.table expects {postgres"),
