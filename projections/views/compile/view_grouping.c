@@ -22,6 +22,8 @@ static enum group_function function_of(const struct sql_expr *call)
                                         [GROUP_TOTAL] = "total", [GROUP_AVG] = "avg",
                                         [GROUP_MIN] = "min",     [GROUP_MAX] = "max"};
 
+    if (call->n_args > 0 && planner_has_own_collation(call->args[0])) // no index may have it
+        return GROUP_OTHER;
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         if (strcmp(call->op, names[i]) == 0 &&
             (!call->distinct || i == GROUP_MIN || i == GROUP_MAX))
@@ -188,6 +190,8 @@ static struct view_column column_of_call(struct planner *p, const struct sql_exp
     struct view_column c = planner_column(p, call, others, n);
     const char *affinity = is_extreme(call) ? sql_expr_affinity(call->args[0]) : "";
 
+    if (planner_has_own_collation(call))
+        c.collation = NULL;
     if (strcmp(call->op, "count") == 0) {
         c.storage = "INTEGER";
         c.not_null = true;

@@ -14,7 +14,7 @@
 //   partition_stage.c   window functions and top-N, as a partition stage
 //   view_tie_breaks.c   a fixed order where SQL leaves it open
 //   view_projection.c   moving expressions from a query into a stage
-//   view_tables.c       the tables of stages
+//   stage_catalog.c     the tables of stages
 #ifndef LEAT_PROJECTIONS_VIEWS_COMPILE_VIEW_PLANNER_H
 #define LEAT_PROJECTIONS_VIEWS_COMPILE_VIEW_PLANNER_H
 
@@ -155,13 +155,15 @@ void projection_store(struct planner *p, struct projection *j, struct sql_core *
 bool planner_reads(const struct sql_core *c, const struct sql_from *f);
 // Tests whether `x`, or NULL, depends on one row alone: it has no subquery and no time zone.
 bool planner_is_local(struct sql_expr *x);
+// Tests whether `x` compares by a collation that only leat's connections have.
+bool planner_has_own_collation(const struct sql_expr *x);
 // Tests whether `x`, or NULL, may be in an index: it names a column and cannot fail.
 bool planner_is_indexable(struct sql_expr *x);
 // Returns the SQL of an expression over one table, with unqualified names, or NULL if `x` is NULL.
 // Records its columns as inputs of `stage`.
 const char *planner_sql(struct planner *p, const struct sql_expr *x, struct view_stage *stage);
 
-// --- view_tables.c ---
+// --- stage_catalog.c ---
 
 const char *planner_stage_name(struct planner *p);
 // Returns a name for the column that stores `x`, which none of the `n` other columns has.

@@ -171,6 +171,13 @@ bool planner_is_local(struct sql_expr *x)
     return local;
 }
 
+bool planner_has_own_collation(const struct sql_expr *x)
+{
+    const char *collation = sql_expr_collation(x);
+
+    return collation != NULL && strncmp(collation, "_leat", 5) == 0;
+}
+
 static bool can_fail(const struct sql_expr *x)
 {
     static const char *const total[] = {"coalesce", "ifnull", "iif",   "length", "lower",

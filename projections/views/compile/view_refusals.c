@@ -190,7 +190,7 @@ void planner_check_spelling(struct planner *p, const struct sql_expr *x, const c
     if (collation == NULL || strcasecmp(collation, "binary") == 0)
         return;
     label = sql_expr_label(x->kind == EXPR_COLLATE ? x->args[0] : x, p->arena);
-    if (strncmp(collation, "_leat", 5) == 0) {
+    if (planner_has_own_collation(x)) {
         planner_refuse(p,
                        "%s can hold one number with different scales, so %s has no single "
                        "spelling. Cast it, as in cast(%s as decimal(18,2))",

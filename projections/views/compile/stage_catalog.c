@@ -93,6 +93,11 @@ static struct jobtable *describe_table(struct planner *p, const struct view_stag
 
 static void record(struct planner *p, struct view_stage *stage, const struct row_facts *facts)
 {
+    for (int i = 0; i < stage->n_indexes; i++) // other programs could not check or copy the file
+        if (strcasestr(stage->indexes[i].create, "collate _leat_") != NULL ||
+            strcasestr(stage->indexes[i].create, "collate \"_leat_") != NULL)
+            planner_refuse(p, "decimals of mixed scale cannot be indexed. Cast them, as in "
+                              "cast(total as decimal(18,2))");
     stage->view = p->view->name;
     PLANNER_APPEND(p, p->out->stages, p->out->n_stages, stage);
     PLANNER_APPEND(p, p->ddl.tables, p->ddl.n_tables, *facts->table);
