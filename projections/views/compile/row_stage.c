@@ -139,10 +139,9 @@ static void add_declared_key(struct row_compiler *c, struct row_layout *l)
         buf_append_str(&terms, i > 0 ? ", " : "");
         view_append_name(&terms, shown.name);
         if (!shown.not_null) {
-            struct view_column copy = {
-                .name = arena_printf(c->arena, ROW_KEY_COPY_PREFIX "%s", shown.name),
-                .collation = shown.collation,
-                .not_null = true};
+            struct view_column copy = {.name = arena_printf(c->arena, "_leat_key_%s", shown.name),
+                                       .collation = shown.collation,
+                                       .not_null = true};
             at = add_column(c, l, copy, at);
             nullable = true;
         }
@@ -164,7 +163,7 @@ static void add_primary_key(struct row_compiler *c, struct row_layout *l)
     for (int i = 0; i < l->n_slots && !c->q->keyed; i++)
         ROW_PUSH(c->arena, stage->pk, stage->n_pk, l->slots[i].column);
     if (stage->n_pk == 0)
-        ROW_PUSH(c->arena, stage->pk, stage->n_pk, add_integer(c, l, ROW_SINGLE_KEY_COLUMN));
+        ROW_PUSH(c->arena, stage->pk, stage->n_pk, add_integer(c, l, "_leat_only"));
 }
 
 static struct column describe_column(const struct row_compiler *c, const struct row_layout *l,
@@ -240,10 +239,8 @@ static void compile(struct row_compiler *c, struct row_query *query, struct row_
     query->select = row_normalize(c);
     if (c->rc == 0)
         row_split(c, query->select, l);
-    for (int i = 0; i < l->n_branches && c->rc == 0; i++) {
-        row_settle_order(c, l->branches[i].core);
+    for (int i = 0; i < l->n_branches && c->rc == 0; i++)
         row_link(c, &l->branches[i]);
-    }
     if (c->rc < 0)
         return;
     add_results(c, query->select, l);

@@ -37,7 +37,7 @@ struct row_request {
     const char *name;      // the name of the stage's table
     // The FROM items of the outermost parts are stored tables, json_each or json_tree. The parts
     // are combined by UNION ALL, and have no DISTINCT, aggregates, windows or LIMIT. Subqueries
-    // may have all of these. The tree is changed.
+    // may have all of these, and their results must not depend on the order of reads.
     struct sql_select *select;
     // The name and logical type of each result column. A type_text of NULL means that the column
     // is internal: it is declared with the expression's affinity.

@@ -6,7 +6,6 @@
 //   row_stage_rewrite.c  normalizes the tree, and splits outer joins into branches
 //   row_stage_keys.c     reads the tables' keys, and proves uniqueness
 //   row_stage_links.c    chooses anchors, links, join orders and indexes
-//   row_stage_order.c    makes the results of subqueries independent of the order of reads
 //   row_stage_sql.c      generates the statements
 //   row_stage.c          lays out the stage's table
 //   row_stage_exprs.c    copies expressions, and answers questions about them
@@ -17,8 +16,6 @@
 #include "projections/views/view_stage.h"
 
 #define ROW_BRANCH_COLUMN "_leat_branch"
-#define ROW_KEY_COPY_PREFIX "_leat_key_"   // and the name of a nullable key column
-#define ROW_SINGLE_KEY_COLUMN "_leat_only" // the primary key of a table with at most one row
 
 // Appends `item` to an array in the arena that has only ever grown by this macro.
 #define ROW_PUSH(a, array, n, item)                                                                \
@@ -48,7 +45,7 @@ struct row_table {
     int n_pk;
     struct row_index *indexes; // including the primary key
     int n_indexes;
-    const struct row_facts *facts; // or NULL
+    const struct row_facts *facts; // NULL for a table of the job
     struct row_table *next;
 };
 
@@ -171,14 +168,8 @@ struct sql_from **row_join_order(struct row_compiler *c, const struct row_branch
 // Returns the position of `f` in the core's FROM, or -1.
 int row_position(const struct sql_core *core, const struct sql_from *f);
 
-// --- row_stage_order.c ---
-
-void row_settle_order(struct row_compiler *c, struct sql_core *core);
-
 // --- row_stage_sql.c ---
 
-// Returns the SQL of a column of a FROM item.
-const char *row_column_sql(struct arena *a, const char *alias, const char *name);
 // Adds a pass to the stage for each anchor of the branch with that index.
 void row_add_passes(struct row_compiler *c, const struct row_layout *l, int branch);
 

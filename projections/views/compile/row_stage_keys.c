@@ -162,19 +162,12 @@ static bool implies(const char *x, const char *y)
 static bool covers_index(const struct jobtable *t, const struct row_index *x,
                          const enum fixed *fixed)
 {
-    size_t prefix = strlen(ROW_KEY_COPY_PREFIX);
-
     for (int i = 0; i < x->n; i++) {
         const struct view_column *part = &x->columns[i];
-        bool covered = false, is_copy;
+        bool covered = false;
 
-        if (part->name == NULL)
-            return false;
-        if (strcmp(part->name, ROW_SINGLE_KEY_COLUMN) == 0)
-            continue;
-        is_copy = strncmp(part->name, ROW_KEY_COPY_PREFIX, prefix) == 0;
-        for (int j = 0; j < t->n_columns && !covered; j++)
-            covered = strcasecmp(t->columns[j].name, part->name + (is_copy ? prefix : 0)) == 0 &&
+        for (int j = 0; j < t->n_columns && part->name != NULL && !covered; j++)
+            covered = strcasecmp(t->columns[j].name, part->name) == 0 &&
                       fixed[j] >= (part->not_null ? FIXED : FIXED_NOT_NULL) &&
                       implies(column_collation(t, j), part->collation);
         if (!covered)
@@ -189,17 +182,13 @@ static bool table_is_unique(struct row_compiler *c, const struct jobtable *t,
 {
     const struct row_table *stored = row_table_of(c, t);
     const struct row_facts *facts = stored->facts;
-    bool all_pk = t->n_pk > 0 || stored->n_columns > t->n_columns;
     const char *why;
 
     for (int i = 0; i < stored->n_indexes; i++)
         if (covers_index(t, &stored->indexes[i], fixed))
             return true;
-    // The description of an earlier view has its declared key in place of the hidden copies.
-    for (int i = 0; i < t->n_pk; i++)
-        all_pk = all_pk && fixed[t->pk[i]] != NOT_FIXED;
     if (facts == NULL)
-        return all_pk && stored->n_columns > t->n_columns;
+        return false;
     for (int k = 0; k < facts->n_keys; k++) {
         bool covered = true;
         for (int i = 0; i < facts->keys[k].n; i++)

@@ -101,8 +101,6 @@ static void require_index(struct row_compiler *c, const struct sql_from *f, cons
                        l->terms[i].collation != NULL ? l->terms[i].collation : "binary");
     }
     for (int i = 0; sorted != NULL && i < sorted->n_order; i++) {
-        if (sorted->order[i].expr->kind != EXPR_COLUMN)
-            break; // the primary key follows, which every index ends with
         buf_append_str(&terms, ", ");
         sql_print_expr(&p, sorted->order[i].expr);
         buf_append_str(&terms, sorted->order[i].descending ? " DESC" : "");
@@ -227,10 +225,10 @@ static bool reads_first_rows(const struct sql_select *s)
     if (s->n_parts > 1 || core->n_from != 1 || core->aggregated || core->windowed ||
         s->limit == NULL || s->n_order == 0)
         return false;
-    for (int i = 0; i < s->n_order && s->order[i].expr->kind != EXPR_LITERAL; i++)
+    for (int i = 0; i < s->n_order; i++)
         if (s->order[i].expr->kind != EXPR_COLUMN || s->order[i].expr->from != core->from[0])
             return false;
-    return s->order[0].expr->kind == EXPR_COLUMN;
+    return true;
 }
 
 // --- references ---

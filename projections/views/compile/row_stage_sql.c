@@ -20,7 +20,7 @@ struct pass_writer {
     const char *joiner; // what precedes the next condition
 };
 
-const char *row_column_sql(struct arena *a, const char *alias, const char *name)
+static const char *column_sql(struct arena *a, const char *alias, const char *name)
 {
     struct buf sql = BUF_EMPTY;
 
@@ -58,7 +58,7 @@ static void append_select_unit(struct pass_writer *w)
     buf_append_str(&w->sql, w->n_pk > 0 ? "SELECT " : "SELECT 0");
     for (int i = 0; i < w->n_pk; i++)
         buf_printf(&w->sql, "%s%s", i > 0 ? ", " : "",
-                   row_column_sql(w->c->arena, w->anchor->from->alias, w->pk[i].name));
+                   column_sql(w->c->arena, w->anchor->from->alias, w->pk[i].name));
 }
 
 // --- finding dirty units ---
@@ -144,7 +144,7 @@ static const char *find_all_sql(struct pass_writer *w)
 static void append_slot(struct pass_writer *w, const struct row_slot *slot)
 {
     const char *storage = w->c->stage->columns[slot->column].storage;
-    const char *sql = row_column_sql(w->c->arena, slot->alias, slot->name);
+    const char *sql = column_sql(w->c->arena, slot->alias, slot->name);
     const struct row_branch *b = w->branch;
 
     for (int i = 0; i < b->core->n_from && slot->part == b->part; i++) {
@@ -204,7 +204,7 @@ static void append_unit_match(struct pass_writer *w, int i, const char *alias, c
 {
     begin_condition(w);
     buf_printf(&w->sql, "batch.%s = %s", w->pass->unit[i].name,
-               row_column_sql(w->c->arena, alias, name));
+               column_sql(w->c->arena, alias, name));
 }
 
 static const char *select_sql(struct pass_writer *w)
@@ -250,7 +250,7 @@ static int unit_column(const struct pass_writer *w, int i)
 static void append_stage_column(struct pass_writer *w, int column, bool first)
 {
     buf_printf(&w->sql, "%s%s", first ? "SELECT " : ", ",
-               row_column_sql(w->c->arena, "stored", w->c->stage->columns[column].name));
+               column_sql(w->c->arena, "stored", w->c->stage->columns[column].name));
 }
 
 static void append_stage_rows(struct pass_writer *w)
