@@ -19,6 +19,7 @@
 
 #include "projections/sql/inferred_types.h"
 #include "projections/query/query_error_hints.h"
+#include "projections/query/query_internal.h"
 #include "projections/query/query_merge.h"
 #include "projections/query/query_params.h"
 #include "projections/query/query_part.h"
@@ -28,6 +29,7 @@
 #include "projections/tables/rows.h"
 #include "projections/sql/sql_types.h"
 #include "projections/sql/wide_decimal.h"
+#include "projections/views/compile/view_compile.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
@@ -38,45 +40,25 @@
 #include "runtime/db/db_query.h"
 #include "runtime/plan/plan_query_routing.h"
 
-// A question that SQLite has understood.
-struct question {
-    struct db_stmt *s;
-    const char **names;            // the names of the result columns, as they were written
-    const struct column **columns; // the types of the result columns; NULL: only bare ones have one
-    const bool *key;               // see query_tables_key
-    const char *remark;            // why types may be lost, or NULL
-    const struct column **as_table; // the types of the result columns in a merge
-    bool partitioned;               // it may read a table of which a shard holds only a part
-};
-
-struct reader {
-    struct query_reader base;
-    const struct plan *plan;
-    struct plan *stored; // the plan, when it was read from the file: its tables and queries
-    struct db *db;
-    bool borrowed;
-    bool read_partitioned; // the authorizer has seen a table that shards do not hold whole
-    struct bytes pinned; // the position of the commit that all runs see; BYTES_NULL: the newest
-    struct arena pin_arena;
-    struct arena arena;
-    struct ddl own_ddl;
-    const struct ddl *ddl;
-    struct question *named; // one for each query of the plan
-    struct db_stmt *position, *next;
-    struct result_finder results;
-    struct db_stmt *commit; // selects the file's incarnation, its last commit and its epochs
-    struct db_stmt *source; // selects whether the stored plan reads a topic
-};
+// Returns the bit of question.reads for a table.
+static uint64_t read_bit(const struct ddl *d, const char *table)
+{
+    for (int i = 0; i < d->n_materialized && i < 63; i++)
+        if (strcasecmp(d->materialized[i].name, table) == 0)
+            return (uint64_t)1 << i;
+    return QUERY_READS_OTHER;
+}
 
 static bool may_read(void *ctx, const struct db_access *a)
 {
     struct reader *r = ctx;
 
     r->read_partitioned |= query_tables_is_partitioned(r->ddl, r->plan, a->table);
+    r->reads |= read_bit(r->ddl, a->table);
     return query_may((void *)(uintptr_t)r->ddl, a);
 }
 
-static int prepare(struct reader *r, struct bytes sql, struct db_stmt **out, struct err *e)
+int reader_prepare(struct reader *r, struct bytes sql, struct db_stmt **out, struct err *e)
 {
     struct db_policy policy = {.may = may_read, .ctx = r};
     int rc;
@@ -104,7 +86,8 @@ static int understand(struct reader *r, const struct plan_query *named, struct b
     struct err why = {0};
 
     r->read_partitioned = false;
-    int n, rc = prepare(r, sql, &out->s, e);
+    r->reads = 0;
+    int n, rc = reader_prepare(r, sql, &out->s, e);
     if (rc < 0)
         query_error_explain(r->ddl, sql, e);
     if (rc < 0)
@@ -123,8 +106,10 @@ static int understand(struct reader *r, const struct plan_query *named, struct b
     if (rc < 0)
         return rc;
     out->partitioned = r->read_partitioned || typed.unparsed != NULL;
+    out->reads = r->reads;
+    out->sql = sql;
     out->remark = typed.unparsed;
-    if (typed.sql.p != sql.p && prepare(r, typed.sql, &converted, &why) < 0)
+    if (typed.sql.p != sql.p && reader_prepare(r, typed.sql, &converted, &why) < 0)
         out->remark = arena_strdup(a, why.text);
     if (out->remark == NULL && typed.n == n) {
         out->columns = typed.columns;
@@ -138,21 +123,11 @@ static int understand(struct reader *r, const struct plan_query *named, struct b
         return 0;
     db_stmt_free(out->s);
     out->s = converted;
+    out->sql = typed.sql;
     return 0;
 }
 
 // --- the answer ---
-
-struct collector {
-    struct query_answer *out;
-    struct arena *arena;
-    const struct column **origins;
-    int *shown; // result column of each answer column
-    size_t cap, bytes, rows_max, bytes_max;
-    bool unformatted;
-    struct buf *cells;   // receives the rows of a part for a merge, instead of `out`; or NULL
-    struct bytes commit; // with `cells`: the short form of the position
-};
 
 static const char *own_column(struct db_stmt *s, int i, struct arena *a)
 {
@@ -278,7 +253,7 @@ static int add_row(struct db_stmt *s, struct collector *c, struct err *e)
 
 static int collect(struct reader *r, const struct question *q, struct collector *c, struct err *e)
 {
-    struct db_stmt *s = q->s;
+    struct db_stmt *s = c->keyed != NULL ? c->keyed : q->s;
     int rc;
 
     describe(r, q, c);
@@ -297,6 +272,8 @@ static int collect(struct reader *r, const struct question *q, struct collector 
         rc = add_row(s, c, e);
         if (rc < 0)
             break;
+        if (c->keyed != NULL)
+            view_key_put_row(c->keys, s, db_column_count(q->s));
     }
     db_reset(s);
     for (size_t k = 0; k < c->out->n_columns; k++)
@@ -350,7 +327,7 @@ static int read_position(struct reader *r, struct arena *a, struct bytes *out, s
 
 // *kept: the question is the reader's. A query that is not in the reader's plan is prepared each
 // time.
-static int find_question(struct reader *r, const struct query_request *q, struct arena *a,
+int reader_find_question(struct reader *r, const struct query_request *q, struct arena *a,
                          struct question *out, bool *kept, struct err *e)
 {
     struct bytes sql = q->named != NULL ? bytes_str(q->named->sql) : q->sql;
@@ -380,7 +357,7 @@ static int tell_timeout(struct reader *r, const struct query_request *q, int64_t
     const char *table = NULL;
     struct db_stmt *plan = NULL;
 
-    if (prepare(r, bytes_str(arena_printf(a, "EXPLAIN QUERY PLAN %.*s", BYTES_FMT(sql))), &plan,
+    if (reader_prepare(r, bytes_str(arena_printf(a, "EXPLAIN QUERY PLAN %.*s", BYTES_FMT(sql))), &plan,
                 NULL) == 0)
         table = query_tables_scanned(r->ddl, plan, sql, a);
     db_stmt_free(plan);
@@ -389,7 +366,7 @@ static int tell_timeout(struct reader *r, const struct query_request *q, int64_t
                    table != NULL ? table : "");
 }
 
-static int run_inside(struct reader *r, const struct query_request *q, const struct question *asked,
+int reader_collect(struct reader *r, const struct query_request *q, const struct question *asked,
                       struct collector *c, struct err *e)
 {
     int64_t ms = q->deadline_ms ? q->deadline_ms : time_limit_query_ms();
@@ -454,7 +431,7 @@ static int run_sql(struct reader *r, const struct query_request *q, struct arena
                           .cells = part != NULL ? &cells : NULL};
     struct question asked = {0};
     bool kept;
-    int rc = find_question(r, q, a, &asked, &kept, e);
+    int rc = reader_find_question(r, q, a, &asked, &kept, e);
 
     *out = (struct query_answer){.remark = asked.remark};
     if (rc == 0 && q->only_broadcast && asked.partitioned)
@@ -468,7 +445,7 @@ static int run_sql(struct reader *r, const struct query_request *q, struct arena
     if (rc == 0 && !q->only_columns)
         rc = query_bind(q, asked.s, a, e);
     if (rc == 0 && !q->only_columns)
-        rc = run_inside(r, q, &asked, &c, e);
+        rc = reader_collect(r, q, &asked, &c, e);
     if (rc == 0 && part != NULL)
         rc = put_part(r, q, &asked, &c, part, e);
     buf_deinit(&cells);
@@ -675,6 +652,7 @@ static void reader_close(struct query_reader *base)
 
 static const struct query_ops reader_ops = {.run = reader_run,
                                             .run_part = reader_run_part,
+.run_again = reader_run_again,
                                             .plan = reader_plan,
                                             .reached = reader_reached,
                                             .pin = reader_pin,
@@ -763,6 +741,10 @@ int jobfile_reader(struct query_reader **out, const struct plan *p, const char *
     }
     if (rc == 0 && p == NULL)
         rc = inferred_types_read(r->db, &r->own_ddl, e);
+    if (rc == 0 && p != NULL && r->ddl->n_materialized > 0) {
+        r->path = arena_strdup(&r->arena, path);
+        rc = view_key_function_install(r->db, &r->key_set, e);
+    }
     if (rc == 0)
         rc = prepare_own(r, e);
     *out = rc == 0 ? &r->base : NULL;

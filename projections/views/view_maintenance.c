@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "projections/tables/write_back.h"
+#include "projections/views/live/view_deltas.h"
 #include "projections/views/view_changes.h"
 #include "projections/views/view_refresh.h"
 #include "projections/views/view_tables.h"
@@ -59,6 +60,8 @@ int view_maintenance_open(struct jobfile *jf, struct err *e)
 {
     int rc = jf->plan != NULL ? view_changes_open(jf, e) : 0;
 
+    if (rc == 0)
+        rc = view_deltas_open(jf, e);
     if (rc < 0 || jf->ddl.n_materialized == 0)
         return rc;
     jf->store.views = &view_store;
@@ -70,6 +73,7 @@ void view_maintenance_unload(struct jobfile *jf)
     view_refresh_close(jf->refresh);
     jf->refresh = NULL;
     view_changes_unload(jf);
+    view_deltas_close(jf);
 }
 
 // --- reads ---
@@ -131,6 +135,7 @@ int view_maintenance_before_commit(struct jobfile *jf, struct err *e)
 {
     int rc = jf->refresh != NULL ? refresh(&jf->store, e) : 0;
 
+    view_deltas_publish(jf);
     return rc == 0 ? view_changes_flush(jf, e) : rc;
 }
 

@@ -47,6 +47,8 @@ static void count_live(struct http_call *c)
     json_put_int(out, "subscribers", f.subscribers);
     json_put_int(out, "bytes", f.bytes);
     json_put_int(out, "runs", f.runs);
+    json_put_int(out, "incremental_runs", f.incremental_runs);
+    json_put_int(out, "skipped_runs", f.skipped_runs);
     buf_append_str(out, "}\n");
 }
 
@@ -57,7 +59,7 @@ const struct http_route route_live = {
     .scope = SCOPE_READ,
     .permission = PERMIT_FILTERED,
     .summary = "Counts the live queries, their subscribers, the bytes that they hold, and how "
-               "often they have been run.",
+               "often they have been run in full, evaluated from a view's changes, and skipped.",
     .quick = true,
     .handle = count_live,
 };

@@ -47,8 +47,34 @@ struct query_answer {
     struct value *cells; // n_rows * n_columns; time as ISO text, bool as booleans, decimals as text
     bool truncated;      // a cap was reached
     const char *remark;  // why times and decimals may be shown as they are stored, or NULL
+    const char *incomplete; // why a materialized view that was read lacks rows, or NULL
     struct bytes position; // the last records in the answer: "topic:0@12,1@9;other:0@3"
 };
+
+enum query_run {
+    QUERY_RUN_FULL,    // the statement was executed
+    QUERY_RUN_BY_KEYS, // it was evaluated for the changed rows of a view and its previous result
+    QUERY_RUN_SKIPPED, // the result is unchanged, and the answer has only a position
+};
+
+// What `run_again` keeps between the runs of one query. A zeroed cursor causes a full run.
+struct query_cursor {
+    enum query_run how; // how the last result was obtained
+    uint64_t log, statement; // the log of changes and the statement that the other fields refer to
+    int64_t commit; // the commit of the last result
+    int64_t steps; // the cost of the last full run, in steps of SQLite's virtual machine
+    bool follows_views; // the result depends only on materialized views
+    bool is_selection; // each row depends only on one row of one view
+    bool has_keys, truncated;
+    struct buf keys; // with `has_keys`, the view's keys of the rows of the last result
+    size_t n_rows;
+};
+
+static inline void query_cursor_reset(struct query_cursor *c)
+{
+    buf_deinit(&c->keys);
+    *c = (struct query_cursor){0};
+}
 
 struct query_ops {
     // LEAT_EINVAL: a parameter is missing, unknown or not of its type. LEAT_ETIMEDOUT. LEAT_ESQL.
@@ -58,6 +84,12 @@ struct query_ops {
     // Fails like `run`, and with LEAT_ETOOBIG instead of truncating.
     int (*run_part)(struct query_reader *r, const struct query_request *q, struct buf *out,
                     struct err *e);
+    // Runs a query like `run`, but from the changes of materialized views where that is possible.
+    // Requires `pin`, and the same request each time. A caller that discards a result resets the
+    // cursor. May be NULL.
+    int (*run_again)(struct query_reader *r, const struct query_request *q,
+                     struct query_cursor *cursor, struct arena *a, struct query_answer *out,
+                     struct err *e);
     // The plan whose named queries `run` takes.
     const struct plan *(*plan)(struct query_reader *r);
     // 1 when the record at each offset of `position` has been committed, 0 not yet, LEAT_EINVAL if

@@ -13,9 +13,9 @@
 //   lingering    a subscriber arrives and runs it      current
 //   lingering    a minute passes, or memory is short   freed
 //
-// For live queries, the job's thread only counts its commits. Collecting the changed keys would
-// save reruns, but would slow down every row that the job writes. Rerunning a query by key takes
-// microseconds, on another thread.
+// For a query over tables, the job's thread only counts its commits, and does no work per row. A
+// query over materialized views is run from their changed keys, or not at all, where possible
+// (projections/query/query_incremental.c).
 //
 // Queries run on two worker threads, one for quick queries and one for slow ones, so slow queries
 // delay only each other. A worker sleeps in proportion to its work (live_query_policy.h). More load
@@ -62,7 +62,8 @@ struct live_query {
 
     pthread_mutex_t lock; // guards the fields below
     struct subscriber_set subscribers;
-    int64_t changes; // the value of job->changes when the last successful run began
+    struct query_cursor cursor; // describes the rows in `subscribers`
+    int64_t changes;            // the value of job->changes when the last successful run began
     int64_t run_us, subscribed_us;
     int failures;
     size_t counted_bytes, counted_subscribers; // this query's share of live_hub's totals
@@ -90,7 +91,7 @@ struct live_worker {
 struct live_hub {
     struct http_server *http;
     atomic_size_t n_queries, n_subscribers, bytes;
-    atomic_llong runs;
+    atomic_llong runs[QUERY_RUN_SKIPPED + 1]; // indexed by enum query_run
     atomic_bool stopping;
     pthread_mutex_t lock; // guards the fields below
     pthread_cond_t wake;
@@ -233,6 +234,7 @@ static void query_release(struct live_hub *h, struct live_query *q)
     }
     pthread_mutex_destroy(&q->lock);
     buf_deinit(&q->identity);
+    query_cursor_reset(&q->cursor);
     heap_free(q->params);
     heap_free(q);
 }
@@ -260,7 +262,8 @@ static void query_leave(struct live_hub *h, struct live_query *q)
 
     delta_log_trim(&q->subscribers.log, live_policy_log_bytes(h->n_queries));
     if (subscribers_has_rows(&q->subscribers))
-        bytes = sizeof *q + 2 * q->identity.cap + subscribers_size(&q->subscribers);
+        bytes = sizeof *q + 2 * q->identity.cap + q->cursor.keys.cap +
+                subscribers_size(&q->subscribers);
     h->bytes += bytes - q->counted_bytes;
     h->n_subscribers += q->subscribers.n - q->counted_subscribers;
     q->counted_bytes = bytes;
@@ -296,7 +299,7 @@ static int read_txn_ensure(struct read_txn *s, struct http_server *http, const s
     return s->reader != NULL ? s->reader->ops->pin(s->reader, e) : e->code;
 }
 
-static int query_execute(const struct live_query *q, struct query_reader *reader, struct arena *a,
+static int query_execute(struct live_query *q, struct query_reader *reader, struct arena *a,
                          struct query_answer *out, struct err *e)
 {
     const struct plan *p = reader->ops->plan(reader);
@@ -311,7 +314,11 @@ static int query_execute(const struct live_query *q, struct query_reader *reader
     bool one = r.named != NULL && r.named->one;
     if (one)
         r.rows_max = 1;
-    int rc = reader->ops->run(reader, &r, a, out, e);
+    if (!subscribers_has_rows(&q->subscribers))
+        query_cursor_reset(&q->cursor);
+    int rc = reader->ops->run_again != NULL
+                 ? reader->ops->run_again(reader, &r, &q->cursor, a, out, e)
+                 : reader->ops->run(reader, &r, a, out, e);
     out->truncated = out->truncated && !one;
     return rc;
 }
@@ -327,12 +334,16 @@ static int query_run(struct live_hub *h, struct live_query *q, struct read_txn *
     ASSERT_LOCKED(&q->lock);
     if (rc == 0)
         rc = query_execute(q, s->reader, a, &answer, e);
-    h->runs++;
+    h->runs[rc == 0 ? q->cursor.how : QUERY_RUN_FULL]++;
     q->run_us = now_us();
-    q->live_worker = cpu_us() - began_cpu_us > LIVE_SLOW_US ? SLOW_WORKER : QUICK_WORKER;
-    if (rc == 0)
+    if (rc != 0 || q->cursor.how != QUERY_RUN_SKIPPED) // a skip says nothing about the next run
+        q->live_worker = cpu_us() - began_cpu_us > LIVE_SLOW_US ? SLOW_WORKER : QUICK_WORKER;
+    if (rc == 0 && q->cursor.how == QUERY_RUN_SKIPPED)
+        subscribers_advance(&q->subscribers, answer.position);
+    else if (rc == 0)
         rc = subscribers_update(&q->subscribers, &answer, s->target->version, room, e);
     if (rc != 0) {
+        query_cursor_reset(&q->cursor);
         read_txn_end(s); // SQLite may have rolled the transaction back on the error
         return rc;
     }
@@ -567,5 +578,7 @@ struct live_stats live_hub_stats(struct live_hub *h)
     return (struct live_stats){.queries = (int64_t)h->n_queries,
                                .subscribers = (int64_t)h->n_subscribers,
                                .bytes = (int64_t)h->bytes,
-                               .runs = h->runs};
+                               .runs = h->runs[QUERY_RUN_FULL],
+                               .incremental_runs = h->runs[QUERY_RUN_BY_KEYS],
+                               .skipped_runs = h->runs[QUERY_RUN_SKIPPED]};
 }

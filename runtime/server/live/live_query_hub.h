@@ -19,7 +19,9 @@ void live_hub_notify(struct live_hub *h, const char *job);
 
 struct live_stats {
     int64_t queries, subscribers, bytes;
-    int64_t runs; // query executions since startup
+    int64_t runs;             // full query executions since startup
+    int64_t incremental_runs; // results that were computed from the changes of a view
+    int64_t skipped_runs;     // results that those changes showed to be the same
 };
 
 struct live_stats live_hub_stats(struct live_hub *h);

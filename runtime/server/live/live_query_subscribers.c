@@ -118,6 +118,12 @@ static void exchange(struct subscriber_set *a, struct rowset *rows, int version)
     delta_log_trim(&a->log, 0);
 }
 
+void subscribers_advance(struct subscriber_set *a, struct bytes position)
+{
+    buf_clear(&a->position);
+    buf_append_bytes(&a->position, position);
+}
+
 int subscribers_update(struct subscriber_set *a, const struct query_answer *answer, int version,
                        size_t room, struct err *e)
 {
@@ -134,8 +140,7 @@ int subscribers_update(struct subscriber_set *a, const struct query_answer *answ
                      LIVE_BYTES_MAX >> 20);
     if (rc == 0) {
         a->keyless = answer->key != NULL && !rows.keyed;
-        buf_clear(&a->position);
-        buf_append_bytes(&a->position, answer->position);
+        subscribers_advance(a, answer->position);
         exchange(a, &rows, version);
         renew_about(a, answer);
     }

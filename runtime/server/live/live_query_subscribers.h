@@ -31,6 +31,8 @@ static inline bool subscribers_has_rows(const struct subscriber_set *a)
 // the result is too large (LEAT_ETOOBIG) or needs more than `room` additional bytes (LEAT_ENOMEM).
 int subscribers_update(struct subscriber_set *a, const struct query_answer *answer, int version,
                        size_t room, struct err *e) LEAT_CHECKED;
+// Records that the current result also holds at a later position.
+void subscribers_advance(struct subscriber_set *a, struct bytes position);
 // Takes ownership of the stream, and brings it up to date from event `last_id`, which may be NULL.
 void subscribers_join(struct subscriber_set *a, struct http_stream *s, const char *last_id);
 // Releases the streams that have ended.

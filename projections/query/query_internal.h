@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The reader of a job database, shared by query.c and query_incremental.c.
+#ifndef LEAT_PROJECTIONS_QUERY_QUERY_INTERNAL_H
+#define LEAT_PROJECTIONS_QUERY_QUERY_INTERNAL_H
+
+#include "projections/command_results.h"
+#include "projections/tables/ddl.h"
+#include "projections/views/live/view_key_list.h"
+#include "runtime/engine/query.h"
+
+// The bit of question.reads for all but the first 63 materialized views: tables and plain views.
+#define QUERY_READS_OTHER ((uint64_t)1 << 63)
+
+// A question that SQLite has understood.
+struct question {
+    struct db_stmt *s;
+    const char **names;            // the names of the result columns, as they were written
+    const struct column **columns; // the types of the result columns; NULL: only bare ones have one
+    const bool *key;               // see query_tables_key
+    const char *remark;            // why types may be lost, or NULL
+    const struct column **as_table; // the types of the result columns in a merge
+    bool partitioned;               // it may read a table of which a shard holds only a part
+    struct bytes sql;               // the text of `s`
+    uint64_t reads; // a bit for each of ddl.materialized that it reads, and QUERY_READS_OTHER
+};
+
+struct reader {
+    struct query_reader base;
+    const struct plan *plan;
+    struct plan *stored; // the plan, when it was read from the file: its tables and queries
+    struct db *db;
+    bool borrowed;
+    bool read_partitioned; // the authorizer has seen a table that shards do not hold whole
+    uint64_t reads;        // what the authorizer has seen, as in question.reads
+    const char *path;      // the file, if the reader has the plan of a job in this process
+    const struct view_key_set *key_set; // the keys that VIEW_KEY_FUNCTION returns, or NULL
+    struct bytes pinned; // the position of the commit that all runs see; BYTES_NULL: the newest
+    struct arena pin_arena;
+    struct arena arena;
+    struct ddl own_ddl;
+    const struct ddl *ddl;
+    struct question *named; // one for each query of the plan
+    struct db_stmt *position, *next;
+    struct result_finder results;
+    struct db_stmt *commit; // selects the file's incarnation, its last commit and its epochs
+    struct db_stmt *source; // selects whether the stored plan reads a topic
+};
+
+struct collector {
+    struct query_answer *out;
+    struct arena *arena;
+    const struct column **origins;
+    int *shown; // result column of each answer column
+    size_t cap, bytes, rows_max, bytes_max;
+    bool unformatted;
+    struct buf *cells;   // receives the rows of a part for a merge, instead of `out`; or NULL
+    struct bytes commit; // with `cells`: the short form of the position
+    struct db_stmt
+        *keyed;       // runs instead of the question, and has a key in further columns; or NULL
+    struct buf *keys; // with `keyed`: receives the key of each row (view_key_list.h)
+};
+
+// Prepares a read-only statement under the authorizer for queries.
+int reader_prepare(struct reader *r, struct bytes sql, struct db_stmt **out,
+                   struct err *e) LEAT_CHECKED;
+// Prepares the request, or finds its cached statement. Unless *kept, the caller frees out->s.
+int reader_find_question(struct reader *r, const struct query_request *q, struct arena *a,
+                         struct question *out, bool *kept, struct err *e) LEAT_CHECKED;
+// Runs a bound statement under the request's deadline, and collects its rows and position.
+int reader_collect(struct reader *r, const struct query_request *q, const struct question *asked,
+                   struct collector *c, struct err *e) LEAT_CHECKED;
+
+// Implements query_ops.run_again (query_incremental.c).
+int reader_run_again(struct query_reader *base, const struct query_request *q,
+                     struct query_cursor *cursor, struct arena *a, struct query_answer *out,
+                     struct err *e);
+
+#endif
