@@ -26,6 +26,7 @@
 #include "projections/command_results.h"
 #include "projections/query/query_result_options.h"
 #include "projections/query/query_tables.h"
+#include "projections/query/query_view_errors.h"
 #include "projections/tables/rows.h"
 #include "projections/sql/sql_types.h"
 #include "projections/sql/wide_decimal.h"
@@ -380,6 +381,8 @@ int reader_collect(struct reader *r, const struct query_request *q, const struct
     db_set_deadline(r->db, 0);
     if (rc == LEAT_ETIMEDOUT)
         rc = tell_timeout(r, q, ms, c->arena, e);
+    if (rc == 0)
+        rc = query_view_errors_remark(r, asked, c, e);
     if (rc == 0 && r->pinned.p != NULL)
         c->out->position = arena_copy(c->arena, r->pinned);
     else if (rc == 0)
@@ -473,12 +476,14 @@ static int reader_run(struct query_reader *base, const struct query_request *q, 
     struct buf part = BUF_EMPTY;
     bool merges = query_request_merges(q);
     int rc = run_sql(container_of(base, struct reader, base), q, a, out, merges ? &part : NULL, e);
+    const char *incomplete = out->incomplete;
 
     if (rc == 0 && merges)
         rc = query_merge(&(struct merge){&(struct merge_input){.part = buf_bytes(&part)}, .n = 1},
                          q, a, out, e);
     else if (rc == 0)
         rc = query_apply_result_options(q, a, out, e);
+    out->incomplete = incomplete;
     buf_deinit(&part);
     return rc;
 }
@@ -641,6 +646,7 @@ static void reader_close(struct query_reader *base)
     db_stmt_free(r->next);
     db_stmt_free(r->commit);
     db_stmt_free(r->source);
+    db_stmt_free(r->view_errors);
     if (!r->borrowed)
         db_close(r->db);
     arena_deinit(&r->arena);

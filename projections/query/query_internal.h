@@ -43,8 +43,9 @@ struct reader {
     struct question *named; // one for each query of the plan
     struct db_stmt *position, *next;
     struct result_finder results;
-    struct db_stmt *commit; // selects the file's incarnation, its last commit and its epochs
-    struct db_stmt *source; // selects whether the stored plan reads a topic
+    struct db_stmt *commit;      // selects the file's incarnation, its last commit and its epochs
+    struct db_stmt *source;      // selects whether the stored plan reads a topic
+    struct db_stmt *view_errors; // of query_view_errors.c; NULL until it is needed
 };
 
 struct collector {

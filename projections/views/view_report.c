@@ -150,6 +150,7 @@ struct view_stage_counts view_work(struct store *s, const char *view)
             sum.refreshes += one.refreshes;
             sum.units += one.units;
             sum.rows_written += one.rows_written;
+            sum.vm_steps += one.vm_steps;
             sum.ns += one.ns;
         }
     return sum;

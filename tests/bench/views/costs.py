@@ -138,11 +138,11 @@ class Costs(Table):
                 return cpu_seconds(server.pid)
             build = update(1)
             cpu = update(WARM_UP_STEPS * STEP_ROWS)
-            steps = metric(server, "leat_job_view_vm_steps_total")
+            steps = metric(server, "leat_view_vm_steps_total")
             for _ in range(self.args.runs):
                 before, cpu = cpu, update(count)
                 micros.append((cpu - before) * 1e6 / count)
-            steps = metric(server, "leat_job_view_vm_steps_total") - steps
+            steps = metric(server, "leat_view_vm_steps_total") - steps
         return micros, steps / count / self.args.runs, build
 
     def fanout(self, loaded, rows):
