@@ -166,10 +166,10 @@ static bool may_lack_rows(const struct evaluation *v, const struct view_key_set 
 }
 
 // Evaluates a selection for a list of changed keys. Returns QUERY_RUN_FULL if it cannot.
-static enum query_run run_by_keys(struct evaluation *v, struct bytes list)
+static enum query_way run_by_keys(struct evaluation *v, struct bytes list)
 {
     struct query_cursor *c = v->cursor;
-    enum query_run how = QUERY_RUN_FULL;
+    enum query_way how = QUERY_RUN_FULL;
     struct view_key_set changed, all;
     struct db_stmt *s = NULL;
 

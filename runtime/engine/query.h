@@ -51,7 +51,7 @@ struct query_answer {
     struct bytes position; // the last records in the answer: "topic:0@12,1@9;other:0@3"
 };
 
-enum query_run {
+enum query_way {
     QUERY_RUN_FULL,    // the statement was executed
     QUERY_RUN_BY_KEYS, // it was evaluated for the changed rows of a view and its previous result
     QUERY_RUN_SKIPPED, // the result is unchanged, and the answer has only a position
@@ -59,7 +59,7 @@ enum query_run {
 
 // What `run_again` keeps between the runs of one query. A zeroed cursor causes a full run.
 struct query_cursor {
-    enum query_run how; // how the last result was obtained
+    enum query_way how; // how the last result was obtained
     uint64_t log, statement; // the log of changes and the statement that the other fields refer to
     int64_t commit; // the commit of the last result
     int64_t steps; // the cost of the last full run, in steps of SQLite's virtual machine
