@@ -265,6 +265,8 @@ static struct sql_item summed(struct typer *t, struct sql_item x)
         typer_reject(t, "times cannot be summed: sum(a - b) gives milliseconds");
     if (x.kind == KIND_DECIMAL)
         return (struct sql_item){.kind = KIND_DECIMAL, .scale = x.scale};
+    if (x.kind == KIND_JSON && t->json)
+        return of_kind(KIND_ANY);
     if (x.kind == KIND_ANY && x.holds != HELD_UNKNOWN)
         return (struct sql_item){.kind = KIND_ANY, .holds = HELD_NUMBER};
     return of_kind(x.kind == KIND_REAL                         ? KIND_REAL

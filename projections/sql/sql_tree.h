@@ -102,7 +102,7 @@ struct sql_from {
     int n_columns;
     enum sql_join join;  // how the item is joined to all items before it
     bool cross;          // the join is written CROSS JOIN, which fixes SQLite's join order
-    struct sql_expr *on; // or NULL
+    struct sql_expr *on; // NULL: no condition
 };
 
 struct sql_result {

@@ -7,3 +7,6 @@ leat_test(write_back
 leat_test(query_merge
     SOURCES test_query_merge.c
     USES operators projections testkit engine db record base)
+leat_test(sql_tree
+    SOURCES test_sql_tree.c
+    USES operators projections testkit engine db record base)
