@@ -112,6 +112,10 @@ static int understand(struct reader *r, const struct plan_query *named, struct b
     out->remark = typed.unparsed;
     if (typed.sql.p != sql.p && reader_prepare(r, typed.sql, &converted, &why) < 0)
         out->remark = arena_strdup(a, why.text);
+    if (converted != NULL && db_column_count(converted) < n) {
+        n = query_tables_drop_hidden(out->names, n, converted);
+        out->key = query_tables_key(r->ddl, converted, a);
+    }
     if (out->remark == NULL && typed.n == n) {
         out->columns = typed.columns;
         out->as_table = typed.as_table;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "projections/query/query_tables.h"
 
+#include <string.h>
 #include <strings.h>
 
 #include "projections/tables/rows.h"
@@ -37,6 +38,17 @@ const bool *query_tables_key(const struct ddl *d, struct db_stmt *s, struct aren
         any = any || key[i];
     }
     return any ? key : NULL;
+}
+
+int query_tables_drop_hidden(const char **names, int n, struct db_stmt *converted)
+{
+    int kept = 0, wanted = db_column_count(converted);
+
+    for (int i = 0; i < n; i++)
+        if (n == wanted || strncmp(names[i], "_leat", strlen("_leat")) != 0 ||
+            (kept < wanted && strcmp(names[i], db_column_name(converted, kept)) == 0))
+            names[kept++] = names[i];
+    return kept;
 }
 
 // Returns the table that `alias` stands for in `sql`, by finding the table name that precedes it.

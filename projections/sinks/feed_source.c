@@ -117,6 +117,15 @@ static int describe_table(struct builder *b, const struct jobtable *t, struct er
     struct buf sql = BUF_EMPTY;
     int rc = 0;
 
+    if (t->n_pk == 0)
+        return err_set(e, LEAT_EINVAL,
+                       "view %s has no key: mirror a plain view that adds a constant one", t->name);
+    for (int i = 0; i < t->n_pk && t->view != NULL; i++)
+        if (!t->columns[t->pk[i]].not_null)
+            return err_set(e, LEAT_EINVAL,
+                           "the key %s of view %s may be NULL, which PostgreSQL does not allow: "
+                           "declare its source column as not null",
+                           t->pk_names[i], t->name);
     make_room(b, t->n_columns);
     for (int i = 0; i < t->n_columns && rc == 0; i++) {
         if (strcmp(t->columns[i].name, HIDDEN_COLUMN) == 0)
@@ -146,6 +155,12 @@ static int describe_view(struct builder *b, const struct postgres_target *t,
 
     if (rc == 0)
         rc = sql_types(q, b->arena, &typed, e);
+    // The typed SQL lacks the hidden columns of materialized views, and keeps the others' names.
+    if (rc == 0 && typed.unparsed == NULL && typed.n < db_column_count(s)) {
+        db_stmt_free(s);
+        s = NULL;
+        rc = db_prepare_bytes(q->db, typed.sql, &s, e);
+    }
     if (rc == 0 && (typed.unparsed != NULL || typed.n != db_column_count(s)))
         rc = err_set(e, LEAT_EINVAL,
                      "the types of the view's columns are not known (%s): simplify it",
@@ -181,8 +196,11 @@ int feed_source_describe(struct feed_source *out, const struct postgres_target *
     const char *sql = arena_printf(a, "SELECT * FROM %s", db_quoted(t->source, a));
     out->target.kind = FEED_VIEW;
     out->target.every_ms = t->every_ms > 0 ? t->every_ms : POSTGRES_VIEW_EVERY_MS;
-    return describe_view(&b, t, &(struct sql_request){.db = db, .ddl = ddl, .sql = bytes_str(sql)},
-                         e);
+    return describe_view(
+        &b, t,
+        &(struct sql_request){
+            .db = db, .ddl = ddl, .sql = bytes_str(sql), .names = ddl->n_materialized > 0},
+        e);
 }
 
 int feed_sources_check(const struct plan *p, struct db *db, const struct ddl *ddl, struct err *e)

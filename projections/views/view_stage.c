@@ -70,13 +70,42 @@ void view_append_column(struct buf *sql, const struct view_column *c)
         buf_printf(sql, " COLLATE %s", c->collation);
 }
 
+// Returns the column that is at this position of a stored record, which begins with the primary key.
+static const struct view_column *column_of_record(const struct view_stage *s, int position)
+{
+    if (position < s->n_pk)
+        return &s->columns[s->pk[position]];
+    position -= s->n_pk;
+    for (int i = 0;; i++) {
+        bool is_key = false;
+
+        for (int k = 0; k < s->n_pk; k++)
+            is_key = is_key || s->pk[k] == i;
+        if (!is_key && position-- == 0)
+            return &s->columns[i];
+    }
+}
+
+// Tests whether column i must not be declared REAL. If it is, the preupdate hook of SQLite 3.40
+// converts the old value at position i of the record to a float, and a large integer loses digits.
+static bool corrupts_old_values(const struct view_stage *s, int i)
+{
+    const char *own = s->columns[i].storage, *other = column_of_record(s, i)->storage;
+
+    return s->is_last && own != NULL && strcmp(own, "REAL") == 0 &&
+           (other == NULL || strcmp(other, "INTEGER") == 0 || strcmp(other, "ANY") == 0);
+}
+
 void view_stage_append_create(const struct view_stage *s, struct buf *sql)
 {
     buf_append_str(sql, "CREATE TABLE ");
     sql_append_name(sql, s->table);
     buf_append_str(sql, " (");
     for (int i = 0; i < s->n_columns; i++) {
-        view_append_column(sql, &s->columns[i]);
+        struct view_column c = s->columns[i];
+
+        c.storage = corrupts_old_values(s, i) ? NULL : c.storage;
+        view_append_column(sql, &c);
         buf_append_str(sql, ", ");
     }
     buf_append_str(sql, "PRIMARY KEY (");

@@ -107,12 +107,6 @@ int view_tables_compile(struct db *scratch, const struct plan *p, int table, str
     *t =
         (struct jobtable){.name = source.name, .create = v->table->create, .bare = true, .view = v};
     set_columns(t, v, a);
-    for (int i = 0; i < v->n_reads; i++) {
-        const struct jobtable *input = ddl_readable(d, v->reads[i]);
-
-        if (input != NULL && input->by_time != BY_TIME_NOTHING)
-            t->by_time = BY_TIME_GONE;
-    }
     return set_key(t, &p->tables[table], e);
 }
 

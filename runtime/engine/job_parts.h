@@ -44,6 +44,7 @@ struct step_timing {
     int64_t gap;             // records between the last reading and that one
     int64_t last_ms;         // the last reading, in ms since collect_started
     int64_t write_started;   // ns when its flush began
+    int64_t refresh_ms;      // time of the last step's refreshes of materialized views
     int64_t refresh_cap;     // the most records that the refresh of views allows; 0: any number
     int64_t write_ms;        // time of the last step's flush and commit, plus this step's begin
 };
@@ -151,6 +152,9 @@ int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e) LEAT_CHE
 int job_abort(struct job *j, struct err *e) LEAT_CHECKED;
 // Waits for the sealed step between steps, and handles its failure like that of any step.
 int job_drain(struct job *j, struct err *e) LEAT_CHECKED;
+// After the flush, refreshes the materialized views and emits their changes, which may write tables
+// again. Sets the phase to which an error belongs.
+int job_maintain_views(struct job *j, enum step_phase *phase, struct err *e) LEAT_CHECKED;
 
 // --- job_process_record.c ---
 

@@ -372,27 +372,25 @@ static int flush_tables(struct job *j, int rc, struct err *e)
     return flushed;
 }
 
-// Refreshes the materialized views and emits their changes, which may write tables again. Sets the
-// phase to which an error belongs.
-static int maintain_views(struct job *j, enum step_phase *phase, struct err *e)
+int job_maintain_views(struct job *j, enum step_phase *phase, struct err *e)
 {
     enum { ROUNDS_MAX = 100 };
-    int64_t refresh_ms = 0;
     int rc;
 
+    j->timing.refresh_ms = 0;
     for (int round = 0;; round++) {
         int64_t started = clock_mono_ns(j->config.clock);
 
         *phase = STEP_COMMIT;
         rc = j->store->views->refresh(j->store, e);
-        refresh_ms += elapsed_ms(j, started);
+        j->timing.refresh_ms += elapsed_ms(j, started);
         if (rc != 0)
             return rc;
         *phase = STEP_RECORDS;
         j->run.arena = &j->arena;
         rc = run_view_changes(&j->run, e);
         if (rc != 1)
-            break;
+            return rc;
         if (round == ROUNDS_MAX + j->plan->n_tables) // each view takes a round of its own
             return err_set(e, LEAT_ESTOPPED,
                            "the changes of a materialized view cause further changes in an endless "
@@ -403,10 +401,6 @@ static int maintain_views(struct job *j, enum step_phase *phase, struct err *e)
         if ((rc = run_flush(&j->run, e)) != 0)
             return rc;
     }
-    if (!j->mode.dictates_steps && j->step_records > 0)
-        j->timing.refresh_cap = step_refresh_cap(j->timing.refresh_cap, j->step_records, refresh_ms,
-                                                 j->plan->commit.every_ms);
-    return rc;
 }
 
 // Old outbox rows leave before new ones come.
@@ -470,9 +464,12 @@ static int transaction(struct job *j, bool *worked, struct err *e)
     rc = run_flush(&j->run, e);
     enum step_phase phase = STEP_FLUSH;
     if (rc == 0 && j->store->views != NULL)
-        rc = maintain_views(j, &phase, e);
+        rc = job_maintain_views(j, &phase, e);
     if (rc != 0)
         return fail(j, phase, rc, e);
+    if (j->store->views != NULL && !j->mode.dictates_steps && j->step_records > 0)
+        j->timing.refresh_cap = step_refresh_cap(j->timing.refresh_cap, j->step_records,
+                                                 j->timing.refresh_ms, j->plan->commit.every_ms);
     if (j->mode.dictates_steps) // a replay's topics are not real, so they open at once
         rc = outputs_open(&j->run.out, j->config.publisher, e);
     else if (j->mode.take_outputs == NULL && routed_topics_request(&j->run.out))

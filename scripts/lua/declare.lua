@@ -199,7 +199,8 @@ end
 local function string_list(line, option, field, written)
   local list = {}
   for i, s in ipairs(written or {}) do
-    list[i] = { [field] = text(line, "in view", "each element of " .. option, s), line = line }
+    list[i] = { [field] = text(line, "in view", "each element of " .. option, s) }
+    list[i].line = option == "index" and line or nil
   end
   for k in pairs(written or {}) do
     if not list[k] then fail(line, "in view: %s must be a list of strings", option) end

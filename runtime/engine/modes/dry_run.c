@@ -247,6 +247,8 @@ static int run_through(struct job *j, struct dry_run *d, struct err *e)
         rc = run_settle(r, e);
     if (rc == 0)
         rc = run_flush(r, e);
+    if (rc == 0 && j->store->views != NULL)
+        rc = job_maintain_views(j, &(enum step_phase){STEP_FLUSH}, e);
     if (rc == 0)
         note_results(d, r);
     if (class_of(rc) == 0 && rc != LEAT_EOVERRUN)
