@@ -200,7 +200,7 @@ static const struct column *table_column(const struct sql_expr *x)
 {
     if (x->from->kind != FROM_TABLE || x->from->table == NULL || x->column < 0)
         return NULL;
-    return jobtable_column(x->from->table, bytes_str(x->from->columns[x->column]));
+    return &x->from->table->columns[x->column];
 }
 
 const struct column *sql_expr_origin(const struct sql_expr *x)
@@ -299,6 +299,6 @@ const char *sql_expr_collation(const struct sql_expr *x)
     else if (x->from->kind == FROM_SELECT)
         found = sql_expr_collation(x->from->select->parts[0]->results[x->column].expr);
     else if (table_column(x) != NULL)
-        found = declared_collation(x->from->table->create, x->from->columns[x->column]);
+        found = declared_collation(x->from->table->create, table_column(x)->name);
     return found != NULL && strcasecmp(found, "binary") != 0 ? found : NULL;
 }
