@@ -38,21 +38,13 @@ static bool is_writable(const struct jobfile *jf, const char *name)
     return rows_table_named(&jf->ddl, name) != NULL;
 }
 
-// Returns whether the table is a materialized view that is current only at a commit.
-static bool lags(const struct jobfile *jf, const char *name)
-{
-    const struct jobtable *t = rows_table_named(&jf->ddl, name);
-
-    return t != NULL && jf->plan->tables[t - jf->ddl.tables].over_aggregate;
-}
-
 static bool may(void *ctx, const struct db_access *a)
 {
     struct jobfile *jf = ctx;
 
     switch (a->kind) {
     case DB_ACCESS_READ:
-        return query_may(&jf->ddl, a) && !lags(jf, a->table);
+        return query_may(&jf->ddl, a);
     case DB_ACCESS_INSERT:
     case DB_ACCESS_DELETE:
         return is_writable(jf, a->table);
@@ -193,8 +185,7 @@ static int find_statement(struct jobfile *jf, struct bytes sql, struct db_stmt *
                       plan_is_sharded(jf->plan)
                           ? ", and no writes to a table that every shard has whole"
                       : jf->refresh != NULL
-                          ? "; materialized views are read-only, and those over the table of an "
-                            "aggregate cannot be read here"
+                          ? "; materialized views are read-only"
                           : "");
     return rc;
 }

@@ -16,7 +16,7 @@ input:match "type" {
   Ask = function(v, ctx)
     ctx:emit(ctx.db:sql("select count(*) as waiting from _leat_view_changes")[1])
   end,
-} :where "waiting != null" :to "answers"
+} :where "waiting ~= null" :to "answers"
 
 local offers = view "offers" [[
   select i.id, i.tags, p.price from items i join prices p on p.id = i.kind
@@ -45,7 +45,7 @@ test("a fan-out is committed at once, and published over several commits", funct
   fill(t)
   t:send("input", { type = "Price", id = 1, price = "1.50", at = t0 + 1 })
   t:expect("offers", offers_at("1.50", null, t0 + 1))
-  t:rows("select count(*) > 3 as paced from _leat_commits", { { paced = true } })
+  t:rows("select count(*) > 3 as paced from _leat_commits", { { paced = 1 } })
   t:rows("select * from _leat_view_changes", {})
   t:restart()
   t:send("input", { type = "Price", id = 1, price = "2.00", at = t0 + 2 })

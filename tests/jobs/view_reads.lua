@@ -66,7 +66,7 @@ test("a failed record's refresh is rolled back with it", function(t)
     send(t, "Fail", 2, 100)
     send(t, "Ask")
   end)
-  t:rows("select message like '%saw 105%' as saw from _leat_parked", { { saw = true } })
+  t:rows("select message like '%saw 105%' as saw from _leat_parked", { { saw = 1 } })
   t:expect("joined", { { total = 5 } })
   t:expect("balances", { { total = 5 } })
 end)
@@ -86,7 +86,7 @@ test("a view over an aggregate's table follows it, but a function cannot read it
   t:expect("busiest", { { who = "ann", n = 1 }, { who = "ann", n = 2 } })
   send(t, "Stale")
   t:rows("select message like '%table of an aggregate%' as told from _leat_parked",
-      { { told = true } })
+      { { told = 1 } })
 end)
 
 test("a function cannot write a view", function(t)
