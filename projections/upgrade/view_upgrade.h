@@ -4,8 +4,8 @@
 // whose definition has changed is dropped and built again from its tables, and the difference to
 // its old rows becomes its next changes.
 //
-// _leat_parts has a row of kind 'view' for each view, with a hash of its definition, and one of kind
-// 'stage' for each of its stage tables.
+// _leat_parts has a row of kind 'view' for each view, with a hash of its definition, and one of
+// kind 'stage' for each of its stage tables.
 #ifndef LEAT_PROJECTIONS_UPGRADE_VIEW_UPGRADE_H
 #define LEAT_PROJECTIONS_UPGRADE_VIEW_UPGRADE_H
 

@@ -32,6 +32,9 @@ leat_add_test(entities_read_back
 leat_add_test(chaos_entities COMMAND leat test --chaos ${entities} TIER crash)
 leat_add_test(deadlines
               COMMAND leat test tests/jobs/deadlines.lua tests/jobs/deadlines_and_timers.lua)
+leat_add_test(view_jobs
+              COMMAND leat test tests/jobs/view_of_changelogs.lua tests/jobs/view_open_order.lua
+                      tests/jobs/view_upgrade.lua)
 leat_add_test(text_functions COMMAND leat test tests/jobs/functions/text.lua)
 leat_add_test(pipeline_http
               COMMAND leat test tests/jobs/http_requests.lua tests/jobs/http_responses.lua

@@ -17,6 +17,7 @@ from tests.golden.data import (
     schemas,
     shards,
     sinks,
+    views,
     waiting,
 )
 from tests.support.server import main
@@ -93,6 +94,13 @@ class Golden(unittest.TestCase):
         for path in kept:
             with self.subTest(path.name):
                 sinks.check_and_go_on(path)
+
+    def test_materialized_views_and_their_stored_changes(self) -> None:
+        kept = sorted(folders.HERE.glob("views-*.tar.gz"))
+        self.assertGreater(len(kept), 0)
+        for path in kept:
+            with self.subTest(path.name):
+                views.check_and_go_on(path)
 
     def same(self, got: dict[str, object], want: dict[str, object]) -> None:
         self.assertEqual(got.keys(), want.keys())

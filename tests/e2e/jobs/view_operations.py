@@ -1,0 +1,146 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests the commands around materialized views: check, test, explain, status, why, reload, state
+migration, rollback and backup."""
+import json
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.server import Server, leat, main, until
+
+HEAD = 'job "shop" { version = 1 }\n'
+TABLES = """
+from "items" :into(table "items" [[ id text primary key, shop text, qty integer, extra text ]])
+from "shops" :into(table "shops" [[ id text primary key, city text ]])
+"""
+CITIES = """
+view "cities" [[
+  select s.city, sum(i.qty) as qty from items i join shops s on s.id = i.shop group by s.city
+]] { materialized = true, key = "city" } :changes():to "cities"
+"""
+SIZES = """
+view "sizes" [[ select id, extra ->> 'size' as size from items ]]
+  { materialized = true, key = "id" }
+view "sized" [[ select count(size) as n from sizes ]] { materialized = true }
+"""
+
+
+class WithoutServer(unittest.TestCase):
+    def run_on(self, text: str, *args: str, **more: Any) -> str:
+        with tempfile.TemporaryDirectory() as folder:
+            Path(folder, "job.lua").write_text(HEAD + text)
+            done = leat(*args, "job.lua", cwd=folder, **more)
+        return str(done.out + done.err)
+
+    def test_check_prints_a_view_that_replaces_a_join_of_changelogs(self) -> None:
+        teams = """local teams = table "teams" [[ id text primary key, name text ]]
+            from "teams" { changelog = true } :into(teams)
+            from "people" { changelog = true }"""
+        warning = self.run_on(teams + """:join(teams, { on = "team", as = "t" })
+            :select { "id", team = "t.name" } :to "roster" """, "check")
+        view = warning[warning.index('view "'):warning.index(" (law 2)")]
+        self.assertIn("teams.name as team from people join teams on teams.id = people.team", view)
+        people = ':into(table "people" [[ id text primary key, team text ]])\n'
+        self.assertNotIn("law 2", self.run_on(teams + people + view, "check", "--strict"))
+
+    def test_explain_lists_the_stages(self) -> None:
+        text = self.run_on(TABLES + CITIES, "explain")
+        self.assertRegex(text, r"(?s)view cities .*row stage.*anchor +\w+.*index +items \(shop"
+                               r".*group stage.*work")
+        [view] = json.loads(self.run_on(TABLES + CITIES, "explain", "--json"))["materialized"]
+        self.assertEqual([s["kind"] for s in view["stages"]][:2], ["row", "group"])
+
+    def test_a_test_fails_on_view_errors_that_it_does_not_assert(self) -> None:
+        test = 'test("x", function(t) t:send("items", { id = "a", extra = "{" }) end)'
+        report = self.run_on(TABLES + SIZES + test, "test", code=1)
+        self.assertIn('view sizes fails for ["a"]: ', report)
+
+    def test_a_test_fails_if_a_view_differs_from_its_plain_sql(self) -> None:
+        test = """test("x", function(t)
+            t:send("shops", { id = "s", city = "Oslo" })
+            t:send("items", { id = "a", shop = "s", qty = 1 })
+            t:send("shops", { id = "s", city = "Bergen" }) end)"""
+        self.run_on(TABLES + CITIES + test, "test")
+        report = self.run_on(TABLES + CITIES + test, "test", code=1,
+                             env={"LEAT_FAIL": "view_no_before_images"})
+        self.assertIn("view cities differs from its plain SQL", report)
+        self.assertIn('unexpected: city="Oslo" qty=1', report)
+
+
+class WithServer(unittest.TestCase):
+    def given(self, views: str) -> None:
+        self.server = Server("--registry-listen", "none", "--topic", "items=1",
+                             "--topic", "shops=1", own_registry=False)
+        self.addCleanup(self.server.close)
+        self.server.args.append(self.server.file("shop.lua", HEAD + TABLES + views))
+        self.server.start()
+        self.send("shops", {"id": "s", "city": "Oslo"})
+        self.send("items", *({"id": i, "shop": "s", "qty": 2} for i in "ab"))
+
+    def send(self, topic: str, *records: dict[str, Any]) -> None:
+        self.server.produce(topic, *records)
+        self.server.settled("shop")
+
+    def command(self, *args: str, **more: Any) -> str:
+        return str(leat(*args, "--data", self.server.data, **more).out)
+
+    def reload(self, text: str) -> None:
+        self.server.file("shop.lua", text)
+        self.command("reload", "shop")
+
+    def rows(self, sql: str) -> Any:
+        return json.loads(self.command("query", "shop", sql, "--json"))
+
+    def test_errors_show_in_queries_status_and_metrics(self) -> None:
+        self.given(SIZES + 'query "n" { sql = "select * from sized" }\n'
+                           'query "items" { sql = "select * from items" }')
+        self.assertIsNone(self.server.get("/q/shop/n").headers.get("Leat-Remark"))
+        self.send("items", {"id": "a", "extra": "{"})
+        self.assertIn("view sizes lacks rows", self.server.get("/q/shop/n").headers["Leat-Remark"])
+        self.assertIsNone(self.server.get("/q/shop/items").headers.get("Leat-Remark"))
+        until("the error is counted", lambda: 'leat_view_errors{job="shop",view="sizes"} 1'
+              in self.server.get("/metrics").body)
+        self.assertRegex(self.server.get("/metrics").body,
+                         r'leat_view_written_rows_total\{job="shop",view="sizes"\} [1-9]')
+        self.assertIn("view sizes lacks rows", self.server.leat("status", "--check", code=4).out)
+        self.send("items", {"id": "a", "extra": "{}"})
+        self.assertIsNone(self.server.get("/q/shop/n").headers.get("Leat-Remark"))
+
+    def test_a_reload_adds_a_view_and_why_traces_its_row(self) -> None:
+        self.given("")
+        self.reload(HEAD + TABLES + CITIES)
+        self.send("items", {"id": "c", "shop": "s", "qty": 1}, {"id": "d", "shop": "t", "qty": 9},
+                  {"id": "a", "qty": 3})
+        self.send("shops", {"id": "t", "city": "Oslo"})
+        self.assertEqual([r["qty"] for r in self.server.consume("cities")], [4, 6, 15])
+        events = json.loads(self.command("why", "shop", "cities", "Oslo", "--json"))["events"]
+        self.assertEqual([e["row"]["qty"] for e in events][-3:], [5, 6, 15])
+
+    def test_state_migration_rollback_and_backup(self) -> None:
+        self.given(CITIES + SIZES)
+        with self.server.connect() as c:
+            self.assertEqual(c.delete_records("items", 0, 2), 0)
+        self.reload('job "shop" { version = 2, rebuild = { carry = true } }' + TABLES + CITIES
+                    + SIZES.replace("count(size)", "count(*)"))
+        self.command("switch", "shop")
+        self.send("items", {"id": "c", "shop": "s", "qty": 1})
+        self.assertEqual(self.rows("select qty, n from cities, sized"), [{"qty": 5, "n": 3}])
+        self.assertEqual([r["qty"] for r in self.server.consume("cities")], [4, 5])
+        self.command("rollback", "shop")
+        self.server.settled("shop")
+        self.assertEqual(self.rows("select qty, n from cities, sized"), [{"qty": 5, "n": 0}])
+        backup, restored = f"{self.server.folder}/backup", f"{self.server.folder}/restored"
+        self.command("backup", backup)
+        leat("restore", backup, "--data", restored)
+        leat("verify", restored)
+        done = leat("query", "shop", "select qty from cities", "--json", "--data", restored)
+        self.assertEqual(json.loads(done.out), [{"qty": 5}])
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,8 @@
+-- SPDX-License-Identifier: Apache-2.0
+--
+-- view_upgrade.lua without its views.
+job "stock" { version = 1 }
+
+local items = table "items" [[ id text primary key, shop text, qty integer, price decimal(10,2) ]]
+from "items" :into(items)
+
