@@ -62,12 +62,6 @@ static struct planner_use *use_of(struct planner *p, const struct sql_select *s)
 
 static bool count_use(struct sql_visitor *v, struct sql_select *s)
 {
-    // A CTE that gives a listing aggregate its order may stay in the query, while other users of
-    // the CTE flatten it. So it gets a copy.
-    for (int i = 0; i < s->n_parts; i++)
-        if (planner_lists_in_order(s->parts[i]))
-            s->parts[i]->from[0]->select =
-                planner_copy_select(v->ctx, s->parts[i]->from[0]->select);
     return ++use_of(v->ctx, s)->count == 1;
 }
 
@@ -271,10 +265,51 @@ static void store_item(struct planner *p, struct sql_select *s, struct sql_core 
 
 static void cut_inputs(struct planner *p, struct sql_select *s, struct sql_core *c, bool flat);
 
+static struct sql_expr *replace_sorted(struct planner_copier *k, struct sql_expr *x)
+{
+    struct projection *sorted = k->ctx;
+
+    if (x->kind != EXPR_COLUMN || x->from != sorted->from->select->parts[0]->from[0])
+        return NULL;
+    return projection_add(k->planner, sorted, x);
+}
+
+// Makes a part read its stored derived table in the order that this had, for listing aggregates:
+// FROM (SELECT ... FROM stored WHERE ... ORDER BY ...).
+static void restore_order(struct planner *p, struct sql_select *s, struct sql_core *c)
+{
+    struct sql_core *rows = arena_zalloc(p->arena, sizeof *rows);
+    struct projection sorted = {.from = planner_new_from(p, c->from[0]->label)};
+    struct planner_copier k = {.planner = p, .replace = replace_sorted, .ctx = &sorted};
+    struct sql_from *f = sorted.from;
+
+    *rows = (struct sql_core){.from = c->from, .n_from = 1, .where = c->where};
+    f->select = planner_new_select(p, rows);
+    planner_order_totally(p, f->select);
+    planner_copy_outputs(&k, s, c);
+    for (int i = 0; i < c->n_group; i++)
+        c->group[i] = planner_copy(&k, c->group[i]);
+    (void)projection_add(p, &sorted, f->select->order[0].expr); // a select needs a column
+    for (int i = 0; i < sorted.n; i++) {
+        PLANNER_APPEND(p, f->columns, f->n_columns, sorted.exprs[i]->op);
+        PLANNER_APPEND(p, rows->results, rows->n_results,
+                       ((struct sql_result){sorted.exprs[i], f->columns[i]}));
+    }
+    projection_bind(&sorted, 0);
+    c->where = NULL;
+    c->n_from = 0;
+    PLANNER_APPEND(p, c->from, c->n_from, f);
+}
+
 static void keep_subquery(struct planner *p, struct sql_select *s)
 {
-    for (int i = 0; i < s->n_parts; i++)
-        cut_inputs(p, s, s->parts[i], false);
+    for (int i = 0; i < s->n_parts; i++) {
+        struct sql_core *c = s->parts[i];
+
+        cut_inputs(p, s, c, false);
+        if (p->rc == 0 && planner_input_order(p, c).n > 0 && planner_has_listing(c))
+            restore_order(p, s, c);
+    }
     if (p->rc == 0)
         planner_fix_subquery(p, s);
 }
@@ -319,7 +354,7 @@ static void cut_inputs(struct planner *p, struct sql_select *s, struct sql_core 
 
         if (f->kind != FROM_SELECT)
             continue;
-        if (flat || (!sql_is_correlated(f->select) && !planner_lists_in_order(c)))
+        if (flat || !sql_is_correlated(f->select))
             store_item(p, s, c, i);
         else
             keep_subquery(p, f->select);

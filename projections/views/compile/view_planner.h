@@ -109,8 +109,7 @@ bool planner_is_listing(const struct sql_expr *x);
 // Replaces an aggregate by one whose result does not depend on the order in which rows are read.
 // A listing aggregate sorts by `order`, whose terms must be ascending.
 void planner_fix_aggregate(struct planner *p, struct sql_expr *call, struct planner_terms order);
-// Tests whether the part aggregates a derived table that gives the order of a listing aggregate.
-bool planner_lists_in_order(struct sql_core *c);
+bool planner_has_listing(struct sql_core *c);
 // Applies these rules to a subquery that SQLite evaluates for each row.
 void planner_fix_subquery(struct planner *p, struct sql_select *s);
 
@@ -127,7 +126,6 @@ struct planner_copier {
 };
 
 struct sql_expr *planner_copy(struct planner_copier *k, struct sql_expr *x); // `x` may be NULL
-struct sql_select *planner_copy_select(struct planner *p, struct sql_select *s);
 // Replaces the results and HAVING of a part by copies, and the ORDER BY if it is the only part.
 void planner_copy_outputs(struct planner_copier *k, struct sql_select *s, struct sql_core *c);
 

@@ -116,20 +116,6 @@ struct sql_expr *planner_copy(struct planner_copier *k, struct sql_expr *x)
     return x;
 }
 
-static struct sql_expr *replace_nothing(struct planner_copier *k, struct sql_expr *x)
-{
-    (void)k;
-    (void)x;
-    return NULL;
-}
-
-struct sql_select *planner_copy_select(struct planner *p, struct sql_select *s)
-{
-    struct planner_copier k = {.planner = p, .replace = replace_nothing};
-
-    return copy_select(&k, s);
-}
-
 void planner_copy_outputs(struct planner_copier *k, struct sql_select *s, struct sql_core *c)
 {
     copy_results(k, c);

@@ -154,15 +154,13 @@ static bool note_listing(struct sql_visitor *v, struct sql_expr *x)
     return x->select == NULL;
 }
 
-bool planner_lists_in_order(struct sql_core *c)
+bool planner_has_listing(struct sql_core *c)
 {
     bool lists = false;
     struct sql_visitor v = {.expr = note_listing, .ctx = &lists};
 
-    if (c->n_from != 1 || c->from[0]->kind != FROM_SELECT)
-        return false;
     walk_outputs(&v, c);
-    return lists && (reads_ordered_select(c) || sql_is_correlated(c->from[0]->select));
+    return lists;
 }
 
 // --- subqueries ---
@@ -195,7 +193,7 @@ void planner_fix_subquery(struct planner *p, struct sql_select *s)
 
         if (c->aggregated)
             planner_check_grouped(p, s, c);
-        if (planner_lists_in_order(c))
+        if (c->n_from == 1 && c->from[0]->kind == FROM_SELECT && planner_has_listing(c))
             planner_order_totally(p, c->from[0]->select);
         else
             planner_add_row_order(p, &fixer.rows, c);
