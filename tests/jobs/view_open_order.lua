@@ -8,7 +8,8 @@ local scores = table "scores" [[ id text primary key, game text, points real, ex
 from "scores" :into(scores)
 
 view "leaders" [[
-  select * from (select game, id, row_number() over (partition by game order by points desc) as place
+  select * from (
+    select game, id, row_number() over (partition by game order by points desc) as place
     from scores)
   where place <= 1
 ]] { materialized = true, key = { "game", "place" } }

@@ -204,10 +204,9 @@ static int test_run(struct args *a)
     };
     bool watch = args_has(a, "--watch");
     struct err e = {0};
-
-    o.stores.verify = view_oracle_check;
     int rc;
 
+    o.stores.verify = view_oracle_check;
     if (job_params(a, params, &e) != 0 || shard_option_apply(a, &o.script, &e) != 0)
         return command_failed(a, &e);
     if (o.chaos && o.script.shard_count > 1)

@@ -3,6 +3,7 @@
 """Tests the commands around materialized views: check, test, explain, status, why, reload, state
 migration, rollback and backup."""
 import json
+import signal
 import sys
 import tempfile
 import unittest
@@ -61,15 +62,15 @@ class WithoutServer(unittest.TestCase):
         self.assertIn('view sizes fails for ["a"]: ', report)
 
     def test_a_test_fails_if_a_view_differs_from_its_plain_sql(self) -> None:
-        test = """test("x", function(t)
-            t:send("shops", { id = "s", city = "Oslo" })
-            t:send("items", { id = "a", shop = "s", qty = 1 })
-            t:send("shops", { id = "s", city = "Bergen" }) end)"""
-        self.run_on(TABLES + CITIES + test, "test")
-        report = self.run_on(TABLES + CITIES + test, "test", code=1,
-                             env={"LEAT_FAIL": "view_no_before_images"})
-        self.assertIn("view cities differs from its plain SQL", report)
-        self.assertIn('unexpected: city="Oslo" qty=1', report)
+        job = TABLES + """view "stock" [[ select shop, count(*) as n from items group by shop ]]
+              { materialized = true, key = "shop" }
+            test("an item moves", function(t)
+              t:send("items", { id = "a", shop = "north" })
+              t:send("items", { id = "a", shop = "south" })
+            end)"""
+        report = self.run_on(job, "test", code=1, env={"LEAT_FAIL": "view_no_before_images"})
+        self.assertIn("view stock differs from its plain SQL", report)
+        self.assertIn('unexpected: shop="north" n=1', report)
 
 
 class WithServer(unittest.TestCase):
@@ -120,6 +121,19 @@ class WithServer(unittest.TestCase):
         self.assertEqual([r["qty"] for r in self.server.consume("cities")], [4, 6, 15])
         events = json.loads(self.command("why", "shop", "cities", "Oslo", "--json"))["events"]
         self.assertEqual([e["row"]["qty"] for e in events][-3:], [5, 6, 15])
+
+    def test_a_view_that_is_killed_while_it_is_built_emits_its_rows_once(self) -> None:
+        self.given("")
+        self.server.terminate()
+        self.server.file("shop.lua", HEAD + TABLES + CITIES)
+        for failpoint in ("view_built", "before_commit", "after_commit"):
+            self.server.env = {"LEAT_FAIL": f"{failpoint}=kill"}
+            self.server.launch()
+            self.assertEqual(self.server.process.wait(60), -signal.SIGKILL)
+        self.server.env = {}
+        self.server.start()
+        self.server.settled("shop")
+        self.assertEqual(self.server.consume("cities"), [{"city": "Oslo", "qty": 4}])
 
     def test_state_migration_rollback_and_backup(self) -> None:
         self.given(CITIES + SIZES)
