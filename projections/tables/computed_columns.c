@@ -186,24 +186,3 @@ int computed_fill(struct jobfile *jf, int table, struct value *row, struct arena
     rc2 = db_run(jf->computed->empty[table], rc == 0 ? e : NULL);
     return rc != 0 ? rc : rc2;
 }
-
-int computed_fill_stored(struct jobfile *jf, int table, struct value *cells, struct arena *a,
-                         struct err *e)
-{
-    const struct jobtable *t = &jf->ddl.tables[table];
-    struct db_stmt *insert = jf->computed->insert[table], *select = jf->computed->select[table];
-    int param = 0, at = 0;
-
-    for (int i = 0; i < t->n_columns; i++)
-        if (!t->columns[i].generated)
-            cell_bind_stored(insert, ++param, &cells[i]);
-    int rc = db_run(insert, e);
-    if (rc == 0)
-        rc = db_next(select, e);
-    for (int i = 0; i < t->n_columns && rc >= 0; i++)
-        if (t->columns[i].generated)
-            rc = cell_read(select, at++, NULL, a, &cells[i], e);
-    db_reset(select);
-    int emptied = db_run(jf->computed->empty[table], rc >= 0 ? e : NULL);
-    return rc < 0 ? rc : emptied;
-}

@@ -18,8 +18,5 @@ int computed_hook_index(const struct jobfile *jf, const struct jobtable *t, int 
 // Fills in a row's computed columns from its other columns. Strings are allocated in `a`.
 int computed_fill(struct jobfile *jf, int table, struct value *row, struct arena *a,
                   struct err *e) LEAT_CHECKED;
-// Like computed_fill, for an array of all columns' values as they are stored.
-int computed_fill_stored(struct jobfile *jf, int table, struct value *cells, struct arena *a,
-                         struct err *e) LEAT_CHECKED;
 
 #endif

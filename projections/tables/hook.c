@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The hook is installed when the first table is watched, and costs each written row a comparison of
-// table names. No statement may run on the connection inside the hook. So the readers only take
-// notes, and the defaults of columns are computed beforehand.
+// table names. Nothing may be written inside the hook, and indexes may be half updated. So the
+// readers only take notes, and the defaults of columns are computed beforehand.
 #include "projections/tables/hook.h"
 
 #define SQLITE_ENABLE_PREUPDATE_HOOK
@@ -14,6 +14,7 @@
 struct hook_table {
     hook_note_cb notes[HOOK_READERS]; // NULL for a reader that does not watch the table
     sqlite3_value **defaults; // each column's default or NULL; NULL while nobody watches the table
+    int64_t rowids[2];        // the old and the new rowid of the write that is being reported
 };
 
 struct value hook_value(sqlite3_value *v, struct arena *a)
@@ -48,19 +49,25 @@ static void before_update(void *arg, sqlite3 *h, int op, const char *db, const c
 {
     struct jobfile *jf = arg;
 
-    (void)from, (void)to;
     if (strcmp(db, "main") != 0)
         return;
     for (int i = 0; i < n_hooked(jf); i++) {
-        const struct hook_table *t = &jf->hooked[i];
+        struct hook_table *t = &jf->hooked[i];
         if (t->defaults == NULL || strcmp(jf->ddl.tables[i].name, name) != 0)
             continue;
+        t->rowids[0] = from;
+        t->rowids[1] = to;
         for (int k = 0; k < HOOK_READERS; k++)
             if (t->notes[k] != NULL)
                 t->notes[k](jf, h, op, i);
         if (jf->ddl.tables[i].view == NULL) // a materialized view is also among the stage tables
             return;
     }
+}
+
+int64_t hook_rowid(const struct jobfile *jf, int table, bool is_new)
+{
+    return jf->hooked[table].rowids[is_new];
 }
 
 // --- columns that old rows do not have ---

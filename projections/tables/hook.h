@@ -25,7 +25,7 @@ enum hook_reader {
 };
 
 // Called before a row is written, with SQLITE_INSERT, SQLITE_UPDATE or SQLITE_DELETE as `op`. It
-// must not run a statement on the connection.
+// must not run a statement on the connection, other than a read by primary key.
 typedef void (*hook_note_cb)(struct jobfile *jf, struct sqlite3 *h, int op, int table);
 
 // `table` is an index into ddl.tables, and may be that of a stage table.
@@ -41,6 +41,9 @@ void hook_unload(struct jobfile *jf);
 // default, where older versions of sqlite3_preupdate_old give NULL.
 int hook_old(const struct jobfile *jf, struct sqlite3 *h, int table, int i, int place,
              struct sqlite3_value **out);
+
+// Inside the hook: returns the rowid of the old or the new row, if the table has rowids.
+int64_t hook_rowid(const struct jobfile *jf, int table, bool is_new);
 
 // Converts an SQLite value as it is stored. Texts and blobs are copied into the arena.
 struct value hook_value(struct sqlite3_value *v, struct arena *a);

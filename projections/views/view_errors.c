@@ -76,7 +76,7 @@ int view_errors_retry(struct view_stage_run *s, struct view_pass_run *p, struct 
 
         if (unit.n > 2 && load_be16(unit.p) == p->number &&
             view_key_unpack(bytes_of(unit.p + 2, unit.n - 2), p->pass->n_unit, s->scratch))
-            (void)view_row_set_put(&p->dirty, s->scratch, p->pass->n_unit, s->units_arena);
+            (void)view_row_set_put(&p->dirty, s->scratch, p->pass->n_unit, &s->units_arena);
     }
     return rc;
 }

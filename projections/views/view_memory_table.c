@@ -7,7 +7,7 @@
 
 struct memory_vtab {
     sqlite3_vtab base;
-    const struct view_memory_table *table;
+    struct view_memory_table *table;
 };
 
 struct memory_cursor {
@@ -19,7 +19,7 @@ struct memory_cursor {
 static int on_connect(sqlite3 *h, void *arg, int argc, const char *const *argv, sqlite3_vtab **out,
                       char **error)
 {
-    const struct view_memory_table *table = arg;
+    struct view_memory_table *table = arg;
     int rc = sqlite3_declare_vtab(h, table->declaration);
 
     (void)argc, (void)argv, (void)error;
@@ -40,7 +40,7 @@ static int on_disconnect(sqlite3_vtab *vtab)
 // The low estimate makes the query planner start here, and reach stored tables by their indexes.
 static int on_best_index(sqlite3_vtab *vtab, sqlite3_index_info *info)
 {
-    (void)vtab;
+    ((struct memory_vtab *)vtab)->table->used |= info->colUsed;
     info->estimatedCost = 10;
     info->estimatedRows = 10;
     return SQLITE_OK;

@@ -12,6 +12,7 @@
 struct view_memory_table {
     struct view_cell *const *rows;
     size_t n;
+    uint64_t used; // collects the columns that statements read, as they are prepared
     char *declaration;
 };
 

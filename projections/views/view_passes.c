@@ -9,12 +9,15 @@
 #include "projections/views/view_stage_run.h"
 
 #define BATCH_UNITS 256
+// The memory of the dirty units that are collected before they are computed. A unit that is found
+// again after that is computed again, but not written.
+#define DIRTY_BYTES (8 * 1024 * 1024)
 // A group stage with running totals may scan its input for each batch.
 #define BATCH_GROUPS 65536
 
 static size_t batch_size(const struct view_stage_run *s)
 {
-    return s->stage->group != NULL ? BATCH_GROUPS : BATCH_UNITS;
+    return VIEW_LIMIT(s->stage->group != NULL ? BATCH_GROUPS : BATCH_UNITS);
 }
 
 // --- one batch ---
@@ -116,26 +119,29 @@ int view_pass_compute(struct view_stage_run *s, struct view_pass_run *p, struct 
     int rc = 0;
 
     s->units += (int64_t)p->dirty.n;
-    for (size_t at = 0; at < p->dirty.n && rc == 0 && !s->unsure; at += size)
+    for (size_t at = 0; at < p->dirty.n && rc == 0 && !s->unsure; at += size) {
         rc = compute_units(s, p, p->dirty.rows + at,
                            p->dirty.n - at < size ? p->dirty.n - at : size, e);
+        if (rc == 0)
+            rc = view_refresh_drain(s, e);
+    }
     view_row_set_clear(&p->dirty);
-    arena_reset(s->units_arena);
+    arena_reset(&s->units_arena);
     return rc;
 }
 
 // --- finding dirty units ---
 
-// Adds the units that a statement returns. If `streams`, full batches are computed at once.
+// Adds the units that a statement returns. They are computed whenever they fill `max_bytes`.
 static int add_units(struct view_stage_run *s, struct view_pass_run *p, sqlite3_stmt *statement,
-                     bool streams, struct err *e)
+                     size_t max_bytes, struct err *e)
 {
     int n = p->pass->n_unit, rc;
 
     while ((rc = view_sql_next(&s->db, statement, e)) > 0) {
         view_row_read(statement, n, s->scratch);
-        (void)view_row_set_put(&p->dirty, s->scratch, n, s->units_arena);
-        if (streams && p->dirty.n >= BATCH_UNITS && (rc = view_pass_compute(s, p, e)) < 0) {
+        (void)view_row_set_put(&p->dirty, s->scratch, n, &s->units_arena);
+        if (s->units_arena.used >= max_bytes && (rc = view_pass_compute(s, p, e)) < 0) {
             view_sql_reset(&s->db, statement);
             break;
         }
@@ -144,13 +150,13 @@ static int add_units(struct view_stage_run *s, struct view_pass_run *p, sqlite3_
 }
 
 static int add_units_of(struct view_stage_run *s, struct view_pass_run *p, const char *sql,
-                        bool streams, struct err *e)
+                        size_t max_bytes, struct err *e)
 {
     sqlite3_stmt *statement = NULL;
     int rc = view_sql_prepare(&s->db, sql, &statement, e);
 
     if (rc == 0)
-        rc = add_units(s, p, statement, streams, e);
+        rc = add_units(s, p, statement, max_bytes, e);
     sqlite3_finalize(statement);
     return rc;
 }
@@ -160,9 +166,14 @@ static int find_units(struct view_stage_run *s, struct view_pass_run *p, struct 
 {
     int rc = 0;
 
-    for (int i = 0; i < p->pass->n_finds && rc == 0; i++)
-        if (p->finds[i].source->images->n > 0)
-            rc = add_units(s, p, p->finds[i].statement, false, e);
+    for (int i = 0; i < p->pass->n_finds && rc == 0; i++) {
+        const struct view_find_run *find = &p->finds[i];
+
+        if (!find->input->has_changes)
+            continue;
+        view_source_show(find->input->source, find->input->columns, find->read);
+        rc = add_units(s, p, find->statement, VIEW_LIMIT(DIRTY_BYTES), e);
+    }
     if (!view_sql_failed_on_data(&s->db, rc))
         return rc;
     s->unsure = true;
@@ -173,7 +184,7 @@ int view_pass_add_known(struct view_stage_run *s, struct view_pass_run *p, struc
 {
     int rc = view_errors_retry(s, p, e);
 
-    return rc < 0 || s->was_empty ? rc : add_units_of(s, p, p->pass->stored_units, false, e);
+    return rc < 0 || s->was_empty ? rc : add_units_of(s, p, p->pass->stored_units, SIZE_MAX, e);
 }
 
 // --- all passes ---
@@ -190,10 +201,8 @@ int view_passes_build(struct view_stage_run *s, struct err *e)
         if (p->pass->repeats)
             continue;
         rc = view_pass_add_known(s, p, e);
-        // Anchor rows do not repeat, so they need not be remembered.
-        bool streams = s->stage->kind == VIEW_STAGE_ROW && p->dirty.n == 0;
         if (rc == 0)
-            rc = add_units_of(s, p, p->pass->find_all, streams, e);
+            rc = add_units_of(s, p, p->pass->find_all, VIEW_LIMIT(DIRTY_BYTES), e);
         if (rc == 0)
             rc = view_pass_compute(s, p, e);
     }
@@ -202,22 +211,26 @@ int view_passes_build(struct view_stage_run *s, struct err *e)
 
 int view_passes_refresh(struct view_stage_run *s, struct err *e)
 {
-    bool repeated = false;
+    int64_t units = s->units;
     int rc = 0;
 
     for (int repeats = 1; repeats >= 0; repeats--) {
+        bool repeated = s->units > units;
+
         for (int i = 0; i < s->stage->n_passes && rc == 0 && !s->unsure; i++) {
             struct view_pass_run *p = &s->passes[i];
 
             if (p->pass->repeats != repeats)
                 continue;
             rc = find_units(s, p, e);
-            if (rc == 0 && repeated && !repeats)
+            if (rc == 0 && repeated)
                 rc = view_errors_retry(s, p, e);
-            repeated = repeated || (repeats && p->dirty.n > 0);
             if (rc == 0)
                 rc = view_pass_compute(s, p, e);
         }
     }
-    return rc == 0 && s->unsure ? view_passes_build(s, e) : rc;
+    if (rc < 0 || !s->unsure)
+        return rc;
+    atomic_fetch_add_explicit(&s->counts.recomputes, 1, memory_order_relaxed);
+    return view_passes_build(s, e);
 }

@@ -13,6 +13,7 @@
 #include "runtime/base/heap.h"
 
 #define FIRST_EPOCH 1
+#define IMAGES_BYTES (8 * 1024 * 1024) // the images of a stage's table are drained at this size
 
 struct view_refresh {
     struct jobfile *jf;
@@ -27,7 +28,9 @@ struct view_refresh {
     uint32_t epoch;         // the epoch of the writes that are being logged
     uint32_t first_pending; // the first epoch that the stages do not reflect
     bool is_due, has_log;
-    struct arena images_arena, units_arena, rows_arena;
+    struct arena images_arena, rows_arena;
+    size_t images_max; // IMAGES_BYTES
+    int64_t timed_ns;  // the time that all stages have counted
 };
 
 // --- the virtual tables and functions ---
@@ -55,7 +58,8 @@ static int describe_inputs(struct view_refresh *r, const struct view_stages *sta
             if (rc < 0)
                 return rc;
         }
-        s->inputs[i] = (struct view_input_run){source, view_source_mask(source, input)};
+        s->inputs[i] =
+            (struct view_input_run){.source = source, .columns = view_source_mask(source, input)};
     }
     return 0;
 }
@@ -83,7 +87,8 @@ static void init_stage(struct view_refresh *r, struct view_stage_run *s,
     s->db.db = r->db;
     s->writer.db = &s->db;
     s->errors = &r->errors;
-    s->units_arena = &r->units_arena;
+    s->refresh = r;
+    arena_init(&s->units_arena);
     s->rows_arena = &r->rows_arena;
     s->passes = arena_zalloc(a, (size_t)(stage->n_passes + 1) * sizeof *s->passes);
     for (int i = 0; i < stage->n_passes; i++) {
@@ -182,20 +187,30 @@ static int prepare_select(struct view_stage_run *s, const char *sql, int n, sqli
                   : 0;
 }
 
-static int prepare_pass(struct view_refresh *r, struct view_stage_run *s, struct view_pass_run *p,
-                        struct err *e)
+static int prepare_find(struct view_stage_run *s, const struct view_pass *pass, int i,
+                        struct view_find_run *find, struct err *e)
+{
+    for (int k = 0; k < s->stage->n_inputs; k++)
+        if (strcasecmp(s->stage->inputs[k].table, pass->finds[i].input) == 0)
+            find->input = &s->inputs[k];
+    if (find->input == NULL)
+        return err_set(e, LEAT_EINVAL, "%s is not an input", pass->finds[i].input);
+    struct view_memory_table *images = find->input->source->images;
+    images->used = 0;
+    int rc = prepare_select(s, pass->finds[i].sql, pass->n_unit, &find->statement, e);
+    find->read = (images->used & view_column_bit(0)) != 0 ? UINT64_MAX : images->used; // the sign
+    return rc;
+}
+
+static int prepare_pass(struct view_stage_run *s, struct view_pass_run *p, struct err *e)
 {
     const struct view_pass *pass = p->pass;
     int rc = prepare_select(s, pass->select, s->stage->n_columns, &p->select, e);
 
     if (rc == 0)
         rc = prepare_select(s, pass->stored, s->stage->n_pk, &p->stored, e);
-    for (int i = 0; i < pass->n_finds && rc == 0; i++) {
-        p->finds[i].source = find_source(r, pass->finds[i].input);
-        rc = p->finds[i].source == NULL
-                 ? err_set(e, LEAT_EINVAL, "%s is not an input", pass->finds[i].input)
-                 : prepare_select(s, pass->finds[i].sql, pass->n_unit, &p->finds[i].statement, e);
-    }
+    for (int i = 0; i < pass->n_finds && rc == 0; i++)
+        rc = prepare_find(s, pass, i, &p->finds[i], e);
     return rc;
 }
 
@@ -206,7 +221,7 @@ static int prepare_stage(struct view_refresh *r, struct view_stage_run *s, struc
 
     s->result.key = s->stored.key = s->writer.key;
     for (int i = 0; i < s->stage->n_passes && rc == 0; i++)
-        rc = prepare_pass(r, s, &s->passes[i], e);
+        rc = prepare_pass(s, &s->passes[i], e);
     if (rc == 0 && group != NULL)
         rc = view_sql_prepare(&s->db, group->from_images, &s->from_images, e);
     for (int i = 0; group != NULL && i < group->n_totals && rc == 0; i++)
@@ -225,10 +240,10 @@ int view_refresh_open(struct jobfile *jf, const struct view_stages *stages,
     struct view_refresh *r = heap_zalloc(sizeof *r);
     r->jf = jf;
     r->db = jf->db;
+    r->images_max = VIEW_LIMIT(IMAGES_BYTES);
     r->epoch = r->first_pending = FIRST_EPOCH;
     arena_init(&r->arena);
     arena_init(&r->images_arena);
-    arena_init(&r->units_arena);
     arena_init(&r->rows_arena);
     r->by_table =
         arena_zalloc(&r->arena, (size_t)(jf->ddl.n_tables + 1) * sizeof(struct view_source *));
@@ -263,6 +278,7 @@ static void close_stage(struct view_stage_run *s)
     view_row_set_deinit(&s->result);
     view_row_set_deinit(&s->stored);
     view_writer_close(&s->writer);
+    arena_deinit(&s->units_arena);
 }
 
 void view_refresh_close(struct view_refresh *r)
@@ -277,7 +293,6 @@ void view_refresh_close(struct view_refresh *r)
         view_source_close(&r->sources[i]);
     view_errors_close(&r->errors);
     arena_deinit(&r->images_arena);
-    arena_deinit(&r->units_arena);
     arena_deinit(&r->rows_arena);
     arena_deinit(&r->arena);
     heap_free(r);
@@ -322,20 +337,38 @@ static bool has_reader_of_images(const struct view_refresh *r, const struct view
     return false;
 }
 
-// Shows the stage the images of its inputs. Returns 1 if there are any, or else 0.
-static int show_images(struct view_refresh *r, struct view_stage_run *s, struct err *e)
+// Tests whether a source is the table of `first` or of a later stage.
+static bool is_written_from(const struct view_stage_run *first, const struct view_source *source)
+{
+    const struct view_refresh *r = first->refresh;
+
+    for (const struct view_stage_run *s = first; s < r->stages + r->n_stages; s++)
+        if (s->output == source)
+            return true;
+    return false;
+}
+
+// Finds the inputs that have changed: all, or those that `drained` and later stages write. Returns
+// 1 if there are any, or else 0.
+static int find_changes(struct view_stage_run *s, const struct view_stage_run *drained,
+                        struct err *e)
 {
     int any = 0;
 
     for (int i = 0; i < s->stage->n_inputs; i++) {
-        struct view_source *source = s->inputs[i].source;
-        int rc = view_source_collect(source, &s->db, &r->images_arena, e);
+        struct view_input_run *input = &s->inputs[i];
 
+        input->has_changes = false;
+        if (drained != NULL && !is_written_from(drained, input->source))
+            continue;
+        int rc = view_source_collect(input->source, &s->db, &s->refresh->images_arena, e);
         if (rc < 0)
             return rc;
-        view_source_show(source, s->inputs[i].columns);
-        s->is_built = s->is_built || source->lost;
-        any = any || source->images->n > 0;
+        if (input->source->lost && !s->is_built)
+            atomic_fetch_add_explicit(&s->counts.recomputes, 1, memory_order_relaxed);
+        s->is_built = s->is_built || input->source->lost;
+        input->has_changes = view_source_has_changes(input->source, input->columns);
+        any = any || input->has_changes;
     }
     return any;
 }
@@ -363,12 +396,13 @@ static bool has_pending_input(const struct view_stage_run *s)
     return false;
 }
 
-static int run_stage(struct view_refresh *r, struct view_stage_run *s, struct err *e)
+static int run_stage(struct view_refresh *r, struct view_stage_run *s,
+                     const struct view_stage_run *drained, struct err *e)
 {
-    if (!s->is_built && !has_pending_input(s))
+    if (s->is_built ? drained != NULL : !has_pending_input(s))
         return 0;
-    int64_t began = clock_mono_ns(clock_system());
-    int rc = s->is_built ? 0 : show_images(r, s, e);
+    int64_t began = clock_mono_ns(clock_system()) - r->timed_ns;
+    int rc = s->is_built ? 0 : find_changes(s, drained, e);
 
     if (rc > 0 || (rc == 0 && s->is_built)) {
         atomic_fetch_add_explicit(&s->counts.refreshes, 1, memory_order_relaxed);
@@ -376,13 +410,38 @@ static int run_stage(struct view_refresh *r, struct view_stage_run *s, struct er
     }
     for (int i = 0; i < s->stage->n_passes; i++)
         view_row_set_clear(&s->passes[i].dirty);
-    arena_reset(&r->units_arena);
+    arena_reset(&s->units_arena);
     atomic_store_explicit(&s->counts.units, s->units, memory_order_relaxed);
     atomic_store_explicit(&s->counts.rows_written, s->writer.rows_written, memory_order_relaxed);
     atomic_store_explicit(&s->counts.vm_steps, s->db.vm_steps, memory_order_relaxed);
-    atomic_fetch_add_explicit(&s->counts.ns, clock_mono_ns(clock_system()) - began,
-                              memory_order_relaxed);
+    int64_t ns = clock_mono_ns(clock_system()) - r->timed_ns - began; // without drains
+    r->timed_ns += ns;
+    atomic_fetch_add_explicit(&s->counts.ns, ns, memory_order_relaxed);
     return rc < 0 ? err_wrap(e, rc, "view %s", s->stage->view) : 0;
+}
+
+// Returns a code that is not taken for an error in the data: the stages are half written.
+static int fatal(const struct view_refresh *r, int rc)
+{
+    return view_sql_failed_on_data(&(struct view_db){.db = r->db}, rc) ? LEAT_ESTOPPED : rc;
+}
+
+// A table that is partly refreshed is a valid input, since its primary key is unique at all times.
+// The images of earlier tables stay pending, and the later stages see them in their own turn.
+int view_refresh_drain(struct view_stage_run *s, struct err *e)
+{
+    struct view_refresh *r = s->refresh;
+    struct view_stage_run *end = r->stages + r->n_stages;
+    int rc = 0;
+
+    if (s->output == NULL || view_source_bytes(s->output) < r->images_max)
+        return 0;
+    for (struct view_stage_run *t = s + 1; t < end && rc == 0; t++)
+        rc = run_stage(r, t, s, e);
+    for (struct view_stage_run *t = s; t < end; t++)
+        if (t->output != NULL)
+            view_source_consume(t->output);
+    return fatal(r, rc);
 }
 
 static int run_stages(struct view_refresh *r, struct err *e)
@@ -390,7 +449,7 @@ static int run_stages(struct view_refresh *r, struct err *e)
     int rc = 0;
 
     for (int i = 0; i < r->n_stages && rc == 0; i++)
-        rc = run_stage(r, &r->stages[i], e);
+        rc = run_stage(r, &r->stages[i], NULL, e);
     for (int i = 0; i < r->n_stages; i++)
         r->stages[i].is_built = false;
     for (int i = 0; i < r->n_sources; i++)
@@ -398,8 +457,7 @@ static int run_stages(struct view_refresh *r, struct err *e)
     arena_reset(&r->images_arena);
     r->first_pending = ++r->epoch;
     r->is_due = false;
-    // The stages are half written, so no record may be blamed and the step must not go on.
-    return view_sql_failed_on_data(&(struct view_db){.db = r->db}, rc) ? LEAT_ESTOPPED : rc;
+    return fatal(r, rc);
 }
 
 int view_refresh_run(struct view_refresh *r, struct err *e)
@@ -460,6 +518,7 @@ struct view_stage_counts view_refresh_counts(const struct view_refresh *r, int s
         return (struct view_stage_counts){0};
     const struct view_stage_run *s = &r->stages[stage];
     return (struct view_stage_counts){.refreshes = s->counts.refreshes,
+                                      .recomputes = s->counts.recomputes,
                                       .units = s->counts.units,
                                       .rows_written = s->counts.rows_written,
                                       .vm_steps = s->counts.vm_steps,

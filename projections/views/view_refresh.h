@@ -24,6 +24,7 @@ struct view_refresh;
 // The work on one stage since the file was opened, including steps that were rolled back.
 struct view_stage_counts {
     int64_t refreshes;    // refreshes in which an input had changed
+    int64_t recomputes;   // those in which an error in the data forced it to compute all units
     int64_t units;        // units computed
     int64_t rows_written; // rows inserted, updated or deleted
     int64_t vm_steps;     // steps of SQLite's virtual machine

@@ -148,6 +148,7 @@ struct view_stage_counts view_work(struct store *s, const char *view)
             struct view_stage_counts one = view_refresh_counts(jf->refresh, stage);
 
             sum.refreshes += one.refreshes;
+            sum.recomputes += one.recomputes;
             sum.units += one.units;
             sum.rows_written += one.rows_written;
             sum.vm_steps += one.vm_steps;

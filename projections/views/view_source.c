@@ -51,20 +51,18 @@ static void add_column(struct view_source *s, struct db *db, struct db_stmt *row
         c->collation = arena_strdup(a, collation);
     s->from[s->n_cells++] = (struct view_source_column){
         .origin = (int)db_column_int(row, 2),
-        .generated = db_column_int(row, 4) > 1,
         .storage = strcasecmp(c->storage, "REAL") == 0      ? SQLITE_FLOAT
                    : strncasecmp(c->storage, "INT", 3) == 0 ? SQLITE_INTEGER
                                                             : 0};
-    s->has_generated = s->has_generated || db_column_int(row, 4) > 1;
 }
 
-// Adds the primary key and the used columns or, if `stages` is NULL, the remaining stored ones.
+// Adds the primary key and the used columns.
 static int add_columns(struct view_source *s, struct db *db, const struct view_stages *stages,
                        struct arena *a, struct err *e)
 {
     struct db_stmt *row;
     int rc = db_prepare(db,
-                        "SELECT name, type, cid, pk, hidden, count(*) OVER ()"
+                        "SELECT name, type, cid, pk, count(*) OVER ()"
                         " FROM pragma_table_xinfo(?1) ORDER BY pk = 0, pk, cid",
                         &row, e);
 
@@ -76,17 +74,16 @@ static int add_columns(struct view_source *s, struct db *db, const struct view_s
         bool in_key = db_column_int(row, 3) > 0;
 
         if (s->columns == NULL) {
-            size_t n = (size_t)db_column_int(row, 5) + 1;
+            size_t n = (size_t)db_column_int(row, 4) + 1;
 
             s->columns = arena_zalloc(a, n * sizeof *s->columns);
             s->from = arena_zalloc(a, n * sizeof *s->from);
             s->columns[s->n_cells++] =
                 (struct view_column){.name = VIEW_SIGN, .storage = "INTEGER"};
         }
-        if (stages != NULL ? in_key || is_used(stages, s->table, name)
-                           : db_column_int(row, 4) == 0 && cell_named(s, name) < 0)
+        if (in_key || is_used(stages, s->table, name))
             add_column(s, db, row, a);
-        s->n_pk += stages != NULL && in_key;
+        s->n_pk += in_key;
     }
     db_stmt_free(row);
     return rc;
@@ -97,19 +94,16 @@ int view_source_describe(struct view_source *s, struct db *db, const struct view
 {
     int rc = add_columns(s, db, stages, a, e);
 
-    s->n_shown = s->n_cells;
     if (rc == 0 && s->n_pk == 0)
         return err_set(e, LEAT_EINVAL, "table %s is missing or has no primary key", s->table);
-    if (rc == 0 && s->has_generated)
-        rc = add_columns(s, db, NULL, a, e);
     if (rc < 0)
         return rc;
-    struct view_column *shown = arena_alloc(a, (size_t)s->n_shown * sizeof *shown);
+    struct view_column *shown = arena_alloc(a, (size_t)s->n_cells * sizeof *shown);
     bool untyped = fail_switch("view_untyped_images"); // negative control
-    for (int i = 0; i < s->n_shown; i++)
+    for (int i = 0; i < s->n_cells; i++)
         shown[i] = untyped ? (struct view_column){.name = s->columns[i].name} : s->columns[i];
     return view_memory_table_create(db, arena_printf(a, VIEW_IMAGES_PREFIX "%s", s->table), shown,
-                                    s->n_shown, &s->images, e);
+                                    s->n_cells, &s->images, e);
 }
 
 uint64_t view_source_mask(const struct view_source *s, const struct view_input *input)
@@ -140,45 +134,61 @@ static int record_position(const struct jobtable *t, int column)
 
 // SQLite 3.40 confuses a column's position in the record with its position in the table. It gives
 // the old value REAL affinity if the table's column at that position has it, and replaces the value
-// with the rowid if that column is the INTEGER PRIMARY KEY.
+// with the rowid if that column is the INTEGER PRIMARY KEY. No version reports virtual columns.
 static void find_places(struct view_source *s)
 {
     const struct jobtable *t = &s->jf->ddl.tables[s->job_table];
 
-    for (int i = 1; i < s->n_cells; i++) {
+    s->has_rowid = !t->bare;
+    for (int i = 1 + s->has_rowid; i < s->n_cells; i++) {
         struct view_source_column *c = &s->from[i];
 
-        if (c->generated)
-            continue;
         c->place = computed_hook_index(s->jf, t, c->origin, false);
         c->updated = computed_hook_index(s->jf, t, c->origin, true);
-        if (!t->bare && i == 1)
-            c->place = c->updated = c->origin;
-        else if (!t->bare && c->place == s->from[1].origin)
-            s->unreadable = true;
+        if (t->columns[c->origin].generated || (s->has_rowid && c->place == s->from[1].origin)) {
+            s->rereads = true;
+            continue;
+        }
         int position = t->bare ? record_position(t, c->origin) : c->place;
         c->realified = c->storage != SQLITE_FLOAT && t->columns[position].type == LOGICAL_REAL;
     }
 }
 
-static int prepare_get(struct view_source *s, struct err *e)
+// The statement must read the table itself, because inside the hook the indexes lack the old row.
+// With `near`, a key column that the hook may round matches all integers that round to the value.
+static int prepare_get(struct view_source *s, bool near, sqlite3_stmt **out, struct err *e)
 {
     struct view_db d = {.db = s->jf->db};
+    struct db_stmt *index;
     struct buf sql = BUF_EMPTY;
+    int rc =
+        db_prepare(d.db, "SELECT name FROM pragma_index_list(?1) WHERE origin = 'pk'", &index, e);
 
+    if (rc < 0)
+        return rc;
     buf_append_str(&sql, "SELECT 1");
-    for (int i = 1; i < s->n_shown; i++) {
+    for (int i = 1; i < s->n_cells; i++) {
         buf_append_str(&sql, ", ");
         view_append_name(&sql, s->columns[i].name);
     }
     buf_append_str(&sql, " FROM ");
     view_append_name(&sql, s->table);
+    db_bind_str(index, 1, s->table);
+    rc = db_next(index, e);
+    buf_append_str(&sql, rc > 0 ? " INDEXED BY " : " NOT INDEXED");
+    if (rc > 0)
+        view_append_name(&sql, (const char *)db_column_text(index, 0).p);
+    db_stmt_free(index);
     for (int i = 1; i <= s->n_pk; i++) {
         buf_append_str(&sql, i > 1 ? " AND " : " WHERE ");
         view_append_name(&sql, s->columns[i].name);
-        buf_printf(&sql, " = ?%d", i);
+        if (near && s->from[i].realified)
+            buf_printf(&sql, " BETWEEN ?%d AND ?%d", i, i + s->n_pk);
+        else
+            buf_printf(&sql, " = ?%d", i);
     }
-    int rc = view_sql_prepare(&d, buf_cstr(&sql), &s->get, e);
+    if (rc >= 0)
+        rc = view_sql_prepare(&d, buf_cstr(&sql), out, e);
     buf_deinit(&sql);
     return rc;
 }
@@ -204,7 +214,11 @@ int view_source_open(struct view_source *s, struct jobfile *jf, int job_table, s
     if (rc < 0)
         return rc;
     find_places(s);
-    return prepare_get(s, e);
+    bool rounds_key = false;
+    for (int i = 1; i <= s->n_pk; i++)
+        rounds_key = rounds_key || s->from[i].realified;
+    rc = rounds_key ? prepare_get(s, true, &s->get_near, e) : 0;
+    return rc < 0 ? rc : prepare_get(s, false, &s->get, e);
 }
 
 void view_source_close(struct view_source *s)
@@ -213,6 +227,7 @@ void view_source_close(struct view_source *s)
         return;
     s->images->n = 0;
     sqlite3_finalize(s->get);
+    sqlite3_finalize(s->get_near);
     view_row_set_deinit(&s->pending);
     arena_deinit(&s->arena);
     heap_free(s->log);
@@ -222,29 +237,43 @@ void view_source_close(struct view_source *s)
 
 // --- the log ---
 
-// Reads cells [first, end) of the old row into `scratch`. Returns false if one cannot be known.
-static bool read_old(struct view_source *s, sqlite3 *h, int first, int end)
+// What the hook has reported of an old row, from best to worst.
+enum reported { REPORTED_EXACTLY, REPORTED_WITHOUT_TYPE, REPORTED_ROUNDED, NOT_REPORTED };
+
+static bool may_be_rounded(const struct view_source_column *c, const struct view_cell *cell)
 {
+    return c->realified && cell->type == SQLITE_FLOAT && fabs(cell->f) >= 0x1p53;
+}
+
+// Reads cells [first, end) of the old row into `scratch`.
+static enum reported read_old(struct view_source *s, sqlite3 *h, int first, int end)
+{
+    enum reported result = REPORTED_EXACTLY;
+
     for (int i = first; i < end; i++) {
         const struct view_source_column *c = &s->from[i];
         struct view_cell *cell = &s->scratch[i];
         sqlite3_value *v;
 
-        *cell = VIEW_CELL_NULL;
-        if (c->generated)
+        if (s->has_rowid && i == 1) {
+            *cell = VIEW_CELL_INT(hook_rowid(s->jf, s->job_table, false));
             continue;
+        }
         if (hook_old(s->jf, h, s->job_table, c->origin, c->place, &v) != SQLITE_OK)
-            return false;
+            return NOT_REPORTED;
         *cell = view_cell_of(v);
         if (c->storage == SQLITE_FLOAT && cell->type == SQLITE_INTEGER)
             *cell = VIEW_CELL_FLOAT((double)cell->i);
         if (!c->realified || cell->type != SQLITE_FLOAT || cell->f != trunc(cell->f))
             continue;
-        if (c->storage != SQLITE_INTEGER || fabs(cell->f) >= 0x1p53)
-            return false;
-        *cell = VIEW_CELL_INT((int64_t)cell->f);
+        if (may_be_rounded(c, cell))
+            result = REPORTED_ROUNDED;
+        else if (c->storage == SQLITE_INTEGER)
+            *cell = VIEW_CELL_INT((int64_t)cell->f);
+        else if (result == REPORTED_EXACTLY)
+            result = REPORTED_WITHOUT_TYPE;
     }
-    return true;
+    return result;
 }
 
 static void log_scratch(struct view_source *s, int sign, uint32_t epoch)
@@ -255,15 +284,54 @@ static void log_scratch(struct view_source *s, int sign, uint32_t epoch)
     ARRAY_PUSH(s->log, s->n_log, s->cap_log, image);
 }
 
+// Logs the rows that a bound statement reads. A row that is not being written does no harm.
+static bool log_rows(struct view_source *s, sqlite3_stmt *rows, uint32_t epoch)
+{
+    struct view_db d = {.db = s->jf->db};
+    int rc;
+
+    while ((rc = view_sql_next(&d, rows, NULL)) > 0) {
+        view_row_read(rows, s->n_cells, s->scratch);
+        if (view_row_set_find(&s->pending, s->scratch) != VIEW_NOT_FOUND)
+            continue;
+        log_scratch(s, -1, epoch);
+        view_row_set_add(&s->pending, s->log[s->n_log - 1]);
+    }
+    return rc == 0;
+}
+
+static bool log_near_key(struct view_source *s, uint32_t epoch)
+{
+    for (int i = 1; i <= s->n_pk; i++) {
+        struct view_cell low = s->scratch[i], high = low;
+
+        if (may_be_rounded(&s->from[i], &low)) {
+            low.f = nextafter(low.f, -HUGE_VAL);
+            high.f = nextafter(high.f, HUGE_VAL);
+        }
+        view_cell_bind(s->get_near, i, &low);
+        if (s->from[i].realified)
+            view_cell_bind(s->get_near, i + s->n_pk, &high);
+    }
+    return log_rows(s, s->get_near, epoch);
+}
+
+// Logs the old row, unless the log has an earlier image. Returns false if it cannot be read.
 static bool log_old(struct view_source *s, sqlite3 *h, uint32_t epoch)
 {
-    if (!read_old(s, h, 1, 1 + s->n_pk))
-        return false;
+    enum reported key = read_old(s, h, 1, 1 + s->n_pk);
+
+    if (key >= REPORTED_ROUNDED)
+        return key == REPORTED_ROUNDED && log_near_key(s, epoch);
     size_t known = view_row_set_find(&s->pending, s->scratch);
     if (known != VIEW_NOT_FOUND && !s->controls.last_image)
         return true;
-    if (!read_old(s, h, 1 + s->n_pk, s->n_cells))
-        return false;
+    if (s->rereads || key != REPORTED_EXACTLY ||
+        read_old(s, h, 1 + s->n_pk, s->n_cells) != REPORTED_EXACTLY) {
+        for (int i = 1; i <= s->n_pk; i++)
+            view_cell_bind(s->get, i, &s->scratch[i]);
+        return log_rows(s, s->get, epoch);
+    }
     log_scratch(s, s->controls.no_before_images ? 0 : -1, epoch);
     if (known == VIEW_NOT_FOUND)
         view_row_set_add(&s->pending, s->log[s->n_log - 1]);
@@ -275,7 +343,9 @@ static bool log_old(struct view_source *s, sqlite3 *h, uint32_t epoch)
 // Logs that the new row's key was absent, unless the log has an earlier image.
 static bool log_new(struct view_source *s, sqlite3 *h, int op, uint32_t epoch)
 {
-    for (int i = 1; i <= s->n_pk; i++) {
+    if (s->has_rowid)
+        s->scratch[1] = VIEW_CELL_INT(hook_rowid(s->jf, s->job_table, true));
+    for (int i = 1 + s->has_rowid; i <= s->n_pk; i++) {
         sqlite3_value *v;
 
         if (sqlite3_preupdate_new(h, op == SQLITE_UPDATE ? s->from[i].updated : s->from[i].place,
@@ -294,7 +364,7 @@ void view_source_log(struct view_source *s, sqlite3 *h, int op, uint32_t epoch)
 {
     if (op == SQLITE_DELETE && s->controls.miss_deletes)
         return;
-    if (s->unreadable || (op != SQLITE_INSERT && !log_old(s, h, epoch)) ||
+    if ((op != SQLITE_INSERT && !log_old(s, h, epoch)) ||
         (op != SQLITE_DELETE && !log_new(s, h, op, epoch))) {
         s->lost = true;
         s->lost_in = epoch;
@@ -304,7 +374,7 @@ void view_source_log(struct view_source *s, sqlite3 *h, int op, uint32_t epoch)
 static void project(struct view_source *s, const struct view_cell *row, int sign)
 {
     s->scratch[0] = VIEW_CELL_INT(sign);
-    for (int i = 1; i < s->n_shown; i++)
+    for (int i = 1; i < s->n_cells; i++)
         s->scratch[i] = row[s->from[i].origin];
 }
 
@@ -316,14 +386,14 @@ void view_source_note(struct view_source *s, const struct view_cell *old,
 
     if (row != NULL) {
         project(s, row, 1);
-        after = view_row_copy(s->scratch, s->n_shown, &s->arena);
+        after = view_row_copy(s->scratch, s->n_cells, &s->arena);
     }
     if (old != NULL)
         project(s, old, -1);
     size_t i = view_row_set_find(&s->pending, s->scratch);
     if (i == VIEW_NOT_FOUND) {
         struct view_change change = {
-            .before = old != NULL ? view_row_copy(s->scratch, s->n_shown, &s->arena) : NULL};
+            .before = old != NULL ? view_row_copy(s->scratch, s->n_cells, &s->arena) : NULL};
 
         i = s->n_changes;
         view_row_set_add(&s->pending, old != NULL ? change.before : after);
@@ -357,51 +427,6 @@ size_t view_source_bytes(const struct view_source *s)
 
 // --- changes ---
 
-static struct value value_of_cell(const struct view_cell *c)
-{
-    switch (c->type) {
-    case SQLITE_INTEGER:
-        return value_int(c->i);
-    case SQLITE_FLOAT:
-        return value_float(c->f);
-    case SQLITE_TEXT:
-        return value_text(bytes_of(c->p, c->n));
-    case SQLITE_BLOB:
-        return (struct value){.type = VALUE_BYTES, .s = bytes_of(c->p, c->n)};
-    default:
-        return VALUE_OF_NULL;
-    }
-}
-
-static struct view_cell cell_of_value(const struct value *v)
-{
-    if (v->type == VALUE_INT)
-        return VIEW_CELL_INT(v->i);
-    if (v->type == VALUE_FLOAT)
-        return VIEW_CELL_FLOAT(v->f);
-    if (v->type != VALUE_TEXT && v->type != VALUE_BYTES)
-        return VIEW_CELL_NULL;
-    return (struct view_cell){.type = v->type == VALUE_TEXT ? SQLITE_TEXT : SQLITE_BLOB,
-                              .n = (uint32_t)v->s.n,
-                              .p = v->s.n > 0 ? v->s.p : (const uint8_t *)""};
-}
-
-// Computes the generated columns of a before-image, which the hook does not report.
-static int fill_generated(struct view_source *s, struct view_cell *image, struct arena *a,
-                          struct err *e)
-{
-    size_t n = (size_t)s->jf->ddl.tables[s->job_table].n_columns;
-    struct value *row = arena_alloc(a, n * sizeof *row);
-
-    for (int i = 1; i < s->n_cells; i++)
-        row[s->from[i].origin] = value_of_cell(&image[i]);
-    int rc = computed_fill_stored(s->jf, s->job_table, row, a, e);
-    for (int i = 1; rc == 0 && i < s->n_shown; i++)
-        if (s->from[i].generated)
-            image[i] = cell_of_value(&row[s->from[i].origin]);
-    return rc;
-}
-
 static uint64_t differing(const struct view_source *s, const struct view_cell *before,
                           const struct view_cell *after)
 {
@@ -409,7 +434,7 @@ static uint64_t differing(const struct view_source *s, const struct view_cell *b
 
     if (before == NULL || after == NULL)
         return before != after ? UINT64_MAX : 0;
-    for (int i = 1; i < s->n_shown; i++)
+    for (int i = 1; i < s->n_cells; i++)
         if (!view_cell_same(&before[i], &after[i]))
             columns |= view_column_bit(i);
     return columns;
@@ -419,19 +444,17 @@ static int collect_key(struct view_source *s, struct view_cell *image, struct vi
                        struct arena *a, struct err *e)
 {
     struct view_change change = {.before = image[0].i != 0 ? image : NULL};
-    int rc = change.before != NULL && s->has_generated ? fill_generated(s, image, a, e) : 0;
 
     for (int i = 1; i <= s->n_pk; i++)
         view_cell_bind(s->get, i, &image[i]);
-    if (rc == 0)
-        rc = view_sql_next(d, s->get, e);
+    int rc = view_sql_next(d, s->get, e);
     if (rc < 0)
         return rc;
     if (rc > 0)
-        view_row_read(s->get, s->n_shown, s->scratch);
+        view_row_read(s->get, s->n_cells, s->scratch);
     change.columns = differing(s, change.before, rc > 0 ? s->scratch : NULL);
     if (rc > 0 && change.columns != 0)
-        change.after = view_row_copy(s->scratch, s->n_shown, a);
+        change.after = view_row_copy(s->scratch, s->n_cells, a);
     if (rc > 0)
         view_sql_reset(d, s->get);
     if (change.columns != 0)
@@ -458,16 +481,26 @@ int view_source_collect(struct view_source *s, struct view_db *d, struct arena *
     return 0;
 }
 
-void view_source_show(struct view_source *s, uint64_t columns)
+bool view_source_has_changes(const struct view_source *s, uint64_t columns)
+{
+    for (size_t i = 0; i < s->n_changes; i++)
+        if ((s->changes[i].columns & columns) != 0)
+            return true;
+    return false;
+}
+
+void view_source_show(struct view_source *s, uint64_t columns, uint64_t read)
 {
     size_t n = 0;
 
     for (size_t i = 0; i < s->n_changes; i++) {
         const struct view_change *c = &s->changes[i];
 
-        if ((c->columns & columns) != 0 && c->before != NULL)
+        if ((c->columns & columns) == 0)
+            continue;
+        if (c->before != NULL && (c->after == NULL || (c->columns & read) != 0))
             ARRAY_PUSH(s->shown, n, s->cap_shown, c->before);
-        if ((c->columns & columns) != 0 && c->after != NULL)
+        if (c->after != NULL)
             ARRAY_PUSH(s->shown, n, s->cap_shown, c->after);
     }
     s->images->rows = s->shown;

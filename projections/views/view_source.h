@@ -21,8 +21,7 @@ struct view_source_column {
     int origin;         // the column's index in the table
     int place, updated; // its number for the hook, and the same for the new row of an UPDATE
     int storage;        // SQLITE_INTEGER or SQLITE_FLOAT if it holds only those; otherwise 0
-    bool generated;
-    bool realified; // the hook may turn its integers into floats
+    bool realified;     // the hook may turn its integers into floats
 };
 
 struct view_change {
@@ -30,21 +29,21 @@ struct view_change {
     uint64_t columns;                 // the columns that differ
 };
 
-// An image is a row of cells: the sign, the primary key, and the columns that stages use. If one of
-// those is generated, the table's other stored columns follow. In the log, the sign is 0 for an
-// absent row, and its field `n` holds the epoch.
+// An image is a row of cells: the sign, the primary key, and the columns that stages use. In the
+// log, the sign is 0 for an absent row, and its field `n` holds the epoch.
 struct view_source {
     const char *table;
     struct view_column *columns;
-    int n_pk, n_shown, n_cells;
+    int n_pk, n_cells;
     struct view_memory_table *images;
 
     struct jobfile *jf;
     int job_table; // the index in ddl.tables; -1 for a stage's table
     struct view_source_column *from;
-    bool has_generated;
-    bool unreadable;   // the hook cannot provide the images
-    sqlite3_stmt *get; // reads an after-image
+    bool has_rowid;
+    bool rereads;           // the hook cannot report a used column, so old rows are read with `get`
+    sqlite3_stmt *get;      // reads the row with a key
+    sqlite3_stmt *get_near; // reads the rows whose key the hook may have rounded to a key
     struct view_cell *scratch;
     struct {
         bool no_before_images, miss_deletes, last_image;
@@ -88,8 +87,11 @@ size_t view_source_bytes(const struct view_source *s);
 // Finds the pending changes, once in a refresh. After-images are allocated in `a`.
 int view_source_collect(struct view_source *s, struct view_db *d, struct arena *a,
                         struct err *e) LEAT_CHECKED;
-// Puts the images of the rows in which one of those columns has changed into the virtual table.
-void view_source_show(struct view_source *s, uint64_t columns);
+// Tests whether one of those columns has changed in any row.
+bool view_source_has_changes(const struct view_source *s, uint64_t columns);
+// Puts the images of the rows in which one of `columns` has changed into the virtual table. Of two
+// images that are equal in all of `read`, only one is put there.
+void view_source_show(struct view_source *s, uint64_t columns, uint64_t read);
 // Ends a refresh: nothing is pending afterwards.
 void view_source_consume(struct view_source *s);
 // Empties the log.

@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 
 #include "projections/views/view_writer.h"
+#include "runtime/base/failpoint.h"
 
 // The statements on _leat_view_errors, which all stages share.
 struct view_errors {
@@ -19,11 +20,13 @@ struct view_errors {
 struct view_input_run {
     struct view_source *source;
     uint64_t columns; // the columns that the stage uses
+    bool has_changes; // in the refresh that is running
 };
 
 struct view_find_run {
-    const struct view_source *source;
+    const struct view_input_run *input;
     sqlite3_stmt *statement;
+    uint64_t read; // the columns of the images that it reads
 };
 
 struct view_pass_run {
@@ -36,6 +39,7 @@ struct view_pass_run {
 };
 
 struct view_stage_run {
+    struct view_refresh *refresh;
     const struct view_stage *stage;
     struct view_db db;
     struct view_errors *errors;
@@ -47,18 +51,28 @@ struct view_stage_run {
     sqlite3_stmt *from_images, **lookups; // the statements of stage->group
 
     // For the refresh that is running:
-    bool is_built;   // it is being computed from its inputs
-    bool was_empty;  // the table had no rows when that began
-    bool has_errors; // _leat_view_errors may list units of the stage
-    bool unsure;     // a pass has failed without knowing which units are affected
-    struct arena *units_arena, *rows_arena; // for the dirty units, and for the rows of a batch
+    bool is_built;            // it is being computed from its inputs
+    bool was_empty;           // the table had no rows when that began
+    bool has_errors;          // _leat_view_errors may list units of the stage
+    bool unsure;              // a pass has failed without knowing which units are affected
+    struct arena units_arena; // the dirty units
+    struct arena *rows_arena; // the rows of a batch; shared by all stages
     struct view_row_set result, stored;
     int64_t units;
 
     struct {
-        _Atomic int64_t refreshes, units, rows_written, vm_steps, ns;
+        _Atomic int64_t refreshes, recomputes, units, rows_written, vm_steps, ns;
     } counts;
 };
+
+// Limits on memory, beyond which a refresh works in chunks. The switch lets small tests reach them.
+#define VIEW_LIMIT(n) (fail_switch("view_small_chunks") ? (size_t)2 : (size_t)(n))
+
+// --- view_refresh.c ---
+
+// Lets later stages consume the images of the stage's table, if there are many. Call it between
+// batches.
+int view_refresh_drain(struct view_stage_run *s, struct err *e) LEAT_CHECKED;
 
 // --- view_passes.c ---
 

@@ -9,6 +9,9 @@
 #include "projections/views/view_stage_run.h"
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/long_accumulator.h"
+
+#define GROUPS_BYTES (32 * 1024 * 1024) // a build writes its groups whenever they fill this
 
 struct group_delta {
     int64_t rows;
@@ -24,18 +27,20 @@ struct totals_run {
     struct view_row_set groups;
     struct group_delta **deltas; // one for each row of `groups`
     size_t n_deltas, cap_deltas;
+    struct arena arena; // the groups and deltas
+    size_t limb_bytes;  // the memory of their sums of floats
     struct buf packed;
 };
 
 static size_t find_group(struct totals_run *t, const struct view_cell *unit)
 {
-    size_t i = view_row_set_put(&t->groups, unit, t->groups.key.n, t->run->units_arena);
+    size_t i = view_row_set_put(&t->groups, unit, t->groups.key.n, &t->arena);
 
     if (i == t->n_deltas) {
         size_t size =
             sizeof(struct group_delta) + (size_t)t->group->n_totals * sizeof(struct view_sum);
 
-        ARRAY_PUSH(t->deltas, t->n_deltas, t->cap_deltas, arena_zalloc(t->run->units_arena, size));
+        ARRAY_PUSH(t->deltas, t->n_deltas, t->cap_deltas, arena_zalloc(&t->arena, size));
     }
     return i;
 }
@@ -52,44 +57,20 @@ static void add_row(struct totals_run *t, sqlite3_stmt *row)
     // Of equal keys such as 1 and 1.0, the group shows that of a row which it still has.
     for (int i = 0; sign > 0 && !delta->gains_row && i < n_unit; i++)
         if (!view_cell_same(&t->groups.rows[index][i], &unit[i]))
-            t->groups.rows[index][i] = view_cell_copy(unit[i], t->run->units_arena);
+            t->groups.rows[index][i] = view_cell_copy(unit[i], &t->arena);
     delta->gains_row = delta->gains_row || sign > 0;
     for (int i = 0; i < t->group->n_totals; i++) {
         sqlite3_value *v = sqlite3_column_value(row, n_unit + 1 + i);
+        struct view_sum *sum = &delta->sums[i];
+        bool had_limbs = sum->limbs != NULL;
 
         if (t->group->totals[i].state >= 0)
-            view_sum_add(&delta->sums[i], v, sign);
+            view_sum_add(sum, v, sign);
         else if (sqlite3_value_type(v) != SQLITE_NULL)
-            delta->sums[i].n += sign;
+            sum->n += sign;
+        if (!had_limbs && sum->limbs != NULL)
+            t->limb_bytes += LONG_ACCUMULATOR_LIMBS * sizeof *sum->limbs;
     }
-}
-
-static int add_rows(struct totals_run *t, sqlite3_stmt *rows, struct err *e)
-{
-    int rc;
-
-    while ((rc = view_sql_next(&t->run->db, rows, e)) > 0)
-        add_row(t, rows);
-    return rc;
-}
-
-// Starts a build: every group that is known may have lost all rows.
-static int add_input(struct totals_run *t, struct err *e)
-{
-    sqlite3_stmt *rows = NULL;
-    int rc = view_pass_add_known(t->run, t->pass, e);
-
-    for (size_t i = 0; i < t->pass->dirty.n; i++)
-        (void)find_group(t, t->pass->dirty.rows[i]);
-    view_row_set_clear(&t->pass->dirty);
-    if (t->group->n_keys == 0)
-        (void)find_group(t, &VIEW_CELL_INT(0));
-    if (rc == 0)
-        rc = view_sql_prepare(&t->run->db, t->group->from_input, &rows, e);
-    if (rc == 0)
-        rc = add_rows(t, rows, e);
-    sqlite3_finalize(rows);
-    return rc;
 }
 
 // --- one group's row ---
@@ -185,6 +166,12 @@ static int write_group(struct totals_run *t, size_t index, struct err *e)
     return rc == 0 ? view_writer_replace(&s->writer, stored, row, e) : rc;
 }
 
+static void free_sums(struct totals_run *t, size_t index)
+{
+    for (int i = 0; i < t->group->n_totals; i++)
+        view_sum_deinit(&t->deltas[index]->sums[i]);
+}
+
 // Writes the groups, and makes those that fail or have failed before dirty.
 static int write_groups(struct totals_run *t, struct err *e)
 {
@@ -196,15 +183,70 @@ static int write_groups(struct totals_run *t, struct err *e)
 
         if (rc == 0)
             rc = write_group(t, i, e);
+        free_sums(t, i);
         arena_reset(s->rows_arena);
         if (rc > 0 || view_sql_failed_on_data(&s->db, rc))
-            (void)view_row_set_put(&t->pass->dirty, unit, t->groups.key.n, s->units_arena);
+            (void)view_row_set_put(&t->pass->dirty, unit, t->groups.key.n, &s->units_arena);
         else if (rc < 0)
             return rc;
         else
             s->units++;
+        if ((rc = view_refresh_drain(s, e)) < 0)
+            return rc;
     }
     return 0;
+}
+
+// --- all groups ---
+
+static void clear_groups(struct totals_run *t)
+{
+    for (size_t i = 0; i < t->n_deltas; i++)
+        free_sums(t, i);
+    t->n_deltas = 0;
+    view_row_set_clear(&t->groups);
+    arena_reset(&t->arena);
+}
+
+// In a build that began with an empty table, the rows that follow a write are added as deltas.
+static int add_rows(struct totals_run *t, sqlite3_stmt *rows, struct err *e)
+{
+    size_t max_bytes = t->run->was_empty ? VIEW_LIMIT(GROUPS_BYTES) : SIZE_MAX;
+    int rc;
+
+    while ((rc = view_sql_next(&t->run->db, rows, e)) > 0) {
+        add_row(t, rows);
+        if (t->arena.used + t->limb_bytes < max_bytes)
+            continue;
+        rc = write_groups(t, e);
+        clear_groups(t);
+        t->limb_bytes = 0;
+        t->build = t->run->was_empty = false;
+        if (rc < 0) {
+            view_sql_reset(&t->run->db, rows);
+            break;
+        }
+    }
+    return rc;
+}
+
+// Starts a build: every group that is known may have lost all rows.
+static int add_input(struct totals_run *t, struct err *e)
+{
+    sqlite3_stmt *rows = NULL;
+    int rc = view_pass_add_known(t->run, t->pass, e);
+
+    for (size_t i = 0; i < t->pass->dirty.n; i++)
+        (void)find_group(t, t->pass->dirty.rows[i]);
+    view_row_set_clear(&t->pass->dirty);
+    if (t->group->n_keys == 0)
+        (void)find_group(t, &VIEW_CELL_INT(0));
+    if (rc == 0)
+        rc = view_sql_prepare(&t->run->db, t->group->from_input, &rows, e);
+    if (rc == 0)
+        rc = add_rows(t, rows, e);
+    sqlite3_finalize(rows);
+    return rc;
 }
 
 int view_totals_run(struct view_stage_run *s, bool build, struct err *e)
@@ -214,14 +256,17 @@ int view_totals_run(struct view_stage_run *s, bool build, struct err *e)
                            .pass = &s->passes[0],
                            .build = build,
                            .groups.key = s->passes[0].dirty.key};
+
+    arena_init(&t.arena);
+    if (!build)
+        view_source_show(s->inputs[0].source, s->inputs[0].columns, UINT64_MAX);
     int rc = build ? add_input(&t, e) : add_rows(&t, s->from_images, e);
     bool an_argument_fails = view_sql_failed_on_data(&s->db, rc);
 
     if (rc == 0)
         rc = write_groups(&t, e);
-    for (size_t i = 0; i < t.n_deltas; i++)
-        for (int k = 0; k < t.group->n_totals; k++)
-            view_sum_deinit(&t.deltas[i]->sums[k]);
+    clear_groups(&t);
+    arena_deinit(&t.arena);
     heap_free(t.deltas);
     view_row_set_deinit(&t.groups);
     buf_deinit(&t.packed);

@@ -223,6 +223,7 @@ static void put_views(struct prometheus *s, const struct plan *p, struct store *
         struct view_stage_counts counts = view_work(store, t->name);
 
         put_for(s, "leat_view_recomputed_total", t->name, counts.units);
+        prometheus_put(s, "leat_view_full_refreshes_total", counts.recomputes);
         prometheus_put(s, "leat_view_written_rows_total", counts.rows_written);
         prometheus_put(s, "leat_view_vm_steps_total", counts.vm_steps);
         prometheus_us(s, "leat_view_refresh_duration_seconds_total", counts.ns / 1000);
