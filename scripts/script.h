@@ -36,6 +36,8 @@ struct script_options {
     struct script_asked *asked; // what the file asks for is added; NULL: not wanted
     const char *tests_of; // the file holds tests of the job in this file, and no job. NULL: a job
     const struct language *language; // the words and aggregate functions that the file may use
+    // Sets the row types of materialized views (view_row_types_find). NULL leaves them unknown.
+    void (*type_views)(struct plan *p);
     struct catalog *catalog;         // the registry; NULL: subjects are in the project's files only
     const struct script_earlier *earlier; // subjects keep the schemas of that code; may be NULL
     bool *awaits; // is set if the job does not load for want of a subject; may be NULL

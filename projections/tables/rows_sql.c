@@ -32,8 +32,10 @@ const struct jobtable *rows_table_named(const struct ddl *d, const char *name)
 // Returns whether the table is the job's, and neither a view nor the same in every shard.
 static bool is_writable(const struct jobfile *jf, const char *name)
 {
-    for (int i = 0; i < jf->plan->n_tables; i++)
-        if ((jf->plan->tables[i].broadcast || jf->plan->tables[i].select != NULL) && strcasecmp(jf->plan->tables[i].name, name) == 0)
+    const struct plan *p = jf->plan;
+
+    for (const struct plan_table *t = p->tables; t < p->tables + p->n_tables; t++)
+        if ((t->broadcast || t->select != NULL) && strcasecmp(t->name, name) == 0)
             return false;
     return rows_table_named(&jf->ddl, name) != NULL;
 }

@@ -2,41 +2,36 @@
 //
 // Change data capture for materialized views, with log compaction by key.
 //
-// The preupdate hook appends an entry for the old row and one for the new row of each write. A
-// view's entries are then sorted by key and position. The net change of a key leads from its first
-// entry, if that is an old row, to its last, if that is a new row. An update of the key needs no
-// special case, and a rollback truncates the log.
+// The preupdate hook logs a version for the old row and one for the new row of each write, and
+// version_sorter.h groups them by key. The net change of a key leads from its first version, if
+// that is an old row, to its last, if that is a new row. An update of the key needs no special
+// case, and a rollback truncates the log.
 //
 // The backlog is a queue in _leat_view_changes. Its rows name their view and columns, so they stay
 // valid when the job changes.
 #include "projections/views/view_changes.h"
 
 #define SQLITE_ENABLE_PREUPDATE_HOOK
+#include <libgen.h>
 #include <sqlite3.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "projections/tables/changes.h"
 #include "projections/tables/hook.h"
-#include "runtime/base/array.h"
+#include "projections/views/version_sorter.h"
+#include "runtime/base/err_tag.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/db/db_query.h"
-#include "runtime/record/fieldplan.h"
 
-// The header of an entry of the log. The key follows, encoded so that memcmp sorts it, and then the
-// row's cells: each an SQLite type, and 8 bytes of a number or a length and the bytes of a string.
-struct __attribute__((packed)) entry {
-    int32_t table;
-    uint32_t key_size, row_size;
-    bool is_new;
-};
+// The memory of the log. The switch view_small_runs makes it spill to disk in small tests.
+enum { LOG_BYTES = 16 * 1024 * 1024, SMALL_LOG_BYTES = 200 };
 
 struct view_changes {
-    struct buf log;
-    int failed;                 // the error that kept the hook from logging a row, or 0
-    struct buf taken;           // the entries of the batch
-    const struct entry **batch; // pointers into `taken`, sorted
-    size_t n_batch, cap_batch, next;
+    struct version_sorter *log;
+    struct err failed;                  // the error that kept the hook from logging a row
+    struct buf version;                 // the key and the row that the hook is logging
     int64_t backlog, committed_backlog; // the number of waiting changes
     int64_t last_id;                    // the last row of the backlog that this step has read
     struct db_stmt *insert, *read;
@@ -74,6 +69,7 @@ static void append_key_part(struct buf *out, sqlite3_value *v)
     }
 }
 
+// Appends an SQLite type, and 8 bytes of a number or the length and the bytes of a string.
 static void append_cell(struct buf *out, sqlite3_value *v)
 {
     int type = sqlite3_value_type(v);
@@ -119,23 +115,26 @@ static void log_row(struct view_changes *ch, sqlite3 *h, const struct jobtable *
 {
     int (*get)(sqlite3 *, int, sqlite3_value **) =
         is_new ? sqlite3_preupdate_new : sqlite3_preupdate_old;
-    struct entry x = {.table = table, .is_new = is_new};
-    size_t start = ch->log.n;
+    struct buf *b = &ch->version;
     sqlite3_value *v;
     int rc = SQLITE_OK;
 
-    buf_append(&ch->log, &x, sizeof x);
+    if (ch->failed.code != 0)
+        return;
+    buf_clear(b);
     for (int i = 0; i < t->n_pk && (rc = get(h, t->pk[i], &v)) == SQLITE_OK; i++)
-        append_key_part(&ch->log, v);
-    x.key_size = (uint32_t)(ch->log.n - start - sizeof x);
+        append_key_part(b, v);
+    size_t key_size = b->n;
     for (int i = 0; i < t->n_columns && rc == SQLITE_OK && (rc = get(h, i, &v)) == SQLITE_OK; i++)
-        append_cell(&ch->log, v);
-    x.row_size = (uint32_t)(ch->log.n - start - sizeof x - x.key_size);
-    memcpy(ch->log.p + start, &x, sizeof x);
+        append_cell(b, v);
     if (rc != SQLITE_OK) {
-        ch->failed = rc == SQLITE_NOMEM ? LEAT_ENOMEM : LEAT_EIO;
-        ch->log.n = start;
+        (void)err_set(&ch->failed, rc == SQLITE_NOMEM ? LEAT_ENOMEM : LEAT_EIO,
+                      "a change of view %s could not be recorded", t->name);
+        return;
     }
+    struct row_version version = {table, is_new, bytes_of(b->p, key_size),
+                                  bytes_of(b->p + key_size, b->n - key_size)};
+    ch->failed.code = version_sorter_add(ch->log, &version, &ch->failed);
 }
 
 static void note_write(struct jobfile *jf, sqlite3 *h, int op, int table)
@@ -153,76 +152,33 @@ void view_changes_watch(struct jobfile *jf, int table)
 
 size_t view_changes_mark(const struct jobfile *jf)
 {
-    return jf->view_changes != NULL ? jf->view_changes->log.n : 0;
+    return jf->view_changes != NULL ? version_sorter_mark(jf->view_changes->log) : 0;
+}
+
+size_t view_changes_held(const struct jobfile *jf)
+{
+    return version_sorter_held(jf->view_changes->log);
 }
 
 void view_changes_rollback_to(struct jobfile *jf, size_t mark)
 {
     if (jf->view_changes != NULL)
-        jf->view_changes->log.n = mark;
+        version_sorter_truncate(jf->view_changes->log, mark);
 }
 
 // --- the batch ---
 
-static struct bytes key_of(const struct entry *x)
-{
-    return bytes_of((const uint8_t *)(x + 1), x->key_size);
-}
-
-static struct bytes row_of(const struct entry *x)
-{
-    return bytes_of((const uint8_t *)(x + 1) + x->key_size, x->row_size);
-}
-
-static size_t size_of(const struct entry *x)
-{
-    return sizeof *x + x->key_size + x->row_size;
-}
-
-static int by_key_and_position(const void *a, const void *b)
-{
-    const struct entry *x = *(const struct entry *const *)a, *y = *(const struct entry *const *)b;
-    int c = bytes_cmp(key_of(x), key_of(y));
-
-    return c != 0 ? c : (x > y) - (x < y);
-}
-
 bool view_changes_take(struct store *s, int table)
 {
-    struct view_changes *ch = jobfile_of(s)->view_changes;
-    struct buf all = ch->log;
-
-    ASSERT(ch->next == ch->n_batch && jobfile_of(s)->n_saves == 0);
-    ch->next = ch->n_batch = 0;
-    for (size_t at = 0; at < all.n; at += size_of((const void *)(all.p + at))) {
-        const struct entry *x = (const void *)(all.p + at);
-
-        if (x->table != table)
-            continue;
-        ARRAY_RESERVE(ch->batch, ch->cap_batch, ch->n_batch + 1);
-        ch->batch[ch->n_batch++] = x;
-    }
-    if (ch->n_batch == 0)
-        return false;
-    // The batch keeps the memory, since emitting it may make the log grow and move.
-    ch->log = ch->taken;
-    ch->taken = all;
-    buf_clear(&ch->log);
-    for (size_t at = 0; at < all.n; at += size_of((const void *)(all.p + at))) {
-        const struct entry *x = (const void *)(all.p + at);
-
-        if (x->table != table)
-            buf_append(&ch->log, x, size_of(x));
-    }
-    qsort((void *)ch->batch, ch->n_batch, sizeof *ch->batch, by_key_and_position);
-    return true;
+    ASSERT(jobfile_of(s)->n_saves == 0);
+    return version_sorter_take(jobfile_of(s)->view_changes->log, table);
 }
 
-// Decodes the row of an entry. Its strings point into the batch.
-static struct value decode_row(const struct jobtable *t, const struct entry *x, struct arena *a)
+// Decodes the row of a version. Its strings point into that.
+static struct value decode_row(const struct jobtable *t, struct bytes row, struct arena *a)
 {
     struct value_object *o = arena_alloc(a, sizeof *o);
-    const uint8_t *at = row_of(x).p;
+    const uint8_t *at = row.p;
     size_t n = (size_t)t->n_columns;
 
     *o = (struct value_object){.n = n,
@@ -258,7 +214,7 @@ static int set_key(const struct jobtable *t, struct table_change *c, struct aren
     c->key = (struct value){.type = VALUE_ARRAY, .array = parts};
     if (!has_null)
         return 0;
-    rc = msgpack_write_key(&c->key, &packed, e);
+    rc = value_write_msgpack(&c->key, &packed, e);
     c->key = (struct value){.type = VALUE_BYTES, .s = arena_copy(a, buf_bytes(&packed))};
     buf_deinit(&packed);
     return rc;
@@ -269,26 +225,28 @@ static int next_of_batch(struct jobfile *jf, struct arena *a, struct table_chang
                          struct err *e)
 {
     struct view_changes *ch = jf->view_changes;
+    struct row_version first, last;
+    int rc;
 
-    while (ch->next < ch->n_batch) {
-        const struct entry *first = ch->batch[ch->next++], *last = first;
-        const struct jobtable *t = &jf->ddl.tables[first->table];
+    if (ch->failed.code != 0)
+        return err_forward(e, ch->failed.code, &ch->failed);
+    while ((rc = version_sorter_next(ch->log, &first, &last, e)) == 1) {
+        const struct jobtable *t = &jf->ddl.tables[first.table];
+        bool existed = !first.is_new, exists = last.is_new;
 
-        while (ch->next < ch->n_batch && bytes_eq(key_of(ch->batch[ch->next]), key_of(first)))
-            last = ch->batch[ch->next++];
-        bool existed = !first->is_new, exists = last->is_new;
-        if (existed == exists && (!exists || bytes_eq(row_of(first), row_of(last))))
+        if (existed == exists && (!exists || bytes_eq(first.row, last.row)))
             continue;
-        *out = (struct table_change){.table = first->table,
-                                     .old = existed ? decode_row(t, first, a) : VALUE_OF_MISSING,
-                                     .row = exists ? decode_row(t, last, a) : VALUE_OF_MISSING};
+        *out =
+            (struct table_change){.table = first.table,
+                                  .old = existed ? decode_row(t, first.row, a) : VALUE_OF_MISSING,
+                                  .row = exists ? decode_row(t, last.row, a) : VALUE_OF_MISSING};
         // Equal values can be stored differently, as a real without a fraction is.
         if (existed && exists && value_same(&out->old, &out->row, a))
             continue;
-        int rc = set_key(t, out, a, e);
+        rc = set_key(t, out, a, e);
         return rc < 0 ? rc : 1;
     }
-    return 0;
+    return rc;
 }
 
 // --- the backlog ---
@@ -390,10 +348,10 @@ int view_changes_store_rest(struct store *s, int64_t time, struct err *e)
         rc = next_of_batch(jf, &ch->scratch, &c, e);
         if (rc == 1)
             rc = enqueue(jf, &c, time, e);
-        else if (rc == 0 && ch->log.n == 0)
+        else if (rc == 0 && version_sorter_any_table(ch->log) < 0)
             return 0;
         else if (rc == 0)
-            (void)view_changes_take(s, ((const struct entry *)ch->log.p)->table);
+            (void)view_changes_take(s, version_sorter_any_table(ch->log));
     } while (rc == 0);
     return jf_error(jf, rc, e);
 }
@@ -435,23 +393,11 @@ int view_changes_flush(struct jobfile *jf, struct err *e)
 
     if (ch == NULL)
         return 0;
-    if (ch->failed != 0)
-        return err_set(e, ch->failed, "a change of a materialized view could not be recorded");
     int rc = view_changes_store_rest(&jf->store, INT64_MIN, e);
     if (rc == 0 && ch->last_id > 0)
         rc = db_query_run(jf->db, "DELETE FROM _leat_view_changes WHERE id <= ?1",
                           DB_ARGS(db_int(ch->last_id)), e);
     return rc;
-}
-
-static void release_log(struct view_changes *ch)
-{
-    buf_deinit(&ch->log);
-    buf_deinit(&ch->taken);
-    heap_free((void *)ch->batch);
-    ch->log = ch->taken = (struct buf){0};
-    ch->batch = NULL;
-    ch->next = ch->n_batch = ch->cap_batch = 0;
 }
 
 void view_changes_end_step(struct jobfile *jf, bool committed)
@@ -464,8 +410,8 @@ void view_changes_end_step(struct jobfile *jf, bool committed)
         ch->committed_backlog = ch->backlog;
     ch->backlog = ch->committed_backlog;
     ch->last_id = 0;
-    ch->failed = 0;
-    release_log(ch);
+    ch->failed.code = 0;
+    version_sorter_clear(ch->log);
 }
 
 static int delete_unread(struct jobfile *jf, struct err *e)
@@ -482,6 +428,16 @@ static int delete_unread(struct jobfile *jf, struct err *e)
     return rc;
 }
 
+// Returns the directory of the job database, or the temporary directory for one in memory.
+static const char *spill_directory(struct jobfile *jf)
+{
+    const char *temporary = getenv("TMPDIR");
+
+    if (jf->path != NULL)
+        return dirname(arena_strdup(&jf->arena, jf->path));
+    return temporary != NULL && temporary[0] != 0 ? arena_strdup(&jf->arena, temporary) : "/tmp";
+}
+
 int view_changes_open(struct jobfile *jf, struct err *e)
 {
     // A plan that was read back from a database has no nodes.
@@ -490,6 +446,8 @@ int view_changes_open(struct jobfile *jf, struct err *e)
     if (rc < 0 || jf->ddl.n_materialized == 0)
         return rc;
     struct view_changes *ch = jf->view_changes = heap_zalloc(sizeof *ch);
+    ch->log = version_sorter_new(spill_directory(jf),
+                                 fail_switch("view_small_runs") ? SMALL_LOG_BYTES : LOG_BYTES);
     arena_init(&ch->scratch);
     rc = db_query_int(jf->db, "SELECT count(*) FROM _leat_view_changes", &ch->backlog, e);
     ch->committed_backlog = ch->backlog;
@@ -502,7 +460,8 @@ void view_changes_unload(struct jobfile *jf)
 
     if (ch == NULL)
         return;
-    release_log(ch);
+    version_sorter_free(ch->log);
+    buf_deinit(&ch->version);
     db_stmt_free(ch->insert);
     db_stmt_free(ch->read);
     buf_deinit(&ch->encoded);

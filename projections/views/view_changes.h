@@ -26,7 +26,9 @@ int view_changes_next(struct store *s, struct arena *a, struct table_change *out
 int view_changes_store_rest(struct store *s, int64_t time, struct err *e);
 int64_t view_changes_backlog(const struct store *s);
 
-// Returns the size of the log in bytes, which is also the mark for view_changes_rollback_to.
+// Returns the memory of the log.
+size_t view_changes_held(const struct jobfile *jf);
+// Returns the position in the log, for view_changes_rollback_to.
 size_t view_changes_mark(const struct jobfile *jf);
 void view_changes_rollback_to(struct jobfile *jf, size_t mark);
 // Before a commit: deletes the emitted changes from the backlog, and stores all others.

@@ -44,7 +44,7 @@ static size_t held(const struct store *s)
 {
     const struct jobfile *jf = container_of((uintptr_t)s, struct jobfile, store);
 
-    return view_refresh_log_bytes(jf->refresh) + view_changes_mark(jf);
+    return view_refresh_log_bytes(jf->refresh) + view_changes_held(jf);
 }
 
 static const struct view_store view_store = {

@@ -70,7 +70,7 @@ void view_append_column(struct buf *sql, const struct view_column *c)
         buf_printf(sql, " COLLATE %s", c->collation);
 }
 
-// Returns the column that is at this position of a stored record, which begins with the primary key.
+// Returns the column at this position of a stored record, which begins with the primary key.
 static const struct view_column *column_of_record(const struct view_stage *s, int position)
 {
     if (position < s->n_pk)

@@ -8,6 +8,7 @@
 //   a tick                     at its clock
 //   a timer                    at the operator that set it: "ID/timer"; the value is its name
 //   a row that went by time    at the changes() that tells of it: "ID/expired", with {old, row}
+//   a change of a view         at its changes(): "ID/view", with {old, row}
 //   waited for its table       at the temporal join: "ID/waiting"
 //
 // What is born inside the job has no bytes of its own: its value is kept as JSON and its key as
@@ -24,6 +25,7 @@
 #define FINAL_SUFFIX "/final"
 #define TIMER_SUFFIX "/timer"
 #define EXPIRED_SUFFIX "/expired"
+#define VIEW_SUFFIX "/view"
 #define WAITING_SUFFIX "/waiting"
 
 // Finds the entities of an event that has failed with this class.
@@ -144,13 +146,20 @@ struct born {
     struct buf key, key_raw, value;
 };
 
+static const char *changes_suffix(const struct plan *p, const struct plan_node *n)
+{
+    bool of_view = n->changes.table >= 0 && p->tables[n->changes.table].select != NULL;
+
+    return of_view ? VIEW_SUFFIX : EXPIRED_SUFFIX;
+}
+
 static const char *entry_of(struct job *j, const struct plan_node *n, enum plan_port port)
 {
     if (port == OUT_SELF && plan_node_has(n, TRAIT_LOOKS_UP))
         return arena_printf(j->run.arena, "%s" WAITING_SUFFIX, n->id);
     if (port == OUT_SELF)
         return arena_printf(j->run.arena, "%s%s", n->id,
-                            n->kind == NODE_CHANGES ? EXPIRED_SUFFIX : TIMER_SUFFIX);
+                            n->kind == NODE_CHANGES ? changes_suffix(j->plan, n) : TIMER_SUFFIX);
     return port == OUT_FINAL ? arena_printf(j->run.arena, "%s" FINAL_SUFFIX, n->id) : n->id;
 }
 
@@ -242,7 +251,7 @@ static int node_by_entry(const struct plan *p, struct bytes entry, enum plan_por
         if (plan_node_has(&p->nodes[i], TRAIT_LOOKS_UP) &&
             is_id_with(entry, id, BYTES_LIT(WAITING_SUFFIX)))
             return i;
-        if (p->nodes[i].kind == NODE_CHANGES && is_id_with(entry, id, BYTES_LIT(EXPIRED_SUFFIX)))
+        if (p->nodes[i].kind == NODE_CHANGES && is_id_with(entry, id, bytes_str(changes_suffix(p, &p->nodes[i]))))
             return i;
     }
     return -1;

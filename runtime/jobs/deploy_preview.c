@@ -2,6 +2,7 @@
 #include "runtime/jobs/deploy_preview.h"
 
 #include "operators/operator_registry.h"
+#include "projections/views/view_row_types.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/base/heap.h"
 #include "runtime/record/json_put.h"
@@ -21,6 +22,7 @@ struct plan *preview_load(const char *file, const struct script_options *like, s
                                .shard_index = like->shard_index,
                                .shard_count = like->shard_count,
                                .language = &job_language,
+                               .type_views = view_row_types_find,
                                .catalog = catalog_blocking_init(&blocking, like->catalog)};
     struct plan *p;
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "operators/operator_registry.h"
+#include "projections/views/view_row_types.h"
 #include "operators/operators.h"
 #include "projections/inspect/deadline_journal.h"
 #include "projections/jobfile.h"
@@ -191,6 +192,7 @@ int hosted_job_load(struct hosted_job *j, const struct script_options *o, struct
     options.file = j->file;
     options.shard_index = j->shard;
     options.language = &job_language;
+    options.type_views = view_row_types_find;
     options.catalog = catalog_blocking_init(&patient, o->catalog);
     options.awaits = &awaits;
     rc = script_load(&j->plan, &options, e);

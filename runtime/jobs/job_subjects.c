@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "operators/operator_registry.h"
+#include "projections/views/view_row_types.h"
 #include "projections/jobfile.h"
 #include "projections/inspect/primary_version_reader.h"
 #include "runtime/datadir/job_path.h"
@@ -120,6 +121,7 @@ bool job_subjects_available(const struct hosted_job *j, const struct script_opti
     struct script_options options = {.file = j->file,
                                      .params = o->params,
                                      .language = &job_language,
+                                     .type_views = view_row_types_find,
                                      .catalog = o->catalog,
                                      .awaits = &awaits};
     struct plan *p;

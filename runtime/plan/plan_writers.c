@@ -13,7 +13,7 @@
 
 static bool writes_table(const struct plan *p, const struct plan_node *n, const char *name)
 {
-    int table = plan_table_find(p, name); // -1 for the table of an aggregate that is generated later
+    int table = plan_table_find(p, name); // -1 for an aggregate's table that is generated later
 
     return (table >= 0 && plan_node_writes(n, table)) ||
            (n->kind == NODE_INTO && n->into.name != NULL && strcmp(n->into.name, name) == 0);

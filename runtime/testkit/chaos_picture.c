@@ -281,6 +281,20 @@ static bool only_latest(const struct plan *p, const char *topic)
     return false;
 }
 
+// Tests whether the topic gets the changes of a materialized view. Their event time is the latest of
+// their commit, so it depends on where commits are.
+static bool has_commit_times(const struct plan *p, const char *topic)
+{
+    for (int i = 0; i < p->n_nodes; i++) {
+        const struct plan_node *n = &p->nodes[i];
+
+        if (n->kind == NODE_CHANGES && n->changes.table >= 0 &&
+            p->tables[n->changes.table].select != NULL && reaches(p, i, topic))
+            return true;
+    }
+    return false;
+}
+
 static void record_line(struct drawing *d, const struct batch_record *r, struct picture_line *out)
 {
     struct header *headers = NULL;
@@ -288,7 +302,10 @@ static void record_line(struct drawing *d, const struct batch_record *r, struct 
     *out = (struct picture_line){
         .key = bytes_is_null(r->key) ? BYTES_NULL : arena_copy(d->arena, r->key),
         .text = bytes_is_null(r->value) ? BYTES_LIT("null") : arena_copy(d->arena, r->value)};
-    buf_printf(&d->text, "time %lld", (long long)r->timestamp);
+    if (has_commit_times(d->plan, d->part.name))
+        buf_append_str(&d->text, "the time of its commit");
+    else
+        buf_printf(&d->text, "time %lld", (long long)r->timestamp);
     if (batch_record_headers(r, d->arena, &headers, NULL) != 0)
         headers = NULL;
     for (int i = 0; headers != NULL && i < r->n_headers; i++) {

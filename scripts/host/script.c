@@ -208,6 +208,8 @@ int script_load(struct plan **out, const struct script_options *o, struct err *e
         rc = subjects_find(s, o, p, e);
     if (rc == 0 && !o->outline) {
         s->host.plan = p;
+        if (o->type_views != NULL)
+            o->type_views(p);
         rc = plan_finish(p, e);
     }
     if (rc == 0 && o->permissions != NULL)

@@ -22,6 +22,10 @@ leat_add_test(pipeline_changelogs
               COMMAND leat test ${changelogs} tests/jobs/random/changelog.lua)
 leat_add_test(chaos_changelogs
               COMMAND leat test --chaos tests/jobs/random/changelog.lua -k short TIER slow)
+# The changes of materialized views, sorted on disk.
+leat_add_test(pipeline_view_spills
+              COMMAND leat test tests/jobs/view_changes.lua tests/jobs/view_reads.lua
+              ENV LEAT_FAIL=view_small_runs)
 # Entities, also with their events read back as on an external cluster.
 set(entities tests/jobs/entities/bank.lua tests/jobs/entities/time.lua
     tests/jobs/entities/deadline.lua tests/jobs/entities/saga.lua examples/nursery/nursery.lua)

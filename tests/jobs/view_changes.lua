@@ -27,19 +27,27 @@ local roster = view "roster" [[
 ]] { materialized = true, key = "id" }
 roster:changes():to "roster"
 roster:changes():select { was = "$old.team", at = "$time" } :to "moves"
-roster:changes():match "$value == null" {
-  ["true"] = copies:delete "$key",
-  _ = copies:put { id = "id", team = "team" },
-}
+roster:changes():into(copies)
 
 view "sizes" [[ select team, count(*) as n from copies where team is not null group by team ]]
   { materialized = true, key = "team" } :changes():to "sizes"
 
 -- The key is not the first column, and a real precedes it.
-view "scores" [[ select score, id, fee, active from people where score is not null ]]
+local scores = view "scores" [[ select score, id, fee, active from people where score is not null ]]
   { materialized = true, key = "id" }
-  :changes():select { id = "$old.id", score = "$old.score", fee = "$old.fee", "active" }
+scores:changes():select { id = "$old.id", score = "$old.score", fee = "$old.fee", "active" }
   :to "scores"
+scores:changes():by "id" :aggregate { fees = sum "fee" } :into "fees"
+
+local allowed = table "allowed" [[ name text primary key ]]
+from "allowed" :into(allowed)
+view "names" [[ select id, name from teams ]] { materialized = true, key = "id" }
+  :changes():select { "name", was = "$old.name" }
+  :map(function(v, ctx)
+    if v.name == "bad" and not ctx.db.allowed:get "bad" then error "not allowed" end
+    return v
+  end)
+  :to "names"
 
 view "total" [[ select count(*) as n from teams ]] { materialized = true } :changes():to "total"
 
@@ -118,4 +126,22 @@ test("a NULL key is parked, but a composite key may have a NULL", function(t)
   t:parked { { class = "key" } }
   t:expect("by_name", { { name = "cy", n = 1 } })
   t:rows("select * from by_name order by name", { { name = null, n = 1 }, { name = "cy", n = 1 } })
+end)
+
+test("a parked change blocks later ones of its key, and keeps its old row when retried", function(t)
+  t:send("teams", { type = "Put", id = 1, name = "bad" }, { time = t0 })
+  t:send("teams", { type = "Put", id = 1, name = "good" }, { time = t0 })
+  t:send("teams", { type = "Delete", id = 1 }, { time = t0 })
+  t:expect("names", {})
+  t:send("allowed", { name = "bad" }, { time = t0 })
+  t:restart()
+  t:retry()
+  t:parked {}
+  t:expect("names", { { name = "bad" }, { name = "good", was = "bad" }, { was = "good" } })
+end)
+
+test("expressions know the types of a view's columns", function(t)
+  t:send("people", { type = "Put", id = 1, score = 1, fee = "1.50", active = true, at = t0 })
+  t:rows("select type from _leat_columns where \"table\" = 'fees' and name = 'fees'",
+      { { type = "decimal(18,2)" } })
 end)

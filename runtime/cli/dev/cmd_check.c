@@ -19,6 +19,7 @@
 #include "runtime/http/route.h"
 #include "scripts/script.h"
 #include "operators/operator_registry.h"
+#include "projections/views/view_row_types.h"
 #include "runtime/record/json_put.h"
 #include "runtime/base/plural.h"
 #include "runtime/cli/dev/shard_option.h"
@@ -282,7 +283,7 @@ static int check_run(struct args *a)
 {
     const char *params[JOB_PARAMS_MAX + 1];
     struct script_asked asked = {.n = 0};
-    struct script_options o = {.language = &job_language, .params = params, .asked = &asked};
+    struct script_options o = {.language = &job_language, .type_views = view_row_types_find, .params = params, .asked = &asked};
     int exit_code = EXIT_OK, warnings = 0;
     bool lines = output_format(a) == TABLE_LINES;
     struct err e = {0};

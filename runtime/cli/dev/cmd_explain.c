@@ -11,6 +11,7 @@
 #include "runtime/cli/job_params.h"
 #include "scripts/script.h"
 #include "operators/operator_registry.h"
+#include "projections/views/view_row_types.h"
 #include "runtime/record/json_put.h"
 #include "runtime/base/plural.h"
 #include "runtime/cli/dev/shard_option.h"
@@ -151,7 +152,7 @@ static int explain_run(struct args *a)
     const char *params[JOB_PARAMS_MAX + 1];
     struct script_asked asked = {.n = 0};
     struct script_options o = {
-        .language = &job_language, .file = a->positional[0], .params = params, .asked = &asked};
+        .language = &job_language, .type_views = view_row_types_find, .file = a->positional[0], .params = params, .asked = &asked};
     bool with_cost = args_has(a, "--cost");
     struct err e = {0};
     struct arena arena;

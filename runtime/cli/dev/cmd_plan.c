@@ -25,6 +25,7 @@
 #include "runtime/replication/replicated_directory.h"
 #include "scripts/script.h"
 #include "operators/operator_registry.h"
+#include "projections/views/view_row_types.h"
 
 enum { EXIT_REBUILD = 2, TEXT_COLUMNS_MAX = 72 };
 
@@ -354,7 +355,7 @@ static int plan_files(struct args *a, const struct site *site, struct catalog *r
     const char *params[JOB_PARAMS_MAX + 1];
     struct script_asked asked = {.n = 0};
     struct script_options o = {
-        .language = &job_language, .params = params, .asked = &asked, .catalog = registry};
+        .language = &job_language, .type_views = view_row_types_find, .params = params, .asked = &asked, .catalog = registry};
     int exit_code = EXIT_OK;
     bool rebuild = false;
     struct err e = {0};

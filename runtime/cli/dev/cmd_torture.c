@@ -9,6 +9,7 @@
 //   jobs/torture/fault_schedule_runner.c    executes one run and checks the invariants
 //                                           (sql_invariant.c)
 #include "operators/operator_registry.h"
+#include "projections/views/view_row_types.h"
 #include "runtime/cli/command.h"
 #include "runtime/cli/job_params.h"
 #include "runtime/cli/record_input_options.h"
@@ -80,8 +81,11 @@ static int load_job(const struct args *a, struct plan **out, struct err *e)
 {
     const char *params[JOB_PARAMS_MAX + 1];
     struct script_asked asked = {.n = 0};
-    struct script_options o = {
-        .file = a->positional[0], .language = &job_language, .params = params, .asked = &asked};
+    struct script_options o = {.file = a->positional[0],
+                               .language = &job_language,
+                               .type_views = view_row_types_find,
+                               .params = params,
+                               .asked = &asked};
     int rc = job_params(a, params, e);
 
     if (rc == 0)

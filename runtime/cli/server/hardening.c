@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "operators/operator_registry.h"
+#include "projections/views/view_row_types.h"
 #include "runtime/base/array.h"
 #include "runtime/base/os_user_name.h"
 #include "runtime/base/path_resolve.h"
@@ -156,6 +157,7 @@ static void allow_job(struct allowed *a, const char *file, const struct script_o
     struct script_options o = {.file = file,
                                .params = like->params,
                                .language = &job_language,
+                               .type_views = view_row_types_find,
                                .permissions = like->permissions,
                                .outline = true};
     struct plan *p;

@@ -13,7 +13,7 @@
 //   either    the step is full meanwhile     append the rest to the backlog             backlog
 //   either    an abort or a crash            the rollback restores the backlog with     as at the
 //                                            the tables, the views and the outbox       last commit
-//   either    a start, a takeover            count the rows of _leat_view_changes       by the count
+//   either    a start, a takeover            count the rows of _leat_view_changes       either
 //
 // So each change is emitted once, and the changes of a key keep their order. A round emits the new
 // changes of one view only, the first in the order of the nodes. Views that those changes feed come

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "operators/operator_registry.h"
+#include "projections/views/view_row_types.h"
 #include "projections/inspect/deadline_journal.h"
 #include "projections/jobfile.h"
 #include "projections/time_travel_journal.h"
@@ -52,6 +53,7 @@ static int load_code(struct replayer *m, struct bytes code, struct err *e)
 {
     struct script_options o = {.code = code,
                                .language = &job_language,
+                               .type_views = view_row_types_find,
                                .shard_index = m->session->file.plan->shard.index,
                                .shard_count = m->session->file.plan->shard.count};
     struct rerun *r = m->r;

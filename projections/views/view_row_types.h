@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Type inference for the rows of materialized views, so that the expressions after :changes() and
+// :join are checked and typed as for a table.
+#ifndef LEAT_PROJECTIONS_VIEWS_VIEW_ROW_TYPES_H
+#define LEAT_PROJECTIONS_VIEWS_VIEW_ROW_TYPES_H
+
+struct plan;
+
+// Sets plan_table.row of the materialized views, before plan_finish. A view stays untyped if it is
+// invalid, which is reported later, or if it reads a table that plan_finish has yet to generate.
+void view_row_types_find(struct plan *p);
+
+#endif
