@@ -89,6 +89,8 @@ static int understand(struct reader *r, const struct plan_query *named, struct b
     r->read_partitioned = false;
     r->reads = 0;
     int n, rc = reader_prepare(r, sql, &out->s, e);
+    if (rc < 0 && sql_expand_stars(&asked, e, a))
+        return understand(r, named, asked.sql, a, out, e);
     if (rc < 0)
         query_error_explain(r->ddl, sql, e);
     if (rc < 0)

@@ -551,6 +551,8 @@ static struct sql_item prefixed(struct typer *t)
         x.column = x.kind == KIND_DECIMAL ? x.column : NULL;
         if (x.kind == KIND_TIME || x.kind == KIND_BOOL)
             x = of_kind(KIND_INTEGER);
+        if (t->json && sql_is_string(&x) && sql_is_punct(t->tokens[from].t, '-'))
+            x = of_kind(KIND_ANY);
     } else if (typer_take(t, "~")) {
         x = prefixed(t);
         (void)tree_reduce(t, mark, EXPR_UNARY, "~");

@@ -265,7 +265,7 @@ static struct sql_item summed(struct typer *t, struct sql_item x)
         typer_reject(t, "times cannot be summed: sum(a - b) gives milliseconds");
     if (x.kind == KIND_DECIMAL)
         return (struct sql_item){.kind = KIND_DECIMAL, .scale = x.scale};
-    if (x.kind == KIND_JSON && t->json)
+    if ((x.kind == KIND_JSON || x.kind == KIND_BLOB) && t->json)
         return of_kind(KIND_ANY);
     if (x.kind == KIND_ANY && x.holds != HELD_UNKNOWN)
         return (struct sql_item){.kind = KIND_ANY, .holds = HELD_NUMBER};
@@ -375,6 +375,18 @@ static struct sql_item result(struct typer *t, struct call *c, enum rule rule)
     return of_kind(KIND_ANY);
 }
 
+// Corrects result types that are harmless in a query, but wrong for the column of a STRICT table.
+static struct sql_item storable(const struct call *c, struct sql_item out)
+{
+    if (strcasecmp(c->name, "like") == 0 || strcasecmp(c->name, "glob") == 0)
+        return of_kind(KIND_INTEGER);
+    if (strcasecmp(c->name, "abs") == 0 && sql_is_string(&out))
+        return of_kind(KIND_REAL);
+    if (strncasecmp(c->name, "substr", 6) == 0 && c->n > 0 && c->args[0].kind == KIND_BLOB)
+        return of_kind(KIND_BLOB);
+    return out;
+}
+
 static void arguments(struct typer *t, struct call *c)
 {
     int mark = tree_mark(t);
@@ -447,6 +459,8 @@ struct sql_item sql_call(struct typer *t, const char *name, size_t from)
     plain_arguments(t, c, rule);
     if (!sql_wide_call(t, from, c->args, c->n, &out))
         out = result(t, c, rule);
+    if (t->json)
+        out = storable(c, out);
     filter_and_over(t);
     out.name = NULL;
     out.from = from;

@@ -469,6 +469,7 @@ static void add_all(struct typer *t, struct columns *c, const char *table)
     }
     if (omitted) {
         t->tokens[t->at - 1].replacement = arena_strdup(t->arena, buf_cstr(&list));
+        t->tokens[t->at - 1].star = table != NULL ? 3 : 1;
         if (table != NULL)
             t->tokens[t->at - 2].replacement = t->tokens[t->at - 3].replacement = "";
         t->edited = true;

@@ -25,13 +25,18 @@ struct sql_request {
     struct bytes sql;
     bool names; // rewritten result columns must keep their names
     bool file;  // the SQL is a view stored in the job database, which other programs read too
-    // JSON functions yield the type json, and embed arguments of that type instead of quoting them.
+    // The SQL is a materialized view. JSON functions yield the type json, and embed arguments of
+    // that type instead of quoting them.
     bool json;
 };
 
 // Returns LEAT_EINVAL, with a suggested fix, for SQL that would give a wrong result.
 int sql_types(const struct sql_request *q, struct arena *a, struct sql_typed *out,
               struct err *e) LEAT_CHECKED;
+
+// SQLite counts the hidden columns of a materialized view in `*`. If `why`, its error for q->sql, is
+// about a number of columns, replaces each such `*` in q->sql by a list, and returns true.
+bool sql_expand_stars(struct sql_request *q, const struct err *why, struct arena *a);
 
 // Registers the functions that rewritten SQL calls.
 int sql_functions_install(struct db *db, struct err *e) LEAT_CHECKED;

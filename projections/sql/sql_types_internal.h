@@ -72,6 +72,7 @@ struct sql_edit_token {
     struct sql_token t;
     const char *before, *after; // text to put around the token, or NULL
     const char *replacement;    // text to put in the token's place, or NULL
+    size_t star; // the number of tokens of a `*` or `t.*` that ends here and was replaced, or 0
 };
 
 struct sql_relation {
@@ -189,6 +190,11 @@ void sql_to_display(struct typer *t, struct sql_item *x);
 static inline bool sql_has_micros(const struct sql_item *x)
 {
     return x->kind == KIND_TIME && x->scale == TIME_SCALE_MICROS;
+}
+
+static inline bool sql_is_string(const struct sql_item *x)
+{
+    return x->kind == KIND_TEXT || x->kind == KIND_JSON || x->kind == KIND_BLOB;
 }
 
 // Rounds a time in microseconds down to milliseconds. Leaves any other expression alone.

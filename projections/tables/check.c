@@ -169,8 +169,18 @@ static int check_query(struct db *db, const struct ddl *d, const struct plan *p,
     db_set_policy(db, &policy);
     rc = db_prepare(db, q->sql, &s, e);
     db_set_policy(db, NULL);
-    if (rc < 0)
+    if (rc < 0) {
+        struct sql_request asked = {.db = db, .ddl = d, .named = q, .sql = bytes_str(q->sql)};
+        struct plan_query expanded = *q;
+        struct arena a = {0};
+
+        if (sql_expand_stars(&asked, e, &a)) {
+            expanded.sql = (const char *)asked.sql.p;
+            rc = check_query(db, d, p, &expanded, warnings, e);
+        }
+        arena_deinit(&a);
         return rc;
+    }
     rc = db_stmt_readonly(s) ? check_params(q, s, e)
                              : err_set(e, LEAT_ELOAD, "a query may only read");
     db_stmt_free(s);

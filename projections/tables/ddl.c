@@ -585,17 +585,21 @@ static void convert_view(struct db *db, const struct ddl *d, struct arena *a, st
     buf_deinit(&sql);
 }
 
-static int build_view(struct db *db, const struct plan_view *v, struct arena *a,
+static int build_view(struct db *db, const struct ddl *d, const struct plan_view *v, struct arena *a,
                       struct jobview *out, struct err *e)
 {
     struct buf sql = BUF_EMPTY;
     struct db_stmt *s = NULL;
     int rc;
 
+    struct sql_request q = {.db = db, .ddl = d, .sql = bytes_str(v->sql)};
+    if (d->n_materialized > 0 && db_prepare(db, v->sql, &s, e) < 0)
+        (void)sql_expand_stars(&q, e, a);
+    db_stmt_free(s);
+    s = NULL;
     buf_append_str(&sql, "CREATE VIEW ");
     sql_append_name(&sql, v->name);
-    buf_append_str(&sql, " AS ");
-    buf_append_str(&sql, v->sql);
+    buf_printf(&sql, " AS %.*s", BYTES_FMT(q.sql));
     out->name = v->name;
     out->sql = v->sql;
     out->create = arena_strdup(a, buf_cstr(&sql));
@@ -754,7 +758,7 @@ static int build_views(struct db *db, const struct plan *p, struct arena *a, str
 
         if (i < 0)
             rc = build_materialized(db, p, order[k], a, out, e);
-        else if ((rc = build_view(db, &p->views[i], a, &out->views[i], e)) < 0)
+        else if ((rc = build_view(db, out, &p->views[i], a, &out->views[i], e)) < 0)
             return blame(p, p->views[i].line, "view", p->views[i].name, rc, e);
         else
             convert_view(db, out, a, &out->views[i]);

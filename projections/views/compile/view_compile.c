@@ -12,16 +12,20 @@
 // SQLite reads the select first, so that its messages refer to the user's text.
 static void check_statement(struct planner *p)
 {
+    struct sql_request q = {.db = p->scratch, .ddl = &p->ddl, .sql = bytes_str(p->view->sql)};
     struct db_stmt *s;
 
-    p->rc = db_prepare(p->scratch, p->view->sql, &s, p->e);
+    p->rc = db_prepare_bytes(p->scratch, q.sql, &s, p->e);
+    if (p->rc < 0 && sql_expand_stars(&q, p->e, p->arena))
+        p->rc = db_prepare_bytes(p->scratch, q.sql, &s, p->e);
     if (p->rc < 0)
         return;
     if (!db_stmt_readonly(s) || db_column_count(s) == 0)
         planner_refuse(p, "a view must be a select");
     for (int i = 0; i < db_column_count(s); i++)
         for (int k = 0; k < i; k++)
-            if (strcasecmp(db_column_name(s, i), db_column_name(s, k)) == 0)
+            if (strcasecmp(db_column_name(s, i), db_column_name(s, k)) == 0 &&
+                strncmp(db_column_name(s, i), "_leat_", 6) != 0)
                 planner_refuse(p, "two columns are named %s. Rename one with as",
                                db_column_name(s, i));
     db_stmt_free(s);
