@@ -34,8 +34,8 @@ struct sql_request {
 int sql_types(const struct sql_request *q, struct arena *a, struct sql_typed *out,
               struct err *e) LEAT_CHECKED;
 
-// SQLite counts the hidden columns of a materialized view in `*`. If `why`, its error for q->sql, is
-// about a number of columns, replaces each such `*` in q->sql by a list, and returns true.
+// SQLite counts the hidden columns of a materialized view in `*`. If `why`, its error for q->sql,
+// is about a number of columns, replaces each such `*` in q->sql by a list, and returns true.
 bool sql_expand_stars(struct sql_request *q, const struct err *why, struct arena *a);
 
 // Registers the functions that rewritten SQL calls.

@@ -585,14 +585,14 @@ static void convert_view(struct db *db, const struct ddl *d, struct arena *a, st
     buf_deinit(&sql);
 }
 
-static int build_view(struct db *db, const struct ddl *d, const struct plan_view *v, struct arena *a,
-                      struct jobview *out, struct err *e)
+static int build_view(struct db *db, const struct ddl *d, const struct plan_view *v,
+                      struct arena *a, struct jobview *out, struct err *e)
 {
+    struct sql_request q = {.db = db, .ddl = d, .sql = bytes_str(v->sql)};
     struct buf sql = BUF_EMPTY;
     struct db_stmt *s = NULL;
     int rc;
 
-    struct sql_request q = {.db = db, .ddl = d, .sql = bytes_str(v->sql)};
     if (d->n_materialized > 0 && db_prepare(db, v->sql, &s, e) < 0)
         (void)sql_expand_stars(&q, e, a);
     db_stmt_free(s);

@@ -12,6 +12,7 @@
 #include "projections/tables/history.h"
 #include "projections/tables/rows.h"
 #include "projections/tables/write_back.h"
+#include "projections/sql/sql_types.h"
 #include "projections/sql/wide_decimal.h"
 #include "projections/views/view_maintenance.h"
 #include "runtime/base/sql_text.h"
@@ -159,10 +160,22 @@ static bool has_wide_column(const struct ddl *d)
     return false;
 }
 
+static int prepare_guarded(struct jobfile *jf, struct bytes sql, struct db_stmt **out,
+                           struct err *e)
+{
+    struct sql_request q = {.db = jf->db, .ddl = &jf->ddl, .sql = sql};
+
+    db_set_policy(jf->db, &(struct db_policy){.may = may, .ctx = jf});
+    int rc = db_prepare_bytes(jf->db, sql, out, e);
+    db_set_policy(jf->db, NULL);
+    if (rc < 0 && sql_expand_stars(&q, e, &jf->scratch))
+        return prepare_guarded(jf, q.sql, out, e);
+    return rc;
+}
+
 static int find_statement(struct jobfile *jf, struct bytes sql, struct db_stmt **out, struct err *e)
 {
     struct hashmap *kept = &rows_of(jf)->statements;
-    struct db_policy policy = {.may = may, .ctx = jf};
     struct buf encoded = BUF_EMPTY;
     int rc;
 
@@ -174,10 +187,8 @@ static int find_statement(struct jobfile *jf, struct bytes sql, struct db_stmt *
     rc = check_words(sql, e);
     if (rc == 0 && has_wide_column(&jf->ddl))
         rc = encode_wide(jf, sql, &encoded, e);
-    db_set_policy(jf->db, &policy);
     if (rc >= 0)
-        rc = db_prepare_bytes(jf->db, rc > 0 ? buf_bytes(&encoded) : sql, out, e);
-    db_set_policy(jf->db, NULL);
+        rc = prepare_guarded(jf, rc > 0 ? buf_bytes(&encoded) : sql, out, e);
     buf_deinit(&encoded);
     if (rc == 0)
         hashmap_put(kept, sql, *out);

@@ -24,7 +24,7 @@ view "numbers" [[
 
 query "both" { sql = [[ select * from counts union all select 'none', 0 ]] }
 query "doc" {
-  sql = [[ select total, date(latest) as day, doc ->> '$.tags[1][0]' as tag from docs ]],
+  sql = [[ select total, latest, doc ->> '$.tags[1][0]' as tag from docs ]],
 }
 
 local function fill(t)
@@ -42,6 +42,6 @@ end)
 
 test("columns have the types of their expressions", function(t)
   fill(t)
-  t:query("doc", {}, { { total = "3.75", day = "2026-01-01", tag = "b" } })
-  t:rows("select * from numbers where id = 1", { { matches = 1, size = 12, negated = -12 } })
+  t:query("doc", {}, { { total = "3.75", latest = 1767225600000, tag = "b" } })
+  t:rows("select * from numbers where id = 1", { { id = 1, matches = 1, size = 12, negated = -12 } })
 end)
