@@ -88,11 +88,10 @@ static int drop_view(struct jobfile *jf, const char *view, struct err *e)
     static const char *const deletions[] = {
         "DELETE FROM _leat_parts WHERE kind = 'stage' AND content = ?1",
         "DELETE FROM _leat_parts WHERE kind = 'table' AND name = ?1",
-        "DELETE FROM _leat_parts WHERE kind = 'view' AND name = ?1"
-        " AND content <> '" VIEW_MIGRATED "'",
+        "DELETE FROM _leat_parts WHERE kind = 'view' AND name = ?1 AND content <> ?2",
         "DELETE FROM _leat_columns WHERE \"table\" = ?1",
         "DELETE FROM _leat_view_errors WHERE view = ?1"};
-    const struct db_arg *args = DB_ARGS(db_str(view));
+    const struct db_arg *args = DB_ARGS(db_str(view), db_str(VIEW_MIGRATED));
     struct buf drops = BUF_EMPTY;
     int rc = db_each(jf->db, "SELECT name FROM _leat_parts WHERE kind = 'stage' AND content = ?1",
                      args, append_drop_table, &drops, e);
