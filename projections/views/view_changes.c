@@ -191,32 +191,22 @@ static struct value decode_row(const struct jobtable *t, struct bytes row, struc
     return (struct value){.type = VALUE_OBJECT, .object = o};
 }
 
-// Sets the key of a change. A one-row view has its name as the key. A composite key with a NULL is
-// given as the bytes under which it is published, since a record's key cannot have a nil part.
+// Sets the key of a change. A one-row view has its name as the key.
 static int set_key(const struct jobtable *t, struct table_change *c, struct arena *a, struct err *e)
 {
     const struct value *row = value_is_nil(&c->row) ? &c->old : &c->row;
     struct value_array *parts = arena_alloc(a, sizeof *parts);
-    struct buf packed = BUF_EMPTY;
-    bool has_null = false;
     int rc = 0;
 
     *parts = (struct value_array){.n = (size_t)t->n_pk,
                                   .items = arena_alloc(a, ((size_t)t->n_pk + 1) * sizeof c->key)};
-    for (int i = 0; i < t->n_pk && rc == 0; i++) {
+    for (int i = 0; i < t->n_pk && rc == 0; i++)
         rc = value_member(row, bytes_str(t->pk_names[i]), a, &parts->items[i], e);
-        has_null = has_null || (rc == 0 && value_is_nil(&parts->items[i]));
-    }
     if (rc != 0 || t->n_pk <= 1) {
         c->key = rc == 0 && t->n_pk == 1 ? parts->items[0] : value_text(bytes_str(t->name));
         return rc;
     }
     c->key = (struct value){.type = VALUE_ARRAY, .array = parts};
-    if (!has_null)
-        return 0;
-    rc = value_write_msgpack(&c->key, &packed, e);
-    c->key = (struct value){.type = VALUE_BYTES, .s = arena_copy(a, buf_bytes(&packed))};
-    buf_deinit(&packed);
     return rc;
 }
 
@@ -301,6 +291,8 @@ static int read_stored(const struct jobfile *jf, struct db_stmt *s, struct arena
             rc = value_decode(FORMAT_STATE, arena_copy(a, db_column_blob(s, 3 + i)), a, values[i],
                               e);
     }
+    if (rc == 0)
+        rc = value_force(&out->key, a, e);
     return rc < 0 ? err_set(e, LEAT_ECORRUPT, "a row of _leat_view_changes cannot be decoded") : 1;
 }
 

@@ -163,6 +163,18 @@ static const char *entry_of(struct job *j, const struct plan_node *n, enum plan_
     return port == OUT_FINAL ? arena_printf(j->run.arena, "%s" FINAL_SUFFIX, n->id) : n->id;
 }
 
+// Writes the key by which a derived record is parked. A composite key with a NULL has only key_raw.
+static int born_key_bytes(const struct event *ev, struct buf *out, struct err *e)
+{
+    int rc = value_key_bytes(&ev->key, out, e);
+
+    if (rc != LEAT_EKEY || bytes_is_null(ev->key_raw))
+        return rc;
+    buf_clear(out);
+    buf_append_bytes(out, ev->key_raw);
+    return 0;
+}
+
 static int describe(struct job *j, struct born *b, const struct plan_node *n, enum plan_port port,
                     const struct event *ev, struct err *e)
 {
@@ -177,7 +189,7 @@ static int describe(struct job *j, struct born *b, const struct plan_node *n, en
                                .timed = true},
                        .record = {.offset = ev->offset, .timestamp = ev->timestamp}};
     if (!value_is_nil(&ev->key)) {
-        rc = value_key_bytes(&ev->key, &b->key, e);
+        rc = born_key_bytes(ev, &b->key, e);
         b->rec.key = buf_bytes(&b->key);
     }
     if (rc == 0)
@@ -201,7 +213,7 @@ void job_born_enters(struct job *j, const struct plan_node *n, enum plan_port po
                      const struct event *ev)
 {
     struct buf key = BUF_EMPTY;
-    bool keyed = !value_is_nil(&ev->key) && value_key_bytes(&ev->key, &key, NULL) == 0;
+    bool keyed = !value_is_nil(&ev->key) && born_key_bytes(ev, &key, NULL) == 0;
 
     parking_begin(&j->parking,
                   holds_own(bytes_str(entry_of(j, n, port)), keyed ? buf_bytes(&key) : BYTES_NULL));

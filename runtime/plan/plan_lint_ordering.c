@@ -106,7 +106,15 @@ static bool allows_disorder(const struct plan *p, const struct plan_node *n)
 
 static void lint_operator(struct plan *p, struct plan_node *n, struct drivers in)
 {
-    if (in.latest != NULL && n->shape != 0 && n->kind != NODE_INTO && n->kind != NODE_TO)
+    bool omits = in.latest != NULL && n->shape != 0 && n->kind != NODE_INTO && n->kind != NODE_TO;
+    int table = omits ? in.latest->changes.table : -1;
+
+    if (table >= 0 && p->tables[table].select != NULL)
+        plan_warn(p, n->line,
+                  "in %s: view %s emits one change per key and commit, so the result depends on "
+                  "the load. Compute it in a materialized view instead (law 2)",
+                  plan_node_word(n), p->tables[table].name);
+    else if (omits)
         plan_warn(p, n->line,
                   "in %s: changes { latest = true } on line %d omits changes depending on commit "
                   "boundaries, so the result depends on the load. Use changes() (law 2)",

@@ -185,7 +185,7 @@ static int select_rows(struct drawing *d, struct tables *t, int table, struct va
     write_columns(&d->text, names, n);
     buf_append_str(&d->text, " from ");
     write_columns(&d->text, &d->plan->tables[table].name, 1);
-    buf_append_str(&d->text, " order by ");
+    buf_append_str(&d->text, n_key > 0 ? " order by " : ""); // a one-row view has no key
     write_columns(&d->text, key, n_key);
     sql = kept(d);
     return t->ops->sql(t, sql, NULL, d->arena, rows, e);

@@ -54,7 +54,8 @@ view "total" [[ select count(*) as n from teams ]] { materialized = true } :chan
 view "by_name" [[ select name, count(*) as n from people where team = 9 group by name ]]
   { materialized = true, key = "name" } :changes():to "by_name"
 view "pairs" [[ select team, name, count(*) as n from people where team = 8 group by team, name ]]
-  { materialized = true, key = { "team", "name" } } :changes():to "pairs"
+  { materialized = true, key = { "team", "name" } } :changes()
+  :map(function(v) if v and v.n == 2 then error "two" end return v end) :to "pairs"
 
 local function person(t, id, name, team, at)
   t:send("people", { type = "Put", id = id, name = name, team = team, at = at or t0 })
@@ -126,6 +127,8 @@ test("a NULL key is parked, but a composite key may have a NULL", function(t)
   t:parked { { class = "key" } }
   t:expect("by_name", { { name = "cy", n = 1 } })
   t:rows("select * from by_name order by name", { { name = null, n = 1 }, { name = "cy", n = 1 } })
+  person(t, 4, null, 8)
+  t:parked { { class = "key" }, { class = "lua" } }
 end)
 
 test("a parked change blocks later ones of its key, and keeps its old row when retried", function(t)

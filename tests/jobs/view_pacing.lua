@@ -4,7 +4,7 @@
 -- emitted by later commits before any input is read or any window closes.
 job "view_pacing" { version = 1, commit = { bytes = 100 } }
 
-local t0, n = 1767225600000, 12
+local t0, n = 1767225600000, 6
 
 local prices = table "prices" [[ id integer primary key, price decimal(6,2) ]]
 local items = table "items" [[ id integer primary key, kind integer, tags json ]]
@@ -24,8 +24,12 @@ local offers = view "offers" [[
 local changes = offers:changes()
 changes:select { "id", "tags", "price", was = "$old.price", at = "$time" } :to "offers"
 local minutes = changes:by "price" :window { size = "1m" }
-minutes:aggregate { n = count() } :into "per_minute"
+minutes:aggregate { n = count() } :final():where "n == 0" :to "empty"
 minutes:late():to "late"
+
+view "kinds" [[ select i.id, nullif(i.kind, 1) as kind from items i, prices p where p.id = i.kind ]]
+  { materialized = true, key = { "id", "kind" } }
+  :changes():map(function(_, ctx) return { id = ctx.key[1] } end) :to "kinds"
 
 local function fill(t)
   t:batch(function()
@@ -45,6 +49,9 @@ test("a fan-out is committed at once, and published over several commits", funct
   fill(t)
   t:send("input", { type = "Price", id = 1, price = "1.50", at = t0 + 1 })
   t:expect("offers", offers_at("1.50", null, t0 + 1))
+  local ids = {}
+  for id = 1, n do ids[id] = { id = id } end
+  t:expect("kinds", ids)
   t:rows("select count(*) > 3 as paced from _leat_commits", { { paced = 1 } })
   t:rows("select * from _leat_view_changes", {})
   t:restart()
