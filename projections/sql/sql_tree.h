@@ -169,15 +169,8 @@ struct sql_printer {
 
 // The result can be used as an operand without further parentheses.
 void sql_print_expr(struct sql_printer *p, const struct sql_expr *x);
-// Like sql_print_expr, but does not ask p->expr about `x` itself.
-void sql_print_node(struct sql_printer *p, const struct sql_expr *x);
 // Appends "source AS alias", without the join operator and ON.
 void sql_print_from(struct sql_printer *p, const struct sql_from *f);
-// Appends "a DESC NULLS LAST, b".
-void sql_print_order(struct sql_printer *p, const struct sql_order_term *terms, int n);
-void sql_print_core(struct sql_printer *p, const struct sql_core *c);
-void sql_print_select(struct sql_printer *p, const struct sql_select *s);
-const char *sql_expr_text(const struct sql_expr *x, struct arena *a);
 const char *sql_select_text(const struct sql_select *s, struct arena *a);
 // Returns the expression for a message, with the user's names and few parentheses.
 const char *sql_expr_label(const struct sql_expr *x, struct arena *a);

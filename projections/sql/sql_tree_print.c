@@ -8,6 +8,8 @@
 #include "projections/sql/sql_tree.h"
 #include "runtime/base/sql_text.h"
 
+static void print_select(struct sql_printer *p, const struct sql_select *s);
+
 static void put(struct sql_printer *p, const char *text)
 {
     buf_append_str(p->out, text);
@@ -31,7 +33,7 @@ static void list(struct sql_printer *p, struct sql_expr *const *x, int n)
 static void subquery(struct sql_printer *p, const struct sql_select *s)
 {
     put(p, "(");
-    sql_print_select(p, s);
+    print_select(p, s);
     put(p, ")");
 }
 
@@ -57,7 +59,7 @@ static void direction(struct sql_printer *p, const struct sql_order_term *t)
         buf_printf(p->out, " NULLS %s", t->nulls);
 }
 
-void sql_print_order(struct sql_printer *p, const struct sql_order_term *terms, int n)
+static void print_order(struct sql_printer *p, const struct sql_order_term *terms, int n)
 {
     for (int i = 0; i < n; i++) {
         put(p, i > 0 ? ", " : "");
@@ -78,7 +80,7 @@ static void call(struct sql_printer *p, const struct sql_expr *x)
     put(p, x->over->n_partition > 0 ? " OVER (PARTITION BY " : " OVER (");
     list(p, x->over->partition, x->over->n_partition);
     put(p, x->over->n_order > 0 ? " ORDER BY " : "");
-    sql_print_order(p, x->over->order, x->over->n_order);
+    print_order(p, x->over->order, x->over->n_order);
     if (x->over->frame != NULL)
         buf_printf(p->out, " %s", x->over->frame);
     put(p, ")");
@@ -138,14 +140,14 @@ static void operation(struct sql_printer *p, const struct sql_expr *x)
         sql_print_expr(p, x->args[0]);
         buf_printf(p->out, "%s IN (", negation);
         if (x->kind == EXPR_IN_SELECT)
-            sql_print_select(p, x->select);
+            print_select(p, x->select);
         else
             list(p, x->args + 1, x->n_args - 1);
         put(p, ")");
     }
 }
 
-void sql_print_node(struct sql_printer *p, const struct sql_expr *x)
+static void print_node(struct sql_printer *p, const struct sql_expr *x)
 {
     switch (x->kind) {
     case EXPR_LITERAL:
@@ -181,7 +183,7 @@ void sql_print_node(struct sql_printer *p, const struct sql_expr *x)
 void sql_print_expr(struct sql_printer *p, const struct sql_expr *x)
 {
     if (p->expr == NULL || !p->expr(p, x))
-        sql_print_node(p, x);
+        print_node(p, x);
 }
 
 static void source(struct sql_printer *p, const struct sql_from *f)
@@ -204,7 +206,7 @@ void sql_print_from(struct sql_printer *p, const struct sql_from *f)
     buf_printf(p->out, " AS %s", f->alias);
 }
 
-void sql_print_core(struct sql_printer *p, const struct sql_core *c)
+static void print_core(struct sql_printer *p, const struct sql_core *c)
 {
     static const char *const joins[] = {[JOIN_INNER] = " JOIN ",
                                         [JOIN_LEFT] = " LEFT JOIN ",
@@ -235,7 +237,7 @@ void sql_print_core(struct sql_printer *p, const struct sql_core *c)
     clause(p, " HAVING ", c->having);
 }
 
-void sql_print_select(struct sql_printer *p, const struct sql_select *s)
+static void print_select(struct sql_printer *p, const struct sql_select *s)
 {
     static const char *const ops[] = {[SET_UNION_ALL] = " UNION ALL ",
                                       [SET_UNION] = " UNION ",
@@ -244,11 +246,11 @@ void sql_print_select(struct sql_printer *p, const struct sql_select *s)
 
     for (int i = 0; i < s->n_parts; i++) {
         put(p, i > 0 ? ops[s->parts[i]->op] : "");
-        sql_print_core(p, s->parts[i]);
+        print_core(p, s->parts[i]);
     }
     put(p, s->n_order > 0 ? " ORDER BY " : "");
     if (s->n_parts == 1)
-        sql_print_order(p, s->order, s->n_order);
+        print_order(p, s->order, s->n_order);
     for (int i = 0; i < s->n_order && s->n_parts > 1; i++) {
         buf_printf(p->out, "%s%d", i > 0 ? ", " : "", s->order[i].result + 1);
         if (s->order[i].expr->kind == EXPR_COLLATE) {
@@ -261,19 +263,11 @@ void sql_print_select(struct sql_printer *p, const struct sql_select *s)
     clause(p, " OFFSET ", s->offset);
 }
 
-const char *sql_expr_text(const struct sql_expr *x, struct arena *a)
-{
-    struct buf out = BUF_EMPTY;
-
-    sql_print_expr(&(struct sql_printer){.out = &out}, x);
-    return arena_move_str(a, &out);
-}
-
 const char *sql_select_text(const struct sql_select *s, struct arena *a)
 {
     struct buf out = BUF_EMPTY;
 
-    sql_print_select(&(struct sql_printer){.out = &out}, s);
+    print_select(&(struct sql_printer){.out = &out}, s);
     return arena_move_str(a, &out);
 }
 
