@@ -38,6 +38,7 @@ leat_add_test(deadlines
               COMMAND leat test tests/jobs/deadlines.lua tests/jobs/deadlines_and_timers.lua)
 leat_add_test(view_jobs
               COMMAND leat test tests/jobs/view_of_changelogs.lua tests/jobs/view_open_order.lua
+                      tests/jobs/view_errors.lua tests/jobs/view_images.lua
                       tests/jobs/view_upgrade.lua)
 leat_add_test(text_functions COMMAND leat test tests/jobs/functions/text.lua)
 leat_add_test(pipeline_http

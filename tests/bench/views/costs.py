@@ -60,7 +60,7 @@ VIEWS = {
 
 def job_text(view, step_rows):
     lines = [f'job "shop" {{ version = 1, commit = {{ records = {step_rows} }} }}',
-             'query "rate" [[ select rate from rates where id = 0 ]]']
+             'query "rate" { sql = "select rate from rates where id = 0" }']
     lines += [f'from "{name}" {{ changelog = true }} :into(table "{name}" [[ {columns} ]])'
               for name, columns in TABLES.items()]
     if view:
@@ -106,6 +106,7 @@ class Costs(Table):
     def serve(self, data, view, step_rows=STEP_ROWS):
         job = Path(self.dir, "shop.lua")
         job.write_text(job_text(view, step_rows))
+        subprocess.run([LEAT, "check", job], check=True, stdout=subprocess.DEVNULL)
         topics = [word for name in (*TABLES, "prices") for word in ("--topic", f"{name}=1")]
         return Leat(self, data, str(job), "--registry-listen", "none", "--page-cache-acks", *topics)
 
