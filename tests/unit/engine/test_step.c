@@ -130,9 +130,22 @@ static void test_backoff(void **state)
     }
 }
 
+static void test_a_slow_refresh_shrinks_the_next_step(void **state)
+{
+    (void)state;
+    assert_int_equal(step_refresh_cap(0, 100000, 100, 100), 0);
+    assert_int_equal(step_refresh_cap(0, 100000, 400, 100), 25000);
+    assert_int_equal(step_refresh_cap(0, 1, 5000, 100), 1000); // one record with a large fan-out
+    assert_int_equal(step_refresh_cap(25000, 25000, 80, 100), 25000);
+    assert_int_equal(step_refresh_cap(25000, 10, 1, 100), 25000);
+    assert_int_equal(step_refresh_cap(25000, 25000, 40, 100), 50000);
+    assert_int_equal(step_refresh_cap(100000, 100000, 40, 100), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_slow_refresh_shrinks_the_next_step),
         cmocka_unit_test(test_nothing_to_do),
         cmocka_unit_test(test_gap),
         cmocka_unit_test(test_outbox_holds_the_job),

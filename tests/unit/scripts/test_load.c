@@ -13,7 +13,26 @@ struct refused {
 
 #define JOB "job 'j' { version = 1 }\n"
 
+// Lines 1 to 3 of a job with a view, whose options follow.
+#define VIEW                                                                                       \
+    JOB "local t = table 't' 'id integer primary key' local s = from 'a' s:into(t)\n"              \
+        "local v = view 'v' 'select id from t' "
+#define MATERIALIZED VIEW "{ materialized = true, key = 'id' }\n"
+
 static const struct refused refusals[] = {
+    {VIEW "{ key = 'id' }", "jobs/t.lua:3: view v: key needs materialized = true"},
+    {VIEW "{ materialized = true, key = { id = 1 } }",
+     "jobs/t.lua:3: in view: key must be a list of strings"},
+    {VIEW "v:changes()", "jobs/t.lua:3: a view has no method 'changes': add { materialized..."},
+    {VIEW "{ materialized = true } { ttl = '1d' }", "jobs/t.lua:3: view takes no further argument"},
+    {MATERIALIZED "s:into(v)", "jobs/t.lua:4: view v: is read-only, so into cannot write it..."},
+    {MATERIALIZED "s:match 'type' { A = v:delete 'id' }", "jobs/t.lua:4: view v: is read-only..."},
+    {MATERIALIZED "v:changes():into(t)", "jobs/t.lua:3: view v: depends on itself: v -> t -> v..."},
+    {MATERIALIZED "s:by 'id' :aggregate { n = count() } :into 'g'\n"
+                  "view 'p' 'select v.id from v, (g) where g.key = v.id'\n"
+                  "s:join(view 'w' 'select * from p' { materialized = true, key = 'id' },"
+                  " { on = 'id', as = 'w' }):to 'b'",
+     "jobs/t.lua:6: view w: it reads the table of an aggregate..."},
     {"frm 'a'", "jobs/t.lua:1: unknown name 'frm' (did you mean 'from'?)"},
     {"x = 1", "jobs/t.lua:1: 'x' would be a global, but jobs have no global variables: write "
               "'local x = ...'"},
