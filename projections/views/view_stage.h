@@ -52,6 +52,7 @@ struct view_column {
     const char *collation; // NULL: binary
     const char *declared;  // the type as a table declares it, such as "decimal(10,2)"; NULL: any
     bool not_null;         // the compiler has proved that it is never NULL
+    bool no_strings;       // the compiler has proved that it holds only numbers and NULLs
 };
 
 // A table that a stage reads: a table of the job or of an earlier stage.

@@ -56,8 +56,12 @@ static void add_results(struct row_compiler *c, const struct sql_select *s, stru
         struct view_column column = {.name = given->name,
                                      .collation = sql_expr_collation(s->parts[0]->results[i].expr),
                                      .declared = given->type_text,
-                                     .not_null = true};
+                                     .not_null = true,
+                                     .no_strings = true};
 
+        for (int p = 0; p < s->n_parts; p++)
+            column.no_strings =
+                column.no_strings && row_has_no_strings(c->q->facts, s->parts[p]->results[i].expr);
         if (given->type_text == NULL)
             column.storage = storage_by_affinity(s, i);
         else if (given->type != LOGICAL_ANY)
@@ -268,8 +272,10 @@ int row_stage_compile(const struct row_request *q, struct arena *a, struct row_r
         return c.rc;
     out->stage = stage;
     out->facts = arena_zalloc(a, sizeof *out->facts);
-    *out->facts =
-        (struct row_facts){.table = describe_table(&c, &layout), .query = query, .next = q->facts};
+    *out->facts = (struct row_facts){.table = describe_table(&c, &layout),
+                                     .columns = stage->columns,
+                                     .query = query,
+                                     .next = q->facts};
     rc = db_exec(q->scratch, out->facts->table->create, e);
     for (int i = 0; i < stage->n_indexes && rc == 0; i++)
         rc = db_exec(q->scratch, stage->indexes[i].create, e);

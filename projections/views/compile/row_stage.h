@@ -7,6 +7,7 @@
 
 #include "projections/sql/sql_tree.h"
 
+struct view_column;
 struct view_stage;
 struct row_query;
 
@@ -20,6 +21,7 @@ struct row_key {
 // What is known about the uniqueness of a stage's rows, besides its table's primary key.
 struct row_facts {
     const struct jobtable *table;
+    const struct view_column *columns;
     const struct row_key *keys; // such as the grouping columns, or a partition and its row_number
     int n_keys;
     bool one_row; // the table always has one row, as for an aggregate without GROUP BY
@@ -53,6 +55,9 @@ struct row_result {
     struct view_stage *stage; // its table has the result columns first, then hidden ones
     struct row_facts *facts;  // the request's list, with this stage at its head
 };
+
+// Tests whether `x`, an expression over stored tables, can only be a number or NULL.
+bool row_has_no_strings(const struct row_facts *facts, const struct sql_expr *x);
 
 // Creates the stage's table and indexes in q->scratch. Returns LEAT_ELOAD with the reason and a
 // suggested fix if the SQL cannot be maintained, or if the key cannot be proved unique.

@@ -120,6 +120,8 @@ static struct sql_expr *copy_expr(const struct copy_scope *s, const struct sql_e
     copy->filter = copy_expr(s, x->filter);
     if (x->kind == EXPR_COLUMN)
         copy->from = copy_of(s, x->from);
+    if (x->kind == EXPR_COLUMN && x->column >= 0)
+        copy->op = x->from->columns[x->column];
     if (x->select != NULL)
         copy->select = copy_select(s, x->select);
     if (x->over != NULL) {
@@ -233,10 +235,13 @@ bool row_cannot_fail(const struct sql_expr *x)
     return true;
 }
 
-// Tests whether `x` is NULL if the columns of `f` are.
-static bool propagates_null(const struct sql_expr *x, const struct sql_from *f)
+bool row_propagates_null(const struct sql_expr *x, const struct sql_from *f)
 {
     static const char *const lenient[] = {"and", "or", "is", "is not", NULL};
+    static const char *const strict[] = {
+        "_leat_lower",  "_leat_upper", "abs",   "date",  "datetime", "json",
+        "json_extract", "length",      "lower", "ltrim", "replace",  "round",
+        "rtrim",        "substr",      "trim",  "upper", NULL};
 
     switch (x->kind) {
     case EXPR_LITERAL:
@@ -245,14 +250,16 @@ static bool propagates_null(const struct sql_expr *x, const struct sql_from *f)
         return x->from == f;
     case EXPR_BINARY:
         return !is_among(x->op, lenient) &&
-               (propagates_null(x->args[0], f) || propagates_null(x->args[1], f));
+               (row_propagates_null(x->args[0], f) || row_propagates_null(x->args[1], f));
+    case EXPR_CALL:
+        return is_among(x->op, strict) && x->n_args > 0 && row_propagates_null(x->args[0], f);
     case EXPR_IN_LIST:
-        return x->n_args > 1 && propagates_null(x->args[0], f);
+        return x->n_args > 1 && row_propagates_null(x->args[0], f);
     case EXPR_UNARY:
     case EXPR_CAST:
     case EXPR_COLLATE:
     case EXPR_BETWEEN:
-        return propagates_null(x->args[0], f);
+        return row_propagates_null(x->args[0], f);
     default:
         return false;
     }
@@ -267,8 +274,8 @@ bool row_rejects_nulls(const struct sql_expr *x, const struct sql_from *f)
     if (row_is_op(x, "or"))
         return row_rejects_nulls(x->args[0], f) && row_rejects_nulls(x->args[1], f);
     if (row_is_op(x, "is not") && row_is_null(x->args[1]))
-        return propagates_null(x->args[0], f);
-    return propagates_null(x, f);
+        return row_propagates_null(x->args[0], f);
+    return row_propagates_null(x, f);
 }
 
 bool row_is_numeric(const struct sql_expr *x)
@@ -276,6 +283,45 @@ bool row_is_numeric(const struct sql_expr *x)
     const char *affinity = sql_expr_affinity(x);
 
     return affinity[0] != '\0' && strcmp(affinity, "TEXT") != 0;
+}
+
+static bool column_has_no_strings(const struct row_facts *facts, const struct sql_expr *x)
+{
+    const struct column *column = sql_expr_origin(x);
+
+    for (; facts != NULL && x->from->table != NULL; facts = facts->next)
+        if (strcmp(facts->table->name, x->from->table->name) == 0 &&
+            facts->columns[x->column].no_strings)
+            return true;
+    return column != NULL && (column->holds == HELD_INTEGER || column->holds == HELD_TIME ||
+                              column->holds == HELD_BOOL);
+}
+
+bool row_has_no_strings(const struct row_facts *facts, const struct sql_expr *x)
+{
+    static const char *const textual[] = {"||", "->", "->>", NULL};
+    static const char *const numeric[] = {"abs",   "count",     "instr", "length",
+                                          "round", "unixepoch", NULL};
+    static const char *const selective[] = {"coalesce", "ifnull", "iif", "max",
+                                            "min",      "nullif", NULL};
+    bool all = true;
+
+    if (row_is_numeric(x))
+        return true;
+    if (x->kind == EXPR_COLUMN)
+        return column_has_no_strings(facts, x);
+    if (x->kind == EXPR_LITERAL)
+        return strchr(x->op, '\'') == NULL && strncasecmp(x->op, "current", 7) != 0;
+    if (x->kind == EXPR_BINARY)
+        return !is_among(x->op, textual);
+    if (x->kind == EXPR_SUBQUERY)
+        return x->select->n_parts == 1 &&
+               row_has_no_strings(facts, x->select->parts[0]->results[0].expr);
+    if (x->kind == EXPR_CALL && !is_among(x->op, selective))
+        return is_among(x->op, numeric) || strcmp(x->op, VIEW_FN_SUM) == 0;
+    for (int i = 0; i < x->n_args; i++)
+        all = all && row_has_no_strings(facts, x->args[i]);
+    return all && x->kind != EXPR_CAST;
 }
 
 static const char *explicit_collation(const struct sql_expr *x)
@@ -300,6 +346,17 @@ static const char *comparison_collation(const struct sql_expr *x)
     return sql_expr_collation(left->kind == EXPR_COLUMN ? left : x->args[1]);
 }
 
+// Tests whether a comparison applies the affinity of `other` to `x`.
+static bool is_converted(const struct sql_expr *x, const struct sql_expr *other)
+{
+    if (row_is_numeric(other))
+        return !row_is_numeric(x);
+    while (x->kind == EXPR_COLLATE)
+        x = x->args[0];
+    return sql_expr_affinity(other)[0] != '\0' && sql_expr_affinity(x)[0] == '\0' &&
+           x->kind != EXPR_COLUMN;
+}
+
 bool row_equality_of(struct sql_expr *x, const struct sql_from *f, struct row_equality *out)
 {
     if (!row_is_op(x, "=") && !row_is_op(x, "is"))
@@ -317,7 +374,7 @@ bool row_equality_of(struct sql_expr *x, const struct sql_from *f, struct row_eq
                                      .other = other,
                                      .collation = comparison_collation(x),
                                      .strict = row_is_op(x, "="),
-                                     .converts = row_is_numeric(other) && !row_is_numeric(own)};
+                                     .converts = is_converted(own, other)};
         return true;
     }
     return false;

@@ -126,6 +126,8 @@ bool row_reads(struct sql_expr *x, const struct sql_from *f);
 bool row_reads_only(const struct sql_expr *x, const struct sql_from *f, const struct sql_from *g);
 // Tests whether `x` uses only built-in operations that succeed for all data.
 bool row_cannot_fail(const struct sql_expr *x);
+// Tests whether `x` is NULL if the columns of `f` are.
+bool row_propagates_null(const struct sql_expr *x, const struct sql_from *f);
 // Tests whether the condition is never true if the columns of `f`, which may be NULL, are NULL.
 bool row_rejects_nulls(const struct sql_expr *x, const struct sql_from *f);
 bool row_is_numeric(const struct sql_expr *x);

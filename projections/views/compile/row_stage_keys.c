@@ -260,20 +260,15 @@ static bool is_fixed(const struct closure *k, struct sql_expr *x, const char *co
 }
 
 // Tests whether only one value of the column eq->own can be equal to a given value.
-static bool pins_column(const struct row_equality *eq)
+static bool pins_column(const struct row_compiler *c, const struct row_equality *eq)
 {
-    const struct column *column;
-
     if (eq->own->kind != EXPR_COLUMN || eq->own->column < 0 ||
         !implies(eq->collation, sql_expr_collation(eq->own)))
         return false;
     if (!eq->converts || eq->own->from->kind == FROM_FUNCTION)
         return !eq->converts || strcmp(eq->own->op, "value") != 0;
     // An `any` column could hold both 1 and '1', unless it is known to hold no strings.
-    column = sql_expr_origin(eq->own);
-    return column != NULL && column->type == LOGICAL_ANY &&
-           (column->holds == HELD_INTEGER || column->holds == HELD_TIME ||
-            column->holds == HELD_BOOL);
+    return row_has_no_strings(c->q->facts, eq->own);
 }
 
 // Fixes the columns of `f` that its conditions equate with fixed values.
@@ -285,7 +280,7 @@ static bool apply_conditions(struct closure *k, const struct sql_from *f)
 
     for (int i = 0; i < n; i++) {
         struct row_equality eq;
-        if (row_equality_of(xs[i], f, &eq) && pins_column(&eq) &&
+        if (row_equality_of(xs[i], f, &eq) && pins_column(k->c, &eq) &&
             is_fixed(k, eq.other, eq.collation))
             changed |= fix(k, eq.own, eq.strict ? FIXED_NOT_NULL : FIXED);
         for (int j = 0; j < xs[i]->n_args; j++) {
@@ -412,7 +407,7 @@ static bool fix_merged_columns(struct closure *k, const enum fixed *results)
         }
         for (int j = 0; j < k->core->n_results; j++)
             merged = merged || (results[j] != NOT_FIXED && merges(k->core->results[j].expr, &eq));
-        if (!merged || !pins_column(&eq) || !pins_column(&back) ||
+        if (!merged || !pins_column(k->c, &eq) || !pins_column(k->c, &back) ||
             (eq.strict && !is_declared_not_null(k->c, eq.own) &&
              !is_declared_not_null(k->c, back.own)))
             return false;

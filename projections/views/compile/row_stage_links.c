@@ -89,8 +89,7 @@ static void require_index(struct row_compiler *c, const struct sql_from *f, cons
     struct buf terms = BUF_EMPTY;
     struct sql_printer p = {.out = &terms, .expr = print_unqualified};
 
-    if (l->n == 0 || row_has_at_most_one(c, f) ||
-        is_served(row_table_of(c, f->table), l, sorted != NULL))
+    if (l->n == 0 || is_served(row_table_of(c, f->table), l, sorted != NULL))
         return;
     for (int i = 0; i < l->n; i++) {
         buf_append_str(&terms, i > 0 ? ", " : "");
@@ -159,9 +158,9 @@ static int score_join(struct row_compiler *c, const struct joining *j, const str
         lookup_add(c->arena, out, &constant.terms[i]);
     if (f->join == JOIN_LEFT)
         return SCORE_LEFT;
-    if (to_one || n_links > 0)
+    if (to_one ? out->n > 0 : n_links > 0)
         return to_one ? SCORE_TO_ONE : SCORE_LINK + n_links;
-    if (linked)
+    if (linked || to_one)
         return SCORE_UNINDEXED;
     return constant.n > 0 ? SCORE_CONSTANT : SCORE_SCAN;
 }

@@ -41,7 +41,8 @@ struct view_column planner_column(struct planner *p, const struct sql_expr *x,
 {
     const char *affinity = sql_expr_affinity(x);
     struct view_column c = {.name = planner_column_name(p, x, others, n),
-                            .collation = sql_expr_collation(x)};
+                            .collation = sql_expr_collation(x),
+                            .no_strings = row_has_no_strings(p->facts, x)};
 
     if (affinity[0] != '\0' && strcmp(affinity, "NUMERIC") != 0)
         c.storage = affinity;
@@ -112,6 +113,7 @@ const struct jobtable *planner_add_stage(struct planner *p, struct view_stage *s
                                          struct row_facts *facts)
 {
     facts->table = describe_table(p, stage);
+    facts->columns = stage->columns;
     facts->next = p->facts;
     if (p->rc == 0)
         p->rc = db_exec(p->scratch, facts->table->create, p->e);
@@ -135,10 +137,11 @@ static const struct column *inner_columns(struct planner *p, const struct sql_co
 
 const struct jobtable *planner_add_row_stage(struct planner *p, struct sql_select *s, bool last)
 {
+    struct sql_select *joined = p->rc == 0 ? planner_store_join_keys(p, s) : s;
     struct row_request q = {.scratch = p->scratch,
                             .ddl = &p->ddl,
                             .name = last ? p->view->name : planner_stage_name(p),
-                            .select = s,
+                            .select = joined,
                             .columns = last ? p->columns : inner_columns(p, s->parts[0]),
                             .key = last ? p->key : NULL,
                             .n_key = last ? p->view->n_key : 0,

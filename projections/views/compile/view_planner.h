@@ -13,6 +13,7 @@
 //   view_grouping.c     GROUP BY and aggregates, as a group stage
 //   partition_stage.c   window functions and top-N, as a partition stage
 //   view_tie_breaks.c   a fixed order where SQL leaves it open
+//   view_join_keys.c    joins on expressions that cannot be indexed
 //   view_projection.c   moving expressions from a query into a stage
 //   stage_catalog.c     the tables of stages
 #ifndef LEAT_PROJECTIONS_VIEWS_COMPILE_VIEW_PLANNER_H
@@ -112,6 +113,13 @@ void planner_fix_aggregate(struct planner *p, struct sql_expr *call, struct plan
 bool planner_has_listing(struct sql_core *c);
 // Applies these rules to a subquery that SQLite evaluates for each row.
 void planner_fix_subquery(struct planner *p, struct sql_select *s);
+
+// --- view_join_keys.c ---
+
+// Returns a copy of a flat select that reads such expressions from new stages.
+struct sql_select *planner_store_join_keys(struct planner *p, const struct sql_select *given);
+// Makes the columns of derived tables compare as they do now, also after they have been stored.
+void planner_keep_conversions(struct planner *p, struct sql_select *s);
 
 // --- view_projection.c ---
 
