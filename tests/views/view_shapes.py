@@ -183,6 +183,80 @@ shape("limit_groups", "k", "select k, count(*) as n from c group by k order by n
 shape("limit_join", "id", """select a.id, b.x from a join b on b.id = a.k
       order by b.x, a.id limit 2""")
 
+# Decomposition into stages.
+shape("group_is_view", "g", """select g, count(*) as n, sum(x) as total, max(s) as s
+      from b group by g""")
+shape("group_dependent_nocase", "code", """select d.code, d.tag, d.tag = 'p' as p, count(a.id) as n
+      from d left join a on a.k = d.id group by d.code""")
+shape("group_key_and_more", "id", """select b.id, b.s, sum(a.x) as total from b
+      join a on a.k = b.id group by b.id, b.s""")
+shape("group_constant", "g", "select 'all' as scope, g, count(*) as n from a group by 1, 2")
+shape("group_only_constant", "one", "select 1 as one, count(*) as n from a group by 'x'")
+shape("group_subquery_above", "k", """select k, count(*) as n,
+      (select b.s from b where b.id = a.k) as s from a group by k""")
+shape("group_subquery_below", "g", """select g, sum((select count(*) from c where c.id = a.id)) as n
+      from a where exists (select 1 from b where b.id = a.k) group by g""")
+shape("group_count_join", "", "select count(*) as n from a join b on b.id = a.k")
+shape("group_guarded", "k", """select k, max(doc ->> '$.n') filter (where doc like '{%') as n
+      from m group by k""")
+shape("group_ordered_list", "g", """select g, group_concat(id) as list
+      from (select * from a order by x, id) group by g""")
+shape("group_descending_list", "g", """select g, group_concat(id) as list
+      from (select * from a order by x desc, id) group by g""")
+shape("group_objects", "g", """select a.g, json_group_array(json_object('id', a.id, 's', b.s)) as l
+      from a join b on b.id = a.k group by a.g""", converted=("l",),
+      ordered="""select g, json_group_array(json_object('id', id, 's', s)) as l from
+      (select a.g, a.id, b.s from a join b on b.id = a.k order by a.id) group by g""")
+shape("list_of_limit", "", """select group_concat(id) as list
+      from (select id from a order by x desc, id limit 3)""")
+shape("list_in_subquery", "id", """with t as (select * from c order by x desc, n)
+      select id, (select group_concat(n) from t where t.id = a.id) as list,
+      (select count(*) from t where t.id = a.id) as n from a""",
+      ordered="""select id, (select group_concat(n) from (select n from c where c.id = a.id
+      order by x desc, n)) as list, (select count(*) from c where c.id = a.id) as n from a""")
+shape("in_latest", "id", "select id, x from a where id in (select max(id) from a group by g)")
+shape("in_having", "id", """select id from a where id in
+      (select id from c group by id having count(*) > 1)""")
+shape("in_limit", "id", "select id from a where k in (select id from b order by x, id limit 2)")
+shape("in_except", "id", "select id from a where k in (select k from b except select k from c)")
+shape("scalar_first", "id", "select id, (select s from b order by x desc, id) as s from a",
+      full_scan=True)
+shape("scalars_only", "", "select (select count(*) from a) as n, (select max(x) from b) as high")
+shape("distinct_of_groups", "n", "select distinct count(*) as n from c group by id")
+shape("distinct_limit", "x", "select distinct x from c order by x desc limit 2")
+shape("union_limit", "x", "select x from a union select x from b order by 1 desc limit 3")
+shape("union_then_all", "side x", """select 'ab' as side, x from (select x from a union select x
+      from b) union all select 'c', id from c group by id""")
+shape("union_all_groups", "side g", """select 'a' as side, g, count(*) as n from a group by g
+      union all select 'b', g, sum(x) from b group by 1, g""")
+shape("limit_of_ordered", "id", "select * from (select id, x from a order by x desc, id) limit 2")
+shape("limit_of_limit", "id", """select * from (select id, x from a order by x, id limit 4)
+      order by id desc limit 2""")
+shape("limit_negative", "id", "select id from a where x > 0 limit -1")
+shape("limit_of_window", "id", """select id, rank() over (partition by g order by x) as r from a
+      order by r desc, id limit 3""")
+shape("window_nocase", "code", """select code, count(*) over (partition by tag) as n,
+      row_number() over (partition by tag order by code) as place from d""")
+shape("window_nested_partitions", "id n", """select id, n, sum(x) over (partition by id) as total,
+      count(*) over (partition by g, id) as peers from c""")
+shape("window_join", "id", """select a.id, lead(b.s, 1, 'none') over
+      (partition by b.g + 1 order by a.id) as next from a join b on b.id = a.k""")
+shape("window_peers", "id", """select id, first_value(s) over (partition by g order by x) as s
+      from a""", ordered="""select id, first_value(s) over (partition by g order by x, id) as s
+      from a""")
+shape("top_one_by_partition", "k", """select k, id from (select k, id, row_number() over
+      (partition by k order by x desc nulls first, id) as place from a where g > 0)
+      where place = 1""")
+shape("top_one_joined", "id", """select a.id, t.x from a left join (select id, x, row_number() over
+      (partition by id order by n desc) as place from c) t on t.id = a.id and t.place = 1""")
+shape("top_nocase", "tag place", """select * from (select code, tag, row_number() over
+      (partition by tag order by s collate nocase, code) as place from d) where 3 > place""")
+shape("top_shared", "id", """with t as (select id, g, row_number() over (partition by g order by id)
+      as place from a) select t.id, u.id as second from t
+      left join t u on u.g = t.g and u.place = 2 where t.place = 1""")
+shape("mixed_types", "id", """select id, coalesce(x, 'none') as y, coalesce(r, 0) as z,
+      case when x > 0 then x else r end as w, coalesce(s, 5) as u, nullif(x, 's') as t from a""")
+
 # Composition and types.
 shape("cte_twice", "g other", """with t as (select g, count(*) as n from a group by g)
       select t.g, u.g as other from t join t u on u.n = t.n""")
