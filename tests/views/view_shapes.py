@@ -251,6 +251,8 @@ shape("top_one_joined", "id", """select a.id, t.x from a left join (select id, x
       (partition by id order by n desc) as place from c) t on t.id = a.id and t.place = 1""")
 shape("top_nocase", "tag place", """select * from (select code, tag, row_number() over
       (partition by tag order by s collate nocase, code) as place from d) where 3 > place""")
+shape("top_by_expression", "y place", """select * from (select coalesce(x, 0) as y, id, row_number()
+      over (partition by coalesce(x, 0) order by k, id) as place from a) where place <= 2""")
 shape("top_shared", "id", """with t as (select id, g, row_number() over (partition by g order by id)
       as place from a) select t.id, u.id as second from t
       left join t u on u.g = t.g and u.place = 2 where t.place = 1""")

@@ -29,23 +29,52 @@ struct partitioning {
 
 // --- analysis ---
 
-static struct sql_expr *replace_windowed(struct planner_copier *k, struct sql_expr *x)
-{
-    struct partitioning *w = k->ctx;
-
-    if (x->over != NULL && k->depth == 0)
-        return projection_add(w->planner, &w->calls, x);
-    if (x->kind == EXPR_COLUMN && planner_reads(w->core, x->from))
-        return projection_add(w->planner, &w->copied, x);
-    return NULL;
-}
-
 static bool contains(struct sql_expr *const *list, int n, const struct sql_expr *x)
 {
     for (int i = 0; i < n; i++)
         if (sql_expr_equal(list[i], x))
             return true;
     return false;
+}
+
+struct partition_search {
+    const struct sql_expr *term;
+    bool found;
+};
+
+static bool note_partition(struct sql_visitor *v, struct sql_expr *x)
+{
+    struct partition_search *search = v->ctx;
+
+    search->found |=
+        x->over != NULL && contains(x->over->partition, x->over->n_partition, search->term);
+    return x->select == NULL;
+}
+
+// Tests whether `x` is a result and a term of PARTITION BY. It is then stored, so that the view's
+// key can be traced to the partition.
+static bool is_selected_partition(struct sql_core *c, const struct sql_expr *x)
+{
+    struct partition_search search = {.term = x};
+    struct sql_visitor v = {.expr = note_partition, .ctx = &search};
+    bool selected = false;
+
+    for (int i = 0; i < c->n_results; i++)
+        selected |= c->results[i].expr == x;
+    for (int i = 0; i < c->n_results && selected; i++)
+        sql_walk_expr(&v, c->results[i].expr);
+    return search.found && x->kind != EXPR_LITERAL;
+}
+
+static struct sql_expr *replace_windowed(struct planner_copier *k, struct sql_expr *x)
+{
+    struct partitioning *w = k->ctx;
+
+    if (x->over != NULL && k->depth == 0)
+        return projection_add(w->planner, &w->calls, x);
+    if (x->kind == EXPR_COLUMN ? planner_reads(w->core, x->from) : is_selected_partition(w->core, x))
+        return projection_add(w->planner, &w->copied, x);
+    return NULL;
 }
 
 static void find_keys(struct partitioning *w)
@@ -73,6 +102,8 @@ static bool can_read_directly(const struct partitioning *w)
 
     for (int i = 0; i < w->n_keys; i++)
         can &= w->keys[i]->kind == EXPR_COLUMN;
+    for (int i = 0; i < w->copied.n; i++)
+        can &= w->copied.exprs[i]->kind == EXPR_COLUMN;
     for (int i = 0; i < w->calls.n; i++)
         can &= planner_is_local(w->calls.exprs[i]);
     for (int i = 0; i < first->n_order && w->top != PLANNER_ALL_ROWS; i++)
@@ -230,6 +261,7 @@ static const char *key_list(struct partitioning *w, bool stored)
 }
 
 // Returns the condition that a row of the input, or of the stage's table, is in the batch's unit.
+// The plus sign removes the unit's affinity, which could rule the index out.
 static const char *in_unit(struct partitioning *w, bool stored)
 {
     const char *condition = stored || w->core->where == NULL ? "" : sql_of(w, w->core->where);
@@ -238,7 +270,7 @@ static const char *in_unit(struct partitioning *w, bool stored)
         const char *key = stored ? stage_column(w, copy_of(w, w->keys[i])) : sql_of(w, w->keys[i]);
 
         condition = joined(w, condition, " AND ",
-                           arena_printf(w->planner->arena, "%s IS " UNIT "%d", key, i));
+                           arena_printf(w->planner->arena, "%s IS +" UNIT "%d", key, i));
     }
     return condition[0] != '\0' ? condition : "1";
 }

@@ -101,6 +101,40 @@ static void find_columns(struct planner *p, const struct sql_tree *tree)
     }
 }
 
+static bool note_fraction(struct sql_visitor *v, struct sql_expr *x)
+{
+    bool *found = v->ctx;
+
+    if (x->kind == EXPR_COLUMN && x->from->kind == FROM_SELECT)
+        for (int i = 0; i < x->from->select->n_parts; i++)
+            sql_walk_expr(v, x->from->select->parts[i]->results[x->column].expr);
+    *found |= strcmp(sql_expr_affinity(x), "REAL") == 0 ||
+              (x->kind == EXPR_LITERAL && x->op[0] != '\'' && strchr(x->op, '.') != NULL) ||
+              (x->kind == EXPR_CALL && (strcmp(x->op, "avg") == 0 || strcmp(x->op, "total") == 0));
+    return !*found;
+}
+
+// A time column stores integers, but a computed time such as avg(at) can have a fraction.
+static void round_times(struct planner *p, struct sql_select *s)
+{
+    bool rounded = false;
+
+    for (int i = 0; i < p->out->n_shown; i++)
+        for (int k = 0; k < s->n_parts && p->columns[i].type == LOGICAL_TIME; k++) {
+            struct sql_expr **x = &s->parts[k]->results[i].expr;
+            bool fraction = false;
+
+            sql_walk_expr(&(struct sql_visitor){.expr = note_fraction, .ctx = &fraction}, *x);
+            if (!fraction)
+                continue;
+            *x = sql_expr_new(p->arena, EXPR_CALL, "round", x, 1);
+            *x = sql_expr_new(p->arena, EXPR_CAST, "integer", x, 1);
+            rounded = true;
+        }
+    if (rounded)
+        p->out->plain_sql = sql_select_text(s, p->arena);
+}
+
 // Stages read another view's table as it is stored, with its hidden columns and primary key.
 static void read_view(struct planner *p, struct sql_from *f)
 {
@@ -139,6 +173,7 @@ static void cut_into_stages(struct planner *p, struct sql_select *s)
 {
     struct sql_visitor inputs = {.from = note_input, .ctx = p};
 
+    round_times(p, s);
     sql_walk_select(&inputs, s);
     planner_count_uses(p, s);
     if (s->limit == NULL)
