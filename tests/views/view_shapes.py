@@ -256,6 +256,15 @@ shape("top_by_expression", "y place", """select * from (select coalesce(x, 0) as
 shape("top_shared", "id", """with t as (select id, g, row_number() over (partition by g order by id)
       as place from a) select t.id, u.id as second from t
       left join t u on u.g = t.g and u.place = 2 where t.place = 1""")
+shape("affinity_of_stored", "id", "select id from (select id, x + 0 as y, s from a) where s = y")
+shape("affinity_of_count", "g s", """select g, s, s = count(*) as p
+      from a group by g, s""")
+shape("group_by_view_key", "g", """select w.g, w.n, count(*) as m from w join b on b.g = w.g
+      group by w.g""", View("w", "select g, count(*) as n from a group by g", ("g",)))
+shape("window_of_groups", "g", """select g, sum(sum(x)) over (partition by g % 2) as total
+      from a group by g""")
+shape("limit_by_subquery", "id", """select id, x from a
+      order by (select count(*) from c where c.id = a.id) desc, id limit 2""")
 shape("mixed_types", "id", """select id, coalesce(x, 'none') as y, coalesce(r, 0) as z,
       case when x > 0 then x else r end as w, coalesce(s, 5) as u, nullif(x, 's') as t from a""")
 

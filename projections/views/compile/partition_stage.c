@@ -72,7 +72,8 @@ static struct sql_expr *replace_windowed(struct planner_copier *k, struct sql_ex
 
     if (x->over != NULL && k->depth == 0)
         return projection_add(w->planner, &w->calls, x);
-    if (x->kind == EXPR_COLUMN ? planner_reads(w->core, x->from) : is_selected_partition(w->core, x))
+    if (x->kind == EXPR_COLUMN ? planner_reads(w->core, x->from)
+                               : is_selected_partition(w->core, x))
         return projection_add(w->planner, &w->copied, x);
     return NULL;
 }

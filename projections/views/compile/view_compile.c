@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "projections/views/compile/view_affinity.h"
 #include "projections/views/compile/view_planner.h"
 
 // SQLite reads the select first, so that its messages refer to the user's text.
@@ -169,11 +170,26 @@ static bool note_input(struct sql_visitor *v, struct sql_from *f)
     return true;
 }
 
+// The stored primary key has hidden copies of nullable columns, which other views cannot name.
+static const struct row_facts *with_declared_key(struct planner *p)
+{
+    struct row_facts *facts = arena_alloc(p->arena, sizeof *facts);
+    struct row_key *keys = arena_alloc(p->arena, (size_t)(p->facts->n_keys + 1) * sizeof *keys);
+
+    *facts = *p->facts;
+    for (int i = 0; i < facts->n_keys; i++)
+        keys[i] = facts->keys[i];
+    keys[facts->n_keys++] = (struct row_key){p->key, p->view->n_key};
+    facts->keys = keys;
+    return facts;
+}
+
 static void cut_into_stages(struct planner *p, struct sql_select *s)
 {
     struct sql_visitor inputs = {.from = note_input, .ctx = p};
 
     round_times(p, s);
+    view_keep_affinities(p->arena, s);
     sql_walk_select(&inputs, s);
     planner_count_uses(p, s);
     if (s->limit == NULL)
@@ -185,7 +201,8 @@ static void cut_into_stages(struct planner *p, struct sql_select *s)
         (void)planner_add_row_stage(p, s, true);
     for (int i = 0; i < p->out->n_shown && p->rc == 0; i++)
         p->out->table->columns[i].holds = p->columns[i].holds;
-    p->out->facts = p->facts;
+    if (p->rc == 0)
+        p->out->facts = with_declared_key(p);
 }
 
 int view_compile(struct db *scratch, const struct ddl *d, const struct view_source *v,
