@@ -5,7 +5,7 @@ leat_outside_test(e2e_smoke tests/e2e/smoke.py TIER fast)
 set(elsewhere docs outbox_cleanup postgres_memory postgres_troubleshooting old_release_datadirs)
 # Scripts that are too slow under the sanitizers.
 set(optimised state_migration dead_letter_scenario docs_command example_readmes secured_commands
-    view_operations)
+    view_operations live_views)
 file(GLOB scripts CONFIGURE_DEPENDS */*.py)
 foreach(script IN LISTS scripts)
     cmake_path(GET script STEM name)

@@ -2,12 +2,14 @@
 #include "projections/views/live/view_deltas.h"
 
 #define SQLITE_ENABLE_PREUPDATE_HOOK
+#include <math.h>
 #include <pthread.h>
 #include <sqlite3.h>
 #include <string.h>
 
 #include "projections/tables/computed_columns.h"
 #include "projections/tables/hook.h"
+#include "projections/views/compile/view_compile.h"
 #include "projections/views/live/view_key_list.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/failpoint.h"
@@ -27,7 +29,7 @@ struct commit_keys {
 };
 
 struct view_log {
-    const char *view; // NULL for an inner stage
+    const char *view; // NULL for an ordinary table
     atomic_bool wanted;
 
     // The open step, which only the writer of the file uses.
@@ -46,7 +48,7 @@ struct view_deltas {
     const char *path;
     uint64_t id;
     int n;
-    struct view_log stages[]; // one for each stage table
+    struct view_log tables[]; // one for each of ddl.tables
 };
 
 // The logs of all open job files. The lock is held only to link entries and to copy keys.
@@ -63,15 +65,18 @@ static int64_t now_s(void)
 
 static void note_key(struct jobfile *jf, sqlite3 *h, int op, int table, bool old)
 {
-    struct view_log *log = &jf->view_deltas->stages[table - jf->ddl.n_tables];
-    const struct jobtable *t = &jf->ddl.tables[table];
+    struct view_log *log = &jf->view_deltas->tables[table];
+    const struct jobtable *t = jf->ddl.tables[table].view->table;
     size_t start = view_key_begin(&log->pending);
 
     for (int i = 0; i < t->n_pk; i++) {
         int place = computed_hook_index(jf, t, t->pk[i], !old && op == SQLITE_UPDATE);
         sqlite3_value *v = NULL;
+        int rc = (old ? sqlite3_preupdate_old : sqlite3_preupdate_new)(h, place, &v);
 
-        if ((old ? sqlite3_preupdate_old : sqlite3_preupdate_new)(h, place, &v) == SQLITE_OK)
+        // SQLite 3.40 may return an old integer as a float, which rounds a large one.
+        if (rc == SQLITE_OK &&
+            (sqlite3_value_type(v) != SQLITE_FLOAT || fabs(sqlite3_value_double(v)) < 0x1p53))
             view_key_put(&log->pending, v);
         else
             log->incomplete = true;
@@ -81,14 +86,14 @@ static void note_key(struct jobfile *jf, sqlite3 *h, int op, int table, bool old
 
 static void note_row(struct jobfile *jf, sqlite3 *h, int op, int table)
 {
-    struct view_log *log = &jf->view_deltas->stages[table - jf->ddl.n_tables];
+    struct view_log *log = &jf->view_deltas->tables[table];
     size_t first = log->pending.n;
 
     if (log->incomplete || !log->wanted || first > LOG_BYTES_MAX / 2) {
         log->incomplete = true;
         return;
     }
-    if (op == SQLITE_DELETE && fail_switch("live_misses_deletes"))
+    if (op == SQLITE_UPDATE && fail_switch("live_misses_updates")) // negative control
         return;
     if (op != SQLITE_INSERT)
         note_key(jf, h, op, table, true);
@@ -142,7 +147,7 @@ static void publish(struct view_log *log, int64_t commit)
 void view_deltas_publish(struct jobfile *jf)
 {
     for (int i = 0; jf->view_deltas != NULL && i < jf->view_deltas->n; i++) {
-        struct view_log *log = &jf->view_deltas->stages[i];
+        struct view_log *log = &jf->view_deltas->tables[i];
 
         if (log->incomplete || log->pending.n > 0)
             publish(log, jf->commit_id + 1);
@@ -151,27 +156,25 @@ void view_deltas_publish(struct jobfile *jf)
 
 int view_deltas_open(struct jobfile *jf, struct err *e)
 {
-    int n = jf->ddl.n_stage_tables;
+    int n = jf->ddl.n_tables;
     int64_t commit;
 
-    if (n == 0 || jf->path == NULL || jf->view_deltas != NULL)
+    if (jf->ddl.n_materialized == 0 || jf->path == NULL || jf->view_deltas != NULL)
         return 0;
     int rc = db_query_int(jf->db, "SELECT coalesce(max(id), 0) FROM _leat_commits", &commit, e);
     if (rc != 0)
         return rc;
-    struct view_deltas *d = heap_zalloc(sizeof *d + (size_t)n * sizeof *d->stages);
+    struct view_deltas *d = heap_zalloc(sizeof *d + (size_t)n * sizeof *d->tables);
     d->path = jf->path;
     d->n = n;
     jf->view_deltas = d;
     for (int i = 0; i < n; i++) {
-        const char *name = jf->ddl.tables[jf->ddl.n_tables + i].name;
-
-        if (plan_table_find(jf->plan, name) < 0)
+        if (jf->ddl.tables[i].view == NULL)
             continue;
         // Opening the file may have rebuilt the view without adding a commit.
-        d->stages[i].complete_after = commit + 1;
-        d->stages[i].view = name;
-        hook_watch(jf, jf->ddl.n_tables + i, HOOK_VIEW_DELTAS, note_row);
+        d->tables[i].complete_after = commit + 1;
+        d->tables[i].view = jf->ddl.tables[i].name;
+        hook_watch(jf, i, HOOK_VIEW_DELTAS, note_row);
     }
     pthread_mutex_lock(&lock);
     d->id = ++last_id;
@@ -194,9 +197,9 @@ void view_deltas_close(struct jobfile *jf)
     *link = d->next;
     pthread_mutex_unlock(&lock);
     for (int i = 0; i < d->n; i++) {
-        while (d->stages[i].oldest != NULL)
-            drop_oldest(&d->stages[i]);
-        buf_deinit(&d->stages[i].pending);
+        while (d->tables[i].oldest != NULL)
+            drop_oldest(&d->tables[i]);
+        buf_deinit(&d->tables[i].pending);
     }
     heap_free(d);
     jf->view_deltas = NULL;
@@ -245,8 +248,8 @@ enum view_delta view_deltas_since(const struct view_snapshot *s, const char *vie
     pthread_mutex_lock(&lock);
     struct view_deltas *d = find_file(s->path);
     for (int i = 0; d != NULL && d->id == s->log && i < d->n; i++)
-        if (d->stages[i].view != NULL && strcmp(d->stages[i].view, view) == 0)
-            delta = read_log(&d->stages[i], s->commit, keys);
+        if (d->tables[i].view != NULL && strcmp(d->tables[i].view, view) == 0)
+            delta = read_log(&d->tables[i], s->commit, keys);
     pthread_mutex_unlock(&lock);
     return delta;
 }

@@ -91,7 +91,7 @@ struct live_worker {
 struct live_hub {
     struct http_server *http;
     atomic_size_t n_queries, n_subscribers, bytes;
-    atomic_llong runs[QUERY_RUN_SKIPPED + 1]; // indexed by enum query_run
+    atomic_llong runs[QUERY_RUN_SKIPPED + 1]; // indexed by enum query_way
     atomic_bool stopping;
     pthread_mutex_t lock; // guards the fields below
     pthread_cond_t wake;

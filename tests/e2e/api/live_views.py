@@ -36,7 +36,7 @@ ROUNDS = 100 if os.environ.get("LEAT_LONG") else 8
 QUERIES = [
     "/q/game/best",
     "select * from board where score >= 990 order by id desc",
-    "select upper(b.name) as who from board as b where score % 100 = 1 order by who; -- no key",
+    "select upper(b.name) as who from board as b where score % 100 = 1 order by who -- no key",
     "select id, score from board order by 2, 1 limit 4",
     "select id from board where score > 995 order by score, id limit 500",
     "select * from totals where n > 1 and total > 1900 order by team",
@@ -105,9 +105,9 @@ class LiveViews(unittest.TestCase):
         self.assertGreater(self.runs("incremental_runs"), ROUNDS)
 
     def test_the_comparison_catches_injected_faults(self) -> None:
-        for fault in ("live_misses_deletes", "live_ignores_limit"):
-            with self.subTest(fault), self.assertRaises(AssertionError):
-                self.start(fault)
+        for fault in ("live_misses_updates", "live_ignores_limit"):
+            self.start(fault)
+            with self.subTest(fault), self.assertRaisesRegex(AssertionError, "Lists differ"):
                 self.compare_random_changes()
 
     def test_a_selection_is_not_run_again(self) -> None:
