@@ -219,7 +219,8 @@ void report_schema(struct report *r, const struct plan *p, struct query_reader *
         return;
     json_put_open(out, "schema", '[');
     for (int i = 0; i < d.n_tables; i++) {
-        put_table(&d, &d.tables[i], "table", p->tables[i].ttl, out);
+        put_table(&d, &d.tables[i], d.tables[i].view != NULL ? "materialized view" : "table",
+                  p->tables[i].ttl, out);
         if (d.tables[i].history != NULL)
             put_table(&d, d.tables[i].history, "history", NULL, out);
     }

@@ -5,6 +5,7 @@
 // the routes that serve such a job accept a name with slashes.
 #include <stdlib.h>
 
+#include "projections/inspect/job_graph.h"
 #include "projections/inspect/job_report.h"
 #include "runtime/api/route_helpers.h"
 #include "runtime/browse/deserializer.h"
@@ -140,6 +141,7 @@ static void put_job(struct http_call *c, struct hosted_job *j, struct report *r)
     struct query_reader *reader =
         r->db != NULL && p->n_views > 0 ? reader_pool_borrow(&j->readers, &e) : NULL;
     report_schema(r, p, reader, out);
+    job_graph_json(p, &c->arena, out);
     if (reader != NULL)
         reader_pool_release(&j->readers, reader);
 }

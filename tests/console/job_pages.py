@@ -26,6 +26,18 @@ LAYOUTS: dict[str, Any] = {
     "a line that skips a row": ([[], [0], [1, 0], [0]], [[0, 0], [1, 0], [2, 0], [1, 2]]),
 }
 
+# The join's results are written back to the table that it reads.
+READERS = """
+job "readers"
+local teams = table "teams" [[ id text primary key ]]
+local people = table "people" [[ id text primary key, team text, teams text ]]
+from "teams" :into(teams)
+from "people" :join(people, { on = "id", as = "old", kind = "left" }) :into(people)
+view "roster" [[ select p.id from (select * from people) p, teams t where t.id = p.team ]] {
+  materialized = true, key = "id" }
+view "sizes" [[ select team, teams from people where id in (select id from "roster") ]]
+"""
+
 # Renders each plan, and lists overlapping boxes, identical edges and edges that cross a box.
 OVERLAPS = """
 const { graph } = await import("/console/parts/graph.js");
@@ -119,6 +131,26 @@ class Jobs(ConsoleTest):
         for job in ROOT.glob("examples/*/job.lua"):
             plans[job.parent.name] = json.loads(leat("explain", job, "--json").out)["nodes"]
         self.assertEqual(b.run(f"return (async () => {{{OVERLAPS}}})()", plans), [])
+
+    def test_charts_come_first_and_tables_lead_to_their_readers(self) -> None:
+        b, server = self.browser, Server(command="run")
+        server.args.append(server.file("readers.lua", READERS))
+        self.enterContext(server)
+        job = server.get("/v1/jobs/readers").json
+        names = [box.get("name") or job["nodes"][box["node"]]["kind"] for box in job["graph"]]
+        self.assertCountEqual(
+            [f"{names[i]} > {name}" for name, box in zip(names, job["graph"], strict=True)
+             for i, _ in box["inputs"]],
+            ["from > into", "into > teams", "from > join", "people > join", "join > into",
+             "people > roster", "teams > roster", "people > sizes", "roster > sizes"])
+        b.open(server, "jobs/readers")
+        b.see("materialized view", ".graph")
+        self.assertTrue(b.run("return document.querySelector('.plot, .graph').matches('.plot')"))
+        plans = {"readers": [{"id": "box", **box} for box in job["graph"]]}
+        self.assertEqual(b.run(f"return (async () => {{{OVERLAPS}}})()", plans), [])
+        b.tab_to("roster")
+        b.press(Keys.ENTER)
+        b.see("roster has no rows")
 
     def test_a_broken_job_file_is_fixed_changed_and_reloaded(self) -> None:
         b, server = self.browser, Server("--topic", "heat=1")

@@ -38,6 +38,7 @@ CASES: dict[str, dict[str, Any]] = {
         "timeTicks(0, 864e6).map((t) => t[1])": ["1970-01-01", "1970-01-06", "1970-01-11"],
         "path([], Number, Number)": "",
         "path([5, 0, null, 7, NaN], Number, Number)": "M0 5h0L1 0M3 7h0",
+        "path([5, undefined, 7], Number, Number)": "M0 5h0L2 7",
         "spread([50, 10, 52], 20)": [50, 10, 70],
         "spread([100, 100, 100], 20)": [60, 80, 100],
         "samples(undefined, 'in', 'a')": {"x": [], "y": []},
@@ -200,6 +201,7 @@ class Shell(ConsoleTest):
         }""", history)
         b.wait("the last batch is shown", lambda: b.rows("Jobs")[0][8] == "42 ms")
         b.click("Query")
+        b.click("Write SQL")
         b.fill("SQL", "select 1")
         self.assertEqual(b.run("""return [...document.querySelectorAll(".editor *")]
             .filter((e) => getComputedStyle(e).outlineStyle !== "none").length"""), 1)

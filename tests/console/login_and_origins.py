@@ -77,7 +77,7 @@ class Secured(ConsoleTest):
         b.see("shop", "main")
         b.see("Read-only", "header")
         self.assertNotIn("vault", b.text())
-        self.open("jobs/shop/data")
+        self.open("jobs/shop/data?sql=1")
         b.fill("SQL", "select upper(id) from orders")
         b.click("Run")
         b.see("SHOP-ORDER", "main")

@@ -37,6 +37,11 @@ job "counter" { commit = { records = 1 } }
 from "ticks" :into(table "slots" [[ slot integer primary key, n integer ]])
 query "slots" { sql = "select slot, n from slots order by n desc" }
 """
+METERS = """
+job "meters"
+from "readings" :into(table "readings" [[
+  station text, at time, low real, high real, primary key (station, at) ]])
+"""
 LARGEST, SLOTS = 2**63 - 1, 120
 CUSTOMERS = [{"id": "o'*", "name": "<script>x</script>"}, {"id": "o'b", "name": "Bo"}]
 ORDERS: list[dict[str, Any]] = [
@@ -78,7 +83,8 @@ new MutationObserver(() => {
 
 def shop(command: str = "run") -> Server:
     server = Server(command=command)
-    server.args += [server.file("shop.lua", SHOP), server.file("counter.lua", COUNTER)]
+    server.args += [server.file("shop.lua", SHOP), server.file("counter.lua", COUNTER),
+                    server.file("meters.lua", METERS)]
     return server
 
 
@@ -114,7 +120,10 @@ class Data(ConsoleTest):
         b.press(Keys.ENTER)
         b.tab_to("Data")
         b.press(Keys.ENTER)
-        b.see("Write SQL")
+        b.see("o'b", ".result")
+        b.tab_to("Write SQL")
+        b.press(Keys.ENTER)
+        b.see("Ctrl+Enter runs")
         b.press("/")
         b.press("select count(*) as n from orders where price > :until")
         b.tab_to("until")
@@ -195,6 +204,27 @@ class Data(ConsoleTest):
         b.click("numbers")
         b.click("Next page")
         self.expect_ids(ORDERS[::-1][100:200])
+
+    def test_a_table_opens_on_its_newest_rows(self) -> None:
+        b = self.browser
+        b.open(self.server, "jobs/shop/data")
+        self.expect_rows([list(customer.values()) for customer in CUSTOMERS[::-1]])
+        b.click("orders")
+        self.expect_ids(sorted(ORDERS, key=lambda o: (o["at"], o["id"]), reverse=True)[:100])
+
+    def test_a_keyed_table_is_plotted_as_one_series_per_key(self) -> None:
+        b = self.browser
+        self.server.produce("readings", *(
+            {"station": f"s{i % 7}", "at": f"2026-03-01T12:{i:02}:00Z", "low": i, "high": 2 * i}
+            for i in range(21)))
+        self.server.settled("meters")
+        b.open(self.server, "jobs/meters/data?table=readings&plot=1")
+        b.see("high by station (5 of 7)", ".plot b")
+        self.assertEqual(b.run("return document.querySelector('.plot > svg').ariaLabel"),
+                         "low by station (5 of 7): " +
+                         ", ".join(f"s{i} ends at {14 + i}" for i in range(5)))
+        self.assertEqual(b.run("return document.querySelector('.plot g path').getAttribute('d')")
+                         .count("L"), 2, "the times of other keys leave no gaps")
 
     def test_filters_links_and_downloads_are_exact(self) -> None:
         b, directory = self.browser, Path(self.server.folder)

@@ -1,26 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A job's Changes tab: versions, a preview of reloading the saved file, and past changes.
-import { at, badge, button, change, command, duration, empty, h, jobHead, loaded, modal, note,
-    notice, plural, problem, section, source, table, time, visible,
+import { at, badge, button, change, command, duration, empty, h, jobHead, loaded, minor, modal,
+    note, notice, plural, problem, section, source, table, time, visible, wrap,
     wrapped } from "../parts/common.js";
 
 export const fileError = (m) => [problem(m), m.excerpt && source(m.excerpt, m)];
 
-const differences = (label, rows, first) => rows.length > 0 && table({ label, rows, columns: [first,
-    { name: "Change", wrap: true, cell: (d) =>
-        [h("p.dim", visible(`${d.what} ${d.name}`)), h("p.mono", visible(`${d.sign} ${d.text}`))] },
-    { name: "Effect", wrap: true, cell: (d) =>
-        [badge(d.class, /^re/.test(d.class) && "warn"), h("p.dim", d.why)] }] });
+const differences = (label, rows, first) => rows[0] && table({ label, rows, columns: [first,
+    wrap("Change", (d) =>
+        [h("p.dim", visible(`${d.what} ${d.name}`)), h("p.mono", visible(`${d.sign} ${d.text}`))]),
+    wrap("Effect", (d) =>
+        [badge(d.class, /^re/.test(d.class) && "warn"), h("p.dim", d.why)])] });
 
 function saved(page, { plan, take_up }) {
-    const { job } = page.params, from_now = take_up === "from-now";
+    const { job } = page, from_now = take_up === "from-now";
     const verb = from_now ? "Apply from now on" : "Apply now";
     const cost = plan.rebuild && `A rebuild reads up to ${plural(plan.records, "record")}` +
         (plan.rebuild_ms > 999 ? ` in about ${duration(plan.rebuild_ms)}. ` : ". ") +
         (plan.records_gone ? `It lacks ${plural(plan.records_gone, "deleted record")}. ` : "");
     async function run() {
-        const done = await change("POST", at`/v1/jobs/${job}/reload`, { from_now });
+        const done = await change("POST", page.api + "/reload", { from_now });
         if (done.job !== job) page.go(at`jobs/${done.job}`);
         notice(done.rebuild ? "The new version is being built." : "Changes applied.");
     }
@@ -28,7 +28,7 @@ function saved(page, { plan, take_up }) {
         ? "Existing rows are not recomputed. The change applies to new and retried records."
         : cost) });
     return [differences("Differences", plan.differences,
-        { name: "Line", minor: true, cell: (d) => d.line || "" }) ||
+        minor("Line", (d) => d.line || "")) ||
         h("p.dim", "No table or operator differs."),
     cost && note("warn", cost, plan.refused || plan.version === plan.against &&
         `To rebuild, set version = ${plan.version + 1}.`),
@@ -44,7 +44,7 @@ function versions({ job, runs, previous, rebuild: r }) {
         name: job, body: h("p", "Published records are not withdrawn."),
         run: () => change("POST", at`/v1/jobs/${job}/${route}`, { accept }) }), { changes: true }),
     command(route, job, accept && "--accept")];
-    const differ = (what, rows, ...more) => rows?.length > 0 && table({
+    const differ = (what, rows, ...more) => rows?.[0] && table({
         label: `${what} that differ`, rows, columns: [...more,
             wrapped(`Version ${r.from}`, "old"), wrapped(`Version ${r.to}`, "new")] });
     return (building || previous > 0) && section("Versions",
@@ -59,13 +59,13 @@ function versions({ job, runs, previous, rebuild: r }) {
 }
 
 export default (page) => () => [jobHead(page),
-    loaded(page.get(at`/v1/jobs/${page.params.job}/changes`, {}, 5), (c) => [
-        loaded(page.get(at`/v1/jobs/${page.params.job}/versions`, {}, 1), versions),
+    loaded(page.get(page.api + "/changes", {}, 5), (c) => [
+        loaded(page.get(page.api + "/versions", {}, 1), versions),
         section("Saved file", h("p.mono.dim", c.file), c.mistake
             ? [fileError(c.mistake), h("p.dim", "The running version is unaffected.")]
             : c.changed ? saved(page, c) : empty("No pending changes.")),
         section("Applied changes",
             differences("Applied changes", c.taken_up,
-                { name: "When", wrap: true, cell: (d) => time(d.at) }) ||
+                wrap("When", (d) => time(d.at))) ||
                 h("p.dim", "This version has not been changed."),
-            command("job", page.params.job, "--changes"))])];
+            command("job", page.job, "--changes"))])];

@@ -51,7 +51,7 @@ function queryRunner(page) {
         scope = new AbortController();
         const signal = AbortSignal.any([scope.signal, page.signal]);
         result = { ...(query && result.subject === subject && result), subject,
-            error: null, loading: Boolean(query) };
+            error: null, loading: !!query };
         if (query) (query.live ? follow : once)(query, (update) => {
             if (!signal.aborted) result = { ...result, error: null, loading: false, ...update };
             redraw();
@@ -61,6 +61,8 @@ function queryRunner(page) {
 }
 
 const isNumber = ({ type }) => /^(integer|real|decimal)/.test(type);
+const timeColumn = (columns, keys) => columns.filter((c) => /^time/.test(c.type))
+    .sort((a, b) => keys.includes(b.name) - keys.includes(a.name))[0];
 const cellText = (v, type) =>
     (type === "time" && v ? time(v, true).replace(/\.000$/, "") : line(v));
 
@@ -78,20 +80,28 @@ const rowsTable = (rows, columns, { linkTo, ...more }) => table({
 });
 
 // Plots rows. The x axis is the first time column, else a numeric first column, else the row
-// number. Rows that start with a string become bars with that label.
-function rowsPlot(all, columns) {
-    const when = columns.find((c) => /^time/.test(c.type));
-    const numbers = columns.filter((c) => isNumber(c) ||
-        (c.type === "any" && all.every((row) => isFinite(row[c.name]))));
+// number. Rows that start with a string become bars with that label. The rest of a key with a time
+// names a series.
+function rowsPlot(all, columns, { keys = [] }) {
+    const when = timeColumn(columns, keys);
+    const by = keys.includes(when?.name) ? keys.filter((k) => k !== when.name) : [];
+    const numbers = columns.filter((c) => !by.includes(c.name) && (isNumber(c) ||
+        c.type === "any" && all.every((row) => isFinite(row[c.name]))));
     const xColumn = when ?? (numbers[1] && numbers[0] === columns[0] && numbers.shift());
     const labels = !xColumn && !numbers.includes(columns[0]) && columns[0];
     const points = all.map((row, i) => [when ? Date.parse(row[when.name])
         : xColumn ? +(row[xColumn.name] ?? NaN) : i + 1, row])
         .filter(([x]) => !isNaN(x)).sort(([a], [b]) => a - b);
     if (!numbers[0]) return empty("A plot needs a numeric column.");
+    const groups = [...Map.groupBy(points, ([, row]) => by.map((k) => line(row[k])).join())];
+    const x = points.map(([x]) => x), times = [...new Set(x)];
+    if (by[0]) return numbers.map(({ name }) => plot({ x: times, height: 160,
+        label: `${name} by ${by}${groups[5] ? ` (5 of ${groups.length})` : ""}`,
+        lines: groups.slice(0, 5).map(([key, rows]) => (rows = new Map(rows),
+            { name: key, y: times.map((t) => rows.get(t)?.[name]) })) }));
     return plot({
-        label: `By ${(xColumn || labels).name ?? "row"}`, time: Boolean(when), height: 240,
-        x: points.map(([x]) => x), bars: labels && all.map((row) => visible(`${row[labels.name]}`)),
+        label: `By ${(xColumn || labels).name ?? "row"}`, time: !!when, height: 240,
+        x, bars: labels && all.map((row) => visible(`${row[labels.name]}`)),
         lines: numbers.slice(0, 5).map(({ name }) => ({ name, y: points.map((p) => p[1][name]) })),
     });
 }
@@ -100,10 +110,8 @@ const asOf = ({ position, columns }) => [
     position && [" as of ", h("span.mono", line(position))],
     columns?.some((c) => c.type === "time") && ` · times in ${zone()}`];
 
-// The page.
-
 const HISTORY_MAX = 50;
-const small = true, primary = true;
+const small = true;
 const mapped = (list, pair) => Object.fromEntries(list.map(pair));
 const statementAddress = (sql, params = {}) =>
     url("", { sql: 1, ...mapped(Object.entries(params), ([n, v]) => ["p." + n, v]) }) + at`#${sql}`;
@@ -116,17 +124,24 @@ function listOf(text) {
     }
 }
 
+// Returns URL parameters: a table, newest first.
+function newest({ name, columns, key }) {
+    const by = timeColumn(columns, key)?.name ?? key[0];
+    return { table: name, sort: by && "-" + by };
+}
+
 function contents({ query }, job) {
     const group = (title, kind, items) => items[0] && h("div", h("h2.dim", title),
-        items.map(({ name, columns, params }) => [
-            link(at`?${kind}=${name}`, { "aria-current": query[kind] === name && "page" }, name),
-            h("dl.minor", (columns ?? params).map((c) =>
-                h("div", h("dt", params && ":", c.name), h("dd", c.type))))]));
+        items.map((t) => [
+            link(url("", t.key ? newest(t) : { query: t.name }),
+                { "aria-current": query[kind] === t.name && "page" }, t.name),
+            h("dl.minor", (t.columns ?? t.params).map((c) =>
+                h("div", h("dt", t.params && ":", c.name), h("dd", c.type))))]));
     return h("nav.list.stack.schema", { "aria-label": "Tables and queries" },
         link("?sql=1", { "aria-current": !query.table && !query.query && "page" }, "Write SQL"),
         group("Named queries", "query", job.queries),
-        group("Tables", "table", job.schema.filter((t) => t.kind !== "view")),
-        group("Views", "table", job.schema.filter((t) => t.kind === "view")));
+        group("Tables", "table", job.schema.filter((t) => !/view/.test(t.kind))),
+        group("Views", "table", job.schema.filter((t) => /view/.test(t.kind))));
 }
 
 // named, tableRows and statement return `fields`, and `params` when ready to run.
@@ -135,7 +150,7 @@ function named({ page, run }, q) {
     const params = mapped(q.params.filter(typed),
         (p) => [p.name, /^time/.test(p.type) && readTime(typed(p)) || typed(p)]);
     const ready = q.params.every((p) => !p.required || typed(p));
-    const address = url(at`/q/${page.params.job}/${q.name}`,
+    const address = url(at`/q/${page.job}/${q.name}`,
         { ...params, shard: q.shard || q.merge ? null : server.shard });
     const all = { ...mapped(q.params, (p) => [p.name, p.required ? "" : p.fallback]), ...params };
     return { name: q.name, address, params: ready && params,
@@ -144,7 +159,7 @@ function named({ page, run }, q) {
             value: typed(p), required: p.required, placeholder: p.fallback?.toString(),
             hint: [p.type.replace(/ *[=?].*/, ""), /^time/.test(p.type) && " in " + zone(),
                 !p.required && ", optional"],
-        })), button("Run", null, { primary })),
+        })), button("Run")),
         below: ready && copyable(location.origin + address) };
 }
 
@@ -157,7 +172,7 @@ function whyEmpty({ name, ttl }, job, position) {
 
 function tableRows({ page, run }, t, job) {
     const { query } = page, cursor = listOf(query.after), built = browse(t, query, cursor);
-    return { ...built, name: t.name, edit: statementAddress(built.sql, built.params),
+    return { ...built, name: t.name, keys: t.key, edit: statementAddress(built.sql, built.params),
         linkTo(row, column) {
             const key = t.foreign_keys.find(({ from }) => from.includes(column));
             return key && url("", { table: key.table,
@@ -171,8 +186,8 @@ function tableRows({ page, run }, t, job) {
             ["> 5", "!= x", "ab*", "null"].map((text) => [h("code", text), " "]))] };
 }
 
-function saveAs({ status, params }, { queries }, sql, values) {
-    const { file } = status.jobs.find((j) => j.job === params.job);
+function saveAs({ status, job }, { queries }, sql, values) {
+    const { file } = status.jobs.find((j) => j.job === job);
     const guessed = parameters(sql).map((p) => [p, guessType(values["p." + p]?.value)]);
     return modal({ title: "Save as a named query", body: (typed) => [
         h("div.fields", field("Name", "name", { placeholder: "report",
@@ -186,7 +201,7 @@ function saveAs({ status, params }, { queries }, sql, values) {
 }
 
 function statement(state, job) {
-    const { page, sql, run } = state, storageKey = "sql " + page.params.job;
+    const { page, sql, run } = state, storageKey = "sql " + page.job;
     const recent = listOf(localStorage[storageKey]) ?? [];
     const given = (p) => page.query["p." + p] ?? "";
     function submit(values) {
@@ -201,7 +216,7 @@ function statement(state, job) {
         params: page.hash.trim() && mapped(parameters(page.hash), (p) => [p, given(p)]),
         fields: form(submit, sql.view(),
             parameters(sql.text).map((p) => field(p, "p." + p, { value: given(p) })),
-            h("div.row.whole", button("Run", null, { primary }),
+            h("div.row.whole", button("Run"),
                 button("Save as a named query",
                     (e) => saveAs(page, job, sql.text, e.target.form.elements),
                     { disabled: !sql.text.trim() }),
@@ -224,7 +239,7 @@ function resultView(page, kind, req, result) {
     const { query } = page, more = kind.next && result.rows[PAGE_ROWS];
     const rows = more ? result.rows.slice(0, PAGE_ROWS) : result.rows;
     const toggle = (label, name) => field(label, name, { type: "checkbox",
-        checked: Boolean(query[name]),
+        checked: !!query[name],
         onchange: () => page.set({ [name]: query[name] ? "" : 1 }) });
     const goTo = (after) => () => result.loading || page.go(url("", { ...query, after }));
     return h("div.stack.result", { class: result.error && "stale" },
@@ -240,18 +255,20 @@ function resultView(page, kind, req, result) {
                 button(format[0], () => save(kind, req, ...format), { small })))),
         !rows[0] ? empty(kind.emptyText?.(result.position) ??
             `No rows${result.position === "" ? ": the job has read nothing yet" : ""}.`)
-            : (query.plot ? rowsPlot : rowsTable)(rows, result.columns, {
+            : (query.plot ? rowsPlot : rowsTable)(rows, result.columns, { keys: kind.keys,
                 linkTo: kind.linkTo, open: (row) => modal({ title: "Row", body: value(row) }),
                 page: kind.next && { query, set: (sort) => page.set({ ...sort, after: null }) } }));
 }
 
 function content(state, job) {
     const { page } = state, { query } = page, wanted = query.table ?? query.query;
+    if (!wanted && !query.sql && !page.hash && job.schema[0])
+        return page.set(newest(job.schema[0]));
     const found = (query.table ? job.schema : job.queries).find(({ name }) => name === wanted);
     const kind = !wanted ? statement(state, job)
         : found ? (query.table ? tableRows : named)(state, found, job)
-        : { fields: empty(`${page.params.job} has no table or query ${line(wanted)}.`) };
-    const { name, sql, params, address = at`/v1/jobs/${page.params.job}/sql` } = kind;
+        : { fields: empty(`${page.job} has no table or query ${line(wanted)}.`) };
+    const { name, sql, params, address = page.api + "/sql" } = kind;
     const req = params && { address, body: sql && { sql, params }, live: query.live,
         epoch: query.live ? state.runs : [state.runs, server.epoch] };
     const result = state.query(address + name, req), { error } = result;
@@ -263,16 +280,17 @@ function content(state, job) {
     return h("div.stack", { key: address + name },
         name && h("div.row", h("h2.grow", name), link(kind.edit, "Edit the SQL")), kind.fields,
         error?.code === "sql-off" ? note("", error.detail) : problem(error),
-        error && query.live && !result.rows && button("Run once", () => page.set({ live: "" })),
+        error && !result.rows && [["live", "Run once"], ["sort", "Sort by key"]].map(([k, text]) =>
+            query[k] && button(text, () => page.set({ [k]: "" }))),
         state.view, result.loading && h("p.loading.dim", "Running…"),
-        params && command("query", page.params.job, sql?.replace(/^-/, " -") ?? name,
+        params && command("query", page.job, sql?.replace(/^-/, " -") ?? name,
             Object.entries(params).map((pair) => ["-p", pair.join("=")]), query.live && "--live",
             server.shard && /sql$|shard=/.test(address) && "--shard=" + server.shard),
         kind.below);
 }
 
 export default function (page) {
-    const jobInfo = () => page.get(at`/v1/jobs/${page.params.job}`, null, 2);
+    const jobInfo = () => page.get(page.api, null, 2);
     const words = () =>
         jobInfo().data.schema.flatMap((t) => [t, ...t.columns]).map(({ name }) => name);
     const state = { page, runs: 0, query: queryRunner(page),

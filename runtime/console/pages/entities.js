@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A job's Entities page: the state of one event-sourced entity, and the events that led to it.
-import { at, button, clock, command, empty, facts, field, form, h, jobHead, line, link, loaded,
-    minor, note, pager, panel, section, table, time, url, value,
+import { at, button, clock, col, command, empty, facts, field, form, h, jobHead, line, link, loaded,
+    minor, mono, note, pager, panel, section, table, time, url, value,
     visible } from "../parts/common.js";
 
 const RECENT_EVENTS = 100;
@@ -17,9 +17,9 @@ function recent(page, topic) {
             items.findIndex((other) => nameOf(other.value ?? {}) === nameOf(r.value)) === i),
         open: ({ value: { entity, id } }) => page.set({ entity, id }),
         columns: [minor("Entity", (r) => line(r.value.entity)),
-            { name: "Id", mono: true, cell: (r) => line(r.value.id) },
+            mono("Id", (r) => line(r.value.id)),
             { name: "Version", number: true, cell: (r) => line(r.value.version) },
-            { name: "Last event", cell: (r) => line(r.value.type) },
+            col("Last event", (r) => line(r.value.type)),
             minor("Time", (r) => clock(r.timestamp))],
         empty: empty("No events yet."),
     })));
@@ -31,7 +31,7 @@ function history(page, topic, { items, next, notes }) {
         label: "Events", rows: items, key: (e) => e.offset, current: page.query.open,
         open: (e) => page.set({ open: e.offset }),
         columns: [{ name: "Version", number: true, cell: (e) => line(e.value.version) },
-            { name: "Type", cell: (e) => line(e.value.type) },
+            col("Type", (e) => line(e.value.type)),
             { name: "Data", mono: true, wide: true, cell: (e) => line(e.value.data) },
             minor("Time", (e) => clock(e.timestamp))],
     }), pager(page, next, " page")),
@@ -42,12 +42,12 @@ function history(page, topic, { items, next, notes }) {
 }
 
 function entities(page, { items, events_topic: topic }) {
-    const { job } = page.params, { entity = items[0].entity, id, after } = page.query;
+    const { job } = page, { entity = items[0].entity, id, after } = page.query;
     const select = (values) => page.set({ ...values, after: null, open: null });
     return [form(select,
         field("Entity", "entity", { value: entity, options: items.map((e) => e.entity) }),
         field("Id", "id", { value: id ?? "", grow: true, mono: true, search: true }),
-        button("Show", null, { primary: true }),
+        button("Show"),
         id && button("Recent", () => select({ id: null }))),
     !id ? page.status.broker && recent(page, topic)
         : loaded(page.get(at`/v1/jobs/${job}/entities/${entity}/${id}`, { after, limit: 25 }, 3),
@@ -58,5 +58,5 @@ function entities(page, { items, events_topic: topic }) {
 }
 
 export default (page) => () => [jobHead(page),
-    loaded(page.get(at`/v1/jobs/${page.params.job}/entities`), (data) =>
+    loaded(page.get(page.api + "/entities"), (data) =>
         (data.items[0] ? entities(page, data) : empty("This job has no entities.")))];

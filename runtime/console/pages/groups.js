@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Consumer groups: list, details and offset reset. A reset commits the previewed offsets.
-import { ago, at, badge, brokerList, button, change, command, count, empty, field, form, h, head,
-    lagColumns, link, loaded, minor, modal, note, notice, numeric, plot, plural, problem, readTime,
-    request, samples, section, spark, table, visible, zone } from "../parts/common.js";
+import { ago, at, badge, brokerList, button, change, col, command, count, empty, field, form, h,
+    head, lagColumns, link, loaded, minor, modal, note, notice, numeric, plot, plural, problem,
+    readTime, request, samples, section, spark, table, visible, wide,
+    zone } from "../parts/common.js";
 
 const named = (group, options) => group[0] === "-" ? [options, "--", group] : [group, options];
 
@@ -26,7 +27,7 @@ const list = (page) => [
     brokerList(page, "Groups", empty("No group has committed offsets."), [
         { name: "Group", wrap: true, sort: (g) => g.group,
             cell: (g) => link(at`groups/${g.group}`, visible(g.group)) },
-        { name: "State", cell: state }, numeric("Members", (g) => g.members.length, count, true),
+        col("State", state), numeric("Members", (g) => g.members.length, count, true),
         minor("Topics", (g) => g.topics.map((t) => h("div", topic(t)))),
         ...lagColumns, minor("Lag over 24 h",
             (g) => spark(lagOf(page, g, { range: "24h" }).y, "Lag"))]),
@@ -42,8 +43,8 @@ async function reset(g, chosen, { target, text }) {
     const isDone = await modal({
         title: `Reset ${visible(g.group)}`, verb: "Reset",
         body: [table({ label: "Preview", rows: plan.partitions, columns: [
-            { name: "Partition", cell: idOf }, numeric("Old", (m) => m.old),
-            numeric("New", (m) => m.new), { name: "Effect", cell: effect }] }),
+            col("Partition", idOf), numeric("Old", (m) => m.old),
+            numeric("New", (m) => m.new), col("Effect", effect)] }),
         command("groups", "reset", named(g.group, ["--to", to,
             chosen.length < g.partitions.length && chosen.map((p) => ["--topic", idOf(p)])]))],
         run: () => change("POST", path, { partitions: plan.partitions.map((m, i) =>
@@ -71,7 +72,7 @@ function detail(page) {
         }
         return [table({ label: "Partitions", rows: g.partitions, key: idOf, page, columns: [
             { name: box("All partitions", g.partitions), cell: (p) => box(idOf(p), [p]) },
-            { name: "Partition", wide: true, cell: (p) => [topic(p.topic), ":", p.partition] },
+            wide("Partition", (p) => [topic(p.topic), ":", p.partition]),
             numeric("Committed", (p) => p.committed, count, true),
             numeric("End", (p) => p.end, count, true), ...lagColumns,
             minor("Member", member),
@@ -81,8 +82,8 @@ function detail(page) {
                 { options: Object.keys(TARGETS), onchange: (e) => (target = e.target.value) }),
             name && field(name === "Time" ? `Time (${zone()})` : name, "text",
                 { hint, required: true, pattern: +hint ? "\\d+" : null }),
-            button("Preview", null, { primary: true, changes: true })), problem(failure),
-        g.members.length > 0 &&
+            button("Preview", null, { changes: true })), problem(failure),
+        g.members[0] &&
             note("warn", `Before a reset, stop its members: ${g.members.map(member).join(", ")}`)),
         plot({ label: "Lag", x, lines: [{ name: "records", y }] }),
         command("groups", "show", named(g.group))];

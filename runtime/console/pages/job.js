@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The job page: status, operator graph, "Try a record" and charts.
-import { at, badge, button, clock, command, count, duration, empty, facts, field, form, h, jobHead,
-    line, link, loaded, note, panel, plot, position, problem, problems, prose, rate, redraw,
-    request, samples, source, table, url, visible } from "../parts/common.js";
+// The job page: status, charts, operator graph and "Try a record".
+import { at, badge, button, clock, col, command, count, duration, empty, facts, field, form, h,
+    jobHead, line, link, loaded, mono, note, panel, plot, position, problem, problems, prose, rate,
+    redraw, request, samples, section, source, table, url, visible,
+    wrap } from "../parts/common.js";
 import { graph } from "../parts/graph.js";
 import { fileError } from "./changes.js";
 
@@ -29,24 +30,23 @@ function verdict(job, { answer, known, past, now, remark, operators }) {
             answer.code === "not-reloaded" && link(at`jobs/${job}/changes`, "See the changes"))),
     facts([deciding && [`Line ${deciding.line}`, h("code", visible(deciding.what))],
         other("Recorded", past), other("If it arrived now", now), remark && ["Note", remark],
-        ...operators.map((o, i) => (!i || o.code !== "passed") && o.results.length > 0 &&
+        ...operators.map((o, i) => (!i || o.code !== "passed") && o.results[0] &&
             [i ? `Line ${o.line} now` : "Record", results(o)])])];
 }
 
 function newest(page, typed, run) {
     const rows = page.get(at`/v1/topics/${typed.topic}/records`,
         { limit: 5, key: typed.searched }).data?.items;
-    return rows?.length > 0 && table({
+    return rows?.[0] && table({
         label: "Newest records", rows, key: position, current: typed.value,
         open: (r) => run(typed.value = position(r)),
-        columns: [{ name: "Newest", mono: true, cell: position },
-            { name: "Key", mono: true, cell: (r) => line(r.key) },
+        columns: [mono("Newest", position), mono("Key", (r) => line(r.key)),
             { name: "Value", mono: true, wide: true, cell: (r) => line(r.value) }],
     });
 }
 
 function tryForm(page) {
-    const { job } = page.params, { topic, partition, offset, expect } = page.query;
+    const { job } = page, { topic, partition, offset, expect } = page.query;
     const typed = { topic, expect, value: offset && `${partition ?? 0}@${offset}` };
     const state = { view };
     const input = (label, name, more) => field(label, name,
@@ -72,7 +72,7 @@ function tryForm(page) {
             offset ? `${topic}:${partition}@${offset}` : [topic, key && ["--key", key], value]);
         page.set({ topic, partition, offset, expect });
         state.data = state.error = null;
-        const response = await request("POST", at`/v1/jobs/${job}/try`, { topic, expect,
+        const response = await request("POST", page.api + "/try", { topic, expect,
             ...offset ? { partition: +partition, offset: BigInt(offset) } : { key, value },
         }).catch((error) => ({ error }));
         if (cli === state.cli) Object.assign(state, response);
@@ -91,7 +91,7 @@ function tryForm(page) {
                 required: !page.status.broker,
                 placeholder: page.status.broker && "empty: the newest record of the key",
                 hint: "Changes no table or topic." }),
-            button("Try", null, { primary: true })),
+            button("Try")),
         problem(state.error),
         h("div.stack", { role: "status" }, state.data && verdict(job, state.data)), state.cli,
         topics.includes(typed.topic) && newest(page, typed, run));
@@ -99,8 +99,6 @@ function tryForm(page) {
     if (offset) run();
     return state;
 }
-
-// The page.
 
 function summary({ status, inputs }) {
     const slowest = inputs.find((p) =>
@@ -116,46 +114,49 @@ const losses = (o) => ["parked", "late", "skipped", "dropped"].filter((kind) => 
     .map((kind) => `${rate(o[kind])} ${kind}`).join(", ");
 
 function details(page, node, o, tried) {
-    const { job } = page.params, base = at`/v1/jobs/${job}`;
+    const { job, api } = page;
     return panel(visible(o.what), page,
-        loaded(page.get(base + "/source"), ({ text }) => source(text, { line: node.line })),
+        loaded(page.get(api + "/source"), ({ text }) => source(text, { line: node.line })),
         facts([o.window && ["Per", o.window], o.details && ["Settings", o.details],
             ["Since start", `${count(o.records)} in, ${count(o.passed)} out`],
             o.ns > 0 && o.records > 0 && ["Per record", `${rate(o.ns / o.records / 1000)} µs`],
             o.parked > 0 && ["Parked", link(at`parked?job=${job}`, count(o.parked))],
             tried && ["Tried record", [visible(tried.does), results(tried)]]]),
-        o.late > 0 && [loaded(page.get(base + "/late", { operator: node.id, limit: 10 }, 5),
+        o.late > 0 && [loaded(page.get(api + "/late", { operator: node.id, limit: 10 }, 5),
             ({ items }) => table({ label: "Late records", rows: items, columns: [
-                { name: "Late", cell: (r) => link(
-                    at`topics/${r.topic}?open=${r.partition}@${r.offset}`, line(r.key)) },
-                { name: "Event time", wrap: true, cell: (r) => clock(r.time) },
-                { name: "Watermark", wrap: true, cell: (r) =>
-                    [clock(r.watermark), r.clock_at && " by the clock"] }],
+                col("Late", (r) => link(
+                    at`topics/${r.topic}?open=${r.partition}@${r.offset}`, line(r.key))),
+                wrap("Event time", (r) => clock(r.time)),
+                wrap("Watermark", (r) => [clock(r.watermark), r.clock_at && " by the clock"])],
             })), command("job", job, "--late")]);
 }
 
 function plots(page) {
-    const { job } = page.params;
-    const { data } = page.get("/v1/history", { of: "in,out,lag,step", job, range: page.range }, 5);
-    const one = (label, names, format) => plot({ label, format, time: true, height: 90,
+    const { job, range } = page;
+    const { data } = page.get("/v1/history", { of: "in,out,lag,step", job, range }, 5);
+    const one = (label, names, format) => plot({ label, format, height: 90,
         x: samples(data, names[0], job).x,
         lines: names.map((of) =>
             ({ name: of === "step" ? "batch" : of, y: samples(data, of, job).y })) });
-    return h("div.grid", one("Records per second", ["in", "out"], rate),
-        one("Lag", ["lag"], rate), one("Time per batch", ["step"], duration));
+    return h("div.grid", one("Records per second", ["in", "out"]),
+        one("Lag", ["lag"]), one("Time per batch", ["step"], duration));
 }
 
 export default function (page) {
-    const { job } = page.params, base = at`/v1/jobs/${job}`, tester = tryForm(page);
+    const { job, api } = page, tester = tryForm(page);
     const tried = (i) => tester.data?.operators.find((o) => o.node === i);
     let now, before;
-    function operators({ nodes, operators, busy_ns, status }) {
+    function operators({ nodes, graph: boxes, operators, busy_ns, status }) {
         const sum = operators.reduce((ns, o) => ns + +o.ns, 0), open = +page.query.open;
         const share = (ns) => Math.round(100 * ns / Math.max(busy_ns, sum, 1)) + " %";
         const sources = nodes.filter((n) => !n.inputs.length && n.topic)
             .sort((a, b) => !!a.changelog - !!b.changelog).map((n) => n.topic);
         const absent = status.reason === "topic-missing" && status.reason_topic;
-        function describe(i) {
+        const show = (i) => (boxes[i].name ? page.go(at`jobs/${job}/data?table=${boxes[i].name}`)
+            : page.set({ open: boxes[i].node }));
+        function describe(k) {
+            const { node: i, name, kind } = boxes[k];
+            if (name) return { tone: "c1", texts: [name, kind] };
             const o = operators[i], more = o.records - before?.operators[i]?.records;
             const speed =
                 more >= 0 ? 1e3 * more / (new Date(now.now) - new Date(before.now)) : null;
@@ -169,22 +170,22 @@ export default function (page) {
         }
         return [absent && empty(`Waiting for topic ${absent}. Create it, then send a record:`,
                 command("topics", "create", absent), command("produce", absent)),
-        h("div", { class: nodes[open] ? "split" : "beside" },
-            !nodes[open] && sources.length > 0 && tester.view(sources),
-            h("section.stack", h("h2", "Operators"),
-                graph(nodes, describe, (i) => page.set({ open: i }), open),
+        plots(page), h("div", { class: nodes[open] ? "split" : "beside" },
+            !nodes[open] && sources[0] && tester.view(sources),
+            section("Operators",
+                graph(boxes, describe, show, boxes.findIndex((b) => b.node === open)),
                 busy_ns > sum && h("p.dim.small",
                     `Reading, committing: ${share(busy_ns - sum)} of its time`)),
             nodes[open] && details(page, nodes[open], operators[open], tried(open))),
-        plots(page), command("job", job)];
+        command("job", job)];
     }
     return () => {
-        const response = page.get(base, {}, 2);
+        const response = page.get(api, {}, 2);
         if (response.data !== now) [before, now] = [now, response.data];
         return [jobHead(page, { about: now?.version > 0 && summary(now) }),
             loaded(response, () => (now.nodes.length
                 ? [problems(page.status.problems.filter((p) => p.job === job)), operators(now)]
-                : loaded(page.get(base + "/changes", {}, 5), (saved) =>
+                : loaded(page.get(api + "/changes", {}, 5), (saved) =>
                     fileError(saved.mistake ?? { detail: now.status.why }))))];
     };
 }

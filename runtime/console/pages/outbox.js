@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The Outbox page: unpublished job output, and pending rows in application outboxes.
-import { ago, announce, at, button, command, count, empty, h, head, link, loaded, minor, note,
-    numeric, section, table, visible } from "../parts/common.js";
+import { ago, announce, at, button, col, command, count, empty, h, head, link, loaded, minor, note,
+    numeric, section, table, visible, wrap } from "../parts/common.js";
 import { decide, sinks } from "../parts/sinks.js";
 
 const job = minor("Job", (r) => link(at`jobs/${r.job}`, r.job));
@@ -30,13 +30,12 @@ export default function (page) {
             section("Out: from jobs to topics", table({
                 label: "Out", rows: data.out,
                 key: (r) => r.job + r.shard + r.topic_id + r.partition,
-                columns: [job, { name: "Partition", cell: (r) => `${r.topic}:${r.partition}` },
+                columns: [job, col("Partition", (r) => `${r.topic}:${r.partition}`),
                     numeric("Records", (r) => r.rows),
-                    minor("Since",
-                        (r) => [ago(r.since), r.or_before && " or earlier"]),
-                    { name: "Status", wrap: true, cell: (r) => h("div.row",
+                    minor("Since", (r) => [ago(r.since), r.or_before && " or earlier"]),
+                    wrap("Status", (r) => h("div.row",
                         h("span.grow", visible(r.why ?? "in flight")),
-                        r.stuck && [action("Send", r), action("Drop", r)]) }],
+                        r.stuck && [action("Send", r), action("Drop", r)]))],
                 empty: empty("No pending records.") }), command("outbox")),
             sinks(page.status),
             section("In: from applications to jobs",
@@ -44,7 +43,7 @@ export default function (page) {
                     label: "In", rows: data.in,
                     columns: [job, { name: "Database", wide: true, mono: true,
                         cell: (r) => r.file },
-                        { name: "Table", cell: (r) => r.table },
+                        col("Table", (r) => r.table),
                         { name: "Rows left", number: true,
                             cell: (r) => [count(r.rows), r.or_more && " or more"] },
                         numeric("Oldest row", (r) => r.oldest, count, true),

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The Overview page: problems, jobs and machine statistics; and the list of jobs.
-import { ago, at, bytes, clock, command, count, duration, empty, h, head, jobState, link, minor,
-    numeric, plural, problems, rate, samples, section, shardOf, url, spark, stats,
-    table } from "../parts/common.js";
+import { ago, at, bytes, clock, col, command, count, duration, empty, h, head, jobState, link,
+    minor, numeric, plural, problems, rate, samples, section, shardOf, spark, stats, table,
+    url } from "../parts/common.js";
 
 function summary({ jobs, problems: { length } }) {
     const all = jobs.filter((job) => !job.shard), n = all.filter(({ file }) =>
@@ -30,7 +30,7 @@ function jobsTable(page) {
                 link(url(at`jobs/${j.job}`, { shard: j.shard }), j.job, shardOf(j)),
                 j.version > 0 && h("span.dim.minor", " v", j.version)] },
             { name: "State", sort: (job) => job.state, cell: jobState },
-            page.status.jobs.some((job) => job.replication) && { name: "Owner", cell: owner },
+            page.status.jobs.some((job) => job.replication) && col("Owner", owner),
             metric("In/s", "in_per_s", rate, false, "in"),
             metric("Out/s", "out_per_s", rate, true, "out"),
             metric("Lag", "lag", count, false, "lag"),

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The Parked page: causes, matching records, and a record panel.
-import { ago, announce, at, badge, button, clock, command, count, empty, facts, field, form, h,
-    head, hex, link, loaded, minor, note, numeric, pager, panel, parse, plural, section, server,
-    source, table, time, value, visible } from "../parts/common.js";
+import { ago, announce, at, badge, button, clock, col, command, count, empty, facts, field, form, h,
+    head, hex, link, loaded, minor, mono, note, numeric, pager, panel, parse, plural, section,
+    server, source, table, time, value, visible, wide, wrap } from "../parts/common.js";
 import { bulkAction, errorOf, flags, outcome, progress, recordAction, recordLink,
     VERBS } from "../parts/dlq.js";
 import { schema } from "../parts/records.js";
@@ -53,8 +53,8 @@ const causes = (page, rows) => table({
     key: (c) => c.job + c.cause, current: page.query.job + page.query.cause,
     open: ({ job, cause }) => page.set({ job, cause, after: null, open: null }),
     columns: [
-        { name: "Cause", wrap: true, cell: (c) => [errorOf(c) || "blocked by another record",
-            h("div.dim.small", c.job, c.class && `, line ${c.line}, ${c.class}`)] },
+        wrap("Cause", (c) => [errorOf(c) || "blocked by another record",
+            h("div.dim.small", c.job, c.class && `, line ${c.line}, ${c.class}`)]),
         numeric("Records", (c) => c.records), numeric("Keys", (c) => c.keys, count, true), blocked,
         minor("First", (c) => clock(c.first)),
         minor("Last", (c) => clock(c.last))],
@@ -66,10 +66,10 @@ const records = (page, { items, next }) => [table({
     open: (r) => page.set({ job: r.job, open: r.id }),
     columns: [{ name: "Id", number: true, cell: (r) => String(r.id) },
         minor("Job", (r) => r.job),
-        { name: "Key", mono: true, cell: (r) => visible(r.key ?? "").slice(0, 40) },
+        mono("Key", (r) => visible(r.key ?? "").slice(0, 40)),
         items.some((r) => r.type) &&
             minor("Type", (r) => visible(r.type ?? "").slice(0, 40)),
-        { name: "State", cell: state }, { name: "Error", wide: true, cell: errorOf }, blocked],
+        col("State", state), wide("Error", errorOf), blocked],
 }), pager(page, next, " page")];
 
 function filters(page, isSet) {
@@ -81,7 +81,7 @@ function filters(page, isSet) {
             options: [["", "all"], ...new Set(page.status.jobs.map((j) => j.job))] }),
         input("State", "state", { onchange, options: Object.entries(STATES) }),
         input("Class", "class", { size: 10 }), input("Key", "key", { search: true, size: 14 }),
-        button("Filter", null), isSet && button("Show all", () => page.go("parked")));
+        button("Filter"), isSet && button("Show all", () => page.go("parked")));
 }
 
 function lists(page, where, { items, others }) {
@@ -92,7 +92,7 @@ function lists(page, where, { items, others }) {
     const bulk = (action, text) => button(text,
         () => bulkAction(page, { do: action, job: only, where }), { changes: true });
     const list = n > 0 && page.get("/v1/parked", { job, ...where, after, limit: 25 }, 3);
-    return [items.length > 0 && causes(page, items), list ? section(plural(n, "record"),
+    return [items[0] && causes(page, items), list ? section(plural(n, "record"),
         only && page.get(at`/v1/jobs/${only}/changes`, { shard: 0 }, 5).data?.changed &&
         note("warn",
             `The saved file of ${only} has not been reloaded, so a retry would run the old code. `,

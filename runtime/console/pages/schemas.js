@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The schema registry pages: subjects, a side-by-side version diff and a compatibility check.
-import { at, badge, button, command, empty, facts, field, form, h, head, link, loaded, minor, note,
-    numeric, paged, plural, problem, request, section, table, visible,
+import { at, badge, button, col, command, empty, facts, field, form, h, head, link, loaded, minor,
+    note, numeric, paged, plural, problem, request, section, table, visible, wrap,
     wrapped } from "../parts/common.js";
 
 const TYPES = { AVRO: "Avro", JSON: "JSON Schema" };
@@ -20,13 +20,13 @@ const list = (page) => [head("Schemas"),
         minor("Type", (s) => TYPES[s.type] ?? s.type),
         numeric("Versions", (s) => s.versions.length),
         minor("Compatibility", (s) => s.level),
-        { name: "Topics", wrap: true, cell: (s) => all("topics", s.topics) },
-        { name: "Jobs", wrap: true, cell: (s) => all("jobs", s.jobs) }]),
+        wrap("Topics", (s) => all("topics", s.topics)),
+        wrap("Jobs", (s) => all("jobs", s.jobs))]),
     command("schema", "list")];
 
-const changes = (label, { changes: rows = [], incomplete }, ...more) => rows.length > 0 && [
+const changes = (label, { changes: rows = [], incomplete }, ...more) => rows[0] && [
     table({ label, rows, columns: [
-        { name: "Field", wrap: true, cell: (c) => visible(c.field || "(the schema)") },
+        wrap("Field", (c) => visible(c.field || "(the schema)")),
         wrapped("Change", "change"), ...more] }),
     incomplete && h("p.dim", "The list is truncated.")];
 
@@ -62,13 +62,13 @@ function texts(s) {
 
 const review = (r) => h("div.stack", { role: "status" },
     note(r.refused ? "bad" : "good", r.summary[0].toUpperCase(), r.summary.slice(1), "."),
-    changes("Verdicts", r, { name: "Verdict", cell: (c) =>
-        badge(c.verdict, { refused: "bad", reported: "warn" }[c.verdict]) },
+    changes("Verdicts", r, col("Verdict", (c) =>
+        badge(c.verdict, { refused: "bad", reported: "warn" }[c.verdict])),
     wrapped("Reason", "why")),
     r.messages.map((text) => h("p", "The registry reports: ", visible(text))),
     facts([["Jobs", r.jobs.length ? r.jobs.map((j) =>
         h("div", to("jobs")(j.job), ": ", visible(j.outcome))) : "No job uses this subject."],
-    r.groups?.length > 0 && ["Other consumers", r.groups.map((g) =>
+    r.groups?.[0] && ["Other consumers", r.groups.map((g) =>
         h("div", "group ", to("groups")(g.group), " of ", to("topics")(g.topic)))]]));
 
 function checker() {
@@ -85,7 +85,7 @@ function checker() {
             field("Schema", "schema", { rows: 12, mono: true, required: true, value: first.schema,
                 oninput: () => (result = null) }),
             field("Type", "type", { options: Object.entries(TYPES), value: first.type }),
-            button("Check", null, { primary: true })),
+            button("Check")),
         problem(result?.error), result?.data && review(result.data),
         command("schema", "check", first.type === "JSON" ? "new.json" : "new.avsc",
             "--subject", subject,

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The topic list, and a topic's tabs. The Records tab is in parts/records.js.
-import { ago, at, brokerList, button, bytes, change, command, consumer, copyable, count, empty,
-    field, form, h, head, lagColumns, link, loaded, modal, numeric, parse, plural, problem, quote,
-    rate, readTime, redraw, request, retention, samples, section, server, table, tabs, upTo, url,
-    valuesOf, zone } from "../parts/common.js";
+import { ago, at, brokerList, button, bytes, change, col, command, consumer, copyable, count, empty,
+    field, form, h, head, lagColumns, link, loaded, minor, modal, mono, numeric, parse, plural,
+    problem, quote, rate, readTime, redraw, request, retention, samples, section, server, table,
+    tabs, upTo, url, valuesOf, wrap, zone } from "../parts/common.js";
 import { partitionField, records, sentNote } from "../parts/records.js";
 
 const TABS = { records: "Records", send: "Send", readers: "Consumers", settings: "Settings" };
@@ -63,12 +63,12 @@ function send(path) {
             field("Format", "as", { options: ["json", "text", ["none", "tombstone"]] }),
             schemaFields(t),
             partitionField(t, "by key"), field(`Time (${zone()})`, "time", { placeholder: "now" }),
-            button("Send record", null, { primary: true, changes: true })),
+            button("Send record", null, { changes: true })),
         typedCommand(t.topic, typed),
         section("From a file", form(many,
             field("NDJSON or CSV", "file", { type: "file", required: true, grow: true }),
             field("Key field", "key_field"), schemaFields(t),
-            button("Send file", null, { changes: true }))),
+            button("Send file", null, { primary: false, changes: true }))),
         typed.file?.name && command("produce", t.topic, typed.file.name,
             typed.key_field && ["--key", typed.key_field], schemaFlags()));
 }
@@ -76,7 +76,7 @@ function send(path) {
 const consumers = (page) => (t) => [
     table({ label: "Consumers", rows: t.readers, page,
         empty: empty("No job or group reads this topic."),
-        columns: [{ name: "Consumer", cell: consumer }, { name: "Kind", cell: (r) => r.kind },
+        columns: [col("Consumer", consumer), col("Kind", (r) => r.kind),
             ...lagColumns] }),
     command("topics", "readers", t.topic)];
 
@@ -106,14 +106,14 @@ const settings = (page, path) => (t) => {
     return [h("div.row", button("Add partitions", grow, { changes: true }),
         button("Delete topic", drop, { danger: true, changes: true })),
     table({ label: "Partitions", rows: t.offsets, columns: [
-        { name: "Partition", cell: (p) => [p.partition, p.stopped && " (rejects writes)"] },
+        col("Partition", (p) => [p.partition, p.stopped && " (rejects writes)"]),
         numeric("Start", (p) => p.start), numeric("End", (p) => p.end),
         numeric("Size", (p) => p.bytes, bytes)] }),
     table({ label: "Settings", rows: t.settings, columns: [
-        { name: "Setting", cell: (s) =>
-            button(s.setting, () => edit(s), { class: "link", changes: true }) },
-        { name: "Value", mono: true, cell: (s) => s.value },
-        { name: "Source", cell: (s) => h(s.source === "default" ? "span.dim" : "b", s.source) }] }),
+        col("Setting", (s) =>
+            button(s.setting, () => edit(s), { class: "link", changes: true })),
+        mono("Value", (s) => s.value),
+        col("Source", (s) => h(s.source === "default" ? "span.dim" : "b", s.source))] }),
     command("topics", "settings", t.topic)];
 };
 
@@ -158,8 +158,8 @@ function list(page) {
             numeric("Size", (t) => t.bytes, bytes, true),
             numeric("In/s", inflow, rate, true),
             numeric("Oldest", (t) => t.oldest, ago, true),
-            { name: "Retention", minor: true, cell: retention },
-            { name: "Consumers", wrap: true, cell: (t) => t.readers.map((r) =>
-                h("div", consumer(r), r.lag > 0 && h("span.dim", ` lag ${count(r.lag)}`))) }]),
+            minor("Retention", retention),
+            wrap("Consumers", (t) => t.readers.map((r) =>
+                h("div", consumer(r), r.lag > 0 && h("span.dim", ` lag ${count(r.lag)}`))))]),
         command("topics")];
 }

@@ -108,6 +108,6 @@ export function progress(page, t) {
         h("p", Object.keys(labels).filter((k) => t[k]).map((k) => `${count(t[k])} ${labels[k]}`)
             .join("; ")),
         t.why && note("bad", visible(t.why)),
-        t.failures.length > 0 && h("details", h("summary", "Failures"),
+        t.failures[0] && h("details", h("summary", "Failures"),
             t.failures.map((r) => h("p", outcome(t.job, r)))));
 }

@@ -11,7 +11,7 @@ class VNode {}
 export function h(selector, ...children) {
     const [tag, ...classes] = selector.split(".");
     const attributes = children[0]?.constructor === Object ? { ...children.shift() } : {};
-    attributes.class = [...classes, attributes.class].filter(Boolean).join(" ") || null;
+    attributes.class = [classes, attributes.class].flat().filter(Boolean).join(" ") || null;
     return Object.assign(new VNode(), { tag, attributes, children });
 }
 

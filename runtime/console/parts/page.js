@@ -2,7 +2,7 @@
 //
 // The state of the open page. A module in pages/ takes a Page and returns its view: a render
 // function that is called after every event and response, and once a second.
-import { redraw, request, server, url } from "./common.js";
+import { at, redraw, request, server, url } from "./common.js";
 
 export class Page {
     #cache = new Map();
@@ -10,6 +10,8 @@ export class Page {
     signal = this.#scope.signal;
 
     get status() { return server.status; }
+    get job() { return this.params.job; }
+    get api() { return at`/v1/jobs/${this.job}`; }
     get query() { return Object.fromEntries(new URLSearchParams(location.search)); }
     get range() { return (this.query.range ?? localStorage.range) === "24h" ? "24h" : "15m"; }
     get hash() { return new URLSearchParams("h=" + location.hash.slice(1)).get("h"); }

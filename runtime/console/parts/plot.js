@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // SVG line and bar charts. Paths are drawn in a stretched 100 x 100 box and labels are placed in
-// percent, so nothing has to be measured. A null is a gap.
+// percent, so nothing has to be measured. A null is a gap, and an undefined is skipped.
 import { rate, time as timeText, zone, zoneOffset } from "./format.js";
 import { h } from "./html.js";
 
@@ -29,8 +29,9 @@ export function timeTicks(low, high) {
         .map((t) => [t - offset, timeText(t - offset).slice(...part)]);
 }
 
-export const path = (values, x, y) => values.map((v, i) => (v == null || !isFinite(v) ? ""
-    : finite([values[i - 1]]).length ? `L${x(i)} ${y(v)}` : `M${x(i)} ${y(v)}h0`)).join("");
+export const path = (values, x, y, on) => values.map((v, i) => (v === undefined ? ""
+    : v === null || !isFinite(v) ? on = ""
+    : on = on ? `L${x(i)} ${y(v)}` : `M${x(i)} ${y(v)}h0`)).join("");
 
 // Moves label positions at least `gap` apart, within 0 to 100.
 export function spread(heights, gap) {

@@ -2,8 +2,8 @@
 //
 // Topic search and the record panel. The URL drives the search; the form only updates the URL.
 import { at, button, bytes, change, clock, command, count, empty, entries, facts, field, form, h,
-    hex, line, link, loaded, modal, note, panel, plural, position, problem, readTime, stream, table,
-    time, url, value, zone } from "./common.js";
+    hex, line, link, loaded, minor, modal, mono, note, panel, plural, position, problem, readTime,
+    stream, table, time, url, value, zone } from "./common.js";
 
 const FILTERS = ["where", "key", "key_base64", "from", "until", "partition", "as", "follow"];
 const FOLLOWED_MAX = 200;
@@ -60,7 +60,7 @@ function fields(t, q, error, submit) {
         partitionField(t, "all", q.partition),
         field("Format", "as",
             { value: q.as ?? "", options: [["", "guess"], "json", "msgpack", "text", "bytes"] }),
-        button("Search", null, { primary: true }));
+        button("Search"));
 }
 
 // Suggests other searches for a bare id, which is a valid expression but rarely the intended one.
@@ -120,9 +120,9 @@ function noRecords(t, s) {
 const matches = (page, t, s) => table({
     label: "Records", rows: s.rows, key: position, current: page.query.open, empty: noRecords(t, s),
     open: (r) => page.set({ open: position(r) }),
-    columns: [{ name: `Time (${zone()})`, minor: true, cell: (r) => clock(r.timestamp) },
-        { name: "Position", mono: true, cell: position },
-        { name: "Key", mono: true, cell: (r) => line(r.key?.replace(/(?<=^.{40}).+/su, "…")) },
+    columns: [minor(`Time (${zone()})`, (r) => clock(r.timestamp)),
+        mono("Position", position),
+        mono("Key", (r) => line(r.key?.replace(/(?<=^.{40}).+/su, "…"))),
         ...(page.query.show?.split("\n") ?? []).map((steps) => ({
             name: steps.replaceAll("\t", "."), mono: true, wrap: true,
             cell: (r) => line(steps.split("\t").reduce((v, step) => v?.[step], r.value)) })),

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The table of sinks with their queues, and the dialog of the `leat outbox` actions.
-import { ago, at, badge, button, bytes, change, command, count, field, h, link, minor, modal,
-    notice, numeric, plural, prose, request, section, shardOf, table, url } from "./common.js";
+import { ago, at, badge, button, bytes, change, col, command, count, field, h, link, minor, modal,
+    notice, numeric, plural, prose, request, section, shardOf, table, url,
+    wrap } from "./common.js";
 
 const ROUTE = "/v1/outbox/decisions";
 const TONES = { running: "good", "needs-operator": "bad" };
@@ -46,15 +47,15 @@ const status = (r) => [
 export function sinks({ jobs }) {
     const rows = jobs.flatMap(({ job, shard, shards, sinks = [] }) =>
         sinks.map((sink) => ({ job, shard, shards, ...sink })));
-    return rows.length > 0 && section("Sinks: from jobs to other systems", table({
+    return rows[0] && section("Sinks: from jobs to other systems", table({
         label: "Sinks", rows, key: (r) => [r.job, r.shard, r.sink].join(),
         columns: [
-            { name: "Sink", cell: (r) => [r.sink,
-                h("div.dim.small", link(at`jobs/${r.job}`, r.job), shardOf(r))] },
+            col("Sink", (r) => [r.sink,
+                h("div.dim.small", link(at`jobs/${r.job}`, r.job), shardOf(r))]),
             numeric("Queued", (r) => r.queued + r.pending),
             numeric("Size", (r) => r.bytes, bytes, true), minor("Oldest", (r) => ago(r.since)),
             { name: "Parked", number: true, cell: (r) => (r.parked > 0
                 ? link(url("parked", { job: r.job, class: "sink" }), count(r.parked)) : "0") },
-            { name: "Status", wrap: true, cell: status }],
+            wrap("Status", status)],
     }));
 }

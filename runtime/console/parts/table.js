@@ -11,7 +11,7 @@ import { button, empty, link, loaded } from "./ui.js";
 const STYLES = ["number", "mono", "wide", "wrap", "minor"];
 const ORDERS = { 1: "ascending", "-1": "descending" };
 const compare = (a, b) => (a > b) - (a < b);
-const styles = (column) => STYLES.filter((style) => column[style]).join(" ");
+const styles = (column) => STYLES.filter((style) => column[style]);
 
 function onkeydown(event) {
     const row = event.target.closest("tr"), body = event.currentTarget;
@@ -51,12 +51,13 @@ export function table({ label, rows, key = (_, i) => i, columns, open, current, 
         h("thead", h("tr", columns.map(heading))), h("tbody", { onkeydown }, rows.map(line))));
 }
 
-export const wrapped = (name, k) => ({ name, wrap: true, cell: (r) => visible(r[k] ?? "none") });
+export const wrapped = (name, k) => wrap(name, (r) => visible(r[k] ?? "none"));
 
 export const numeric = (name, sort, format = count, minor) =>
     ({ name, number: true, minor, sort, cell: (row) => format(sort(row)) });
 
-export const minor = (name, cell) => ({ name, minor: true, cell });
+export const [col, mono, wide, wrap, minor] = ["", ...STYLES.slice(1)]
+    .map((style) => (name, cell) => ({ name, cell, [style]: true }));
 
 export const lagColumns =
     [numeric("Lag", (r) => r.lag), numeric("Behind", (r) => r.lag_ms || null, duration)];

@@ -33,7 +33,7 @@ export const tabs = (list) => h("nav.tabs", { "aria-label": "Tabs" }, list
     .map(([address, text, current]) => link(address, { "aria-current": current && "page" }, text)));
 
 export function jobHead(page, { about } = {}) {
-    const name = page.params.job, base = at`jobs/${name}`;
+    const name = page.job, base = at`jobs/${name}`;
     const job = page.status.jobs.find((j) => j.job === name && j.shard == server.shard);
     return [head(name, { up: ["jobs", "Jobs"], badge: job && [shardOf(job), jobState(job)] }),
         tabs([["", "Job"], ["/data", "Data"], ["/changes", "Changes"],
@@ -70,7 +70,7 @@ export const prose = (text) =>
 export const problem = (error) =>
     error && h("div.note.bad", { role: "alert" }, prose(error.detail ?? error.message ?? error));
 
-export const problems = (list) => list.length > 0 && h("ul.problems.card", list.map((p) => h("li",
+export const problems = (list) => list[0] && h("ul.problems.card", list.map((p) => h("li",
     p.severity === "error" ? badge("urgent", "bad") : badge("warning", "warn"),
     h("div.stack", h("p", prose(p.sentence)),
         /^(\/|leat docs )/.test(p.next) ? link(p.next.replace("leat docs ", "help#"), "What to do")
@@ -87,7 +87,7 @@ const loginFields = () => [field("User", "user", { autocomplete: "username" }),
 
 export const loginPage = () => [head("Log in"),
     h("p", "Enter your user name and password, or a token without a user name."),
-    form(loginWith, loginFields(), button("Log in", null, { primary: true })),
+    form(loginWith, loginFields(), button("Log in")),
     h("p", "The administrator can get a link in the server's directory:"), command("console")];
 
 export const explainLogin = () => modal({
@@ -99,15 +99,15 @@ export const explainLogin = () => modal({
 });
 
 // Renders a button, which submits its form if it has no `onclick`. `changes` requires a session.
-export function button(text, onclick, { primary, danger, small, changes, ...more } = {}) {
+export function button(text, onclick,
+    { primary = !onclick, danger, small, changes, ...more } = {}) {
     function refuse(event) {
         event.preventDefault();
         explainLogin();
     }
     return h("button", {
         type: onclick ? "button" : "submit",
-        class: [primary && "primary", danger && "danger", small && "small"]
-            .filter(Boolean).join(" "),
+        class: [primary && "primary", danger && "danger", small && "small"],
         onclick: changes && !server.canWrite ? refuse : onclick,
         ...more,
     }, text);
@@ -131,7 +131,7 @@ export function field(label, name, { options, hint, error, grow, mono, search, .
     return h("label.field", { key: name, class: grow && "grow" }, h("span", label),
         h(pairs ? "select" : more.rows ? "textarea" : "input", {
             name, class: mono && "mono", autocomplete: "off", spellcheck: "false",
-            "data-search": search, "aria-invalid": Boolean(error), ...more,
+            "data-search": search, "aria-invalid": !!error, ...more,
         }, pairs?.map(([value, text]) => h("option", { value, key: value }, text))),
         error ? h("small.bad", { role: "alert" }, error.detail ?? error)
             : hint && h("small.dim", hint));
@@ -186,7 +186,7 @@ export function modal({ title, body, verb, danger, name, until, run = (values) =
         name && field(`Type ${name} to confirm`, "confirmed", { mono: true }),
         problem(failure),
         verb ? h("footer.row", button("Cancel", close), button(verb, null,
-            { primary: true, danger, disabled: Boolean(name) && values.confirmed !== name }))
+            { danger, disabled: !!name && values.confirmed !== name }))
             : closeButton(close));
     views.set(dialog, () => (until?.() ? close() : view()));
     patch(dialog, [view()]);
