@@ -364,8 +364,8 @@ static int tell_timeout(struct reader *r, const struct query_request *q, int64_t
     const char *table = NULL;
     struct db_stmt *plan = NULL;
 
-    if (reader_prepare(r, bytes_str(arena_printf(a, "EXPLAIN QUERY PLAN %.*s", BYTES_FMT(sql))), &plan,
-                NULL) == 0)
+    if (reader_prepare(r, bytes_str(arena_printf(a, "EXPLAIN QUERY PLAN %.*s", BYTES_FMT(sql))),
+                       &plan, NULL) == 0)
         table = query_tables_scanned(r->ddl, plan, sql, a);
     db_stmt_free(plan);
     return err_set(e, LEAT_ETIMEDOUT, "the query ran longer than %d ms%s%s", (int)ms,
@@ -374,7 +374,7 @@ static int tell_timeout(struct reader *r, const struct query_request *q, int64_t
 }
 
 int reader_collect(struct reader *r, const struct query_request *q, const struct question *asked,
-                      struct collector *c, struct err *e)
+                   struct collector *c, struct err *e)
 {
     int64_t ms = q->deadline_ms ? q->deadline_ms : time_limit_query_ms();
     bool own_transaction = !r->borrowed && r->pinned.p == NULL;
@@ -664,7 +664,7 @@ static void reader_close(struct query_reader *base)
 
 static const struct query_ops reader_ops = {.run = reader_run,
                                             .run_part = reader_run_part,
-.run_again = reader_run_again,
+                                            .run_again = reader_run_again,
                                             .plan = reader_plan,
                                             .reached = reader_reached,
                                             .pin = reader_pin,
