@@ -14,6 +14,9 @@
 #define DIRTY_BYTES (8 * 1024 * 1024)
 // A group stage with running totals may scan its input for each batch.
 #define BATCH_GROUPS 65536
+// The memory of a batch's rows, beyond which it is split. The rows of one unit are never split.
+#define RESULT_BYTES (8 * 1024 * 1024)
+#define TOO_MANY_ROWS 1
 
 static size_t batch_size(const struct view_stage_run *s)
 {
@@ -24,12 +27,14 @@ static size_t batch_size(const struct view_stage_run *s)
 
 static int read_result(struct view_stage_run *s, struct view_pass_run *p, struct err *e)
 {
+    size_t max_bytes = p->batch->n > 1 ? VIEW_LIMIT(RESULT_BYTES) : SIZE_MAX;
     int n = s->stage->n_columns, rc;
 
     while ((rc = view_sql_next(&s->db, p->select, e)) > 0) {
         view_row_read(p->select, n, s->scratch);
-        rc = view_writer_check(&s->writer, s->scratch, e);
-        if (rc < 0) {
+        rc = s->rows_arena->used > max_bytes ? TOO_MANY_ROWS
+                                             : view_writer_check(&s->writer, s->scratch, e);
+        if (rc != 0) {
             view_sql_reset(&s->db, p->select);
             return rc;
         }
@@ -85,6 +90,9 @@ static int apply_batch(struct view_stage_run *s, struct view_pass_run *p, bool f
     return rc;
 }
 
+static int compute_batches(struct view_stage_run *s, struct view_pass_run *p,
+                           struct view_cell *const *units, size_t n, struct err *e);
+
 static int compute_units(struct view_stage_run *s, struct view_pass_run *p,
                          struct view_cell *const *units, size_t n, struct err *e)
 {
@@ -97,6 +105,9 @@ static int compute_units(struct view_stage_run *s, struct view_pass_run *p,
     if (rc == 0) {
         for (size_t i = 0; s->has_errors && !p->pass->repeats && i < n && rc == 0; i++)
             rc = view_errors_set(s, p, units[i], NULL, e);
+    } else if (rc == TOO_MANY_ROWS) {
+        p->batch_units = n / 2;
+        rc = compute_batches(s, p, units, n, e);
     } else if (!view_sql_failed_on_data(&s->db, rc)) {
         rc = err_set(e, rc, "%s", why.text);
     } else if (p->pass->repeats) {
@@ -113,18 +124,28 @@ static int compute_units(struct view_stage_run *s, struct view_pass_run *p,
     return rc;
 }
 
-int view_pass_compute(struct view_stage_run *s, struct view_pass_run *p, struct err *e)
+static int compute_batches(struct view_stage_run *s, struct view_pass_run *p,
+                           struct view_cell *const *units, size_t n, struct err *e)
 {
-    size_t size = batch_size(s);
     int rc = 0;
 
-    s->units += (int64_t)p->dirty.n;
-    for (size_t at = 0; at < p->dirty.n && rc == 0 && !s->unsure; at += size) {
-        rc = compute_units(s, p, p->dirty.rows + at,
-                           p->dirty.n - at < size ? p->dirty.n - at : size, e);
+    while (n > 0 && rc == 0 && !s->unsure) {
+        size_t size = n < p->batch_units ? n : p->batch_units;
+
+        rc = compute_units(s, p, units, size, e);
         if (rc == 0)
             rc = view_refresh_drain(s, e);
+        units += size;
+        n -= size;
     }
+    return rc;
+}
+
+int view_pass_compute(struct view_stage_run *s, struct view_pass_run *p, struct err *e)
+{
+    s->units += (int64_t)p->dirty.n;
+    p->batch_units = batch_size(s);
+    int rc = compute_batches(s, p, p->dirty.rows, p->dirty.n, e);
     view_row_set_clear(&p->dirty);
     arena_reset(&s->units_arena);
     return rc;

@@ -38,7 +38,8 @@ int view_refresh_prepare_db(struct db *db, const struct view_stages *stages,
                             struct err *e) LEAT_CHECKED;
 
 // Starts to watch the inputs. The stages' tables and indexes must exist, and `stages` must outlive
-// the result, which is NULL if there are none. It is also stored in jf->refresh, until it is closed.
+// the result, which is NULL if there are none. It is also stored in jf->refresh, until it is
+// closed.
 int view_refresh_open(struct jobfile *jf, const struct view_stages *stages,
                       struct view_refresh **out, struct err *e) LEAT_CHECKED;
 void view_refresh_close(struct view_refresh *r);

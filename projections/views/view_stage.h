@@ -76,8 +76,8 @@ struct view_find {
 
 struct view_pass {
     const char *label; // the unit, for people: "lines (order_id, n)"
-    // The virtual table with the units to compute, unique in the job. Its columns are `unit`. It has
-    // no index, so statements start from it: FROM batch CROSS JOIN ...
+    // The virtual table with the units to compute, unique in the job. Its columns are `unit`. It
+    // has no index, so statements start from it: FROM batch CROSS JOIN ...
     const char *batch;
     struct view_column *unit; // at least one; a stage that is a single unit uses the constant 0
     int n_unit;

@@ -36,6 +36,7 @@ struct view_pass_run {
     struct view_find_run *finds;
     sqlite3_stmt *select, *stored;
     struct view_row_set dirty;
+    size_t batch_units; // the most units in a batch; it shrinks if they have too many rows
 };
 
 struct view_stage_run {
