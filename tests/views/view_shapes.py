@@ -46,6 +46,15 @@ shape("join_is", "id other", "select a.id, b.id as other from a join b on b.x is
 shape("join_text", "id", "select a.id, d.x from a join d on d.code = a.s")
 shape("join_nocase", "id code", "select a.id, d.code from a join d on d.tag = a.s")
 shape("join_binary", "id code", "select a.id, d.code from a join d on a.s = d.tag")
+shape("join_lower", "id code", "select a.id, d.code from a join d on lower(d.s) = lower(a.s)")
+shape("join_lower_nocase", "id code", "select a.id, d.code from a join d on upper(a.s) = d.tag")
+shape("join_json", "id", "select m.id, b.x from m left join b on b.id = m.doc ->> '$.n'")
+shape("join_json_text", "id", "select m.id, d.x from m join d on d.code = m.doc ->> '$.n'")
+shape("join_computed_text", "id", """select t.id, d.x from (select id, k + 0 as k from a) t
+      join d on d.code = t.k""")
+shape("join_computed_key", "id", """select a.id, t.n from a
+      left join (select k + g as k, count(*) as n from c group by 1) t on t.k = a.k""")
+shape("in_lower", "id", "select id from a where lower(s) in (select lower(s) from b where x > 0)")
 shape("nocase_subquery", "id", """select id, (select count(*) from d where d.tag = a.s) as n
       from a""")
 shape("cascade", "id", "select e.id, b.x, e.parent from e join b on b.id = e.k")
@@ -67,6 +76,11 @@ shape("left_many_twice", "id n other", """select a.id, c.n, b.id as other from a
       left join c on c.id = a.id left join b on b.k = a.id""")
 shape("left_many_chain", "id other n", """select a.id, b.id as other, c.n from a
       left join b on b.k = a.id left join c on c.id = b.id""")
+shape("left_many_anti", "id", "select a.id from a left join c on c.k = a.id where c.n is null")
+shape("left_elements", "id place", """select m.id, j.key as place, j.value
+      from m left join json_each(m.doc) j""")
+shape("join_elements", "x", """select b.x, count(*) as n from (select j.value as k
+      from m, json_each(m.doc) j) t join b on b.id = t.k group by b.x""")
 shape("left_coalesce", "id", """select a.id, d.x from a left join b on b.id = a.k
       left join d on d.id = coalesce(b.k, 1)""", full_scan=True)
 shape("left_is", "id", """select a.id, (select count(*) from d where d.k is b.k) as n
@@ -75,6 +89,9 @@ shape("right", "id", "select a.id, b.s from b right join a on b.id = a.k")
 shape("full", "id other", "select a.id, b.id as other, a.x from a full join b on b.k = a.k")
 shape("full_coalesce", "id", """select coalesce(a.id, b.id) as id, a.x, b.s
       from a full join b on b.id = a.id""")
+shape("full_groups", "g", """select coalesce(t.g, u.g) as g, t.n, u.total
+      from (select g, count(*) as n from a group by g) t
+      full join (select g, sum(x) as total from c group by g) u on u.g is t.g""")
 shape("union_all", "side id", """select 'a' as side, id, x from a
       union all select 'b', id, x from b where x > 0""")
 shape("union_all_joins", "side id", """select 1 as side, a.id, b.x from a join b on b.id = a.k
