@@ -191,7 +191,6 @@ static void cut_into_stages(struct planner *p, struct sql_select *s)
     round_times(p, s);
     view_keep_affinities(p->arena, s);
     sql_walk_select(&inputs, s);
-    planner_keep_conversions(p, s);
     planner_count_uses(p, s);
     if (s->limit == NULL)
         s->n_order = 0;

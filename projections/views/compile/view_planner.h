@@ -118,8 +118,6 @@ void planner_fix_subquery(struct planner *p, struct sql_select *s);
 
 // Returns a copy of a flat select that reads such expressions from new stages.
 struct sql_select *planner_store_join_keys(struct planner *p, const struct sql_select *given);
-// Makes the columns of derived tables compare as they do now, also after they have been stored.
-void planner_keep_conversions(struct planner *p, struct sql_select *s);
 
 // --- view_projection.c ---
 
