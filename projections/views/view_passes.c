@@ -8,6 +8,8 @@
 // that it has added to them.
 #include "projections/views/view_stage_run.h"
 
+#include <stdlib.h>
+
 #define BATCH_UNITS 256
 // The memory of the dirty units that are collected before they are computed. A unit that is found
 // again after that is computed again, but not written.
@@ -141,10 +143,24 @@ static int compute_batches(struct view_stage_run *s, struct view_pass_run *p,
     return rc;
 }
 
+static int compare_units(const void *p, const void *q, void *key)
+{
+    const struct view_cell *a = *(struct view_cell *const *)p, *b = *(struct view_cell *const *)q;
+    int order = 0;
+
+    for (int i = 0; i < ((const struct view_key *)key)->n && order == 0; i++)
+        order = view_cell_compare(&a[i], &b[i]);
+    return order;
+}
+
 int view_pass_compute(struct view_stage_run *s, struct view_pass_run *p, struct err *e)
 {
     s->units += (int64_t)p->dirty.n;
     p->batch_units = batch_size(s);
+    // In key order, each page of the anchor's table and of the stage's is visited once.
+    if (p->dirty.n > BATCH_UNITS)
+        qsort_r(p->dirty.rows, p->dirty.n, sizeof(struct view_cell *), compare_units,
+                &p->dirty.key);
     int rc = compute_batches(s, p, p->dirty.rows, p->dirty.n, e);
     view_row_set_clear(&p->dirty);
     arena_reset(&s->units_arena);
