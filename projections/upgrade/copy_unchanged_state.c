@@ -6,6 +6,7 @@
 #include "projections/upgrade/version_pair_databases.h"
 #include "projections/upgrade/view_upgrade.h"
 #include "projections/state/state_rows.h"
+#include "projections/views/view_handover.h"
 #include "runtime/engine/modes/primary_version_position.h"
 #include "runtime/engine/state_blocks.h"
 
@@ -178,8 +179,9 @@ static void migrate_views(struct pair *p, const struct lineage *l)
         pair_run(p, "DELETE FROM main._leat_view_changes WHERE view = %Q", name);
         pair_run(p,
                  "INSERT INTO main._leat_view_changes SELECT NULL, view, time, key, old, new"
-                 " FROM old._leat_view_changes WHERE view = %Q ORDER BY id",
-                 name);
+                 " FROM old._leat_view_changes WHERE view = %Q AND id > coalesce((SELECT value"
+                 " FROM old._leat_numbers WHERE name = %Q), 0) ORDER BY id",
+                 name, VIEW_HANDOVER_NUMBER);
     }
 }
 

@@ -20,6 +20,7 @@
 #include "projections/tables/changes.h"
 #include "projections/tables/hook.h"
 #include "projections/views/version_sorter.h"
+#include "projections/views/view_handover.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
@@ -34,6 +35,8 @@ struct view_changes {
     struct buf version;                 // the key and the row that the hook is logging
     int64_t backlog, committed_backlog; // the number of waiting changes
     int64_t last_id;                    // the last row of the backlog that this step has read
+    int64_t handover_id;                // VIEW_HANDOVER_ID; set when the step first reads a row
+    bool is_correction;                 // the last change that was read is from a handover
     struct db_stmt *insert, *read;
     struct buf encoded;
     struct arena scratch; // memory for one change
@@ -191,8 +194,8 @@ static struct value decode_row(const struct jobtable *t, struct bytes row, struc
     return (struct value){.type = VALUE_OBJECT, .object = o};
 }
 
-// Sets the key of a change. A one-row view has its name as the key.
-static int set_key(const struct jobtable *t, struct table_change *c, struct arena *a, struct err *e)
+int view_changes_set_key(const struct jobtable *t, struct table_change *c, struct arena *a,
+                         struct err *e)
 {
     const struct value *row = value_is_nil(&c->row) ? &c->old : &c->row;
     struct value_array *parts = arena_alloc(a, sizeof *parts);
@@ -233,7 +236,7 @@ static int next_of_batch(struct jobfile *jf, struct arena *a, struct table_chang
         // Equal values can be stored differently, as a real without a fraction is.
         if (existed && exists && value_same(&out->old, &out->row, a))
             continue;
-        rc = set_key(t, out, a, e);
+        rc = view_changes_set_key(t, out, a, e);
         return rc < 0 ? rc : 1;
     }
     return rc;
@@ -274,17 +277,13 @@ static int enqueue(struct jobfile *jf, const struct table_change *c, int64_t tim
     return db_run(ch->insert, e);
 }
 
-static int read_stored(const struct jobfile *jf, struct db_stmt *s, struct arena *a,
-                       struct table_change *out, struct err *e)
+int view_changes_decode(struct db_stmt *s, struct arena *a, struct table_change *out, struct err *e)
 {
     struct value *values[] = {&out->key, &out->old, &out->row};
     int rc = 0;
 
-    *out = (struct table_change){
-        .table = plan_table_find(jf->plan, (const char *)db_column_text(s, 1).p),
-        .stamped = db_column_type(s, 2) != DB_NULL,
-        .time = db_column_int(s, 2)};
-    ASSERT(out->table >= 0); // view_changes_open has deleted the others
+    *out = (struct table_change){.stamped = db_column_type(s, 2) != DB_NULL,
+                                 .time = db_column_int(s, 2)};
     for (int i = 0; i < (int)ARRAY_LEN(values) && rc == 0; i++) {
         *values[i] = VALUE_OF_MISSING;
         if (db_column_type(s, 3 + i) != DB_NULL)
@@ -293,7 +292,7 @@ static int read_stored(const struct jobfile *jf, struct db_stmt *s, struct arena
     }
     if (rc == 0)
         rc = value_force(&out->key, a, e);
-    return rc < 0 ? err_set(e, LEAT_ECORRUPT, "a row of _leat_view_changes cannot be decoded") : 1;
+    return rc < 0 ? err_set(e, LEAT_ECORRUPT, "a row of _leat_view_changes cannot be decoded") : 0;
 }
 
 static int dequeue(struct jobfile *jf, struct arena *a, struct table_change *out, struct err *e)
@@ -304,6 +303,8 @@ static int dequeue(struct jobfile *jf, struct arena *a, struct table_change *out
     if (ch->read == NULL)
         rc = db_prepare(jf->db, "SELECT * FROM _leat_view_changes WHERE id > ?1 ORDER BY id",
                         &ch->read, e);
+    if (rc == 0 && ch->last_id == 0)
+        rc = db_query_int(jf->db, "SELECT " VIEW_HANDOVER_ID, &ch->handover_id, e);
     if (rc < 0)
         return rc;
     db_bind_int(ch->read, 1, ch->last_id);
@@ -313,7 +314,10 @@ static int dequeue(struct jobfile *jf, struct arena *a, struct table_change *out
     if (rc == 1) {
         ch->last_id = db_column_int(ch->read, 0);
         ch->backlog--;
-        rc = read_stored(jf, ch->read, a, out, e);
+        ch->is_correction = ch->last_id <= ch->handover_id;
+        rc = view_changes_decode(ch->read, a, out, e) < 0 ? LEAT_ECORRUPT : 1;
+        out->table = plan_table_find(jf->plan, (const char *)db_column_text(ch->read, 1).p);
+        ASSERT(out->table >= 0); // view_changes_open has deleted the others
     }
     db_reset(ch->read);
     return rc;
@@ -323,6 +327,7 @@ int view_changes_next(struct store *s, struct arena *a, struct table_change *out
 {
     struct jobfile *jf = jobfile_of(s);
 
+    jf->view_changes->is_correction = false;
     if (jf->view_changes->backlog > 0)
         return jf_error(jf, dequeue(jf, a, out, e), e);
     return next_of_batch(jf, a, out, e);
@@ -348,6 +353,17 @@ int view_changes_store_rest(struct store *s, int64_t time, struct err *e)
     return jf_error(jf, rc, e);
 }
 
+bool view_changes_is_correction(const struct store *s)
+{
+    return container_of((uintptr_t)s, struct jobfile, store)->view_changes->is_correction;
+}
+
+int view_changes_count_backlog(struct jobfile *jf, struct err *e)
+{
+    return db_query_int(jf->db, "SELECT count(*) FROM _leat_view_changes",
+                        &jf->view_changes->backlog, e);
+}
+
 int64_t view_changes_backlog(const struct store *s)
 {
     return container_of((uintptr_t)s, struct jobfile, store)->view_changes->backlog;
@@ -370,7 +386,7 @@ int view_changes_add(struct jobfile *jf, int table, const struct jobtable *keyed
     if (!view_changes_are_read(jf, table))
         return 0;
     arena_reset(&ch->scratch);
-    int rc = set_key(keyed, &c, &ch->scratch, e);
+    int rc = view_changes_set_key(keyed, &c, &ch->scratch, e);
     if (rc == 0)
         rc = enqueue(jf, &c, INT64_MIN, e);
     ch->committed_backlog = ch->backlog; // the file is closed if its first transaction fails
@@ -378,6 +394,17 @@ int view_changes_add(struct jobfile *jf, int table, const struct jobtable *keyed
 }
 
 // --- steps ---
+
+// Forgets a handover whose rows are gone, since their ids will be used again. Deleting the last
+// rows has that effect too, so the number is lowered to those that remain.
+static int trim_handover(struct jobfile *jf, struct err *e)
+{
+    return db_exec(jf->db,
+                   "UPDATE _leat_numbers SET value = (SELECT coalesce(max(id), 0)"
+                   " FROM _leat_view_changes WHERE id <= value)"
+                   " WHERE name = '" VIEW_HANDOVER_NUMBER "' AND value > 0",
+                   e);
+}
 
 int view_changes_flush(struct jobfile *jf, struct err *e)
 {
@@ -389,7 +416,7 @@ int view_changes_flush(struct jobfile *jf, struct err *e)
     if (rc == 0 && ch->last_id > 0)
         rc = db_query_run(jf->db, "DELETE FROM _leat_view_changes WHERE id <= ?1",
                           DB_ARGS(db_int(ch->last_id)), e);
-    return rc;
+    return rc == 0 && ch->last_id > 0 && ch->handover_id > 0 ? trim_handover(jf, e) : rc;
 }
 
 void view_changes_end_step(struct jobfile *jf, bool committed)
@@ -417,7 +444,7 @@ static int delete_unread(struct jobfile *jf, struct err *e)
     buf_append_str(&sql, ")");
     int rc = db_exec(jf->db, buf_cstr(&sql), e);
     buf_deinit(&sql);
-    return rc;
+    return rc == 0 ? trim_handover(jf, e) : rc;
 }
 
 // Returns the directory of the job database, or the temporary directory for one in memory.
@@ -430,6 +457,12 @@ static const char *spill_directory(struct jobfile *jf)
     return temporary != NULL && temporary[0] != 0 ? arena_strdup(&jf->arena, temporary) : "/tmp";
 }
 
+struct version_sorter *view_changes_new_sorter(struct jobfile *jf)
+{
+    return version_sorter_new(spill_directory(jf),
+                              fail_switch("view_small_runs") ? SMALL_LOG_BYTES : LOG_BYTES);
+}
+
 int view_changes_open(struct jobfile *jf, struct err *e)
 {
     // A plan that was read back from a database has no nodes.
@@ -438,10 +471,9 @@ int view_changes_open(struct jobfile *jf, struct err *e)
     if (rc < 0 || jf->ddl.n_materialized == 0)
         return rc;
     struct view_changes *ch = jf->view_changes = heap_zalloc(sizeof *ch);
-    ch->log = version_sorter_new(spill_directory(jf),
-                                 fail_switch("view_small_runs") ? SMALL_LOG_BYTES : LOG_BYTES);
+    ch->log = view_changes_new_sorter(jf);
     arena_init(&ch->scratch);
-    rc = db_query_int(jf->db, "SELECT count(*) FROM _leat_view_changes", &ch->backlog, e);
+    rc = view_changes_count_backlog(jf, e);
     ch->committed_backlog = ch->backlog;
     return rc;
 }

@@ -7,6 +7,8 @@
 
 #include "projections/jobfile_internal.h"
 
+struct version_sorter;
+
 // Counts the backlog, after deleting the changes that the plan no longer reads.
 int view_changes_open(struct jobfile *jf, struct err *e) LEAT_CHECKED;
 void view_changes_unload(struct jobfile *jf);
@@ -19,11 +21,23 @@ bool view_changes_are_read(const struct jobfile *jf, int table);
 int view_changes_add(struct jobfile *jf, int table, const struct jobtable *keyed,
                      const struct value *old, const struct value *row, struct err *e) LEAT_CHECKED;
 
+// Counts the backlog again, after the open step has written _leat_view_changes directly.
+int view_changes_count_backlog(struct jobfile *jf, struct err *e) LEAT_CHECKED;
+// Decodes the key and the rows of a result of SELECT * FROM _leat_view_changes.
+int view_changes_decode(struct db_stmt *s, struct arena *a, struct table_change *out,
+                        struct err *e) LEAT_CHECKED;
+// Sets the key of a change from its rows. A one-row view has its name as the key.
+int view_changes_set_key(const struct jobtable *t, struct table_change *c, struct arena *a,
+                         struct err *e) LEAT_CHECKED;
+// Returns a sorter that spills beside the job database. The caller frees it.
+struct version_sorter *view_changes_new_sorter(struct jobfile *jf);
+
 // Starts to log the changes of a view.
 void view_changes_watch(struct jobfile *jf, int table);
 bool view_changes_take(struct store *s, int table);
 int view_changes_next(struct store *s, struct arena *a, struct table_change *out, struct err *e);
 int view_changes_store_rest(struct store *s, int64_t time, struct err *e);
+bool view_changes_is_correction(const struct store *s);
 int64_t view_changes_backlog(const struct store *s);
 
 // Returns the memory of the log.

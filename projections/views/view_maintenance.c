@@ -51,6 +51,7 @@ static const struct view_store view_store = {
     .refresh = refresh,
     .take = view_changes_take,
     .next = view_changes_next,
+    .is_correction = view_changes_is_correction,
     .store_rest = view_changes_store_rest,
     .backlog = view_changes_backlog,
     .held = held,

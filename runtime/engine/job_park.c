@@ -263,7 +263,8 @@ static int node_by_entry(const struct plan *p, struct bytes entry, enum plan_por
         if (plan_node_has(&p->nodes[i], TRAIT_LOOKS_UP) &&
             is_id_with(entry, id, BYTES_LIT(WAITING_SUFFIX)))
             return i;
-        if (p->nodes[i].kind == NODE_CHANGES && is_id_with(entry, id, bytes_str(changes_suffix(p, &p->nodes[i]))))
+        if (p->nodes[i].kind == NODE_CHANGES &&
+            is_id_with(entry, id, bytes_str(changes_suffix(p, &p->nodes[i]))))
             return i;
     }
     return -1;

@@ -3,8 +3,11 @@
 // Dependency analysis of materialized views: finds the tables that each view reads, and rejects the
 // uses of a view that the engine cannot run. The SQL is only tokenized here; projections/views
 // parses and compiles it.
+#include "runtime/plan/plan_views.h"
+
 #include <strings.h>
 
+#include "runtime/base/heap.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_shard.h"
@@ -163,4 +166,49 @@ int plan_pass_view_readers(struct plan *p, struct err *e)
                                "instead of :aggregate",
                                p->tables[n->traits.table].name, plan_node_word(n));
     return 0;
+}
+
+// --- corrections after a switchover ---
+
+static bool is_output(const struct plan_node *n)
+{
+    return n->kind == NODE_TO || (n->kind == NODE_OTHER && plan_node_has(n, TRAIT_SINK));
+}
+
+static bool is_view_changes(const struct plan *p, const struct plan_node *n)
+{
+    return n->kind == NODE_CHANGES && n->changes.table >= 0 &&
+           p->tables[n->changes.table].select != NULL;
+}
+
+bool plan_node_only_forwards(const struct plan *p, int node)
+{
+    const struct plan_node *n = &p->nodes[node];
+
+    if (plan_node_names_db(p, node) || n->kind == NODE_INTO || n->kind == NODE_MATCH)
+        return false;
+    return is_output(n) || is_view_changes(p, n) || n->kind == NODE_BY ||
+           plan_node_has(n, TRAIT_STATELESS) || (plan_node_has(n, TRAIT_LOOKS_UP) && n->shape == 0);
+}
+
+const struct plan_node *plan_uncorrected_output(const struct plan *p)
+{
+    enum { CORRECTED = 1, UNCORRECTED = 2 };
+    uint8_t *gets = heap_zalloc((size_t)p->n_nodes + 1); // the changes that leave each node
+    const struct plan_node *found = NULL;
+
+    for (int i = 0; i < p->n_nodes && found == NULL; i++) {
+        const struct plan_node *n = &p->nodes[i];
+
+        for (int k = 0; k < n->n_inputs; k++)
+            gets[i] |= gets[n->inputs[k].node];
+        if (is_view_changes(p, n))
+            gets[i] = CORRECTED;
+        else if (gets[i] != 0 && !plan_node_only_forwards(p, i))
+            gets[i] = UNCORRECTED;
+        if (is_output(n) && (gets[i] & UNCORRECTED) != 0)
+            found = n;
+    }
+    heap_free(gets);
+    return found;
 }

@@ -281,8 +281,8 @@ static bool only_latest(const struct plan *p, const char *topic)
     return false;
 }
 
-// Tests whether the topic gets the changes of a materialized view. Their event time is the latest of
-// their commit, so it depends on where commits are.
+// Tests whether the topic gets the changes of a materialized view. Their event time is the latest
+// of their commit, so it depends on where commits are.
 static bool has_commit_times(const struct plan *p, const char *topic)
 {
     for (int i = 0; i < p->n_nodes; i++) {

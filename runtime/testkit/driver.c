@@ -9,6 +9,7 @@
 // once and at the same time of the clock, and the run goes on.
 #include "runtime/testkit/driver.h"
 
+#include "runtime/engine/view_store.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/testkit/crash_points.h"
@@ -157,6 +158,11 @@ static int open_other_shards(struct driver *d, struct err *e)
     return rc;
 }
 
+static bool has_view_backlog(const struct store *s)
+{
+    return s->views != NULL && s->views->backlog(s) > 0;
+}
+
 int driver_open(struct driver **out, const struct driver_config *c, struct err *e)
 {
     struct driver *d = heap_zalloc(sizeof *d);
@@ -181,8 +187,8 @@ int driver_open(struct driver **out, const struct driver_config *c, struct err *
     }
     if (rc == 0)
         rc = open_other_shards(d, e);
-    // it takes its place before anything is sent
-    if (rc == 0 && c->mode.arg == NULL && begins_at_an_end(c->plan))
+    // It takes its place, and emits the initial rows of views, before anything is sent.
+    if (rc == 0 && c->mode.arg == NULL && (begins_at_an_end(c->plan) || has_view_backlog(d->store)))
         rc = driver_run(d, e);
     if (rc != 0) {
         driver_close(d);

@@ -152,7 +152,8 @@ static int explain_run(struct args *a)
     const char *params[JOB_PARAMS_MAX + 1];
     struct script_asked asked = {.n = 0};
     struct script_options o = {
-        .language = &job_language, .type_views = view_row_types_find, .file = a->positional[0], .params = params, .asked = &asked};
+        .language = &job_language, .type_views = view_row_types_find, .file = a->positional[0],
+        .params = params, .asked = &asked};
     bool with_cost = args_has(a, "--cost");
     struct err e = {0};
     struct arena arena;

@@ -355,7 +355,8 @@ static int plan_files(struct args *a, const struct site *site, struct catalog *r
     const char *params[JOB_PARAMS_MAX + 1];
     struct script_asked asked = {.n = 0};
     struct script_options o = {
-        .language = &job_language, .type_views = view_row_types_find, .params = params, .asked = &asked, .catalog = registry};
+        .language = &job_language, .type_views = view_row_types_find, .params = params,
+        .asked = &asked, .catalog = registry};
     int exit_code = EXIT_OK;
     bool rebuild = false;
     struct err e = {0};

@@ -196,7 +196,8 @@ static int test_run(struct args *a)
     const char *params[JOB_PARAMS_MAX + 1];
     struct script_asked asked = {.n = 0};
     struct script_test_options o = {
-        .script = {.language = &job_language, .type_views = view_row_types_find, .params = params, .asked = &asked},
+        .script = {.language = &job_language, .type_views = view_row_types_find, .params = params,
+                   .asked = &asked},
         .stores = rehearsal_stores(),
         .open_reader = rehearsal_reader,
         .only = args_get(a, "--only", NULL),

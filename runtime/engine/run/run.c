@@ -22,6 +22,7 @@
 #include "runtime/engine/run/run_trace.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/operator_definition.h"
+#include "runtime/plan/plan_views.h"
 
 #include <stdio.h>
 
@@ -256,6 +257,8 @@ static int deliver(struct run *r, struct run_route *to, struct event *ev, struct
     struct event copy;
     int rc;
 
+    if (r->corrects && !plan_node_only_forwards(r->plan, (int)(to->op->node - r->plan->nodes)))
+        return 0;
     if (to->writes) {
         if (r->store->tables != NULL) // :time and joins of streams change the time on the way
             r->store->tables->time = ev->time;

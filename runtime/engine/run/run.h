@@ -123,6 +123,7 @@ struct run {
     // For the changes of materialized views in the open step (run_views.c).
     int64_t latest_time;  // the latest event time of a record, or INT64_MIN
     int64_t view_changes; // the number that have been emitted
+    bool corrects;        // the running change is for outputs only (view_store.is_correction)
     bool views_full;      // the step has no room for more
 
     struct delivery_buffer *deliveries; // the job owns it; NULL for a plan without sinks

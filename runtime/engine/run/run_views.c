@@ -14,6 +14,8 @@
 //   either    an abort or a crash            the rollback restores the backlog with     as at the
 //                                            the tables, the views and the outbox       last commit
 //   either    a start, a takeover            count the rows of _leat_view_changes       either
+//   empty     a switchover, a rollback       queue what differs from the old version's  backlog
+//                                            views, for outputs only (view_handover.h)
 //
 // So each change is emitted once, and the changes of a key keep their order. A round emits the new
 // changes of one view only, the first in the order of the nodes. Views that those changes feed come
@@ -51,6 +53,7 @@ static int emit(struct run *r, const struct table_change *c, struct err *e)
     int rc = 0;
 
     r->closing = true;
+    r->corrects = r->store->views->is_correction(r->store);
     for (int i = 0; i < r->plan->n_nodes && rc == 0; i++) {
         struct operator *o = r->ops[i];
 
@@ -59,7 +62,7 @@ static int emit(struct run *r, const struct table_change *c, struct err *e)
         int64_t at = max_i64(c->stamped ? c->time : r->latest_time, o->watermark);
         rc = run_emit_change(o, c, at > INT64_MIN ? at : r->now, r->arena, e);
     }
-    r->closing = false;
+    r->closing = r->corrects = false;
     return rc;
 }
 

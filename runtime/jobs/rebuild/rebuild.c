@@ -6,6 +6,7 @@
 #include "projections/upgrade/table_diff.h"
 #include "projections/jobfile.h"
 #include "projections/sinks/sink_handover.h"
+#include "projections/views/view_handover.h"
 #include "runtime/jobs/job_versions.h"
 #include "runtime/jobs/rebuild/state_migration.h"
 #include "runtime/jobs/rebuild/input_gaps.h"
@@ -21,6 +22,7 @@
 #include "runtime/base/plural.h"
 #include "runtime/record/json_put.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/plan/plan_views.h"
 
 enum { START_RETRY_MS = 1000 };
 
@@ -222,6 +224,12 @@ static void find_objections(struct rebuild *r)
         buf_append_str(add_objection(r), lack.text);
     if (plan_is_sharded(plan_of(r)) && plan_has_outputs(plan_of(r)))
         buf_append_str(add_objection(r), "the outputs of a job with shards are not compared");
+    const struct plan_node *output = plan_uncorrected_output(plan_of(r));
+    if (output != NULL)
+        buf_printf(add_objection(r),
+                   "the output on line %d gets the changes of a materialized view through state, a "
+                   "table or ctx.db, so it is neither compared nor corrected",
+                   output->line);
     if (c->unread.code != 0)
         buf_printf(add_objection(r), "its outputs could not be compared with topic %s",
                    c->unread.text);
@@ -423,13 +431,16 @@ static struct switchover_facts gather(struct rebuild *r, struct hosted_job *old,
     return f;
 }
 
-// Copies the old version's commands and the queues of its sinks. Runs on the new version's thread.
+// Copies the old version's commands and the queues of its sinks, and queues the differences of the
+// materialized views. Runs on the new version's thread.
 static int take_over(struct job *job, void *arg, struct err *e)
 {
     const struct rebuild *r = arg;
     char *old_path = job_version_path(r->host.data_dir, plan_instance(plan_of(r)), r->from);
     int rc = sink_handover(r->next->instance->store, old_path, clock_wall_ms(clock_system()), e);
 
+    if (rc == 0)
+        rc = view_handover(r->next->instance->store, old_path, clock_wall_ms(clock_system()), e);
     if (rc == 0)
         rc = shadow_host_take_commands(r->next->understudy, job, e);
     if (rc == 0 && (rc = failpoint("switch_copied")) != 0)

@@ -29,6 +29,14 @@ view "sizes" [[ select id, extra ->> 'size' as size from items ]]
   { materialized = true, key = "id" }
 view "sized" [[ select count(size) as n from sizes ]] { materialized = true }
 """
+STOCK = """
+local stock = view "stock" [[ select id, qty from items ]] { materialized = true, key = "id" }
+  :changes()
+stock:to "stock"
+stock:map(function(v, ctx) return { id = ctx.key, qty = v and v.qty } end)
+  :into(table "log" [[ id text primary key, qty integer ]])
+"""
+CORRECTION = ':where "qty > 1" :set { qty = "qty > 5 and 5 or qty" } '
 
 
 class WithoutServer(unittest.TestCase):
@@ -133,6 +141,50 @@ class WithServer(unittest.TestCase):
         self.server.env = {}
         self.server.start()
         self.server.settled("shop")
+        self.assertEqual(self.server.consume("cities"), [{"city": "Oslo", "qty": 4}])
+
+    def stock(self) -> list[tuple[str, Any]]:
+        """Returns the changelog of the view `stock`, as keys and quantities."""
+        self.server.settled("shop")
+        done = self.server.leat("consume", "stock", "--json")
+        records = [json.loads(line) for line in done.out.splitlines()]
+        return [(r["key"], r["value"] and r["value"]["qty"]) for r in records]
+
+    def test_a_switchover_and_a_rollback_publish_the_difference(self) -> None:
+        self.given(STOCK)
+        self.send("items", {"id": "c", "shop": "s", "qty": 1}, {"id": "d", "shop": "s", "qty": 9})
+        before = self.stock()
+        self.server.terminate()
+        self.server.file("shop.lua", 'job "shop" { version = 2, commit = { bytes = 1 } }'
+                         + TABLES.replace('"items" :into', '"items" ' + CORRECTION + ':into')
+                         + STOCK)
+        # The first attempt is killed after the difference has been queued.
+        self.server.env = {"LEAT_FAIL": "switch_copied=kill,view_small_runs"}
+        self.server.start()
+        leat("switch", "shop", "--accept", "--data", self.server.data, code=None)
+        self.assertEqual(self.server.process.wait(60), -signal.SIGKILL)
+        self.server.env = {}
+        self.server.start()
+        self.command("switch", "shop", "--accept")
+        self.assertEqual(self.stock()[len(before):], [("c", None), ("d", 5)])
+        self.assertEqual(self.rows("select id from log where qty is null"), [])
+        self.send("items", {"id": "e", "shop": "s", "qty": 2})
+        self.assertEqual(self.rows("select qty from log where id = 'e'"), [{"qty": 2}])
+        self.command("rollback", "shop", "--accept")
+        self.assertEqual(self.stock()[len(before) + 2:], [("e", 2), ("c", 1), ("d", 9)])
+
+    def test_a_switchover_publishes_the_backlog_and_fills_a_new_topic(self) -> None:
+        self.given("")
+        self.server.terminate()
+        self.server.file("shop.lua", HEAD + TABLES + CITIES)
+        self.server.env = {"LEAT_FAIL": "before_commit=kill"}  # leaves the new view's backlog
+        self.server.launch()
+        self.assertEqual(self.server.process.wait(60), -signal.SIGKILL)
+        self.server.file("shop.lua", 'job "shop" { version = 2 }' + TABLES + CITIES + STOCK)
+        self.server.env = {}
+        self.server.start()
+        self.command("switch", "shop", "--accept")
+        self.assertEqual(self.stock(), [("a", 2), ("b", 2)])
         self.assertEqual(self.server.consume("cities"), [{"city": "Oslo", "qty": 4}])
 
     def test_state_migration_rollback_and_backup(self) -> None:
