@@ -30,7 +30,10 @@ static void lint_lookup(struct plan *p, const struct plan_node *n)
 
     if (from == NULL)
         return;
-    if (n->on_changelog)
+    if (table->select != NULL)
+        advice = "To follow later changes, write the records to a table and join in a "
+                 "materialized view";
+    else if (n->on_changelog)
         advice = join_view_advice(p, n);
     else if (join_settings(n)->with == JOIN_AS_OF)
         advice = "To hold the record until the table has reached its time, add wait = \"1m\"";

@@ -20,8 +20,16 @@ static bool has_native_writer(const struct plan *p, int table)
 bool plan_fills(const struct plan *p, int node, int table)
 {
     const struct plan_node *n = &p->nodes[node];
+    const struct plan_table *t = &p->tables[table];
 
-    return plan_node_writes(n, table) || (!n->native && !has_native_writer(p, table));
+    for (int i = 0; i < t->n_sources; i++) {
+        int source = plan_table_find(p, t->sources[i]);
+
+        if (source >= 0 && plan_fills(p, node, source))
+            return true;
+    }
+    return t->select == NULL &&
+           (plan_node_writes(n, table) || (!n->native && !has_native_writer(p, table)));
 }
 
 bool plan_source_fills(const struct plan *p, int source, int table)

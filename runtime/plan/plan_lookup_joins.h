@@ -13,6 +13,7 @@
 // Returns whether node `to` is the node `from` or is downstream of it.
 bool plan_reaches(const struct plan *p, int from, int to);
 // Returns whether the node writes the table, or runs Lua while no operator writes the table.
+// A materialized view is filled by the nodes that fill the tables that it reads.
 bool plan_fills(const struct plan *p, int node, int table);
 // Returns whether the source's records reach a writer of the table.
 bool plan_source_fills(const struct plan *p, int source, int table);
