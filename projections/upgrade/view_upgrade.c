@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "projections/upgrade/view_upgrade.h"
 
+#include <string.h>
 #include <strings.h>
 
 #include "projections/upgrade/view_diff.h"
@@ -8,6 +9,7 @@
 #include "projections/views/view_refresh.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/sql_text.h"
+#include "runtime/base/zone.h"
 #include "runtime/db/db_query.h"
 
 // In place of the hash, between the creation of a view and its build.
@@ -20,6 +22,59 @@ static uint64_t mix(uint64_t hash, const char *text)
     return bytes_hash(bytes_str(text != NULL ? text : ""), hash + 1);
 }
 
+// Samples a zone's offset each week from 1970 to 2100, and bisects the weeks in which it changes.
+// The result does not depend on how the system encodes its zone files.
+static uint64_t mix_rules(uint64_t hash, const struct zone *z)
+{
+    enum { WEEK_MS = 604800000, WEEKS = 6784 };
+    int64_t offset = zone_offset(z, 0);
+
+    hash = hash * 31 + (uint64_t)offset;
+    for (int64_t week = 1; week <= WEEKS; week++) {
+        int64_t high = week * WEEK_MS, low = high - WEEK_MS, next = zone_offset(z, high);
+
+        if (next == offset)
+            continue;
+        while (high - low > 1) {
+            int64_t middle = low + (high - low) / 2;
+
+            if (zone_offset(z, middle) == offset)
+                low = middle;
+            else
+                high = middle;
+        }
+        offset = next;
+        hash = (hash * 31 + (uint64_t)high) * 31 + (uint64_t)offset;
+    }
+    return hash;
+}
+
+// Adds the rules of the time zones that `sql` names, so that an update of the tz database rebuilds
+// the view. A zone is the last word of a string literal that ends a list of arguments.
+static uint64_t mix_zones(uint64_t hash, const char *sql)
+{
+    struct sql_token t, before = {0};
+    struct sql_lexer l;
+    struct arena a;
+
+    if (strstr(sql, "_leat_local") == NULL && strstr(sql, "_leat_time") == NULL)
+        return hash;
+    arena_init(&a);
+    sql_lexer_init(&l, bytes_str(sql));
+    for (; (t = sql_next(&l)).kind != SQL_END && t.kind != SQL_BAD; before = t) {
+        const struct zone *z;
+        struct err ignored = {0};
+
+        if (before.kind != SQL_STRING || !sql_is_punct(t, ')'))
+            continue;
+        const char *text = sql_name(before, &a), *blank = strrchr(text, ' ');
+        if (zone_load(blank != NULL ? blank + 1 : text, &a, &z, &ignored) == 0)
+            hash = mix_rules(hash, z);
+    }
+    arena_deinit(&a);
+    return hash;
+}
+
 static uint64_t hash_stage(uint64_t hash, const struct view_stage *s)
 {
     struct buf create = BUF_EMPTY;
@@ -28,7 +83,8 @@ static uint64_t hash_stage(uint64_t hash, const struct view_stage *s)
     hash = mix(hash, buf_cstr(&create));
     buf_deinit(&create);
     for (int i = 0; i < s->n_passes; i++) // they include the plain views that the view reads
-        hash = mix(mix(hash, s->passes[i].select), s->passes[i].find_all);
+        hash = mix_zones(mix(mix(hash, s->passes[i].select), s->passes[i].find_all),
+                         s->passes[i].select);
     return hash;
 }
 

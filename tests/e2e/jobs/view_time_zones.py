@@ -1,0 +1,46 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that a materialized view is built again after the rules of its time zone have changed."""
+import json
+import shutil
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.server import Server, leat, main, until
+
+JOB = """job "visits" { version = 1 }
+from "visits" :into(table "visits" [[ id text primary key, at time ]])
+view "days" [[ select date(at, 'Test/Zone') as day, count(*) as n from visits group by 1 ]]
+  { materialized = true, key = "day" } :changes():to "days"
+"""
+
+
+class TimeZones(unittest.TestCase):
+    def test_new_rules_apply_to_old_rows(self) -> None:
+        server = Server("--registry-listen", "none", "--topic", "visits=1", own_registry=False)
+        self.addCleanup(server.close)
+        zone = Path(server.folder, "zones", "Test", "Zone")
+        zone.parent.mkdir(parents=True)
+        server.env["TZDIR"] = str(zone.parents[1])
+        server.args.append(server.file("visits.lua", JOB))
+
+        shutil.copy("/usr/share/zoneinfo/Europe/London", zone)
+        server.start()
+        server.produce("visits", {"id": "a", "at": "2026-01-01T23:30:00Z"})
+        server.settled("visits")
+        server.terminate()
+
+        shutil.copy("/usr/share/zoneinfo/Europe/Berlin", zone)
+        server.start()
+        done = leat("query", "visits", "select * from days", "--json", "--data", server.data,
+                    env=server.env)
+        self.assertEqual(json.loads(done.out), [{"day": "2026-01-02", "n": 1}])
+        until("the difference is emitted",
+              lambda: "2026-01-02" in server.leat("consume", "days").out)
+
+
+if __name__ == "__main__":
+    main()
