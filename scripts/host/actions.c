@@ -261,18 +261,34 @@ void actions_end_replay(struct tables *t)
     ((struct action_cache *)t->attachment)->replayed = NULL;
 }
 
+// A read of a materialized view may refresh it for the writes of earlier records. That must not
+// use up this record's time.
 void actions_get(lua_State *L, int table)
 {
     struct verb_call v = {.tables = current_tables(L), .table = table};
     struct arena *arena = host_of(L)->call->arena;
     struct value row = VALUE_OF_MISSING;
+    bool is_view = host_of(L)->plan->tables[table].select != NULL;
     struct err e = {0};
 
     lua_settop(L, 2);
     take_key(L, 2, &v);
-    if (v.tables->ops->get(v.tables, table, v.key, v.n_key, arena, &row, &e) != 0)
+    if (is_view)
+        watchdog_begin_deferred(host_of(L)->watchdog);
+    int rc = v.tables->ops->get(v.tables, table, v.key, v.n_key, arena, &row, &e);
+    if (is_view)
+        watchdog_end_deferred(host_of(L)->watchdog);
+    if (rc != 0)
         host_raise_err(L, &e);
     value_push_copy(L, &row, arena);
+}
+
+static bool has_materialized_views(const struct plan *p)
+{
+    for (int i = 0; i < p->n_tables; i++)
+        if (p->tables[i].select != NULL)
+            return true;
+    return false;
 }
 
 void actions_sql(lua_State *L)
@@ -286,7 +302,11 @@ void actions_sql(lua_State *L)
     (void)luaL_checkstring(L, 2);
     if (!lua_isnoneornil(L, 3))
         value_take(L, 3, arena, &params);
-    if (t->ops->sql(t, lua_bytes(L, 2), &params, arena, &rows, &e) != 0)
+    if (has_materialized_views(host_of(L)->plan))
+        watchdog_begin_deferred(host_of(L)->watchdog);
+    int rc = t->ops->sql(t, lua_bytes(L, 2), &params, arena, &rows, &e);
+    watchdog_end_deferred(host_of(L)->watchdog);
+    if (rc != 0)
         host_raise_err(L, &e);
     value_push_copy(L, &rows, arena);
 }

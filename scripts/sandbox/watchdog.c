@@ -50,6 +50,7 @@ struct watchdog {
     // The running thread writes these fields, and the watcher reads them.
     _Atomic uint64_t run; // odd while user code runs
     _Atomic int tid;      // the kernel's id of the running thread
+    _Atomic uint64_t deferred; // odd during a call that may do deferred work
     // The watcher sets these fields, and the running thread reads them.
     _Atomic uint64_t expired_run; // the value of `run` that was last over the limit
     atomic_bool resting;          // the next run is to wake the watcher; changes under `lock`
@@ -150,6 +151,16 @@ void watchdog_leave(struct watchdog *w)
     DEBUG_ASSERT(watchdog_is_sound(w));
 }
 
+void watchdog_begin_deferred(struct watchdog *w)
+{
+    atomic_store_explicit(&w->deferred, w->deferred | 1, memory_order_relaxed);
+}
+
+void watchdog_end_deferred(struct watchdog *w)
+{
+    atomic_store_explicit(&w->deferred, (w->deferred | 1) + 1, memory_order_relaxed);
+}
+
 bool watchdog_expired(const struct watchdog *w)
 {
     return atomic_load_explicit(&w->expired_run, memory_order_relaxed) ==
@@ -168,23 +179,37 @@ static int64_t thread_cpu_ms(int tid)
     return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
-static void tick(struct watchdog *w, uint64_t *seen, int64_t *since)
+// What the watcher has seen of the current run.
+struct sample {
+    uint64_t run, deferred;
+    uint64_t excused;    // the value of `deferred` in the call that is not counted, or 0
+    int64_t since, last; // the CPU time from which the run is counted, and that of the last tick
+};
+
+static void tick(struct watchdog *w, struct sample *seen)
 {
     uint64_t run = atomic_load_explicit(&w->run, memory_order_acquire);
     int tid = atomic_load_explicit(&w->tid, memory_order_relaxed);
+    uint64_t deferred = atomic_load_explicit(&w->deferred, memory_order_relaxed);
     int64_t now;
 
     if (run % 2 == 0) {
-        *seen = 0;
+        seen->run = 0;
         return;
     }
     now = thread_cpu_ms(tid);
-    if (run != *seen) {
-        *seen = run;
-        *since = now;
+    if (run != seen->run) {
+        *seen = (struct sample){.run = run, .deferred = deferred, .since = now, .last = now};
         return;
     }
-    if (now >= 0 && now - *since >= w->limit_ms) {
+    if (deferred % 2 == 1 && deferred == seen->deferred &&
+        (seen->excused == 0 || seen->excused == deferred)) {
+        seen->excused = deferred;
+        seen->since += now - seen->last;
+    }
+    seen->deferred = deferred;
+    seen->last = now;
+    if (now >= 0 && now - seen->since >= w->limit_ms) {
         atomic_store_explicit(&w->expired_run, run, memory_order_relaxed);
         (void)syscall(SYS_tgkill, getpid(), tid, SIGURG);
     }
@@ -193,8 +218,8 @@ static void tick(struct watchdog *w, uint64_t *seen, int64_t *since)
 static void *watch(void *arg)
 {
     struct watchdog *w = arg;
-    uint64_t seen = 0, before = 0;
-    int64_t since = 0;
+    struct sample seen = {0};
+    uint64_t before = 0;
 
     pthread_mutex_lock(&w->lock);
     while (!w->stop) {
@@ -205,7 +230,7 @@ static void *watch(void *arg)
         w->resting = idle;
         before = run;
         if (!cond_wait_until(&w->wake, &w->lock, until))
-            tick(w, &seen, &since);
+            tick(w, &seen);
     }
     pthread_mutex_unlock(&w->lock);
     return NULL;

@@ -21,6 +21,10 @@ void watchdog_free(struct watchdog *w); // NULL is fine; not from inside a run
 // Brackets one run of L on the calling thread. Runs of different watchdogs may nest on a thread.
 void watchdog_enter(struct watchdog *w, struct lua_State *L);
 void watchdog_leave(struct watchdog *w);
+// Brackets a call that may do the deferred work of earlier runs. In each run, the first such call
+// that outlasts a tick is not counted. Later ones are, so a loop of them still expires.
+void watchdog_begin_deferred(struct watchdog *w);
+void watchdog_end_deferred(struct watchdog *w);
 // Whether the current run is over its limit: for long loops in C.
 bool watchdog_expired(const struct watchdog *w);
 

@@ -39,7 +39,7 @@ leat_add_test(deadlines
 leat_add_test(view_jobs
               COMMAND leat test tests/jobs/view_of_changelogs.lua tests/jobs/view_open_order.lua
                       tests/jobs/view_errors.lua tests/jobs/view_images.lua
-                      tests/jobs/view_upgrade.lua)
+                      tests/jobs/view_upgrade.lua tests/jobs/view_lookup_backlog.lua)
 leat_add_test(text_functions COMMAND leat test tests/jobs/functions/text.lua)
 leat_add_test(pipeline_http
               COMMAND leat test tests/jobs/http_requests.lua tests/jobs/http_responses.lua
@@ -93,3 +93,4 @@ leat_test(plan_lint SOURCES test_lint.c USES scripts operators projections testk
 get_property(tests DIRECTORY PROPERTY TESTS)
 set_property(TEST ${tests} APPEND PROPERTY ENVIRONMENT LEAT_CALL_MS=600000)
 set_tests_properties(pipeline_hostile_time PROPERTIES ENVIRONMENT LEAT_CALL_MS=200)
+leat_add_test(view_time_limit COMMAND leat test tests/views/time_limit.lua ENV LEAT_CALL_MS=200)
