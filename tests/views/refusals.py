@@ -34,6 +34,8 @@ CASES = [
     ("id", "select id, rowid as r from a", "rowid is not supported"),
     ("id", "select id from a where date(at) = date('now')", "date('now') is not deterministic"),
     ("id", "select id from a where at > 'now'", "'now'"),
+    ("id", "select id, date(n) as d from (select id, 'now' as n from a)", "not deterministic"),
+    ("id", "select id, date((select 'now')) as d from a", "not deterministic"),
     ("id", "select id, unixepoch() as t from a", "unixepoch() is not deterministic"),
     ("id", "select id, strftime('%s') as t from a", "is not deterministic"),
     ("id", "select id, current_date as d from a", "current_date is not deterministic"),

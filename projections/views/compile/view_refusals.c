@@ -40,6 +40,13 @@ static bool may_be(const struct sql_expr *x, const char *const *literals)
 {
     if (x->kind == EXPR_LITERAL)
         return is_among(x->op, literals);
+    const struct sql_select *s = x->kind == EXPR_SUBQUERY ? x->select : NULL;
+    int column = x->kind == EXPR_COLUMN ? x->column : 0;
+    if (x->kind == EXPR_COLUMN && x->from->kind == FROM_SELECT && column >= 0)
+        s = x->from->select;
+    for (int i = 0; s != NULL && i < s->n_parts; i++)
+        if (may_be(s->parts[i]->results[column].expr, literals))
+            return true;
     if (x->kind != EXPR_CALL && x->kind != EXPR_CASE && x->kind != EXPR_CAST &&
         x->kind != EXPR_COLLATE)
         return false;
