@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "projections/jobfile_internal.h"
+#include "projections/views/compile/view_compile.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/db/db_query.h"
@@ -41,12 +42,22 @@ static bool serves_foreign_key(const struct plan *p, const struct jobtable *t, c
     return false;
 }
 
+// A materialized view creates no index of its own where a declared one serves it.
+static bool is_read_by_view(const struct ddl *d, const struct jobtable *t)
+{
+    for (int i = 0; i < d->n_materialized; i++)
+        for (int k = 0; k < d->materialized[i].n_reads; k++)
+            if (strcmp(d->materialized[i].reads[k], t->name) == 0)
+                return true;
+    return false;
+}
+
 static bool only_queries_use(const struct jobfile *jf, const struct jobindex *x)
 {
     const struct jobtable *t = &jf->ddl.tables[x->table];
 
     return x->declared != NULL && !index_may_fail(x->declared) && t->ttl_column == NULL &&
-           jf->plan->tables[x->table].aggregate < 0 &&
+           jf->plan->tables[x->table].aggregate < 0 && !is_read_by_view(&jf->ddl, t) &&
            !serves_foreign_key(jf->plan, t, x->declared->sql);
 }
 

@@ -130,6 +130,13 @@ class DeferredIndexes(unittest.TestCase):
         self.assertEqual(self.indexes(server, 1), 3)
         self.assertEqual(rows(server, 1, "select count(*) from items where sku > ''"), [(20,)])
 
+    def test_the_inputs_of_a_materialized_view_keep_their_indexes(self):
+        server = self.begin("deferred_indexes=kill")
+        view = """view "skus" [[ select sku, count(*) as n from items group by sku ]]
+            { materialized = true, key = "sku" }"""
+        server.file("job.lua", INDEXED.format(version=2, sku="sku") + view)
+        server.wait_job("shop", lambda j: j["version"] == 2)
+
     def test_a_crash_while_indexes_are_created(self):
         server = self.begin("deferred_indexes=kill")
         server.file("job.lua", INDEXED.format(version=2, sku="sku"))
