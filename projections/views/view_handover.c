@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A sort-merge difference. The old version's backlog, its rows and the new version's rows are sorted
-// by published key, in this order. So the first version of a key is what consumers have last seen,
-// and the last is what they must see.
+// A sort-merge difference. The old version's backlog, its rows and the new version's rows are
+// sorted by published key, in this order. So the first version of a key is what consumers have
+// last seen, and the last is what they must see.
 //
 // Equal rows are skipped, unless the operators after changes() differ between the versions.
 #include "projections/views/view_handover.h"
@@ -14,8 +14,8 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/db/db_query.h"
 
-// The hashes of the operators downstream of the changes() of view ?1, from the stored plan. There is
-// no row if nothing reads those changes.
+// The hashes of the operators downstream of the changes() of view ?1, from the stored plan. There
+// is no row if nothing reads those changes.
 #define READERS_SQL                                                                                \
     "WITH RECURSIVE node(i, json) AS (SELECT key, value FROM json_each("                           \
     " (SELECT CAST(value AS TEXT) FROM _leat_meta WHERE name = 'plan'), '$.nodes')),"              \
@@ -32,6 +32,7 @@ struct handover {
     struct plan *old_plan; // NULL until it is needed
     struct ddl old_ddl;
     struct version_sorter *sorter;
+    int64_t last_id;         // the id of the last change that has been queued
     struct buf key, payload; // a payload is the length of the encoded key, that key, and the row
     struct arena arena, row;
 };
@@ -133,9 +134,9 @@ static int queue_difference(struct handover *h, const char *view, bool all, stru
 {
     struct row_version first, last;
     struct db_stmt *s = NULL;
-    int rc = db_prepare(
-        h->jf->db, "INSERT OR ABORT INTO _leat_view_changes VALUES (NULL, ?1, NULL, ?2, ?3, ?4)",
-        &s, e);
+    int rc = db_prepare(h->jf->db,
+                        "INSERT OR ABORT INTO _leat_view_changes VALUES (?1, ?2, NULL, ?3, ?4, ?5)",
+                        &s, e);
 
     (void)version_sorter_take(h->sorter, 0);
     while (rc == 0 && (rc = version_sorter_next(h->sorter, &first, &last, e)) == 1) {
@@ -144,7 +145,7 @@ static int queue_difference(struct handover *h, const char *view, bool all, stru
         rc = 0;
         if (existed == exists && (!exists || (!all && bytes_eq(first.row, last.row))))
             continue;
-        db_bind_args(s, DB_ARGS(db_str(view), db_blob(part_of(&last, true)),
+        db_bind_args(s, DB_ARGS(db_int(++h->last_id), db_str(view), db_blob(part_of(&last, true)),
                                 db_blob(existed ? part_of(&first, false) : BYTES_NULL),
                                 db_blob(exists ? part_of(&last, false) : BYTES_NULL)));
         rc = db_run(s, e);
@@ -177,18 +178,16 @@ static int queue_all(struct handover *h, struct err *e)
     struct jobfile *jf = h->jf;
     int rc = db_exec(jf->db, "DELETE FROM _leat_view_changes WHERE id <= " VIEW_HANDOVER_ID, e);
 
+    // The version's own backlog moves behind the difference. It ends in the same rows.
     if (rc == 0)
-        rc = db_query_exists(jf->db, "SELECT 1 FROM _leat_view_changes", NULL, e);
-    if (rc == 1) // a version that has caught up has no backlog
-        return err_set(e, LEAT_EBUSY, "the new version has yet to emit its own changes");
+        rc = db_exec(jf->db,
+                     "UPDATE _leat_view_changes SET id = id + (1 << 40) WHERE id < (1 << 40)", e);
     for (int i = 0; i < jf->ddl.n_tables && rc == 0; i++)
         if (view_changes_are_read(jf, i))
             rc = hand_over_view(h, &jf->ddl.tables[i], e);
     if (rc == 0)
-        rc = db_exec(jf->db,
-                     "REPLACE INTO _leat_numbers SELECT '" VIEW_HANDOVER_NUMBER
-                     "', coalesce(max(id), 0) FROM _leat_view_changes",
-                     e);
+        rc = db_query_run(jf->db, "REPLACE INTO _leat_numbers VALUES (?1, ?2)",
+                          DB_ARGS(db_str(VIEW_HANDOVER_NUMBER), db_int(h->last_id)), e);
     return rc == 0 ? view_changes_count_backlog(jf, e) : jf_error(jf, rc, e);
 }
 

@@ -3,9 +3,10 @@
 // A snapshot differential between two versions of a job, at a switchover or rollback. The new
 // version has published nothing in shadow mode, so the outputs of a view's changes() still show the
 // old version's rows. The difference is queued in the new version's backlog, for outputs only.
+// A version that replaces another at once starts empty, so the difference deletes the old rows.
 //
-// The queue replaces that of an earlier attempt. If the switchover fails afterwards, the new version
-// emits it in shadow mode, where it has no effect, and the next attempt computes it again.
+// The queue replaces that of an earlier attempt. If the switchover fails afterwards, the new
+// version emits it in shadow mode, where it has no effect, and the next attempt computes it again.
 #ifndef LEAT_PROJECTIONS_VIEWS_VIEW_HANDOVER_H
 #define LEAT_PROJECTIONS_VIEWS_VIEW_HANDOVER_H
 

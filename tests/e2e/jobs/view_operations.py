@@ -187,6 +187,21 @@ class WithServer(unittest.TestCase):
         self.assertEqual(self.stock(), [("a", 2), ("b", 2)])
         self.assertEqual(self.server.consume("cities"), [{"city": "Oslo", "qty": 4}])
 
+    def test_a_version_that_republishes_first_deletes_the_old_rows(self) -> None:
+        self.given(STOCK + SIZES + ':changes():to "sized"')
+        self.reload('job "shop" { version = 2, rebuild = { outputs = "publish" } }' + TABLES
+                    + STOCK.replace("from items", "from items where id = 'b'") + SIZES
+                    + ':changes():to "sized"')
+        until("version 2 has published", lambda: len(self.stock()) == 5)
+        self.assertEqual(self.stock()[2:], [("a", None), ("b", None), ("b", 2)])
+
+    def test_a_switchover_is_held_if_an_output_cannot_be_corrected(self) -> None:
+        job = TABLES + STOCK + 'stock:by "qty" :aggregate { n = count() } :changes():to "counts"'
+        self.given(job[len(TABLES):])
+        self.reload('job "shop" { version = 2 }' + job)
+        done = leat("switch", "shop", "--data", self.server.data, code=None)
+        self.assertIn("neither compared nor corrected", " ".join((done.out + done.err).split()))
+
     def test_state_migration_rollback_and_backup(self) -> None:
         self.given(CITIES + SIZES)
         with self.server.connect() as c:
