@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "projections/jobfile_internal.h"
+#include "projections/upgrade/view_outputs.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/db/db_query.h"
@@ -317,6 +318,19 @@ static int run_on_repeat(struct jobfile *jf, enum jf_statement which, struct rep
     return rc;
 }
 
+// Stores the result of `accept` or `match`, with a warning if topics hold the changelogs of views.
+static int put_aligned(struct jobfile *jf, const struct outbox_alignment *to, struct err *e)
+{
+    struct arena a = {0};
+    const char *warning = view_outputs_warning(jf->db, &a);
+    const char *result =
+        warning != NULL ? arena_printf(&a, "%s; warning: %s", to->result, warning) : to->result;
+    int rc = put_done(jf, to->ruling->id, to->now, result, e);
+
+    arena_deinit(&a);
+    return rc;
+}
+
 static int align(struct jobfile *jf, const struct outbox_alignment *to, struct err *e)
 {
     int rc =
@@ -335,7 +349,7 @@ static int align(struct jobfile *jf, const struct outbox_alignment *to, struct e
         rc = db_exec(
             jf->db,
             "REPLACE INTO _leat_numbers SELECT '" REPEATS_LEFT "', count(*) FROM _leat_repeats", e);
-    return rc == 0 ? put_done(jf, to->ruling->id, to->now, to->result, e) : rc;
+    return rc == 0 ? put_aligned(jf, to, e) : rc;
 }
 
 int outbox_align(struct store *store, const struct outbox_alignment *to, struct err *e)

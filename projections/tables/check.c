@@ -295,6 +295,31 @@ static void warn_indexes(const struct plan *p, struct arena *a, struct buf *warn
             warn_index(p, i, &p->tables[i].indexes[k], a, warnings);
 }
 
+// --- changelogs of materialized views ---
+
+// Warns if two rows of the view can get one record key, which does not show the type of a value.
+static void warn_untyped_key(const struct plan *p, const struct plan_node *changes,
+                             const struct jobtable *t, struct buf *warnings)
+{
+    for (int i = 0; t->view != NULL && i < t->n_pk; i++) {
+        const struct column *c = &t->columns[t->pk[i]];
+
+        if (c->type == LOGICAL_ANY)
+            buf_printf(warnings,
+                       "%s:%d: view %s: key column %s has the type any, so changes() can give "
+                       "two rows one record key, as for 1 and '1': select and group by "
+                       "cast(... as text) or cast(... as integer)\n",
+                       p->file, changes->line, t->name, c->name);
+    }
+}
+
+static void warn_view_changes(const struct plan *p, const struct ddl *d, struct buf *warnings)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (n->kind == NODE_CHANGES && n->changes.table >= 0)
+            warn_untyped_key(p, n, &d->tables[n->changes.table], warnings);
+}
+
 // --- all checks ---
 
 int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct buf *warnings,
@@ -317,6 +342,7 @@ int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct buf *w
     if (rc == 0 && warnings != NULL) {
         warn_views(db, d, p, warnings);
         warn_indexes(p, a, warnings);
+        warn_view_changes(p, d, warnings);
     }
     db_close(db);
     return rc;

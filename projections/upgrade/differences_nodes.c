@@ -8,6 +8,7 @@
 // The fingerprints have the last word: an operator that keeps rows and whose inputs mean something
 // else is a rebuild, whether or not a cause was found (streams that were joined up another way).
 #include "projections/upgrade/differences_parts.h"
+#include "projections/upgrade/view_outputs.h"
 #include "runtime/record/json_get.h"
 
 #include <string.h>
@@ -88,8 +89,11 @@ static void new_node(struct finding *f, int i)
     const struct sketch_node *n = &f->is->nodes[i], *keeper = keeper_behind(f, f->is, f->was, i);
     struct difference d = {.class = UPGRADE_FROM_NOW, .sign = '+', .text = "is new", .why = ""};
     bool ends = is_kind(n, "to"), starts = n->n_inputs == 0;
+    const char *of_view = ends ? view_outputs_explain(f->was, f->is, i, f->arena) : NULL;
 
-    if (keeper != NULL)
+    if (of_view != NULL)
+        d.text = of_view;
+    else if (keeper != NULL)
         feeds_keeper(&d, f, keeper);
     else if (n->stateful) {
         d.class = UPGRADE_REBUILD;

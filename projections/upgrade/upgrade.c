@@ -383,6 +383,8 @@ static int stage_old_views(struct upgrading *u, struct err *e)
 
     if (rc == 0)
         rc = view_upgrade_drop(u->jf, &u->was, e);
+    if (rc == 0)
+        rc = view_upgrade_mark(u->jf, &u->was, &u->is, e);
     return rc == 0 ? drop_old(u->jf, "index", e) : rc;
 }
 

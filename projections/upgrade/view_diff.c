@@ -207,7 +207,7 @@ static const char *upserts_sql(struct diff *d)
     return arena_move_str(&d->arena, &sql);
 }
 
-static int queue_upserts(struct diff *d, struct err *e)
+static int queue_upserts(struct diff *d, bool all, struct err *e)
 {
     struct db_stmt *s = NULL;
     int rc = db_prepare(d->jf->db, upserts_sql(d), &s, e);
@@ -220,8 +220,8 @@ static int queue_upserts(struct diff *d, struct err *e)
         rc = read_row(d, s, d->now, 0, &row, e);
         if (rc == 0 && existed)
             rc = read_row(d, s, &d->before, d->now->n_columns + 1, &old, e);
-        if (rc == 0 &&
-            !(existed && d->before.n_columns == d->now->n_columns && value_eq(&old, &row, &d->row)))
+        if (rc == 0 && (all || !existed || d->before.n_columns != d->now->n_columns ||
+                        !value_eq(&old, &row, &d->row)))
             rc = view_changes_add(d->jf, d->table, d->now, &old, &row, e);
     }
     db_stmt_free(s);
@@ -239,7 +239,7 @@ static int drop_copy(struct diff *d, struct err *e)
                                   DB_ARGS(db_str(d->before.name)), e);
 }
 
-int view_diff_queue(struct jobfile *jf, int table, struct err *e)
+int view_diff_queue(struct jobfile *jf, int table, bool all, struct err *e)
 {
     struct diff d = {.jf = jf, .table = table, .now = &jf->ddl.tables[table]};
 
@@ -249,7 +249,7 @@ int view_diff_queue(struct jobfile *jf, int table, struct err *e)
     if (rc == 0 && d.before.n_columns > 0)
         rc = queue_deletions(&d, e);
     if (rc == 0)
-        rc = queue_upserts(&d, e);
+        rc = queue_upserts(&d, all, e);
     if (rc == 0 && d.before.n_columns > 0)
         rc = drop_copy(&d, e);
     arena_deinit(&d.arena);

@@ -12,7 +12,8 @@
 int view_diff_keep(struct jobfile *jf, int table, const struct sketch_table *old,
                    struct err *e) LEAT_CHECKED;
 // Adds the difference to the view's backlog, and drops the copy. Without a copy, all rows are
-// inserts. Deletions come first; then inserts and updates follow in key order.
-int view_diff_queue(struct jobfile *jf, int table, struct err *e) LEAT_CHECKED;
+// inserts. Deletions come first; then inserts and updates follow in key order. With `all`,
+// unchanged rows are included.
+int view_diff_queue(struct jobfile *jf, int table, bool all, struct err *e) LEAT_CHECKED;
 
 #endif

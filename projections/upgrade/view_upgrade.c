@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "projections/upgrade/view_diff.h"
+#include "projections/upgrade/view_outputs.h"
 #include "projections/views/compile/view_compile.h"
 #include "projections/views/view_refresh.h"
 #include "runtime/base/failpoint.h"
@@ -14,6 +15,8 @@
 
 // In place of the hash, between the creation of a view and its build.
 #define VIEW_EMPTY "empty"
+// The kind of a part that marks a view with a new topic, until the end of the same transaction.
+#define UNPUBLISHED "unpublished"
 
 // --- definitions ---
 
@@ -224,6 +227,17 @@ int view_upgrade_drop(struct jobfile *jf, const struct sketch *was, struct err *
 
 // --- creating ---
 
+int view_upgrade_mark(struct jobfile *jf, const struct sketch *was, const struct sketch *is,
+                      struct err *e)
+{
+    int rc = 0;
+
+    for (const struct sketch_table *t = is->tables; t < is->tables + is->n_tables && rc == 0; t++)
+        if (t->select != NULL && view_outputs_need_rows(was, is, t->name, &jf->arena))
+            rc = put_part(jf, UNPUBLISHED, t->name, "", e);
+    return rc;
+}
+
 static int create_stage(struct jobfile *jf, const struct view_stage *s, struct err *e)
 {
     struct buf sql = BUF_EMPTY;
@@ -294,10 +308,24 @@ static bool are_chained(const struct ddl *d, const enum need *needs)
     return false;
 }
 
+// Queues the rows or the differences that the readers of the view's changes lack.
+static int queue_changes(struct jobfile *jf, const struct view_compiled *v, enum need need,
+                         struct err *e)
+{
+    int rc =
+        db_query_run(jf->db, "DELETE FROM _leat_parts WHERE kind = '" UNPUBLISHED "' AND name = ?1",
+                     DB_ARGS(db_str(v->name)), e);
+    bool all = rc == 0 && db_changes(jf->db) > 0;
+
+    if (rc != 0 || (!all && need != NEEDS_ROWS_AND_CHANGES))
+        return rc;
+    return view_diff_queue(jf, plan_table_find(jf->plan, v->name), all, e);
+}
+
 static int finish_view(struct jobfile *jf, const struct view_compiled *v, enum need need,
                        struct err *e)
 {
-    int rc = need == NEEDS_ROWS ? 0 : view_diff_queue(jf, plan_table_find(jf->plan, v->name), e);
+    int rc = queue_changes(jf, v, need, e);
 
     if (rc == 0)
         rc = put_part(jf, "view", v->name, definition(jf, v), e);
@@ -321,8 +349,10 @@ int view_upgrade_build(struct jobfile *jf, struct err *e)
     for (int i = 0; i < d->n_materialized && rc == 0; i++) {
         const struct view_compiled *v = &d->materialized[i];
 
-        if (needs[i] == NEEDS_NOTHING)
+        if (needs[i] == NEEDS_NOTHING) {
+            rc = err_wrap(e, queue_changes(jf, v, needs[i], e), "publishing view %s", v->name);
             continue;
+        }
         rc = together ? 0 : view_refresh_build(jf->refresh, v->name, e);
         if (rc == 0)
             rc = finish_view(jf, v, needs[i], e);

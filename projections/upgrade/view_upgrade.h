@@ -18,6 +18,9 @@
 // Drops the views that the plan does not have in the same form, and the indexes that only they
 // needed. `was` is the stored plan.
 int view_upgrade_drop(struct jobfile *jf, const struct sketch *was, struct err *e) LEAT_CHECKED;
+// Marks the views that have a new topic, so that view_upgrade_build queues all their rows.
+int view_upgrade_mark(struct jobfile *jf, const struct sketch *was, const struct sketch *is,
+                      struct err *e) LEAT_CHECKED;
 // Creates the missing views, empty, and the indexes that their stages need.
 int view_upgrade_create(struct jobfile *jf, struct err *e) LEAT_CHECKED;
 // Fills the views that were created, and queues their changes. The refresh must be open.

@@ -34,6 +34,23 @@ test("a removed view leaves nothing, and a new one emits its rows", function(t)
   t:expect("stocked", { { ["$key"] = "b", qty = 2 } })
 end)
 
+test("a new topic gets the rows of an existing view, once", function(t)
+  fill(t)
+  t:upgrade "upgrade/view_unread.lua"
+  t:send("items", { id = "a", qty = 5 })
+  t:upgrade "view_upgrade.lua"
+  t:expect("stocked", { { ["$key"] = "a", qty = 5 }, { ["$key"] = "b", qty = 2 } })
+  t:upgrade "view_upgrade.lua"
+  t:expect("stocked", {})
+end)
+
+test("a new topic of a changed view gets the unchanged rows too", function(t)
+  fill(t)
+  t:upgrade "upgrade/view_second_topic.lua"
+  t:expect("copy", { tombstone "a", { ["$key"] = "b", qty = 2 } })
+  t:expect("stocked", { tombstone "a", { ["$key"] = "b", qty = 2 } })
+end)
+
 test("a changed view emits the difference", function(t)
   fill(t)
   t:upgrade "upgrade/view_filter.lua"

@@ -2,7 +2,9 @@
 #include "runtime/cli/job/override_command.h"
 
 #include <stdio.h>
+#include <string.h>
 
+#include "projections/upgrade/view_outputs.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/os_user_name.h"
 #include "runtime/base/plural.h"
@@ -143,6 +145,19 @@ static void print(const struct override_command *c, const struct override_result
     buf_deinit(&out);
 }
 
+// Warns that reprocessing does not correct the changelog of a view, unless the outcome has said so.
+static void warn_about_views(struct override_command *c, const struct override_result *result)
+{
+    const struct override_request *r = &c->request;
+
+    if (!ruling_is_about_all(r->kind) || r->db == NULL)
+        return;
+    const char *warning = view_outputs_warning_at(r->db, &c->dlq.arena);
+    const char *outcome = c->deadline_ms != 0 && result->n > 0 ? result->outcomes[0] : NULL;
+    if (warning != NULL && (outcome == NULL || strstr(outcome, warning) == NULL))
+        terminal_printf(stderr, "leat outbox: warning: %s\n", warning);
+}
+
 // --- a shard that another process owns ---
 
 // Sends an outbox action for one topic, or for all if it is NULL, and adds its result.
@@ -249,8 +264,10 @@ static int run_in_shards(struct override_command *c, struct err *e)
         c->request.shard = (struct plan_shard){i, all.count};
         rc = forwarded[i] ? run_at_owner(c, &result, e)
                           : override_run(&c->request, arena, &result, e);
-        if (rc == 0)
+        if (rc == 0) {
             print(c, &result);
+            warn_about_views(c, &result);
+        }
         has_run = has_run || rc == 0;
         if (rc == LEAT_ENOTFOUND && result.n == 0 && (has_run || i + 1 < all.end))
             rc = 0;
