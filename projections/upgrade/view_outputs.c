@@ -35,8 +35,8 @@ static bool *readers_of(const struct sketch *o, const char *view, struct arena *
     return reads;
 }
 
-// Tests whether one of the flagged nodes of `o` may be `n`: it has the same kind, and the same topic
-// if it is a `to`. Ids are not compared, since a new changes() can renumber the others.
+// Tests whether one of the flagged nodes of `o` may be `n`: it has the same kind, and the same
+// topic if it is a `to`. Ids are not compared, since a new changes() can renumber the others.
 static bool is_among(const struct sketch *o, const bool *flags, const struct sketch_node *n,
                      struct arena *a)
 {

@@ -8,8 +8,8 @@
 
 struct db;
 
-// Tests whether an in-place change publishes all rows of a view. It does if the view's changes reach
-// a new topic, unless the rows would also be repeated to a reader that may count them twice.
+// Tests whether an in-place change publishes all rows of a view. It does if the view's changes
+// reach a new topic, unless the rows would also be repeated to a reader that may count them twice.
 bool view_outputs_need_rows(const struct sketch *was, const struct sketch *is, const char *view,
                             struct arena *a);
 // Describes the new `to` at is->nodes[node] by what it gets of a view's existing rows. Returns NULL
