@@ -57,6 +57,13 @@ class WithoutServer(unittest.TestCase):
         people = ':into(table "people" [[ id text primary key, team text ]])\n'
         self.assertNotIn("law 2", self.run_on(teams + people + view, "check", "--strict"))
 
+    def test_check_warns_about_an_untyped_key_in_a_changelog(self) -> None:
+        job = """from "notes" :into(table "notes" [[ id text primary key, tag any ]])
+            view "tags" [[ select distinct %s as k from notes ]] { materialized = true, key = "k" }
+            :changes():to "tags" """
+        self.assertIn("key column k has the type any", self.run_on(job % "tag", "check"))
+        self.run_on(job % "cast(tag as text)", "check", "--strict")
+
     def test_explain_lists_the_stages(self) -> None:
         text = self.run_on(TABLES + CITIES, "explain")
         self.assertRegex(text, r"(?s)view cities .*row stage.*anchor +\w+.*index +items \(shop"
@@ -201,6 +208,11 @@ class WithServer(unittest.TestCase):
         self.reload('job "shop" { version = 2 }' + job)
         done = leat("switch", "shop", "--data", self.server.data, code=None)
         self.assertIn("neither compared nor corrected", " ".join((done.out + done.err).split()))
+
+    def test_outbox_accept_names_the_topics_of_views(self) -> None:
+        self.given(CITIES)
+        done = leat("outbox", "accept", "shop", "--dry-run", "--data", self.server.data)
+        self.assertIn("topic cities may now differ from view cities", done.err)
 
     def test_state_migration_rollback_and_backup(self) -> None:
         self.given(CITIES + SIZES)
