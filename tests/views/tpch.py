@@ -251,7 +251,7 @@ SCHEMA: dict[str, tuple[int, int, dict[str, Sequence[Any]]]] = {
 
 def definition(table: str) -> str:
     key, _, columns = SCHEMA[table]
-    types = {c: "text" if isinstance(values[0], str) else "integer" for c, values in columns.items()}
+    types = {c: "text" if isinstance(v[0], str) else "integer" for c, v in columns.items()}
     listed = ", ".join(f"{column} {kind} not null" for column, kind in types.items())
     return f"{listed}, primary key ({', '.join(list(columns)[:key])})"
 

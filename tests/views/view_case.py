@@ -130,6 +130,9 @@ class Model:
         return [row[1] for row in self.db.execute(f"pragma table_info({view.name})")]
 
     def apply(self, write: Write) -> None:
+        if write.get("fail"):
+            return
+        self.db.execute("begin")
         try:
             if "first" in write:
                 self.db.execute(write["first"])
@@ -145,8 +148,9 @@ class Model:
                 )
             elif "delete" in write:
                 self.db.execute(f"delete from {write['delete']} where id = ?", [write["key"]])
+            self.db.commit()
         except sqlite3.IntegrityError:
-            pass
+            self.db.rollback()
 
     def changing_steps(self) -> int:
         """Applies all writes, and counts the steps after which the last view has other rows."""
@@ -154,8 +158,7 @@ class Model:
         count, before = 0, set(self.db.execute(sql))
         for step in self.case.steps:
             for write in step:
-                if not write.get("fail"):
-                    self.apply(write)
+                self.apply(write)
             after = set(self.db.execute(sql))
             count, before = count + (after != before), after
         return count
@@ -216,10 +219,11 @@ def _declaration(view: View) -> str:
 
 
 class JobText:
-    """The Lua source of a case. Without `folds`, the job does not read the views' changes."""
+    """The Lua source of a case. Without `folds`, the job does not read the views' changes, and
+    without `reads` it does not read the views within a step."""
 
-    def __init__(self, case: Case, folds: bool = True):
-        self.case, self.folds = case, folds
+    def __init__(self, case: Case, folds: bool = True, reads: bool = True):
+        self.case, self.folds, self.reads = case, folds, reads
         model = Model(case)
         self.columns = {view.name: model.columns(view) for view in case.checked()}
 
@@ -236,7 +240,8 @@ class JobText:
         text = f'job "views" {{ {settings}, errors = {{ park = "record", retry = {{}} }} }}\n'
         text += "".join(f'table "{t}" [[ {c} ]]\n' for t, c in self.case.tables.items())
         text += "".join(map(_declaration, self.case.views)) if views else ""
-        text += f"local differences = {lua(self.differences() if views else [])}\n" + WRITER
+        reads = self.differences() if views and self.reads else []
+        text += f"local differences = {lua(reads)}\n" + WRITER
         if views and self.folds:
             text += FOLD + "".join(_fold(v, self.columns[v.name]) for v in self.case.checked())
         return text

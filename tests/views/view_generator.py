@@ -153,7 +153,8 @@ class Generator:
     def scope(self, depth: int) -> Relation:
         """Returns joined and filtered sources. Its `sql` starts with `from`."""
         if self.chance(0.08):
-            scope = self.join(self.table(), self.table(), self.r.choice(("full join", "right join")))
+            kind = self.r.choice(("full join", "right join"))
+            scope = self.join(self.table(), self.table(), kind)
         else:
             scope = self.source(depth)
             for _ in range(self.r.choice((0, 0, 0, 1, 1, 1, 2, 3))):

@@ -135,7 +135,8 @@ shape("text_to_integer", "id code", "select a.id, d.code from a join d on d.code
       full_scan=True)
 
 # Groups.
-shape("count_sum", "g", "select g, count(*) as n, count(x) as xs, sum(x) as total from a group by g")
+shape("count_sum", "g", """select g, count(*) as n, count(x) as xs, sum(x) as total
+      from a group by g""")
 shape("avg_total", "g", """select g, avg(x) as mean, total(x) as t, sum(r) as rs, avg(r) as rm
       from a group by g""")
 shape("one_row", "", "select count(*) as n, sum(x) as total, max(s) as last from a")
@@ -156,7 +157,8 @@ shape("aggregate_filter", "g", """select g, count(*) filter (where x > 0) as n,
 shape("count_distinct", "g", """select g, count(distinct x) as n, sum(distinct x) as total
       from c group by g""")
 shape("group_concat", "g", "select g, group_concat(s, '-') as list from a group by g",
-      ordered="select g, group_concat(s, '-') as list from (select * from a order by id) group by g")
+      ordered="""select g, group_concat(s, '-') as list
+      from (select * from a order by id) group by g""")
 shape("group_array", "g", "select g, json_group_array(x) as list from a group by g",
       ordered="select g, json_group_array(x) as list from (select * from a order by id) group by g",
       converted=("list",))
