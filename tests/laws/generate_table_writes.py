@@ -48,6 +48,33 @@ def _observe(job, table, rows, modelled):
     own = table.key if table.key in ("k", "key") else None
     job.outputs.append(Output(table.var, "table", expected, table.fields, key_column=own))
     _mirror(job, table, random.Random(f"{job.recipe.seed} {table.var}"))
+    _materialize(job, table, expected, random.Random(f"{job.recipe.seed} view of {table.var}"))
+
+
+def _materialize(job, table, rows, r):
+    """Sometimes adds a materialized view of the table, and publishes the view's changes. Each of
+    its rows depends on one key, so shards give the same result."""
+    numbers = [name for name, kind in table.fields.items() if kind in ("int", "int?")]
+    numbers = [name for name in numbers if name != table.key]
+    if not job.language.has("view.materialized") or not numbers or r.random() >= 0.2:
+        return
+    name, key, n = f"mv{table.var}", table.key, r.choice(numbers)
+    full_scan = r.random() < 0.3 or None
+    link = f"b.[{key}] between a.[{key}] and a.[{key}]" if full_scan else f"b.[{key}] = a.[{key}]"
+    sql = (f"select a.[{key}] as [{key}], max(b.[{n}]) as most, count(*) as pairs "
+           f"from {table.var} a join {table.var} b on {link} group by a.[{key}]")
+    options = {"materialized": True, "key": key, "full_scan": full_scan}
+    options = job.settings("view", options | {"index": r.choice((None, ["most"]))})
+    job.lines.append(f'local {name} = view "{name}" [=[ {sql} ]=] {to_lua(options)}')
+    if rows is not None:
+        rows = [{key: row[key], "most": row[n], "pairs": 1} for row in rows]
+    columns = {key: table.fields[key], "most": "int?", "pairs": "int"}
+    own = key if key in ("k", "key") else None
+    job.outputs.append(Output(name, "table", rows, columns, key_column=own))
+    if not job.avro:
+        job.lines.append(f'local _ = {name}:changes():to "{name}.changes"')
+        job.outputs.append(
+            Output(f"{name}.changes", "json", None, columns, by_key=True, mirrors=name))
 
 
 def _mirror(job, table, r):

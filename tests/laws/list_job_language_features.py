@@ -67,6 +67,7 @@ class Language:
         for word, options in (("from.outbox", "Outbox"), ("from.table", "Capture")):
             self._add(word, options + "Options")
         self._add("query", "QueryOptions")
+        self._add("view", "ViewOptions")
 
     @staticmethod
     def _evaluates(leat, expression):

@@ -22,7 +22,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.server import ROOT
 from tests.views.tpch import QUERIES, tpch_case
-from tests.views.view_case import Case
+from tests.views.view_case import Case, Model
 from tests.views.view_runner import Runner, generated_case, shape_case
 from tests.views.view_shapes import SHAPES
 
@@ -43,12 +43,29 @@ def options() -> argparse.Namespace:
         default="mixed",
         help="filled: an upgrade adds the views to tables with rows; mixed: in every third case",
     )
+    add(
+        "--doubtful",
+        action="store_true",
+        help="drop a key column, and full_scan: each view must be refused or else be right",
+    )
     add("--no-changes", action="store_true", help="do not fold the views' changes()")
     add("--chaos", action="store_true", help="also vary the commits, and crash at each one")
     add("--rebuild", action="store_true", help="end each test with t:rebuild")
     add("--shrink", type=int, default=1, help="the number of failures to shrink")
     add("--out", type=Path, default=ROOT / "build/views", help="where failures are saved")
     return parser.parse_args()
+
+
+def doubtful(case: Case) -> Case:
+    *below, view = case.views
+    dropped = case.size() % max(len(view.key), 1)
+    key = view.key[:dropped] + view.key[dropped + 1 :]
+    others = [c for c in Model(case).columns(view) if c not in (*view.key, *view.converted)]
+    if view.full_scan:
+        view = view._replace(full_scan=False)
+    else:
+        view = view._replace(key=key if key and case.size() % 5 else (*key, *others[:1]))
+    return case._replace(views=[*below, view])
 
 
 def chosen(o: argparse.Namespace) -> Sequence[Case]:
@@ -59,6 +76,8 @@ def chosen(o: argparse.Namespace) -> Sequence[Case]:
     if o.tpch is not None:
         cases += [tpch_case(number, o.steps, o.seed) for number in o.tpch or QUERIES]
     cases += [generated_case(seed, o.steps) for seed in range(o.seed, o.seed + o.views)]
+
+    cases = [doubtful(case) for case in cases] if o.doubtful else cases
 
     def is_filled(case: Case) -> bool:
         return bool(o.start == "filled" or (o.start == "mixed" and case.size() % 3 == 0))
@@ -76,10 +95,11 @@ def main() -> int:
     )
     failures = list(runner.run(cases))
     used = resource.getrusage(resource.RUSAGE_CHILDREN)
-    runner.report(failures, o.out, o.shrink)
     kinds = collections.Counter(failure.kind for failure in failures)
+    failures = [f for f in failures if not (o.doubtful and f.kind == "refused")]
+    runner.report(failures, o.out, o.shrink)
     print(
-        f"{len(cases) - len(failures)} of {len(cases)} cases passed"
+        f"{len(cases) - kinds.total()} of {len(cases)} cases passed"
         + "".join(f", {count} {kind}" for kind, count in kinds.items())
         + f"; {sum(len(case.steps) for case in cases)} steps"
         + f", {used.ru_utime + used.ru_stime:.1f} CPU seconds in leat"

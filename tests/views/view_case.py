@@ -25,6 +25,8 @@ class View(NamedTuple):
     ordered: str = ""
     # Columns that Lua sees in another form than the stored one. The fold leaves them out.
     converted: tuple[str, ...] = ()
+    # If `sql` can fail on data: a query with one row per failing unit. `ordered` leaves those out.
+    failing: str = ""
 
 
 class Case(NamedTuple):
@@ -234,7 +236,13 @@ class JobText:
         """Returns the queries that must have no rows after a commit."""
         folded = self.case.checked() if self.folds else []
         folds = [fold_difference(view, self.columns[view.name]) for view in folded]
-        return [*self.differences(), *folds, PROBLEMS]
+        errors = [
+            f"select count(*) as errors from _leat_view_errors where view = '{view.name}' "
+            f"having count(*) <> (select count(*) from ({view.failing}))"
+            for view in self.case.checked()
+            if view.failing
+        ]
+        return [*errors, *self.differences(), *folds, PROBLEMS]
 
     def job(self, views: bool = True, settings: str = "version = 1") -> str:
         text = f'job "views" {{ {settings}, errors = {{ park = "record", retry = {{}} }} }}\n'

@@ -286,6 +286,26 @@ shape("limit_by_subquery", "id", """select id, x from a
       order by (select count(*) from c where c.id = a.id) desc, id limit 2""")
 shape("mixed_types", "id", """select id, coalesce(x, 'none') as y, coalesce(r, 0) as z,
       case when x > 0 then x else r end as w, coalesce(s, 5) as u, nullif(x, 's') as t from a""")
+# Statements that fail on some rows.
+VALID = "(s is null or json_valid(s))"
+shape("error_row", "id", "select id, json_extract(s, '$') + x as y from a",
+      ordered=f"select id, json_extract(s, '$') + x as y from a where {VALID}",
+      failing=f"select 1 from a where not {VALID}")
+shape("error_join", "id", "select a.id, json_type(b.s) as t from a join b on b.id = a.k",
+      ordered=f"""select a.id, json_type(b.s) as t from a
+      join (select * from b where {VALID}) b on b.id = a.k""",
+      failing=f"select 1 from a join (select * from b where not {VALID}) b on b.id = a.k")
+shape("error_overflow", "g", """select g, sum(iif(x > 1, 1 << 62, 0)) as total from a
+      group by g""",
+      ordered="""select g, sum(iif(x > 1, 1, 0)) << 62 as total from a group by g
+      having total(x > 1) < 2""",
+      failing="select 1 from a group by g having total(x > 1) >= 2")
+shape("error_partition", "id", """select id,
+      count(json_type(nullif(nullif(nullif(s, 'p'), 'P'), ''))) over (partition by k) as n
+      from a""",
+      ordered="""select id, count(nullif(s = '1', 0)) over (partition by k) as n from a
+      where not exists (select 1 from a o where o.k is a.k and o.s = 'q')""",
+      failing="select distinct k from a where s = 'q'")
 
 # Composition and types.
 shape("cte_twice", "g other", """with t as (select g, count(*) as n from a group by g)
