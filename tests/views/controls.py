@@ -16,15 +16,16 @@ from tests.views.view_shapes import SHAPES
 
 STEPS = 40
 CONTROLS = {
-    "view_after_images_only": ["count_sum"],
+    "view_no_before_images": ["count_sum"],
     "view_miss_deletes": ["cascade"],
     "view_last_image": ["count_sum"],
-    "view_no_log_reset": ["count_sum"],
+    "view_keep_log_position": ["count_sum"],
     "view_groups_equal": ["count_sum"],
     "view_untyped_images": ["join_nocase", "nocase_subquery"],
     "view_link_where": ["left_where_link"],
     "view_link_coalesce": ["left_coalesce", "left_is"],
     "view_link_not_in": ["not_in_nulls"],
+    "view_stale_reads": ["count_sum"],
 }
 
 

@@ -4,6 +4,7 @@
 import json
 import os
 import random
+import re
 import subprocess
 import tempfile
 from collections.abc import Iterator, Sequence
@@ -74,11 +75,11 @@ class Runner(NamedTuple):
         results = {line["file"]: line for line in map(json.loads, done.stdout.splitlines())}
         failures = []
         for file, case in zip(files, cases, strict=True):
-            result = results.get(file, {"message": done.stderr})
-            if not result.get("passed"):
-                loads = result.get("test") and "rows: " in str(result.get("message"))
-                kind = "wrong" if loads else "refused"
-                failures.append(Failure(case, kind, str(result.get("message"))))
+            if file not in results:
+                reason = re.search(rf'"{re.escape(file)}:.*', done.stderr)
+                failures.append(Failure(case, "refused", reason[0] if reason else done.stderr))
+            elif not results[file].get("passed"):
+                failures.append(Failure(case, "wrong", str(results[file].get("message"))))
         return failures
 
     def run(self, cases: Sequence[Case]) -> Iterator[Failure]:

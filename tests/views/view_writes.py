@@ -125,4 +125,7 @@ def with_writes(name: str, views: Sequence[View], r: random.Random, steps: int) 
     used = set(re.findall(r"(?:from|join|,)\s+([a-em])\b(?!\.)", text))
     used |= {"b"} if "e" in used else set()
     tables = {table: TABLES[table] for table in sorted(used)}
-    return Case(name, tables, views, Writes(r, list(tables)).steps(steps))
+    writes = Writes(r, list(tables)).steps(steps)
+    if any(view.failing for view in views):  # a test must not end with view errors
+        writes.append([{"sql": f"delete from {table}"} for table in tables])
+    return Case(name, tables, views, writes)
