@@ -64,10 +64,7 @@ end)
 
 FOLD = """
 local function text(key)
-  if type(key) ~= "table" and type(key) ~= "userdata" then return tostring(key) end
-  local parts = ""
-  for i = 1, #key do parts = parts .. "|" .. (key[i] == nil and "?" or tostring(key[i])) end
-  return parts
+  return (string.gsub(tostring(key), "[^%w]", function(c) return "%" .. string.byte(c) .. ";" end))
 end
 local function fold(changes, name, columns, same, put)
   changes:map(function(row, ctx)
