@@ -20,6 +20,7 @@ from tests.views.view_writes import with_writes
 BATCH = 25
 MIN_CHANGING_STEPS = 3
 SHRINK_RUNS = 60
+REFUSAL = re.compile(r"\.lua:\d+: view \w+: ")
 
 
 class Failure(NamedTuple):
@@ -79,7 +80,9 @@ class Runner(NamedTuple):
                 reason = re.search(rf'"{re.escape(file)}:.*', done.stderr)
                 failures.append(Failure(case, "refused", reason[0] if reason else done.stderr))
             elif not results[file].get("passed"):
-                failures.append(Failure(case, "wrong", str(results[file].get("message"))))
+                message = str(results[file].get("message"))
+                kind = "refused" if REFUSAL.search(message) else "wrong"
+                failures.append(Failure(case, kind, message))
         return failures
 
     def run(self, cases: Sequence[Case]) -> Iterator[Failure]:

@@ -321,8 +321,14 @@ shape("typed", "id", "select id, at, price, ok, doc from m where price > 1.5 or 
       converted=("at", "price", "ok", "doc"))
 shape("typed_groups", "k", """select k, sum(price) as total, max(at) as last, count(ok) as n
       from m group by k""", converted=("total", "last"))
-shape("typed_days", "day", "select date(at) as day, count(*) as n from m group by date(at)")
+# A test reads a plain view with the stored integers, so `ordered` converts the times itself.
+DAYS = """select date(cast(at as integer) / 1000, 'unixepoch', '+%d hours') as day, count(*) as n
+      from m group by 1"""
+shape("typed_days", "day", "select date(at) as day, count(*) as n from m group by date(at)",
+      ordered=DAYS % 0)
+shape("typed_plain_view", "day", "select day, count(*) as n from w group by day",
+      View("w", "select date(at) as day from m", materialized=False), ordered=DAYS % 0)
 shape("time_zone", "day", """select date(at, 'Europe/Berlin') as day, count(*) as n from m
-      group by 1""")
+      group by 1""", ordered=DAYS % 1)
 shape("json_extract", "n", "select doc ->> '$.n' as n, count(*) as docs from m group by 1")
 # fmt: on
