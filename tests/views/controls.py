@@ -20,12 +20,12 @@ CONTROLS = {
     "view_miss_deletes": ["cascade"],
     "view_last_image": ["count_sum"],
     "view_keep_log_position": ["count_sum"],
-    "view_groups_equal": ["count_sum"],
-    "view_untyped_images": ["join_nocase", "nocase_subquery"],
+    "view_groups_equal": ["min_max"],
+    "view_untyped_images": ["nocase_filter"],
     "view_link_where": ["left_where_link"],
     "view_link_coalesce": ["left_coalesce", "left_is"],
     "view_link_not_in": ["not_in_nulls"],
-    "view_stale_reads": ["count_sum"],
+    "view_stale_reads": ["filter", "left_anti"],
 }
 
 

@@ -51,6 +51,7 @@ def options() -> argparse.Namespace:
     add("--no-changes", action="store_true", help="do not fold the views' changes()")
     add("--chaos", action="store_true", help="also vary the commits, and crash at each one")
     add("--rebuild", action="store_true", help="end each test with t:rebuild")
+    add("--small-chunks", action="store_true", help="make a refresh's batches and sets tiny")
     add("--shrink", type=int, default=1, help="the number of failures to shrink")
     add("--out", type=Path, default=ROOT / "build/views", help="where failures are saved")
     return parser.parse_args()
@@ -91,6 +92,7 @@ def main() -> int:
     runner = Runner(
         folds=not o.no_changes,
         flags=["--chaos"] if o.chaos else [],
+        switches="view_small_chunks" if o.small_chunks else "",
         ending="  t:rebuild()\n" if o.rebuild else "",
     )
     failures = list(runner.run(cases))

@@ -54,6 +54,13 @@ from "writes" :map(function(w, ctx)
   if w.put then ctx.db[w.put]:put(w.row) end
   if w.delete then ctx.db[w.delete]:delete(w.key) end
   if w.read then
+    for _, name in ipairs(by_id) do
+      for id = 1, 6 do
+        local found = ctx.db[name]:get(id) and 1 or 0
+        local rows = ctx.db:sql("select id from " .. name .. "_plain where id = :id", { id = id })
+        if found ~= #rows then report(ctx, "stale get within a step: " .. name) end
+      end
+    end
     for _, sql in ipairs(differences) do
       if #ctx.db:sql(sql) > 0 then report(ctx, "stale read within a step: " .. sql) end
     end
@@ -246,6 +253,8 @@ class JobText:
         text += "".join(f'table "{t}" [[ {c} ]]\n' for t, c in self.case.tables.items())
         text += "".join(map(_declaration, self.case.views)) if views else ""
         reads = self.differences() if views and self.reads else []
+        by_id = [v.name for v in self.case.checked() if reads and v.key == ("id",)]
+        text += f"local by_id = {lua(by_id)}\n"
         text += f"local differences = {lua(reads)}\n" + WRITER
         if views and self.folds:
             text += FOLD + "".join(_fold(v, self.columns[v.name]) for v in self.case.checked())
