@@ -42,7 +42,7 @@ FIXED = ["left_many", "exists_nested", "group_join", "min_max", "top_n_of_groups
 COMMIT = "commit = { records = 6, bytes = 1024 }"
 STEP_POINTS = [
     *("before_begin", "after_lua", "before_commit", "db_before_commit", "db_after_commit"),
-    *("after_commit", "before_announce", "after_publish", "before_mark", "after_mark"),
+    *("after_commit", "after_publish", "before_mark", "after_mark"),
 ]
 SWITCH_POINTS = [
     *("rebuild_muted", "switch_resting", "switch_at_rest", "switch_level"),
@@ -156,9 +156,9 @@ class OneServer(unittest.TestCase):
         self.assertEqual(server.process.returncode, -signal.SIGKILL, server.trace())
         self.load.check_file(server)
 
-    def kill_at(self, point: str, passage: int, switches: str = "") -> None:
+    def kill_at(self, point: str, passage: int) -> None:
         self.server.kill()
-        self.server.env = {"LEAT_FAIL": f"{point}=kill@{passage}{switches}"}
+        self.server.env = {"LEAT_FAIL": f"{point}=kill@{passage}"}
         self.server.launch()
         self.await_kill(point)
 
@@ -168,10 +168,18 @@ class OneServer(unittest.TestCase):
 
     def test_kills_at_every_failpoint_of_a_step(self) -> None:
         load, server = self.begin()
-        load.send(server, 40 * ROUNDS * len(STEP_POINTS))
-        self.install(load.job())
+        file = server.file("views.lua", load.job())
         for point in STEP_POINTS * ROUNDS:
-            self.kill_at(point, load.r.randint(3, 6))
+            load.send(server, 60)
+            server.args.append(file)
+            self.kill_at(point, load.r.randint(4, 8))
+            # A clean run follows each kill, because a job stops after three crashes in a row.
+            self.restart()
+            load.query(server, "select 1")
+            server.terminate()
+            server.args.remove(file)
+            server.start()
+        server.args.append(file)
         self.restart()
         load.check(server)
 

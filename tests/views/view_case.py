@@ -55,10 +55,11 @@ from "writes" :map(function(w, ctx)
   if w.delete then ctx.db[w.delete]:delete(w.key) end
   if w.read then
     for _, name in ipairs(by_id) do
+      local found = {}
+      for id = 1, 6 do found[id] = ctx.db[name]:get(id) and 1 or 0 end
       for id = 1, 6 do
-        local found = ctx.db[name]:get(id) and 1 or 0
         local rows = ctx.db:sql("select id from " .. name .. "_plain where id = :id", { id = id })
-        if found ~= #rows then report(ctx, "stale get within a step: " .. name) end
+        if found[id] ~= #rows then report(ctx, "stale get within a step: " .. name) end
       end
     end
     for _, sql in ipairs(differences) do
