@@ -147,6 +147,7 @@ check-long: crash
 	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/sinks/postgres_writes.py
 	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/sinks/routed_topics.py
 	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/sinks/outbox_layouts.py
+	@tests/views/long
 	@tests/crash/long
 	@tests/external/long
 	@tests/cluster/long

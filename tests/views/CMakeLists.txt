@@ -6,3 +6,4 @@ leat_outside_test(views_differential ${differential} --shapes --tpch --views 100
 leat_outside_test(views_controls tests/views/controls.py TIER crash)
 leat_outside_test(views_server_faults tests/views/server_faults.py TIER crash)
 leat_outside_test(views_small_chunks ${differential} --shapes --seed 2 --small-chunks TIER crash)
+leat_outside_test(views_refusals tests/views/refusals.py TIER crash)

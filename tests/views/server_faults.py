@@ -105,7 +105,7 @@ class Workload:
     def folded(self, server: Server, view: View, strict: bool) -> Counter[tuple[Any, ...]]:
         rows: dict[str, tuple[Any, ...]] = {}
         for record in server.consume(view.name, "--json"):
-            key, value = json.dumps(record["key"]), record["value"]
+            key, value = json.dumps(record.get("key_base64") or record["key"]), record["value"]
             row = value and tuple(value.get(column) for column in self.text.columns[view.name])
             assert not strict or row != rows.get(key), f"{view.name}: changes nothing: {record}"
             if row is None:
