@@ -252,11 +252,12 @@ class JobText:
     def job(self, views: bool = True, settings: str = "version = 1") -> str:
         text = f'job "views" {{ {settings}, errors = {{ park = "record", retry = {{}} }} }}\n'
         text += "".join(f'table "{t}" [[ {c} ]]\n' for t, c in self.case.tables.items())
-        text += "".join(map(_declaration, self.case.views)) if views else ""
         reads = self.differences() if views and self.reads else []
         by_id = [v.name for v in self.case.checked() if reads and v.key == ("id",)]
         text += f"local by_id = {lua(by_id)}\n"
         text += f"local differences = {lua(reads)}\n" + WRITER
+        # New locals above the writer would change its bytecode, and so its fingerprint.
+        text += "".join(map(_declaration, self.case.views)) if views else ""
         if views and self.folds:
             text += FOLD + "".join(_fold(v, self.columns[v.name]) for v in self.case.checked())
         return text
@@ -273,7 +274,7 @@ class JobText:
         if case.filled:
             text += f"  run(t, 1, {case.filled}, {{}})\n"
             text += '  t:upgrade("with_views.lua", { from_now = true })\n'
-        text += "  for _, sql in ipairs(checks) do t:rows(sql, {}) end\n"
+            text += "  for _, sql in ipairs(checks) do t:rows(sql, {}) end\n"
         return text + f"  run(t, {case.filled + 1}, #steps, checks)\n{ending}end)\n"
 
     def write(self, directory: Path, ending: str = "") -> Path:

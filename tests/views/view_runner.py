@@ -20,7 +20,7 @@ from tests.views.view_writes import with_writes
 BATCH = 25
 MIN_CHANGING_STEPS = 3
 SHRINK_RUNS = 60
-REFUSAL = re.compile(r"\.lua:\d+: view \w+: ")
+REFUSAL = re.compile(r"\.lua:\d+: view \w+: (?!.*(differs from|cannot be compared))")
 
 
 class Failure(NamedTuple):
