@@ -43,5 +43,6 @@ end)
 test("columns have the types of their expressions", function(t)
   fill(t)
   t:query("doc", {}, { { total = "3.75", latest = 1767225600000, tag = "b" } })
-  t:rows("select * from numbers where id = 1", { { id = 1, matches = 1, size = 12, negated = -12 } })
+  t:rows("select * from numbers where id = 1",
+    { { id = 1, matches = 1, size = 12, negated = -12 } })
 end)

@@ -61,14 +61,14 @@ def _materialize(job, table, rows, r):
     name, key, n = f"mv{table.var}", table.key, r.choice(numbers)
     full_scan = r.random() < 0.3 or None
     link = f"b.[{key}] between a.[{key}] and a.[{key}]" if full_scan else f"b.[{key}] = a.[{key}]"
-    sql = (f"select a.[{key}] as [{key}], max(b.[{n}]) as high, count(*) as pairs "
+    sql = (f"select a.[{key}] as [{key}], max(b.[{n}]) as high, count(*) as joined "
            f"from {table.var} a join {table.var} b on {link} group by a.[{key}]")
     options = {"materialized": True, "key": key, "full_scan": full_scan}
     options = job.settings("view", options | {"index": r.choice((None, ["high"]))})
     job.lines.append(f'local {name} = view "{name}" [=[ {sql} ]=] {to_lua(options)}')
     if rows is not None:
-        rows = [{key: row[key], "high": row[n], "pairs": 1} for row in rows]
-    columns = {key: table.fields[key], "high": "int?", "pairs": "int"}
+        rows = [{key: row[key], "high": row[n], "joined": 1} for row in rows]
+    columns = {key: table.fields[key], "high": "int?", "joined": "int"}
     own = key if key in ("k", "key") else None
     job.outputs.append(Output(name, "table", rows, columns, key_column=own))
     if not job.avro:
