@@ -221,6 +221,13 @@ class OneServer(unittest.TestCase):
 
 
 class Failover(ClusterJobCase):
+    def await_job(self, node: Server) -> None:
+        def runs() -> bool:
+            jobs = node.get("/status").json.get("jobs", [])
+            return any(job["state"] == "running" for job in jobs)
+
+        self.until("the job runs", runs)
+
     @unittest.skipUnless(LONG, "set LEAT_LONG=1")
     def test_the_leader_is_killed_while_it_reads(self) -> None:
         load = Workload()
@@ -229,7 +236,7 @@ class Failover(ClusterJobCase):
             leader = self.cluster.in_sync()
             self.succeed(leader, "GET", "/v1/topics/writes")
             load.send(leader, 60)
-            self.succeed(leader, "GET", "/healthz/jobs")
+            self.await_job(leader)
             load.query(leader, "select 1")
             for node in self.cluster.followers():
                 copies = Path(node.data, "jobs", "views")
@@ -237,8 +244,7 @@ class Failover(ClusterJobCase):
             load.send(leader, 300)
             leader.kill()
             load.check_file(leader)
-            successor = self.cluster.leader()
-            self.succeed(successor, "GET", "/healthz/jobs")
+            self.await_job(self.cluster.leader())
             leader.start()
             load.check(self.cluster.in_sync())
 
