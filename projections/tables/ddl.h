@@ -73,9 +73,6 @@ struct ddl {
     // The materialized views, each after those that it reads (views/compile/view_compile.h).
     struct view_compiled *materialized;
     int n_materialized;
-    // The tables of all their stages as they are stored, in the order of refresh, follow the plan's
-    // tables in `tables`. The last stage of a view has the view's name.
-    int n_stage_tables;
 };
 
 // Makes all of the plan's tables, indexes and views in `scratch`, an empty database in memory, and

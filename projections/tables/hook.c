@@ -39,11 +39,6 @@ struct value hook_value(sqlite3_value *v, struct arena *a)
     }
 }
 
-static int n_hooked(const struct jobfile *jf)
-{
-    return jf->ddl.n_tables + jf->ddl.n_stage_tables;
-}
-
 static void before_update(void *arg, sqlite3 *h, int op, const char *db, const char *name,
                           sqlite3_int64 from, sqlite3_int64 to)
 {
@@ -51,7 +46,7 @@ static void before_update(void *arg, sqlite3 *h, int op, const char *db, const c
 
     if (strcmp(db, "main") != 0)
         return;
-    for (int i = 0; i < n_hooked(jf); i++) {
+    for (int i = 0; i < jf->ddl.n_tables; i++) {
         struct hook_table *t = &jf->hooked[i];
         if (t->defaults == NULL || strcmp(jf->ddl.tables[i].name, name) != 0)
             continue;
@@ -60,8 +55,7 @@ static void before_update(void *arg, sqlite3 *h, int op, const char *db, const c
         for (int k = 0; k < HOOK_READERS; k++)
             if (t->notes[k] != NULL)
                 t->notes[k](jf, h, op, i);
-        if (jf->ddl.tables[i].view == NULL) // a materialized view is also among the stage tables
-            return;
+        return;
     }
 }
 
@@ -129,7 +123,7 @@ int hook_old(const struct jobfile *jf, sqlite3 *h, int table, int i, int place, 
 void hook_watch(struct jobfile *jf, int table, enum hook_reader reader, hook_note_cb note)
 {
     if (jf->hooked == NULL) {
-        jf->hooked = heap_zalloc((size_t)n_hooked(jf) * sizeof *jf->hooked);
+        jf->hooked = heap_zalloc((size_t)jf->ddl.n_tables * sizeof *jf->hooked);
         jf->not_there = not_there(jf);
         (void)sqlite3_preupdate_hook(db_handle(jf->db), before_update, jf);
     }
@@ -149,7 +143,7 @@ void hook_unwatch(struct jobfile *jf, enum hook_reader reader)
 {
     bool watched = false;
 
-    for (int t = 0; jf->hooked != NULL && t < n_hooked(jf); t++) {
+    for (int t = 0; jf->hooked != NULL && t < jf->ddl.n_tables; t++) {
         jf->hooked[t].notes[reader] = NULL;
         for (int k = 0; k < HOOK_READERS; k++)
             watched = watched || jf->hooked[t].notes[k] != NULL;
@@ -162,7 +156,7 @@ void hook_unload(struct jobfile *jf)
 {
     if (jf->hooked != NULL)
         (void)sqlite3_preupdate_hook(db_handle(jf->db), NULL, NULL);
-    for (int t = 0; jf->hooked != NULL && t < n_hooked(jf); t++) {
+    for (int t = 0; jf->hooked != NULL && t < jf->ddl.n_tables; t++) {
         for (int i = 0; jf->hooked[t].defaults != NULL && i < jf->ddl.tables[t].n_columns; i++)
             sqlite3_value_free(jf->hooked[t].defaults[i]);
         heap_free(jf->hooked[t].defaults);

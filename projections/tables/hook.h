@@ -28,7 +28,6 @@ enum hook_reader {
 // must not run a statement on the connection, other than a read by primary key.
 typedef void (*hook_note_cb)(struct jobfile *jf, struct sqlite3 *h, int op, int table);
 
-// `table` is an index into ddl.tables, and may be that of a stage table.
 void hook_watch(struct jobfile *jf, int table, enum hook_reader reader, hook_note_cb note);
 // Ends a reader's watch of all tables, and removes the hook if no reader is left.
 void hook_unwatch(struct jobfile *jf, enum hook_reader reader);

@@ -436,13 +436,17 @@ void view_changes_end_step(struct jobfile *jf, bool committed)
 static int delete_unread(struct jobfile *jf, struct err *e)
 {
     struct buf sql = BUF_EMPTY;
+    int64_t last = 0;
+    int rc = db_query_int(jf->db, "SELECT coalesce(max(id), 0) FROM _leat_view_changes", &last, e);
 
+    if (rc < 0 || (last == 0 && jf->ddl.n_materialized == 0))
+        return rc;
     buf_append_str(&sql, "DELETE FROM _leat_view_changes WHERE view NOT IN (''");
     for (int i = 0; i < jf->plan->n_tables; i++)
         if (view_changes_are_read(jf, i)) // a name has only letters, digits and _
             buf_printf(&sql, ", '%s'", jf->plan->tables[i].name);
     buf_append_str(&sql, ")");
-    int rc = db_exec(jf->db, buf_cstr(&sql), e);
+    rc = db_exec(jf->db, buf_cstr(&sql), e);
     buf_deinit(&sql);
     return rc == 0 ? trim_handover(jf, e) : rc;
 }
