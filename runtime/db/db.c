@@ -191,6 +191,10 @@ static int set_common(struct db *db, const struct db_options *o, struct err *e)
     (void)sqlite3_db_config(db->h, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0, NULL);
     (void)sqlite3_db_config(db->h, SQLITE_DBCONFIG_DQS_DML, 0, NULL);
     (void)sqlite3_db_config(db->h, SQLITE_DBCONFIG_DQS_DDL, 0, NULL);
+    // SQLite 3.40 reads a generated column as NULL in the unmatched rows of a right or full join if
+    // it takes the value from an index. This is the flag SQLITE_IndexedExpr of that version.
+    if (sqlite3_libversion_number() / 1000 == 3040)
+        (void)sqlite3_test_control(SQLITE_TESTCTRL_OPTIMIZATIONS, db->h, 0x01000000U);
     if (o->mode == DB_READER || o->no_final_checkpoint)
         (void)sqlite3_db_config(db->h, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     // Distributions build SQLite so that it writes zeros over every page that rows have left: twice

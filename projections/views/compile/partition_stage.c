@@ -292,14 +292,21 @@ static const char *order_list(struct partitioning *w, const struct sql_order_ter
     return list;
 }
 
+// Returns the order within a partition, without repeated terms. SQLite 3.40 finds no rows for
+// (a, b) IN (SELECT ...) through an index that has a column twice.
 static const char *top_order(struct partitioning *w)
 {
     const struct sql_over *over = w->calls.exprs[0]->over;
     struct planner_terms terms = {0};
 
-    for (int i = 0; i < over->n_order; i++)
-        if (!contains(w->keys, w->n_keys, over->order[i].expr))
+    for (int i = 0; i < over->n_order; i++) {
+        bool repeats = contains(w->keys, w->n_keys, over->order[i].expr);
+
+        for (int k = 0; k < i; k++)
+            repeats = repeats || sql_expr_equal(over->order[k].expr, over->order[i].expr);
+        if (!repeats)
             PLANNER_APPEND(w->planner, terms.items, terms.n, over->order[i]);
+    }
     return order_list(w, terms.items, terms.n);
 }
 
