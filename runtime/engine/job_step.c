@@ -468,8 +468,9 @@ static int transaction(struct job *j, bool *worked, struct err *e)
     if (rc != 0)
         return fail(j, phase, rc, e);
     if (j->store->views != NULL && !j->mode.dictates_steps && j->step_records > 0)
-        j->timing.refresh_cap = step_refresh_cap(j->timing.refresh_cap, j->step_records,
-                                                 j->timing.refresh_ms, j->plan->commit.every_ms);
+        j->timing.refresh_cap =
+            step_refresh_cap(j->timing.refresh_cap, j->step_records, j->timing.refresh_ms,
+                             step_collect_ms(j->plan->commit.every_ms, j->timing.write_ms));
     if (j->mode.dictates_steps) // a replay's topics are not real, so they open at once
         rc = outputs_open(&j->run.out, j->config.publisher, e);
     else if (j->mode.take_outputs == NULL && routed_topics_request(&j->run.out))

@@ -129,7 +129,9 @@ class Model:
         self.db = sqlite3.connect(":memory:", isolation_level=None)
         self.db.execute("pragma foreign_keys = on")
         for name, columns in case.tables.items():
-            self.db.execute(f"create table {name} ({columns})")
+            # As in leat. It decides which of two violated constraints an upsert acts on.
+            storage = "" if "integer primary key" in columns else " without rowid"
+            self.db.execute(f"create table {name} ({columns}){storage}")
         for view in case.views:
             self.db.execute(f"create view {view.name} as {view.ordered or view.sql}")
 

@@ -196,7 +196,8 @@ shape("top_n_of_groups", "g place", """select * from (select g, k, sum(x) as sol
       over (partition by g order by sum(x) desc, k) as place from c group by g, k)
       where place <= 2""")
 shape("limit", "id", "select id, x from a order by x desc, id limit 3")
-shape("limit_repeated_term", "id n", "select id, n from c order by id desc, id, n limit 3")
+shape("limit_repeated_term", "id other n", """select b.id, c.id as other, c.n from b
+      join c on b.x = c.n order by b.id desc, b.id, c.id, c.n limit 4""")
 shape("full_join_on_generated", "y", """select distinct iif(e.x > 1, e.twice, null) as y
       from a full join e on a.g = e.twice""")
 shape("limit_ties", "id", "select id, x from a order by x limit 2",

@@ -80,12 +80,14 @@ class Writes:
         change = self.equalities(table, r.sample(others, r.choice((1, 1, 2))), ", ")
         whole = ", ".join(f"{c} = excluded.{c}" for c in others)
         low = r.choice(IDS)
+        # Which of several rows gets a unique value would depend on the query plan.
+        several = one if "id = " in change else f"k >= {low}"
         forms = [
             (5, self.insert(table, "insert or ignore")),
             (4, f"{self.insert(table, 'insert')} on conflict do update set {whole}"),
             (2, f"{self.insert(table, 'insert')} on conflict do update set {change}"),
             (5, f"update or ignore {table} set {change} where {one}"),
-            (1, f"update or ignore {table} set {change} where k >= {low}"),
+            (1, f"update or ignore {table} set {change} where {several}"),
             (1, f"update or ignore {table} set {self.equalities(table, key, ', ')} where {one}"),
             (2, f"delete from {table} where {one}"),
             (0.5, f"delete from {table} where id between {low} and {low + 2}"),
