@@ -277,8 +277,8 @@ static const struct system_column view_errors[] = {
     {"view", "TEXT", "NOT NULL", "The name of the materialized view."},
     {"stage", "TEXT", "NOT NULL", "The table of the stage that failed, as in `leat explain`."},
     {"key", "TEXT", "NOT NULL", "The key of the input row, group or partition, as a JSON array."},
-    {"message", "TEXT", "NOT NULL", "The message of the error."},
     {"unit", "BLOB", "NOT NULL", "The same key in an internal encoding."},
+    {"message", "TEXT", "NOT NULL", "The message of the error."},
 };
 
 static const struct system_column view_changes[] = {

@@ -15,12 +15,6 @@ struct db;
 struct jobfile;
 struct view_refresh;
 
-// The units that fail on data. `stage` is the stage's table, `key` the unit as a JSON array, and
-// `unit` the same for the refresh: the number of the pass and the packed values.
-#define VIEW_ERRORS_CREATE                                                                         \
-    "CREATE TABLE _leat_view_errors (view TEXT NOT NULL, stage TEXT NOT NULL, key TEXT NOT NULL,"  \
-    " message TEXT NOT NULL, unit BLOB NOT NULL, PRIMARY KEY (stage, unit)) STRICT, WITHOUT ROWID"
-
 // The work on one stage since the file was opened, including steps that were rolled back.
 struct view_stage_counts {
     int64_t refreshes;    // refreshes in which an input had changed

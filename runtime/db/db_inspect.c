@@ -38,15 +38,46 @@ int db_inspect_open(struct db **out, const char *path, struct err *e)
     return rc;
 }
 
+// Checks the report "NULL value in TABLE.COLUMN". SQLite 3.40 makes it for every row of an intact
+// WITHOUT ROWID table whose last column is in the primary key. Returns 1 if it is false.
+static int is_false_null(struct db *db, const char *report, struct arena *a, struct err *e)
+{
+    static const char prefix[] = "NULL value in ";
+    const char *dot = strchr(report, '.');
+
+    if (strncmp(report, prefix, strlen(prefix)) != 0 || dot == NULL)
+        return 0;
+    const char *table = report + strlen(prefix);
+    const char *sql = arena_printf(a, "SELECT 1 FROM %s WHERE typeof(%s) = 'null'",
+                                   db_quoted(arena_printf(a, "%.*s", (int)(dot - table), table), a),
+                                   db_quoted(dot + 1, a));
+    int rc = db_query_exists(db, sql, NULL, e);
+    return rc < 0 ? rc : rc == 0;
+}
+
 int db_inspect_integrity(struct db *db, struct err *e)
 {
+    struct buf dismissed = BUF_EMPTY; // the false reports, each between two newlines
+    struct arena a;
     struct db_stmt *s;
-    int rc = db_query_first(db, "PRAGMA integrity_check(1)", NULL, &s, e);
+    int rc = db_query_first(db, "PRAGMA integrity_check(2000000000)", NULL, &s, e);
 
-    if (rc == 1 && !bytes_eq_str(db_column_text(s, 0), "ok")) {
+    arena_init(&a);
+    while (rc == 1 && !bytes_eq_str(db_column_text(s, 0), "ok")) {
         const char *text = (const char *)db_column_text(s, 0).p, *heading = strchr(text, '\n');
-        rc = err_set(e, LEAT_ECORRUPT, "%s", heading != NULL ? heading + 1 : text);
+        const char *line = arena_printf(&a, "\n%s\n", text);
+
+        if (strstr(buf_cstr(&dismissed), line) == NULL && (rc = is_false_null(db, text, &a, e)) > 0)
+            buf_append_str(&dismissed, line);
+        text = heading != NULL ? heading + 1 : text;
+        if (rc == 0)
+            rc = err_set(e, LEAT_ECORRUPT, "%.*s", (int)strcspn(text, "\n"), text);
+        if (rc > 0)
+            rc = db_next(s, e);
+        arena_reset(&a);
     }
+    arena_deinit(&a);
+    buf_deinit(&dismissed);
     db_stmt_free(s);
     return rc < 0 ? rc : 0;
 }

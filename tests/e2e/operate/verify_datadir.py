@@ -4,10 +4,12 @@
 
 import json
 import re
+import sqlite3
 import sys
 import tarfile
 import tempfile
 import unittest
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -64,6 +66,17 @@ class Verify(unittest.TestCase):
                 before = contents(data)
                 self.assertIn("is sound", leat("verify", data, "--records").out)
                 self.assertEqual(contents(data), before)
+
+    def test_a_null_is_reported_only_if_it_is_there(self):
+        [data] = self.golden(ROOT / "tests/golden/data/format-2.tar.gz")
+        with closing(sqlite3.connect(next(data.glob("jobs/*/*.db")))) as db:
+            db.executescript("""
+                create table key_last (a text not null, b text, k text primary key) without rowid;
+                insert into key_last values ('x', null, '1'), ('y', 'z', '2')""")
+            self.assertIn("is sound", leat("verify", data).out)
+            db.executescript("""pragma writable_schema = on; update sqlite_schema
+                set sql = replace(sql, 'b text', 'b text not null') where name = 'key_last'""")
+            self.assertIn("NULL value in key_last.b", leat("verify", data, code=1).out)
 
     def test_databases_and_directories(self) -> None:
         [data] = self.golden(ROOT / "tests/golden/data/format-2.tar.gz")
