@@ -142,6 +142,7 @@ static void put_job(struct http_call *c, struct hosted_job *j, struct report *r)
         r->db != NULL && p->n_views > 0 ? reader_pool_borrow(&j->readers, &e) : NULL;
     report_schema(r, p, reader, out);
     job_graph_json(p, &c->arena, out);
+    json_put_bool(out, "sql", server_settings(api_server(c))->options.sql);
     if (reader != NULL)
         reader_pool_release(&j->readers, reader);
 }

@@ -9,7 +9,7 @@ import { at, button, clock, command, copyable, download, empty, entries, field, 
 import { editor } from "../parts/editor.js";
 import { browse, declaration, forEditing, guessType, PAGE_ROWS, parameters } from "../parts/sql.js";
 
-// Runs one query at a time, once or live, and renders its rows as a table or a plot.
+// Runs one query at a time, once or live, and renders its rows.
 
 const fetchRows = ({ address, body }, options) =>
     request(body ? "POST" : "GET", address, body, options);
@@ -39,7 +39,7 @@ function once(query, show, signal) {
     }, (error) => show(error.code === "no-row" ? { rows: [], position: null } : { error }));
 }
 
-// Returns a function from a query to its current result, which is a new object after each change.
+// Returns a function from a query to its result, a new object after each change.
 // Old rows remain until new ones arrive, unless `subject` changes.
 function queryRunner(page) {
     let lastKey, scope, result = {};
@@ -124,8 +124,9 @@ function listOf(text) {
     }
 }
 
-// Returns URL parameters: a table, newest first.
+// Returns the URL parameters of a query or table.
 function newest({ name, columns, key }) {
+    if (!key) return { query: name };
     const by = timeColumn(columns, key)?.name ?? key[0];
     return { table: name, sort: by && "-" + by };
 }
@@ -133,7 +134,7 @@ function newest({ name, columns, key }) {
 function contents({ query }, job) {
     const group = (title, kind, items) => items[0] && h("div", h("h2.dim", title),
         items.map((t) => [
-            link(url("", t.key ? newest(t) : { query: t.name }),
+            link(url("", newest(t)),
                 { "aria-current": query[kind] === t.name && "page" }, t.name),
             h("dl.minor", (t.columns ?? t.params).map((c) =>
                 h("div", h("dt", t.params && ":", c.name), h("dd", c.type))))]));
@@ -262,8 +263,8 @@ function resultView(page, kind, req, result) {
 
 function content(state, job) {
     const { page } = state, { query } = page, wanted = query.table ?? query.query;
-    if (!wanted && !query.sql && !page.hash && job.schema[0])
-        return page.set(newest(job.schema[0]));
+    const [first] = job.sql ? job.schema : job.queries;
+    if (!wanted && !query.sql && !page.hash && first) return page.set(newest(first));
     const found = (query.table ? job.schema : job.queries).find(({ name }) => name === wanted);
     const kind = !wanted ? statement(state, job)
         : found ? (query.table ? tableRows : named)(state, found, job)
