@@ -41,11 +41,12 @@ FIXED = ["left_many", "exists_nested", "group_join", "min_max", "top_n_of_groups
 # With so few bytes, some changes are stored and then published by later steps.
 COMMIT = "commit = { records = 6, bytes = 1024 }"
 STEP_POINTS = [
-    *("before_begin", "after_lua", "before_commit", "db_before_commit", "db_after_commit"),
-    *("after_commit", "after_publish", "before_mark", "after_mark"),
+    *("before_begin", "after_lua", "before_refresh", "before_commit", "db_before_commit"),
+    *("db_after_commit", "after_commit", "after_publish", "before_mark", "after_mark"),
 ]
 SWITCH_POINTS = [
     *("rebuild_muted", "switch_resting", "switch_at_rest", "switch_level"),
+    *("switch_copied", "roles_written", "roles_renamed"),
     *("switch_stored", "switch_ended", "switch_started"),
 ]
 
@@ -203,7 +204,7 @@ class OneServer(unittest.TestCase):
         load.send(server, 60)
         for version, point in enumerate(points, 2):
             self.install(load.job(version - 1, carry=False))
-            self.restart(f"{point}=kill")
+            self.restart(f"{point}=kill" + (f"#runs{version}" if "roles" in point else ""))
             load.send(server, 30)
             load.query(server, "select 1")
             self.install(load.job(version, carry=point == "carry_stage"))
