@@ -55,12 +55,13 @@ static int is_false_null(struct db *db, const char *report, struct arena *a, str
     return rc < 0 ? rc : rc == 0;
 }
 
-int db_inspect_integrity(struct db *db, struct err *e)
+// Runs an integrity check. Returns 1 if it has made only false reports, and 0 if it has made none.
+static int run_check(struct db *db, const char *pragma, struct err *e)
 {
     struct buf dismissed = BUF_EMPTY; // the false reports, each between two newlines
     struct arena a;
     struct db_stmt *s;
-    int rc = db_query_first(db, "PRAGMA integrity_check(2000000000)", NULL, &s, e);
+    int rc = db_query_first(db, pragma, NULL, &s, e);
 
     arena_init(&a);
     while (rc == 1 && !bytes_eq_str(db_column_text(s, 0), "ok")) {
@@ -76,8 +77,18 @@ int db_inspect_integrity(struct db *db, struct err *e)
             rc = db_next(s, e);
         arena_reset(&a);
     }
+    rc = rc < 0 ? rc : dismissed.n > 0;
     arena_deinit(&a);
     buf_deinit(&dismissed);
     db_stmt_free(s);
+    return rc;
+}
+
+int db_inspect_integrity(struct db *db, struct err *e)
+{
+    int rc = run_check(db, "PRAGMA integrity_check(1)", e);
+
+    if (rc == 1) // the false report may hide a true one
+        rc = run_check(db, "PRAGMA integrity_check(2000000000)", e);
     return rc < 0 ? rc : 0;
 }
