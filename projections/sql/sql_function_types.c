@@ -228,7 +228,7 @@ static void as_json(struct typer *t, struct sql_item *x)
     bool truth = x->kind == KIND_BOOL;
 
     sql_to_display(t, x);
-    // SQLite forgets that a text is JSON when it passes through a table or a subquery.
+    // SQLite forgets that a string is JSON when it passes through a table or a subquery.
     if (truth || (t->json && x->kind == KIND_JSON))
         typer_wrap(t, x, "json(", ")");
 }

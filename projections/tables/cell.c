@@ -442,19 +442,11 @@ struct value cell_stored(struct db_stmt *s, int i)
 
 static struct value read_stored(struct db_stmt *s, int i, struct arena *a)
 {
-    switch (db_column_type(s, i)) {
-    case DB_INT:
-        return value_int(db_column_int(s, i));
-    case DB_DOUBLE:
-        return value_float(db_column_double(s, i));
-    case DB_TEXT:
-        return value_text(arena_copy(a, db_column_text(s, i)));
-    case DB_BLOB:
-        return (struct value){.type = VALUE_BYTES, .s = arena_copy(a, db_column_blob(s, i))};
-    case DB_NULL:
-        break;
-    }
-    return VALUE_OF_NULL;
+    struct value v = cell_stored(s, i);
+
+    if (v.type == VALUE_TEXT || v.type == VALUE_BYTES)
+        v.s = arena_copy(a, v.s);
+    return v;
 }
 
 struct value cell_of_micros(int64_t micros, struct arena *a)

@@ -4,7 +4,7 @@
 // that opens the file, or nothing.
 //
 //   same        nothing to do
-//   in place    columns added, views and indexes made anew (view_upgrade.h)
+//   in place    columns added, views and indexes recreated (view_upgrade.h)
 //   from now    nothing in the file
 //   removed     refused, or with `drop`: the rows go; the tables of operators go in the first step,
 //               when it is known which of them are still opened

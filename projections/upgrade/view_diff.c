@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
+// An upgrade copies a changed view's old rows, in order to publish the difference.
+//
 // The copy exists only inside the upgrade's transaction, and describes itself: its rows of
 // _leat_columns have the old types, and its index has the old key. Keys are matched by position.
 #include "projections/upgrade/view_diff.h"

@@ -72,7 +72,6 @@ int view_maintenance_open(struct jobfile *jf, struct err *e)
 void view_maintenance_unload(struct jobfile *jf)
 {
     view_refresh_close(jf->refresh);
-    jf->refresh = NULL;
     view_changes_unload(jf);
     view_deltas_close(jf);
 }

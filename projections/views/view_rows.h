@@ -14,7 +14,7 @@
 // A value as SQLite stores it. A row is an array of cells.
 struct view_cell {
     uint32_t type; // SQLITE_INTEGER, SQLITE_FLOAT, SQLITE_TEXT, SQLITE_BLOB or SQLITE_NULL
-    uint32_t n;    // the length of a text or blob
+    uint32_t n;    // the length of a string or blob
     union {
         int64_t i;
         double f;

@@ -7,7 +7,7 @@
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
 
-#define JSON_SUBTYPE 'J' // how SQLite's functions mark a text as JSON
+#define JSON_SUBTYPE 'J' // how SQLite's functions mark a string as JSON
 
 // Newer versions of SQLite require these flags of functions that use subtypes.
 #ifdef SQLITE_RESULT_SUBTYPE

@@ -9,7 +9,7 @@
 
 // Registers the VIEW_FN_JSON_* and VIEW_FN_CONCAT* functions of view_stage.h.
 int view_sorted_aggregates_install(struct db *db, struct err *e) LEAT_CHECKED;
-// Appends a text as a JSON string, escaped as SQLite does it.
+// Appends a string as JSON, escaped as SQLite does it.
 void view_append_json_string(struct buf *out, struct bytes text);
 
 #endif

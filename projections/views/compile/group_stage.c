@@ -1,4 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
+//
+// Compiles GROUP BY over one table into a stage. Counts and sums are running totals, min and max
+// are read from an index, and any other aggregate reads its group again.
 #include "projections/views/compile/group_stage.h"
 
 #include "projections/views/view_group.h"

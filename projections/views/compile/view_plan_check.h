@@ -8,7 +8,7 @@
 #include "projections/views/compile/row_stage.h"
 
 // Prepares the statements of `s`, whose table and indexes must exist in `scratch`. Returns
-// LEAT_ELOAD if SQLite rejects one, or if one scans a table although `full_scan` is not set. Tables
+// LEAT_ELOAD if SQLite rejects one, or if a row stage scans a table without `full_scan`. Tables
 // with at most one row according to `facts` may be scanned.
 int view_plan_check(struct db *scratch, struct view_stage *s, const struct row_facts *facts,
                     bool full_scan, struct err *e) LEAT_CHECKED;
