@@ -106,7 +106,7 @@ def main() -> int:
         + f"; {sum(len(case.steps) for case in cases)} steps"
         + f", {used.ru_utime + used.ru_stime:.1f} CPU seconds in leat"
     )
-    return 1 if failures or not cases else 0
+    return 1 if failures or kinds.total() == len(cases) else 0
 
 
 if __name__ == "__main__":

@@ -87,7 +87,7 @@ def main() -> int:
             )
             message = " ".join((done.stdout + done.stderr).split())
             located = "job.lua:6: view v: " in message or "job.lua:5: view plain: " in message
-            if done.returncode == 0 or expected not in message or not located:
+            if done.returncode != 1 or expected not in message or not located:
                 print(f"{sql}\n  expected: {expected}\n  got: {message}")
                 failures += 1
     print(f"{len(CASES) - failures} of {len(CASES)} refusals are as expected")

@@ -180,6 +180,20 @@ class WithServer(unittest.TestCase):
         self.command("rollback", "shop", "--accept")
         self.assertEqual(self.stock()[len(before) + 2:], [("e", 2), ("c", 1), ("d", 9)])
 
+    def test_control_without_the_handover_the_difference_is_not_published(self):
+        self.given(STOCK)
+        self.send("items", {"id": "c", "shop": "s", "qty": 1}, {"id": "d", "shop": "s", "qty": 9})
+        before = self.stock()
+        self.server.terminate()
+        self.server.file("shop.lua", 'job "shop" { version = 2 }'
+                         + TABLES.replace('"items" :into', '"items" ' + CORRECTION + ':into')
+                         + STOCK)
+        self.server.env = {"LEAT_FAIL": "view_no_handover"}
+        self.server.start()
+        self.command("switch", "shop", "--accept")
+        self.assertEqual(self.rows("select qty from stock where id = 'd'"), [{"qty": 5}])
+        self.assertEqual(self.stock(), before)
+
     def test_a_switchover_publishes_the_backlog_and_fills_a_new_topic(self) -> None:
         self.given("")
         self.server.terminate()
