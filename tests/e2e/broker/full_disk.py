@@ -1,9 +1,11 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """A disk without space: errors and waiting while it is full, and no restart when it is not."""
+import contextlib
 import os
 import random
 import shutil
+import subprocess
 import sys
 import unittest
 from pathlib import Path
@@ -30,6 +32,17 @@ class Ballast:
 
     def drop(self):
         os.unlink(self.path)
+
+
+def fill(file):
+    """Writes until the disk has no space even after its delayed allocations are carried out."""
+    size = None
+    while size != file.tell():
+        size = file.tell()
+        subprocess.run(["sync", "--file-system", file.name], check=True)
+        with contextlib.suppress(OSError):
+            while True:
+                file.write(b"x" * 1024)
 
 
 class FullDisk(unittest.TestCase):
@@ -76,9 +89,7 @@ class FullDisk(unittest.TestCase):
             expect(self.server, "disk-full")
             self.assertIn("! storage full:", self.server.leat("status").out)
             with open(f"{self.disk.mount}/rest", "wb", buffering=0) as rest:
-                with self.assertRaises(OSError):
-                    while True:
-                        rest.write(b"x" * 4096)
+                fill(rest)
             self.server.leat("topics", "delete", "old")
             until("it is noticed although nobody writes",
                   lambda: self.server.get("/status").json["storage"] == {"state": "ok"})
@@ -103,13 +114,17 @@ class FullDisk(unittest.TestCase):
         sent = server.request("POST", "/v1/topics/in/records", records,
                               {"Content-Type": "application/x-ndjson"})
         self.assertEqual(sent.status, 200, sent.body)
-        # A job that is still writing would free space while the test fills the disk.
+        # Nothing may free space once the disk is full: not the job's checkpoint, which a restart
+        # forces, not a reserve file that is removed half-written, and not a delayed allocation.
         server.wait_job("notes", lambda j: j["records_in"] == 1000)
+        reserve = Path(server.data, "reserve")
+        until("the reserve is written", lambda: reserve.exists() and reserve.stat().st_size == MIB)
+        server.terminate()
+        server.start()
+        server.wait_job("notes", lambda j: j["state"] == "running")
         ballast = Ballast(self.disk.mount, shutil.disk_usage(self.disk.mount).free // MIB - 1)
         with open(f"{self.disk.mount}/rest", "wb", buffering=0) as rest:
-            with self.assertRaises(OSError):
-                while True:
-                    rest.write(b"x" * 4096)
+            fill(rest)
             refused = server.leat("produce", "in", "--timeout", 2, stdin='{"id":"a"}\n', code=1)
             self.assertRegex(refused.err, "assigns no producer id.*disk is full")
             rest.truncate(MIB)
