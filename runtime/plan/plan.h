@@ -97,13 +97,18 @@ struct plan_postgres {
     struct value columns; // maps standard outbox column names to the actual names; may be MISSING
 };
 
-// The schema that a job declares for values or keys: an inline schema or a registry subject.
+// The schema that a job declares for values or keys: an inline schema, a registry subject, or a
+// .proto file.
 struct plan_schema {
     const struct type *type;      // NULL: no schema is declared
     const char *written;          // the subject as the job names it, such as "orders-value@5"
     const char *name;             // the subject that is read or written; NULL: there is none
     struct plan_subject *subject; // the schema loaded for the subject (plan_schema_subjects.h)
     const char *meaning; // the text hashed to fingerprint this schema; NULL: `type` is hashed
+    // The .proto file of records without a schema id, or NULL. It is loaded into `subject` and
+    // `name` like a subject, but is never registered.
+    const char *proto;
+    const char *message; // the Protobuf message that the job names; NULL: the file's default
 };
 
 struct plan_source {
