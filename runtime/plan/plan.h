@@ -18,6 +18,7 @@
 #include "runtime/record/type.h"
 
 struct agg_function;
+struct debezium_options;
 struct expr;
 struct plan_subject;
 struct word;
@@ -97,6 +98,14 @@ struct plan_postgres {
     struct value columns; // maps standard outbox column names to the actual names; may be MISSING
 };
 
+// The settings of a source with format = "debezium" (plan_debezium.h).
+struct plan_debezium {
+    bool on;                 // set by plan_finish, which then sets `format` to that of the rows
+    const char *placeholder; // the connector's unavailable.value.placeholder; NULL: its default
+    struct value types;      // maps columns to their types, for JSON without schemas; or MISSING
+    const struct debezium_options *options; // set by plan_finish
+};
+
 // The schema that a job declares for values or keys: an inline schema, a registry subject, or a
 // .proto file.
 struct plan_schema {
@@ -115,6 +124,7 @@ struct plan_source {
     const char *topic;
     struct plan_outbox outbox;
     struct plan_postgres postgres;
+    struct plan_debezium debezium;
     struct plan_expr time; // the event time expression; used only if has_time is set
     bool has_time;
     int64_t disorder_ms; // out-of-orderness: watermark delay after the newest event time

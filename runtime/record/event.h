@@ -8,6 +8,8 @@
 
 #include "runtime/record/view.h"
 
+struct debezium_change;
+
 struct header {
     struct bytes name;
     struct bytes value; // may be BYTES_NULL
@@ -29,6 +31,9 @@ struct event {
     size_t n_headers;
     struct view view; // the value
     struct view *old; // the row before, downstream of changes(); else NULL
+    // The change event that a source with format = "debezium" has read; else NULL. Only valid
+    // until the record enters the plan.
+    const struct debezium_change *change;
 };
 
 #endif
