@@ -7,14 +7,20 @@
 // and is omitted from output. But it sets a table's column to NULL, whereas an absent field leaves
 // the column unchanged. The nested fields of a cleared field are cleared too, and state preserves
 // the flag.
+//
+// A hidden field is a cleared field that also holds bytes, such as the unknown fields of a Protobuf
+// message. It travels with its object through operators, Lua and state, and only the encoder of
+// the format that it came from writes it.
 #ifndef LEAT_RECORD_CLEARED_FIELDS_H
 #define LEAT_RECORD_CLEARED_FIELDS_H
 
 #include "runtime/record/value.h"
 
 // CLEARED_FIELD marks one field that a job set to nil. CLEARED_OTHERS, on a field with an empty
-// name, marks every field that the object lacks as set to nil. Both numbers are stored in state.
-enum { CLEARED_FIELD = 1, CLEARED_OTHERS = 2 };
+// name, marks every field that the object lacks as set to nil. The numbers are stored in state.
+enum { CLEARED_FIELD = 1, CLEARED_OTHERS = 2, CLEARED_HIDDEN = 3 };
+
+#define HIDDEN_FIELD "@hidden" // the name of an object's hidden field
 
 #define VALUE_OF_CLEARED ((struct value){.type = VALUE_MISSING, .scale = CLEARED_FIELD})
 #define VALUE_OF_OTHERS_CLEARED ((struct value){.type = VALUE_MISSING, .scale = CLEARED_OTHERS})
@@ -27,6 +33,16 @@ static inline bool value_is_cleared(const struct value *v)
 static inline bool value_clears_others(const struct value *v)
 {
     return v->type == VALUE_MISSING && v->scale == CLEARED_OTHERS;
+}
+
+static inline struct value value_hidden(struct bytes content)
+{
+    return (struct value){.type = VALUE_MISSING, .scale = CLEARED_HIDDEN, .s = content};
+}
+
+static inline bool value_is_hidden(const struct value *v)
+{
+    return v->type == VALUE_MISSING && v->scale == CLEARED_HIDDEN;
 }
 
 // Returns the value of any field that `o` lacks: VALUE_OF_CLEARED or VALUE_OF_MISSING.

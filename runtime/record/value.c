@@ -12,7 +12,7 @@
 #include "runtime/record/passthrough_token.h"
 
 const char *const format_names[] = {"json", "msgpack",     "text", "bytes",
-                                    "avro", "json-schema", NULL};
+                                    "avro", "json-schema", "protobuf", NULL, "protobuf"};
 
 const char *value_type_name(const struct value *v)
 {
@@ -70,6 +70,8 @@ int value_decode(enum format f, struct bytes raw, struct arena *a, struct value 
         return wrap("bytes", (struct value){.type = VALUE_BYTES, .s = raw}, a, out, e);
     case FORMAT_AVRO:
     case FORMAT_JSON_SCHEMA:
+    case FORMAT_PROTOBUF:
+    case FORMAT_PROTOBUF_UNFRAMED:
         return err_set(e, LEAT_EDECODE, "%s cannot be read without its schema", format_names[f]);
     }
     return err_set(e, LEAT_EINVAL, "unknown format %d", (int)f);

@@ -17,9 +17,10 @@
 #include "runtime/base/decimal.h"
 #include "runtime/base/err.h"
 
-// FORMAT_AVRO and FORMAT_JSON_SCHEMA begin with the id of a schema, and only runtime/schema reads
-// them. FORMAT_STATE is what the engine keeps for itself: MessagePack with extension types for
-// decimals and tokens, so that a value reads back as it was. It never leaves the job file.
+// Only runtime/schema reads the formats that begin with the id of a schema (format_has_id), and
+// FORMAT_PROTOBUF_UNFRAMED. FORMAT_STATE is what the engine keeps for itself: MessagePack with
+// extension types for decimals and tokens, so that a value reads back as it was. It never leaves
+// the job file. Buffered records in job files store the numbers of all formats but FORMAT_STATE.
 enum format {
     FORMAT_JSON,
     FORMAT_MSGPACK,
@@ -27,15 +28,18 @@ enum format {
     FORMAT_BYTES,
     FORMAT_AVRO,
     FORMAT_JSON_SCHEMA,
+    FORMAT_PROTOBUF, // the id, the message indexes and the message
     FORMAT_STATE,
+    FORMAT_PROTOBUF_UNFRAMED, // a message alone
 };
 
 static inline bool format_has_id(enum format f)
 {
-    return f == FORMAT_AVRO || f == FORMAT_JSON_SCHEMA;
+    return f == FORMAT_AVRO || f == FORMAT_JSON_SCHEMA || f == FORMAT_PROTOBUF;
 }
 
-// The names of the formats that users can choose, by enum format; NULL-terminated.
+// The names of the formats, by enum format. FORMAT_STATE has NULL, which ends the list of those
+// that users can choose.
 extern const char *const format_names[];
 
 enum value_type {

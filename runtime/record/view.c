@@ -182,7 +182,7 @@ int view_scan(struct view *v, const struct fieldplan *plan, enum format f, struc
               struct arena *a, struct err *e)
 {
     const struct field_node *root;
-    bool built = f == FORMAT_TEXT || f == FORMAT_BYTES || format_has_id(f);
+    bool built = f != FORMAT_JSON && f != FORMAT_MSGPACK && f != FORMAT_STATE;
     struct slots slots;
     int rc;
 

@@ -8,6 +8,10 @@
 //                   (or 0x00 | id); the value is only the payload
 //
 // If a record has both a schema id header and a prefix, the header wins. leat writes the prefix.
+//
+// A Protobuf record also names a message of its schema, by the message indexes: a count and that
+// many indexes, all zig-zag varints. They follow the id or the guid, in the prefix or the header.
+// A count of 0 stands for the first message.
 #ifndef LEAT_SCHEMA_CONFLUENT_WIRE_FRAMING_H
 #define LEAT_SCHEMA_CONFLUENT_WIRE_FRAMING_H
 
@@ -23,7 +27,15 @@ struct framing {
     int32_t id;   // valid unless by_guid is set
     bool by_guid; // `guid` identifies the schema
     struct uuid guid;
-    struct bytes payload;
+    struct bytes payload;     // with a prefix, a Protobuf payload begins with the message indexes
+    struct bytes header_rest; // what follows the id in a header; BYTES_NULL: there is no header
+};
+
+enum { FRAMING_INDEXES_MAX = 64 }; // how deep the declaration of a message may be nested
+
+struct message_indexes {
+    uint32_t path[FRAMING_INDEXES_MAX];
+    size_t n; // at least 1
 };
 
 // Returns the value of the last header named `name`, or BYTES_NULL.
@@ -32,5 +44,9 @@ struct bytes framing_header(const struct header *headers, size_t n, const char *
 int framing_read(struct bytes value, struct bytes header, struct framing *out,
                  struct err *e) LEAT_CHECKED;
 void framing_put(struct buf *out, int32_t id);
+// Removes the message indexes from the front of `in`. LEAT_EDECODE: they are malformed.
+int framing_take_indexes(struct bytes *in, struct message_indexes *out, struct err *e) LEAT_CHECKED;
+// Returns the payload as it would follow an id prefix: for Protobuf, with the message indexes.
+struct bytes framing_prefixed_payload(const struct framing *f, bool has_indexes, struct arena *a);
 
 #endif

@@ -92,6 +92,7 @@ struct schema_writing {
     struct arena *arena; // for temporary allocations
     // Fields that are dropped if the schema lacks them. Any other unknown field is an error.
     struct schema_names droppable;
+    bool from_json; // Protobuf: the value is in its JSON mapping, so a string for bytes is base64
 };
 
 // Appends the serialized value, without a schema id. LEAT_ESCHEMA or LEAT_ENUMBER gives the path of
@@ -99,8 +100,14 @@ struct schema_writing {
 int schema_write(const struct schema *s, const struct value *v, const struct schema_writing *w,
                  struct buf *out, struct err *e) LEAT_CHECKED;
 
+// Appends what Confluent's framing puts before a value of `s`: the id and, for Protobuf, the
+// indexes of the selected message.
+void schema_put_prefix(const struct schema *s, int32_t id, struct buf *out);
+
 static inline enum format schema_format(const struct schema *s)
 {
+    if (s->source.kind == SCHEMA_PROTOBUF)
+        return FORMAT_PROTOBUF;
     return s->source.kind == SCHEMA_AVRO ? FORMAT_AVRO : FORMAT_JSON_SCHEMA;
 }
 
