@@ -45,6 +45,8 @@ static int check_database(struct plan *p, struct plan_node *n, struct err *e)
     if (pg->slot != NULL || pg->polls || (pg->columns.type != VALUE_MISSING && !only_mark))
         return plan_reject(p, n->line, e,
                            "in from.outbox: `by`, `slot` and `columns` are for PostgreSQL");
+    if (pg->children != CHILDREN_WARN)
+        return plan_reject(p, n->line, e, "in from.outbox: `children` is for PostgreSQL");
     return 0;
 }
 
@@ -194,7 +196,15 @@ static void from_details(const struct plan *p, const struct plan_node *n, struct
         buf_printf(out, "  key=%s", s->key.text);
     if (s->changelog)
         buf_append_str(out, "  changelog");
-    if (s->from_latest)
+    if (s->postgres.selected.type == VALUE_ARRAY)
+        for (size_t i = 0; i < s->postgres.selected.array->n; i++)
+            buf_printf(out, "%s%.*s", i == 0 ? "  columns=" : ",",
+                       BYTES_FMT(s->postgres.selected.array->items[i].s));
+    if (s->postgres.children == CHILDREN_INCLUDE)
+        buf_append_str(out, "  children=include");
+    if (s->postgres.whole_transactions)
+        buf_append_str(out, "  transactions=whole");
+    if (s->from_latest || s->postgres.changes_only)
         buf_append_str(out, "  from=latest");
 }
 
@@ -204,6 +214,8 @@ static const char *const by_names[] = {"replication", "polling", NULL};
 static const char *const check_names[] = {"all", "types", NULL};
 static const char *const bad_key_names[] = {"stop", "park", NULL};
 static const char *const value_names[] = {"row", "payload", NULL};
+static const char *const children_names[] = {"warn", "include", "ignore", NULL};
+static const char *const transaction_names[] = {"split", "whole", NULL};
 static const char *const gap_names[] = {"stop", "skip", NULL};
 
 #define CAPTURED "from.table { postgres = \"env:SHOP\", table = "
@@ -301,7 +313,7 @@ static const struct setting settings[] = {
     {SPELLING("postgres"), .flags = SETTING_REQUIRED, .only = "from.table", .type = "string",
      .about = "The address of the database, as for `from.outbox`."},
     {SPELLING("table"), .flags = SETTING_REQUIRED, .only = "from.table", .type = "string",
-     .about = "The table, which needs a primary key."},
+     .about = "The table, which needs a primary key or a unique index as its key."},
     {SPELLING("name"), .only = "from.table", .type = "string",
      .about =
          "The name of the source in tests, positions and `leat status`; without it, the table's.",
@@ -349,6 +361,31 @@ static const struct setting settings[] = {
      .about = "The prefix with which the application calls `pg_logical_emit_message`, instead of "
               "writing to a table.",
      .example = "from.outbox { name = \"shop\", postgres = \"env:SHOP\", messages = \"outbox\" }"},
+    {SETTING("children", CHOICE, struct plan_node, source.postgres.children),
+     .flags = SETTING_WHEN | SETTING_QUIET, .choices = children_names, .only = "from.outbox",
+     .about = "Whether the rows of PostgreSQL tables that inherit from the table are read. By "
+              "default they are not, and the job logs a warning.",
+     .example = POSTGRES_OUTBOX ", children = \"include\" }"},
+    {SPELLING("children"), .only = "from.table", .type = "\"warn\"|\"include\"|\"ignore\"",
+     .about = "Whether the rows of tables that inherit from the table are read, as for "
+              "`from.outbox`.",
+     .example = CAPTURED "\"customers\", children = \"include\" }"},
+    {SPELLING("columns"), .only = "from.table", .type = "string[]",
+     .about = "The only columns that are read, including those of the key. The others are not "
+              "stored, and PostgreSQL 15 and later does not send them.",
+     .example = CAPTURED "\"customers\", columns = { \"id\", \"name\" } }"},
+    {SETTING("captured_columns", VALUE, struct plan_node, source.postgres.selected),
+     .flags = SETTING_DERIVED | SETTING_QUIET},
+    {SPELLING("from"), .only = "from.table", .type = "\"earliest\"|\"latest\"",
+     .about = "With `\"latest\"`, the rows that exist when the table is first read yield no "
+              "records until they change.",
+     .example = CAPTURED "\"customers\", from = \"latest\" }"},
+    {SETTING("captured_from", CHOICE, struct plan_node, source.postgres.changes_only),
+     .flags = SETTING_DERIVED | SETTING_WHEN | SETTING_QUIET, .choices = start_names},
+    {SETTING("transactions", CHOICE, struct plan_node, source.postgres.whole_transactions),
+     .flags = SETTING_WHEN | SETTING_QUIET, .choices = transaction_names, .only = "from.table",
+     .about = "With `\"whole\"`, the job never commits in the middle of a PostgreSQL transaction.",
+     .example = CAPTURED "\"customers\", transactions = \"whole\" }"},
     {0},
 };
 

@@ -89,6 +89,9 @@ struct plan_outbox {
     const char *messages;
 };
 
+// Whether a source in PostgreSQL reads the tables that inherit from its table.
+enum plan_children { CHILDREN_WARN, CHILDREN_INCLUDE, CHILDREN_IGNORE };
+
 // The settings of a source in PostgreSQL (plan_postgres_validation.h).
 struct plan_postgres {
     const char *address; // without a password; NULL when the source is not in PostgreSQL
@@ -96,6 +99,11 @@ struct plan_postgres {
     const char *slot;     // the name of the replication slot and of the publication
     bool polls;           // the table is read by queries, not by replication
     struct value columns; // maps standard outbox column names to the actual names; may be MISSING
+    enum plan_children children;
+    // The following settings are those of from.table.
+    struct value selected;   // the sorted names of the only columns that are read, or MISSING
+    bool changes_only;       // the rows that the table has when it is first read yield no records
+    bool whole_transactions; // the job commits only between the transactions of the database
 };
 
 // The settings of a source with format = "debezium" (plan_debezium.h).

@@ -52,6 +52,34 @@ local function from_outbox(o)
   return node("from", line, s)
 end
 
+-- Converts an option of from.table that is defined as a setting of the operator `owner`.
+local function shared_option(line, owner, name, o)
+  if o[name] == nil then return nil end
+  for _, s in ipairs(language.words[owner].settings) do
+    if s.name == name then return setting_value(line, language.words["from.table"], s, o[name]) end
+  end
+end
+
+-- Returns the option `columns` of from.table, sorted so that its order does not affect the job.
+local function column_names(line, given)
+  if given == nil then return nil end
+  local names, seen = {}, {}
+  for i, name in pairs(type(given) == "table" and given or {}) do
+    if math.type(i) ~= "integer" or type(name) ~= "string" or name == "" then
+      names = {}
+      break
+    end
+    if seen[name] then fail(line, "in from.table: `columns` has \"%s\" twice", name) end
+    names[#names + 1], seen[name] = text(line, "in from.table", "a column", name), true
+  end
+  if #names == 0 then
+    fail(line, "in from.table: `columns` takes a list of names, as in columns = %s",
+        "{ \"id\", \"name\" }")
+  end
+  table.sort(names)
+  return names
+end
+
 -- Reads a PostgreSQL table as a changelog (CDC).
 local function from_table(o)
   local line = at_load("from.table")
@@ -64,6 +92,9 @@ local function from_table(o)
   end
   s.postgres, s.slot, s.captured = option "postgres", option "slot", option "table"
   s.topic, s.changelog = option "name" or s.captured, true
+  s.captured_columns = column_names(line, o.columns)
+  s.captured_from = shared_option(line, "from", "from", o)
+  s.children = shared_option(line, "from.outbox", "children", o)
   return node("from", line, s)
 end
 
