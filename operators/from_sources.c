@@ -202,8 +202,8 @@ static void from_details(const struct plan *p, const struct plan_node *n, struct
                        BYTES_FMT(s->postgres.selected.array->items[i].s));
     if (s->postgres.children == CHILDREN_INCLUDE)
         buf_append_str(out, "  children=include");
-    if (s->postgres.whole_transactions)
-        buf_append_str(out, "  transactions=whole");
+    if (s->postgres.splits_transactions)
+        buf_append_str(out, "  transactions=split");
     if (s->from_latest || s->postgres.changes_only)
         buf_append_str(out, "  from=latest");
 }
@@ -215,7 +215,7 @@ static const char *const check_names[] = {"all", "types", NULL};
 static const char *const bad_key_names[] = {"stop", "park", NULL};
 static const char *const value_names[] = {"row", "payload", NULL};
 static const char *const children_names[] = {"warn", "include", "ignore", NULL};
-static const char *const transaction_names[] = {"split", "whole", NULL};
+static const char *const transaction_names[] = {"whole", "split", NULL};
 static const char *const gap_names[] = {"stop", "skip", NULL};
 
 #define CAPTURED "from.table { postgres = \"env:SHOP\", table = "
@@ -382,10 +382,11 @@ static const struct setting settings[] = {
      .example = CAPTURED "\"customers\", from = \"latest\" }"},
     {SETTING("captured_from", CHOICE, struct plan_node, source.postgres.changes_only),
      .flags = SETTING_DERIVED | SETTING_WHEN | SETTING_QUIET, .choices = start_names},
-    {SETTING("transactions", CHOICE, struct plan_node, source.postgres.whole_transactions),
+    {SETTING("transactions", CHOICE, struct plan_node, source.postgres.splits_transactions),
      .flags = SETTING_WHEN | SETTING_QUIET, .choices = transaction_names, .only = "from.table",
-     .about = "With `\"whole\"`, the job never commits in the middle of a PostgreSQL transaction.",
-     .example = CAPTURED "\"customers\", transactions = \"whole\" }"},
+     .about = "With `\"whole\"`, the job never commits in the middle of a PostgreSQL transaction "
+              "or a snapshot of this table. With `\"split\"` it may.",
+     .example = CAPTURED "\"customers\", transactions = \"split\" }"},
     {0},
 };
 

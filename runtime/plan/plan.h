@@ -101,9 +101,9 @@ struct plan_postgres {
     struct value columns; // maps standard outbox column names to the actual names; may be MISSING
     enum plan_children children;
     // The following settings are those of from.table.
-    struct value selected;   // the sorted names of the only columns that are read, or MISSING
-    bool changes_only;       // the rows that the table has when it is first read yield no records
-    bool whole_transactions; // the job commits only between the transactions of the database
+    struct value selected;    // the sorted names of the only columns that are read, or MISSING
+    bool changes_only;        // the rows that the table has when it is first read yield no records
+    bool splits_transactions; // the job may commit in the middle of a PostgreSQL transaction
 };
 
 // The settings of a source with format = "debezium" (plan_debezium.h).
