@@ -189,7 +189,7 @@ static int check_text(const struct check *c, const struct type *t, struct value 
 {
     struct value digits;
 
-    if (v->type == VALUE_TEXT || is_escaped_text(v))
+    if (token_decoded(v).type == VALUE_TEXT || is_escaped_text(v))
         return 0;
     if (!value_digits(v, c->arena, &digits))
         return refuse(c, t, v, at);

@@ -21,6 +21,7 @@ struct event {
     int32_t partition;
     int64_t offset;
     int64_t timestamp; // the timestamp that the record has in its topic, ms
+    struct bytes binary_fields; // the fields that are base64 (binary_fields.h), or BYTES_NULL
     // Operators may change the remaining fields.
     int64_t time;     // event time, ms
     struct value key; // MISSING when keyless; an array when composite

@@ -104,6 +104,9 @@ static int captured_check(const struct pg_table *t, struct buf *shape, struct er
         return rc < 0 ? rc : err_set(e, LEAT_EPROTO, "the catalog has no entry for %s", t->name);
     buf_printf(shape, "%s\n%s %s %s", facts[FACT_KEY], facts[FACT_COLUMNS], facts[FACT_LABELS],
                facts[FACT_PARTITIONS]);
+    for (int i = 0; i < t->n_columns; i++) // another lc_monetary changes every amount
+        if (pg_type_is_money(t->columns[i].type))
+            buf_printf(shape, " money %d", pg_conn_money_scale(t->conn));
     return check_facts(t->name, facts, e);
 }
 
@@ -141,7 +144,7 @@ static struct value_object new_object(const struct pg_table *t)
 static void add_column(const struct pg_table *t, int i, struct bytes cell, struct value_object *o)
 {
     o->names[o->n] = bytes_str(t->columns[i].name);
-    pg_value(t->columns[i].type, cell, t->arena, &o->values[o->n++]);
+    pg_value(t->columns[i].type, cell, pg_conn_money_scale(t->conn), t->arena, &o->values[o->n++]);
 }
 
 // Builds the record key from the primary key: plain text for one column, and a JSON object for

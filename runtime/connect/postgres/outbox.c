@@ -252,14 +252,14 @@ static int outbox_check(const struct pg_table *t, struct buf *shape, struct err 
 // --- rows ---
 
 // Adds a column's value to `o`. The payload and headers stay text, for row_record_make to decode.
-static void add_cell(struct value_object *o, enum role role, const struct pg_column *c,
-                     struct bytes cell, struct arena *a)
+static void add_cell(const struct pg_table *t, struct value_object *o, enum role role,
+                     const struct pg_column *c, struct bytes cell)
 {
     o->names[o->n] = bytes_str(role < ROLES ? roles[role] : c->name);
     if ((role == PAYLOAD || role == HEADERS) && c->type != OID_BYTEA && !bytes_is_null(cell))
         o->values[o->n] = value_text(cell);
     else
-        pg_value(c->type, cell, a, &o->values[o->n]);
+        pg_value(c->type, cell, pg_conn_money_scale(t->conn), t->arena, &o->values[o->n]);
     o->n++;
 }
 
@@ -278,10 +278,10 @@ static void make_record(const struct pg_table *t, const struct pg_column **found
 
         for (enum role role = ID; role < ROLES; role++)
             if (found[role] == c)
-                add_cell(&o, role, c, cells[i], t->arena);
+                add_cell(t, &o, role, c, cells[i]);
         // Add the extra columns, but skip any whose name would shadow a standard outbox column.
         if (o.n == before && c != mark && c != xid && row_record_column(c->name) == NULL)
-            add_cell(&o, ROLES, c, cells[i], t->arena);
+            add_cell(t, &o, ROLES, c, cells[i]);
     }
     outbox_record_make(t->plan, &(struct value){.type = VALUE_OBJECT, .object = &o}, t->arena, out);
 }

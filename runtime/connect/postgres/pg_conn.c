@@ -36,6 +36,7 @@ struct pg_connection {
 #undef X
     PGconn *conn;
     int stop_fd;
+    int money_scale;
     char sqlstate[SQLSTATE_SIZE]; // the code of the last error that the server sent
     int queued;                   // the statements in the open pipeline
     size_t unsent;                // the bytes of parameters since the output was last drained
@@ -229,6 +230,20 @@ static int check_own_session(struct pg_connection *l, struct err *e)
                    "a proxy that gives each client its own session, see `leat docs postgres`");
 }
 
+// Asks for the decimals of money, before session_settings replaces the database's lc_monetary. The
+// query fails if the database cannot encode the currency's symbol, and then cannot show money.
+static int read_money_scale(struct pg_connection *l, struct err *e)
+{
+    struct arena a;
+    const char *scale;
+
+    arena_init(&a);
+    int rc = pg_conn_row(l, "select least(scale('0'::money::numeric), 10)", &a, &scale, 1, e);
+    l->money_scale = rc == 1 ? (int)strtol(scale, NULL, 10) : 2;
+    arena_deinit(&a);
+    return rc < 0 && rc != LEAT_ESQL ? rc : 0;
+}
+
 // Uses libpq's blocking connect, the only call that tries the next host when one does not respond.
 static int connect_to(struct pg_connection *l, const char *address, const struct pg_conn_options *o,
                       struct err *e)
@@ -257,6 +272,8 @@ static int connect_to(struct pg_connection *l, const char *address, const struct
         return err_set(e, LEAT_EUNSUPPORTED, "the server is older than version 13");
     (void)l->PQsetNoticeProcessor(l->conn, drop_notice, NULL);
     int rc = check_own_session(l, e);
+    if (rc == 0)
+        rc = read_money_scale(l, e);
     return rc == 0 ? pg_conn_run(l, session_settings, e) : rc;
 }
 
@@ -293,6 +310,11 @@ void pg_conn_close(struct pg_connection *l)
 int pg_conn_version(const struct pg_connection *l)
 {
     return l->PQserverVersion(l->conn);
+}
+
+int pg_conn_money_scale(const struct pg_connection *l)
+{
+    return l->money_scale;
 }
 
 const char *pg_conn_sqlstate(const struct pg_connection *l)

@@ -4,7 +4,7 @@
 // dedicated thread.
 //
 // Values arrive as UTF-8 text, with DateStyle ISO, TimeZone UTC, IntervalStyle iso_8601,
-// bytea_output hex and exact floats, both in queries and in the replication stream.
+// bytea_output hex, lc_monetary C and exact floats, both in queries and in the replication stream.
 //
 // Errors: LEAT_ECONNECT, the connection is lost; LEAT_ESQL, the server rejected the statement;
 // LEAT_ECANCELED, `stop_fd` became readable. Error messages never contain the password.
@@ -35,6 +35,8 @@ int pg_conn_open(struct pg_connection **out, const struct pg_conn_options *o,
 void pg_conn_close(struct pg_connection *l);
 // Returns the server's version, such as 150004.
 int pg_conn_version(const struct pg_connection *l);
+// Returns the number of decimals that money has in the database's lc_monetary, such as 0 for yen.
+int pg_conn_money_scale(const struct pg_connection *l);
 // Returns the SQLSTATE that came with the last LEAT_ESQL, such as "23505".
 const char *pg_conn_sqlstate(const struct pg_connection *l);
 

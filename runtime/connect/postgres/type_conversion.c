@@ -4,15 +4,23 @@
 // or the timestamp infinity, stays the string that the server wrote. So does every type that is not
 // in the table below. If a job computes with such a string, the record fails and is dead-lettered.
 //
-// PostgreSQL's numeric type stays a string. Records are JSON, in which a number with a decimal
-// point would be read as a float.
+// PostgreSQL's numeric type stays a string, and money becomes such a string. Records are JSON, in
+// which a number with a decimal point would be read as a float.
 #include "runtime/connect/postgres/type_conversion.h"
 
 #include "runtime/base/array.h"
+#include "runtime/base/decimal.h"
 #include "runtime/base/hex.h"
 #include "runtime/base/number.h"
 
-enum { DIMENSIONS_MAX = 6, OID_TEXT_ARRAY = 1009 }; // PostgreSQL's values
+enum { // PostgreSQL's values
+    DIMENSIONS_MAX = 6,
+    OID_BYTEA = 17,
+    OID_BYTEA_ARRAY = 1001,
+    OID_MONEY = 790,
+    OID_MONEY_ARRAY = 791,
+    OID_TEXT_ARRAY = 1009,
+};
 
 // Converts a cell. Returns false if it must stay a string.
 typedef bool convert_cb(struct bytes text, struct arena *a, struct value *out);
@@ -81,29 +89,49 @@ static bool convert_bytea(struct bytes text, struct arena *a, struct value *out)
     return true;
 }
 
+// Converts "-$1,204.50" to "-1204.50". A money value is an integer, and the locale C always writes
+// it with two decimals. The database's own locale decides where the point really is.
+static bool convert_money(struct bytes text, int scale, struct arena *a, struct value *out)
+{
+    struct decimal d = {.scale = scale};
+    char *digits = arena_alloc(a, DECIMAL_TEXT_SIZE);
+
+    if (text.n == 0 || text.n > strlen("-$92,233,720,368,547,758.08"))
+        return false;
+    for (size_t i = 0; i < text.n; i++)
+        if (text.p[i] >= '0' && text.p[i] <= '9')
+            d.i = d.i * 10 + (text.p[i] - '0');
+    if (text.p[0] == '-')
+        d.i = -d.i;
+    *out = value_text(bytes_of(digits, decimal_format(d, digits)));
+    return true;
+}
+
 static const struct {
     uint32_t oid, array_oid;
     convert_cb *convert;
 } types[] = {
-    {16, 1000, convert_bool},        // boolean
-    {17, 1001, convert_bytea},       // bytea
-    {20, 1016, convert_int},         // bigint
-    {21, 1005, convert_int},         // smallint
-    {23, 1007, convert_int},         // integer
-    {25, OID_TEXT_ARRAY, NULL},      // text
-    {26, 1028, convert_int},         // oid
-    {114, 199, convert_json},        // json
-    {700, 1021, convert_float},      // real
-    {701, 1022, convert_float},      // double precision
-    {1114, 1115, convert_timestamp}, // timestamp
-    {1184, 1185, convert_timestamp}, // timestamptz
-    {3802, 3807, convert_json},      // jsonb
+    {16, 1000, convert_bool}, // boolean
+    {OID_BYTEA, OID_BYTEA_ARRAY, convert_bytea},
+    {20, 1016, convert_int},            // bigint
+    {21, 1005, convert_int},            // smallint
+    {23, 1007, convert_int},            // integer
+    {25, OID_TEXT_ARRAY, NULL},         // text
+    {26, 1028, convert_int},            // oid
+    {114, 199, convert_json},           // json
+    {700, 1021, convert_float},         // real
+    {701, 1022, convert_float},         // double precision
+    {OID_MONEY, OID_MONEY_ARRAY, NULL}, // see convert_money
+    {1114, 1115, convert_timestamp},    // timestamp
+    {1184, 1185, convert_timestamp},    // timestamptz
+    {3802, 3807, convert_json},         // jsonb
 };
 
 // Parser for an array literal, such as {{1,NULL},{"a \"b\"",c}}.
 struct array_reader {
     const uint8_t *at, *end;
     uint32_t element_type;
+    int money_scale;
     uint8_t *room; // where the next element is written without its quotes and escapes
     struct arena *arena;
 };
@@ -129,7 +157,7 @@ static bool array_read_element(struct array_reader *r, struct value *out)
     r->room += text.n;
     if (!quoted && bytes_eq_str(text, "NULL"))
         text = BYTES_NULL;
-    pg_value(r->element_type, text, r->arena, out);
+    pg_value(r->element_type, text, r->money_scale, r->arena, out);
     return !quoted || array_skip(r, '"');
 }
 
@@ -158,30 +186,41 @@ static bool array_read(struct array_reader *r, int dimension, struct value *out)
 
 // An array whose lower bound is not 1 starts with its bounds, as in [0:1]={7,8}, and stays a
 // string.
-static bool convert_array(uint32_t element_type, struct bytes text, struct arena *a,
-                          struct value *out)
+static bool convert_array(uint32_t element_type, struct bytes text, int money_scale,
+                          struct arena *a, struct value *out)
 {
     struct array_reader r = {.at = text.p,
                              .end = text.p + text.n,
                              .element_type = element_type,
+                             .money_scale = money_scale,
                              .room = arena_alloc(a, text.n + 1),
                              .arena = a};
 
     return array_skip(&r, '{') && array_read(&r, 1, out) && r.at == r.end;
 }
 
-void pg_value(uint32_t type, struct bytes text, struct arena *a, struct value *out)
+void pg_value(uint32_t type, struct bytes text, int money_scale, struct arena *a, struct value *out)
 {
     *out = VALUE_OF_NULL;
-    if (bytes_is_null(text))
+    if (bytes_is_null(text) || (type == OID_MONEY && convert_money(text, money_scale, a, out)))
         return;
     for (size_t i = 0; i < ARRAY_LEN(types); i++) {
         if (type == types[i].oid && types[i].convert != NULL && types[i].convert(text, a, out))
             return;
-        if (type == types[i].array_oid && convert_array(types[i].oid, text, a, out))
+        if (type == types[i].array_oid && convert_array(types[i].oid, text, money_scale, a, out))
             return;
     }
     *out = value_text(text);
+}
+
+bool pg_type_is_binary(uint32_t type)
+{
+    return type == OID_BYTEA || type == OID_BYTEA_ARRAY;
+}
+
+bool pg_type_is_money(uint32_t type)
+{
+    return type == OID_MONEY || type == OID_MONEY_ARRAY;
 }
 
 // The query follows domains to their base type and, once, an array to its element type. An array of

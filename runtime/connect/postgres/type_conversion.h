@@ -7,8 +7,13 @@
 #include "runtime/record/value.h"
 
 // Converts a cell that the server wrote with the settings listed in pg_conn.h. BYTES_NULL is NULL.
-// The value points into `text` and into the arena.
-void pg_value(uint32_t type, struct bytes text, struct arena *a, struct value *out);
+// `money_scale` is pg_conn_money_scale. The value points into `text` and into the arena.
+void pg_value(uint32_t type, struct bytes text, int money_scale, struct arena *a,
+              struct value *out);
+
+// These two return whether pg_value converts the type as bytea or money, or as an array of them.
+bool pg_type_is_binary(uint32_t type);
+bool pg_type_is_money(uint32_t type);
 
 // Returns an SQL expression for the type to pass to pg_value, given the expression `oid` for a
 // column's declared type. It resolves domains, also in array elements.

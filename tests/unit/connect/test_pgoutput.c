@@ -156,6 +156,8 @@ static void cells_are_exact_or_remain_strings(void **state)
         {20, "-9223372036854775808", "-9223372036854775808"},
         {701, "3", "3.0"},
         {701, "-Infinity", "\"-Infinity\""},
+        {790, "-$92,233,720,368,547,758.08", "\"-92233720368547758.08\""},
+        {791, "{$0.05,\"$1,204.50\",NULL}", "[\"0.05\",\"1204.50\",null]"},
         {1700, "10.50", "\"10.50\""},
         {1114, "2026-01-31 12:00:00", "\"2026-01-31T12:00:00\""},
         {1184, "2026-01-31 12:00:00.000001+00", "\"2026-01-31T12:00:00.000001Z\""},
@@ -176,7 +178,7 @@ static void cells_are_exact_or_remain_strings(void **state)
         struct buf json = BUF_EMPTY;
         struct value v;
 
-        pg_value(cases[i].type, bytes_str(cases[i].text), *state, &v);
+        pg_value(cases[i].type, bytes_str(cases[i].text), 2, *state, &v);
         assert_int_equal(value_write_json(&v, &json, NULL), 0);
         assert_string_equal(buf_cstr(&json), cases[i].json);
         buf_deinit(&json);

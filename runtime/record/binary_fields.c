@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A binary token is a typed token whose decoded form is the base64 string, and whose detail is
+// DETAIL. Tokens are stored in state, so DETAIL must not change.
+#include "runtime/record/binary_fields.h"
+
+#include "runtime/base/base64.h"
+#include "runtime/record/passthrough_token.h"
+
+#define DETAIL "base64"
+
+struct value binary_token(struct bytes base64, struct arena *a)
+{
+    struct typed_token token = {.decoded = value_text(base64), .detail = BYTES_LIT(DETAIL)};
+
+    return token_typed(&token, a);
+}
+
+bool binary_is_marked(const struct value *v)
+{
+    if (!token_is_typed(v))
+        return v->type == VALUE_TEXT && v->scale == VALUE_BASE64_FLAG;
+
+    struct typed_token token = token_parts(v);
+    return token.kind == 0 && token.decoded.type == VALUE_TEXT &&
+           bytes_eq_str(token.detail, DETAIL);
+}
+
+bool binary_unwrap(struct value *v, struct arena *a)
+{
+    struct bytes data;
+
+    if (!binary_is_marked(v) || !base64_read(token_decoded(v).s, a, &data))
+        return false;
+    *v = (struct value){.type = VALUE_BYTES, .s = data};
+    return true;
+}
+
+void binary_fields_take_header(struct event *ev)
+{
+    if (ev->n_headers > 0 &&
+        bytes_eq_str(ev->headers[ev->n_headers - 1].name, BINARY_FIELDS_HEADER))
+        ev->binary_fields = ev->headers[--ev->n_headers].value;
+}
+
+static bool is_listed(const struct value *list, struct bytes name, struct arena *a)
+{
+    struct value_iter it;
+    struct value item;
+    struct bytes none;
+
+    value_iter_init(&it, list, a);
+    while (value_iter_next(&it, &none, &item, NULL) == 1)
+        if (item.type == VALUE_TEXT && bytes_eq(item.s, name))
+            return true;
+    return false;
+}
+
+static void mark(struct value *v, struct arena *a)
+{
+    struct value old = *v;
+    struct value_iter it;
+    struct bytes none;
+
+    if (!value_is_array(v)) {
+        if (!token_is_typed(v) && value_force(&old, a, NULL) == 0 && old.type == VALUE_TEXT)
+            *v = binary_token(old.s, a);
+        return;
+    }
+
+    size_t n = value_count(v);
+    struct value_array *array = arena_zalloc(a, sizeof *array);
+    array->items = arena_alloc(a, (n + 1) * sizeof *array->items);
+    value_iter_init(&it, &old, a);
+    while (value_iter_token(&it, &none, &array->items[array->n], NULL) == 1)
+        mark(&array->items[array->n++], a);
+    *v = (struct value){.type = VALUE_ARRAY, .array = array};
+}
+
+void binary_fields_mark(struct bytes names, struct value *object, struct arena *a)
+{
+    struct value list, old = *object;
+    struct value_iter it;
+
+    if (bytes_is_null(names) || value_decode(FORMAT_JSON, names, a, &list, NULL) != 0)
+        return;
+    if (!value_is_object(object)) {
+        if (is_listed(&list, BYTES_LIT(""), a))
+            mark(object, a);
+        return;
+    }
+
+    size_t n = value_count(object);
+    struct value_object *o = arena_zalloc(a, sizeof *o);
+    o->names = arena_alloc(a, (n + 1) * sizeof *o->names);
+    o->values = arena_alloc(a, (n + 1) * sizeof *o->values);
+    value_iter_init(&it, &old, a);
+    for (; value_iter_token(&it, &o->names[o->n], &o->values[o->n], NULL) == 1; o->n++)
+        if (is_listed(&list, o->names[o->n], a))
+            mark(&o->values[o->n], a);
+    *object = (struct value){.type = VALUE_OBJECT, .object = o};
+}
+
+void binary_fields_mark_view(struct bytes names, struct view *v)
+{
+    struct view scanned = *v;
+
+    if (bytes_is_null(names) || !value_is_object(&v->root))
+        return;
+    binary_fields_mark(names, &scanned.root, scanned.arena);
+    view_of(v, scanned.plan, scanned.root, scanned.arena);
+    v->raw = scanned.raw;
+    v->format = scanned.format;
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Binary data that arrives as base64, such as a PostgreSQL bytea in a captured row.
+//
+// Such a field is a typed token (passthrough_token.h). Expressions, Lua, JSON and text columns see
+// the base64 string. A destination for bytes, such as a blob column or an Avro bytes field, calls
+// binary_unwrap and gets the bytes.
+//
+// JSON cannot mark a string as binary, so the source lists those fields in BINARY_FIELDS_HEADER.
+#ifndef LEAT_RECORD_BINARY_FIELDS_H
+#define LEAT_RECORD_BINARY_FIELDS_H
+
+#include "runtime/record/event.h"
+
+// The value is a JSON array of field names. The empty name stands for a key of a single column.
+#define BINARY_FIELDS_HEADER "leat.binary"
+
+// The `scale` of a VALUE_TEXT that token_force_key has decoded from a binary token.
+enum { VALUE_BASE64_FLAG = 0x40 };
+
+// Creates the token for a base64 string.
+struct value binary_token(struct bytes base64, struct arena *a);
+// Returns whether `v` is a binary token, or a key part that was decoded from one.
+bool binary_is_marked(const struct value *v);
+// Replaces a marked value with its VALUE_BYTES. Returns false, and changes nothing, for other
+// values and for a string that is not base64.
+bool binary_unwrap(struct value *v, struct arena *a);
+
+// Removes BINARY_FIELDS_HEADER from the event, and stores its value in ev->binary_fields.
+void binary_fields_take_header(struct event *ev);
+// Marks the strings in the listed fields of `object`, also inside arrays. If `object` is a scalar,
+// it is taken for a key. `names` is the header's value, or BYTES_NULL.
+void binary_fields_mark(struct bytes names, struct value *object, struct arena *a);
+// Does the same for a record that was just scanned. Its original bytes are unchanged.
+void binary_fields_mark_view(struct bytes names, struct view *v);
+
+#endif
