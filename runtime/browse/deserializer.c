@@ -95,10 +95,10 @@ static int lookup_once(struct deserializer *l, const struct framing *f, struct a
                        struct catalog_entry *out, struct err *e)
 {
     int32_t id = f->id;
-    int rc = f->by_guid ? l->catalog->ops->id_of(l->catalog, f->guid, &id, e) : 0;
+    int rc = f->by_guid ? l->catalog->ops->id_of(l->catalog, BYTES_NULL, f->guid, &id, e) : 0;
 
     if (rc == 0)
-        rc = l->catalog->ops->by_id(l->catalog, id, a, out, e);
+        rc = l->catalog->ops->by_id(l->catalog, BYTES_NULL, id, a, out, e);
     out->id = id;
     return rc;
 }

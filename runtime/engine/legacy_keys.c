@@ -22,11 +22,12 @@ struct legacy_keys {
     struct buf encoded;
 };
 
-static int writer_by_id(struct catalog *c, int32_t id, struct arena *a, struct catalog_entry *out,
-                        struct err *e)
+static int writer_by_id(struct catalog *c, struct bytes context, int32_t id, struct arena *a,
+                        struct catalog_entry *out, struct err *e)
 {
     const struct legacy_keys *f = container_of(c, struct legacy_keys, catalog);
 
+    (void)context;
     for (size_t i = 0; i < f->n; i++)
         if (f->writers[i].id == id) {
             out->text = schema_text_copy(&f->writers[i].schema->source, a);

@@ -12,6 +12,9 @@
 // A result that no caller has read yet stays cached for five seconds, for callers that poll slowly.
 #include "runtime/registry/remote_catalog.h"
 
+#include <stdio.h>
+
+#include "runtime/base/limits.h"
 #include "runtime/base/thread_pool.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/base/heap.h"
@@ -254,10 +257,19 @@ static int no_such_id(struct err *e)
     return err_set(e, LEAT_ENOTFOUND, "ids start at 1");
 }
 
-static int remote_by_id(struct catalog *c, int32_t id, struct arena *a, struct catalog_entry *out,
-                        struct err *e)
+static const char *context_text(struct bytes context, char out[static SUBJECT_BYTES_MAX + 1])
 {
-    struct remote_query q = {.call = REMOTE_BY_ID, .number = id};
+    snprintf(out, SUBJECT_BYTES_MAX + 1, "%.*s", (int)context.n,
+             context.n > 0 ? (const char *)context.p : "");
+    return out;
+}
+
+static int remote_by_id(struct catalog *c, struct bytes context, int32_t id, struct arena *a,
+                        struct catalog_entry *out, struct err *e)
+{
+    char text[SUBJECT_BYTES_MAX + 1];
+    struct remote_query q = {
+        .call = REMOTE_BY_ID, .number = id, .subject = context_text(context, text)};
 
     return id > 0 ? call(c, q, a, out, e) : no_such_id(e);
 }
@@ -271,13 +283,15 @@ static int call_for_id(struct catalog *c, struct remote_query q, int32_t *id, st
     return rc;
 }
 
-static int remote_id_of(struct catalog *c, struct uuid guid, int32_t *id, struct err *e)
+static int remote_id_of(struct catalog *c, struct bytes context, struct uuid guid, int32_t *id,
+                        struct err *e)
 {
-    char text[UUID_TEXT_SIZE];
+    char text[UUID_TEXT_SIZE], prefix[SUBJECT_BYTES_MAX + 1];
+    struct remote_query q = {.call = REMOTE_ID_OF, .subject = context_text(context, prefix)};
 
     uuid_text(guid, text);
-    return call_for_id(c, (struct remote_query){.call = REMOTE_ID_OF, .text = bytes_str(text)}, id,
-                       e);
+    q.text = bytes_str(text);
+    return call_for_id(c, q, id, e);
 }
 
 static int remote_by_subject(struct catalog *c, const char *subject, int32_t version,

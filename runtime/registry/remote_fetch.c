@@ -8,14 +8,16 @@
 #include "runtime/record/json_put.h"
 #include "runtime/registry/schema_rules.h"
 #include "runtime/schema/json_object.h"
+#include "runtime/schema/subject_topic.h"
 
 struct fetch {
     struct remote *remote;
     struct arena tmp; // holds the responses
     struct remote_result *out;
     struct err *e;
-    int error_code; // the registry's code in the last response
-    bool is_list;   // the last response is an array
+    const char *context; // the prefix of the context that is searched; "" for the default one
+    int error_code;      // the registry's code in the last response
+    bool is_list;        // the last response is an array
     // The schema references visited so far, each as "NAME URL-PATH", so that each is fetched once.
     const char *seen[SCHEMA_PARTS_MAX];
     struct schema_part parts[SCHEMA_PARTS_MAX];
@@ -79,6 +81,18 @@ static const char *version_path(struct fetch *f, const char *subject, int32_t ve
                                                   : arena_printf(&f->tmp, "%d", version));
 }
 
+static const char *context_of(struct fetch *f, const char *subject)
+{
+    return arena_printf(&f->out->arena, "%.*s", BYTES_FMT(subject_context(subject)));
+}
+
+// Without a subject, the registry takes an id for one of the default context.
+static const char *id_path(struct fetch *f, int32_t id, const char *resource)
+{
+    return arena_printf(&f->tmp, "/schemas/ids/%d%s%s%s", id, resource,
+                        f->context[0] != 0 ? "?subject=" : "", remote_escape(&f->tmp, f->context));
+}
+
 // --- a schema and its references ---
 
 static int take_references(struct fetch *f, const struct value_object *schema);
@@ -92,8 +106,11 @@ static int take_reference(struct fetch *f, const struct value_object *reference)
 
     if (bytes_is_null(name) || bytes_is_null(subject))
         return bad_response(f, "references");
-    const char *path = version_path(f, (const char *)arena_copy(&f->tmp, subject).p,
-                                    version != 0 ? version : CATALOG_LATEST);
+    // A subject without a prefix is in the context of the schema that refers to it.
+    const char *outer = f->context;
+    const char *qualified = arena_printf(
+        &f->tmp, "%s%.*s", bytes_starts(subject, BYTES_LIT(":.")) ? "" : outer, BYTES_FMT(subject));
+    const char *path = version_path(f, qualified, version != 0 ? version : CATALOG_LATEST);
     const char *key = arena_printf(&f->tmp, "%.*s %s", BYTES_FMT(name), path);
     for (size_t i = 0; i < f->n_seen; i++)
         if (strcmp(f->seen[i], key) == 0)
@@ -104,8 +121,10 @@ static int take_reference(struct fetch *f, const struct value_object *reference)
                        SCHEMA_PARTS_MAX, REGISTRY_ANSWER_BYTES_MAX >> 20);
     f->seen[f->n_seen++] = key;
     int rc = get(f, version != 0 ? arena_printf(&f->tmp, "%s?deleted=true", path) : path, &part);
+    f->context = context_of(f, qualified);
     if (rc == 0)
         rc = take_references(f, &part);
+    f->context = outer;
     if (rc != 0)
         return rc == LEAT_ENOTFOUND ? err_wrap(f->e, rc, "its reference %.*s", BYTES_FMT(name))
                                     : rc;
@@ -151,7 +170,7 @@ static int find_use(struct fetch *f, int32_t id, const char *subject)
 {
     struct catalog_entry *entry = &f->out->entry;
     struct value_object uses;
-    int rc = get_list(f, arena_printf(&f->tmp, "/schemas/ids/%d/versions", id), &uses);
+    int rc = get_list(f, id_path(f, id, "/versions"), &uses);
 
     for (size_t i = 0; i < uses.n; i++) {
         struct value_object use = json_object_of(&uses.values[i], &f->tmp);
@@ -170,19 +189,22 @@ static int find_use(struct fetch *f, int32_t id, const char *subject)
 static int fetch_by_id(struct fetch *f, int32_t id)
 {
     struct value_object o;
-    int rc = get(f, arena_printf(&f->tmp, "/schemas/ids/%d", id), &o);
+    int rc = get(f, id_path(f, id, ""), &o);
 
     f->out->entry.id = id;
     if (rc == 0)
         rc = take_schema(f, &o);
     if (rc == 0)
         (void)find_use(f, id, NULL); // the subject is only for messages: ignore errors
+    if (!bytes_eq_str(subject_context(f->out->entry.subject), f->context))
+        f->out->entry.subject = f->context[0] != 0 ? f->context : NULL;
     return rc;
 }
 
 static int fetch_id_of(struct fetch *f, struct bytes guid)
 {
     struct value_object ids;
+    size_t n = strlen(f->context);
     int rc = get_list(f, arena_printf(&f->tmp, "/schemas/guids/%.*s/ids", BYTES_FMT(guid)), &ids);
 
     if (f->error_code == 404) // this registry does not support guids
@@ -190,8 +212,11 @@ static int fetch_id_of(struct fetch *f, struct bytes guid)
                        remote_url(f->remote));
     for (size_t i = 0; i < ids.n; i++) {
         struct value_object o = json_object_of(&ids.values[i], &f->tmp);
+        struct bytes has = json_object_text(&o, "context");
 
-        if (ids.n == 1 || bytes_eq_str(json_object_text(&o, "context"), "."))
+        // The registry's URL may select a context, which then is the only one in the response.
+        if (n > 0 ? bytes_eq(has, bytes_of(f->context + 1, n - 2))
+                  : ids.n == 1 || bytes_eq_str(has, "."))
             return take_positive(f, &o, "id", &f->out->entry.id);
     }
     return rc != 0 ? rc : err_set(f->e, LEAT_ENOTFOUND, "no schema has this guid");
@@ -273,7 +298,12 @@ static int fetch_by_subject(struct fetch *f, const struct remote_query *q,
     struct value_object o;
     int rc = get(f, version_path(f, q->subject, q->number), &o);
 
-    entry->subject = arena_strdup(&f->out->arena, q->subject);
+    // The registry searches the other contexts for a subject that the default one lacks.
+    struct bytes found = json_object_text(&o, "subject");
+    entry->subject = bytes_starts(found, BYTES_LIT(":."))
+                         ? (const char *)arena_copy(&f->out->arena, found).p
+                         : arena_strdup(&f->out->arena, q->subject);
+    f->context = context_of(f, entry->subject);
     if (rc == 0)
         rc = take_positive(f, &o, "id", &entry->id);
     if (rc == 0)
@@ -327,6 +357,7 @@ int remote_fetch(struct remote *r, const struct remote_query *q, const struct re
     struct fetch f = {.remote = r, .out = out, .e = e};
 
     arena_init(&f.tmp);
+    f.context = context_of(&f, q->subject);
     int rc = fetch(&f, q, before);
     arena_deinit(&f.tmp);
     // If the registry rejects a subject's name, the subject does not exist.

@@ -12,9 +12,9 @@ enum remote_call { REMOTE_BY_ID, REMOTE_ID_OF, REMOTE_BY_SUBJECT, REMOTE_REGISTE
 // A catalog call and its arguments. Unused arguments are zero, and an unused subject is "".
 struct remote_query {
     enum remote_call call;
-    int32_t number; // an id, a version, or the kind of the schema to register
-    const char *subject;
-    struct bytes text; // the schema to register, or a guid as a string
+    int32_t number;      // an id, a version, or the kind of the schema to register
+    const char *subject; // to look up an id or a guid: the prefix of its context
+    struct bytes text;   // the schema to register, or a guid as a string
 };
 
 struct remote_result {

@@ -194,11 +194,12 @@ static int copy_entry(const struct registry *r, const struct image_version *v, s
     return 0;
 }
 
-static int catalog_by_id(struct catalog *c, int32_t id, struct arena *a, struct catalog_entry *out,
-                         struct err *e)
+static int catalog_by_id(struct catalog *c, struct bytes context, int32_t id, struct arena *a,
+                         struct catalog_entry *out, struct err *e)
 {
     struct registry *r = registry_of(c);
 
+    (void)context;
     if (registry_check_loaded(r, e) != 0)
         return LEAT_ECONNECT;
     pthread_rwlock_rdlock(&r->lock);
@@ -210,11 +211,13 @@ static int catalog_by_id(struct catalog *c, int32_t id, struct arena *a, struct 
     return explain(r, rc, e);
 }
 
-static int catalog_id_of(struct catalog *c, struct uuid guid, int32_t *id, struct err *e)
+static int catalog_id_of(struct catalog *c, struct bytes context, struct uuid guid, int32_t *id,
+                         struct err *e)
 {
     struct registry *r = registry_of(c);
     char text[UUID_TEXT_SIZE];
 
+    (void)context;
     if (registry_check_loaded(r, e) != 0)
         return LEAT_ECONNECT;
     pthread_rwlock_rdlock(&r->lock);

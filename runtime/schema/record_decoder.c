@@ -114,7 +114,7 @@ static int look_up(struct decoder *d, struct arena *a, struct writer *w, struct 
 {
     struct catalog_entry entry = {0};
     struct err why = {0};
-    int rc = d->catalog->ops->by_id(d->catalog, w->id, a, &entry, e);
+    int rc = d->catalog->ops->by_id(d->catalog, d->how.context, w->id, a, &entry, e);
 
     if (rc == LEAT_ENOTFOUND)
         return err_set(e, LEAT_ESCHEMA, "unknown schema id %d", w->id);
@@ -180,7 +180,7 @@ static int find_writer(struct decoder *d, int32_t id, struct arena *a, struct wr
 static int resolve_guid(struct decoder *d, struct framing *f, struct err *e)
 {
     char text[UUID_TEXT_SIZE];
-    int rc = d->catalog->ops->id_of(d->catalog, f->guid, &f->id, e);
+    int rc = d->catalog->ops->id_of(d->catalog, d->how.context, f->guid, &f->id, e);
 
     if (rc != LEAT_ENOTFOUND)
         return rc;

@@ -15,6 +15,7 @@
 // Decoder options. Everything they point to must outlive the decoder.
 struct decoding {
     const struct schema *reader;    // NULL: decode each record with its writer schema
+    struct bytes context;           // the registry context of the records' ids (subject_context)
     const struct fieldplan *fields; // the fields to extract from each record; may be NULL
     // The fields that the job uses. A record fails if the writer schema cannot supply one of these.
     // Any other field that the writer schema lacks just reads as missing.

@@ -37,21 +37,22 @@ static bool should_retry(struct attempt *t, int rc, struct err *e)
     return true;
 }
 
-static int blocking_by_id(struct catalog *c, int32_t id, struct arena *a, struct catalog_entry *out,
-                          struct err *e)
+static int blocking_by_id(struct catalog *c, struct bytes context, int32_t id, struct arena *a,
+                          struct catalog_entry *out, struct err *e)
 {
     struct attempt t = attempt_of(c);
 
-    while (should_retry(&t, t.inner->ops->by_id(t.inner, id, a, out, e), e))
+    while (should_retry(&t, t.inner->ops->by_id(t.inner, context, id, a, out, e), e))
         continue;
     return t.rc;
 }
 
-static int blocking_id_of(struct catalog *c, struct uuid guid, int32_t *id, struct err *e)
+static int blocking_id_of(struct catalog *c, struct bytes context, struct uuid guid, int32_t *id,
+                          struct err *e)
 {
     struct attempt t = attempt_of(c);
 
-    while (should_retry(&t, t.inner->ops->id_of(t.inner, guid, id, e), e))
+    while (should_retry(&t, t.inner->ops->id_of(t.inner, context, guid, id, e), e))
         continue;
     return t.rc;
 }

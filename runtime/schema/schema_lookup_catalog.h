@@ -45,11 +45,13 @@ static inline int catalog_check_rules(const struct catalog_entry *entry, bool wr
 
 struct catalog;
 
-// The data that a returned entry points to is allocated in the arena `a`.
+// The data that a returned entry points to is allocated in the arena `a`. Each context of a registry
+// has its own ids; `context` is the result of subject_context, or BYTES_NULL if no subject is known.
 struct catalog_ops {
-    int (*by_id)(struct catalog *c, int32_t id, struct arena *a, struct catalog_entry *out,
+    int (*by_id)(struct catalog *c, struct bytes context, int32_t id, struct arena *a,
+                 struct catalog_entry *out, struct err *e);
+    int (*id_of)(struct catalog *c, struct bytes context, struct uuid guid, int32_t *id,
                  struct err *e);
-    int (*id_of)(struct catalog *c, struct uuid guid, int32_t *id, struct err *e);
     // Looks up a subject's version, a number or CATALOG_LATEST. Deleted versions are not found.
     int (*by_subject)(struct catalog *c, const char *subject, int32_t version, struct arena *a,
                       struct catalog_entry *out, struct err *e);

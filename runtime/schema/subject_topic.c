@@ -12,3 +12,12 @@ struct bytes subject_topic(struct bytes subject)
             return bytes_of(subject.p, subject.n - s->n);
     return BYTES_NULL;
 }
+
+struct bytes subject_context(const char *subject)
+{
+    const char *end = subject != NULL && strncmp(subject, ":.", 2) == 0 && subject[2] != ':'
+                          ? strchr(subject + 2, ':')
+                          : NULL;
+
+    return end != NULL ? bytes_of(subject, (size_t)(end + 1 - subject)) : BYTES_LIT("");
+}

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The topic name strategy of schema registries: TOPIC-key and TOPIC-value belong to TOPIC.
+// The topic name strategy of schema registries: TOPIC-key and TOPIC-value belong to TOPIC. A
+// subject outside the default context has the context as a prefix: ":.eu:TOPIC-value".
 #ifndef LEAT_SCHEMA_SUBJECT_TOPIC_H
 #define LEAT_SCHEMA_SUBJECT_TOPIC_H
 
@@ -8,5 +9,8 @@
 
 // Returns the topic that a subject is named after, or BYTES_NULL if it has neither suffix.
 struct bytes subject_topic(struct bytes subject);
+// Returns the prefix that names a subject's context, such as ":.eu:". It is empty for the default
+// context, and for a NULL subject.
+struct bytes subject_context(const char *subject);
 
 #endif

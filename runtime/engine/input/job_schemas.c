@@ -13,6 +13,7 @@
 #include "runtime/record/passthrough_token.h"
 #include "runtime/schema/record_decoder.h"
 #include "runtime/schema/json_encoding.h"
+#include "runtime/schema/subject_topic.h"
 
 // A node's schema state for its values, or for its keys.
 struct side {
@@ -27,8 +28,9 @@ struct schemas {
     struct catalog *catalog;
     const struct plan *plan;
     struct side (*sides)[PLAN_SCHEMAS]; // for each node, its value and key schema
-    struct hashmap guids;               // schema ids by guid, cast to pointers
-    struct arena arena;                 // memory for the schemas in `seen`
+    struct hashmap guids;               // schema ids by guid and context, cast to pointers
+    struct buf guid_key;
+    struct arena arena; // memory for the schemas in `seen`
     struct store_schema *seen;
     size_t n_seen, cap_seen;
     struct schema_cache *shared; // the schemas shared with other threads, or NULL
@@ -62,19 +64,19 @@ static void remember(struct schemas *s, const struct catalog_entry *entry, struc
         schema_cache_add(s->shared, entry, guid);
 }
 
-static int look_up(struct schemas *s, int32_t id, struct arena *a, struct catalog_entry *out,
-                   struct err *e)
+static int look_up(struct schemas *s, struct bytes context, int32_t id, struct arena *a,
+                   struct catalog_entry *out, struct err *e)
 {
     if (s->catalog == NULL)
         return err_set(e, LEAT_ENOTFOUND, "no schema registry is configured");
-    return map_catalog_error(s->catalog->ops->by_id(s->catalog, id, a, out, e), e);
+    return map_catalog_error(s->catalog->ops->by_id(s->catalog, context, id, a, out, e), e);
 }
 
-static int recording_by_id(struct catalog *c, int32_t id, struct arena *a,
+static int recording_by_id(struct catalog *c, struct bytes context, int32_t id, struct arena *a,
                            struct catalog_entry *out, struct err *e)
 {
     struct schemas *s = container_of(c, struct schemas, recording);
-    int rc = look_up(s, id, a, out, e);
+    int rc = look_up(s, context, id, a, out, e);
 
     out->id = id;
     if (rc == 0)
@@ -82,21 +84,25 @@ static int recording_by_id(struct catalog *c, int32_t id, struct arena *a,
     return rc;
 }
 
-static int recording_id_of(struct catalog *c, struct uuid guid, int32_t *id, struct err *e)
+static int recording_id_of(struct catalog *c, struct bytes context, struct uuid guid, int32_t *id,
+                           struct err *e)
 {
     struct schemas *s = container_of(c, struct schemas, recording);
-    struct bytes key = bytes_of(guid.b, sizeof guid.b);
     struct catalog_entry entry = {0};
 
+    buf_clear(&s->guid_key);
+    buf_append(&s->guid_key, guid.b, sizeof guid.b);
+    buf_append_bytes(&s->guid_key, context);
+    struct bytes key = buf_bytes(&s->guid_key);
     *id = (int32_t)(intptr_t)hashmap_get(&s->guids, key);
     if (*id != 0)
         return 0;
     if (s->catalog == NULL)
-        return look_up(s, 0, NULL, NULL, e);
+        return look_up(s, context, 0, NULL, NULL, e);
 
-    int rc = map_catalog_error(s->catalog->ops->id_of(s->catalog, guid, id, e), e);
+    int rc = map_catalog_error(s->catalog->ops->id_of(s->catalog, context, guid, id, e), e);
     if (rc == 0)
-        rc = look_up(s, *id, &s->arena, &entry, e);
+        rc = look_up(s, context, *id, &s->arena, &entry, e);
     if (rc != 0)
         return rc;
     entry.id = *id;
@@ -113,12 +119,16 @@ static void open_source(struct schemas *s, int node)
 
     for (int k = 0; k < PLAN_SCHEMAS; k++) {
         const struct plan_subject *subject = plan_node_schema(n, k)->subject;
-        struct decoding how = {.fields = k == 0 ? n->fields : NULL,
+        struct decoding how = {.context = subject_context(NULL),
+                               .fields = k == 0 ? n->fields : NULL,
                                .types_only = n->source.types_only,
                                .is_key = k == 1};
 
         if (subject != NULL) {
             how.reader = subject->schema;
+            how.context =
+                subject_context(subject->entry.subject != NULL ? subject->entry.subject
+                                                               : plan_node_schema(n, k)->name);
             how.needed = plan_subject_needed(subject);
         }
         if (subject != NULL || (k == 0 && format_has_id(n->source.format)))
@@ -169,6 +179,7 @@ void schemas_free(struct schemas *s)
     arena_deinit(&s->arena);
     arena_deinit(&s->encodings);
     buf_deinit(&s->encoded);
+    buf_deinit(&s->guid_key);
     heap_free(s->sides);
     heap_free(s->seen);
     heap_free(s);

@@ -3,6 +3,7 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/schema/subject_topic.h"
 
 _Static_assert(SCHEMA_CACHE_MAX < SCHEMA_PROGRAMS_MAX, "decode-ahead must never evict a program");
 
@@ -11,25 +12,31 @@ static int not_cached(struct err *e)
     return err_set(e, LEAT_EAGAIN, "the job has not seen this schema");
 }
 
-static int cached_by_id(struct catalog *c, int32_t id, struct arena *a, struct catalog_entry *out,
-                        struct err *e)
+static bool is_in(const struct catalog_entry *entry, struct bytes context)
+{
+    return bytes_eq(subject_context(entry->subject), context);
+}
+
+static int cached_by_id(struct catalog *c, struct bytes context, int32_t id, struct arena *a,
+                        struct catalog_entry *out, struct err *e)
 {
     struct schema_cache *m = container_of(c, struct schema_cache, catalog);
 
     for (int i = 0, n = atomic_load(&m->n); i < n; i++)
-        if (m->all[i].entry.id == id) {
+        if (m->all[i].entry.id == id && is_in(&m->all[i].entry, context)) {
             *out = (struct catalog_entry){schema_text_copy(&m->all[i].entry.text, a), .id = id};
             return 0;
         }
     return not_cached(e);
 }
 
-static int cached_id_of(struct catalog *c, struct uuid guid, int32_t *id, struct err *e)
+static int cached_id_of(struct catalog *c, struct bytes context, struct uuid guid, int32_t *id,
+                        struct err *e)
 {
     struct schema_cache *m = container_of(c, struct schema_cache, catalog);
 
     for (int i = 0, n = atomic_load(&m->n); i < n && !uuid_is_zero(guid); i++)
-        if (uuid_eq(m->all[i].guid, guid)) {
+        if (uuid_eq(m->all[i].guid, guid) && is_in(&m->all[i].entry, context)) {
             *id = m->all[i].entry.id;
             return 0;
         }
@@ -60,10 +67,13 @@ void schema_cache_add(struct schema_cache *m, const struct catalog_entry *entry,
         return;
     for (int i = 0; i < n; i++)
         if (m->all[i].entry.id == entry->id &&
+            is_in(&m->all[i].entry, subject_context(entry->subject)) &&
             (uuid_is_zero(guid) || uuid_eq(m->all[i].guid, guid)))
             return;
     m->all[n].entry =
         (struct catalog_entry){schema_text_copy(&entry->text, &m->arena), .id = entry->id};
+    if (entry->subject != NULL)
+        m->all[n].entry.subject = arena_strdup(&m->arena, entry->subject);
     m->all[n].guid = guid;
     atomic_store(&m->n, n + 1);
 }

@@ -60,15 +60,16 @@ static int by_subject(struct catalog *base, const char *subject, int32_t version
     return from->ops->by_subject(from, subject, version, a, out, e);
 }
 
-static int by_id(struct catalog *base, int32_t id, struct arena *a, struct catalog_entry *out,
-                 struct err *e)
+static int by_id(struct catalog *base, struct bytes context, int32_t id, struct arena *a,
+                 struct catalog_entry *out, struct err *e)
 {
-    return own_of(base)->own->ops->by_id(own_of(base)->own, id, a, out, e);
+    return own_of(base)->own->ops->by_id(own_of(base)->own, context, id, a, out, e);
 }
 
-static int id_of(struct catalog *base, struct uuid guid, int32_t *id, struct err *e)
+static int id_of(struct catalog *base, struct bytes context, struct uuid guid, int32_t *id,
+                 struct err *e)
 {
-    return own_of(base)->own->ops->id_of(own_of(base)->own, guid, id, e);
+    return own_of(base)->own->ops->id_of(own_of(base)->own, context, guid, id, e);
 }
 
 static int register_schema(struct catalog *base, const char *subject, const struct schema_text *t,

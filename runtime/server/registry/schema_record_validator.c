@@ -45,7 +45,7 @@ static int record_name(struct validator *v, int32_t id, const char **out, struct
     *out = hashmap_get(&v->names, key);
     if (*out != NULL)
         return 0;
-    int rc = v->catalog->ops->by_id(v->catalog, id, &v->tmp, &entry, e);
+    int rc = v->catalog->ops->by_id(v->catalog, BYTES_NULL, id, &v->tmp, &entry, e);
     if (rc == LEAT_ENOTFOUND)
         return err_wrap(e, rc, "unknown schema id %d", id);
     if (rc == 0)
@@ -85,7 +85,7 @@ static int not_registered(struct validator *v, const char *subject, int32_t id, 
 {
     struct catalog_entry entry = {0};
     struct err why = {0};
-    int rc = v->catalog->ops->by_id(v->catalog, id, &v->tmp, &entry, &why);
+    int rc = v->catalog->ops->by_id(v->catalog, BYTES_NULL, id, &v->tmp, &entry, &why);
     const char *more = "";
 
     if (v->catalog->ops->has_id == NULL && registry_check_loaded(v->own, e) != 0)
@@ -107,7 +107,7 @@ static int check_registered(struct validator *v, const struct side *s, const str
     char guid[UUID_TEXT_SIZE];
     const char *subject;
     int32_t id = f->id;
-    int rc = f->by_guid ? ops->id_of(v->catalog, f->guid, &id, e) : 0;
+    int rc = f->by_guid ? ops->id_of(v->catalog, BYTES_NULL, f->guid, &id, e) : 0;
 
     if (rc == LEAT_ENOTFOUND) {
         uuid_text(f->guid, guid);

@@ -404,15 +404,17 @@ static void the_catalog_serves_deleted_ids_but_no_deleted_versions(void **state)
     assert_int_equal(
         send_to(r, r->registry, "DELETE", "/subjects/a%2fb c%25/versions/1", "").status, 200);
     assert_int_equal(c->ops->by_subject(c, "a/b c%", 1, &r->arena, &entry, &e), LEAT_ENOTFOUND);
-    assert_int_equal(c->ops->by_id(c, 1, &r->arena, &entry, &e), 0);
+    assert_int_equal(c->ops->by_id(c, BYTES_NULL, 1, &r->arena, &entry, &e), 0);
     assert_true(bytes_eq_str(entry.text.text, "\"int\""));
-    assert_int_equal(
-        c->ops->id_of(c, contents_guid(&(struct contents){.text = entry.text.text}), &id, &e), 0);
+    assert_int_equal(c->ops->id_of(c, BYTES_NULL,
+                                   contents_guid(&(struct contents){.text = entry.text.text}), &id,
+                                   &e),
+                     0);
     assert_int_equal(id, 1);
     assert_false(registry_has_id(r->registry, BYTES_LIT("a/b c%"), 1));
     assert_true(registry_has_id(r->registry, BYTES_LIT("a/b c%"), 2));
     assert_false(registry_has_id(r->registry, BYTES_LIT("a"), 2));
-    assert_int_equal(c->ops->by_id(c, 3, &r->arena, &entry, &e), LEAT_ENOTFOUND);
+    assert_int_equal(c->ops->by_id(c, BYTES_NULL, 3, &r->arena, &entry, &e), LEAT_ENOTFOUND);
 }
 
 static void a_chain_of_references_has_a_limit(void **state)

@@ -66,7 +66,7 @@ static int by_id(struct remote *r, int32_t id)
 {
     struct catalog_entry entry;
 
-    return r->catalog->ops->by_id(r->catalog, id, &r->arena, &entry, NULL);
+    return r->catalog->ops->by_id(r->catalog, BYTES_NULL, id, &r->arena, &entry, NULL);
 }
 
 // Waits for all pending requests by queueing one more request after them. The extra request is not

@@ -4,12 +4,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static int by_id(struct catalog *c, int32_t id, struct arena *a, struct catalog_entry *out,
-                 struct err *e)
+static int by_id(struct catalog *c, struct bytes context, int32_t id, struct arena *a,
+                 struct catalog_entry *out, struct err *e)
 {
     struct rig *r = container_of(c, struct rig, catalog);
     const char *text = id > 0 ? r->texts[id > RIG_IDS ? 1 : id] : NULL;
 
+    (void)context;
     r->n_lookups++;
     if (r->outage != 0 || text == NULL)
         return err_set(e, r->outage != 0 ? r->outage : LEAT_ENOTFOUND, "the catalog has no answer");
@@ -20,9 +21,11 @@ static int by_id(struct catalog *c, int32_t id, struct arena *a, struct catalog_
     return 0;
 }
 
-static int id_of(struct catalog *c, struct uuid guid, int32_t *id, struct err *e)
+static int id_of(struct catalog *c, struct bytes context, struct uuid guid, int32_t *id,
+                 struct err *e)
 {
     (void)c;
+    (void)context;
     *id = guid.b[0];
     return *id != 0 ? 0 : err_set(e, LEAT_ENOTFOUND, "the catalog has no answer");
 }
