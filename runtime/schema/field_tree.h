@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A schema's fields as a tree, in one form for both Avro and JSON Schema. The semantic rules for
+// A schema's fields as a tree, in one form for all kinds of schema. The semantic rules for
 // schema changes, the schema diff and the fingerprint of what a job reads all work on this tree.
 //
 // Arrays, maps and unions are transparent: a field that is an array of records has their fields as
@@ -35,6 +35,7 @@ struct field_tree {
     size_t n_fields;
     bool abridged;       // child fields are omitted, because of recursion or a size limit
     struct bytes record; // Avro: unqualified name of the enclosing record
+    uint32_t number;     // Protobuf: the field number; otherwise 0
 };
 
 static inline const struct type *type_as_optional(const struct type *t, struct arena *a)

@@ -170,4 +170,10 @@ const struct pb_message *pb_message_named(const struct pb_schema *s, const char 
 int pb_select(const struct schema *s, const char *name, struct arena *a, const struct schema **out,
               struct err *e) LEAT_CHECKED;
 
+// Lists the paths that a .proto text imports, without resolving them.
+int pb_imports(struct bytes text, struct arena *a, const char *const **paths, size_t *n,
+               struct err *e) LEAT_CHECKED;
+// Returns whether a schema may import `path` without a reference, as google/protobuf/any.proto.
+bool pb_import_is_builtin(const char *path);
+
 #endif
