@@ -40,6 +40,12 @@ static int refresh(struct store *s, struct err *e)
     return rc;
 }
 
+static void spilled(struct store *s)
+{
+    ASSERT(jobfile_of(s)->n_saves == 0 && !view_refresh_is_due(jobfile_of(s)->refresh));
+    view_refresh_end_step(jobfile_of(s)->refresh);
+}
+
 static size_t held(const struct store *s)
 {
     const struct jobfile *jf = container_of((uintptr_t)s, struct jobfile, store);
@@ -54,6 +60,7 @@ static const struct view_store view_store = {
     .is_correction = view_changes_is_correction,
     .store_rest = view_changes_store_rest,
     .backlog = view_changes_backlog,
+    .spilled = spilled,
     .held = held,
 };
 

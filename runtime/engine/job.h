@@ -167,6 +167,9 @@ int job_decide(struct job *j, const struct decision *d, size_t n, int64_t now,
 // takes no step. Any thread may call these two.
 void job_rest(struct job *j, bool rests);
 bool job_is_at_rest(struct job *j);
+// Announces job_close, so that a step in a long transaction of its source is aborted instead of
+// finished. Any thread may call this.
+void job_interrupt(struct job *j);
 
 // Since when each input partition has been drained, for job_config.drained: as it is now, or with
 // `at_commit` as it was when the last commit began. The caller frees the *n entries.

@@ -71,6 +71,7 @@ static bool may_defer(const struct job *j)
 static bool wants_seal(const struct job *j)
 {
     return may_defer(j) && !j->run.careful && !j->stop_after && inputs_can_seal(&j->in) &&
+           !j->whole.spills && !j->whole.has_spilled &&
            job_deadlines_rounds(j, &(const struct deadline_round *){NULL}) == 0 &&
            j->run.out.n == 0 && relay_is_idle(&j->relay);
 }
@@ -196,7 +197,8 @@ int job_commit_offsets(struct job *j, struct err *e)
 // Moves everything in memory on to the end of the step, which is committed or sealed.
 static void end_step(struct job *j)
 {
-    j->records_out += (int64_t)j->run.out.n;
+    j->records_out += (int64_t)j->run.out.n + j->run.out.n_spilled;
+    j->whole.end_at = 0;
     inputs_committed(&j->in);
     run_committed(&j->run);
     job_sinks_committed(j);

@@ -12,6 +12,7 @@
 #include "runtime/engine/input/input.h"
 #include "runtime/engine/job.h"
 #include "runtime/engine/job_gate.h"
+#include "runtime/engine/job_whole_transactions.h"
 #include "runtime/engine/errors/parking.h"
 #include "runtime/engine/output/relay.h"
 #include "runtime/engine/run/run_event_time.h"
@@ -76,6 +77,7 @@ struct job {
     struct fencing claim;
     struct suspect suspect;
     struct job_gate gate;
+    struct whole_transactions whole;
     struct job_deadlines *deadlines; // see deadlines/job_deadlines.h
     struct progress_tracker *tracker; // see progress/progress_tracker.h; may be NULL
     struct job_entities *entities; // NULL if the plan has none (entities/job_entities.h)

@@ -12,12 +12,14 @@
 //     flush           buffered rows of tables; operators' rows
 //     views           materialized views are refreshed; if they emit changes, again from settle
 //     write           outbox, deliveries, samples, counters; marks of what was published
+//     spill           inside a transaction of the source: again from close
 //   commit            with the offsets (job_commit.c)
 //
 // Any failure between begin and commit goes through fail(): abort, everything in memory back to
 // what is committed, then again, later, or never.
 #include "runtime/engine/job_parts.h"
 
+#include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/deadlines/job_deadlines.h"
@@ -272,6 +274,12 @@ static struct input_part *head_after_deadlines(struct job *j, int *rc, struct er
     return p;
 }
 
+// Tests whether to read no further record, given whether a cap has been reached.
+static inline bool ends(struct job *j, bool wanted)
+{
+    return j->whole.enabled ? whole_ends_part(j, wanted) : wanted;
+}
+
 static int records(struct job *j, struct err *e)
 {
     bool has_rounds = job_deadlines_are_active(j);
@@ -279,10 +287,10 @@ static int records(struct job *j, struct err *e)
     int rc = 0;
 
     while ((p = has_rounds ? head_after_deadlines(j, &rc, e) : inputs_head(&j->in)) != NULL &&
-           !full(j) && !run_time_is_held(j->time)) {
+           !ends(j, full(j)) && !run_time_is_held(j->time)) {
         bool alone = suspected(j, p);
 
-        if (alone && j->step_records > 0)
+        if (alone && j->step_records > 0 && ends(j, true))
             return 0; // the next step is its
         job_set_careful(j);
         rc = job_record(j, p, e);
@@ -291,10 +299,13 @@ static int records(struct job *j, struct err *e)
         if (rc != 0)
             return rc < 0 ? rc : 0;
         j->step_records++;
+        if (j->whole.enabled)
+            whole_note_record(j, p);
         rc = inputs_advance(&j->in, p, j->now, e);
-        if (rc <= 0)
-            return rc; // more is there but not here: the order of what follows is not known
-        if (alone || cut_here(j))
+        if (rc < 0)
+            return rc;
+        // With rc == 0, more is there but not here: the order of what follows is not known.
+        if ((rc == 0 || alone || cut_here(j)) && ends(j, true))
             return 0;
         rc = 0;
     }
@@ -315,12 +326,14 @@ static int add_owed(void *arg, const struct outbox_row *r)
 static int work(struct job *j, struct err *e)
 {
     struct parking_again again = {.rerun = job_retry, .arg = j, .now = j->parking.now};
+    bool first = !j->whole.has_spilled;
     int rc;
 
-    job_set_careful(j);
+    if (first)
+        job_set_careful(j);
     arena_reset(&j->arena);
     j->run.arena = &j->arena;
-    rc = j->just_promoted ? j->store->ops->unmute(j->store, add_owed, &j->run, e) : 0;
+    rc = first && j->just_promoted ? j->store->ops->unmute(j->store, add_owed, &j->run, e) : 0;
     if (rc == 0)
         rc = run_time_begin(j->time, e);
     if (rc == 0 && !run_time_is_held(j->time))
@@ -408,12 +421,12 @@ static int write_all(struct job *j, struct err *e)
 {
     int rc = run_time_save(j->time, e);
 
-    if (rc == 0)
+    if (rc == 0 && !j->whole.has_spilled)
         rc = relay_mark(&j->relay, e);
     if (rc == 0 && j->entities != NULL)
         rc = job_entities_write(j, e);
     if (rc == 0)
-        rc = job_sinks_write(j, e);
+        rc = j->whole.spills ? job_sinks_spill(j, e) : job_sinks_write(j, e);
     if (rc == 0 && j->claim.repeats > 0)
         rc = republish_withhold(&j->run.out, j->store, j->plan->job, &j->claim.repeats, e);
     if (rc == 0 && j->mode.take_outputs != NULL) {
@@ -424,8 +437,9 @@ static int write_all(struct job *j, struct err *e)
         rc = routed_topics_write(&j->run.out, j->store, e);
     if (rc == 0)
         rc = run_write(&j->run, e);
-    if (rc == 0)
-        rc = schemas_write(j->run.schemas, j->store, e);
+    if (rc != 0 || j->whole.spills)
+        return rc;
+    rc = schemas_write(j->run.schemas, j->store, e);
     return rc != 0 ? rc : suspect_write(&j->suspect, j->store, e);
 }
 
@@ -438,8 +452,63 @@ static int redo_with_topics(struct job *j, struct err *e)
     return rc == LEAT_EAGAIN ? 0 : rc;
 }
 
+// Runs records until the step ends or spills, and brings the tables and views up to date with them.
+// Sets the phase to which an error belongs.
+static int run_part(struct job *j, enum step_phase *phase, struct err *e)
+{
+    *phase = STEP_RECORDS;
+    defer_tables(j);
+    int rc = work(j, e);
+    if (rc == 0)
+        rc = whole_decide(j, e);
+    if (rc == 0)
+        rc = settle(j, e);
+    j->timing.write_started = clock_mono_ns(j->config.clock);
+    if (rc == 0)
+        job_commit_flush(j);
+    rc = flush_tables(j, rc, e);
+    if (rc != 0)
+        return rc;
+    *phase = STEP_FLUSH;
+    rc = run_flush(&j->run, e);
+    if (rc != 0 || j->store->views == NULL)
+        return rc;
+    rc = job_maintain_views(j, phase, e);
+    if (rc == 0 && !j->mode.dictates_steps && j->step_records > 0 && !j->whole.has_spilled)
+        j->timing.refresh_cap =
+            step_refresh_cap(j->timing.refresh_cap, j->step_records, j->timing.refresh_ms,
+                             step_collect_ms(j->plan->commit.every_ms, j->timing.write_ms));
+    return rc;
+}
+
+// Frees the memory of a part that has been written into the open transaction.
+static int spill(struct job *j, struct err *e)
+{
+    int rc = job_deferred_error(j, e);
+
+    if (rc != 0)
+        return rc;
+    run_spilled(&j->run);
+    run_time_committed(j->time);
+    if (j->store->views != NULL)
+        j->store->views->spilled(j->store);
+    j->whole.has_spilled = true;
+    rc = failpoint("after_spill");
+    return rc != 0 ? err_set(e, rc, "failpoint after_spill") : 0;
+}
+
+// Aborts a step that whole_decide has canceled.
+static int cancel(struct job *j, struct err *e)
+{
+    int rc = fail(j, STEP_RECORDS, LEAT_ECANCELED, e);
+
+    j->again = true;
+    return rc == LEAT_ECANCELED ? 0 : rc;
+}
+
 static int transaction(struct job *j, bool *worked, struct err *e)
 {
+    enum step_phase phase;
     int rc;
 
     job_commit_begin(j);
@@ -451,36 +520,22 @@ static int transaction(struct job *j, bool *worked, struct err *e)
     if (rc != 0)
         return fail(j, STEP_COMMIT, rc, e);
     run_begin(&j->run, job_clock(j));
-    defer_tables(j);
-    rc = work(j, e);
-    if (rc == 0)
-        rc = settle(j, e);
-    j->timing.write_started = clock_mono_ns(j->config.clock);
-    if (rc == 0)
-        job_commit_flush(j);
-    rc = flush_tables(j, rc, e);
-    if (rc != 0)
-        return fail(j, STEP_RECORDS, rc, e);
-    rc = run_flush(&j->run, e);
-    enum step_phase phase = STEP_FLUSH;
-    if (rc == 0 && j->store->views != NULL)
-        rc = job_maintain_views(j, &phase, e);
-    if (rc != 0)
-        return fail(j, phase, rc, e);
-    if (j->store->views != NULL && !j->mode.dictates_steps && j->step_records > 0)
-        j->timing.refresh_cap =
-            step_refresh_cap(j->timing.refresh_cap, j->step_records, j->timing.refresh_ms,
-                             step_collect_ms(j->plan->commit.every_ms, j->timing.write_ms));
-    if (j->mode.dictates_steps) // a replay's topics are not real, so they open at once
-        rc = outputs_open(&j->run.out, j->config.publisher, e);
-    else if (j->mode.take_outputs == NULL && routed_topics_request(&j->run.out))
-        return redo_with_topics(j, e);
-    if (rc == 0)
-        rc = write_all(j, e);
-    if (rc == 0)
-        rc = job_commit(j, e);
-    if (rc != 0)
-        return fail(j, STEP_COMMIT, rc, e);
+    whole_begin_step(j);
+    do {
+        rc = run_part(j, &phase, e);
+        if (rc != 0)
+            return rc == LEAT_ECANCELED && j->whole.canceled ? cancel(j, e) : fail(j, phase, rc, e);
+        if (j->mode.dictates_steps) // a replay's topics are not real, so they open at once
+            rc = outputs_open(&j->run.out, j->config.publisher, e);
+        else if (j->mode.take_outputs == NULL && routed_topics_request(&j->run.out))
+            return redo_with_topics(j, e);
+        if (rc == 0)
+            rc = write_all(j, e);
+        if (rc == 0)
+            rc = j->whole.spills ? spill(j, e) : job_commit(j, e);
+        if (rc != 0)
+            return fail(j, STEP_COMMIT, rc, e);
+    } while (j->whole.spills);
     *worked = true;
     return 0;
 }

@@ -93,6 +93,9 @@ struct source_partition_ops {
     int64_t (*forked_at)(struct source_partition *p, int32_t epoch, int64_t next);
     // The offset up to which compaction has cleaned the partition, or 0.
     int64_t (*cleaned)(struct source_partition *p);
+    // Set if records come in transactions that the job must apply whole (job_whole_transactions.h).
+    // Gives the offset below which compaction may have removed parts of them.
+    int64_t (*compacted_end)(struct source_partition *p);
     // What held `stable` back when `bounds` was last called. NULL without transactions.
     struct source_hold (*hold)(struct source_partition *p);
     // Whether more records are known to come after `stable`. Such a partition does not turn idle,
@@ -111,6 +114,8 @@ struct source_partition_ops {
     // Hands the stored mark back when the job starts again. LEAT_ESTOPPED: another record has that
     // offset now, so the stored offset means nothing.
     int (*resume)(struct source_partition *p, struct source_mark m, struct err *e);
+    // Writes a warning for the status of a running job, or leaves `out` unchanged. May be NULL.
+    void (*warning)(struct source_partition *p, char *out, size_t size);
     void (*close)(struct source_partition *p);
     // Whoever reads the job's status can see the stable end too (job_status.stable_ends).
     bool in_process;

@@ -26,6 +26,8 @@ struct view_store {
     int (*store_rest)(struct store *s, int64_t time, struct err *e);
     // Returns the number of changes that are stored in the job database, and not yet emitted.
     int64_t (*backlog)(const struct store *s);
+    // Frees the log of before-images, after a refresh that no savepoint can undo.
+    void (*spilled)(struct store *s);
     // Returns the memory of the logs of before-images and changes.
     size_t (*held)(const struct store *s);
 };

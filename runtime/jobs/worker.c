@@ -197,10 +197,12 @@ void worker_end(struct worker *w)
     w->stopping = true;
     pthread_cond_signal(&w->wake);
     pthread_mutex_unlock(&w->lock);
-    if (w->started)
+    if (w->started) {
+        job_interrupt(w->job);
         pthread_join(w->thread, NULL);
-    else
+    } else {
         worker_ended(w);
+    }
     w->started = false;
     job_close(w->job);
     w->job = NULL;

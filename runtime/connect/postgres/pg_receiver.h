@@ -55,6 +55,12 @@ struct pg_receiver {
     int64_t wal_bytes; // WAL retained by the slot; -1: unknown
 };
 
+// Tests whether the job applies the source's transactions whole (job_whole_transactions.h).
+static inline bool pg_keeps_transactions(const struct plan_source *s)
+{
+    return s->changelog && !s->postgres.splits_transactions;
+}
+
 // --- for the job's thread ---
 
 void pg_receiver_init(struct pg_receiver *f, const struct plan *p, const struct sources_host *host);

@@ -51,6 +51,11 @@ static int stream_fetch(struct source_partition *p, int64_t offset, size_t bytes
     return rc == 0 ? spool_read(&l, next, bytes_max, out, e) : rc;
 }
 
+static int64_t stream_compacted_end(struct source_partition *p)
+{
+    return stream_of(p)->source->streams[stream_of(p)->i].trimmed;
+}
+
 static bool stream_coming(struct source_partition *p)
 {
     struct pg_receiver *f = &stream_of(p)->source->receiver;
@@ -87,6 +92,16 @@ static void stream_close(struct source_partition *p)
 static const struct source_partition_ops stream_ops = {
     .bounds = stream_bounds,
     .fetch = stream_fetch,
+    .coming = stream_coming,
+    .committed = stream_committed,
+    .confirmed = stream_confirmed,
+    .close = stream_close,
+};
+
+static const struct source_partition_ops whole_stream_ops = {
+    .bounds = stream_bounds,
+    .fetch = stream_fetch,
+    .compacted_end = stream_compacted_end,
     .coming = stream_coming,
     .committed = stream_committed,
     .confirmed = stream_confirmed,
@@ -134,7 +149,9 @@ static struct source_partition *source_open(struct source *src, const char *topi
     if (i < 0)
         return s->link.next->ops->open(s->link.next, topic, id, partition);
     struct stream_partition *p = heap_alloc(sizeof *p);
-    *p = (struct stream_partition){.base = {&stream_ops}, .source = s, .i = i};
+    bool whole = pg_keeps_transactions(s->receiver.sources[i].plan);
+    *p = (struct stream_partition){
+        .base = {whole ? &whole_stream_ops : &stream_ops}, .source = s, .i = i};
     return &p->base;
 }
 

@@ -485,7 +485,17 @@ void outputs_begin(struct outputs *o)
         look_up_limit(o, &o->dests[i]);
     o->n = o->n_batches = 0;
     o->bytes.n = o->packed.n = 0;
+    o->n_spilled = 0;
     o->committed = false;
+}
+
+void outputs_spilled(struct outputs *o)
+{
+    if (o->n_spilled == 0 && o->n_batches > 0)
+        o->first_spilled = o->batches[0].stored.id;
+    o->n_spilled += (int64_t)o->n;
+    o->n = o->n_batches = 0;
+    o->bytes.n = o->packed.n = 0;
 }
 
 void outputs_committed(struct outputs *o)

@@ -64,6 +64,8 @@ struct outputs {
     size_t n_batches, cap_batches;
     struct buf packed;
     struct packer packer;
+    int64_t n_spilled;     // the rows of this step that outputs_spilled has dropped from memory
+    int64_t first_spilled; // the id of the first of them
     // another version has published the running record's events (primary_version_position.h)
     bool spent;
     bool committed; // the rows are committed; they stay until the next step begins
@@ -114,6 +116,8 @@ void outputs_begin(struct outputs *o);
 // batches. outputs_committed or outputs_aborted must follow.
 int outputs_write(struct outputs *o, struct store *s, struct err *e) LEAT_CHECKED;
 void outputs_committed(struct outputs *o);
+// Drops the written rows from memory, so that the same step can add and write more.
+void outputs_spilled(struct outputs *o);
 void outputs_aborted(struct outputs *o);
 // Whether all committed batches with an id above `after` are still in memory. If so, outputs_scan
 // gives them as the store's outbox_scan would.

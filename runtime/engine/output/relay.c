@@ -197,6 +197,8 @@ void relay_committed(struct relay *r)
 {
     if (r->gate == NULL)
         r->unscanned = true;
+    else if (r->fresh->n_spilled > 0)
+        hold_rows(r, r->fresh->first_spilled);
     else if (r->fresh->n_batches > 0)
         hold_rows(r, r->fresh->batches[0].stored.id);
 }

@@ -499,17 +499,30 @@ static void forget(struct run *r)
     r->closing = r->nested = false;
 }
 
-void run_committed(struct run *r)
+static void release_written(struct run *r)
 {
-    outputs_committed(&r->out);
     for (size_t i = 0; i < r->n_numbers; i++)
         r->numbers[i]->dirty = false;
     for (int i = 0; i < r->plan->n_nodes; i++)
         if (r->ops[i]->type->committed != NULL)
             r->ops[i]->type->committed(r->ops[i]);
-    r->overrun.known = r->overrun.met = false;
     run_shrink(r);
     forget(r);
+}
+
+void run_spilled(struct run *r)
+{
+    outputs_spilled(&r->out);
+    release_written(r);
+    r->view_changes = 0;
+    r->views_full = false;
+}
+
+void run_committed(struct run *r)
+{
+    outputs_committed(&r->out);
+    r->overrun.known = r->overrun.met = false;
+    release_written(r);
 }
 
 void run_aborted(struct run *r)

@@ -198,6 +198,9 @@ size_t run_held(const struct run *r);
 bool run_is_full(const struct run *r);
 // After a commit, has the operators give back the memory that exceeds memory.cache.
 void run_shrink(struct run *r);
+// Frees memory as a commit does, when all is written and the step continues. An abort remains
+// possible.
+void run_spilled(struct run *r);
 void run_committed(struct run *r);
 void run_aborted(struct run *r);
 

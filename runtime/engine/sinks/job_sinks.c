@@ -155,6 +155,18 @@ static int add_deliveries(struct job *j, struct err *e)
     return rc;
 }
 
+int job_sinks_spill(struct job *j, struct err *e)
+{
+    int rc = 0;
+
+    if (j->sinks != NULL) {
+        j->sinks->writing = true;
+        rc = add_deliveries(j, e);
+    }
+    delivery_buffer_clear(j->run.deliveries);
+    return rc;
+}
+
 int job_sinks_write(struct job *j, struct err *e)
 {
     struct job_sinks *all = j->sinks;

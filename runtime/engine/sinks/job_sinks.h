@@ -26,6 +26,8 @@ void job_sinks_close(struct job *j);
 // Writes the step's deliveries, and the results that have arrived, into the open transaction.
 // Replies and dead letters are added to the step's outputs.
 int job_sinks_write(struct job *j, struct err *e) LEAT_CHECKED;
+// Writes only the deliveries, and drops them from memory, in a step that continues.
+int job_sinks_spill(struct job *j, struct err *e) LEAT_CHECKED;
 // Report the end of a transaction in which job_sinks_write may have been called.
 void job_sinks_committed(struct job *j);
 void job_sinks_aborted(struct job *j);
