@@ -72,6 +72,10 @@ static int check_subjects(struct plan *p, struct plan_node *n, struct err *e)
                            "in from: key_schema must be a subject, such as \"%s-key\"", s->topic);
     if (schema == NULL)
         return 0;
+    if (s->schema.proto != NULL && (is_outbox(n) ? !s->outbox.payload_only : is_captured(n)))
+        return plan_reject(p, n->line, e,
+                           "the rows of a database are not Protobuf: `proto` is for topics, and "
+                           "for an outbox with value = \"payload\"");
     if (is_outbox(n) && !s->outbox.payload_only)
         return plan_reject(p, n->line, e,
                            "in from.outbox: the rows of a database have no schema ids: declare the "
@@ -83,8 +87,8 @@ static int check_subjects(struct plan *p, struct plan_node *n, struct err *e)
                            "fields, local s = schema \"name\" { ... }");
     if (s->format != FORMAT_JSON && s->format != schema_format(schema))
         return plan_reject(
-            p, n->line, e, "in from: subject %s has the format \"%s\", not \"%s\": omit `format`",
-            s->schema.name, format_names[schema_format(schema)], format_names[s->format]);
+            p, n->line, e, "in from: %s has the format \"%s\", not \"%s\": omit `format`",
+            s->schema.type->name, format_names[schema_format(schema)], format_names[s->format]);
     s->format = schema_format(schema);
     for (int k = 0; k < PLAN_SCHEMAS && !s->types_only; k++) {
         const struct plan_schema *x = plan_node_schema(n, k);
@@ -270,7 +274,8 @@ static const struct setting settings[] = {
     {SETTING("format", CHOICE, struct plan_node, source.format),
      .flags = SETTING_ALWAYS | SETTING_QUIET, .choices = format_names, .only = "from",
      .about = "How values are read; `\"text\"` and `\"bytes\"` give a record with one field of "
-              "that name, and with `\"avro\"` or `\"json-schema\"` each record is read with the "
+              "that name, and with `\"avro\"`, `\"json-schema\"` or `\"protobuf\"` each record is "
+              "read with the "
               "schema whose id it carries.",
      .example = "from \"orders\" { format = \"msgpack\" } :select { \"id\" }"},
     {SETTING("schema", SCHEMA, struct plan_node, source.schema),
@@ -349,7 +354,7 @@ static const struct setting settings[] = {
               "the latter, `aggregatetype` is a header.",
      .example = POSTGRES_OUTBOX ", value = \"payload\" }"},
     {SPELLING("format"), .only = "from.outbox",
-     .type = "\"json\"|\"msgpack\"|\"text\"|\"bytes\"|\"avro\"|\"json-schema\"",
+     .type = "\"json\"|\"msgpack\"|\"text\"|\"bytes\"|\"avro\"|\"json-schema\"|\"protobuf\"",
      .about = "With `value = \"payload\"`: how the payload is read, as for `from`.",
      .example = POSTGRES_OUTBOX ", value = \"payload\", format = \"bytes\" }"},
     {SETTING("headers", VALUE, struct plan_node, source.outbox.headers), .flags = SETTING_QUIET,
@@ -387,6 +392,23 @@ static const struct setting settings[] = {
      .about = "With `\"whole\"`, the job never commits in the middle of a PostgreSQL transaction "
               "or a snapshot of this table. With `\"split\"` it may.",
      .example = CAPTURED "\"customers\", transactions = \"split\" }"},
+    {SETTING("proto", TEXT, struct plan_node, source.schema.proto),
+     .flags = SETTING_OWN_HASH | SETTING_QUIET,
+     .about = "The `.proto` file with which values are read as Protobuf without a schema id. The "
+              "path is relative to the job's directory or to `schemas/`.",
+     .example = "from \"orders\" { proto = \"order.proto\" }"},
+    {SETTING("message", TEXT, struct plan_node, source.schema.message),
+     .flags = SETTING_OWN_HASH | SETTING_QUIET,
+     .about = "The message of a Protobuf `schema` or `proto` that values are read as; without it, "
+              "the first message of a subject, or the only message of a file.",
+     .example = "from \"orders\" { proto = \"order.proto\", message = \"shop.Order\" }"},
+    {SETTING("key_proto", TEXT, struct plan_node, source.key_schema.proto),
+     .flags = SETTING_OWN_HASH | SETTING_QUIET, .only = "from", .about = "Like `proto`, for keys.",
+     .example = "from \"orders\" { key_proto = \"order_key.proto\" }"},
+    {SETTING("key_message", TEXT, struct plan_node, source.key_schema.message),
+     .flags = SETTING_OWN_HASH | SETTING_QUIET, .only = "from",
+     .about = "Like `message`, for keys.",
+     .example = "from \"orders\" { key_proto = \"order_key.proto\", key_message = \"OrderKey\" }"},
     {0},
 };
 

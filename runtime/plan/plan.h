@@ -122,8 +122,8 @@ struct plan_schema {
     const char *name;             // the subject that is read or written; NULL: there is none
     struct plan_subject *subject; // the schema loaded for the subject (plan_schema_subjects.h)
     const char *meaning; // the text hashed to fingerprint this schema; NULL: `type` is hashed
-    // The .proto file of records without a schema id, or NULL. It is loaded into `subject` and
-    // `name` like a subject, but is never registered.
+    // The .proto file of records without a schema id, or NULL. It is loaded into `subject`, but
+    // has no `name` and is never registered.
     const char *proto;
     const char *message; // the Protobuf message that the job names; NULL: the file's default
 };
