@@ -33,7 +33,8 @@ static int put(struct operator *o, bool is_key, const struct value *v, struct bu
                struct err *e)
 {
     const struct plan_schema *s = plan_node_schema(o->node, is_key);
-    struct schema_writing how = {run_arena(o->run), plan_source_fields(run_plan(o->run))};
+    struct schema_writing how = {.arena = run_arena(o->run),
+                                 .droppable = plan_source_fields(run_plan(o->run))};
 
     framing_put(out, run_schema_id(o->run, o->node, is_key));
     int rc = schema_write(s->subject->schema, v, &how, out, e);

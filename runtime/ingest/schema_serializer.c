@@ -147,6 +147,8 @@ int serializer_apply(const struct serializer *x, struct bytes *key, struct bytes
     if (rc != 0)
         return err_wrap(e, e->code = LEAT_EINVAL, "with a schema, the value must be JSON");
     if (encodes)
-        rc = encode(&x->value, &record, &(struct schema_writing){a, {is_extra_field, x}}, value, e);
+        rc = encode(&x->value, &record,
+                    &(struct schema_writing){.arena = a, .droppable = {is_extra_field, x}}, value,
+                    e);
     return rc == 0 && x->key.encoding != NULL ? encode_key(&x->key, &record, key, a, e) : rc;
 }
