@@ -6,17 +6,47 @@
 #include <endian.h>
 
 #include "runtime/base/varint.h"
+#include "runtime/schema/avro/avro_resolution_program.h"
 
 enum { DESCRIBED_DEPTH_MAX = 4, DESCRIBED_BYTES_MAX = 1000 };
+
+// For the schema "bytes", Confluent's serializers omit Avro's length: the record's length gives it.
+static int write_record(const struct schema *s, const struct value *v,
+                        const struct schema_writing *how, struct buf *out, struct err *e)
+{
+    size_t at = out->n;
+    int64_t length;
+    int rc = avro_write(s, v, how, out, e);
+
+    if (rc != 0 || avro_of(s)->root->kind != AVRO_BYTES)
+        return rc;
+    size_t n = varint_z64(bytes_of(out->p + at, out->n - at), &length);
+    ASSERT(n > 0 && (size_t)length == out->n - at - n);
+    memmove(out->p + at, out->p + at + n, (size_t)length);
+    out->n -= n;
+    return 0;
+}
+
+static int scan_record(const void *program, struct bytes payload, struct arena *a, struct view *v,
+                       struct err *e)
+{
+    struct buf b = BUF_EMPTY;
+
+    if (!((const struct avro_program *)program)->is_bytes)
+        return avro_scan(program, payload, a, v, e);
+    avro_put_long(&b, (int64_t)payload.n);
+    buf_append_bytes(&b, payload);
+    return avro_scan(program, arena_move(a, &b), a, v, e);
+}
 
 const struct schema_ops avro_ops = {
     .parse = avro_parse,
     .of_type = avro_of_type,
     .print = avro_print,
     .reads = avro_reads,
-    .write = avro_write,
+    .write = write_record,
     .compile = avro_compile,
-    .scan = avro_scan,
+    .scan = scan_record,
 };
 
 const char *const avro_kind_names[AVRO_KINDS] = {

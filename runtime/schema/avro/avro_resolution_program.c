@@ -344,6 +344,7 @@ int avro_compile(const struct schema *writer, const struct decoding *how, struct
     if (p->root->op == AVRO_OP_FAULT)
         return err_set(e, LEAT_ESCHEMA, "%s", p->root->fault);
     p->fields = how->fields;
+    p->is_bytes = avro_of(writer)->root->kind == AVRO_BYTES;
     p->for_display = how->for_display;
     if (p->root->op == AVRO_OP_RECORD && how->fields != NULL)
         p->slots = slots_of(p->root->reader, how->fields, a);

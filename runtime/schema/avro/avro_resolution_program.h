@@ -63,6 +63,7 @@ struct avro_program {
     const struct fieldplan *fields;
     const int *slots; // each top-level field's slot in the record view; may be NULL
     bool for_display;
+    bool is_bytes; // the whole writer schema has the type "bytes"
 };
 
 #endif

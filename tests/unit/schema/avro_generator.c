@@ -256,7 +256,11 @@ const struct schema *generate_schema(uint64_t seed, uint64_t variant, struct are
     random_seed(&top.dice, seed);
     (void)put_type(&m, inner(&m, &top, 0));
 
+    // A record of the schema "bytes" is not in Avro's encoding, so such a type goes into a union.
     struct schema_text text = {.kind = SCHEMA_AVRO, .text = buf_bytes(&m.text)};
+    if (bytes_eq_str(text.text, "\"bytes\"") ||
+        bytes_starts(text.text, BYTES_LIT("{\"type\":\"bytes\"")))
+        text.text = bytes_str(arena_printf(a, "[%.*s]", BYTES_FMT(text.text)));
     if (schema_parse(&text, SCHEMA_AS_NEW, a, &s, &e) != 0) {
         fprintf(stderr, "%s: %s\n", buf_cstr(&m.text), e.text);
         abort();
