@@ -19,9 +19,8 @@
 #include "runtime/broker/metadata/metadata_log.h"
 #include "runtime/broker/reserved_topics.h"
 #include "runtime/connect/postgres/change_spool.h"
+#include "runtime/backup/restored_ids.h"
 #include "runtime/log/checkpoint.h"
-
-enum { PRODUCER_IDS_PER_MS = 1000 };
 
 // What a restore creates in a data directory, besides VERSION and LOCK.
 static const char *const contents[] = {DATADIR_TOPICS,      DATADIR_JOBS,
@@ -226,15 +225,16 @@ static int lower_version(const char *path, struct err *e)
 
 static int advance_epoch_and_ids(struct restore *r, struct err *e)
 {
-    struct metadata_command ids = {.kind = METADATA_PRODUCER_IDS,
-                                   .offset = clock_wall_ms(clock_system()) * PRODUCER_IDS_PER_MS};
+    struct metadata_command ids = {.kind = METADATA_PRODUCER_IDS};
     struct metadata m;
     int rc = open_metadata(r, &m, e);
 
     if (rc == 0 && m.log_index > 0)
         rc = leave_cluster(&m, e);
-    if (rc == 0)
+    if (rc == 0) {
+        ids.offset = restored_producer_id(m.next_producer_id, clock_wall_ms(clock_system()));
         rc = metadata_apply(&m, &ids, e);
+    }
     if (rc == 0)
         rc = metadata_apply(
             &m,

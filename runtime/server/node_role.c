@@ -10,6 +10,7 @@
 #include "runtime/cluster/membership.h"
 #include "runtime/cluster/replica_thread.h"
 #include "runtime/http/server.h"
+#include "runtime/backup/restored_ids.h"
 #include "runtime/registry/id_gap.h"
 #include "runtime/server/audit_writer.h"
 #include "runtime/server/failover/failover.h"
@@ -66,8 +67,10 @@ static int node_began_serving(struct server *s, int32_t epoch, struct err *e)
     struct cluster_status status;
 
     cluster_status(s->backend->cluster, &status);
-    registry_set_id_gap(s->registry->registry, (struct id_gap){status.state.recovered_ms,
-                                                               forced_recovery_schema_gap(epoch)});
+    struct id_gap gap = {status.state.recovered_ms, forced_recovery_schema_gap(epoch)};
+    registry_set_id_gap(
+        s->registry->registry,
+        gap.recovered_ms != 0 ? gap : id_gap_of_restore(restored_at_ms(s->backend->broker)));
     return schemas_topic_lead(&s->registry->topic, epoch, e);
 }
 

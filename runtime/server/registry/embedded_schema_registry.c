@@ -3,10 +3,12 @@
 
 #include "runtime/server/http_logins.h"
 #include "runtime/server/server.h"
+#include "runtime/backup/restored_ids.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/http/forwarding.h"
 #include "runtime/http/server.h"
+#include "runtime/registry/id_gap.h"
 
 int embedded_registry_open(struct embedded_registry **out, const struct server_config *c,
                            struct broker *b, struct err *e)
@@ -19,6 +21,7 @@ int embedded_registry_open(struct embedded_registry **out, const struct server_c
     r->registry = registry_new(c->registry.rules, &r->topic.log);
     if (b == NULL || c->registry.listeners.n == 0)
         return 0;
+    registry_set_id_gap(r->registry, id_gap_of_restore(restored_at_ms(b)));
 
     int rc = schemas_topic_open(&r->topic, b, c->registry.asked, r->registry, e);
     if (rc == 0 && r->topic.off.code != 0)

@@ -19,6 +19,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support import raw_kafka
 from tests.support.backup_repository_helper import Vault, digest
+from tests.support.schema_validation_client import ask, record_schema
 from tests.support.server import ROOT, Server, leat, main, until
 
 LEDGER = str(ROOT / "tests/crash/ledger.lua")
@@ -214,6 +215,20 @@ class Backup(unittest.TestCase):
         vault.restore(control, env={"LEAT_FAIL": "restore_as_copy"})
         self.assertEqual(given := new_id(server), new_id(control.start()))
         self.assertGreater(new_id(self.restored(vault)), given + 10**9)
+
+    def test_no_schema_id_is_reused(self) -> None:
+        def register(server: Server, name: str) -> int:
+            schema = {"schema": record_schema(name)}
+            return int(ask(server, "POST", f"/subjects/{name}/versions", schema)["id"])
+
+        server, vault = self.given()
+        vault.take()
+        control = self.new_server()
+        vault.restore(control, env={"LEAT_FAIL": "restore_as_copy"})
+        self.assertEqual(lost := register(server, "Lost"), register(control.start(), "New"))
+        restored = self.restored(vault)
+        self.assertGreater(first := register(restored, "New"), lost + 9_000)
+        self.assertLess(register(restored, "Next"), first + 2)
 
 
 if __name__ == "__main__":
