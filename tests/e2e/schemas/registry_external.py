@@ -115,6 +115,37 @@ class AnotherLeat(unittest.TestCase):
                 self.assertIn("t-value", server.get("/v1/schemas").body)
 
 
+class Contexts(unittest.TestCase):
+    def test_ids_and_references_are_those_of_the_context(self) -> None:
+        """Id 1 and the subject "pay" exist in two contexts, with the fields in another order."""
+        def record(name: str, **fields: str) -> str:
+            return json.dumps({"type": "record", "name": name,
+                               "fields": [{"name": n, "type": t} for n, t in fields.items()]})
+
+        mock = self.enterContext(MockRegistry())
+        whole = {"id": 1, "version": 1, "schema": record("Order", pay="Pay"),
+                 "references": [{"name": "Pay", "subject": "pay", "version": 1}]}
+        for context, pay in (("", record("Pay", tax="long", net="long")),
+                             ("%3A.eu%3A", record("Pay", net="long", tax="long"))):
+            mock.answers[f"/subjects/{context}pay/versions/1"] = {"schema": pay}
+            mock.answers[f"/subjects/{context}o/versions/latest"] = whole
+            mock.answers[f"/subjects/{context}o/versions"] = [1]
+        mock.answers["/schemas/ids/1"] = whole
+        server = OnOther("-t", "home=1", "-t", "eu=1", settings=settings(f'"{mock.url}"'))
+        server.args.append(server.file("job.lua", """job "j" { version = 1 }
+            for name, subject in pairs { home = "o", eu = ":.eu:o" } do
+              from (name) { schema = subject } :select { id = "1", net = "pay.net" }
+                :into(table (name) "id integer primary key, net integer")
+            end"""))
+        with server, server.connect() as c:
+            for topic in ("home", "eu"):
+                offer(c, topic, [(None, framed(1, b"\xc8\x01\x26"))])
+            server.wait_job("j", lambda j: j["records_in"] == 2)
+            nets = server.leat("query", "j", "select home.net as a, eu.net as b from home, eu",
+                               "--csv").out
+            self.assertEqual(nets, "a,b\n19,100\n")
+
+
 class Broker(unittest.TestCase):
     """Each test uses different schema ids, since the server caches the registry's responses."""
     mock: MockRegistry
