@@ -36,6 +36,7 @@ pkg_check_modules(EDIT REQUIRED libedit)   # headers only: loaded at run time
 pkg_check_modules(B2 REQUIRED libb2)   # headers only: loaded at run time
 pkg_search_module(MSGPACK REQUIRED IMPORTED_TARGET msgpack msgpack-c)
 include(libraft)
+include(sqlite_options)
 
 add_subdirectory(runtime)
 add_subdirectory(operators)

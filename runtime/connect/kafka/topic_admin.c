@@ -110,6 +110,12 @@ static int creation_error(const struct admin_request *r, const char *name, struc
 {
     rd_kafka_resp_err_t code = r->code;
 
+    // librdkafka leaves the replication factor to the cluster only with CreateTopics v4.
+    if (code == RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE)
+        return err_set(e, LEAT_EBUSY,
+                       "cannot create topic %s, because the cluster is older than Kafka 2.4 or "
+                       "lacks CreateTopics v4: create the topic with the cluster's own tools",
+                       name);
     if (!r->answered)
         return topic_error(r->rdk, name, code, e);
     if (code == RD_KAFKA_RESP_ERR_NO_ERROR || code == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS)

@@ -157,9 +157,11 @@ class Http(Shop):
                  "Connection: close\r\n\r\n", 200),
                 (f"GET http://evil.example/healthz HTTP/1.1\r\nHost: {here}\r\n"
                  "Connection: close\r\n\r\n", 421),
-                ("GET /q/shop/by_n%00xyz HTTP/1.0\r\n\r\n", 404),
                 ("GET /q/shop/by_n?n=1%00 HTTP/1.0\r\n\r\n", 400)):
             self.assertEqual(self.raw(request).split()[1], str(status), request)
+        # libmicrohttpd 1.0 rejects a NUL in a path before leat sees it.
+        self.assertIn(self.raw("GET /q/shop/by_n%00xyz HTTP/1.0\r\n\r\n").split()[1],
+                      ("400", "404"))
 
     def test_an_answer_that_is_known_is_not_sent_again(self):
         first = self.server.get("/q/shop/by_n")
