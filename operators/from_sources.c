@@ -72,10 +72,10 @@ static int check_subjects(struct plan *p, struct plan_node *n, struct err *e)
                            "in from: key_schema must be a subject, such as \"%s-key\"", s->topic);
     if (schema == NULL)
         return 0;
-    if (s->schema.proto != NULL && (is_outbox(n) ? !s->outbox.payload_only : is_captured(n)))
-        return plan_reject(p, n->line, e,
-                           "the rows of a database are not Protobuf: `proto` is for topics, and "
-                           "for an outbox with value = \"payload\"");
+    if (s->schema.proto != NULL && is_outbox(n) && !s->outbox.payload_only)
+        return plan_reject(
+            p, n->line, e,
+            "in from.outbox: `proto` describes the payload alone: add value = \"payload\"");
     if (is_outbox(n) && !s->outbox.payload_only)
         return plan_reject(p, n->line, e,
                            "in from.outbox: the rows of a database have no schema ids: declare the "
@@ -393,15 +393,22 @@ static const struct setting settings[] = {
               "or a snapshot of this table. With `\"split\"` it may.",
      .example = CAPTURED "\"customers\", transactions = \"split\" }"},
     {SETTING("proto", TEXT, struct plan_node, source.schema.proto),
-     .flags = SETTING_OWN_HASH | SETTING_QUIET,
+     .flags = SETTING_OWN_HASH | SETTING_QUIET, .only = "from",
      .about = "The `.proto` file with which values are read as Protobuf without a schema id. The "
               "path is relative to the job's directory or to `schemas/`.",
      .example = "from \"orders\" { proto = \"order.proto\" }"},
     {SETTING("message", TEXT, struct plan_node, source.schema.message),
-     .flags = SETTING_OWN_HASH | SETTING_QUIET,
+     .flags = SETTING_OWN_HASH | SETTING_QUIET, .only = "from",
      .about = "The message of a Protobuf `schema` or `proto` that values are read as; without it, "
               "the first message of a subject, or the only message of a file.",
      .example = "from \"orders\" { proto = \"order.proto\", message = \"shop.Order\" }"},
+    {SPELLING("proto"), .only = "from.outbox", .type = "string",
+     .about = "With `value = \"payload\"`: the payload's `.proto` file, as for `from`.",
+     .example = POSTGRES_OUTBOX ", value = \"payload\", proto = \"order.proto\" }"},
+    {SPELLING("message"), .only = "from.outbox", .type = "string",
+     .about = "With `value = \"payload\"`: the payload's Protobuf message, as for `from`.",
+     .example =
+         POSTGRES_OUTBOX ", value = \"payload\", proto = \"order.proto\", message = \"Order\" }"},
     {SETTING("key_proto", TEXT, struct plan_node, source.key_schema.proto),
      .flags = SETTING_OWN_HASH | SETTING_QUIET, .only = "from", .about = "Like `proto`, for keys.",
      .example = "from \"orders\" { key_proto = \"order_key.proto\" }"},

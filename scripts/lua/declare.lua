@@ -48,7 +48,9 @@ local function from_outbox(o)
   end
   local s = source_settings(line, "from.outbox", o)
   s.topic = text(line, "in from.outbox", "name", o.name)
-  s.format = settings_of(line, language.words.from, s.topic, { format = o.format }).format
+  local payload = settings_of(line, language.words.from, s.topic,
+                              { format = o.format, proto = o.proto, message = o.message })
+  s.format, s.proto, s.message = payload.format, payload.proto, payload.message
   return node("from", line, s)
 end
 
