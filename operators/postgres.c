@@ -14,6 +14,7 @@
 #include "runtime/engine/delivery.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
+#include "runtime/record/binary_fields.h"
 #include "runtime/record/cleared_fields.h"
 #include "runtime/record/json_put.h"
 #include "runtime/record/passthrough_token.h"
@@ -88,6 +89,8 @@ static int put_value(struct append *x, const struct append_column *c, struct val
         return value_write_json(&v, &x->body, e);
     if (c->encoding == ENCODE_TIME && is_foreign_token && put_time(&x->body, &v))
         return 0;
+    if (c->encoding == ENCODE_BLOB)
+        (void)binary_unwrap(&v, run_arena(x->op.run));
     if (is_foreign_token || c->encoding == ENCODE_BLOB)
         rc = value_force(&v, run_arena(x->op.run), e);
     if (rc != 0)

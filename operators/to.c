@@ -27,6 +27,7 @@
 #include "runtime/engine/routing.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/plan/sinks/topic_pattern.h"
+#include "runtime/record/binary_fields.h"
 #include "runtime/record/conform.h"
 #include "runtime/record/passthrough_token.h"
 #include "runtime/schema/confluent_wire_framing.h"
@@ -102,8 +103,8 @@ static int plain_value(enum format f, const struct value *v, struct arena *a, st
     int rc = 0;
 
     if (value_is_object(v) && value_count_present(v) == 1)
-        rc = value_member(v, bytes_str(name), a, &plain, e);
-    if (rc == 0)
+        rc = value_member_token(v, bytes_str(name), a, &plain, e);
+    if (rc == 0 && !(f == FORMAT_BYTES && binary_unwrap(&plain, a)))
         rc = value_force(&plain, a, e);
     if (rc != 0)
         return rc;

@@ -5,6 +5,7 @@
 #include "operators/support/cells.h"
 #include "runtime/base/decimal.h"
 #include "runtime/base/number.h"
+#include "runtime/record/binary_fields.h"
 #include "runtime/record/timestamp.h"
 #include "runtime/record/passthrough_token.h"
 
@@ -103,7 +104,7 @@ struct value rowkey_typed(const struct rowkey *k, int i, struct value v)
         return typed_time(v, a);
     if (is_type(type, "decimal"))
         return typed_decimal(type, v, a);
-    if (token_force_key(&v, a, NULL) != 0)
+    if ((is_type(type, "blob") && binary_unwrap(&v, a)) || token_force_key(&v, a, NULL) != 0)
         return v;
 
     bool whole =
@@ -204,8 +205,8 @@ static bool parts_of(const struct rowkey *k, struct value *v, struct value *out,
 }
 
 // Decodes a key that is a JSON document, a quoted string, or a MessagePack list.
-static bool decoded(const struct rowkey *k, const struct value *key, struct value *out,
-                    struct arena *a)
+static bool decoded(const struct rowkey *k, const struct event *ev, const struct value *key,
+                    struct value *out, struct arena *a)
 {
     enum format f = key->type == VALUE_TEXT ? FORMAT_JSON : FORMAT_MSGPACK;
     struct bytes s = key->s;
@@ -218,6 +219,8 @@ static bool decoded(const struct rowkey *k, const struct value *key, struct valu
         return false;
     if (value_decode(f, s, a, &v, NULL) != 0 || value_force(&v, a, NULL) != 0)
         return false;
+    if (!bytes_is_null(ev->key_raw))
+        binary_fields_mark(ev->binary_fields, &v, a);
     return (f == FORMAT_JSON || is_document(&v)) && parts_of(k, &v, out, a);
 }
 
@@ -320,6 +323,11 @@ static int report_mismatch(const struct rowkey *k, const struct value *parts,
                            k->types[i], k->table, k->names[i]);
         if (agrees(k, i, own, &part, a))
             continue;
+        if (binary_is_marked(&own[i]) && is_type(k->types[i], "blob"))
+            return err_set(e, LEAT_EKEY,
+                           "the key does not have the bytes of %s, which is a blob in %s: use :by "
+                           "\"unbase64(%s)\"",
+                           k->names[i], k->table, k->names[i]);
         describe(&own[i], says, sizeof(says));
         return err_set(e, LEAT_EKEY,
                        "the key is %s, but the record has %s = %s: cannot determine its row in %s",
@@ -345,7 +353,7 @@ int rowkey_read(const struct rowkey *k, const struct event *ev, const struct val
     struct value read[ROWKEY_PARTS_MAX], plain[ROWKEY_PARTS_MAX];
     int n = group_key_parts(&ev->key, &parts);
     bool bytes = n == 1 && (parts[0].type == VALUE_TEXT || parts[0].type == VALUE_BYTES);
-    bool document = bytes && decoded(k, &parts[0], read, a);
+    bool document = bytes && decoded(k, ev, &parts[0], read, a);
 
     if (n == 0)
         return err_set(e, LEAT_EKEY, "a record without a key identifies no row of %s", k->table);
@@ -358,7 +366,7 @@ int rowkey_read(const struct rowkey *k, const struct event *ev, const struct val
                        "the key %.*s has other columns than the primary key of %s, and the "
                        "record's fields do not identify the row",
                        BYTES_FMT(parts[0].s), k->table);
-    if (n != k->n || !document)
+    if (n != k->n || !document || binary_is_marked(&read[0]))
         return way > 0 ? 0 : arrange(k, document ? read : parts, own, key, a, e);
     plain[0] = rowkey_typed(k, 0, parts[0]);
     if (own == NULL && fits(k->types[0], &plain[0])) { // `way` 0: literal key; 1: parsed JSON

@@ -10,8 +10,11 @@
 #include "runtime/base/datetime.h"
 #include "runtime/base/decimal.h"
 #include "runtime/base/number.h"
+#include "runtime/record/binary_fields.h"
 #include "runtime/record/timestamp.h"
 #include "runtime/record/passthrough_token.h"
+
+enum { SHOWN_BYTES_MAX = 60 }; // how much of a refused value an error shows
 
 static bool parse_decimal_type(struct bytes text, int *precision, int *scale)
 {
@@ -306,11 +309,42 @@ static int convert_typed(struct value *to, const struct column *c, const struct 
     }
 }
 
+// Returns whether the string is a value of an SQL database's numbers or times that no column of
+// such a type holds.
+static bool is_unbounded(struct bytes s)
+{
+    if (bytes_starts(s, BYTES_LIT("-")))
+        s = bytes_of(s.p + 1, s.n - 1);
+    return bytes_eq_nocase(s, "infinity") || bytes_eq_nocase(s, "nan");
+}
+
+// Returns the type to declare for a value that is not of the column's type, or NULL.
+static const char *better_type(const struct column *c, const struct value *v)
+{
+    bool is_numeric = c->type == LOGICAL_INTEGER || c->type == LOGICAL_REAL;
+
+    if (value_is_object(v) || value_is_array(v))
+        return "declare the column as json";
+    if (v->type == VALUE_BYTES)
+        return "declare the column as blob";
+    if (v->type == VALUE_BOOL)
+        return "declare the column as bool";
+    if (v->type == VALUE_FLOAT)
+        return c->type != LOGICAL_REAL ? "declare the column as real" : NULL;
+    if (v->type == VALUE_INT)
+        return "declare the column as integer";
+    if (v->type == VALUE_DECIMAL || (is_numeric && value_decimal(v, &(struct decimal){0}) == 0))
+        return "declare the column as a decimal";
+    return v->type == VALUE_TEXT ? "declare the column as text" : NULL;
+}
+
 // Why the column does not take the value; NULL where the names of the two types say it all.
 static const char *misfit(const struct column *c, const struct value *v)
 {
     struct decimal d;
 
+    if (v->type == VALUE_TEXT && is_unbounded(v->s))
+        return "the column holds only finite values: declare it as text, or replace the value";
     if (c->type == LOGICAL_TIME && v->type == VALUE_TEXT)
         return datetime_why(v->s);
     if (!is_decimal(c))
@@ -324,21 +358,31 @@ static const char *misfit(const struct column *c, const struct value *v)
     if (v->type == VALUE_LAZY || v->type == VALUE_FLOAT)
         return "a decimal has at most 38 digits";
     return v->type == VALUE_TEXT ? "write at most 38 digits and a point, as in -1234.50, without "
-                                   "exponent, commas or base64"
+                                   "exponent, commas or base64, or declare the column as text"
                                  : NULL;
 }
 
 static int refuse(const struct column *c, const struct value *v, struct err *e)
 {
-    bool exact =
-        is_decimal(c) || c->type == LOGICAL_TIME || c->type == LOGICAL_INTEGER;
-    const char *why = misfit(c, v);
+    bool exact = is_decimal(c) || c->type == LOGICAL_TIME || c->type == LOGICAL_INTEGER;
+    const char *why = misfit(c, v), *better = why != NULL ? why : better_type(c, v);
+    struct buf json = BUF_EMPTY, shown = BUF_EMPTY;
 
-    if (why != NULL)
-        return err_set(e, LEAT_ETYPE, "column %s expects %s and got %s: %s", c->name, c->type_text,
-                       value_type_name(v), why);
-    return err_set(e, LEAT_ETYPE, "column %s expects %s and got %s%s", c->name, c->type_text,
-                   value_type_name(v), exact ? " that it cannot hold exactly" : "");
+    if (e == NULL)
+        return LEAT_ETYPE;
+    if (better != NULL)
+        buf_printf(&shown, ": %s", better);
+    if (value_write_json(v, &json, NULL) == 0) {
+        buf_append_str(&shown, " (the value is ");
+        buf_append_cut(&shown, buf_bytes(&json), SHOWN_BYTES_MAX);
+        buf_append_byte(&shown, ')');
+    }
+    (void)err_set(e, LEAT_ETYPE, "column %s expects %s and got %s%s%s", c->name, c->type_text,
+                  value_type_name(v), exact && why == NULL ? " that it cannot hold exactly" : "",
+                  buf_cstr(&shown));
+    buf_deinit(&json);
+    buf_deinit(&shown);
+    return LEAT_ETYPE;
 }
 
 // Whether the column takes the token `v` as it is: a json column any token, and a decimal column
@@ -360,6 +404,10 @@ int cell_convert(const struct column *c, const struct value *v, struct arena *tm
     ASSERT(v->type != VALUE_MISSING);
     if (v->type == VALUE_NULL) {
         *to = VALUE_OF_NULL;
+        return 0;
+    }
+    if (c->type == LOGICAL_BLOB && binary_unwrap(&forced, tmp)) {
+        *to = forced;
         return 0;
     }
     if (v->type == VALUE_LAZY && !keeps_digits(c, v)) {

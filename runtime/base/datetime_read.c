@@ -383,6 +383,9 @@ const char *datetime_why(struct bytes s)
         {"99-99-", "the order of day and month is ambiguous: write 2026-03-05"},
         {"9999-9-", "month and day must have two digits: write 2026-03-05"},
         {"9999-99-9a", "month and day must have two digits: write 2026-03-05"},
+        {"99:99", "a time of day has no date: keep it as text"},
+        {"99999-99-99", "the year is after 9999: keep it as text"},
+        {"999999-99-99", "the year is after 9999: keep it as text"},
         {"9999999999", "a number in quotes: \"num(at)\" converts it to a number"},
     };
     char text[32];

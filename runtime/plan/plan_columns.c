@@ -6,9 +6,10 @@
 //
 //   id text primary key, "unit price" decimal(10,2) not null, n integer, check (n > 0)
 //      -> id text, unit price decimal(10,2), n integer
-#include "runtime/plan/plan_passes.h"
+#include "runtime/plan/plan_columns.h"
 
 #include "runtime/base/sql_text.h"
+#include "runtime/plan/plan_passes.h"
 
 struct columns {
     struct sql_lexer lexer;
@@ -157,13 +158,13 @@ static bool key_lists(struct columns *c, struct bytes column)
     return false;
 }
 
-bool plan_is_key_column(struct plan *p, int table, struct bytes column)
+bool plan_column_is_key(const struct plan_table *t, struct bytes column, struct arena *a)
 {
-    struct columns c = {.arena = &p->arena};
+    struct columns c = {.arena = a};
     struct sql_token first;
     int depth = 0;
 
-    sql_lexer_init(&c.lexer, bytes_str(p->tables[table].body));
+    sql_lexer_init(&c.lexer, bytes_str(t->body));
     step(&c);
     for (first = c.next; !at_end(&c) && !sql_is(c.next, "primary");) {
         bool ends_part = depth == 0 && sql_is_punct(c.next, ',');
@@ -178,4 +179,30 @@ bool plan_is_key_column(struct plan *p, int table, struct bytes column)
     step(&c);
     return sql_is_punct(c.next, '(') ? key_lists(&c, column)
                                      : bytes_eq_str(column, sql_name(first, c.arena));
+}
+
+bool plan_is_key_column(struct plan *p, int table, struct bytes column)
+{
+    return plan_column_is_key(&p->tables[table], column, &p->arena);
+}
+
+bool plan_column_fills_itself(const struct plan_table *t, struct bytes column, struct arena *a)
+{
+    struct columns c = {.arena = a};
+    struct sql_token first;
+    int depth = 0;
+
+    sql_lexer_init(&c.lexer, bytes_str(t->body));
+    step(&c);
+    for (first = c.next; !at_end(&c);) {
+        bool ends_part = depth == 0 && sql_is_punct(c.next, ',');
+
+        if (depth == 0 && (sql_is(c.next, "default") || sql_is(c.next, "as")) &&
+            bytes_eq_str(column, sql_name(first, a)))
+            return true;
+        depth += sql_is_punct(c.next, '(') - sql_is_punct(c.next, ')');
+        step(&c);
+        first = ends_part ? c.next : first;
+    }
+    return false;
 }

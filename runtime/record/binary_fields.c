@@ -19,7 +19,7 @@ struct value binary_token(struct bytes base64, struct arena *a)
 bool binary_is_marked(const struct value *v)
 {
     if (!token_is_typed(v))
-        return v->type == VALUE_TEXT && v->scale == VALUE_BASE64_FLAG;
+        return false;
 
     struct typed_token token = token_parts(v);
     return token.kind == 0 && token.decoded.type == VALUE_TEXT &&

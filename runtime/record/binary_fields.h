@@ -15,12 +15,8 @@
 // The value is a JSON array of field names. The empty name stands for a key of a single column.
 #define BINARY_FIELDS_HEADER "leat.binary"
 
-// The `scale` of a VALUE_TEXT that token_force_key has decoded from a binary token.
-enum { VALUE_BASE64_FLAG = 0x40 };
-
 // Creates the token for a base64 string.
 struct value binary_token(struct bytes base64, struct arena *a);
-// Returns whether `v` is a binary token, or a key part that was decoded from one.
 bool binary_is_marked(const struct value *v);
 // Replaces a marked value with its VALUE_BYTES. Returns false, and changes nothing, for other
 // values and for a string that is not base64.

@@ -9,7 +9,6 @@
 
 #include "runtime/base/endian.h"
 #include "runtime/base/number.h"
-#include "runtime/record/binary_fields.h"
 #include "runtime/record/fieldplan.h"
 #include "runtime/record/timestamp.h"
 
@@ -242,8 +241,6 @@ int token_force_key(struct value *v, struct arena *a, struct err *e)
     }
 
     int rc = value_force(v, a, e);
-    if (rc == 0 && v->type == VALUE_TEXT && binary_is_marked(&token))
-        v->scale = VALUE_BASE64_FLAG;
     digits = token_decoded(&token);
     if (rc != 0 || v->type != VALUE_FLOAT || digits.type != VALUE_LAZY ||
         digits.format != FORMAT_JSON || token_fits_float(digits.s, v->f))

@@ -14,13 +14,18 @@
 // table's records are compacted by key, so that a reader can always rebuild the whole table.
 //
 // Headers are stored as name, value, name, value; each is a 32-bit length (-1: null) and the bytes.
+// The header that lists a table's binary columns is not stored with each record. The note "binary
+// fields N" has a line "OFFSET VALUE" for each change of that list in stream N.
 #include "runtime/connect/postgres/change_spool.h"
+
+#include <stdlib.h>
 
 #include "runtime/base/endian.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/db/db.h"
 #include "runtime/record/batch.h"
+#include "runtime/record/binary_fields.h"
 
 enum {
     FORMAT = 1,
@@ -44,6 +49,7 @@ enum statement {
     NOTE,
     STREAM,
     LATEST,
+    NEWEST_ROW,
     LIVE_KEYS,
     HANDLES,
     SIZE,
@@ -65,6 +71,8 @@ static const char *const texts[STATEMENTS] = {
     [NOTE] = "SELECT text FROM notes WHERE name = ?1",
     [STREAM] = "SELECT number, id, next, trimmed, bytes FROM lanes WHERE name = ?1",
     [LATEST] = "SELECT value FROM records WHERE keyed_lane = ?1 AND key = ?2 ORDER BY at DESC",
+    [NEWEST_ROW] = "SELECT value FROM records r" IN_RANGE " AND value IS NOT NULL"
+                   " AND NOT EXISTS (SELECT 1" SAME_KEY " AND o.at > r.at) ORDER BY at DESC",
     [LIVE_KEYS] = "SELECT key FROM records r" IN_RANGE " AND value IS NOT NULL"
                   " AND NOT EXISTS (SELECT 1" SAME_KEY " AND o.at > r.at) ORDER BY at",
     [HANDLES] = "SELECT group_concat(handle) FROM records" IN_RANGE,
@@ -287,6 +295,49 @@ int spool_latest(struct spool_stream *l, struct bytes key, struct arena *a, stru
     return rc;
 }
 
+int spool_newest_row(struct spool_stream *l, struct arena *a, struct bytes *value, struct err *e)
+{
+    struct db_stmt *s = ranged(l, NEWEST_ROW, 1, l->end);
+    int rc = db_next(s, e);
+
+    if (rc == 1)
+        *value = arena_copy(a, db_column_blob(s, 0));
+    db_reset(s);
+    return rc;
+}
+
+static const char *binary_note(const struct spool_stream *l, struct arena *a)
+{
+    return arena_printf(a, "binary fields %lld", (long long)l->number);
+}
+
+// Skips the lines of a note on binary fields that apply up to `offset`, and updates *names.
+static void follow_binary_note(const char **lines, int64_t offset, struct bytes *names)
+{
+    char *rest;
+
+    while (**lines != 0 && strtoll(*lines, &rest, 10) <= offset) {
+        rest += *rest == ' ';
+        *names = bytes_of(rest, strcspn(rest, "\n"));
+        *lines = rest + names->n + (rest[names->n] != 0);
+    }
+}
+
+int spool_set_binary_fields(struct spool_stream *l, const char *names, struct arena *a,
+                            struct err *e)
+{
+    struct bytes last = BYTES_NULL;
+    const char *note, *lines;
+    int rc = spool_note(l->spool, binary_note(l, a), a, &note, e);
+
+    lines = note;
+    follow_binary_note(&lines, INT64_MAX, &last);
+    if (rc != 0 || (note[0] != 0 && bytes_eq_str(last, names)))
+        return rc;
+    note = arena_printf(a, "%s%lld %s\n", note, (long long)(note[0] != 0 ? l->end : 1), names);
+    return spool_put_note(l->spool, binary_note(l, a), note, e);
+}
+
 int spool_delete_older(struct spool_stream *l, int64_t offset, int64_t time_ms, struct err *e)
 {
     struct db_stmt *s = ranged(l, LIVE_KEYS, 1, offset);
@@ -347,7 +398,7 @@ static bool unpack(struct bytes *rest, struct bytes *out)
     return true;
 }
 
-static int add_record(struct spool *s, struct db_stmt *row, struct err *e)
+static int add_record(struct spool *s, struct db_stmt *row, struct bytes binary, struct err *e)
 {
     struct bytes rest = db_column_blob(row, 3);
     size_t n = 0;
@@ -356,6 +407,8 @@ static int add_record(struct spool *s, struct db_stmt *row, struct err *e)
         if (n == RECORD_HEADERS_MAX || !unpack(&rest, &s->headers[n].name) ||
             !unpack(&rest, &s->headers[n].value))
             return err_set(e, LEAT_ECORRUPT, "the headers of a record are damaged");
+    if (binary.n > 0 && n < RECORD_HEADERS_MAX)
+        s->headers[n++] = (struct header){BYTES_LIT(BINARY_FIELDS_HEADER), binary};
     batch_builder_add(&s->batch, db_column_int(row, 1), db_column_blob(row, 2),
                       db_column_blob(row, 4), s->headers, n);
     return 0;
@@ -366,19 +419,24 @@ int spool_read(const struct spool_stream *l, int64_t *offset, size_t bytes_max, 
 {
     struct batch_builder *b = &l->spool->batch;
     struct db_stmt *s = ranged(l, READ, *offset, l->end);
-    struct bytes batch = BYTES_NULL;
+    struct bytes batch = BYTES_NULL, binary = BYTES_NULL;
     int64_t next = l->end;
-    int rc = 0;
+    const char *lines;
+    struct arena a;
 
+    arena_init(&a);
+    int rc = spool_note(l->spool, binary_note(l, &a), &a, &lines, e);
     batch_builder_reset(b);
     while (rc == 0 && (rc = db_next(s, e)) == 1) {
         int64_t found = db_column_int(s, 0) - at(l, 0);
 
+        follow_binary_note(&lines, found, &binary);
         if (b->buf.n >= bytes_max || !batch_builder_place(b, found, 0))
             next = found;
         else
-            rc = add_record(l->spool, s, e);
+            rc = add_record(l->spool, s, binary, e);
     }
+    arena_deinit(&a);
     db_reset(s);
     if (rc >= 0 && !l->keyed && b->h.n_records != next - *offset)
         rc = err_set(e, LEAT_ERANGE, "records from offset %lld on are gone", (long long)*offset);

@@ -51,6 +51,13 @@ int spool_append(struct spool_stream *l, int64_t time_ms, const struct row_recor
 // Copies a key's newest value to the arena and returns 1. Returns 0 if the key has no value.
 int spool_latest(struct spool_stream *l, struct bytes key, struct arena *a, struct bytes *value,
                  struct err *e) LEAT_CHECKED;
+// Copies the newest value that no later record has replaced, like spool_latest.
+int spool_newest_row(struct spool_stream *l, struct arena *a, struct bytes *value,
+                     struct err *e) LEAT_CHECKED;
+// Sets the value of BINARY_FIELDS_HEADER (record/binary_fields.h) with which spool_read delivers the
+// records that are appended from now on; "" for none. The first call also covers earlier records.
+int spool_set_binary_fields(struct spool_stream *l, const char *names, struct arena *a,
+                            struct err *e) LEAT_CHECKED;
 // Appends a tombstone for each key whose newest value is at an offset below `offset`.
 int spool_delete_older(struct spool_stream *l, int64_t offset, int64_t time_ms,
                        struct err *e) LEAT_CHECKED;

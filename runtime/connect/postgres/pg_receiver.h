@@ -30,6 +30,7 @@ struct pg_receiver_source {
     struct spool_stream stream; // queue offsets at the last commit; zero before the first
     int64_t committed;          // the job's committed offset; 0: not reported yet
     int64_t confirmed;          // the part of `committed` that no takeover can discard
+    char warning[ERR_TEXT_MAX]; // the columns that the job uses and does not get, or ""
 };
 
 struct pg_receiver {

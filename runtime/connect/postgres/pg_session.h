@@ -9,7 +9,8 @@
 //   pg_handshake.c   compares the server with the spool's notes, and creates the slot
 //   replication.c    snapshots new tables at a known LSN, then reads the replication stream
 //   outbox_polling.c        reads the rows that became visible between two snapshots
-//   column_case_warning.c    warns about columns that the job spells in a different case
+//   used_columns.c   reports columns that the job uses and the table does not deliver
+//   binary_columns.c lists the bytea columns for the job
 //
 // In a replicated job a takeover may discard the spool's last commits, so PostgreSQL is changed
 // only on the basis of confirmed ones (db/commit_gate.h):
@@ -155,9 +156,18 @@ int catalog_publish(struct pg_session *v, struct err *e) LEAT_CHECKED;
 int pg_handshake(struct pg_session *v, struct err *e) LEAT_CHECKED;
 int pg_find_slot(struct pg_session *v, struct pg_slot *out, struct err *e) LEAT_CHECKED;
 
-// --- column_case_warning.c ---
+// --- used_columns.c ---
 
-void column_case_warn(const struct plan *p, const struct pg_table *t);
+// Warns about columns that the job uses in vain. Fails if the table has lost a column that the
+// job uses and has received so far.
+int used_columns_check(struct pg_session *v, struct pg_session_table *t,
+                       struct err *e) LEAT_CHECKED;
+
+// --- binary_columns.c ---
+
+// Notes in the spool which of these columns are binary in the table's next records.
+int binary_columns_note(struct pg_table *t, const struct pg_column *columns, int n,
+                        struct err *e) LEAT_CHECKED;
 
 // --- replication.c and outbox_polling.c: neither returns 0 ---
 

@@ -116,8 +116,6 @@ static int snapshot_table(struct pg_session *v, struct pg_session_table *t, cons
 
     pg_receiver_report(v->receiver, PG_RECEIVER_WORKING,
                        arena_printf(&v->scratch, "reading %s", t->table.name));
-    if (l->keyed)
-        column_case_warn(v->receiver->plan, &t->table);
     if (rc == 0)
         rc = pg_session_read(v, t, v->stream, "true", e);
     if (rc == 0 && l->keyed)
@@ -233,7 +231,8 @@ static int on_relation(struct stream *s, int i, const struct pgoutput_relation *
         if (!resolved)
             rc = resolve_type(s->session, &c->type, &s->message, e);
     }
-    return rc;
+    return rc == 0 ? binary_columns_note(&s->session->tables[i].table, r->columns, r->n_columns, e)
+                   : rc;
 }
 
 static bool fits(const struct pgoutput_tuple *t, const struct relation *r)

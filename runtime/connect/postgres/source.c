@@ -84,6 +84,16 @@ static void stream_confirmed(struct source_partition *p, int64_t next)
     pthread_mutex_unlock(&f->lock);
 }
 
+static void stream_warning(struct source_partition *p, char *out, size_t size)
+{
+    struct pg_receiver *f = &stream_of(p)->source->receiver;
+
+    pthread_mutex_lock(&f->lock);
+    if (f->sources[stream_of(p)->i].warning[0] != 0)
+        snprintf(out, size, "%s", f->sources[stream_of(p)->i].warning);
+    pthread_mutex_unlock(&f->lock);
+}
+
 static void stream_close(struct source_partition *p)
 {
     heap_free(stream_of(p));
@@ -95,6 +105,7 @@ static const struct source_partition_ops stream_ops = {
     .coming = stream_coming,
     .committed = stream_committed,
     .confirmed = stream_confirmed,
+    .warning = stream_warning,
     .close = stream_close,
 };
 
@@ -105,6 +116,7 @@ static const struct source_partition_ops whole_stream_ops = {
     .coming = stream_coming,
     .committed = stream_committed,
     .confirmed = stream_confirmed,
+    .warning = stream_warning,
     .close = stream_close,
 };
 

@@ -9,6 +9,7 @@
 #include "runtime/engine/class.h"
 #include "runtime/engine/operator.h"
 #include "runtime/expr/expr.h"
+#include "runtime/record/binary_fields.h"
 #include "runtime/record/row_record.h"
 #include "runtime/schema/confluent_wire_framing.h"
 
@@ -133,6 +134,8 @@ static int decode(const struct input_source *s, const struct input_raw *raw, str
 
     if (rc == 0 && r->n_headers > 0)
         rc = read_headers(raw, ev, e);
+    if (s->plan->postgres.address != NULL)
+        binary_fields_take_header(ev);
     if (rc == 0)
         rc = s->plan->outbox.table == NULL ? read_value(s, raw, ev, e)
                                            : read_outbox_value(s, raw, ev, e);
@@ -141,6 +144,8 @@ static int decode(const struct input_source *s, const struct input_raw *raw, str
                        "an empty value is not a deletion: a tombstone has a null value (leat "
                        "produce %s --delete KEY)",
                        s->plan->topic);
+    if (rc == 0 && !bytes_is_null(ev->binary_fields))
+        binary_fields_mark_view(ev->binary_fields, &ev->view);
     if (rc == 0 && s->plan->key_schema.subject != NULL && !bytes_is_null(r->key))
         rc = read_key(s, raw, ev, e);
     if (rc == 0 && s->sharded != NULL && s->plan->has_key)

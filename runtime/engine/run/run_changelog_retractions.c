@@ -10,6 +10,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/engine/legacy_keys.h"
 #include "runtime/plan/plan_lookup_joins.h"
+#include "runtime/record/binary_fields.h"
 #include "runtime/record/canonical_key_identity.h"
 
 static void find_followers(struct run *r)
@@ -170,6 +171,8 @@ int run_old_row(struct run *r, int source, struct event *row, struct err *e)
                            old, e);
     else if (rc >= 0)
         rc = plan_source_scan(&n->source, n->fields, rc > 0 ? raw : BYTES_NULL, r->arena, old, e);
+    if (rc == 0)
+        binary_fields_mark_view(row->binary_fields, old);
     row->old = old;
     if (rc != 0 || bytes_is_null(row->key_raw) || run_leaves_out(r, NULL))
         return rc;

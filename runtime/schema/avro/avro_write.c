@@ -20,8 +20,10 @@
 #include "runtime/base/datetime.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/suggest.h"
+#include "runtime/record/binary_fields.h"
 #include "runtime/record/timestamp.h"
 #include "runtime/record/passthrough_token.h"
+#include "runtime/schema/avro/avro_text_values.h"
 
 enum { WIDE_DIGITS_MAX = 38, WIDE_BYTES = 16 }; // capacity of a 128-bit integer
 
@@ -82,7 +84,7 @@ static int refuse(struct writer *w, int class, const struct path *at, const char
 }
 
 // Fails with a message such as: price must be WANTED, but is text "x".
-static int mismatch(struct writer *w, const char *wanted, const struct value *v,
+static int mismatch(struct writer *w, const char *wanted, const struct value *v, const char *hint,
                     const struct path *at)
 {
     struct buf json = BUF_EMPTY, found = BUF_EMPTY;
@@ -96,10 +98,26 @@ static int mismatch(struct writer *w, const char *wanted, const struct value *v,
         buf_append_byte(&found, ' ');
         buf_append_cut(&found, buf_bytes(&json), 60);
     }
-    int rc = refuse(w, LEAT_ESCHEMA, at, "must be %s, but is %s", wanted, buf_cstr(&found));
+    int rc = refuse(w, LEAT_ESCHEMA, at, "must be %s, but is %s%s", wanted, buf_cstr(&found), hint);
     buf_deinit(&json);
     buf_deinit(&found);
     return rc;
+}
+
+// Returns how to write a string that the type `t` cannot hold, or "".
+static const char *advice(const struct avro *t, const struct value *v)
+{
+    enum avro_category category = avro_category(t);
+    bool is_number = t->kind == AVRO_INT || t->kind == AVRO_LONG || t->kind == AVRO_FLOAT ||
+                     t->kind == AVRO_DOUBLE;
+
+    if (v->type != VALUE_TEXT)
+        return "";
+    if (category == AVRO_PLAIN && is_number && decimal_parse(v->s, &(struct decimal){0}) == 0)
+        return ": declare it as a decimal in the schema of the source";
+    if (category == AVRO_DECIMAL)
+        return ": declare the field with more digits, or as a string";
+    return category != AVRO_PLAIN ? ": a field of the type string would keep it" : "";
 }
 
 static int wrong_type(struct writer *w, const struct avro *t, const struct value *v,
@@ -110,8 +128,9 @@ static int wrong_type(struct writer *w, const struct avro *t, const struct value
 
     if (w->trying > 0)
         return LEAT_ESCHEMA;
-    if (avro_is_decimal(t) && v->type == VALUE_TEXT && decimal_parse(v->s, &d) == LEAT_ERANGE)
-        return mismatch(w, "a decimal of at most 38 digits", v, at);
+    if (avro_category(t) == AVRO_DECIMAL && t->precision == DECIMAL_DIGITS_MAX &&
+        v->type == VALUE_TEXT && decimal_parse(v->s, &d) == LEAT_ERANGE)
+        return mismatch(w, "a decimal of at most 38 digits", v, advice(t, v), at);
     if (avro_category(t) == AVRO_DECIMAL)
         buf_printf(&wanted, "decimal(%d,%d)", t->precision, t->scale);
     else if (t->logical != NULL)
@@ -125,7 +144,7 @@ static int wrong_type(struct writer *w, const struct avro *t, const struct value
     for (size_t i = 0; t->kind == AVRO_ENUM && i < t->n && i < 10; i++)
         buf_printf(&wanted, "%s%.*s%s", i > 0 ? ", " : "one of ", BYTES_FMT(t->names[i]),
                    i == 9 && t->n > 10 ? ", ..." : "");
-    int rc = mismatch(w, buf_cstr(&wanted), v, at);
+    int rc = mismatch(w, buf_cstr(&wanted), v, advice(t, v), at);
     buf_deinit(&wanted);
     return rc;
 }
@@ -161,6 +180,9 @@ static bool exact_time(const struct avro *t, const struct value *token, const st
 {
     struct value whole = *v;
 
+    // The name is tested, since json_encoding.c gives timestamps the category of a time of day.
+    if (v->type == VALUE_TEXT && bytes_starts(bytes_str(t->logical->name), BYTES_LIT("time-")))
+        return avro_text_time_of_day(v->s, time);
     if (v->type == VALUE_TEXT)
         return avro_category(t) == AVRO_INSTANT && timestamp_of(v, time);
     if (t->logical->units_per_ms > 1)
@@ -205,7 +227,7 @@ static bool put_real(struct buf *out, const struct avro *t, const struct value *
 
     if (v->type == VALUE_INT || v->type == VALUE_DECIMAL)
         f = decimal_to_float(value_as_decimal(v));
-    else if (v->type != VALUE_FLOAT)
+    else if (v->type == VALUE_TEXT ? !avro_text_not_finite(v->s, &f) : v->type != VALUE_FLOAT)
         return false;
     if (t->kind == AVRO_FLOAT && isfinite(f) && fabs(f) > FLT_MAX)
         return false;
@@ -225,6 +247,15 @@ static struct bytes twos_complement(__int128 n, uint8_t to[WIDE_BYTES])
     return bytes_of(to + first, WIDE_BYTES - first);
 }
 
+static void put_unscaled(struct buf *out, const struct avro *t, struct bytes b)
+{
+    if (t->kind == AVRO_BYTES)
+        avro_put_long(out, (int64_t)b.n);
+    for (int64_t i = (int64_t)b.n; t->kind == AVRO_FIXED && i < t->size; i++)
+        buf_append_byte(out, b.p[0] >= 0x80 ? 0xff : 0);
+    buf_append_bytes(out, b);
+}
+
 static bool put_decimal(struct buf *out, const struct avro *t, struct decimal d)
 {
     __int128 n, limit = 1;
@@ -240,13 +271,7 @@ static bool put_decimal(struct buf *out, const struct avro *t, struct decimal d)
             return false;
     if (n >= limit || n <= -limit)
         return false;
-
-    struct bytes b = twos_complement(n, room);
-    if (t->kind == AVRO_BYTES)
-        avro_put_long(out, (int64_t)b.n);
-    for (int64_t i = (int64_t)b.n; t->kind == AVRO_FIXED && i < t->size; i++)
-        buf_append_byte(out, n < 0 ? 0xff : 0);
-    buf_append_bytes(out, b);
+    put_unscaled(out, t, twos_complement(n, room));
     return true;
 }
 
@@ -261,10 +286,42 @@ static void put_big_decimal(struct buf *out, struct decimal d)
     avro_put_long(out, d.scale);
 }
 
+// Writes a decimal or big-decimal from a string, which may have more than 38 digits.
+static bool put_long_decimal(struct buf *out, const struct avro *t, const struct value *v)
+{
+    bool is_big = avro_category(t) == AVRO_BIG_DECIMAL;
+    uint8_t room[AVRO_BIG_BYTES];
+    struct buf inner = BUF_EMPTY;
+
+    if (v->type != VALUE_TEXT)
+        return false;
+
+    int scale = is_big ? avro_text_scale(v->s) : t->scale;
+    struct bytes b = avro_text_unscaled(v->s, is_big ? AVRO_BIG_DIGITS : t->precision, scale, room);
+    if (bytes_is_null(b))
+        return false;
+    if (!is_big) {
+        put_unscaled(out, t, b);
+        return true;
+    }
+    put_run(&inner, b);
+    avro_put_long(&inner, scale);
+    put_run(out, buf_bytes(&inner));
+    buf_deinit(&inner);
+    return true;
+}
+
 static bool put_duration(struct writer *w, const struct value *v)
 {
     static const char *const parts[] = {"months", "days", "millis"};
+    uint32_t parsed[AVRO_DURATION_PARTS];
 
+    if (v->type == VALUE_TEXT && avro_text_duration(v->s, parsed)) {
+        for (size_t i = 0; i < ARRAY_LEN(parsed); i++)
+            parsed[i] = htole32(parsed[i]);
+        buf_append(w->out, parsed, sizeof parsed);
+        return true;
+    }
     for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
         struct value part;
 
@@ -287,11 +344,12 @@ static bool put_bytes(struct writer *w, const struct avro *t, const struct value
     if (category == AVRO_DURATION)
         return put_duration(w, v);
     if (category == AVRO_DECIMAL)
-        return (w->left.filler_bytes -= t->size) >= 0 && value_decimal(v, &d) == 0 &&
-               put_decimal(w->out, t, d);
+        return (w->left.filler_bytes -= t->size) >= 0 &&
+               ((value_decimal(v, &d) == 0 && put_decimal(w->out, t, d)) ||
+                put_long_decimal(w->out, t, v));
     if (category == AVRO_BIG_DECIMAL) {
         if (value_decimal(v, &d) != 0)
-            return false;
+            return put_long_decimal(w->out, t, v);
         put_big_decimal(w->out, d);
     } else if (category == AVRO_UUID) {
         if (!is_string(v) || uuid_parse(v->s, &id) != 0)
@@ -631,6 +689,9 @@ static int force(struct writer *w, const struct avro *t, struct value *v, const 
     if (avro_is_decimal(t) && value_written(v, true, w->how->arena, v) && !value_is_fault(v))
         return 0;
 
+    if ((t->kind == AVRO_BYTES || t->kind == AVRO_FIXED || t->kind == AVRO_UNION) &&
+        binary_unwrap(v, w->how->arena))
+        return 0;
     if ((t->kind == AVRO_FLOAT || t->kind == AVRO_DOUBLE || t->kind == AVRO_UNION) &&
         token_is_not_finite(v, &f)) {
         *v = value_float(f);

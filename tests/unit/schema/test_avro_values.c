@@ -25,6 +25,41 @@ static bool is_named(const void *arg, struct bytes name)
     return bytes_eq_str(name, arg);
 }
 
+static void strings_from_a_database_are_written_as_their_logical_types(void **state)
+{
+    static const char *const rows[][3] = {
+        {"long/time-micros", "'00:00:01.000001'", "82897a"},
+        {"int/time-millis", "'23:59:59.999'", "feefb252"},
+        {"long/time-micros", "'24:00:00'", "schema: *'24:00:00': a field of the type string*"},
+        {"long/time-micros", "'12:30:00+02'", "schema: *"},
+        {"long/timestamp-micros", "'12:30:00'", "schema: *"},
+        {"long/timestamp-micros", "'infinity'", "schema: *but is text 'infinity'*"},
+        {"double", "'-Infinity'", "000000000000f0ff"},
+        {"float", "'NaN'", "0000c07f"},
+        {"double", "'1.5'", "schema: *declare it as a decimal*"},
+        {"[double,string]", "'NaN'", "02064e614e"},
+        {"F#12/duration", "'P1Y2M3DT1M0.5S'", "0e0000000300000054ec0000"},
+        {"F#12/duration", "'PT0S'", "000000000000000000000000"},
+        {"F#12/duration", "'PT0.0001S'", "schema: *"},
+        {"F#12/duration", "'P-1D'", "schema: *"},
+        {"F#12/duration", "'PT1194H'", "schema: *"},
+        // 2^136 and its negative, as unscaled values
+        {"bytes/41.2", "'871122859317602466466238995025326621327.360'",
+         "24010000000000000000000000000000000000"},
+        {"F#19/41.2", "'-871122859317602466466238995025326621327.36'",
+         "ffff0000000000000000000000000000000000"},
+        {"bytes/big-decimal", "'871122859317602466466238995025326621327.36'",
+         "282401000000000000000000000000000000000004"},
+        {"bytes/40.2", "'871122859317602466466238995025326621327.36'", "schema: *more digits*"},
+        {"bytes/41.1", "'871122859317602466466238995025326621327.36'", "schema: *"},
+        {"bytes/41.40", "'1'", "221d6329f1c35ca4bfabb9f5610000000000"},
+        {"bytes/41.2", "'1.2.3'", "schema: *"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        expect_text(rig_write(*state, rows[i][0], rows[i][1]), rows[i][2]);
+}
+
 static void each_type_has_the_bytes_that_the_specification_gives_it(void **state)
 {
     static const char *const rows[][3] = {
@@ -403,6 +438,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         RIG_TEST(each_type_has_the_bytes_that_the_specification_gives_it),
+        RIG_TEST(strings_from_a_database_are_written_as_their_logical_types),
         RIG_TEST(foreign_encodings_are_read_or_rejected_by_error_class),
         RIG_TEST(a_writer_is_resolved_by_the_rules_of_the_specification),
         RIG_TEST(an_unresolvable_field_fails_only_when_it_is_needed),

@@ -331,7 +331,8 @@ static int ensure_column(const struct inspection *x, int i, struct err *e)
             arena_printf(a, "alter table %s alter column %s type text collate \"default\"", table,
                          name),
             e);
-    if (is_compatible(c, f))
+    // The connection's locale would read an amount in cents, whatever the currency.
+    if (is_compatible(c, f) && (!is_type(f, "money") || pg_conn_money_scale(x->conn) == 2))
         return 0;
     return needs(x,
                  arena_printf(a, "has column %s of type %s, which cannot hold every value exactly",

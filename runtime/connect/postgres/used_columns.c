@@ -1,0 +1,270 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Compares the columns that a job uses with those that a captured table delivers. A field that no
+// row has reads as nil, which would turn copies and totals into NULL without an error.
+//
+//   the job uses a column that          then
+//   the stored rows have, and the       the job waits before the new snapshot, so its results stay
+//   table no longer delivers            as they were; `leat inputs resume` continues with nil
+//   neither has                         the job runs, with a warning in the log and in its status
+//
+// A warning needs certainty, so it considers only the operators that receive the table's own
+// fields. Waiting can be overridden, so it considers every operator downstream, and takes
+// `.name` or `["name"]` in the job's code for a use by one of their Lua functions.
+#include "runtime/connect/postgres/pg_session.h"
+
+#include <stdio.h>
+
+#include "runtime/base/plural.h"
+#include "runtime/base/suggest.h"
+#include "runtime/base/trace.h"
+#include "runtime/expr/expr.h"
+#include "runtime/plan/plan_columns.h"
+#include "runtime/plan/plan_lookup_joins.h"
+
+enum { MISSING_MAX = 64 };
+
+// The names that a job uses, and that are no delivered columns.
+struct search {
+    const struct plan *plan;
+    const struct pg_table *table;
+    struct arena *arena;
+    int source;                // the table's node in the plan
+    const struct value *among; // a stored row, to whose fields the search is limited; or NULL
+    const struct type *added;  // fields that operators have added before the current one; or NULL
+    struct bytes missing[MISSING_MAX];
+    int n_missing;
+};
+
+static struct search search_new(struct pg_session *v, const struct pg_table *t)
+{
+    struct search s = {.plan = v->receiver->plan, .table = t, .arena = &v->scratch};
+
+    while (&s.plan->nodes[s.source].source != t->plan)
+        s.source++;
+    return s;
+}
+
+static bool has_field(const struct value *row, struct bytes name, struct arena *a)
+{
+    struct value field;
+
+    return value_member_token(row, name, a, &field, NULL) == 0 && field.type != VALUE_MISSING;
+}
+
+static void note_use(struct search *s, struct bytes name)
+{
+    bool skips = bytes_is_null(name) || s->n_missing == MISSING_MAX ||
+                 (s->added != NULL && type_field(s->added, name) != NULL);
+
+    for (int i = 0; i < s->table->n_columns && !skips; i++)
+        skips = bytes_eq_str(name, s->table->columns[i].name);
+    for (int i = 0; i < s->n_missing && !skips; i++)
+        skips = bytes_eq(name, s->missing[i]);
+    if (!skips && (s->among == NULL || has_field(s->among, name, s->arena)))
+        s->missing[s->n_missing++] = name;
+}
+
+static int search_expr(void *arg, struct plan_expr *x)
+{
+    for (int i = 0; x->compiled != NULL && i < expr_paths(x->compiled); i++)
+        note_use(arg, expr_field(x->compiled, i));
+    return 0;
+}
+
+static bool has_other_writer(const struct plan *p, const struct plan_node *into)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (&p->nodes[i] != into &&
+            (plan_node_writes(&p->nodes[i], into->into.table) || plan_node_names_db(p, i)))
+            return true;
+    return false;
+}
+
+// Key columns are skipped, since they are filled from the record's key.
+static void search_into(struct search *s, const struct plan_node *n)
+{
+    const struct plan_table *t = &s->plan->tables[n->into.table];
+
+    if (t->row == NULL || (s->among == NULL && has_other_writer(s->plan, n)))
+        return;
+    for (size_t i = 0; i < t->row->n_fields; i++) {
+        struct bytes name = t->row->fields[i].name;
+
+        if (!plan_column_is_key(t, name, s->arena) &&
+            (s->among != NULL || !plan_column_fills_itself(t, name, s->arena)))
+            note_use(s, name);
+    }
+}
+
+static bool code_has(const struct search *s, const char *text)
+{
+    struct bytes code = s->plan->code;
+    const uint8_t *end = code.p + code.n;
+    size_t n = strlen(text);
+
+    for (const uint8_t *at = code.p; (at = memmem(at, (size_t)(end - at), text, n)) != NULL; at++) {
+        uint8_t next = at + n < end ? at[n] : 0, letter = next | 0x20;
+
+        if (next != '_' && (next < '0' || next > '9') && (letter < 'a' || letter > 'z'))
+            return true;
+    }
+    return false;
+}
+
+static void search_code(struct search *s)
+{
+    struct value_iter it;
+    struct value field;
+    struct bytes name;
+
+    value_iter_init(&it, s->among, s->arena);
+    while (s->plan->code.n > 0 && value_iter_token(&it, &name, &field, NULL) == 1)
+        if (code_has(s, arena_printf(s->arena, ".%.*s", BYTES_FMT(name))) ||
+            code_has(s, arena_printf(s->arena, "[\"%.*s\"]", BYTES_FMT(name))) ||
+            code_has(s, arena_printf(s->arena, "['%.*s']", BYTES_FMT(name))))
+            note_use(s, name);
+}
+
+// Returns whether the node's input is the table's row, perhaps with added fields of known names.
+static bool receives_row(const struct search *s, struct plan_node *n)
+{
+    while (n->n_inputs == 1) {
+        n = &s->plan->nodes[n->inputs[0].node];
+        if (n->kind != NODE_SOURCE && !plan_node_has(n, TRAIT_SAME_VALUE) &&
+            (!plan_node_has(n, TRAIT_KEEPS_FIELDS) || plan_node_has_fn(n)))
+            return false;
+    }
+    return n == &s->plan->nodes[s->source];
+}
+
+static void search_plan(struct search *s)
+{
+    const struct type *schema = s->table->plan->schema.type;
+
+    for (size_t i = 0; schema != NULL && i < schema->n_fields; i++)
+        note_use(s, schema->fields[i].name);
+    for (int i = s->source; i < s->plan->n_nodes; i++) {
+        struct plan_node *n = &s->plan->nodes[i];
+        bool is_direct = receives_row(s, n);
+
+        if (!is_direct && (s->among == NULL || !plan_reaches(s->plan, s->source, i)))
+            continue;
+        s->added = n->in.value != NULL && n->in.value->kind == TYPE_OBJECT ? n->in.value : NULL;
+        (void)plan_node_exprs(n, search_expr, s);
+        if (n->kind == NODE_INTO && n->into.n == 0)
+            search_into(s, n);
+        if (s->among != NULL && plan_node_has_fn(n))
+            search_code(s);
+    }
+}
+
+// Appends why the table does not deliver the column `name`.
+static int explain(const struct search *s, struct bytes name, struct buf *out, struct err *e)
+{
+    const struct pg_table *t = s->table;
+    struct suggestion guess = {.name = (const char *)arena_copy(s->arena, name).p};
+    const char *generated;
+    const char *sql = arena_printf(s->arena,
+                                   "select attgenerated from pg_attribute where attrelid = %u"
+                                   " and attnum > 0 and convert_to(attname, 'UTF8') = '\\x",
+                                   t->oid);
+
+    for (size_t i = 0; i < name.n; i++) // in hex, since the database may lack a character
+        sql = arena_printf(s->arena, "%s%02x", sql, name.p[i]);
+    int rc = pg_conn_row(t->conn, arena_printf(s->arena, "%s'", sql), s->arena, &generated, 1, e);
+    if (rc == 1)
+        buf_append_str(out, *generated != 0
+                                ? "it is a generated column, which is not captured; compute it in "
+                                  "the job"
+                                : "the source's `columns` leaves it out");
+    for (int i = 0; i < t->n_columns && rc == 0; i++) {
+        suggest(&guess, t->columns[i].name);
+        rc = bytes_eq_nocase(name, t->columns[i].name);
+        if (rc == 1)
+            buf_printf(out, "the column is spelled %s", t->columns[i].name);
+    }
+    if (rc == 0)
+        buf_printf(out, "the table has no such column%s", suggest_text(&guess));
+    return rc < 0 ? rc : 0;
+}
+
+// Stores the warning for the job's status. Returns whether it is new.
+static bool publish_warning(struct pg_receiver *f, int i, const char *text)
+{
+    char *warning = f->sources[i].warning;
+
+    pthread_mutex_lock(&f->lock);
+    bool is_new = strncmp(warning, text, ERR_TEXT_MAX - 1) != 0;
+    snprintf(warning, ERR_TEXT_MAX, "%s", text);
+    pthread_mutex_unlock(&f->lock);
+    return is_new;
+}
+
+static int warn(struct pg_session *v, struct pg_session_table *t, struct err *e)
+{
+    struct search s = search_new(v, &t->table);
+    const char *reasons[MISSING_MAX];
+    struct buf text = BUF_EMPTY, why = BUF_EMPTY;
+    int rc = 0;
+
+    search_plan(&s);
+    for (int i = 0; i < s.n_missing; i++)
+        buf_printf(&text, "%s'%.*s'", i > 0 ? ", " : "the job reads ", BYTES_FMT(s.missing[i]));
+    for (int i = 0; i < s.n_missing && rc == 0; i++) {
+        buf_clear(&why);
+        rc = explain(&s, s.missing[i], &why, e);
+        reasons[i] = arena_strdup(s.arena, buf_cstr(&why));
+        if (i == 0)
+            buf_printf(&text, " of %s and gets nil", t->table.name);
+        if (s.n_missing == 1)
+            buf_printf(&text, ", since %s", reasons[i]);
+        else
+            buf_printf(&text, ". %.*s: %s", BYTES_FMT(s.missing[i]), reasons[i]);
+    }
+    if (rc == 0 && publish_warning(v->receiver, (int)(t - v->tables), buf_cstr(&text)))
+        for (int i = 0; i < s.n_missing; i++)
+            trace_job(TRACE_WARN, s.plan->job,
+                      "PostgreSQL: the job reads '%.*s' of %s and gets nil, since %s",
+                      BYTES_FMT(s.missing[i]), t->table.name, reasons[i]);
+    buf_deinit(&text);
+    buf_deinit(&why);
+    return rc;
+}
+
+// Fails if a new snapshot would remove a column that the job uses from its rows.
+static int check_lost(struct pg_session *v, struct pg_table *t, struct err *e)
+{
+    struct search s = search_new(v, t);
+    const char *names = "", *added = "";
+    struct bytes stored;
+    struct value row;
+    int rc = spool_newest_row(&t->stream, s.arena, &stored, e);
+
+    if (rc <= 0 || value_decode(FORMAT_JSON, stored, s.arena, &row, NULL) != 0)
+        return rc < 0 ? rc : 0;
+    s.among = &row;
+    search_plan(&s);
+    if (s.n_missing == 0)
+        return 0;
+    for (int i = 0; i < s.n_missing; i++)
+        names =
+            arena_printf(s.arena, "%s%s%.*s", names, i > 0 ? ", " : "", BYTES_FMT(s.missing[i]));
+    for (int i = 0; i < t->n_columns && *added == 0; i++)
+        if (!has_field(&row, bytes_str(t->columns[i].name), s.arena))
+            added = arena_printf(s.arena, " (renamed to %s?)", t->columns[i].name);
+    return err_set(e, LEAT_EINVAL,
+                   "%s no longer delivers the column%s %.120s%s, which the job uses. Restore the "
+                   "column or change the job; `leat inputs resume %s %s --reason ...` continues "
+                   "with nil in its place",
+                   t->name, plural(s.n_missing), names, added, s.plan->job, t->plan->topic);
+}
+
+int used_columns_check(struct pg_session *v, struct pg_session_table *t, struct err *e)
+{
+    if (!t->table.kind->keyed)
+        return 0; // an outbox waits for every column that the job reads (outbox.c)
+
+    int rc = v->resumed ? 0 : check_lost(v, &t->table, e);
+    return rc == 0 ? warn(v, t, e) : rc;
+}

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What the declaration of a job's table says about one of its columns.
+#ifndef LEAT_PLAN_PLAN_COLUMNS_H
+#define LEAT_PLAN_PLAN_COLUMNS_H
+
+#include "runtime/plan/plan.h"
+
+// These functions do not change the plan, so any thread may call them.
+bool plan_column_is_key(const struct plan_table *t, struct bytes column, struct arena *a);
+// Returns whether the column has a default or is generated.
+bool plan_column_fills_itself(const struct plan_table *t, struct bytes column, struct arena *a);
+
+#endif

@@ -1,0 +1,142 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that captured values keep their types, and that missing columns are reported."""
+import json
+import sys
+import unittest
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.postgres_test_server import Postgres
+from tests.support.server import Server, leat, main, until
+
+HEAD = """job "j" { version = 1 }
+local function rows(name) return from.table { postgres = "env:APP", table = name, slot = "%s" } end
+"""
+BYTES_JOB = """local t = rows "t"
+local blobs = table "blobs" "id blob primary key, mark blob, note blob"
+t :into(blobs)
+t :into(table "texts" "id text primary key, mark text, marks json")
+t :map(function(r) return r and { id = r.id, mark = r.mark } end)
+  :into(table "mapped" "id blob primary key, mark blob")
+t :select { "mark", "marks", was = "$old.mark" } :to("sealed", { schema = "sealed-value" })
+t :to "out"
+rows "pairs" :into(table "pairs" "n integer, id blob, primary key (n, id)")
+"""
+SEALED = {"type": "record", "name": "Seal", "fields": [
+    {"name": "mark", "type": ["null", "string", "bytes"], "default": None},
+    {"name": "marks", "type": {"type": "array", "items": ["null", "bytes"]}, "default": []},
+    {"name": "was", "type": ["null", "bytes"], "default": None}]}
+
+
+class Types(unittest.TestCase):
+    pg: Postgres
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.pg = cls.enterClassContext(Postgres())
+
+    def setUp(self) -> None:
+        self.app = self.pg.database()
+        self.server = Server(command="run", env={"APP": self.app.url})
+        self.addCleanup(self.server.close)
+
+    def start(self, body: str) -> None:
+        slot = self.app.one("select current_database()")
+        self.server.args.append(self.server.file("j.lua", HEAD % slot + body))
+        self.server.start()
+
+    def rows(self, query: str) -> Any:
+        answer = self.server.request("POST", "/v1/jobs/j/sql", {"sql": query})
+        return [tuple(r.values()) for r in answer.json] if answer.status == 200 else answer.body
+
+    def records(self, topic: str) -> Any:
+        return self.server.consume(topic, "--json", "--registry", self.server.registry)
+
+    def expect(self, query: str, *want: tuple[Any, ...]) -> None:
+        until(lambda: f"{want}\ninstead of {self.rows(query)}\n{self.server.trace()}",
+              lambda: self.rows(query) == list(want))
+
+    def test_bytes_are_bytes_where_the_destination_has_them(self) -> None:
+        self.app.sql(r"""create domain seal as bytea;
+            create table t (id bytea primary key, mark seal, marks seal[], note text);
+            insert into t values ('\x01', '\x00ff10', '{"\\xff",NULL}', 'AP8Q'),
+                                 ('\x02', '', '{}', null);
+            create table pairs (id bytea, n int, primary key (id, n));
+            insert into pairs values ('\xfe', 1), ('\xfd', 1)""")
+        (Path(self.server.folder) / "schemas").mkdir()
+        self.server.file("schemas/sealed-value.avsc", json.dumps(SEALED))
+        self.start(BYTES_JOB)
+        # The control is `note`: text that looks like base64 is not decoded.
+        self.expect("select hex(id), hex(mark), cast(note as text) from blobs order by id",
+                    ("01", "00FF10", "AP8Q"), ("02", "", None))
+        self.app.sql(r"""update t set mark = '\xfffe' where id = '\x01';
+            delete from t where id = '\x02'; delete from pairs where id = '\xfd'""")
+        self.expect("select n, hex(id) from pairs", (1, "FE"))
+        for table in ("blobs", "mapped"):
+            self.expect(f"select hex(id), hex(mark) from {table}", ("01", "FFFE"))
+        self.expect("select * from texts", ("AQ==", "//4=", ["/w==", None]))
+        until("all is published", lambda: all(
+            len(self.records(topic)) == 4 for topic in ("sealed", "out")))
+        self.assertEqual(self.records("sealed")[2]["value"], {
+            "mark": {"base64": "//4="}, "marks": [{"base64": "/w=="}, None],
+            "was": {"base64": "AP8Q"}})
+        first = self.records("out")[0]
+        self.assertEqual(first["value"]["mark"], "AP8Q")
+        self.assertFalse(first.get("headers"))
+        self.assertEqual(self.server.job("j")["parked"], 0)
+
+    def test_a_value_arrives_or_its_reason_shows_it(self) -> None:
+        self.app.sql("""create table t (id money primary key, at timestamptz, f float8, n numeric);
+            insert into t (id) values (-1204.5);
+            insert into t (id, at) values (1, 'infinity'), (2, '10000-01-01');
+            insert into t (id, f) values (3, 'NaN'); insert into t (id, n) values (4, 1e40)""")
+        self.start("""rows "t" :into(table "t" [[id decimal(12,2) primary key, at time, f real,
+                                                 n decimal(38,0)]])""")
+        self.expect("select id from t", ("-1204.50",))
+        self.server.wait_job("j", lambda job: job["parked"] == 4)
+        reasons = leat("dlq", "list", "j", "--json", "--data", self.server.data).out
+        for shown in ("infinity", "10000-01-01 00:00:00+00", "NaN", str(10**40)):
+            self.assertRegex(reasons, r"as text[^{}]*the value is \\\"" + shown[:10])
+
+    def test_columns_that_never_come_are_named(self) -> None:
+        self.app.sql("""create table t (id int primary key, qty int,
+            twice int generated always as (qty * 2) stored); insert into t values (1, 3)""")
+        self.start("""rows "t" :set { extra = "qty + 1" } :where "extra > 0 or qtty > 0"
+            :into(table "t" [[k integer primary key, qty integer, twice integer, extra integer,
+                              origin text default 'shop']])""")
+        self.expect("select qty, twice from t", (3, None))
+        self.server.wait_job("j", lambda job: job["schema_why"].startswith(
+            "the job reads 'qtty', 'twice' of public.t and gets nil"))
+        for text in (self.server.trace(), " ".join(self.server.leat("status").out.split())):
+            self.assertIn("did you mean 'qty'", text)
+            self.assertIn("it is a generated column", text)
+
+    def test_a_lost_column_makes_the_job_wait(self) -> None:
+        self.app.sql("""create table t (id int primary key, who text, total int, unused int);
+                        insert into t values (1, 'a', 5), (2, 'a', 6)""")
+        self.start('rows "t" :by "who" :aggregate { spent = sum "total" } :into "totals"')
+        self.expect("select spent from totals", (11,))
+        # The control: the job does not wait for a column that it does not use.
+        self.app.sql("alter table t drop unused; update t set total = 7 where id = 2")
+        self.expect("select spent from totals", (12,))
+
+        def rename() -> None:
+            self.app.sql("alter table t rename total to amount; update t set amount = amount + 1")
+            self.server.wait_job("j", lambda job: "the column total (renamed to amount?)"
+                                 in job["why"])
+
+        rename()
+        self.assertEqual(self.rows("select spent from totals"), [(12,)])
+        self.app.sql("alter table t rename amount to total")
+        self.expect("select spent from totals", (14,))
+        rename()
+        leat("inputs", "resume", "j", "t", "--reason", "test", "--data", self.server.data)
+        self.expect("select spent from totals", (None,))
+        self.server.wait_job("j", lambda job: "reads 'total'" in job["schema_why"])
+
+
+if __name__ == "__main__":
+    main()
