@@ -115,42 +115,7 @@ bench: release
 	tests/bench/peers $(BESIDE) && exit $$broker
 
 check-long: crash
-	@tests/tools/lint analyze
-	@LEAT=build/crash/runtime/app/leat tests/clients/run
-	@LEAT=build/crash/runtime/app/leat tests/clients/secure_client_matrix.py
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/schemas/registry_external.py
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/commands/command_routes.py
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/commands/entities.py
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/commands/deadlines.py
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/commands/nested_json_and_etags.py
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/commands/positions_across_jobs.py
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/commands/owned_topics.py --cluster kafka
-	@LEAT=build/crash/runtime/app/leat tests/clients/kafka_admin_tools_security.py
-	@LEAT=build/crash/runtime/app/leat tests/clients/kafka_permissions.py --live
-	@LEAT=build/crash/runtime/app/leat tests/clients/schema_registry_serializers.py
-	@LEAT=build/crash/runtime/app/leat tests/e2e/api/live_many_subscribers.py --subscribers 1000 --waves 20
-	@LEAT=build/crash/runtime/app/leat tests/clients/read_your_writes.py --rounds 10000
-	@LEAT=build/crash/runtime/app/leat tests/bench/monitoring_cost.py streams
-	@LEAT=build/crash/runtime/app/leat tests/crash/fault_inject_example_jobs.py --seeds 2000
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/security/tls.py -k HalfOpen
-	@tests/tools/promtool --version >/dev/null
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 PROMTOOL=tests/tools/promtool tests/e2e/operate/monitoring.py
-	@LEAT=build/crash/runtime/app/leat LEAT_COMMITS=10000 tests/console/sql_data_page.py -k no_gap
-	@LEAT=build/crash/runtime/app/leat tests/e2e/jobs/time_travel_model.py --seeds 10 --acts 60
-	@LEAT=build/crash/runtime/app/leat tests/crash/time_travel_examples.py
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 /usr/bin/python3 tests/clients/with_newest_clients.py --from serializers.txt tests/clients/shop_example.py
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 /usr/bin/python3 tests/clients/with_newest_clients.py --from webhooks.txt tests/e2e/sinks/http_requests.py
-	@cmake --build --preset crash --target avro_compare && tests/conformance/avro/run
-	@/usr/bin/python3 -B tests/laws/main.py --leat build/crash/runtime/app/leat --jobs 20000 --complete
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/sinks/delivery_queue.py -k Memory
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/sinks/postgres_faults.py
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/sinks/postgres_writes.py
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/sinks/routed_topics.py
-	@LEAT=build/crash/runtime/app/leat LEAT_LONG=1 tests/e2e/sinks/outbox_layouts.py
-	@tests/views/long
-	@tests/crash/long
-	@tests/external/long
-	@tests/cluster/long
+	@tests/long
 
 clean:
 	rm -rf build

@@ -1,7 +1,7 @@
 # Tests of the real binary from outside. Each script is one test, and its directory is its area.
 leat_outside_test(e2e_smoke tests/e2e/smoke.py TIER fast)
 
-# Scripts that are run by hand, by tests/crash/long or by the Makefile, or that are added below.
+# Scripts that are run by hand, by tests/long or by the scripts it calls, or that are added below.
 set(elsewhere docs outbox_cleanup postgres_memory postgres_troubleshooting old_release_datadirs)
 # Scripts that are too slow under the sanitizers.
 set(optimised state_migration dead_letter_scenario docs_command example_readmes secured_commands
