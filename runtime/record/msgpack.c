@@ -212,8 +212,8 @@ static bool read_token(enum format f, const struct head *h, const uint8_t *paylo
         token_set(out, VALUE_LAZY, FORMAT_MSGPACK, s.p, s.p + s.n);
         return inner.kind == KIND_EXT && (size_t)inner.bytes + inner.count == s.n;
     case MSGPACK_CLEARED:
-        *out = (struct value){.type = VALUE_MISSING, .scale = s.p[0]};
-        return s.n == 1 && value_is_cleared(out);
+        *out = (struct value){.type = VALUE_MISSING, .scale = s.p[0], .s = {s.p + 1, s.n - 1}};
+        return value_is_hidden(out) || (s.n == 1 && value_is_cleared(out));
     case MSGPACK_TYPED_TOKEN:
         token_set(out, VALUE_LAZY, FORMAT_STATE, s.p, s.p + s.n);
         return token_is_valid(s);

@@ -103,6 +103,17 @@ static void put_token(struct buf *out, int8_t type, struct bytes token)
     buf_append_bytes(out, token);
 }
 
+// Writes the mark of a cleared field, followed by the content if the field is hidden.
+static void put_cleared(struct buf *out, const struct value *v)
+{
+    struct bytes content = value_is_hidden(v) ? v->s : BYTES_LIT("");
+    msgpack_packer p = packer(out);
+
+    msgpack_pack_ext(&p, 1 + content.n, MSGPACK_CLEARED);
+    buf_append_byte(out, v->scale);
+    buf_append_bytes(out, content);
+}
+
 static bool read_unsigned(struct bytes token, uint64_t *u)
 {
     *u = 0;
@@ -207,7 +218,7 @@ static int put_container(struct buf *out, enum format f, const struct value *v, 
         else if (object)
             msgpack_put_text(out, name.s);
         if (object && value_is_cleared(&value)) {
-            put_token(out, MSGPACK_CLEARED, bytes_of(&value.scale, 1));
+            put_cleared(out, &value);
             continue;
         }
         rc = put_value(out, f, &value, depth + 1, e);

@@ -417,6 +417,8 @@ struct value value_copy(const struct value *v, struct arena *a)
     case VALUE_LAZY:
         copy.s = arena_copy(a, v->s);
         return copy;
+    case VALUE_MISSING:
+        return value_is_hidden(v) ? value_hidden(arena_copy(a, v->s)) : copy;
     case VALUE_ARRAY:
         return copy_array(v->array, a);
     case VALUE_OBJECT:

@@ -23,6 +23,7 @@ struct decoding {
     bool types_only;  // JSON Schema: check only the types
     bool is_key;      // the input is keys; fail if the reader schema drops part of a key
     bool for_display; // an unrepresentable number becomes a string instead of an error
+    bool unframed;    // Protobuf: a record is the reader's message alone, without id and indexes
 };
 
 struct decoder;
@@ -41,9 +42,13 @@ int decoder_scan(struct decoder *d, struct bytes value, struct bytes header, str
                  struct view *v, struct err *e) LEAT_CHECKED;
 
 // Decodes like decoder_scan, but ignores the id and uses the reader schema as the writer schema.
-// Needs no catalog.
+// Needs no catalog. This is the only way to decode unframed records.
 int decoder_scan_own(struct decoder *d, struct bytes value, struct arena *a, struct view *v,
                      struct err *e) LEAT_CHECKED;
+
+// Returns the full name of the Protobuf message that decoder_scan read last; NULL for a record of
+// another kind. Like that record's view, the name is valid as long as its arena and the decoder.
+const char *decoder_last_message(const struct decoder *d);
 
 // Returns the error message for the most recent unreadable writer schema, or "".
 const char *decoder_last_error(const struct decoder *d);

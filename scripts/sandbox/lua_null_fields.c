@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "scripts/sandbox/lua_null_fields.h"
 
+#include "runtime/record/cleared_fields.h"
 #include "scripts/sandbox/host.h"
 
 static const char names_key; // its address is the metatable key for the set of null field names
@@ -31,7 +32,7 @@ static int meta_newindex(lua_State *L)
     return 0;
 }
 
-void nulls_add(lua_State *L, int i, struct bytes name)
+void nulls_add(lua_State *L, int i, struct bytes name, const struct value *v)
 {
     i = lua_absindex(L, i);
     luaL_checkstack(L, 4, "a value is nested too deeply");
@@ -45,17 +46,29 @@ void nulls_add(lua_State *L, int i, struct bytes name)
         lua_setmetatable(L, i);
     }
     lua_pushlstring(L, name.n > 0 ? (const char *)name.p : "", name.n);
-    lua_pushboolean(L, true);
+    if (value_is_hidden(v))
+        lua_pushlstring(L, (const char *)v->s.p, v->s.n);
+    else
+        lua_pushboolean(L, true);
     lua_rawset(L, -3);
     lua_pop(L, 1);
+}
+
+// Returns the value for the entry of a set of null fields that is on top of the stack.
+static struct value tracked_value(lua_State *L)
+{
+    return lua_type(L, -1) == LUA_TSTRING ? value_hidden(lua_bytes(L, -1)) : VALUE_OF_NULL;
 }
 
 void nulls_copy(lua_State *L, int from, int to)
 {
     if (!nulls_push(L, from))
         return;
-    for (lua_pushnil(L); lua_next(L, -2) != 0; lua_pop(L, 1))
-        nulls_add(L, to, lua_bytes(L, -2));
+    for (lua_pushnil(L); lua_next(L, -2) != 0; lua_pop(L, 1)) {
+        struct value v = tracked_value(L);
+
+        nulls_add(L, to, lua_bytes(L, -2), &v);
+    }
     lua_pop(L, 1);
 }
 
@@ -80,14 +93,18 @@ void nulls_merge(lua_State *L, int i, struct arena *a, struct value *object)
     o->values = arena_alloc(a, (own->n + n + 1) * sizeof *o->values);
     for (size_t at = 1; at <= n; at++) {
         struct bytes name;
+        struct value v;
 
         (void)lua_rawgeti(L, -1, (lua_Integer)at);
         name = arena_copy(a, lua_bytes(L, -1));
+        (void)lua_rawget(L, -3);
+        v = tracked_value(L);
+        v = value_copy(&v, a);
         lua_pop(L, 1);
         for (; k < own->n && bytes_cmp(own->names[k], name) < 0; k++)
             append(o, own->names[k], own->values[k]);
         if (k == own->n || !bytes_eq(own->names[k], name))
-            append(o, name, VALUE_OF_NULL);
+            append(o, name, v);
     }
     for (; k < own->n; k++)
         append(o, own->names[k], own->values[k]);

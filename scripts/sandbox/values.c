@@ -638,8 +638,8 @@ static void copy_member(lua_State *L, const struct origin_site *at, const struct
         value_push_copy(L, x, a);
     else
         value_push_from(L, at, x, a);
-    if (lua_isnil(L, -1) && x->type == VALUE_NULL)
-        nulls_add(L, -3, at->name);
+    if (lua_isnil(L, -1) && (x->type == VALUE_NULL || value_is_hidden(x)))
+        nulls_add(L, -3, at->name, x);
     lua_rawset(L, -3);
 }
 

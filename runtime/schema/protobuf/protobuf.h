@@ -115,6 +115,7 @@ struct pb_message {
     size_t n_path;
     const struct pb_field *fields; // in the file's order; extensions are not included
     size_t n_fields;
+    const struct bytes *field_names; // the names of `fields`, which decoded objects point at
     const struct pb_field *const *by_number; // the same fields, in ascending order of number
     const struct pb_oneof *oneofs;           // without synthetic ones
     size_t n_oneofs;

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A writer schema resolved against a reader schema, as tables for pb_decode.c. Fields are matched
+// by number. The writer's field says how the bytes are encoded, and the reader's field gives the
+// name and the kind of value, so a change from int32 to sint64 loses nothing. Private to the codec.
+#ifndef LEAT_SCHEMA_PROTOBUF_PB_PROGRAM_H
+#define LEAT_SCHEMA_PROTOBUF_PB_PROGRAM_H
+
+#include "runtime/schema/protobuf/pb_wire.h"
+#include "runtime/schema/protobuf/protobuf_codec.h"
+
+enum pb_op {
+    PB_OP_INTEGER,
+    PB_OP_BOOL,
+    PB_OP_ENUM,
+    PB_OP_REAL,
+    PB_OP_TEXT,       // a proto3 string, which must be UTF-8
+    PB_OP_LOOSE_TEXT, // a proto2 string, which is read as bytes if it is not UTF-8
+    PB_OP_BYTES,
+    PB_OP_MESSAGE,
+    PB_OP_FAULT, // the writer's type cannot be read as the reader's
+};
+
+// How to decode one field of the reader.
+struct pb_step {
+    uint8_t op;     // enum pb_op
+    uint8_t type;   // enum pb_type: the writer's, or the reader's if the writer lacks the field
+    uint8_t wire;   // the enum pb_wire of `type`
+    bool is_simple; // a singular scalar outside a oneof, so a value only replaces the last one
+    uint32_t index; // field->index
+    const struct pb_field *field;
+    const struct pb_plan *message; // PB_OP_MESSAGE
+    const char *fault;             // PB_OP_FAULT
+};
+
+// How to decode a message.
+struct pb_plan {
+    const struct pb_message *writer, *reader;
+    struct pb_step *steps;        // by the index of the reader's field
+    struct value *blank;          // the fields' values before the first entry is read
+    const struct pb_step **dense; // the steps by field number, for numbers below n_dense
+    uint32_t n_dense;
+    // The fields that need work after the last entry: singular messages, maps, required fields and
+    // those with a declared default.
+    const struct pb_step **late;
+    size_t n_late;
+    bool has_collections; // a field is a list or a map, even if the record has no entry for it
+    struct pb_plan *same_reader, *next; // lists of pb_compile
+};
+
+struct pb_program {
+    const struct pb_schema *writer;
+    const struct pb_message *reader; // NULL: each record is read as the message that it names
+    const struct pb_plan *root;      // with a reader, or for unframed records; otherwise NULL
+    const struct pb_plan **by_id;    // without `root`: the plan of each of the writer's messages
+    const struct fieldplan *fields;
+    const int *slots; // for view_place_members of a message of `root`; may be NULL
+    bool unframed, is_key, for_display;
+};
+
+#endif

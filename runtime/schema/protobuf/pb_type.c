@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Derives the job type of a message by a depth-first traversal. A message inside itself, or nested
+// deeper than a value can be, gets the type of an open object.
+#include "runtime/schema/protobuf/protobuf_codec.h"
+
+#include "runtime/base/limits.h"
+
+struct walk {
+    struct arena *arena;
+    const struct type **types; // by message id; `open_object` while the message is being visited
+    const struct type *open_object;
+    int depth;
+};
+
+static const struct type *element_type(struct walk *w, const struct pb_field *f);
+
+static const struct type *object_type(struct walk *w, const struct pb_message *m)
+{
+    if (w->types[m->id] != NULL)
+        return w->types[m->id];
+    if (w->depth >= VALUE_DEPTH_MAX || m->well_known == PB_STRUCT)
+        return w->open_object;
+
+    struct type_field *fields = arena_alloc(w->arena, (m->n_fields + 1) * sizeof *fields);
+    w->types[m->id] = w->open_object;
+    w->depth++;
+    for (size_t i = 0; i < m->n_fields; i++) {
+        const struct pb_field *f = &m->fields[i];
+        const struct type *t = f->map ? w->open_object : element_type(w, f);
+
+        if (f->repeated && !f->map)
+            t = type_array(w->arena, t);
+        fields[i] = (struct type_field){f->name, f->required ? t : type_as_optional(t, w->arena)};
+    }
+    w->depth--;
+    return w->types[m->id] = type_object(w->arena, fields, m->n_fields, false);
+}
+
+static const struct type *message_type(struct walk *w, const struct pb_message *m)
+{
+    switch (m->well_known) {
+    case PB_TIMESTAMP:
+    case PB_DATE:
+        return &type_time;
+    case PB_DURATION:
+        return &type_number;
+    case PB_TIME_OF_DAY:
+        return &type_integer;
+    case PB_DECIMAL:
+        return &type_decimal;
+    case PB_WRAPPER:
+        return element_type(w, &m->fields[0]);
+    case PB_VALUE:
+        return &type_any;
+    case PB_LIST_VALUE:
+        return type_array(w->arena, &type_any);
+    default:
+        return object_type(w, m);
+    }
+}
+
+static const struct type *element_type(struct walk *w, const struct pb_field *f)
+{
+    switch (f->type) {
+    case PB_MESSAGE:
+    case PB_GROUP:
+        return message_type(w, f->message);
+    case PB_DOUBLE:
+    case PB_FLOAT:
+        return &type_number;
+    case PB_BOOL:
+        return &type_bool;
+    case PB_STRING:
+    case PB_BYTES:
+    case PB_ENUM:
+        return &type_text;
+    default:
+        return &type_integer;
+    }
+}
+
+const struct type *pb_message_type(const struct pb_schema *s, const struct pb_message *m,
+                                   struct arena *a)
+{
+    struct walk w = {.arena = a,
+                     .types = arena_zalloc(a, (s->n_messages + 1) * sizeof(const struct type *)),
+                     .open_object = type_object(a, NULL, 0, true)};
+
+    return m != NULL ? object_type(&w, m) : w.open_object;
+}
