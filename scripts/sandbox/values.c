@@ -26,6 +26,7 @@
 #include "runtime/base/datetime.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
+#include "runtime/record/cleared_fields.h"
 #include "scripts/sandbox/lua_binary_userdata.h"
 #include "scripts/sandbox/host.h"
 #include "scripts/sandbox/lua_state_lazy_table.h"
