@@ -257,7 +257,7 @@ static int fetch(struct http_call *c, struct rest_client *k, const char *paramet
 }
 
 // Writes the schema version in the URL parameter `against`, and its differences from `shown`.
-// Differences are left out for Protobuf.
+// Differences are left out for Protobuf if libprotobuf is missing.
 static int put_against(struct http_call *c, struct rest_client *k,
                        const struct rest_client_schema *shown, struct err *e)
 {
@@ -383,7 +383,7 @@ const struct http_route route_schema_check = {
     .summary = "Reports what a schema would change in a subject, whether it would be rejected, and "
                "which jobs and groups it affects. It registers nothing.",
     .members = {{"schema", HTTP_TEXT, "the text of the schema", HTTP_REQUIRED},
-                {"type", HTTP_TEXT, "AVRO (the default) or JSON", HTTP_OPTIONAL},
+                {"type", HTTP_TEXT, "AVRO (the default), JSON or PROTOBUF", HTTP_OPTIONAL},
                 {"references", HTTP_ARRAY, "objects with `name`, `subject` and `version`",
                  HTTP_OPTIONAL}},
     REGISTRY_HANDLER(check)};

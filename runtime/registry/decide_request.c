@@ -24,7 +24,7 @@ static const struct route {
 } routes[] = {
     {"GET", "", REGISTRY_ANYONE, NULL, "{}"},
     {"GET", "schemas", REGISTRY_ANYONE, read_api_schemas, NULL},
-    {"GET", "schemas/types", REGISTRY_ANYONE, NULL, "[\"JSON\",\"AVRO\"]"},
+    {"GET", "schemas/types", REGISTRY_ANYONE, NULL, "[\"JSON\",\"PROTOBUF\",\"AVRO\"]"},
     {"GET", "schemas/ids/W", REGISTRY_ANYONE, read_api_id, NULL},
     {"GET", "schemas/ids/W/schema", REGISTRY_ANYONE, read_api_id_text, NULL},
     {"GET", "schemas/ids/W/subjects", REGISTRY_ANYONE, read_api_id_subjects, NULL},

@@ -180,7 +180,8 @@ int rest_client_kind(struct bytes name, enum schema_kind *out, struct err *e)
             return 0;
         }
     }
-    return err_set(e, LEAT_EUSAGE, "the type of a schema must be avro or json, not \"%.*s\"",
+    return err_set(e, LEAT_EUSAGE,
+                   "the type of a schema must be avro, json or protobuf, not \"%.*s\"",
                    BYTES_FMT(name));
 }
 
@@ -290,6 +291,8 @@ int rest_client_parse(struct rest_client *c, const struct rest_client_schema *s,
     for (size_t i = 0; i < references.n; i++)
         if (add_reference(c, &references.values[i], &parts, e) != 0)
             return e->code;
+    for (size_t i = 0; i < s->n_imports; i++)
+        add_part(&parts, s->imports[i]);
     return schema_parse(&(struct schema_text){s->kind, s->text, parts.all, parts.n},
                         s->version > 0 ? SCHEMA_AS_STORED : SCHEMA_AS_NEW, c->arena, out, e);
 }

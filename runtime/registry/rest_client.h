@@ -52,6 +52,9 @@ struct rest_client_schema {
     struct bytes text;
     struct value references; // objects with name, subject and version; nil if there are none
     int32_t id, version;     // 0 if it is not registered
+    // Local files for the imports of a .proto file that have no reference. They are never sent.
+    const struct schema_part *imports;
+    size_t n_imports;
 };
 
 // Fetches one version of a subject. `version` is a number or CATALOG_LATEST.

@@ -22,7 +22,7 @@ static int read_kind(const struct value *v, enum schema_kind *out, struct err *e
             return 0;
         }
     }
-    return err_set(e, LEAT_EINVAL, "schemaType must be AVRO or JSON");
+    return err_set(e, LEAT_EINVAL, "schemaType must be AVRO, JSON or PROTOBUF");
 }
 
 static int read_references(const struct value *v, struct arena *a, struct contents *out,

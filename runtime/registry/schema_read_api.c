@@ -3,9 +3,11 @@
 // Handlers for the read-only requests on subjects, versions and schemas.
 #include <stdlib.h>
 
+#include "runtime/base/base64.h"
 #include "runtime/base/number.h"
 #include "runtime/record/json_put.h"
 #include "runtime/registry/handler_context.h"
+#include "runtime/schema/protobuf/protobuf.h"
 
 enum {
     SCHEMAS_LISTED = 1000,               // default limit of GET /schemas
@@ -14,17 +16,25 @@ enum {
 
 // --- one schema ---
 
-// Applies format=resolved, which inlines the referenced types of an Avro schema.
+// Applies format=resolved, which inlines the referenced types of an Avro schema, and
+// format=serialized, which gives a Protobuf schema as a FileDescriptorProto in base64.
 static struct contents formatted(struct registry_call *c, const struct image_schema *s)
 {
     struct contents contents = s->contents;
     const struct schema *parsed;
     struct buf text = BUF_EMPTY;
+    struct bytes format = call_parameter(c, "format");
+    bool protobuf = contents.kind == SCHEMA_PROTOBUF;
 
-    if (contents.n_references == 0 || !bytes_eq_str(call_parameter(c, "format"), "resolved") ||
-        image_parse(c->image, s, c->arena, &parsed, NULL) != 0)
+    if (protobuf ? !bytes_eq_str(format, "serialized")
+                 : contents.n_references == 0 || !bytes_eq_str(format, "resolved"))
         return contents;
-    schema_print(parsed, SCHEMA_RESOLVED, &text);
+    if (image_parse(c->image, s, c->arena, &parsed, NULL) != 0)
+        return contents;
+    if (protobuf)
+        base64_append(&text, pb_schema_of(parsed)->file->descriptor);
+    else
+        schema_print(parsed, SCHEMA_RESOLVED, &text);
     contents.text = arena_move(c->arena, &text);
     return contents;
 }

@@ -11,11 +11,12 @@
 #include "runtime/registry/handler_context.h"
 #include "runtime/registry/readable_references.h"
 #include "runtime/schema/json_object.h"
+#include "runtime/schema/protobuf/pb_evolution.h"
 
 struct submission {
     struct contents contents;
     struct schema_text text;     // the original text and its references
-    const struct schema *schema; // NULL for a Protobuf schema that is being imported
+    const struct schema *schema; // NULL for an imported Protobuf schema that leat cannot parse
     struct bytes canonical;
     unsigned style;      // enum schema_style flags that `canonical` was printed with
     int32_t id, version; // given in the request body; 0 if the registry is to assign them
@@ -89,10 +90,9 @@ static bool read_submission(struct registry_call *c, bool importing, struct subm
         return false;
     if (image_text(c->image, contents, c->arena, &o->text, &e) != 0)
         return refuse_schema(c, &e);
-    if (importing && contents->kind == SCHEMA_PROTOBUF)
-        return true;
+    // An import keeps a Protobuf schema that libprotobuf rejects, since other clients may read it.
     if (schema_parse(&o->text, SCHEMA_AS_STORED, c->arena, &o->schema, &e) != 0)
-        return refuse_schema(c, &e);
+        return (importing && contents->kind == SCHEMA_PROTOBUF) || refuse_schema(c, &e);
     if (call_flag(c, "normalize") || c->rules.of[RULE_NORMALIZE] == RULE_NORMALIZE_YES)
         o->style = SCHEMA_NORMALIZED;
     o->canonical = printed(o->schema, o->style, c->arena);
@@ -118,6 +118,12 @@ static bool check_as_new(struct registry_call *c, struct submission *o)
 
 // --- lookup ---
 
+// A serializer's descriptor no longer shows how its .proto file spelled type names and maps.
+static bool is_descriptor(const struct submission *o)
+{
+    return o->contents.kind == SCHEMA_PROTOBUF && pb_schema_of(o->schema)->from_descriptor;
+}
+
 // Returns whether a stored schema is equivalent to the submitted schema. They may differ in
 // formatting, and the submitted schema may inline types that the stored schema references.
 static bool is_equivalent(struct registry_call *c, const struct submission *o,
@@ -131,9 +137,10 @@ static bool is_equivalent(struct registry_call *c, const struct submission *o,
         (!inlined && !contents_references_eq(&s->contents, &o->contents)))
         return false;
     arena_init(&tmp);
-    bool same =
-        image_parse(c->image, s, &tmp, &stored, NULL) == 0 &&
-        bytes_eq(o->canonical, printed(stored, o->style | (inlined ? SCHEMA_RESOLVED : 0), &tmp));
+    bool same = image_parse(c->image, s, &tmp, &stored, NULL) == 0 &&
+                (bytes_eq(o->canonical,
+                          printed(stored, o->style | (inlined ? SCHEMA_RESOLVED : 0), &tmp)) ||
+                 (is_descriptor(o) && pb_interchangeable(o->schema, stored)));
     arena_deinit(&tmp);
     return same;
 }

@@ -147,7 +147,7 @@ static int compare(struct review *r, const struct schema *reader, const struct s
     int rc = schema_reads(reader, writer, SCHEMA_LENIENT, &f, e);
 
     for (const struct finding *x = f.first; x != NULL; x = x->next)
-        add_finding(r, at_field(r, *x), context);
+        add_finding(r, reader->source.kind == SCHEMA_PROTOBUF ? *x : at_field(r, *x), context);
     note_overflow(r, &f);
     return rc;
 }
@@ -180,7 +180,7 @@ static int check_level(struct review *r, const struct versions *v, struct err *e
 
 // --- entry points ---
 
-// Fetches and parses the newest versions. Skips those that leat cannot parse, such as Protobuf.
+// Fetches and parses the newest versions. Skips those that leat cannot parse.
 static int fetch_versions(struct review *r, struct rest_client *c, size_t max, struct versions *v,
                           struct err *e)
 {

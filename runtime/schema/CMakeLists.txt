@@ -1,2 +1,30 @@
+# The .proto parser is a C++ module that is embedded in leat and loaded on first use, so that leat
+# links neither libstdc++ nor libprotobuf. It is not optimised, because the library does the work.
+pkg_check_modules(PROTOBUF protobuf>=3.15)
+find_program(LEAT_CXX NAMES $ENV{CXX} g++ c++ clang++)
+if(PROTOBUF_FOUND AND LEAT_CXX)
+    set(module ${CMAKE_CURRENT_BINARY_DIR}/pb_parser_module.so)
+    add_custom_command(OUTPUT ${module}
+        COMMAND ${CMAKE_C_COMPILER_LAUNCHER} ${LEAT_CXX} -std=c++17 -O0 -Wall -Wextra -fPIC
+                -fvisibility=hidden -fstack-protector-strong -I${CMAKE_SOURCE_DIR}
+                ${PROTOBUF_CFLAGS} -c protobuf/pb_parser_module.cc -o ${module}.o
+        COMMAND ${LEAT_CXX} -shared -s -Wl,-z,relro,-z,now,-z,defs ${module}.o ${PROTOBUF_LDFLAGS}
+                -o ${module}
+        DEPENDS protobuf/pb_parser_module.cc protobuf/pb_parser_module.h
+        WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
+        VERBATIM)
+    leat_embed(pb_parser_image ${module})
+    # Debian names the package after the library's ABI version, as in libprotobuf32.
+    file(REAL_PATH ${pkgcfg_lib_PROTOBUF_protobuf} library)
+    string(REGEX REPLACE ".*\\.so\\.([0-9]+).*" "libprotobuf\\1" package ${library})
+    set(LEAT_PROTOBUF_PACKAGE ${package} CACHE INTERNAL "")
+    set_source_files_properties(protobuf/pb_parser.c PROPERTIES
+        COMPILE_DEFINITIONS LEAT_PROTOBUF_PACKAGE="${package}")
+else()
+    unset(LEAT_PROTOBUF_PACKAGE CACHE)
+    message(WARNING "leat will refuse Protobuf schemas: install libprotobuf-dev and g++")
+endif()
+
 leat_layer(schema USES base record
+    GENERATED ${embedded_c}
     LIBS PkgConfig::PCRE2)

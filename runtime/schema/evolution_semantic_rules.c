@@ -5,6 +5,7 @@
 
 #include "runtime/schema/field_pairing.h"
 #include "runtime/schema/json_object.h"
+#include "runtime/schema/protobuf/pb_evolution.h"
 
 struct check {
     const struct schema *const *versions;
@@ -165,7 +166,9 @@ void meaning_check(const struct schema *const *newest_first, size_t n, const str
                       .verdict = mode == MEANING_REFUSE ? FINDING_REFUSED : FINDING_REPORTED,
                       .findings = f};
 
-    if (mode != MEANING_OFF)
-        pairing_walk(newest_first, n, next, check_field, &c);
+    if (mode == MEANING_OFF)
+        return;
+    pairing_walk(newest_first, n, next, check_field, &c);
+    pb_check_numbers(newest_first, n, next, c.verdict, f);
     buf_deinit(&c.change);
 }

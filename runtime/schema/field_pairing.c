@@ -4,6 +4,7 @@
 #include "runtime/base/hashmap.h"
 #include "runtime/base/random.h"
 #include "runtime/record/field_name_index.h"
+#include "runtime/schema/protobuf/pb_evolution.h"
 
 enum { SHOWN_BYTES_MAX = 100, SHOWN_SYMBOLS_MAX = 10 };
 
@@ -11,6 +12,7 @@ struct pairing_walker {
     struct arena arena;
     struct hashmap lost; // cached pairing_lost results, as many fields may share an enum
     struct buf path;
+    bool by_number; // all schemas are Protobuf, where a field is its number
     pairing_cb *visit;
     void *arg;
 };
@@ -25,6 +27,7 @@ struct field_index {
 struct level {
     struct arena tmp;
     bool by_record; // match fields by record name too, as a union has several records
+    bool by_number;
     struct field_index now, *was;
     bool *kept; // for each field of the previous version: the new schema still has it
 };
@@ -41,6 +44,8 @@ static bool has_several_records(const struct field_tree *o)
 
 static struct bytes key_of(struct level *l, const struct field_tree *field, struct bytes name)
 {
+    if (l->by_number)
+        return bytes_of(&field->number, sizeof field->number);
     if (!l->by_record || field->record.n == 0)
         return name;
     return bytes_str(arena_printf(&l->tmp, "%.*s.%.*s", BYTES_FMT(field->record), BYTES_FMT(name)));
@@ -103,7 +108,7 @@ static void walk_child(struct pairing_walker *w, const struct pairing *up,
 
 static void walk_children(struct pairing_walker *w, const struct pairing *up)
 {
-    struct level l = {.by_record = has_several_records(up->now)};
+    struct level l = {.by_record = has_several_records(up->now), .by_number = w->by_number};
     size_t n_before = up->was[0] != NULL ? up->was[0]->n_fields : 0;
 
     arena_init(&l.tmp);
@@ -151,8 +156,11 @@ void pairing_walk(const struct schema *const *newest_first, size_t n, const stru
     arena_init(&w.arena);
     hashmap_init(&w.lost, random_entropy_u64());
     const struct field_tree **was = arena_alloc(&w.arena, n * sizeof(const struct field_tree *));
-    for (size_t v = 0; v < n; v++)
-        was[v] = &newest_first[v]->tree;
+    w.by_number = next->source.kind == SCHEMA_PROTOBUF;
+    for (size_t v = 0; v < n; v++) {
+        was[v] = &pb_counterpart(newest_first[v], next, &w.arena)->tree;
+        w.by_number = w.by_number && newest_first[v]->source.kind == SCHEMA_PROTOBUF;
+    }
     walk_field(&w, &(struct pairing){.now = &next->tree, .was = was, .n = n});
     buf_deinit(&w.path);
     hashmap_deinit(&w.lost);

@@ -13,6 +13,7 @@ const struct schema_ops *schema_ops_of(enum schema_kind kind)
     static const struct schema_ops *const kinds[SCHEMA_PROTOBUF + 1] = {
         [SCHEMA_AVRO] = &avro_ops,
         [SCHEMA_JSON] = &json_schema_ops,
+        [SCHEMA_PROTOBUF] = &protobuf_ops,
     };
 
     ASSERT(kind < ARRAY_LEN(kinds));
@@ -29,13 +30,6 @@ struct schema_text schema_text_copy(const struct schema_text *t, struct arena *a
     return (struct schema_text){t->kind, arena_copy(a, t->text), parts, t->n_parts};
 }
 
-static int unsupported(enum schema_kind kind, struct err *e)
-{
-    return err_set(e, LEAT_EUNSUPPORTED,
-                   "%s schemas are not supported: leat reads Avro and JSON Schema",
-                   schema_kind_names[kind]);
-}
-
 int schema_parse(const struct schema_text *t, enum schema_strictness strictness, struct arena *a,
                  const struct schema **out, struct err *e)
 {
@@ -48,8 +42,6 @@ int schema_parse(const struct schema_text *t, enum schema_strictness strictness,
     if (t->n_parts > SCHEMA_PARTS_MAX)
         return err_set(e, LEAT_EINVAL, "the schema refers to %zu others, and the limit is %d",
                        t->n_parts, SCHEMA_PARTS_MAX);
-    if (ops == NULL)
-        return unsupported(t->kind, e);
 
     struct schema_text own = schema_text_copy(t, a);
     int rc = ops->parse(&own, strictness, a, &s, e);
@@ -64,10 +56,8 @@ int schema_parse(const struct schema_text *t, enum schema_strictness strictness,
 int schema_of_type(enum schema_kind kind, const char *name, const struct type *t, struct buf *out,
                    struct err *e)
 {
-    const struct schema_ops *ops = schema_ops_of(kind);
-
     ASSERT(t->kind == TYPE_OBJECT);
-    return ops != NULL ? ops->of_type(name, t, out, e) : unsupported(kind, e);
+    return schema_ops_of(kind)->of_type(name, t, out, e);
 }
 
 void schema_print(const struct schema *s, unsigned style, struct buf *out)

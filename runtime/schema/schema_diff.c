@@ -3,18 +3,25 @@
 
 #include "runtime/schema/field_pairing.h"
 #include "runtime/schema/json_object.h"
+#include "runtime/schema/protobuf/protobuf.h"
 
-enum { SHOWN_BYTES_MAX = 100 };
+enum { SHOWN_BYTES_MAX = 100, MESSAGES_MAX = 200 };
 
 struct listing {
     struct findings *findings;
     const struct pairing *field;
     struct buf text;
+    const char *message; // the Protobuf message, if it is not the file's first; else NULL
+    struct arena tmp;
 };
 
 static void report(struct listing *l, enum finding_verdict verdict, const char *rule)
 {
-    findings_add(l->findings, verdict, rule, l->field->path, "%s", buf_cstr(&l->text));
+    const char *place = l->field->path;
+
+    if (l->message != NULL)
+        place = arena_printf(&l->tmp, "%s.%s", l->message, place);
+    findings_add(l->findings, verdict, rule, place, "%s", buf_cstr(&l->text));
     buf_clear(&l->text);
 }
 
@@ -94,10 +101,67 @@ static void list_field(void *arg, const struct pairing *field)
         report_text(l, "new", "new, ", bytes_str(now->required ? "required" : "optional"));
 }
 
+// Marks the messages that are the type of a field in another message, by message id.
+static const bool *used_messages(const struct pb_schema *s, struct arena *a)
+{
+    bool *used = arena_zalloc(a, s->n_messages + 1);
+
+    for (size_t i = 0; i < s->n_messages; i++) {
+        const struct pb_message *m = s->messages[i];
+
+        for (size_t k = 0; k < m->n_fields; k++)
+            if (m->fields[k].message != NULL && m->fields[k].message != m)
+                used[m->fields[k].message->id] = true;
+    }
+    return used;
+}
+
+// Lists the changes in the other top-level messages of a .proto file. The changes of a message
+// that a field uses are listed at that field.
+static void list_other_messages(struct listing *l, const struct schema *older,
+                                const struct schema *newer)
+{
+    const struct pb_schema *s = pb_schema_of(newer);
+    struct arena kept = {0};
+    const bool *used = used_messages(s, &kept);
+    size_t n = 0;
+
+    for (size_t i = 0; i < s->file->n_messages; i++) {
+        const struct pb_message *m = &s->file->messages[i];
+        const struct schema *was, *now;
+
+        if (m == s->message || used[m->id])
+            continue;
+        l->message = m->name;
+        if (++n > MESSAGES_MAX)
+            findings_add(l->findings, FINDING_REPORTED, "size", m->name, "not compared");
+        else if (pb_select(older, m->full_name, &l->tmp, &was, NULL) != 0)
+            findings_add(l->findings, FINDING_FINE, "new", m->name, "new message");
+        else if (pb_select(newer, m->full_name, &l->tmp, &now, NULL) == 0)
+            pairing_walk(&was, 1, now, list_field, l);
+        arena_reset(&l->tmp);
+    }
+    arena_deinit(&kept);
+}
+
+static void list_removed_messages(struct listing *l, const struct pb_file *older,
+                                  const struct pb_schema *newer)
+{
+    for (size_t i = 0; i < older->n_messages; i++)
+        if (pb_message_named(newer, older->messages[i].full_name) == NULL)
+            findings_add(l->findings, FINDING_FINE, "removed", older->messages[i].name,
+                         "removed message");
+}
+
 void schema_diff(const struct schema *older, const struct schema *newer, struct findings *f)
 {
     struct listing l = {.findings = f};
 
     pairing_walk(&older, 1, newer, list_field, &l);
+    if (older->source.kind == SCHEMA_PROTOBUF && newer->source.kind == SCHEMA_PROTOBUF) {
+        list_other_messages(&l, older, newer);
+        list_removed_messages(&l, pb_schema_of(older)->file, pb_schema_of(newer));
+    }
+    arena_deinit(&l.tmp);
     buf_deinit(&l.text);
 }

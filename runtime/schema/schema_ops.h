@@ -27,7 +27,7 @@ struct schema_ops {
                 struct err *e);
 };
 
-extern const struct schema_ops avro_ops, json_schema_ops;
+extern const struct schema_ops avro_ops, json_schema_ops, protobuf_ops;
 
 const struct schema_ops *schema_ops_of(enum schema_kind kind);
 

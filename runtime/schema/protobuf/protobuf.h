@@ -147,12 +147,19 @@ struct pb_schema {
     size_t n_files;
     const struct pb_message *const *messages; // of all files, by id
     size_t n_messages;
+    bool from_descriptor; // the source is a FileDescriptorProto in base64, as serializers send it
 };
 
 static inline const struct pb_schema *pb_schema_of(const struct schema *s)
 {
     ASSERT(s->source.kind == SCHEMA_PROTOBUF);
     return (const struct pb_schema *)s;
+}
+
+// Returns the message's full name without the package.
+static inline const char *pb_local_name(const struct pb_message *m)
+{
+    return m->full_name + (m->file->package[0] != 0 ? strlen(m->file->package) + 1 : 0);
 }
 
 // These return NULL if there is no match.

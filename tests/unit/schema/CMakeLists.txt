@@ -9,3 +9,4 @@ leat_test(schema_avro_values SOURCES test_avro_values.c USES avro_rig avro_gener
 leat_test(schema_decoder SOURCES test_record_decoder.c USES avro_rig)
 leat_test(schema_meaning SOURCES test_evolution_semantic_rules.c USES avro_rig)
 leat_test(schema_json SOURCES test_json_schema.c USES schema)
+leat_test(schema_protobuf SOURCES test_protobuf_schema.c USES schema)

@@ -1,0 +1,371 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Parses and links .proto files with libprotobuf. The library has only a C++ interface, so this file
+// is built as a shared module, which leat embeds and loads on first use (pb_parser.c).
+//
+// The library recurses without a limit and has quadratic checks, so sizes are checked first.
+// Like Confluent's registry, the module accepts options that no import declares.
+#include <google/protobuf/compiler/parser.h>
+#include <google/protobuf/dynamic_message.h>
+#include <google/protobuf/io/zero_copy_stream_impl_lite.h>
+#include <google/protobuf/text_format.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <set>
+
+#include "runtime/schema/protobuf/pb_parser_module.h"
+
+using namespace google::protobuf;
+using std::string;
+
+namespace {
+
+const int NESTING_MAX = 30, NAME_BYTES_MAX = 200, RANGES_MAX = 1000, META_EXTENSION = 1088;
+const char ROOT_NAME[] = "default"; // as in Confluent's registry
+const char EDITIONS[] = "Protobuf Editions are not supported: use syntax = \"proto3\" or \"proto2\"";
+
+// Keeps the first error of a file, from the tokenizer, the parser or the linker.
+struct Errors : io::ErrorCollector, DescriptorPool::ErrorCollector {
+    compiler::SourceLocationTable places;
+    string first;
+
+    bool fail(const string &text)
+    {
+        if (first.empty())
+            first = text;
+        return false;
+    }
+
+    void AddError(int line, io::ColumnNumber column, const string &text) override
+    {
+        fail("line " + std::to_string(line + 1) + ", column " + std::to_string(column + 1) + ": " +
+             text);
+    }
+
+    void AddError(const string &, const string &element, const Message *at, ErrorLocation where,
+                  const string &text) override
+    {
+        int line, column;
+
+        if (places.Find(at, where, &line, &column))
+            AddError(line, column, text);
+        else
+            fail(element + ": " + text);
+    }
+};
+
+bool check_tokens(const pb_module_file &in, Errors &errors)
+{
+    io::ArrayInputStream stream(in.p, (int)in.n);
+    io::Tokenizer tokens(&stream, &errors);
+    int depth = 0;
+
+    for (bool first = true; tokens.Next() && errors.first.empty(); first = false) {
+        const io::Tokenizer::Token &t = tokens.current();
+
+        if (first && t.text == "edition")
+            errors.AddError(t.line, t.column, EDITIONS);
+        // Angle brackets in an option need not be balanced; add_meta() limits their depth.
+        if (t.text == "{" && ++depth > NESTING_MAX)
+            errors.AddError(t.line, t.column,
+                            "nested more than " + std::to_string(NESTING_MAX) + " levels deep");
+        if (t.text == "}" && depth > 0)
+            depth--;
+    }
+    return errors.first.empty();
+}
+
+// After an error the parser skips blocks by rules of its own, so the input ends at the first error.
+struct Input : io::ArrayInputStream {
+    const Errors &errors;
+
+    Input(const pb_module_file &in, const Errors &e)
+        : io::ArrayInputStream(in.p, (int)in.n, 256), errors(e)
+    {
+    }
+
+    bool Next(const void **data, int *size) override
+    {
+        return errors.first.empty() && io::ArrayInputStream::Next(data, size);
+    }
+};
+
+// Moves the messages that maps and groups imply to the end. Message indexes do not count them.
+void move_implied_last(DescriptorProto &m)
+{
+    std::set<string> groups;
+
+    for (const auto &f : m.field())
+        if (f.type() == FieldDescriptorProto::TYPE_GROUP)
+            groups.insert(f.type_name());
+    std::stable_partition(m.mutable_nested_type()->pointer_begin(),
+                          m.mutable_nested_type()->pointer_end(), [&](const DescriptorProto *n) {
+                              return !n->options().map_entry() && groups.count(n->name()) == 0;
+                          });
+    for (auto &n : *m.mutable_nested_type())
+        move_implied_last(n);
+}
+
+bool parse(const pb_module_file &in, FileDescriptorProto &file, Errors &errors)
+{
+    if (in.binary && !file.ParseFromArray(in.p, (int)in.n))
+        return errors.fail("neither .proto text nor a FileDescriptorProto in base64");
+    if (in.binary)
+        return file.syntax() != "editions" || errors.fail(EDITIONS);
+    if (!check_tokens(in, errors))
+        return false;
+
+    Input stream(in, errors);
+    io::Tokenizer tokens(&stream, &errors);
+    compiler::Parser parser;
+    parser.RecordErrorsTo(&errors);
+    parser.RecordSourceLocationsTo(&errors.places);
+    if (!parser.Parse(&tokens, &file) || !errors.first.empty())
+        return errors.fail("invalid .proto text");
+    for (auto &m : *file.mutable_message_type())
+        move_implied_last(m);
+    return true;
+}
+
+// Calls `visit` for a file and for each declaration in it.
+template <typename F> void walk(Message &m, const F &visit)
+{
+    std::vector<const FieldDescriptor *> fields;
+
+    visit(m);
+    m.GetReflection()->ListFields(m, &fields);
+    for (const FieldDescriptor *f : fields)
+        if (f->is_repeated() && f->message_type() != nullptr)
+            for (int i = 0; i < m.GetReflection()->FieldSize(m, f); i++)
+                walk(*m.GetReflection()->MutableRepeatedMessage(&m, f, i), visit);
+}
+
+// Calls `visit` with each options message and its list of uninterpreted options.
+template <typename F> void walk_options(FileDescriptorProto &file, const F &visit)
+{
+    walk(file, [&](Message &m) {
+        const FieldDescriptor *f = m.GetDescriptor()->FindFieldByName("options");
+
+        if (f == nullptr || !m.GetReflection()->HasField(m, f))
+            return;
+        Message &options = *m.GetReflection()->MutableMessage(&m, f);
+        visit(options, options.GetReflection()->GetMutableRepeatedFieldRef<UninterpretedOption>(
+                           &options, f->message_type()->FindFieldByName("uninterpreted_option")));
+    });
+}
+
+using OptionList = MutableRepeatedFieldRef<UninterpretedOption>;
+
+// Serializes an option such as confluent.field_meta, whether or not the file imports its type.
+void add_meta(const UninterpretedOption &o, Message &options)
+{
+    static const Message *const prototype = [] {
+        static const char text[] = "syntax = 'proto3'; message Meta { string doc = 1; "
+                                   "repeated Param params = 2; repeated string tags = 3; } "
+                                   "message Param { string key = 1; string value = 2; }";
+        FileDescriptorProto file;
+        Errors errors;
+
+        parse({text, sizeof text - 1, false}, file, errors);
+        file.set_name("meta");
+        static auto *pool = new DescriptorPool;
+        static auto *factory = new DynamicMessageFactory;
+        return factory->GetPrototype(pool->BuildFile(file)->message_type(0));
+    }();
+    std::unique_ptr<Message> meta(prototype->New());
+    TextFormat::Parser parser;
+    UnknownFieldSet *out = options.GetReflection()->MutableUnknownFields(&options);
+    const string &part = o.name(o.name_size() - 1).name_part();
+
+    parser.SetRecursionLimit(NESTING_MAX);
+    if (part == "doc" || part == "tags")
+        meta->GetReflection()->MutableUnknownFields(meta.get())->AddLengthDelimited(
+            part == "doc" ? 1 : 3, o.string_value());
+    else if (!parser.ParseFromString(o.name_size() == 1 ? o.aggregate_value()
+                                                        : part + "{" + o.aggregate_value() + "}",
+                                     meta.get()))
+        return;
+    if (out->empty())
+        out->AddLengthDelimited(META_EXTENSION);
+    meta->AppendToString(out->mutable_field(0)->mutable_length_delimited());
+}
+
+// Leaves only the standard options for the linker to interpret.
+void drop_custom_options(Message &options, const OptionList &list)
+{
+    static const std::set<string> metas = {"confluent.file_meta", "confluent.message_meta",
+                                           "confluent.field_meta", "confluent.enum_meta",
+                                           "confluent.enum_value_meta"};
+    UninterpretedOption scratch;
+    int kept = 0;
+
+    for (int i = 0; i < list.size(); i++) {
+        const UninterpretedOption &o = list.Get(i, &scratch);
+        const string &name = o.name(0).name_part();
+
+        if (metas.count(name.substr(name[0] == '.')) != 0)
+            add_meta(o, options);
+        else if (!o.name(0).is_extension() && options.GetDescriptor()->FindFieldByName(name))
+            list.SwapElements(i, kept++);
+    }
+    while (list.size() > kept)
+        list.RemoveLast();
+}
+
+// Rewrites the options of a compiled file as uninterpreted ones, whose identifier is their text.
+void spell_options(const DescriptorPool &pool, Message &options, const OptionList &list)
+{
+    const Descriptor *type = pool.FindMessageTypeByName(options.GetTypeName());
+    DynamicMessageFactory factory;
+    std::unique_ptr<Message> all(type != nullptr ? factory.GetPrototype(type)->New()
+                                                 : options.New());
+    std::vector<const FieldDescriptor *> fields;
+    TextFormat::Printer printer;
+
+    printer.SetSingleLineMode(true);
+    printer.SetHideUnknownFields(true);
+    if (all->ParsePartialFromString(options.SerializeAsString()))
+        all->GetReflection()->ListFields(*all, &fields);
+    options.Clear();
+    for (const FieldDescriptor *f : fields) {
+        int n = f->is_repeated() ? all->GetReflection()->FieldSize(*all, f) : 1;
+
+        for (int i = 0; i < n; i++) {
+            UninterpretedOption o;
+            string text;
+
+            printer.PrintFieldValueToString(*all, f, f->is_repeated() ? i : -1, &text);
+            o.add_name()->set_name_part(f->is_extension() ? f->full_name() : f->name());
+            o.mutable_name(0)->set_is_extension(f->is_extension());
+            o.set_identifier_value(f->message_type() != nullptr ? "{ " + text + "}" : text);
+            list.Add(o);
+        }
+    }
+}
+
+struct Compiler {
+    pb_module_call &call;
+    DescriptorPool pool;
+    std::set<string> started;
+    size_t names = 0;
+
+    explicit Compiler(pb_module_call &c) : call(c) {}
+
+    void emit(pb_module_output what, FileDescriptorProto &file)
+    {
+        if (what == PB_OUTPUT_SOURCE)
+            file.DiscardUnknownFields();
+
+        string bytes = file.SerializePartialAsString();
+
+        call.emit(call.arg, what, bytes.data(), bytes.size());
+    }
+
+    bool check_sizes(FileDescriptorProto &file, Errors &errors)
+    {
+        size_t longest = file.package().size();
+        int ranges = 0;
+
+        walk(file, [&](Message &m) {
+            const Descriptor *type = m.GetDescriptor();
+            const FieldDescriptor *name = type->FindFieldByName("name");
+
+            names++;
+            ranges += type->FindFieldByName("start") != nullptr;
+            if (name != nullptr && &m != &file)
+                longest = std::max(longest, m.GetReflection()->GetString(m, name).size());
+        });
+        if (longest > NAME_BYTES_MAX)
+            return errors.fail("a name has more than " + std::to_string(NAME_BYTES_MAX) + " bytes");
+        if (ranges > RANGES_MAX)
+            return errors.fail("more than " + std::to_string(RANGES_MAX) +
+                               " reserved and extension ranges");
+        return names <= call.names_max ||
+               errors.fail("more than " + std::to_string(call.names_max) + " declarations");
+    }
+
+    bool link(FileDescriptorProto &file, Errors &errors)
+    {
+        FileDescriptorProto linked;
+
+        for (const string &path : file.dependency())
+            if (!import(path, errors))
+                return false;
+
+        const FileDescriptor *built = pool.BuildFileCollectingErrors(file, &errors);
+        if (built == nullptr)
+            return errors.fail("invalid file");
+        built->CopyTo(&linked);
+        built->CopyJsonNameTo(&linked);
+        emit(PB_OUTPUT_LINKED, linked);
+        return true;
+    }
+
+    bool load(const string &path, const pb_module_file &in, Errors &errors)
+    {
+        FileDescriptorProto file;
+        bool root = &in == &call.root;
+
+        if (!parse(in, file, errors))
+            return false;
+        file.clear_source_code_info();
+        file.set_name(path);
+        if (!check_sizes(file, errors))
+            return false;
+        if (root && (!in.binary || call.find == nullptr))
+            emit(PB_OUTPUT_SOURCE, file);
+        if (call.find == nullptr)
+            return true;
+        if (in.binary)
+            walk_options(file, [](Message &, const OptionList &list) { list.Clear(); });
+        else
+            walk_options(file, drop_custom_options);
+        if (!link(file, errors))
+            return false;
+        if (root && in.binary) {
+            walk_options(file, [&](Message &m, const OptionList &l) { spell_options(pool, m, l); });
+            emit(PB_OUTPUT_SOURCE, file);
+        }
+        return true;
+    }
+
+    bool import(const string &path, Errors &outer)
+    {
+        const FileDescriptor *standard = nullptr;
+        FileDescriptorProto file;
+        pb_module_file in;
+        Errors errors;
+
+        if (pool.FindFileByName(path) != nullptr)
+            return true;
+        if (!started.insert(path).second)
+            return outer.fail("\"" + path + "\" imports itself");
+        if (started.size() > call.files_max)
+            return outer.fail("more than " + std::to_string(call.files_max) + " imports");
+        if (call.find(call.arg, path.c_str(), &in))
+            return load(path, in, errors) || outer.fail(path + ": " + errors.first);
+        if ((standard = DescriptorPool::generated_pool()->FindFileByName(path)) == nullptr)
+            return outer.fail("import \"" + path +
+                              "\" was not found: add a reference with this name");
+        standard->CopyTo(&file);
+        return link(file, errors) || outer.fail(path + ": " + errors.first);
+    }
+};
+
+} // namespace
+
+extern "C" __attribute__((visibility("default"))) bool leat_pb_compile(pb_module_call *call)
+{
+    try {
+        LogSilencer silence;
+        Errors errors;
+
+        if (Compiler(*call).load(ROOT_NAME, call->root, errors))
+            return true;
+        snprintf(call->error, sizeof call->error, "%s", errors.first.c_str());
+    } catch (const std::exception &e) {
+        snprintf(call->error, sizeof call->error, "libprotobuf failed: %s", e.what());
+    }
+    return false;
+}
