@@ -16,6 +16,7 @@
 #include "runtime/base/random.h"
 #include "runtime/schema/schema_ops.h"
 #include "runtime/schema/key_resolution_check.h"
+#include "runtime/schema/protobuf/protobuf.h"
 
 struct writer {
     struct link by_use;
@@ -36,6 +37,7 @@ struct decoder {
     struct link by_use;     // LRU list, most recently used at the tail
     struct writer *last;    // the previous record's writer schema, to save a lookup
     struct writer own;      // program of decoder_scan_own, compiled on first use
+    const char *last_message;
     char last_error[ERR_TEXT_MAX];
 };
 
@@ -83,7 +85,8 @@ static int compile(const struct decoder *d, const struct schema_text *text, stru
     w->ops = schema_ops_of(text->kind);
     w->format = schema_format(writer);
     w->schema = writer;
-    if (d->how.is_key && (text->n_parts > 0 || !bytes_eq(text->text, reader->source.text))) {
+    if (d->how.is_key && text->kind != SCHEMA_PROTOBUF &&
+        (text->n_parts > 0 || !bytes_eq(text->text, reader->source.text))) {
         struct decoding *plain = arena_zalloc(a, sizeof *plain);
 
         plain->types_only = true;
@@ -93,6 +96,7 @@ static int compile(const struct decoder *d, const struct schema_text *text, stru
 }
 
 // Fails if `read`, a key decoded with the reader schema, lost any part of the key in `payload`.
+// The Protobuf decoder checks this itself.
 static int check_key(const struct decoder *d, const struct writer *w, struct bytes payload,
                      const struct view *read, struct err *e)
 {
@@ -101,7 +105,7 @@ static int check_key(const struct decoder *d, const struct writer *w, struct byt
     int rc;
 
     if (w->as_written == NULL)
-        return reader->source.kind == SCHEMA_AVRO
+        return reader->source.kind != SCHEMA_JSON
                    ? 0
                    : key_resolution_check(reader, &read->root, reader, &read->root, read->arena, e);
     rc = w->ops->scan(w->as_written, payload, read->arena, &written, e);
@@ -197,6 +201,21 @@ static struct bytes with_id_prefix(const struct framing *f, struct arena *a)
     return arena_move(a, &b);
 }
 
+// Returns the name of the message in a payload that was decoded, or NULL if it is not Protobuf.
+static const char *message_name(const struct decoder *d, const struct writer *w,
+                                struct bytes payload)
+{
+    struct message_indexes indexes;
+
+    if (w->format != FORMAT_PROTOBUF)
+        return NULL;
+    if (d->how.reader != NULL)
+        return pb_schema_of(d->how.reader)->message->full_name;
+    if (framing_take_indexes(&payload, &indexes, NULL) != 0)
+        UNREACHABLE("the indexes were read before");
+    return pb_message_at(pb_schema_of(w->schema)->file, indexes.path, indexes.n)->full_name;
+}
+
 int decoder_scan(struct decoder *d, struct bytes value, struct bytes header, struct arena *a,
                  struct view *v, struct err *e)
 {
@@ -204,7 +223,7 @@ int decoder_scan(struct decoder *d, struct bytes value, struct bytes header, str
     struct framing f;
     int rc = framing_read(value, header, &f, e);
 
-    ASSERT(!bytes_is_null(value));
+    ASSERT(!bytes_is_null(value) && !d->how.unframed);
     if (rc == 0 && f.by_guid)
         rc = resolve_guid(d, &f, e);
     if (rc == 0 && (w == NULL || w->id != f.id))
@@ -213,6 +232,7 @@ int decoder_scan(struct decoder *d, struct bytes value, struct bytes header, str
         return rc;
     if (w->unreadable != NULL)
         return err_set(e, LEAT_ESCHEMA, "%s", w->unreadable);
+    f.payload = framing_prefixed_payload(&f, w->format == FORMAT_PROTOBUF, a);
     rc = w->ops->scan(w->program, f.payload, a, v, e);
     if (rc == 0 && d->how.is_key)
         rc = check_key(d, w, f.payload, v, e);
@@ -220,6 +240,7 @@ int decoder_scan(struct decoder *d, struct bytes value, struct bytes header, str
         return err_wrap(e, rc, "schema id %d", f.id);
     v->raw = bytes_is_null(header) ? value : with_id_prefix(&f, a);
     v->format = w->format;
+    d->last_message = message_name(d, w, f.payload);
     return 0;
 }
 
@@ -228,8 +249,8 @@ int decoder_scan_own(struct decoder *d, struct bytes value, struct arena *a, str
 {
     const struct schema *reader = d->how.reader;
     const struct schema_ops *ops = schema_ops_of(reader->source.kind);
-    struct framing f;
-    int rc = framing_read(value, BYTES_NULL, &f, e);
+    struct framing f = {.payload = value};
+    int rc = d->how.unframed ? 0 : framing_read(value, BYTES_NULL, &f, e);
 
     if (rc == 0 && d->own.program == NULL)
         rc = ops->compile(reader, &d->how, &d->own.arena, &d->own.program, e);
@@ -238,8 +259,13 @@ int decoder_scan_own(struct decoder *d, struct bytes value, struct arena *a, str
     if (rc == 0 && d->how.is_key)
         rc = check_key(d, &d->own, f.payload, v, e);
     v->raw = value;
-    v->format = schema_format(reader);
+    v->format = d->how.unframed ? FORMAT_PROTOBUF_UNFRAMED : schema_format(reader);
     return rc;
+}
+
+const char *decoder_last_message(const struct decoder *d)
+{
+    return d->last_message;
 }
 
 const char *decoder_last_error(const struct decoder *d)
