@@ -197,6 +197,14 @@ void row_record_too_large(struct row_record *r, struct arena *a)
     set_placeholder(r, bytes_str(arena_printf(a, TOO_LARGE "%zu bytes", r->value.n)));
 }
 
+struct bytes row_record_original_size(struct bytes value)
+{
+    size_t n = strlen(TOO_LARGE);
+
+    return bytes_starts(value, BYTES_LIT(TOO_LARGE)) ? bytes_of(value.p + n, value.n - n)
+                                                     : BYTES_NULL;
+}
+
 void row_record_reject(struct row_record *r, enum row_fault why, struct arena *a)
 {
     struct buf value = BUF_EMPTY;

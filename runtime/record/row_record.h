@@ -33,6 +33,8 @@ int row_record_check_shape(struct event *ev, bool payload_only, bool by_hand,
 void row_record_reject(struct row_record *r, enum row_fault why, struct arena *a);
 // Replaces the value with an undecodable placeholder that gives the original size.
 void row_record_too_large(struct row_record *r, struct arena *a);
+// Returns the size that such a placeholder gives, as in "70000000 bytes", or else BYTES_NULL.
+struct bytes row_record_original_size(struct bytes value);
 // Sets `e` to LEAT_EDECODE, naming the column that makes the row's value undecodable.
 int row_record_explain(struct bytes value, struct err *e);
 

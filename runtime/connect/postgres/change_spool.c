@@ -31,6 +31,8 @@ enum {
     FORMAT = 1,
     OFFSET_BITS = 48,
     RECORD_OVERHEAD = 32,
+    // Leaves room in a batch for the records before it.
+    RECORD_BYTES_MAX = BATCH_BYTES_MAX_HARD - 2 * 1024 * 1024,
     CACHE_BYTES = 8 * 1024 * 1024,
     CHECKPOINT_BYTES = 4 * 1024 * 1024,
 };
@@ -51,6 +53,7 @@ enum statement {
     LATEST,
     NEWEST_ROW,
     LIVE_KEYS,
+    FUTURE,
     HANDLES,
     SIZE,
     READ,
@@ -58,6 +61,7 @@ enum statement {
     STREAM_PUT,
     NOTE_PUT,
     APPEND,
+    REDATE,
     FORGET,
     TRIM,
     COMPACT,
@@ -75,6 +79,8 @@ static const char *const texts[STATEMENTS] = {
                    " AND NOT EXISTS (SELECT 1" SAME_KEY " AND o.at > r.at) ORDER BY at DESC",
     [LIVE_KEYS] = "SELECT key FROM records r" IN_RANGE " AND value IS NOT NULL"
                   " AND NOT EXISTS (SELECT 1" SAME_KEY " AND o.at > r.at) ORDER BY at",
+    [FUTURE] = "SELECT key, value FROM records r" IN_RANGE " AND time > ?3"
+               " AND NOT EXISTS (SELECT 1" SAME_KEY " AND o.at > r.at) ORDER BY at",
     [HANDLES] = "SELECT group_concat(handle) FROM records" IN_RANGE,
     [SIZE] = "SELECT sum(bytes) FROM records" IN_RANGE,
     [READ] = "SELECT at, time, key, headers, value FROM records" IN_RANGE " ORDER BY at",
@@ -82,6 +88,7 @@ static const char *const texts[STATEMENTS] = {
     [STREAM_PUT] = "UPDATE lanes SET next = ?2, trimmed = ?3, bytes = ?4 WHERE number = ?1",
     [NOTE_PUT] = "INSERT INTO notes VALUES (?1, ?2) ON CONFLICT DO UPDATE SET text = ?2",
     [APPEND] = "INSERT INTO records VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
+    [REDATE] = "UPDATE records SET time = ?3" IN_RANGE " AND time > ?3",
     [FORGET] = "UPDATE records SET handle = NULL" IN_RANGE " AND handle IS NOT NULL",
     [TRIM] = "DELETE FROM records" IN_RANGE,
     [COMPACT] = "DELETE FROM records WHERE at IN (SELECT (SELECT max(o.at)" SAME_KEY
@@ -351,6 +358,23 @@ int spool_delete_older(struct spool_stream *l, int64_t offset, int64_t time_ms, 
     return rc;
 }
 
+int spool_redate(struct spool_stream *l, int64_t time_ms, struct err *e)
+{
+    struct db_stmt *future = ranged(l, FUTURE, 1, l->end), *redate = ranged(l, REDATE, 1, l->end);
+    int rc = begin(l->spool, e);
+
+    db_bind_int(future, 3, time_ms);
+    db_bind_int(redate, 3, time_ms);
+    while (rc == 0 && l->keyed && (rc = db_next(future, e)) == 1) {
+        struct row_record r = {.key = db_column_blob(future, 0),
+                               .value = db_column_blob(future, 1)};
+
+        rc = spool_append(l, time_ms, &r, BYTES_NULL, e);
+    }
+    db_reset(future);
+    return rc == 0 ? change(l->spool, redate, e) : rc;
+}
+
 // --- what the job has committed ---
 
 int spool_handles(struct spool_stream *l, int64_t from, int64_t to, struct buf *out, struct err *e)
@@ -409,8 +433,17 @@ static int add_record(struct spool *s, struct db_stmt *row, struct bytes binary,
             return err_set(e, LEAT_ECORRUPT, "the headers of a record are damaged");
     if (binary.n > 0 && n < RECORD_HEADERS_MAX)
         s->headers[n++] = (struct header){BYTES_LIT(BINARY_FIELDS_HEADER), binary};
-    batch_builder_add(&s->batch, db_column_int(row, 1), db_column_blob(row, 2),
-                      db_column_blob(row, 4), s->headers, n);
+    struct row_record r = {db_column_blob(row, 2), db_column_blob(row, 4), s->headers, n};
+    struct arena arena;
+    arena_init(&arena);
+    size_t beside_value = r.key.n + (size_t)db_column_blob(row, 3).n;
+    if (r.value.n + beside_value > RECORD_BYTES_MAX) {
+        if (beside_value > RECORD_BYTES_MAX / 2)
+            r = (struct row_record){.value = r.value};
+        row_record_too_large(&r, &arena);
+    }
+    batch_builder_add(&s->batch, db_column_int(row, 1), r.key, r.value, r.headers, r.n_headers);
+    arena_deinit(&arena);
     return 0;
 }
 

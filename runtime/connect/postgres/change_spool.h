@@ -61,6 +61,9 @@ int spool_set_binary_fields(struct spool_stream *l, const char *names, struct ar
 // Appends a tombstone for each key whose newest value is at an offset below `offset`.
 int spool_delete_older(struct spool_stream *l, int64_t offset, int64_t time_ms,
                        struct err *e) LEAT_CHECKED;
+// Lowers later timestamps to `time_ms`. A keyed stream also gets those records again that are the
+// newest of their keys, since the job may have parked them.
+int spool_redate(struct spool_stream *l, int64_t time_ms, struct err *e) LEAT_CHECKED;
 
 // Appends the outbox primary keys of offsets [from, to) to `out`, as a comma-separated SQL list.
 int spool_handles(struct spool_stream *l, int64_t from, int64_t to, struct buf *out,
@@ -70,6 +73,7 @@ int spool_forget_handles(struct spool_stream *l, struct err *e) LEAT_CHECKED;
 int spool_trim(struct spool_stream *l, int64_t offset, struct err *e) LEAT_CHECKED;
 
 // Appends about `bytes_max` of batches from *offset up to l->end to `out`, and advances *offset.
+// A value that no batch can hold is replaced by a placeholder, which the job parks.
 int spool_read(const struct spool_stream *l, int64_t *offset, size_t bytes_max, struct buf *out,
                struct err *e) LEAT_CHECKED;
 

@@ -119,6 +119,7 @@ static int find_facts(struct pg_session *v, struct pg_facts *f, struct err *e)
                   .timeline = (uint32_t)strtoul(buf_cstr(&v->notes[NOTE_TIMELINE]), NULL, 10),
                   .lsn = v->lsn},
         .newest = v->lsn,
+        .stuck = pg_stream_stuck(v),
         .went_back = v->notes[NOTE_WENT_BACK].n > 0,
         .other_publication = !note_equals(&v->notes[NOTE_PUBLICATION], v->publication.oid)};
     const char *restored;
@@ -198,6 +199,8 @@ static const char *verdict_message(enum pg_verdict verdict, const struct pg_fact
         return arena_printf(
             a, "publication %s was dropped, so the slot cannot deliver the changes since then",
             slot);
+    case PG_SLOT_STUCK:
+        return arena_printf(a, "slot %s cannot deliver the changes after %s", slot, f->stuck);
     case PG_CONTINUE:
     case PG_BEGIN:
         break;
@@ -399,8 +402,10 @@ int pg_handshake(struct pg_session *v, struct err *e)
         rc = may_start_over(v, verdict, verdict_message(verdict, &f, &v->scratch), e);
     for (int i = 0; i < v->n_tables && rc == 0; i++)
         rc = settle_table(v, &v->tables[i], verdict, e);
-    if (verdict != PG_CONTINUE)
+    if (verdict != PG_CONTINUE) {
         v->lsn = 0;
+        buf_clear(&v->notes[NOTE_REDATED]);
+    }
     if (rc == 0 && v->receiver->gate != NULL)
         rc = spool_put_note(v->spool, PG_NOTE_RESTORED, "", e);
     if (rc == 0)

@@ -14,6 +14,7 @@
 #include <pthread.h>
 
 #include "runtime/connect/postgres/change_spool.h"
+#include "runtime/connect/postgres/stream_failure.h"
 #include "runtime/connect/combined_job_sources.h"
 #include "runtime/db/db.h"
 
@@ -45,6 +46,7 @@ struct pg_receiver {
     bool started;
     bool resuming; // the job waits for the outcome of pg_receiver_resume
     int stop_fd;
+    struct stream_failures failures; // used by the receiver thread only
 
     pthread_mutex_t lock; // guards the fields below
     enum pg_receiver_state state;

@@ -24,8 +24,8 @@ enum {
 };
 
 static const char *const session_note_names[PG_SESSION_NOTES] = {
-    "database",  "slot",        "timeline", "lsn",    "time",
-    "went back", "publication", "options",  "sources"};
+    "database",    "slot",    "timeline", "lsn",   "time",   "went back",
+    "publication", "options", "sources",  "stuck", "redated"};
 static const char *const table_note_names[TABLE_NOTES] = {"read", "tie", "shape", "handles",
                                                           "stuck"};
 
@@ -35,11 +35,6 @@ void pg_session_set_note(struct buf *note, const char *text)
 {
     buf_clear(note);
     buf_append_str(note, text);
-}
-
-void pg_session_advance_time(struct pg_session *v, int64_t time_ms)
-{
-    v->time_ms = max_i64(v->time_ms, time_ms);
 }
 
 static const char *note_name(struct pg_session *v, const struct pg_session_table *t, int note)
@@ -166,6 +161,8 @@ int pg_session_stop(struct pg_session *v, const struct pg_session_table *t, cons
 
 void pg_session_streaming(struct pg_session *v, bool behind)
 {
+    if (v->snapshot_lsn != 0)
+        return;
     pthread_mutex_lock(&v->receiver->lock);
     bool caught_up = v->receiver->behind && !behind;
     v->receiver->behind = behind;
@@ -219,6 +216,11 @@ int pg_session_read(struct pg_session *v, struct pg_session_table *t, struct pg_
         pg_outbox_order(&t->table, &v->scratch, &sql);
     int rc = pg_conn_rows(conn, buf_cstr(&sql), take_row, &r, e);
     buf_deinit(&sql);
+    if (rc == LEAT_ESQL && stream_error_is_of_value(pg_conn_sqlstate(conn)))
+        return err_wrap(e, rc,
+                        "%s has a value that PostgreSQL cannot send; correct or delete its row "
+                        "(`leat docs postgres-troubleshooting` shows how to find it)",
+                        t->table.name);
     return rc == LEAT_ESQL ? err_wrap(e, rc, "reading %s", t->table.name) : rc;
 }
 
@@ -336,6 +338,8 @@ static int run_periodic(struct pg_session *v, struct err *e)
         rc = catalog_recheck(v, e);
         if (rc == 0 && !v->plan->polls)
             rc = pg_find_slot(v, &slot, e);
+        if (rc == 0)
+            rc = pg_time_repair(v, e);
         v->check_at_ms = clock_mono_ms(v->receiver->host.clock) + CHECK_MS;
     }
     return rc == 0 && now >= v->trim_at_ms ? trim(v, e) : rc;
@@ -454,6 +458,8 @@ int pg_session_run(struct pg_receiver *f, struct err *e)
         rc = pg_session_connect(&v, false, e);
     if (rc == 0)
         rc = pg_handshake(&v, e);
+    if (rc == 0)
+        rc = pg_time_repair(&v, e);
     if (rc == 0)
         rc = await_room(&v, e);
     if (rc == 0)

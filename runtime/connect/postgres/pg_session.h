@@ -8,6 +8,8 @@
 //   catalog.c        finds the tables and the publication, and adjusts the publication
 //   pg_handshake.c   compares the server with the spool's notes, and creates the slot
 //   replication.c    snapshots new tables at a known LSN, then reads the replication stream
+//   stream_recovery.c        gives up a slot whose stream always fails at the same position
+//   record_time.c    derives the timestamps of records from the server's times
 //   outbox_polling.c        reads the rows that became visible between two snapshots
 //   used_columns.c   reports columns that the job uses and the table does not deliver
 //   binary_columns.c lists the bytea columns for the job
@@ -42,6 +44,8 @@ enum pg_session_note {
     NOTE_PUBLICATION, // the publication's oid
     NOTE_OPTIONS,     // xmin of the publication's row; "" while its options are unsuitable
     NOTE_SOURCES,     // the tables that the last session read, by stream number: "<1><2>"
+    NOTE_STUCK,       // "LSN: error" of a stream that cannot continue from that position
+    NOTE_REDATED,     // the LSN of the last commit whose time was not trusted
     PG_SESSION_NOTES
 };
 
@@ -97,7 +101,9 @@ struct pg_session {
     struct buf notes[PG_SESSION_NOTES];
     uint64_t lsn;    // all transactions that committed below this LSN have been read
     int64_t time_ms; // time of the newest record; never decreases
-    int64_t ticket;  // the ticket of the spool's last commit
+    // The LSN of an uncommitted snapshot, which the stream has to reach first; 0: there is none.
+    uint64_t snapshot_lsn;
+    int64_t ticket;                  // the ticket of the spool's last commit
     int64_t trim_at_ms, check_at_ms; // when to next delete processed rows, and recheck the catalog
     struct arena arena;              // lives as long as the session
     struct arena scratch;            // reset between transactions
@@ -134,7 +140,6 @@ int pg_session_maintain(struct pg_session *v, struct err *e) LEAT_CHECKED;
 // Reports to the job that PostgreSQL has responded, and whether it has more changes to send.
 void pg_session_streaming(struct pg_session *v, bool behind);
 void pg_session_set_note(struct buf *note, const char *text);
-void pg_session_advance_time(struct pg_session *v, int64_t time_ms);
 
 #define PG_SESSION_SLOT_TASK                                                                       \
     "creating a slot, which waits for the open transactions (see pg_stat_activity)"
@@ -155,6 +160,23 @@ int catalog_publish(struct pg_session *v, struct err *e) LEAT_CHECKED;
 // cannot resume are marked for a new snapshot.
 int pg_handshake(struct pg_session *v, struct err *e) LEAT_CHECKED;
 int pg_find_slot(struct pg_session *v, struct pg_slot *out, struct err *e) LEAT_CHECKED;
+
+// --- stream_recovery.c ---
+
+// Counts the stream's failure `rc` at the spool's position, and returns the session's result.
+int pg_stream_failed(struct pg_session *v, uint64_t stored, int rc, struct err *e) LEAT_CHECKED;
+// Returns NOTE_STUCK if the slot is to be given up, and otherwise NULL.
+const char *pg_stream_stuck(struct pg_session *v);
+
+// --- record_time.c ---
+
+void pg_session_advance_time(struct pg_session *v, int64_t time_ms);
+// Returns the time for the records of the transaction whose commit is at `lsn`.
+int64_t pg_time_of_commit(struct pg_session *v, uint64_t lsn, int64_t commit_ms, int64_t sent_ms);
+// Tests whether a commit below pg_session.lsn is too new to have been read before.
+bool pg_time_rules_out_repeat(struct pg_session *v, uint64_t lsn, int64_t commit_ms);
+// Sets the spool's timestamps back if they are in the future. May commit.
+int pg_time_repair(struct pg_session *v, struct err *e) LEAT_CHECKED;
 
 // --- used_columns.c ---
 

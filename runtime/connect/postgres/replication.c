@@ -5,7 +5,9 @@
 // Initial snapshot. A temporary slot provides a snapshot and its LSN. The rows and the LSN are
 // committed together to the local queue (the spool), and streamed changes below that LSN are
 // skipped. The job's own slot is older, so it has all later changes. An interrupted snapshot leaves
-// nothing behind, and a table can be added at any time.
+// nothing behind, and a table can be added at any time. If other captured tables are streamed, the
+// commit waits until the stream has brought them to that LSN, and their changes get the snapshot's
+// timestamp. So the job applies both as one transaction (engine/job_whole_transactions.h).
 //
 // Streaming. Whole transactions are appended to the local queue, which is committed when the server
 // pauses. An LSN, even a keepalive's, is confirmed to the server only after that commit. So if the
@@ -44,6 +46,7 @@
 
 enum {
     DATA_HEADER_BYTES = 25,
+    SENT_AT = 17, // where that header has the server's time
     KEEPALIVE_BYTES = 18,
     STATUS_BYTES = 34,
     WAIT_MS = 200,
@@ -83,6 +86,8 @@ struct stream {
     uint32_t xid;        // id of the transaction being received
     uint64_t commit_lsn; // the commit LSN of the transaction being received
     int64_t commit_time_ms;
+    int64_t time_ms;      // the time for its records
+    bool broken;          // the replication connection has reported an error
     bool has_records;     // the local queue has uncommitted records
     bool reply_requested; // the server has requested a status update
     bool received;        // a message has arrived since the last status update
@@ -147,6 +152,17 @@ static int await_snapshot(struct pg_session *v, const char *snapshot, struct err
     return rc;
 }
 
+// Tests whether tables with whole transactions would be at different LSNs after the snapshot.
+static bool splits_tables(const struct pg_session *v)
+{
+    bool read = false, unread = false;
+
+    for (const struct pg_session_table *t = v->tables; t < v->tables + v->n_tables; t++)
+        if (pg_keeps_transactions(t->table.plan))
+            *(t->notes[TABLE_READ].n > 0 ? &read : &unread) = true;
+    return read && unread && !fail_switch("pg_snapshot_alone"); // negative control
+}
+
 static int read_new_tables(struct pg_session *v, struct err *e)
 {
     const char *slot = arena_printf(&v->scratch, "leat_first_read_%016llx",
@@ -167,12 +183,13 @@ static int read_new_tables(struct pg_session *v, struct err *e)
     pg_session_advance_time(v, strtoll(now[0], NULL, 10));
     if (rc >= 0)
         rc = await_snapshot(v, now[1], e);
+    v->snapshot_lsn = splits_tables(v) ? continuity_lsn(created[1]) : 0;
     for (int i = 0; i < v->n_tables && rc >= 0; i++)
         if (v->tables[i].notes[TABLE_READ].n == 0)
             rc = snapshot_table(v, &v->tables[i], created[1], e);
     if (rc >= 0)
         rc = catalog_recheck(v, e);
-    if (rc == 0)
+    if (rc == 0 && v->snapshot_lsn == 0)
         rc = pg_session_commit(v, e);
     if (rc == 0)
         rc = pg_conn_run(v->stream, "commit", e);
@@ -253,7 +270,7 @@ static int give_up(struct pg_session *v, struct pg_session_table *t, int why, st
 
 static int skip_repeat(struct stream *s, struct err *e)
 {
-    if (s->commit_time_ms <= s->session->time_ms)
+    if (!pg_time_rules_out_repeat(s->session, s->commit_lsn, s->commit_time_ms))
         return 0;
     int rc = pg_session_abort(s->session, NULL, NOTE_WENT_BACK, "yes", e);
     return rc != 0 ? rc : LEAT_EAGAIN;
@@ -272,7 +289,7 @@ static int on_change(struct stream *s, int i, enum pg_change_kind kind,
         return 0;
     if (s->commit_lsn < v->lsn)
         return skip_repeat(s, e);
-    pg_session_advance_time(v, s->commit_time_ms);
+    pg_session_advance_time(v, s->time_ms);
     struct pg_change c = {
         kind, v->time_ms, {m->row.cells, m->row.unsent}, {m->old.cells, m->old.unsent}};
     then.columns = r->columns;
@@ -300,7 +317,7 @@ static int on_message(struct stream *s, int i, const struct pgoutput_message *m,
     if (m->transactional && s->commit_lsn < v->lsn)
         return skip_repeat(s, e);
     if (m->transactional) {
-        pg_session_advance_time(v, s->commit_time_ms);
+        pg_session_advance_time(v, s->time_ms);
         struct pg_change change = {PG_INSERT, v->time_ms, .row = {.cells = &m->content}};
         rc = t->kind->take(t, &change, e);
     } else {
@@ -346,7 +363,29 @@ static void reach(struct stream *s, uint64_t lsn)
         s->session->lsn = lsn;
 }
 
+static int store(struct stream *s, struct err *e);
 static int await_visible(struct stream *s, struct err *e);
+
+// Tests whether the spool has uncommitted records, and no snapshot keeps them from being committed.
+static bool may_store(const struct stream *s)
+{
+    return s->has_records && s->session->lsn >= s->session->snapshot_lsn;
+}
+
+static int on_begin(struct stream *s, const struct pgoutput_message *m, struct bytes frame,
+                    struct err *e)
+{
+    struct pg_session *v = s->session;
+    int64_t sent_ms = (int64_t)load_be64(frame.p + SENT_AT) / 1000 + PG_EPOCH_MS;
+
+    s->in_transaction = s->unchecked = true;
+    s->xid = m->xid;
+    s->commit_lsn = m->commit_lsn;
+    s->commit_time_ms = m->time_ms;
+    s->time_ms = pg_time_of_commit(v, m->commit_lsn, m->time_ms, sent_ms);
+    // If this transaction fails again, it must not take the earlier ones with it.
+    return m->commit_lsn == v->receiver->failures.commit_lsn && may_store(s) ? store(s, e) : 0;
+}
 
 static int on_frame(struct stream *s, struct bytes frame, struct err *e)
 {
@@ -364,10 +403,7 @@ static int on_frame(struct stream *s, struct bytes frame, struct err *e)
     int rc = pgoutput_decode(bytes_of(frame.p + DATA_HEADER_BYTES, frame.n - DATA_HEADER_BYTES),
                              &s->message, &m, e);
     if (rc == 0 && m.kind == PGOUTPUT_BEGIN) {
-        s->in_transaction = s->unchecked = true;
-        s->xid = m.xid;
-        s->commit_lsn = m.commit_lsn;
-        s->commit_time_ms = m.time_ms;
+        rc = on_begin(s, &m, frame, e);
     } else if (rc == 0 && m.kind == PGOUTPUT_COMMIT) {
         s->in_transaction = s->unchecked = false;
         reach(s, m.end_lsn);
@@ -428,6 +464,8 @@ static int wake_standbys(struct stream *s, struct err *e)
 
 static bool is_commit_due(const struct stream *s, bool paused, int64_t now)
 {
+    if (s->session->snapshot_lsn != 0)
+        return !s->in_transaction && may_store(s);
     if (s->in_transaction || s->session->lsn == s->stored)
         return false;
     if (s->has_records)
@@ -466,6 +504,7 @@ static int store(struct stream *s, struct err *e)
         rc = pg_session_commit(v, e);
     if (rc != 0)
         return rc;
+    v->snapshot_lsn = 0;
     s->stored = v->lsn;
     s->stored_ms = clock_mono_ms(v->receiver->host.clock);
     s->has_records = false;
@@ -511,7 +550,7 @@ static int await_visible(struct stream *s, struct err *e)
     for (int ms = 0; rc == 0 && !standby_has_ended(buf_cstr(&s->snapshot), s->xid);) {
         if (ms >= LONG_WAIT_MS) {
             pg_receiver_report(v->receiver, PG_RECEIVER_WORKING, STANDBY_TASK);
-            rc = s->has_records ? store(s, e) : report(s, false, e);
+            rc = may_store(s) ? store(s, e) : report(s, false, e);
         }
         if (rc == 0 && ms > 0)
             rc = pg_receiver_pause(v->receiver, ms);
@@ -528,17 +567,19 @@ static int turn(struct stream *s, struct err *e)
     struct pg_session *v = s->session;
     struct bytes frame;
     int rc =
-        pg_conn_receive(v->stream, s->has_records && !s->in_transaction ? 0 : WAIT_MS, &frame, e);
+        pg_conn_receive(v->stream, may_store(s) && !s->in_transaction ? 0 : WAIT_MS, &frame, e);
     int64_t now = clock_mono_ms(v->receiver->host.clock);
     bool paused = rc == 0;
     bool gathers = paused && s->has_records && !s->in_transaction;
 
+    s->broken = rc == LEAT_ESQL || rc == LEAT_ECONNECT;
     if (rc == 1)
         rc = on_frame(s, frame, e);
     if (rc == 0 && is_commit_due(s, paused, now))
         rc = store(s, e);
     if (rc == 0 && s->first_end != 0 && s->seen >= s->first_end && !s->has_records) {
         s->first_end = 0;
+        v->receiver->failures = (struct stream_failures){0};
         pg_session_streaming(v, false);
     }
     if (rc == 0 && (s->reply_requested || now - s->status_ms >= STATUS_MS))
@@ -565,13 +606,23 @@ static bool reads_messages(const struct pg_session *v)
     return false;
 }
 
+// Returns LEAT_EAGAIN unless the replication connection leads to the same server as the other one.
+static int check_same_server(struct pg_session *v, const char *pid, struct err *e)
+{
+    const char *sql = arena_printf(&v->scratch, "select from pg_stat_activity where pid = %s",
+                                   pg_conn_literal(&v->scratch, pid));
+    int rc = pg_conn_row(v->conn, sql, &v->scratch, NULL, 0, e);
+
+    return rc == 0 ? LEAT_EAGAIN : rc < 0 ? rc : 0;
+}
+
 // Starts replication, which locks the slot. Then checks that no other client has advanced the slot
 // since the handshake.
 static int start(struct stream *s, struct err *e)
 {
     struct pg_session *v = s->session;
     struct pg_slot slot = {0};
-    const char *end;
+    const char *end, *pid;
     const char *sql = arena_printf(
         &v->scratch,
         "START_REPLICATION SLOT \"%s\" LOGICAL 0/0 (proto_version '1', publication_names '%s'%s)",
@@ -582,11 +633,17 @@ static int start(struct stream *s, struct err *e)
     if (rc >= 0 && s->application == NULL)
         rc = pg_conn_row(v->stream, "show application_name", &v->arena, &s->application, 1, e);
     if (rc >= 0)
-        rc = pg_conn_run(v->stream, sql, e);
+        rc = pg_conn_row(v->stream, "select pg_backend_pid()", &v->scratch, &pid, 1, e);
+    if (rc < 0)
+        return rc;
+    rc = pg_conn_run(v->stream, sql, e);
+    s->broken = rc == LEAT_ESQL;
     if (rc == 0)
         rc = pg_find_slot(v, &slot, e);
-    if (rc == 0 && (!slot.active || slot.confirmed > v->lsn))
+    if (rc == 0 && (!slot.exists || slot.confirmed > v->lsn))
         return LEAT_EAGAIN;
+    if (rc == 0 && !slot.active) // the stream may have failed already, which turn() will find
+        rc = check_same_server(v, pid, e);
     s->seen = s->slot_lsn = slot.confirmed;
     if (rc == 0)
         pg_session_streaming(v, true);
@@ -625,6 +682,22 @@ static int advance(struct stream *s, struct err *e)
     return rc == 0 ? start(s, e) : rc;
 }
 
+// Keeps the complete transactions that came before the stream's failure, and counts it.
+static int on_failure(struct stream *s, int why, struct err *e)
+{
+    struct pg_session *v = s->session;
+
+    v->receiver->failures.commit_lsn = s->in_transaction ? s->commit_lsn : 0;
+    if (s->broken && !s->in_transaction && may_store(s)) {
+        int rc = pg_session_commit(v, e);
+
+        if (rc != 0)
+            return rc;
+        s->stored = v->lsn;
+    }
+    return pg_stream_failed(v, s->stored, why, e);
+}
+
 int replication_run(struct pg_session *v, struct err *e)
 {
     // The handshake has waited for this LSN's confirmation, or has created the slot there.
@@ -643,7 +716,9 @@ int replication_run(struct pg_session *v, struct err *e)
         arena_init(&s.relations[i].arena);
         s.relations[i].read_lsn = continuity_lsn(buf_cstr(&v->tables[i].notes[TABLE_READ]));
     }
-    if (rc == 0)
+    bool streams = rc == 0;
+    s.has_records = v->snapshot_lsn != 0;
+    if (streams)
         rc = start(&s, e);
     s.advance_at_ms = clock_mono_ms(v->receiver->host.clock) + ADVANCE_MS;
     while (rc == 0) {
@@ -651,6 +726,8 @@ int replication_run(struct pg_session *v, struct err *e)
         if (rc == ADVANCE)
             rc = advance(&s, e);
     }
+    if (streams && v->stream != NULL && (s.broken || rc == LEAT_EPROTO || rc == LEAT_ETOOBIG))
+        rc = on_failure(&s, rc, e);
     buf_deinit(&s.snapshot);
     for (int i = 0; i < v->n_tables; i++)
         arena_deinit(&s.relations[i].arena);

@@ -13,7 +13,9 @@ static enum pg_verdict check_slot(const struct pg_facts *f)
         return PG_SLOT_INVALID;
     if (f->slot.confirmed > f->spool.lsn)
         return PG_SLOT_AHEAD;
-    return f->other_publication ? PG_OTHER_PUBLICATION : PG_CONTINUE;
+    if (f->other_publication)
+        return PG_OTHER_PUBLICATION;
+    return f->stuck != NULL ? PG_SLOT_STUCK : PG_CONTINUE;
 }
 
 enum pg_verdict continuity_check(const struct pg_facts *f)

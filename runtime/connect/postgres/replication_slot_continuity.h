@@ -34,6 +34,7 @@ struct pg_facts {
     bool went_back;  // an earlier session found the server restored from a backup
     bool restored;   // our files come from a backup, so they may lack deleted outbox rows
     bool other_publication;
+    const char *stuck; // the error at which the stream always fails; NULL: there is none
     struct pg_slot slot;
 };
 
@@ -56,6 +57,7 @@ enum pg_verdict {
     PG_SLOT_INVALID,
     PG_SLOT_AHEAD,
     PG_OTHER_PUBLICATION,
+    PG_SLOT_STUCK,
 };
 
 enum pg_verdict continuity_check(const struct pg_facts *f);

@@ -139,6 +139,12 @@ static int decode(const struct input_source *s, const struct input_raw *raw, str
     if (rc == 0)
         rc = s->plan->outbox.table == NULL ? read_value(s, raw, ev, e)
                                            : read_outbox_value(s, raw, ev, e);
+    if (rc == LEAT_EDECODE && s->plan->changelog && s->plan->postgres.address != NULL &&
+        row_record_original_size(r->value).n > 0)
+        return err_set(e, rc,
+                       "the row has %.*s, more than a record can hold: shorten it in PostgreSQL, "
+                       "or leave its large column out with `columns`",
+                       BYTES_FMT(row_record_original_size(r->value)));
     if (rc == LEAT_EDECODE && s->plan->changelog && r->value.n == 0)
         return err_set(e, rc,
                        "an empty value is not a deletion: a tombstone has a null value (leat "
