@@ -513,11 +513,14 @@ static const char *to_id(struct plan *p, const struct plan_node *n)
 
 static void to_details(const struct plan *p, const struct plan_node *n, struct buf *out)
 {
+    struct arena a = {0};
+
     (void)p;
     if (n->to.schema.subject != NULL)
-        buf_printf(out, "  subject %s", n->to.schema.name);
+        buf_printf(out, "  %s", plan_schema_label(&n->to.schema, &a));
     if (n->to.key_schema.subject != NULL)
-        buf_printf(out, "  key=subject %s", n->to.key_schema.name);
+        buf_printf(out, "  key=%s", plan_schema_label(&n->to.key_schema, &a));
+    arena_deinit(&a);
 }
 
 static const struct setting settings[] = {
@@ -538,7 +541,7 @@ static const struct setting settings[] = {
      .choices = format_names,
      .about = "How values are written; without it as JSON, but an unchanged record keeps its "
               "bytes. With "
-              "`\"avro\"` or `\"json-schema\"` an inline schema is registered as `TOPIC-value`.",
+              "`\"avro\"`, `\"protobuf\"` or `\"json-schema\"` an inline schema is registered as `TOPIC-value`.",
      .example = ":to(\"out\", { format = \"msgpack\" })"},
     {SETTING("schema", SCHEMA, struct plan_node, to.schema), .flags = SETTING_ALWAYS,
      .about = "The schema that every published value must conform to: an inline schema, or a "
@@ -559,6 +562,20 @@ static const struct setting settings[] = {
      .about = "How many topics `route` may choose, 100 by default and 1000 at most. A record for a "
               "further topic is parked.",
      .example = ":to(\"out.*\", { route = \"type\", max_topics = 20 })"},
+    {SETTING("proto", TEXT, struct plan_node, to.schema.proto),
+     .flags = SETTING_OWN_HASH | SETTING_QUIET,
+     .about = "The `.proto` file with which values are written as Protobuf without a schema id.",
+     .example = ":to(\"out\", { proto = \"order.proto\" })"},
+    {SETTING("message", TEXT, struct plan_node, to.schema.message), .flags = SETTING_OWN_HASH,
+     .about = "The message of a Protobuf `schema` or `proto` that values are written as.",
+     .example = ":to(\"out\", { proto = \"order.proto\", message = \"shop.Order\" })"},
+    {SETTING("key_proto", TEXT, struct plan_node, to.key_schema.proto),
+     .flags = SETTING_OWN_HASH | SETTING_QUIET, .about = "Like `proto`, for keys.",
+     .example = ":to(\"out\", { key = \"id\", key_proto = \"order_key.proto\" })"},
+    {SETTING("key_message", TEXT, struct plan_node, to.key_schema.message),
+     .flags = SETTING_OWN_HASH, .about = "Like `message`, for keys.",
+     .example = ":to(\"out\", { key = \"id\", key_proto = \"order_key.proto\", key_message = "
+                "\"OrderKey\" })"},
     {0},
 };
 

@@ -9,6 +9,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/record/json_text.h"
 #include "runtime/schema/json_object.h"
+#include "scripts/proto_files.h"
 #include "scripts/sandbox/source.h"
 
 const char *schema_files_path(const char *dir, const char *subject, int32_t version,
@@ -39,8 +40,8 @@ static bool is_registry_response(struct bytes text, struct arena *a)
            json_object_find(&members, "type")->type == VALUE_MISSING;
 }
 
-int schema_files_text(const char *path, struct bytes contents, struct arena *a, struct bytes *out,
-                      struct err *e)
+static int copy_text(const char *path, struct bytes contents, struct arena *a, struct bytes *out,
+                     struct err *e)
 {
     static const struct bytes mark = BYTES_LIT("\xef\xbb\xbf"); // the UTF-8 byte order mark
     size_t skip = bytes_starts(contents, mark) ? mark.n : 0;
@@ -53,6 +54,14 @@ int schema_files_text(const char *path, struct bytes contents, struct arena *a, 
     if (source_is_utf16(contents))
         return err_set(e, LEAT_EINVAL, "%s is saved as UTF-16: save it as UTF-8", path);
     *out = arena_copy(a, bytes_of(contents.p + skip, contents.n - skip));
+    return 0;
+}
+
+int schema_files_text(const char *path, struct bytes contents, struct arena *a, struct bytes *out,
+                      struct err *e)
+{
+    if (copy_text(path, contents, a, out, e) != 0)
+        return LEAT_EINVAL;
     if (json_check_syntax(*out, a, e) != 0)
         return err_wrap(e, LEAT_EINVAL, "%s", path);
     if (is_registry_response(*out, a))
@@ -64,14 +73,15 @@ int schema_files_text(const char *path, struct bytes contents, struct arena *a, 
 }
 
 // Reads one byte more than SCHEMA_BYTES_MAX, to detect a schema that is too large.
-static int read_text(const char *path, struct arena *a, struct bytes *out, struct err *e)
+int schema_files_read_text(const char *path, enum schema_kind kind, struct arena *a,
+                           struct bytes *out, struct err *e)
 {
     uint8_t *room = heap_alloc(SCHEMA_BYTES_MAX + 1);
     struct bytes text = {.p = room};
     int rc = source_read(path, room, SCHEMA_BYTES_MAX + 1, &text.n, e);
 
     if (rc == 0)
-        rc = schema_files_text(path, text, a, out, e);
+        rc = (kind == SCHEMA_PROTOBUF ? copy_text : schema_files_text)(path, text, a, out, e);
     heap_free(room);
     return rc;
 }
@@ -93,7 +103,8 @@ static int read_parts(const char *dir, struct arena *a, struct schema_text *t, s
         if (strcmp(f->d_name, ".") == 0 || strcmp(f->d_name, "..") == 0)
             continue;
         parts[t->n_parts].name = http_unescape(bytes_str(f->d_name), false, a);
-        rc = read_text(arena_printf(a, "%s/%s", dir, f->d_name), a, &parts[t->n_parts++].text, e);
+        rc = schema_files_read_text(arena_printf(a, "%s/%s", dir, f->d_name), SCHEMA_JSON, a,
+                                    &parts[t->n_parts++].text, e);
     }
     closedir(d);
     if (rc == 0)
@@ -105,13 +116,19 @@ static int read_parts(const char *dir, struct arena *a, struct schema_text *t, s
 int schema_files_read(const char *dir, const char *subject, int32_t version, struct arena *a,
                       struct catalog_entry *out, struct err *e)
 {
+    const char *references = schema_files_path(dir, subject, version, ".refs", a);
     struct schema_text *t = &out->text;
 
     *out = (struct catalog_entry){.text.kind = SCHEMA_AVRO};
-    int rc = read_text(schema_files_path(dir, subject, version, ".avsc", a), a, &t->text, e);
+    int rc = schema_files_read_text(schema_files_path(dir, subject, version, ".avsc", a), t->kind,
+                                    a, &t->text, e);
     if (rc != LEAT_ENOTFOUND)
         return rc;
     t->kind = SCHEMA_JSON;
-    rc = read_text(schema_files_path(dir, subject, version, ".json", a), a, &t->text, e);
-    return rc != 0 ? rc : read_parts(schema_files_path(dir, subject, version, ".refs", a), a, t, e);
+    rc = schema_files_read_text(schema_files_path(dir, subject, version, ".json", a), t->kind, a,
+                                &t->text, e);
+    if (rc != LEAT_ENOTFOUND)
+        return rc != 0 ? rc : read_parts(references, a, t, e);
+    return proto_files_read(schema_files_path(dir, subject, version, ".proto", a), strlen(dir) + 1,
+                            references, a, t, e);
 }

@@ -20,6 +20,7 @@ void script_asked_add(struct script_asked *asked, const char *name);
 
 struct catalog;
 struct job_permissions;
+struct schema;
 struct sink_catalog;
 
 // Gives the code with which a job has last run, or returns false.
@@ -65,5 +66,9 @@ struct bytes script_source(const struct plan *p);
 uint64_t script_code_digest(struct bytes code, bool with_schemas);
 // Returns the path of the job file from which the code was loaded, or BYTES_NULL.
 struct bytes script_code_file(struct bytes code);
+// Returns the message with which the code reads the topic's keys or values from a .proto file, or
+// NULL if it does not.
+const struct schema *script_code_proto(struct bytes code, struct bytes topic, bool is_key,
+                                       struct arena *a);
 
 #endif

@@ -1,9 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "operators/support/schema_output.h"
 
-#include "runtime/plan/plan_schema_subjects.h"
+#include "runtime/plan/plan_protobuf.h"
 #include "runtime/record/conform.h"
 #include "runtime/schema/confluent_wire_framing.h"
+
+static const struct plan_schema *source_schema(struct operator *o, const struct event *ev)
+{
+    const struct plan *p = run_plan(o->run);
+
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (n->kind == NODE_SOURCE && bytes_eq_str(ev->topic, n->source.topic))
+            return n->source.schema.subject != NULL ? &n->source.schema : NULL;
+    return NULL;
+}
+
+// Tests whether a Protobuf record holds the output's message. If neither the source nor the output
+// chooses a message, any message of the subject qualifies.
+static bool is_of_message(struct operator *o, const struct event *ev, int32_t own, struct buf *room)
+{
+    const struct plan_schema *from = source_schema(o, ev), *to = &o->node->to.schema;
+
+    if (from != NULL)
+        return strcmp(from->subject->schema->name, to->subject->schema->name) == 0;
+    buf_clear(room);
+    schema_put_prefix(to->subject->schema, own, room);
+    return to->message == NULL || bytes_starts(ev->view.raw, buf_bytes(room));
+}
 
 // Tests whether the record's schema belongs to the output's subject. The subject's ids are those
 // from when the job was loaded, so that a replay publishes the same bytes. Records of a source that
@@ -12,21 +35,40 @@ static bool is_of_subject(struct operator *o, const struct event *ev, int32_t ow
 {
     const struct plan_schema *to = &o->node->to.schema;
     const struct catalog_entry *entry = &to->subject->entry;
-    const struct plan *p = run_plan(o->run);
     struct framing f;
 
-    if (bytes_is_null(ev->view.raw) || !format_has_id(ev->view.format) ||
-        framing_read(ev->view.raw, BYTES_NULL, &f, NULL) != 0)
+    if (!format_has_id(ev->view.format) || framing_read(ev->view.raw, BYTES_NULL, &f, NULL) != 0)
         return false;
     for (size_t i = 0; i < entry->n_ids; i++)
         if (entry->ids[i] == f.id)
             return true;
-    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
-        if (n->kind == NODE_SOURCE && n->source.schema.subject != NULL &&
-            strcmp(n->source.schema.name, to->name) == 0 &&
-            bytes_eq_str(ev->topic, n->source.topic))
-            return true;
-    return f.id == own && own != 0;
+
+    const struct plan_schema *from = source_schema(o, ev);
+    return (from != NULL && from->proto == NULL && strcmp(from->name, to->name) == 0) ||
+           (f.id == own && own != 0);
+}
+
+// Tests whether the record is unchanged and already encoded as the output requires.
+static bool keeps_bytes(struct operator *o, const struct event *ev, struct buf *room)
+{
+    const struct plan_schema *to = &o->node->to.schema, *from;
+    int32_t own = run_schema_id(o->run, o->node, false);
+
+    if (bytes_is_null(ev->view.raw))
+        return false;
+    if (to->proto != NULL)
+        return ev->view.format == FORMAT_PROTOBUF_UNFRAMED &&
+               (from = source_schema(o, ev)) != NULL && plan_protobuf_same(from, to);
+    if (to->subject->schema->source.kind != SCHEMA_PROTOBUF)
+        return ev->view.format != FORMAT_PROTOBUF && is_of_subject(o, ev, own);
+    return ev->view.format == FORMAT_PROTOBUF && is_of_subject(o, ev, own) &&
+           is_of_message(o, ev, own, room);
+}
+
+// Returns the buffer's bytes. A message without fields is empty, which is not a tombstone.
+static struct bytes written(const struct buf *b)
+{
+    return b->n > 0 ? buf_bytes(b) : BYTES_LIT("");
 }
 
 static int put(struct operator *o, bool is_key, const struct value *v, struct buf *out,
@@ -36,9 +78,10 @@ static int put(struct operator *o, bool is_key, const struct value *v, struct bu
     struct schema_writing how = {.arena = run_arena(o->run),
                                  .droppable = plan_source_fields(run_plan(o->run))};
 
-    framing_put(out, run_schema_id(o->run, o->node, is_key));
+    if (s->proto == NULL)
+        schema_put_prefix(s->subject->schema, run_schema_id(o->run, o->node, is_key), out);
     int rc = schema_write(s->subject->schema, v, &how, out, e);
-    return rc != 0 ? err_wrap(e, rc, "subject %s", s->name) : 0;
+    return rc != 0 ? err_wrap(e, rc, "%s", plan_schema_label(s, how.arena)) : 0;
 }
 
 int schema_output_value(struct operator *o, const struct event *ev, struct buf *room,
@@ -49,14 +92,14 @@ int schema_output_value(struct operator *o, const struct event *ev, struct buf *
     int rc = 0;
 
     *out = ev->view.raw;
-    if (is_of_subject(o, ev, run_schema_id(o->run, o->node, false)))
+    if (keeps_bytes(o, ev, room))
         return 0;
-    if (s->written == NULL)
+    if (s->written == NULL && s->proto == NULL)
         rc = conform_value(s->type, &root, run_arena(o->run), e);
     buf_clear(room);
     if (rc == 0)
         rc = put(o, false, &root, room, e);
-    *out = buf_bytes(room);
+    *out = written(room);
     return rc;
 }
 
@@ -89,13 +132,13 @@ int schema_output_key(struct operator *o, struct value *key, struct err *e)
     struct value v = *key;
 
     if (n_fields > 0 && !value_is_object(key) && n_parts > n_fields)
-        return err_set(e, LEAT_ESCHEMA, "the key has %zu parts, and subject %s has %zu fields",
-                       n_parts, s->name, n_fields);
+        return err_set(e, LEAT_ESCHEMA, "the key has %zu parts, and %s has %zu fields", n_parts,
+                       plan_schema_label(s, a), n_fields);
     if (n_fields > 0 && !value_is_object(key))
         v = as_record(o->node, key->type == VALUE_ARRAY ? key->array->items : key, n_parts, a);
 
     int rc = put(o, true, &v, &bytes, e);
-    *key = (struct value){.type = VALUE_BYTES, .s = arena_copy(a, buf_bytes(&bytes))};
+    *key = (struct value){.type = VALUE_BYTES, .s = arena_copy(a, written(&bytes))};
     buf_deinit(&bytes);
     return rc != 0 ? err_wrap(e, rc, "key") : 0;
 }
@@ -110,8 +153,9 @@ int schema_output_check(struct plan *p, struct plan_node *n, struct err *e)
                            n->to.topic);
     if (s->subject != NULL && n->to.has_format && n->to.format != schema_format(s->subject->schema))
         return plan_reject(
-            p, n->line, e, "in to: subject %s has the format \"%s\", not \"%s\": omit `format`",
-            s->name, format_names[schema_format(s->subject->schema)], format_names[n->to.format]);
+            p, n->line, e, "in to: %s has the format \"%s\", not \"%s\": omit `format`",
+            plan_schema_label(s, &p->arena), format_names[schema_format(s->subject->schema)],
+            format_names[n->to.format]);
     if (s->subject != NULL || !n->to.has_format || !format_has_id(n->to.format))
         return 0;
     if (s->type == NULL)

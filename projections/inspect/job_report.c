@@ -87,9 +87,11 @@ static const char *text_of(struct report *r, struct db_stmt *s, int i)
 }
 
 // Writes a row as JSON. `kinds` has a letter per column: i integer, t time, b boolean, s string
-// (base64 if not valid text), k and v a record's key and value.
+// (base64 if not valid text), T a record's topic, and k and v its key and value.
 static void put_row(struct report *r, struct db_stmt *s, const char *kinds, struct buf *out)
 {
+    struct bytes topic = BYTES_NULL;
+
     json_put_open(out, NULL, '{');
     for (int i = 0; kinds[i] != 0; i++) {
         const char *name = db_column_name(s, i);
@@ -102,9 +104,11 @@ static void put_row(struct report *r, struct db_stmt *s, const char *kinds, stru
             json_put_bool(out, name, db_column_int(s, i) != 0);
         } else {
             struct bytes b = db_column_blob(s, i);
-            bool decodes = kinds[i] != 's' && r->decode != NULL;
-            struct value v =
-                value_of_key(decodes ? r->decode(r->decode_arg, b, kinds[i] == 'k', r->arena) : b);
+            bool decodes = (kinds[i] == 'k' || kinds[i] == 'v') && r->decode != NULL;
+
+            topic = kinds[i] == 'T' ? b : topic;
+            struct value v = value_of_key(
+                decodes ? r->decode(r->decode_arg, topic, b, kinds[i] == 'k', r->arena) : b);
             json_put_name(out, name);
             if (value_write_json(&v, out, &r->error) != 0)
                 break;
@@ -313,7 +317,7 @@ void report_late(struct report *r, const char *op, const char *after, size_t lim
         " ORDER BY cursor DESC LIMIT :x + 1";
 
     put_list(r, select_rows(r, sql, (struct params){.a = after, .b = op, .x = (int64_t)limit}),
-             "ssiitttkv", limit, out);
+             "sTiitttkv", limit, out);
 }
 
 // --- one record ---

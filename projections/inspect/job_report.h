@@ -16,7 +16,8 @@ struct report {
     struct arena *arena;
     struct err error;
     // Decodes a record's key or value for display. NULL: the raw bytes are shown.
-    struct bytes (*decode)(void *arg, struct bytes raw, bool is_key, struct arena *a);
+    struct bytes (*decode)(void *arg, struct bytes topic, struct bytes raw, bool is_key,
+                           struct arena *a);
     void *decode_arg;
 };
 

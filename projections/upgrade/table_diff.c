@@ -89,13 +89,13 @@ static bool was_upgraded(struct pair *p, const struct lineage *l, int part)
                     kind_of(l, part), lineage_name(l, part)) != 0;
 }
 
-// Returns whether the operator uses a registry schema whose text the old version's code lacks.
+// Returns whether the operator uses a subject or .proto file whose text the old version's code lacks.
 static bool has_other_schema(struct pair *p, const struct plan_node *n)
 {
     for (int i = 0; i < PLAN_SCHEMAS; i++) {
         const struct plan_schema *s = plan_node_schema(n, i);
 
-        if (s != NULL && s->written != NULL && s->subject != NULL &&
+        if (s != NULL && (s->written != NULL || s->proto != NULL) && s->subject != NULL &&
             pair_int(p,
                      "SELECT 1 FROM old._leat_journal WHERE kind = 'code' AND"
                      " instr(content, CAST(%Q AS BLOB)) = 0",

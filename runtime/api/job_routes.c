@@ -147,10 +147,11 @@ static void put_job(struct http_call *c, struct hosted_job *j, struct report *r)
         reader_pool_release(&j->readers, reader);
 }
 
-static struct bytes deserialize(void *deserializer, struct bytes raw, bool is_key, struct arena *a)
+static struct bytes deserialize(void *deserializer, struct bytes topic, struct bytes raw,
+                                bool is_key, struct arena *a)
 {
-    return deserializer_text(deserializer, (struct deserializer_part){.raw = raw, .is_key = is_key},
-                             a);
+    return deserializer_text(
+        deserializer, (struct deserializer_part){.raw = raw, .is_key = is_key, .topic = topic}, a);
 }
 
 static void put_late(struct http_call *c, struct hosted_job *j, struct report *r)

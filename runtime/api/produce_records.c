@@ -477,18 +477,24 @@ static bool may_use_schema(struct http_call *c, const char *parameter)
     return bytes_is_null(subject) || http_require(c, PERMIT_READ_SUBJECT, subject);
 }
 
+static struct message_choice message_of(struct http_call *c, const char *parameter)
+{
+    return (struct message_choice){.name = http_text(c, parameter), .option = parameter};
+}
+
 static int find_schemas(struct broker_call *d, struct serializer *x, struct err *e)
 {
     struct catalog *catalog = server_catalog(api_server(d->call));
 
     if (!may_use_schema(d->call, "schema") || !may_use_schema(d->call, "key_schema"))
         return LEAT_EINVAL;
-    int rc = serializer_find(catalog, http_text(d->call, "schema"), d->arena, &x->value, e);
+    int rc = serializer_find(catalog, http_text(d->call, "schema"), message_of(d->call, "message"),
+                             d->arena, &x->value, e);
 
     x->extra_fields = (struct schema_names){is_key_field, http_text(d->call, "key_field")};
-    return rc != 0
-               ? rc
-               : serializer_find(catalog, http_text(d->call, "key_schema"), d->arena, &x->key, e);
+    return rc != 0 ? rc
+                   : serializer_find(catalog, http_text(d->call, "key_schema"),
+                                     message_of(d->call, "key_message"), d->arena, &x->key, e);
 }
 
 static void append_init(struct append *a, struct broker_call *d)
@@ -567,7 +573,8 @@ static bool prepare_only_round(struct append *a, struct broker_call *d)
 static bool append_async(struct http_call *c)
 {
     if (!fast_path("local_calls") || !value_is_object(&c->body) || http_bool(c, "dry_run") ||
-        http_text(c, "schema") != NULL || http_text(c, "key_schema") != NULL)
+        http_text(c, "schema") != NULL || http_text(c, "key_schema") != NULL ||
+        http_text(c, "message") != NULL || http_text(c, "key_message") != NULL)
         return false;
     struct async_append *x = arena_alloc(&c->arena, sizeof *x);
     struct broker_call *d = &x->request;
@@ -600,6 +607,9 @@ const struct http_route route_records_append = {
                 "encode values, given as JSON, with SUBJECT or SUBJECT@VERSION", HTTP_OPTIONAL},
                {"key_schema", HTTP_TEXT,
                 "encode keys, given as JSON, with SUBJECT or SUBJECT@VERSION", HTTP_OPTIONAL},
+               {"message", HTTP_TEXT, "the message of a Protobuf `schema`; by default its first",
+                HTTP_OPTIONAL},
+               {"key_message", HTTP_TEXT, "the message of a Protobuf `key_schema`", HTTP_OPTIONAL},
                {"dry_run", HTTP_BOOL, "only check and count the records", HTTP_OPTIONAL}},
     .members = {RECORD_FIELDS,
                 {"records", HTTP_ARRAY, "several records, each an object with the other fields",

@@ -268,7 +268,7 @@ static int shard_of_record(struct http_call *c, const struct plan *p)
         return plan_shard_of_partition(p, (int32_t)partition);
     for (int i = 0; i < p->n_nodes; i++)
         if (p->nodes[i].kind == NODE_SOURCE && strcmp(p->nodes[i].source.topic, topic) == 0 &&
-            p->nodes[i].source.key_schema.name != NULL)
+            p->nodes[i].source.key_schema.subject != NULL)
             return -1;
     return bytes_is_null(key) ? -1 : plan_shard_of_key(p, key);
 }

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "runtime/browse/deserializer.h"
+#include "runtime/jobs/job_deserializer.h"
 #include "runtime/jobs/broker_backend.h"
 #include "runtime/server/job_coverage.h"
 #include "runtime/base/suggest.h"
@@ -90,8 +90,8 @@ struct deserializer *api_deserializer(struct http_call *c, const struct hosted_j
 {
     struct server *s = api_server(c);
 
-    return deserializer_with_job(deserializer_new(server_catalog(s), NULL),
-                                 server_settings(s)->data_dir, hosted_job_instance(j));
+    return job_deserializer(deserializer_new(server_catalog(s), NULL), server_settings(s)->data_dir,
+                            hosted_job_instance(j));
 }
 
 size_t api_job_names(struct http_call *c, const char ***out)

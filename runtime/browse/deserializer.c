@@ -33,6 +33,15 @@ struct cache {
     const char *error;
 };
 
+// How keys or values without a schema id are decoded.
+struct unframed {
+    struct unframed *next;
+    struct bytes topic; // BYTES_NULL: any topic
+    bool is_key;
+    struct cache cache; // its encoding is NULL if they are not Protobuf
+    struct decoder *decoder;
+};
+
 struct deserializer {
     struct catalog *catalog;   // where schemas are looked up; may be opened lazily
     struct job_catalog stored; // the fallback to a job's stored schemas, if `job` is set
@@ -41,6 +50,9 @@ struct deserializer {
     struct decoder *decoder;          // created by the first deserializer_view that needs it
     struct hashmap cache;             // maps a schema id or guid to its struct cache
     struct arena arena;               // holds the cache entries
+    deserializer_find_proto *find_proto;
+    struct unframed *unframed;
+    struct arena protos; // holds the list `unframed`
     int n_unknown;
     int64_t unknown_ms;
     struct err registry_error; // the last error of the registry
@@ -69,11 +81,12 @@ struct deserializer *deserializer_new_lazy(struct deserializer_hooks *hooks,
 }
 
 struct deserializer *deserializer_with_job(struct deserializer *l, const char *data_dir,
-                                           const char *job)
+                                           const char *job, deserializer_find_proto *find)
 {
     struct catalog *both = job_catalog_init(&l->stored, l->catalog, data_dir, job);
 
     l->catalog = l->catalog != NULL ? both : NULL;
+    l->find_proto = find;
     return l;
 }
 
@@ -82,11 +95,67 @@ void deserializer_free(struct deserializer *l)
     if (l == NULL)
         return;
     decoder_free(l->decoder);
+    for (struct unframed *u = l->unframed; u != NULL; u = u->next)
+        decoder_free(u->decoder);
+    arena_deinit(&l->protos);
     if (l->hooks != NULL)
         l->hooks->free(l->hooks);
     hashmap_deinit(&l->cache);
     arena_deinit(&l->arena);
     heap_free(l);
+}
+
+// --- Protobuf without a schema id ---
+
+static int add_unframed(struct deserializer *l, struct bytes topic, bool is_key,
+                        const struct schema *message, struct err *e)
+{
+    struct unframed *u = arena_alloc(&l->protos, sizeof *u);
+    const struct json_encoding *encoding;
+
+    *u = (struct unframed){l->unframed, topic, is_key, .cache.entry.text.kind = SCHEMA_PROTOBUF};
+    l->unframed = u;
+    if (message == NULL)
+        return 0;
+    int rc = json_encoding_of(message, true, &l->protos, &encoding, e);
+    if (rc != 0)
+        return rc;
+    u->cache.encoding = encoding;
+    u->decoder = decoder_new(
+        NULL, &(struct decoding){
+                  .reader = message, .fields = l->fields, .for_display = true, .unframed = true});
+    return 0;
+}
+
+int deserializer_use_proto(struct deserializer *l, bool is_key, const struct schema *message,
+                           struct err *e)
+{
+    return add_unframed(l, BYTES_NULL, is_key, message, e);
+}
+
+// Returns how to decode the part if it is a message of a .proto file, or NULL. No message begins
+// with a zero byte, as the framing does. A job's record may have been replaced by JSON.
+static struct unframed *unframed_of(struct deserializer *l, struct deserializer_part part,
+                                    struct arena *a)
+{
+    if (l == NULL || bytes_is_null(part.raw) || !bytes_is_null(part.header) ||
+        (part.raw.n > 0 && part.raw.p[0] == 0))
+        return NULL;
+
+    struct unframed *u = l->unframed;
+    while (u != NULL && (u->is_key != part.is_key ||
+                         !(bytes_is_null(u->topic) || bytes_eq(u->topic, part.topic))))
+        u = u->next;
+    if (u == NULL && l->find_proto != NULL && part.topic.n > 0) {
+        (void)add_unframed(
+            l, arena_copy(&l->protos, part.topic), part.is_key,
+            l->find_proto(l->stored.data_dir, l->stored.job, part.topic, part.is_key, &l->protos),
+            NULL);
+        u = l->unframed;
+    }
+    if (u == NULL || u->decoder == NULL)
+        return NULL;
+    return !bytes_is_null(u->topic) && json_encoding_is_object(part.raw, a) ? NULL : u;
 }
 
 // --- schemas ---
@@ -224,21 +293,28 @@ int deserializer_read(struct deserializer *l, struct deserializer_part part, str
                       struct decoded_part *out, struct err *e)
 {
     struct buf json = BUF_EMPTY;
-    struct cache *k = NULL;
-    struct framing f;
+    struct unframed *u = unframed_of(l, part, a);
+    struct cache *k = u != NULL ? &u->cache : NULL;
+    struct framing f = {.payload = part.raw};
     struct err why;
-    int rc = find(l, part, &f, &k, &why);
+    int rc = u != NULL ? 1 : find(l, part, &f, &k, &why);
 
     *out = (struct decoded_part){0};
+    if (rc == 1 && u == NULL)
+        f.payload = framing_prefixed_payload(&f, k->entry.text.kind == SCHEMA_PROTOBUF, a);
+
+    const char *message = rc == 1 ? json_encoding_message(k->encoding, f.payload) : NULL;
     if (rc == 1 && json_encoding_show(k->encoding, f.payload, a, &json, &why) != 0)
-        rc = err_wrap(&why, why.code, "schema id %d", k->entry.id);
+        rc = u != NULL ? err_wrap(&why, why.code, "message %s", message)
+                       : err_wrap(&why, why.code, "schema id %d", k->entry.id);
     if (rc == 1)
         *out = (struct decoded_part){
             .text = text_of(buf_bytes(&json), part.is_key, a),
             .id = k->entry.id,
             .kind = k->entry.text.kind,
             .subject = k->entry.subject != NULL ? arena_strdup(a, k->entry.subject) : NULL,
-            .version = k->entry.version};
+            .version = k->entry.version,
+            .message = message != NULL ? arena_strdup(a, message) : NULL};
     buf_deinit(&json);
     return rc < 0 ? failed(l, part, &why, e) : rc;
 }
@@ -255,11 +331,16 @@ struct bytes deserializer_text(struct deserializer *l, struct deserializer_part 
 int deserializer_view(struct deserializer *l, struct deserializer_part part, struct arena *a,
                       struct view *v, struct err *e)
 {
+    struct unframed *u = unframed_of(l, part, a);
     struct cache *k = NULL;
     struct framing f;
     struct err why;
-    int rc = find(l, part, &f, &k, &why);
 
+    if (u != NULL)
+        return decoder_scan_own(u->decoder, part.raw, a, v, &why) == 0 ? 1
+                                                                       : failed(l, part, &why, e);
+
+    int rc = find(l, part, &f, &k, &why);
     if (rc != 1)
         return rc < 0 ? failed(l, part, &why, e) : 0;
     if (l->decoder == NULL)
@@ -290,7 +371,8 @@ void decoded_part_put_schema(const struct decoded_part *x, const char *prefix, s
     if (bytes_is_null(x->text))
         return;
     snprintf(name, sizeof name, "%sschema_id", prefix);
-    json_put_int(out, name, x->id);
+    if (x->id != 0)
+        json_put_int(out, name, x->id);
     snprintf(name, sizeof name, "%sschema", prefix);
     json_put_open(out, name, '{');
     json_put_text(out, "type", schema_kind_names[x->kind]);
@@ -298,5 +380,7 @@ void decoded_part_put_schema(const struct decoded_part *x, const char *prefix, s
         json_put_text(out, "subject", x->subject);
         json_put_int(out, "version", x->version);
     }
+    if (x->message != NULL)
+        json_put_text(out, "message", x->message);
     buf_append_byte(out, '}');
 }

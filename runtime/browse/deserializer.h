@@ -27,38 +27,51 @@ struct deserializer *deserializer_new(struct catalog *c, const struct fieldplan 
 // Creates a deserializer that owns `hooks` and gets its catalog from them.
 struct deserializer *deserializer_new_lazy(struct deserializer_hooks *hooks,
                                            const struct fieldplan *fields);
+
+// Returns the message of a .proto file with which a job reads a topic's keys or values, or NULL.
+typedef const struct schema *deserializer_find_proto(const char *data_dir, const char *job,
+                                                     struct bytes topic, bool is_key,
+                                                     struct arena *a);
+
 // Lets a new deserializer also use the schemas stored in a job's databases, and returns it. The
 // strings must outlive the deserializer.
 struct deserializer *deserializer_with_job(struct deserializer *l, const char *data_dir,
-                                           const char *job);
+                                           const char *job, deserializer_find_proto *find);
+// Decodes keys or values that have no schema id as the selected message, which must outlive `l`.
+int deserializer_use_proto(struct deserializer *l, bool is_key, const struct schema *message,
+                           struct err *e) LEAT_CHECKED;
 void deserializer_free(struct deserializer *l);
 
 struct deserializer_part {
     struct bytes raw;    // may be BYTES_NULL
     struct bytes header; // the record header that holds the schema id, or BYTES_NULL
     bool is_key;
+    struct bytes topic; // the source from which the deserializer's job read it; may be BYTES_NULL
 };
 
 static inline struct deserializer_part deserializer_value(struct bytes raw,
                                                           const struct header *headers, size_t n)
 {
-    return (struct deserializer_part){raw, framing_header(headers, n, FRAMING_VALUE_HEADER), false};
+    return (struct deserializer_part){.raw = raw,
+                                      .header = framing_header(headers, n, FRAMING_VALUE_HEADER)};
 }
 
 static inline struct deserializer_part deserializer_key(struct bytes raw,
                                                         const struct header *headers, size_t n)
 {
-    return (struct deserializer_part){raw, framing_header(headers, n, FRAMING_KEY_HEADER), true};
+    return (struct deserializer_part){
+        .raw = raw, .header = framing_header(headers, n, FRAMING_KEY_HEADER), .is_key = true};
 }
 
 // A decoded key or value. All its memory is in the arena passed to deserializer_read.
 struct decoded_part {
     // The data as one line of JSON (a string key is unquoted), or BYTES_NULL if not decoded.
     struct bytes text;
-    int32_t id;
+    int32_t id; // 0: it has no schema id, and was decoded with a .proto file
     enum schema_kind kind;
     const char *subject; // a subject that has the schema; NULL: unknown
     int32_t version;     // the schema's version under `subject`; 0: unknown
+    const char *message; // the full name of a Protobuf message; else NULL
 };
 
 // Decodes a key or value. Returns 1 on success, 0 if it refers to no schema, or an error. A NULL

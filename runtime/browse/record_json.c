@@ -150,9 +150,10 @@ static int put_document(const struct view *v, const struct decoded_part *decoded
         rc = err_set(e, LEAT_EDECODE, "the value is nested too deeply to be shown as JSON");
     if (rc == 0) {
         json_put_text(out, "as",
-                      !is_decoded                    ? format_names[v->format]
-                      : decoded->kind == SCHEMA_AVRO ? "avro"
-                                                     : "json");
+                      !is_decoded                        ? format_names[v->format]
+                      : decoded->kind == SCHEMA_AVRO     ? "avro"
+                      : decoded->kind == SCHEMA_PROTOBUF ? "protobuf"
+                                                         : "json");
         json_put_name(out, "value");
         buf_append(out, json.p + 3, json.n - 6);
     }

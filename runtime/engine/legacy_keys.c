@@ -42,7 +42,7 @@ static int add_writer(void *arg, const struct store_schema *kept)
     struct legacy_keys *f = arg;
     const struct schema *s;
 
-    if (kept->text->kind != f->reader->source.kind ||
+    if (kept->text->kind != f->reader->source.kind || kept->text->kind == SCHEMA_PROTOBUF ||
         schema_parse(kept->text, SCHEMA_AS_STORED, &f->arena, &s, NULL) != 0)
         return 0;
     for (size_t i = 0; i < s->tree.n_fields; i++)

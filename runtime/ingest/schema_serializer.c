@@ -4,7 +4,6 @@
 #include <time.h>
 
 #include "runtime/base/number.h"
-#include "runtime/schema/confluent_wire_framing.h"
 
 enum { POLLS_MAX = 1000, PAUSE_MS = 10 }; // retries while a schema lookup is pending
 
@@ -30,15 +29,18 @@ static int split(const char *name, struct arena *a, const char **subject, int32_
     return 0;
 }
 
-int serializer_find(struct catalog *c, const char *name, struct arena *a,
-                    struct serializer_schema *out, struct err *e)
+int serializer_find(struct catalog *c, const char *name, struct message_choice message,
+                    struct arena *a, struct serializer_schema *out, struct err *e)
 {
     struct catalog_entry entry = {0};
+    const struct schema *schema;
     const char *subject;
     int32_t version;
     int rc;
 
     *out = (struct serializer_schema){0};
+    if (name == NULL && message.name != NULL)
+        return err_set(e, LEAT_EUSAGE, "%s needs a Protobuf schema to choose from", message.option);
     if (name == NULL)
         return 0;
     if (split(name, a, &subject, &version, e) != 0)
@@ -53,12 +55,23 @@ int serializer_find(struct catalog *c, const char *name, struct arena *a,
     if (rc == 0)
         rc = catalog_check_rules(&entry, true, e);
     if (rc == 0)
-        rc = json_encoding_make(&entry.text, a, &out->encoding, e);
+        rc = schema_parse(&entry.text, SCHEMA_AS_STORED, a, &schema, e);
+    if (rc == 0)
+        rc = message_choose(&schema, message, a, e);
+    if (rc == 0)
+        rc = json_encoding_of(schema, false, a, &out->encoding, e);
     if (rc != 0)
         return err_wrap(e, rc, "schema %s", name);
     out->id = entry.id;
     out->name = arena_printf(a, "%s@%d", subject, entry.version);
     return 0;
+}
+
+int serializer_unframed(const struct schema *message, struct arena *a,
+                        struct serializer_schema *out, struct err *e)
+{
+    *out = (struct serializer_schema){.name = message->name};
+    return json_encoding_of(message, true, a, &out->encoding, e);
 }
 
 static bool is_extra_field(const void *arg, struct bytes name)
@@ -76,10 +89,10 @@ static int encode(const struct serializer_schema *s, const struct value *v,
 {
     struct buf b = BUF_EMPTY;
 
-    framing_put(&b, s->id);
+    json_encoding_put_prefix(s->encoding, s->id, &b);
     int rc = json_encoding_write(s->encoding, v, how, &b, e);
     if (rc == 0)
-        *out = arena_copy(how->arena, buf_bytes(&b));
+        *out = arena_copy(how->arena, b.n > 0 ? buf_bytes(&b) : BYTES_LIT(""));
     buf_deinit(&b);
     return rc == 0 ? 0 : err_wrap(e, e->code = LEAT_EINVAL, "does not match %s", s->name);
 }

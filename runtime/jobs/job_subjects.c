@@ -152,7 +152,7 @@ static int can_be_read(const struct plan *writer, const struct plan *reader, str
         for (int k = 0; k < PLAN_SCHEMAS && n->kind == NODE_TO && rc == 0; k++) {
             const struct plan_schema *s = plan_node_schema(n, k);
 
-            if (s->subject != NULL && s->subject->entry.id == 0)
+            if (plan_schema_is_subject(s) && s->subject->entry.id == 0)
                 plan_subject_impact(reader, s->name, s->subject->schema, &f);
             for (const struct finding *x = f.first; x != NULL && rc == 0; x = x->next)
                 if (x->verdict == FINDING_REFUSED)
@@ -178,13 +178,14 @@ static bool publishes_ids(const struct plan *p, const struct plan_node *to, bool
     const struct plan_node *from = plan_origin(p, to);
 
     if (plan_node_schema(to, key)->subject != NULL)
-        return true;
+        return plan_schema_is_subject(plan_node_schema(to, key));
     if (from->kind != NODE_SOURCE)
         return false;
     if (key)
-        return from->source.key_schema.subject != NULL && !to->to.has_key &&
+        return plan_schema_is_subject(&from->source.key_schema) && !to->to.has_key &&
                to->key_names == from->key_names && to->fields == from->fields;
-    return format_has_id(from->source.format) && !to->to.has_format && to->fields == from->fields;
+    return format_has_id(from->source.format) && from->source.schema.proto == NULL &&
+           !to->to.has_format && to->fields == from->fields;
 }
 
 int job_subjects_check_topics(const struct plan *p, struct backend *h, struct err *e)
@@ -276,7 +277,7 @@ void job_subjects_warnings(struct hosted_job *j, struct buf *out)
         return;
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
         for (int k = 0; k < PLAN_SCHEMAS && n->kind == NODE_SOURCE; k++)
-            if (plan_node_schema(n, k)->subject != NULL)
+            if (plan_schema_is_subject(plan_node_schema(n, k)))
                 warn_newer(j->instance->schemas.registry, plan_node_schema(n, k), &a, out);
     if (out->n > start)
         buf_printf(out, "`leat reload %s` applies the newest", p->job);

@@ -119,7 +119,7 @@ static int check_output(struct check *c, const struct plan_node *n)
     for (int k = 0; k < PLAN_SCHEMAS && rc == 0; k++) {
         const struct plan_schema *s = plan_node_schema(n, k);
 
-        if (s->subject == NULL || s->subject->entry.id != 0) // there is nothing to register
+        if (!plan_schema_is_subject(s) || s->subject->entry.id != 0) // nothing to register
             continue;
         if (c->entry->lists[JOB_ACCESS_SCHEMAS].given || !is_subject_of_writable_topic(c, s->name))
             rc = require(c, JOB_ACCESS_SCHEMAS, "register the subject", s->name, n->line);

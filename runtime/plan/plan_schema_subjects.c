@@ -4,6 +4,7 @@
 #include "runtime/plan/plan_schema_subjects.h"
 
 #include "runtime/base/number.h"
+#include "runtime/schema/message_choice.h"
 
 // --- binding ---
 
@@ -28,25 +29,43 @@ static int parse(struct plan *p, struct plan_schema *s, const struct catalog_ent
                         &s->subject->schema, e);
 }
 
-int plan_subject_bind(struct plan *p, struct plan_schema *s, const struct catalog_entry *entry,
-                      struct err *e)
+const char *plan_schema_label(const struct plan_schema *s, struct arena *a)
 {
+    return s->proto != NULL ? arena_printf(a, "proto %s", s->proto)
+                            : arena_printf(a, "subject %s", s->name);
+}
+
+int plan_subject_bind(struct plan *p, struct plan_schema *s, const struct catalog_entry *entry,
+                      bool is_key, struct err *e)
+{
+    struct message_choice choice = {s->message, is_key ? "`key_message`" : "`message`",
+                                    s->proto != NULL};
     struct type *named = arena_alloc(&p->arena, sizeof *named);
     int rc = parse(p, s, entry, e);
 
+    if (rc == 0)
+        rc = message_choose(&s->subject->schema, choice, &p->arena, e);
     if (rc != 0)
         return rc;
     *named = *s->subject->schema->type;
-    named->name = arena_printf(&p->arena, "subject %s", s->name);
+    named->name = plan_schema_label(s, &p->arena);
     s->type = named;
     s->meaning = s->name;
+    if (entry->text.kind == SCHEMA_PROTOBUF) {
+        const char *message = s->subject->schema->name;
+
+        named->name = arena_printf(&p->arena, "%s (%s)", named->name, message);
+        s->meaning = arena_printf(&p->arena, "%s message %s", s->name ? s->name : "proto", message);
+    }
     return 0;
 }
 
 int plan_subject_of_inline(struct plan *p, struct plan_schema *s, const char *name, enum format f,
                            struct err *e)
 {
-    struct catalog_entry entry = {.text.kind = f == FORMAT_AVRO ? SCHEMA_AVRO : SCHEMA_JSON};
+    struct catalog_entry entry = {.text.kind = f == FORMAT_AVRO       ? SCHEMA_AVRO
+                                               : f == FORMAT_PROTOBUF ? SCHEMA_PROTOBUF
+                                                                      : SCHEMA_JSON};
     const char *own = strchr(s->type->name, ' ') + 1; // the type is named "schema NAME"; take NAME
     struct buf text = BUF_EMPTY;
     int rc = schema_of_type(entry.text.kind, own, s->type, &text, e);
@@ -226,8 +245,13 @@ static void check_schema(struct subject_check *h, const struct plan_node *source
                          const struct schema *current, const struct schema *next)
 {
     struct plan_use whole = {.node = source, .line = source->line};
+    struct arena *a = h->findings->arena;
 
-    if (current->source.kind != next->source.kind || !can_take(current->type, next->type))
+    if (current->source.kind == SCHEMA_PROTOBUF && next->source.kind == SCHEMA_PROTOBUF &&
+        message_choose(&next, (struct message_choice){.name = current->name}, a, NULL) != 0)
+        add_finding(h, &whole, FINDING_REFUSED,
+                    arena_printf(a, "the message %s is no longer declared", current->name));
+    else if (current->source.kind != next->source.kind || !can_take(current->type, next->type))
         add_finding(h, &whole, FINDING_REFUSED, "the schema describes a different kind of value");
     else
         check_fields(h, &current->tree, &next->tree);
@@ -242,7 +266,7 @@ void plan_subject_impact(const struct plan *p, const char *subject, const struct
         for (int k = 0; k < PLAN_SCHEMAS && n->kind == NODE_SOURCE; k++) {
             const struct plan_schema *s = plan_node_schema(n, k);
 
-            if (s->subject == NULL || strcmp(s->name, subject) != 0)
+            if (!plan_schema_is_subject(s) || strcmp(s->name, subject) != 0)
                 continue;
             h.uses = &s->subject->uses;
             check_schema(&h, n, s->subject->schema, next);

@@ -36,9 +36,10 @@ struct plan_subject {
 
 // Splits "orders-value@5" into a subject and a version, or CATALOG_LATEST.
 const char *plan_subject_split(const char *written, struct arena *a, int32_t *version);
-// Sets the type of `s` from the registry schema `entry`, which must outlive the plan.
+// Sets the type of `s` from `entry`, the schema of its subject or its .proto file, which must
+// outlive the plan.
 int plan_subject_bind(struct plan *p, struct plan_schema *s, const struct catalog_entry *entry,
-                      struct err *e) LEAT_CHECKED;
+                      bool is_key, struct err *e) LEAT_CHECKED;
 // Creates a subject in format `f` from an inline schema, for the job to register.
 int plan_subject_of_inline(struct plan *p, struct plan_schema *s, const char *name, enum format f,
                            struct err *e) LEAT_CHECKED;
@@ -47,8 +48,17 @@ int plan_subject_of_inline(struct plan *p, struct plan_schema *s, const char *na
 // neither a source nor a `to`.
 enum { PLAN_SCHEMAS = 2 };
 struct plan_schema *plan_node_schema(const struct plan_node *n, int which);
-// Returns whether the job reads or writes any data that carries a schema id.
+// Returns whether the job reads or writes any data that carries a schema id or has a .proto file.
 bool plan_has_ids(const struct plan *p);
+
+// Returns whether `s` is a subject of the registry, so that its records carry a schema id.
+static inline bool plan_schema_is_subject(const struct plan_schema *s)
+{
+    return s->subject != NULL && s->proto == NULL;
+}
+
+// Returns "subject orders-value", or "proto order.proto", for a schema that has a `subject`.
+const char *plan_schema_label(const struct plan_schema *s, struct arena *a);
 
 // Returns the fields of a source's subject that the job uses.
 struct schema_names plan_subject_needed(const struct plan_subject *s);

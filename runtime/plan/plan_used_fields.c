@@ -9,7 +9,7 @@
 
 #include "runtime/expr/expr.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
-#include "runtime/plan/plan_schema_subjects.h"
+#include "runtime/plan/plan_protobuf.h"
 
 enum reach { UNREACHED, NESTED_ONLY, WHOLE_RECORD };
 
@@ -243,6 +243,10 @@ static void find_uses(struct plan *p, int source, struct plan_schema *s, bool is
         search_from(&x, source);
     buf_clear(&x.text);
     describe_type(&s->subject->schema->tree, uses, &x.text);
+    if (s->subject->schema->source.kind == SCHEMA_PROTOBUF)
+        plan_protobuf_meaning(s->subject, &p->arena, &x.text);
+    if (s->proto != NULL)
+        buf_append_str(&x.text, " unframed");
     s->meaning = arena_move_str(&p->arena, &x.text);
 }
 

@@ -13,14 +13,16 @@
 #include "runtime/base/datetime.h"
 #include "runtime/record/timestamp.h"
 #include "runtime/schema/avro/avro.h"
+#include "runtime/schema/protobuf/protobuf.h"
 #include "runtime/schema/schema_ops.h"
 
 enum { DAY_MS = 86400000, DATE_CHARS = 10, FLOAT_DIGITS_MAX = 9 };
 
 struct json_encoding {
     const struct schema *schema;
-    const struct avro *root; // NULL for a JSON Schema, which needs none of the fields below
-    const void *program;
+    const void *program; // NULL for a JSON Schema
+    bool unframed;
+    const struct avro *root; // NULL unless the schema is Avro, which alone has the fields below
     // The original logical type of each time type that is shown as a string, indexed by
     // avro.number.
     const struct avro_logical **times;
@@ -106,6 +108,15 @@ static void note_times(struct json_encoding *s, size_t n_types, struct arena *a)
     }
 }
 
+static int of_message(struct json_encoding *s, struct arena *a, struct err *e)
+{
+    struct decoding *how = arena_alloc(a, sizeof *how);
+
+    *how = (struct decoding){
+        .reader = s->unframed ? s->schema : NULL, .for_display = true, .unframed = s->unframed};
+    return schema_ops_of(SCHEMA_PROTOBUF)->compile(s->schema, how, a, &s->program, e);
+}
+
 int json_encoding_make(const struct schema_text *t, struct arena *a,
                        const struct json_encoding **out, struct err *e)
 {
@@ -114,12 +125,54 @@ int json_encoding_make(const struct schema_text *t, struct arena *a,
     int rc = schema_parse(t, SCHEMA_AS_STORED, a, &s->schema, e);
 
     *out = s;
+    if (rc == 0 && t->kind == SCHEMA_PROTOBUF)
+        return of_message(s, a, e);
     if (rc != 0 || t->kind != SCHEMA_AVRO)
         return rc;
     s->root = avro_of(s->schema)->root;
     s->times = arena_zalloc(a, avro_of(s->schema)->n_types * sizeof *s->times);
     note_times(s, avro_of(s->schema)->n_types, a);
     return avro_ops.compile(s->schema, &display, a, &s->program, e);
+}
+
+int json_encoding_of(const struct schema *schema, bool unframed, struct arena *a,
+                     const struct json_encoding **out, struct err *e)
+{
+    if (schema->source.kind != SCHEMA_PROTOBUF)
+        return json_encoding_make(&schema->source, a, out, e);
+
+    struct json_encoding *s = arena_alloc(a, sizeof *s);
+    *s = (struct json_encoding){.schema = schema, .unframed = unframed};
+    *out = s;
+    return of_message(s, a, e);
+}
+
+void json_encoding_put_prefix(const struct json_encoding *s, int32_t id, struct buf *out)
+{
+    if (!s->unframed)
+        schema_put_prefix(s->schema, id, out);
+}
+
+const char *json_encoding_message(const struct json_encoding *s, struct bytes payload)
+{
+    struct message_indexes indexes;
+
+    if (s->unframed)
+        return s->schema->name;
+    if (s->schema->source.kind != SCHEMA_PROTOBUF ||
+        framing_take_indexes(&payload, &indexes, NULL) != 0)
+        return NULL;
+
+    const struct pb_message *m =
+        pb_message_at(pb_schema_of(s->schema)->file, indexes.path, indexes.n);
+    return m != NULL ? m->full_name : NULL;
+}
+
+bool json_encoding_is_object(struct bytes b, struct arena *a)
+{
+    struct value v;
+
+    return value_decode(FORMAT_JSON, b, a, &v, NULL) == 0 && value_is_object(&v);
 }
 
 const struct field_tree *json_encoding_fields(const struct json_encoding *s)
@@ -236,8 +289,9 @@ int json_encoding_show(const struct json_encoding *s, struct bytes payload, stru
                        struct buf *out, struct err *e)
 {
     struct view v;
-    int rc = s->root != NULL ? avro_ops.scan(s->program, payload, a, &v, e)
-                             : value_decode(FORMAT_JSON, payload, a, &v.root, e);
+    int rc = s->program != NULL
+                 ? schema_ops_of(s->schema->source.kind)->scan(s->program, payload, a, &v, e)
+                 : value_decode(FORMAT_JSON, payload, a, &v.root, e);
 
     if (rc == 0 && s->root != NULL)
         show(s, s->root, &v.root, a);
@@ -442,6 +496,8 @@ int json_encoding_write(const struct json_encoding *s, const struct value *v,
 {
     struct reading r = {.encoding = s, .how = w, .arena = w->arena};
     struct value stored = s->root != NULL ? read_value(&r, s->root, *v) : *v;
+    struct schema_writing how = *w;
 
-    return schema_write(s->schema, &stored, w, out, e);
+    how.from_json = true;
+    return schema_write(s->schema, &stored, &how, out, e);
 }

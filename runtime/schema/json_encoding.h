@@ -12,6 +12,9 @@
 //   union          the bare value, which takes the first matching branch. With several scalar
 //                  branches, a time is in milliseconds and bytes are always base64
 //
+// For Protobuf it is the proto3 JSON mapping, with the file's field names and with 64-bit integers
+// as numbers.
+//
 // A json_encoding is immutable and lives in the arena in which it was created.
 #ifndef LEAT_SCHEMA_JSON_ENCODING_H
 #define LEAT_SCHEMA_JSON_ENCODING_H
@@ -23,10 +26,20 @@ struct json_encoding;
 // Creates the encoding for a schema. Returns the errors of schema_parse.
 int json_encoding_make(const struct schema_text *t, struct arena *a,
                        const struct json_encoding **out, struct err *e) LEAT_CHECKED;
+// Like json_encoding_make, for a parsed schema that outlives the encoding. Of Protobuf, the encoding
+// writes the selected message. With `unframed`, it also shows that message, without indexes.
+int json_encoding_of(const struct schema *schema, bool unframed, struct arena *a,
+                     const struct json_encoding **out, struct err *e) LEAT_CHECKED;
 const struct field_tree *json_encoding_fields(const struct json_encoding *s);
+// Appends what precedes a value that has this encoding: the framing with the id, or nothing.
+void json_encoding_put_prefix(const struct json_encoding *s, int32_t id, struct buf *out);
+// Returns the full name of the Protobuf message in a payload; NULL if there is none.
+const char *json_encoding_message(const struct json_encoding *s, struct bytes payload);
+// Returns whether the bytes are a JSON object, which a user may give instead of an unframed message.
+bool json_encoding_is_object(struct bytes b, struct arena *a);
 
-// Appends the JSON for a payload without its schema id. LEAT_EDECODE: the bytes are invalid for the
-// schema. A JSON payload is not validated against its schema.
+// Appends the JSON for a payload without its schema id, but with any message indexes. LEAT_EDECODE:
+// the bytes are invalid for the schema. A JSON payload is not validated against its schema.
 int json_encoding_show(const struct json_encoding *s, struct bytes payload, struct arena *a,
                        struct buf *out, struct err *e) LEAT_CHECKED;
 // Serializes a value given in this encoding; otherwise like schema_write.

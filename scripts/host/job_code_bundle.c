@@ -9,15 +9,23 @@
 //   "param"    ""         ""         name=value; only parameters that the job has read
 //   "subject"  as named   numbers    the schema that it was loaded with
 //   "part"     its name   ""         a schema that the preceding subject references
+//   "proto"    as named   ""         a .proto file
+//   "import"   its path   ""         a file that the preceding .proto file needs
+//   "values"   a topic    a "proto"  the message with which a source reads its values
+//   "keys"     a topic    a "proto"  the same for its keys
 //
 // In a "subject" item, `path` holds 32-bit numbers: the enum schema_kind, the schema id, the
 // version, and the ids of all the subject's versions.
 #include "runtime/base/endian.h"
 #include "runtime/base/limits.h"
+#include "runtime/plan/plan_schema_subjects.h"
+#include "runtime/schema/message_choice.h"
 #include "scripts/host/script_host.h"
 
 enum { KIND, NAME, PATH, CONTENT, TEXTS };
 enum { SUBJECT_NUMBERS = 3 };
+
+static const char *const side_names[PLAN_SCHEMAS] = {"values", "keys"};
 
 static void put_item(struct buf *out, const char *kind, struct bytes name, struct bytes path,
                      struct bytes content)
@@ -46,7 +54,27 @@ static void put_subject(struct buf *out, const struct script_subject *s)
         put_item(out, "part", x->text.parts[i].name, BYTES_NULL, x->text.parts[i].text);
 }
 
-struct bytes packed_write(struct script *s)
+static void put_protos(struct buf *out, const struct script *s, const struct plan *p)
+{
+    for (const struct script_proto *x = s->protos; x != NULL; x = x->next) {
+        const struct schema_text *t = &x->entry.text;
+
+        put_item(out, "proto", bytes_str(x->written), BYTES_NULL, t->text);
+        for (size_t i = 0; i < t->n_parts; i++)
+            put_item(out, "import", t->parts[i].name, BYTES_NULL, t->parts[i].text);
+    }
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        for (int k = 0; k < PLAN_SCHEMAS && n->kind == NODE_SOURCE; k++) {
+            const struct plan_schema *x = plan_node_schema(n, k);
+
+            if (x->proto != NULL && x->subject != NULL)
+                put_item(out, side_names[k], bytes_str(n->source.topic), bytes_str(x->proto),
+                         bytes_str(x->subject->schema->name));
+        }
+    }
+}
+
+struct bytes packed_write(struct script *s, const struct plan *p)
 {
     struct buf out = BUF_EMPTY;
 
@@ -58,6 +86,7 @@ struct bytes packed_write(struct script *s)
             put_item(&out, "param", BYTES_NULL, BYTES_NULL, bytes_str(s->host.params[i]));
     for (const struct script_subject *x = s->subjects; x != NULL; x = x->next)
         put_subject(&out, x);
+    put_protos(&out, s, p);
     return arena_move(&s->arena, &out);
 }
 
@@ -142,6 +171,49 @@ struct script_subject *packed_subjects(struct bytes code, struct arena *a)
     return first;
 }
 
+static struct script_proto *packed_protos(struct bytes code, struct arena *a)
+{
+    struct script_proto *first = NULL, **last = &first, *x = NULL;
+    struct schema_part *parts = NULL;
+    struct bytes t[TEXTS];
+
+    while (view_item(&code, t)) {
+        if (bytes_eq_str(t[KIND], "proto")) {
+            *last = x = arena_zalloc(a, sizeof *x);
+            last = &x->next;
+            parts = arena_alloc(a, SCHEMA_PARTS_MAX * sizeof *parts);
+            x->written = (const char *)arena_copy(a, t[NAME]).p;
+            x->entry.text =
+                (struct schema_text){SCHEMA_PROTOBUF, arena_copy(a, t[CONTENT]), parts, 0};
+        } else if (bytes_eq_str(t[KIND], "import") && x != NULL &&
+                   x->entry.text.n_parts < SCHEMA_PARTS_MAX) {
+            parts[x->entry.text.n_parts++] =
+                (struct schema_part){arena_copy(a, t[NAME]), arena_copy(a, t[CONTENT])};
+        }
+    }
+    return first;
+}
+
+const struct schema *script_code_proto(struct bytes code, struct bytes topic, bool is_key,
+                                       struct arena *a)
+{
+    struct bytes t[TEXTS], rest = code;
+    const struct schema *s;
+
+    do {
+        if (!view_item(&rest, t))
+            return NULL;
+    } while (!bytes_eq_str(t[KIND], side_names[is_key]) || !bytes_eq(t[NAME], topic));
+
+    struct message_choice choice = {(const char *)arena_copy(a, t[CONTENT]).p, .unframed = true};
+    for (const struct script_proto *x = packed_protos(code, a); x != NULL; x = x->next)
+        if (bytes_eq_str(t[PATH], x->written) &&
+            schema_parse(&x->entry.text, SCHEMA_AS_STORED, a, &s, NULL) == 0 &&
+            message_choose(&s, choice, a, NULL) == 0)
+            return s;
+    return NULL;
+}
+
 int packed_read(struct script *s, struct bytes code, struct err *e)
 {
     size_t n = 0, items_max = code.n / (TEXTS * sizeof(uint32_t));
@@ -151,6 +223,7 @@ int packed_read(struct script *s, struct bytes code, struct err *e)
 
     s->host.params = params;
     s->subjects = packed_subjects(code, &s->arena);
+    s->protos = packed_protos(code, &s->arena);
     while (code.n > 0 || bytes_is_null(s->source)) {
         if (!take_item(&code, &s->arena, t))
             return err_set(e, LEAT_ECORRUPT, "the stored code of the job cannot be read");

@@ -8,10 +8,14 @@
 //   3. schemas/ in the job file's directory, or next to that directory
 //
 // The schema becomes part of the job's stored code, so that the job can be rerun unchanged.
-#include "runtime/plan/plan_schema_subjects.h"
+//
+// A .proto file that the job names is part of the stored code too. Otherwise it is looked up in the
+// job file's directory, and then in the two schemas/ directories.
+#include "runtime/plan/plan_protobuf.h"
 #include "runtime/plan/plan_errors.h"
 #include "scripts/host/script_host.h"
 #include "scripts/local_schema_files.h"
+#include "scripts/proto_files.h"
 
 static const struct script_subject *find(const struct script_subject *list, const char *written)
 {
@@ -44,9 +48,9 @@ static int look_up(struct script *s, const struct script_options *o, struct plan
 
     const char *stem = schema_files_path("schemas", schema->name, version, "", &s->arena);
     if (c != NULL)
-        return err_set(e, rc, "%s, and there is no %s.avsc or .json", why.text, stem);
-    return err_set(e, rc, "there is no %s.avsc or .json: `leat schema pull %s` fetches it", stem,
-                   schema->written);
+        return err_set(e, rc, "%s, and there is no %s.avsc, .json or .proto", why.text, stem);
+    return err_set(e, rc, "there is no %s.avsc, .json or .proto: `leat schema pull %s` fetches it",
+                   stem, schema->written);
 }
 
 struct resolver {
@@ -56,7 +60,7 @@ struct resolver {
     struct script_subject *earlier;
 };
 
-static int bind(struct resolver *x, struct plan_schema *schema, struct err *e)
+static int bind(struct resolver *x, struct plan_schema *schema, bool is_key, struct err *e)
 {
     struct script *s = x->script;
     const struct script_subject *known = find(s->subjects, schema->written);
@@ -64,7 +68,7 @@ static int bind(struct resolver *x, struct plan_schema *schema, struct err *e)
 
     schema->name = plan_subject_split(schema->written, &x->plan->arena, &version);
     if (known != NULL)
-        return plan_subject_bind(x->plan, schema, &known->entry, e);
+        return plan_subject_bind(x->plan, schema, &known->entry, is_key, e);
 
     struct script_subject *added = arena_zalloc(&s->arena, sizeof *added), **last = &s->subjects;
     int rc = 0;
@@ -79,7 +83,47 @@ static int bind(struct resolver *x, struct plan_schema *schema, struct err *e)
     while (*last != NULL)
         last = &(*last)->next;
     *last = added;
-    return plan_subject_bind(x->plan, schema, &added->entry, e);
+    return plan_subject_bind(x->plan, schema, &added->entry, is_key, e);
+}
+
+static int read_proto(struct script *s, const char *name, struct schema_text *out, struct err *e)
+{
+    const char *roots[] = {script_folder(s, false, ""), script_folder(s, false, "schemas/"),
+                           script_folder(s, true, "schemas/")};
+    size_t n = strlen(name), suffix = strlen(".proto");
+
+    if (!proto_files_is_inside(name) || n <= suffix || strcmp(name + n - suffix, ".proto") != 0)
+        return err_set(e, LEAT_EINVAL,
+                       "expected the path of a .proto file without \"..\", relative to the job's "
+                       "directory or to schemas/");
+    for (size_t i = 0; i < ARRAY_LEN(roots); i++) {
+        int rc = proto_files_read(arena_printf(&s->arena, "%s%s", roots[i], name), strlen(roots[i]),
+                                  NULL, &s->arena, out, e);
+
+        if (rc != LEAT_ENOTFOUND)
+            return rc;
+    }
+    return err_set(e, LEAT_ENOTFOUND, "there is no %s%s, %s%s or %s%s", roots[0], name, roots[1],
+                   name, roots[2], name);
+}
+
+static int bind_proto(struct resolver *x, struct plan_schema *schema, bool is_key, struct err *e)
+{
+    struct script *s = x->script;
+    struct script_proto **at = &s->protos;
+
+    while (*at != NULL && strcmp((*at)->written, schema->proto) != 0)
+        at = &(*at)->next;
+    if (*at == NULL) {
+        struct script_proto *added = arena_zalloc(&s->arena, sizeof *added);
+        int rc = read_proto(s, schema->proto, &added->entry.text, e);
+
+        if (rc != 0)
+            return rc;
+        added->written = schema->proto;
+        *at = added;
+    }
+    return plan_subject_bind(x->plan, schema, &(*at)->entry, is_key, e);
 }
 
 int subjects_find(struct script *s, const struct script_options *o, struct plan *p, struct err *e)
@@ -95,8 +139,13 @@ int subjects_find(struct script *s, const struct script_options *o, struct plan 
             struct plan_schema *schema = plan_node_schema(n, k);
             struct err why = {0};
 
+            if (plan_protobuf_check(p, n, k, e) != 0)
+                return LEAT_ELOAD;
+            if (schema->proto != NULL && bind_proto(&x, schema, k == 1, &why) != 0)
+                return plan_reject(p, n->line, e, "in %s: proto %s: %s", plan_node_word(n),
+                                   schema->proto, why.text);
             if (schema->written != NULL &&
-                (bind(&x, schema, &why) != 0 ||
+                (bind(&x, schema, k == 1, &why) != 0 ||
                  catalog_check_rules(&schema->subject->entry, n->kind == NODE_TO, &why) != 0))
                 return plan_reject(p, n->line, e, "in %s: subject %s: %s", plan_node_word(n),
                                    schema->written, why.text);

@@ -222,7 +222,7 @@ int script_load(struct plan **out, const struct script_options *o, struct err *e
         plan_free(p);
         return rc;
     }
-    p->code = packed_write(s);
+    p->code = packed_write(s, p);
     *out = p;
     return 0;
 }

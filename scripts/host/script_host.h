@@ -23,6 +23,13 @@ struct script_subject {
     struct catalog_entry entry;
 };
 
+// A .proto file that the job names, with its imports, as they were when the job was loaded.
+struct script_proto {
+    struct script_proto *next;
+    const char *written; // the file as the job names it
+    struct catalog_entry entry;
+};
+
 struct script {
     struct host host;
     const struct language *language;
@@ -34,6 +41,7 @@ struct script {
     struct script_module *modules;
     int n_modules;
     struct script_subject *subjects;
+    struct script_proto *protos;
 };
 
 struct script_test {
@@ -49,11 +57,11 @@ int script_run_file(struct script *s, struct err *e) LEAT_CHECKED;
 // Compiles text, never bytecode, against the job's environment; pushes the function.
 void script_load_text(lua_State *L, struct bytes source, const char *file);
 // Makes plan.code in the script's arena, and fills a new script from it. In job_code_bundle.c.
-struct bytes packed_write(struct script *s);
+struct bytes packed_write(struct script *s, const struct plan *p);
 int packed_read(struct script *s, struct bytes code, struct err *e) LEAT_CHECKED;
 // The subjects in a plan's code; NULL if it has none, or cannot be read. In job_code_bundle.c.
 struct script_subject *packed_subjects(struct bytes code, struct arena *a);
-// Binds the plan's subjects to their schemas. LEAT_ELOAD. In schema_subject_lookup.c.
+// Binds the plan's subjects and .proto files. LEAT_ELOAD. In schema_subject_lookup.c.
 int subjects_find(struct script *s, const struct script_options *o, struct plan *p,
                   struct err *e) LEAT_CHECKED;
 // The path of the folder `name` in the folder of the job's file, or with `beside` next to that

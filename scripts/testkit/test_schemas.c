@@ -14,12 +14,28 @@ bool test_frames(struct testing *t, const struct plan_schema *s, const struct va
 
     if (s->subject == NULL)
         return false;
-    framing_put(&b, s->subject->entry.id);
+    if (s->proto == NULL)
+        schema_put_prefix(s->subject->schema, s->subject->entry.id, &b);
 
     bool fits = schema_write(s->subject->schema, v, &(struct schema_writing){.arena = &t->arena},
                              &b, NULL) == 0;
-    *out = arena_move(&t->arena, &b);
+    *out = arena_copy(&t->arena, b.n > 0 ? buf_bytes(&b) : BYTES_LIT(""));
+    buf_deinit(&b);
     return fits;
+}
+
+struct value test_key_message(struct testing *t, const struct plan_schema *s, struct value key)
+{
+    if (s->subject == NULL || s->subject->schema->source.kind != SCHEMA_PROTOBUF ||
+        s->type->n_fields != 1 || value_is_object(&key))
+        return key;
+
+    struct value_object *o = arena_alloc(&t->arena, sizeof *o);
+    *o = (struct value_object){1, arena_alloc(&t->arena, sizeof *o->names),
+                               arena_alloc(&t->arena, sizeof *o->values)};
+    o->names[0] = s->type->fields[0].name;
+    o->values[0] = key;
+    return (struct value){.type = VALUE_OBJECT, .object = o};
 }
 
 bool test_unframes(struct testing *t, const struct plan_schema *s, struct bytes raw,
@@ -27,10 +43,12 @@ bool test_unframes(struct testing *t, const struct plan_schema *s, struct bytes 
 {
     struct view v;
 
-    if (s->subject == NULL || bytes_is_null(raw))
+    if (s->subject == NULL || bytes_is_null(raw) ||
+        (s->proto != NULL && bytes_starts(raw, BYTES_LIT("{"))))
         return false;
 
-    struct decoder *d = decoder_new(NULL, &(struct decoding){.reader = s->subject->schema});
+    struct decoder *d = decoder_new(
+        NULL, &(struct decoding){.reader = s->subject->schema, .unframed = s->proto != NULL});
     bool fits = decoder_scan_own(d, raw, &t->arena, &v, NULL) == 0;
     if (fits)
         *out = value_copy(&v.root, &t->arena);
@@ -48,8 +66,19 @@ bool test_unframes_output(struct testing *t, const char *topic, bool is_key, str
         if (plan_node_publishes(n, topic) &&
             test_unframes(t, plan_node_schema(n, is_key), raw, out))
             return true;
+    // Many bytes are a valid message, so an unframed one must come from the output's own source.
+    for (const struct plan_node *n = nodes; n < end; n++) {
+        const struct plan_node *from =
+            plan_node_publishes(n, topic) ? plan_origin(t->plan, n) : NULL;
+
+        if (from != NULL && from->kind == NODE_SOURCE &&
+            (is_key ? !n->to.has_key && n->key_names == from->key_names : !n->to.has_format) &&
+            test_unframes(t, plan_node_schema(from, is_key), raw, out))
+            return true;
+    }
     for (const struct plan_node *n = nodes; n < end; n++)
-        if (n->kind == NODE_SOURCE && test_unframes(t, plan_node_schema(n, is_key), raw, out))
+        if (n->kind == NODE_SOURCE && plan_node_schema(n, is_key)->proto == NULL &&
+            test_unframes(t, plan_node_schema(n, is_key), raw, out))
             return true;
     return false;
 }

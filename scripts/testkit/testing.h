@@ -81,6 +81,8 @@ int test_written(lua_State *L);
 
 bool test_frames(struct testing *t, const struct plan_schema *s, const struct value *v,
                  struct bytes *out);
+// Puts a scalar key into a Protobuf key message that has one field. Returns other keys unchanged.
+struct value test_key_message(struct testing *t, const struct plan_schema *s, struct value key);
 bool test_unframes(struct testing *t, const struct plan_schema *s, struct bytes raw,
                    struct value *out);
 // Reads a value or a key that the job has published to the topic.

@@ -214,6 +214,8 @@ static struct bytes take_key(lua_State *L, struct testing *t, const struct plan_
     value_take(L, i, &t->arena, &v);
     if (value_is_nil(&v))
         return BYTES_NULL;
+    if (source != NULL)
+        v = test_key_message(t, &source->source.key_schema, v);
     if (source != NULL && test_frames(t, &source->source.key_schema, &v, &copy))
         return copy;
     if (source != NULL && source->source.key_schema.subject != NULL)

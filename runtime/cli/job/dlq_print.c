@@ -253,11 +253,14 @@ static void append_schema(const struct decoded_part *x, struct buf *out)
 {
     if (bytes_is_null(x->text))
         return;
-    buf_printf(out, " schema: id %d", x->id);
+    if (x->id != 0)
+        buf_printf(out, " schema: id %d", x->id);
     if (x->subject != NULL) {
         append_text(out, ", ", bytes_str(x->subject));
         buf_printf(out, "@%d", x->version);
     }
+    if (x->message != NULL)
+        append_text(out, x->id != 0 ? ", message " : " schema: message ", bytes_str(x->message));
     buf_append_byte(out, '\n');
 }
 
@@ -394,7 +397,7 @@ void dlq_row_json(struct dlq *d, const struct parked_record *r, struct buf *out)
     put_bytes(out, "entry", row->entry);
     put_bytes(
         out, "key",
-        deserializer_text(d->all.deserializer, deserializer_key(row->key, NULL, 0), &d->arena));
+        deserializer_text(d->all.deserializer, parked_row_part(row, row->key, true), &d->arena));
     if (!bytes_is_null(r->type))
         put_bytes(out, "type", r->type);
     put_state(row, out);

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "runtime/jobs/job_deserializer.h"
 #include "runtime/cli/job/dlq.h"
 
 #include "runtime/cli/server_endpoint.h"
@@ -103,7 +104,7 @@ int dlq_load(struct dlq *d, struct err *e)
         if (i == d->shards.first)
             d->all = parked_set_new(
                 d->job, true,
-                deserializer_with_job(deserializer_of_command(d->args, NULL), d->data, d->job));
+                job_deserializer(deserializer_of_command(d->args, NULL), d->data, d->job));
         parked_set_use(&d->all, d->shards.count > 1 ? i : PARKED_NO_SHARD, d->path);
         rc = parked_set_load(&d->all, e);
         if (rc == 0)

@@ -386,7 +386,7 @@ const struct command command_consume = {
         "partitions that the Java client and librdkafka choose for the key, and then the "
         "others.\n\n"
         "Values and keys with a schema id from the registry are decoded, and printed as JSON that "
-        "`leat produce --schema` accepts. Expressions see them as a job does.\n\n"
+        "`leat produce --schema` accepts. Expressions see them as a job does. Protobuf without a schema id needs --proto.\n\n"
         "With --json, parts of a record that are not UTF-8 or that were decoded are also given as "
         "key_base64, headers_base64 and value_base64.",
     .examples = "  leat consume telemetry --where \"temperature > 90\"\n"
@@ -408,6 +408,10 @@ const struct command command_consume = {
          {"--as", 0, "ENCODING",
           "how expressions read values: json, msgpack, text, bytes or guess (json)"},
          {"--raw", 0, NULL, "do not decode with schemas: print the bytes"},
+         {"--proto", 0, "FILE", "decode values that have no schema id with this .proto file"},
+         {"--key-proto", 0, "FILE", "decode keys that have no schema id with this .proto file"},
+         {"--message", 0, "NAME", "the message of --proto, if the file has several"},
+         {"--key-message", 0, "NAME", "the message of --key-proto"},
          REGISTRY_OPTION,
          LOGIN_OPTIONS,
          {"--max", 'n', "N", "stop after N records"},

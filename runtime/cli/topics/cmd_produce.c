@@ -21,6 +21,7 @@
 #include "runtime/cli/kafka_client_access.h"
 #include "runtime/browse/seek_position.h"
 #include "runtime/cli/topics/produce_record_metadata.h"
+#include "runtime/cli/topics/proto_options.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/plural.h"
 #include "runtime/client/kafka/client.h"
@@ -407,21 +408,37 @@ static bool is_used_otherwise(const void *arg, struct bytes field)
            envelope_reads(&p->envelope, field);
 }
 
+static int find_schema(struct produce *p, struct registry_endpoint *reach, bool is_key,
+                       struct err *e)
+{
+    struct serializer_schema *out = is_key ? &p->encoder.key : &p->encoder.value;
+    const char *subject = args_get(p->args, is_key ? "--key-schema" : "--schema", NULL);
+    const char *prefix = is_key ? "--key-" : "--";
+    struct message_choice message = proto_options_message(p->args, is_key);
+    const struct schema *proto;
+
+    if ((subject != NULL || message.unframed) && args_has(p->args, "--again"))
+        return err_set(e, LEAT_EUSAGE, "--again resends a record unchanged, so it takes no schema");
+    if (subject != NULL && message.unframed)
+        return err_set(e, LEAT_EUSAGE,
+                       "give %sschema for records with a schema id, or %sproto for records without "
+                       "one, but not both",
+                       prefix, prefix);
+    int rc = proto_options_load(p->args, is_key, &p->arena, &proto, e);
+    if (rc == 0 && proto != NULL)
+        return serializer_unframed(proto, &p->arena, out, e);
+    if (rc == 0 && subject != NULL && reach->catalog == NULL)
+        rc = registry_endpoint_open(reach, p->args, e);
+    return rc != 0 ? rc : serializer_find(reach->catalog, subject, message, &p->arena, out, e);
+}
+
 static int find_schemas(struct produce *p, struct err *e)
 {
-    const char *value = args_get(p->args, "--schema", NULL);
-    const char *key = args_get(p->args, "--key-schema", NULL);
     struct registry_endpoint reach = {0};
+    int rc = find_schema(p, &reach, false, e);
 
-    if (value == NULL && key == NULL)
-        return 0;
-    if (args_has(p->args, "--again"))
-        return err_set(e, LEAT_EUSAGE, "--again resends a record unchanged, so it takes no schema");
-    int rc = registry_endpoint_open(&reach, p->args, e);
     if (rc == 0)
-        rc = serializer_find(reach.catalog, value, &p->arena, &p->encoder.value, e);
-    if (rc == 0)
-        rc = serializer_find(reach.catalog, key, &p->arena, &p->encoder.key, e);
+        rc = find_schema(p, &reach, true, e);
     registry_endpoint_close(&reach);
     p->encoder.extra_fields = (struct schema_names){is_used_otherwise, p};
     return rc == LEAT_ENOTFOUND ? (e->code = LEAT_EUSAGE) : rc;
@@ -542,9 +559,10 @@ const struct command command_produce = {
         "and with --csv, rows after a header line: each row becomes a JSON object. A column is a\n"
         "number if all of its cells are, else a string; an empty cell is omitted. Files are fully\n"
         "validated before anything is sent. Works on any Kafka cluster.\n\n"
-        "With --schema, each record is encoded with a registered Avro or JSON schema, whose types\n"
-        "also determine how CSV is read. It accepts values as `leat consume` prints them. With\n"
-        "--key-schema and no key, the key is built from the record's fields of the same names.",
+        "With --schema, each record is encoded with a registered Avro, Protobuf or JSON schema,\n"
+        "and with --proto as Protobuf without a schema id. The schema's types also determine how\n"
+        "CSV is read. It accepts values as `leat consume` prints them. With --key-schema or\n"
+        "--key-proto and no key, the key is built from the record's fields of the same names.",
     .examples = "  leat produce telemetry readings.ndjson --key assetId\n"
                 "  leat produce orders orders.csv --schema orders-value --key id\n"
                 "  leat produce telemetry pump-7.csv --set assetId=pump-7 --key assetId\n"
@@ -565,6 +583,10 @@ const struct command command_produce = {
          {"--delete", 0, "KEY", "send a tombstone for this key; repeatable"},
          {"--schema", 0, "SUBJECT[@N]", "encode values with this schema, or its version N"},
          {"--key-schema", 0, "SUBJECT[@N]", "encode keys with this schema"},
+         {"--proto", 0, "FILE", "encode values with this .proto file, without a schema id"},
+         {"--key-proto", 0, "FILE", "encode keys with this .proto file"},
+         {"--message", 0, "NAME", "the Protobuf message of --schema or --proto"},
+         {"--key-message", 0, "NAME", "the Protobuf message of --key-schema or --key-proto"},
          REGISTRY_OPTION,
          LOGIN_OPTIONS,
          INPUT_OPTIONS,

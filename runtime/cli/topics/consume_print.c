@@ -17,6 +17,7 @@
 #include "runtime/base/plural.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/cli/schema/registry_endpoint.h"
+#include "runtime/cli/topics/proto_options.h"
 
 enum { SELECTS_MAX = 32, PLOT_MAX = 60, PLOT_BY_MAX = PLOT_MAX * PLOT_LINES_MAX, REDRAW_MS = 200 };
 
@@ -54,7 +55,7 @@ struct printer {
     size_t n_points, n_drawn;         // the number of --plot values so far, and at the last redraw
     int64_t drawn_ms;
     int drawn_lines;
-    struct arena names; // owns the --select strings
+    struct arena names; // owns the --select strings and the .proto files
     struct arena arena; // reset for each record
 };
 
@@ -145,6 +146,22 @@ static void open_table(struct printer *p)
                                 : table_print_new(usual, ARRAY_LEN(usual));
 }
 
+static int use_proto(struct printer *p, bool is_key, struct err *e)
+{
+    struct message_choice choice = proto_options_message(p->args, is_key);
+    const struct schema *message;
+
+    if (choice.name != NULL && !choice.unframed)
+        return err_set(e, LEAT_EUSAGE,
+                       "%s is for a .proto file; a record with a schema id names its own message",
+                       choice.option);
+    if (choice.unframed && p->deserializer == NULL)
+        return err_set(e, LEAT_EUSAGE, "--raw does not decode, so it takes no .proto file");
+    int rc = proto_options_load(p->args, is_key, &p->names, &message, e);
+    return rc == 0 && message != NULL ? deserializer_use_proto(p->deserializer, is_key, message, e)
+                                      : rc;
+}
+
 int printer_open(struct printer **out, const struct args *a, struct err *e)
 {
     struct printer *p = *out = heap_zalloc(sizeof *p);
@@ -157,7 +174,7 @@ int printer_open(struct printer **out, const struct args *a, struct err *e)
     p->fields = fieldplan_new();
     p->deserializer = args_has(a, "--raw") ? NULL : deserializer_of_command(a, p->fields);
     if (record_format(args_get(a, "--as", "json"), "--as", &p->format, e) != 0 ||
-        compile_all(p, e) != 0)
+        compile_all(p, e) != 0 || use_proto(p, false, e) != 0 || use_proto(p, true, e) != 0)
         return e->code;
     if (p->by != NULL && p->plot == NULL)
         return err_set(e, LEAT_EUSAGE, "--by is for --plot");

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The schema registry pages: subjects, a side-by-side version diff and a compatibility check.
+// The schema registry pages: subjects, a version diff and a compatibility check.
 import { at, badge, button, col, command, empty, facts, field, form, h, head, link, loaded, minor,
     note, numeric, paged, plural, problem, request, section, table, visible, wrap,
     wrapped } from "../parts/common.js";
 
-const TYPES = { AVRO: "Avro", JSON: "JSON Schema" };
+const TYPES = { AVRO: "Avro", JSON: "JSON Schema", PROTOBUF: "Protobuf" };
 const PAIRS_MAX = 4e6;
 
 const to = (route) => (name) => link(at`${route}/${name}`, visible(name));
@@ -17,7 +17,7 @@ const list = (page) => [head("Schemas"),
         command("schema", "register", "order.avsc", "--subject", "orders-value")), [
         { name: "Subject", wrap: true, sort: (s) => s.subject,
             cell: (s) => to("schemas")(s.subject) },
-        minor("Type", (s) => TYPES[s.type] ?? s.type),
+        minor("Type", (s) => TYPES[s.type]),
         numeric("Versions", (s) => s.versions.length),
         minor("Compatibility", (s) => s.level),
         wrap("Topics", (s) => all("topics", s.topics)),
@@ -74,7 +74,7 @@ const review = (r) => h("div.stack", { role: "status" },
 function checker() {
     let result, first;
     return (s) => {
-        first ??= s; // keeps the typed text when another version is shown
+        first ??= s; // keeps the typed text across versions
         const { subject, references } = first;
         async function submit({ schema, type }) {
             result = null;
@@ -87,7 +87,7 @@ function checker() {
             field("Type", "type", { options: Object.entries(TYPES), value: first.type }),
             button("Check")),
         problem(result?.error), result?.data && review(result.data),
-        command("schema", "check", first.type === "JSON" ? "new.json" : "new.avsc",
+        command("schema", "check", { AVRO: "new.avsc", JSON: "new.json" }[first.type] ?? "new.proto",
             "--subject", subject,
             references.map((r) => ["--reference", `${r.name}=${r.subject}@${r.version}`])));
     };
@@ -115,14 +115,14 @@ function detail(page) {
 
 export default function (page) {
     const { subject } = page.params, view = detail(page);
-    let s; // kept while another version loads, to preserve the field and the focus
+    let s; // kept while a version loads, to keep the focus
     return () => {
         if (!subject) return list(page);
         const { version, against } = page.query;
         const { data, error } = page.get(at`/v1/schemas/${subject}`, { version, against }, 10);
         s = data ?? s;
         return [head(visible(subject), { up: ["schemas", "Schemas"], about: s &&
-            [TYPES[s.type] ?? s.type, plural(s.versions.length, "version"), s.level,
+            [TYPES[s.type], plural(s.versions.length, "version"), s.level,
                 s.meaning && `semantic changes: ${s.meaning}`].filter(Boolean).join(" · ") }),
         loaded({ data: s, error }, view)];
     };

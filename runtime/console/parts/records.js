@@ -72,8 +72,8 @@ function idHint({ where = "", ...filter }) {
         ".");
 }
 
-export const schema = (name, id, { subject, version } = {}) => id && [name,
-    [subject && link(at`schemas/${subject}`, `${subject}@${version}`), ` id ${id}`]];
+export const schema = (name, id, { subject, version, message = "" } = {}) => id && [name,
+    [subject && link(at`schemas/${subject}`, `${subject}@${version}`), ` id ${id} `, message]];
 
 function details(page, t, r, path, done) {
     const again = async () => done(await modal({

@@ -122,7 +122,8 @@ static void open_source(struct schemas *s, int node)
         struct decoding how = {.context = subject_context(NULL),
                                .fields = k == 0 ? n->fields : NULL,
                                .types_only = n->source.types_only,
-                               .is_key = k == 1};
+                               .is_key = k == 1,
+                               .unframed = plan_node_schema(n, k)->proto != NULL};
 
         if (subject != NULL) {
             how.reader = subject->schema;
@@ -193,6 +194,15 @@ static int register_output(struct schemas *s, const struct plan_node *to,
     struct catalog_entry entry = schema->subject->entry;
     int rc = 0;
 
+    side->settled = schema->proto != NULL;
+    if (side->settled)
+        return 0;
+    if (entry.id == 0 && s->catalog != NULL && entry.text.n_parts > 0)
+        return err_set(e, LEAT_ESTOPPED,
+                       "%s:%d: the schema for %s refers to %.*s, and a job cannot register "
+                       "references: register %s with `leat schema register`",
+                       s->plan->file, to->line, to->to.topic, BYTES_FMT(entry.text.parts[0].name),
+                       schema->name);
     if (entry.id == 0 && s->catalog != NULL)
         rc = s->catalog->ops->register_schema(s->catalog, schema->name, &entry.text, &entry.id, e);
     if (rc == LEAT_ESCHEMA || rc == LEAT_ENOTFOUND) {
@@ -244,6 +254,7 @@ static int scan_plain(struct schemas *s, const struct schemas_input *in, int whi
 {
     const struct plan_node *n = &s->plan->nodes[in->node];
     const struct plan_subject *subject = plan_node_schema(n, which)->subject;
+    bool unframed = plan_node_schema(n, which)->proto != NULL;
     struct side *side = &s->sides[in->node][which];
     struct value json;
 
@@ -256,20 +267,42 @@ static int scan_plain(struct schemas *s, const struct schemas_input *in, int whi
         rc = 0;
     }
     buf_clear(&s->encoded);
-    framing_put(&s->encoded, subject->entry.id);
     if (rc == 0 && side->encoding == NULL)
-        rc = json_encoding_make(&subject->schema->source, &s->encodings, &side->encoding, e);
+        rc = json_encoding_of(subject->schema, unframed, &s->encodings, &side->encoding, e);
+    if (rc == 0)
+        json_encoding_put_prefix(side->encoding, subject->entry.id, &s->encoded);
     if (rc == 0)
         rc = json_encoding_write(side->encoding, &json,
                                  &(struct schema_writing){.arena = in->arena}, &s->encoded, e);
     if (rc == 0)
         rc = decoder_scan_own(side->decoder, arena_copy(in->arena, buf_bytes(&s->encoded)),
                               in->arena, v, e);
-    if (rc == 0 && subject->entry.id == 0 && s->catalog != NULL) {
+    if (rc == 0 && subject->entry.id == 0 && s->catalog != NULL && !unframed) {
         v->raw = in->bytes;
         v->format = FORMAT_JSON;
     }
     return rc;
+}
+
+// Decodes a message of a .proto file. A user's JSON is told from it by being a valid object.
+static int scan_unframed(struct schemas *s, const struct schemas_input *in, int which,
+                         struct view *v, struct err *e)
+{
+    uint8_t first = in->bytes.n > 0 ? in->bytes.p[0] : 1;
+
+    if ((in->by_hand || first == '{') && json_encoding_is_object(in->bytes, in->arena)) {
+        if (in->by_hand || s->catalog == NULL)
+            return scan_plain(s, in, which, v, e);
+        return err_set(e, LEAT_EDECODE,
+                       "it is JSON, not Protobuf: send it with leat produce --%sproto",
+                       which == 1 ? "key-" : "");
+    }
+    if (first == 0)
+        return err_set(e, LEAT_EDECODE,
+                       "it begins with a zero byte, like a record with a schema id: to read such "
+                       "records, give `%sschema` instead of `%sproto`",
+                       which == 1 ? "key_" : "", which == 1 ? "key_" : "");
+    return decoder_scan_own(s->sides[in->node][which].decoder, in->bytes, in->arena, v, e);
 }
 
 static int scan(struct schemas *s, const struct schemas_input *in, int which, struct view *v,
@@ -278,6 +311,8 @@ static int scan(struct schemas *s, const struct schemas_input *in, int which, st
     struct decoder *d = s->sides[in->node][which].decoder;
     bool is_test = s->catalog == NULL, has_id = in->bytes.n > 0 && in->bytes.p[0] == 0;
 
+    if (plan_node_schema(&s->plan->nodes[in->node], which)->proto != NULL)
+        return scan_unframed(s, in, which, v, e);
     if ((in->by_hand || is_test) && !has_id && bytes_is_null(in->header))
         return scan_plain(s, in, which, v, e);
     if (is_test && plan_node_schema(&s->plan->nodes[in->node], which)->subject != NULL)

@@ -167,7 +167,9 @@ int run_old_row(struct run *r, int source, struct event *row, struct err *e)
     // Decode the previous version of the row. It was decodable on arrival, so it decodes again.
     if (rc > 0 && format_has_id(n->source.format))
         rc = schemas_value(r->schemas,
-                           &(struct schemas_input){source, raw, .by_hand = true, .arena = r->arena},
+                           &(struct schemas_input){source, raw.n > 0 ? raw : BYTES_LIT(""),
+                                                   .by_hand = n->source.schema.proto == NULL,
+                                                   .arena = r->arena},
                            old, e);
     else if (rc >= 0)
         rc = plan_source_scan(&n->source, n->fields, rc > 0 ? raw : BYTES_NULL, r->arena, old, e);

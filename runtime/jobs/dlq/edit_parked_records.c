@@ -70,8 +70,8 @@ int dlq_edit_check(const struct parked_set *l, const struct parked_row *row, str
                        parked_id_format(row->id).text, BYTES_FMT(before),
                        BYTES_FMT(after.n > 0 ? after : BYTES_LIT("none")));
     struct bytes key = bytes_is_null(row->record_key) ? row->key : row->record_key;
-    field = lost_key(a, deserializer_text(l->deserializer, deserializer_key(key, NULL, 0), a), &old,
-                     &new);
+    field = lost_key(a, deserializer_text(l->deserializer, parked_row_part(row, key, true), a),
+                     &old, &new);
     if (bytes_is_null(field))
         return 0;
     before = field_text(a, &old, field);

@@ -30,17 +30,28 @@ size_t parked_row_headers(const struct parked_row *row, struct arena *a, struct 
     return (size_t)row->n_headers;
 }
 
+struct deserializer_part parked_row_part(const struct parked_row *row, struct bytes raw,
+                                         bool is_key)
+{
+    bool is_of_source = row->class != LEAT_ESINK && (!is_key || bytes_is_null(row->record_key) ||
+                                                     bytes_eq(raw, row->record_key));
+
+    return (struct deserializer_part){raw, .is_key = is_key,
+                                      .topic = is_of_source ? row->topic : BYTES_NULL};
+}
+
 struct decoded_part parked_set_decode(const struct parked_set *l, struct parked_row *row,
                                       struct arena *a)
 {
     struct header *headers;
     size_t n = parked_row_headers(row, a, &headers);
+    struct deserializer_part part = parked_row_part(row, row->value, false);
     struct decoded_part value;
 
-    (void)deserializer_read(l->deserializer, deserializer_value(row->value, headers, n), a, &value,
-                            NULL);
+    part.header = framing_header(headers, n, FRAMING_VALUE_HEADER);
+    (void)deserializer_read(l->deserializer, part, a, &value, NULL);
     row->value = decoded_part_or(&value, row->value);
-    row->edited = deserializer_text(l->deserializer, deserializer_value(row->edited, NULL, 0), a);
+    row->edited = deserializer_text(l->deserializer, parked_row_part(row, row->edited, false), a);
     return value;
 }
 
@@ -63,7 +74,7 @@ struct bytes parked_row_key(const struct parked_set *l, const struct parked_row 
                             struct arena *a)
 {
     struct value key =
-        value_of_key(deserializer_text(l->deserializer, deserializer_key(row->key, NULL, 0), a));
+        value_of_key(deserializer_text(l->deserializer, parked_row_part(row, row->key, true), a));
     struct buf b = BUF_EMPTY;
 
     if (bytes_is_null(row->key))

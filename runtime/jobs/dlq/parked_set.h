@@ -122,6 +122,9 @@ int parked_set_restrict(struct parked_set *l, const char *selection, struct err 
 
 // Parses the record's headers and returns their number, which is 0 if they cannot be read.
 size_t parked_row_headers(const struct parked_row *row, struct arena *a, struct header **out);
+// Returns `raw`, a key or value of the row, with what a deserializer needs to decode it.
+struct deserializer_part parked_row_part(const struct parked_row *row, struct bytes raw,
+                                         bool is_key);
 // Decodes a schema-encoded value in `row` to JSON, which is what users see and edit. Rows loaded
 // with `whole` are already decoded.
 struct decoded_part parked_set_decode(const struct parked_set *l, struct parked_row *row,

@@ -8,9 +8,12 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/random.h"
+#include "runtime/schema/protobuf/protobuf.h"
 #include "runtime/schema/record_decoder.h"
 
 enum { PASSED_MAX = 8 }; // schema ids remembered as valid within one batch
+
+static const char BY_INDEXES[] = "";
 
 // Validation state for either the keys or the values of the current batch.
 struct side {
@@ -19,6 +22,7 @@ struct side {
     enum subject_strategy strategy;
     struct framing passed[PASSED_MAX];
     size_t n_passed; // how many schema ids were validated; `passed` holds the latest
+    bool by_message; // the last record's subject depended on its message, not only on its id
 };
 
 struct validator {
@@ -26,7 +30,9 @@ struct validator {
     struct catalog *catalog;
     struct registry *own;
     struct decoder *decoder;
-    struct hashmap names; // cache of Avro record names or JSON titles, by schema id
+    // A cache of Avro record names and JSON titles by schema id. A Protobuf id has BY_INDEXES, and
+    // the names of its messages are under the id followed by the message indexes.
+    struct hashmap names;
     struct arena name_texts;
     struct arena tmp; // scratch memory, reset after each record
     const char *topic;
@@ -36,23 +42,19 @@ struct validator {
 
 // --- subjects ---
 
-static int record_name(struct validator *v, int32_t id, const char **out, struct err *e)
+static int parse_schema(struct validator *v, int32_t id, const struct schema **out, struct err *e)
 {
-    struct bytes key = bytes_of(&id, sizeof id);
     struct catalog_entry entry = {0};
-    const struct schema *schema;
-
-    *out = hashmap_get(&v->names, key);
-    if (*out != NULL)
-        return 0;
     int rc = v->catalog->ops->by_id(v->catalog, BYTES_NULL, id, &v->tmp, &entry, e);
     if (rc == LEAT_ENOTFOUND)
         return err_wrap(e, rc, "unknown schema id %d", id);
-    if (rc == 0)
-        rc = schema_parse(&entry.text, SCHEMA_AS_STORED, &v->tmp, &schema, e);
-    if (rc != 0)
-        return rc;
-    if (schema->name == NULL || strlen(schema->name) > SUBJECT_BYTES_MAX)
+    return rc != 0 ? rc : schema_parse(&entry.text, SCHEMA_AS_STORED, &v->tmp, out, e);
+}
+
+static int keep_name(struct validator *v, int32_t id, struct bytes key, const char **name,
+                     struct err *e)
+{
+    if (*name == NULL || strlen(*name) > SUBJECT_BYTES_MAX)
         return err_set(e, LEAT_ESCHEMA,
                        "schema id %d has no name or title from which the topic's strategy could "
                        "derive a subject",
@@ -62,18 +64,61 @@ static int record_name(struct validator *v, int32_t id, const char **out, struct
         hashmap_init(&v->names, random_entropy_u64());
         arena_reset(&v->name_texts);
     }
-    char *name = arena_strdup(&v->name_texts, schema->name);
-    hashmap_put(&v->names, key, name);
-    *out = name;
+    if (*name != BY_INDEXES)
+        *name = arena_strdup(&v->name_texts, *name);
+    hashmap_put(&v->names, key, (void *)*name);
     return 0;
 }
 
-static int subject_of(struct validator *v, const struct side *s, int32_t id, const char **out,
-                      struct err *e)
+static int record_name(struct validator *v, int32_t id, const char **out, struct err *e)
+{
+    struct bytes key = bytes_of(&id, sizeof id);
+    const struct schema *schema;
+
+    *out = hashmap_get(&v->names, key);
+    if (*out != NULL)
+        return 0;
+    int rc = parse_schema(v, id, &schema, e);
+    if (rc != 0)
+        return rc;
+    *out = schema->source.kind == SCHEMA_PROTOBUF ? BY_INDEXES : schema->name;
+    return keep_name(v, id, key, out, e);
+}
+
+static int message_name(struct validator *v, int32_t id, const struct framing *f, const char **out,
+                        struct err *e)
+{
+    struct bytes payload = framing_prefixed_payload(f, true, &v->tmp);
+    uint32_t words[1 + FRAMING_INDEXES_MAX] = {(uint32_t)id};
+    struct message_indexes indexes;
+    const struct schema *schema;
+    int rc = framing_take_indexes(&payload, &indexes, e);
+
+    if (rc != 0)
+        return rc;
+    memcpy(words + 1, indexes.path, indexes.n * sizeof *words);
+
+    struct bytes key = bytes_of(words, (1 + indexes.n) * sizeof *words);
+    *out = hashmap_get(&v->names, key);
+    if (*out != NULL || (rc = parse_schema(v, id, &schema, e)) != 0)
+        return rc;
+
+    const struct pb_message *m = pb_message_at(pb_schema_of(schema)->file, indexes.path, indexes.n);
+    if (m == NULL)
+        return err_set(e, LEAT_EDECODE, "its message indexes name no message of schema id %d", id);
+    *out = m->full_name;
+    return keep_name(v, id, key, out, e);
+}
+
+static int subject_of(struct validator *v, struct side *s, const struct framing *f, int32_t id,
+                      const char **out, struct err *e)
 {
     const char *name = s->name;
     int rc = s->strategy != SUBJECT_OF_TOPIC ? record_name(v, id, &name, e) : 0;
 
+    s->by_message = rc == 0 && name == BY_INDEXES;
+    if (s->by_message)
+        rc = message_name(v, id, f, &name, e);
     if (rc == 0)
         *out = s->strategy == SUBJECT_OF_RECORD ? name
                                                 : arena_printf(&v->tmp, "%s-%s", v->topic, name);
@@ -100,7 +145,7 @@ static int not_registered(struct validator *v, const char *subject, int32_t id, 
                    subject, more);
 }
 
-static int check_registered(struct validator *v, const struct side *s, const struct framing *f,
+static int check_registered(struct validator *v, struct side *s, const struct framing *f,
                             struct err *e)
 {
     const struct catalog_ops *ops = v->catalog->ops;
@@ -114,7 +159,7 @@ static int check_registered(struct validator *v, const struct side *s, const str
         return err_wrap(e, rc, "unknown schema guid %s", guid);
     }
     if (rc == 0)
-        rc = subject_of(v, s, id, &subject, e);
+        rc = subject_of(v, s, f, id, &subject, e);
     if (rc != 0)
         return rc;
     if (ops->has_id != NULL)
@@ -148,7 +193,7 @@ static int check_side(struct validator *v, struct side *s, struct bytes data, st
 
     if (rc == 0 && !has_passed(s, &f)) {
         rc = check_registered(v, s, &f, e);
-        if (rc == 0)
+        if (rc == 0 && !s->by_message)
             s->passed[s->n_passed++ % PASSED_MAX] = f;
     }
     if (rc == 0 && v->decodes)

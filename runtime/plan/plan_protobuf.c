@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/plan/plan_protobuf.h"
+
+#include "runtime/plan/plan_errors.h"
+#include "runtime/schema/protobuf/protobuf.h"
+
+int plan_protobuf_check(struct plan *p, const struct plan_node *n, int which, struct err *e)
+{
+    const struct plan_schema *s = plan_node_schema(n, which);
+    const char *word = plan_node_word(n), *key = which == 1 ? "key_" : "";
+
+    if (s->proto != NULL && (s->written != NULL || s->type != NULL))
+        return plan_reject(p, n->line, e,
+                           "in %s: give `%sschema` for records with a schema id, or `%sproto` for "
+                           "records without one, but not both",
+                           word, key, key);
+    if (s->message != NULL && s->proto == NULL && s->written == NULL)
+        return plan_reject(p, n->line, e,
+                           "in %s: `%smessage` chooses a message of a Protobuf schema: add "
+                           "%sschema = \"SUBJECT\" or %sproto = \"FILE.proto\"",
+                           word, key, key, key);
+    return 0;
+}
+
+static uint64_t field_hash(const struct pb_field *f, struct arena *a)
+{
+    const char *text =
+        arena_printf(a, "%.*s=%u %s", BYTES_FMT(f->name), f->number, pb_type_names[f->type]);
+
+    return bytes_hash(bytes_str(text), 0);
+}
+
+// The hashes of the fields are summed, so that their order in the file does not matter.
+void plan_protobuf_meaning(const struct plan_subject *s, struct arena *a, struct buf *out)
+{
+    const struct pb_schema *pb = pb_schema_of(s->schema);
+    const struct pb_message **todo = arena_alloc(a, pb->n_messages * sizeof *todo);
+    bool *seen = arena_zalloc(a, pb->n_messages * sizeof *seen);
+    struct schema_names used = plan_subject_needed(s);
+    uint64_t sum = 0;
+    size_t n = 0;
+
+    seen[pb->message->id] = true;
+    for (todo[n++] = pb->message; n > 0;) {
+        const struct pb_message *m = todo[--n];
+
+        for (const struct pb_field *f = m->fields; f < m->fields + m->n_fields; f++) {
+            if (!m->map_entry && !schema_names_have(used, f->name))
+                continue;
+            sum += field_hash(f, a);
+            if (f->message != NULL && !seen[f->message->id]) {
+                seen[f->message->id] = true;
+                todo[n++] = f->message;
+            }
+        }
+    }
+    buf_printf(out, " message %s numbers %016llx", pb->message->full_name, (unsigned long long)sum);
+}
+
+bool plan_protobuf_same(const struct plan_schema *a, const struct plan_schema *b)
+{
+    return a->proto != NULL && b->proto != NULL && strcmp(a->proto, b->proto) == 0 &&
+           strcmp(a->subject->schema->name, b->subject->schema->name) == 0;
+}

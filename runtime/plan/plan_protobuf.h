@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Protobuf in a plan: the settings `proto` and `message`, and the field numbers in a fingerprint.
+#ifndef LEAT_PLAN_PLAN_PROTOBUF_H
+#define LEAT_PLAN_PLAN_PROTOBUF_H
+
+#include "runtime/plan/plan_schema_subjects.h"
+
+// Rejects settings for the node's values (0) or keys (1) that contradict each other, such as a
+// `message` without a schema. Call it before the schema is bound.
+int plan_protobuf_check(struct plan *p, const struct plan_node *n, int which,
+                        struct err *e) LEAT_CHECKED;
+
+// Appends how the fields that a source uses are encoded: their numbers and types.
+void plan_protobuf_meaning(const struct plan_subject *s, struct arena *a, struct buf *out);
+
+// Returns whether both schemas are bound to the same message of the same .proto file.
+bool plan_protobuf_same(const struct plan_schema *a, const struct plan_schema *b);
+
+#endif
