@@ -341,8 +341,10 @@ int spool_set_binary_fields(struct spool_stream *l, const char *names, struct ar
     follow_binary_note(&lines, INT64_MAX, &last);
     if (rc != 0 || (note[0] != 0 && bytes_eq_str(last, names)))
         return rc;
-    note = arena_printf(a, "%s%lld %s\n", note, (long long)(note[0] != 0 ? l->end : 1), names);
-    return spool_put_note(l->spool, binary_note(l, a), note, e);
+    int64_t from = note[0] != 0 ? l->end : 1;
+    rc = spool_put_note(l->spool, binary_note(l, a),
+                        arena_printf(a, "%s%lld %s\n", note, (long long)from, names), e);
+    return rc != 0 ? rc : from < l->end;
 }
 
 int spool_delete_older(struct spool_stream *l, int64_t offset, int64_t time_ms, struct err *e)

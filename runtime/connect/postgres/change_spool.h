@@ -55,7 +55,8 @@ int spool_latest(struct spool_stream *l, struct bytes key, struct arena *a, stru
 int spool_newest_row(struct spool_stream *l, struct arena *a, struct bytes *value,
                      struct err *e) LEAT_CHECKED;
 // Sets the value of BINARY_FIELDS_HEADER (record/binary_fields.h) with which spool_read delivers the
-// records that are appended from now on; "" for none. The first call also covers earlier records.
+// records that are appended from now on; "" for none. The first call also covers earlier records,
+// and returns 1 if there are any.
 int spool_set_binary_fields(struct spool_stream *l, const char *names, struct arena *a,
                             struct err *e) LEAT_CHECKED;
 // Appends a tombstone for each key whose newest value is at an offset below `offset`.

@@ -309,7 +309,7 @@ static int settle_table(struct pg_session *v, struct pg_session_table *t, enum p
     if (rc == 0)
         rc = used_columns_check(v, t, e);
     if (rc == 0)
-        rc = binary_columns_note(&t->table, t->table.columns, t->table.n_columns, e);
+        rc = binary_columns_begin(v->receiver->plan, &t->table, e);
     if (rc == 0 && t->child != NULL)
         trace_job(TRACE_WARN, v->receiver->plan->job,
                   "PostgreSQL: tables that inherit from %s, such as %s, are not read; give each "

@@ -190,6 +190,8 @@ int used_columns_check(struct pg_session *v, struct pg_session_table *t,
 // Notes in the spool which of these columns are binary in the table's next records.
 int binary_columns_note(struct pg_table *t, const struct pg_column *columns, int n,
                         struct err *e) LEAT_CHECKED;
+// Does the same for the catalog's columns, and warns if an earlier release has filled the spool.
+int binary_columns_begin(const struct plan *p, struct pg_table *t, struct err *e) LEAT_CHECKED;
 
 // --- replication.c and outbox_polling.c: neither returns 0 ---
 

@@ -8,6 +8,8 @@
 //   table no longer delivers            as they were; `leat inputs resume` continues with nil
 //   neither has                         the job runs, with a warning in the log and in its status
 //
+// A job that also uses the new name of a renamed column is prepared for it, and does not wait.
+//
 // A warning needs certainty, so it considers only the operators that receive the table's own
 // fields. Waiting can be overridden, so it considers every operator downstream, and takes
 // `.name` or `["name"]` in the job's code for a use by one of their Lua functions.
@@ -232,11 +234,41 @@ static int warn(struct pg_session *v, struct pg_session_table *t, struct err *e)
     return rc;
 }
 
+// Returns the new column that is in the place of the stored row's field `name`, or NULL. A renamed
+// column keeps its place.
+static const char *successor(const struct search *s, struct bytes name)
+{
+    const struct pg_table *t = s->table;
+    struct value_iter it;
+    struct value field;
+    struct bytes found;
+
+    value_iter_init(&it, s->among, s->arena);
+    for (int i = 0; i < t->n_columns && value_iter_token(&it, &found, &field, NULL) == 1; i++)
+        if (bytes_eq(found, name) && !has_field(s->among, bytes_str(t->columns[i].name), s->arena))
+            return t->columns[i].name;
+    return NULL;
+}
+
+// Returns whether the job would miss the column `name` if the table did not deliver it.
+static bool uses(struct pg_session *v, const struct pg_table *t, const char *name)
+{
+    struct pg_table empty = {.plan = t->plan};
+    struct search s = search_new(v, &empty);
+    struct bytes field = bytes_str(name);
+    struct value_object only = {1, &field, &VALUE_OF_NULL};
+
+    s.among = &(struct value){.type = VALUE_OBJECT, .object = &only};
+    search_plan(&s);
+    return s.n_missing > 0;
+}
+
 // Fails if a new snapshot would remove a column that the job uses from its rows.
 static int check_lost(struct pg_session *v, struct pg_table *t, struct err *e)
 {
     struct search s = search_new(v, t);
-    const char *names = "", *added = "";
+    const char *names = "";
+    int n = 0;
     struct bytes stored;
     struct value row;
     int rc = spool_newest_row(&t->stream, s.arena, &stored, e);
@@ -245,19 +277,23 @@ static int check_lost(struct pg_session *v, struct pg_table *t, struct err *e)
         return rc < 0 ? rc : 0;
     s.among = &row;
     search_plan(&s);
-    if (s.n_missing == 0)
-        return 0;
-    for (int i = 0; i < s.n_missing; i++)
+    for (int i = 0; i < s.n_missing; i++) {
+        const char *now = successor(&s, s.missing[i]);
+
+        if (now != NULL && uses(v, t, now))
+            continue;
         names =
-            arena_printf(s.arena, "%s%s%.*s", names, i > 0 ? ", " : "", BYTES_FMT(s.missing[i]));
-    for (int i = 0; i < t->n_columns && *added == 0; i++)
-        if (!has_field(&row, bytes_str(t->columns[i].name), s.arena))
-            added = arena_printf(s.arena, " (renamed to %s?)", t->columns[i].name);
+            arena_printf(s.arena, "%s%s%.*s", names, n++ > 0 ? ", " : "", BYTES_FMT(s.missing[i]));
+        if (now != NULL)
+            names = arena_printf(s.arena, "%s (renamed to %s?)", names, now);
+    }
+    if (n == 0)
+        return 0;
     return err_set(e, LEAT_EINVAL,
-                   "%s no longer delivers the column%s %.120s%s, which the job uses. Restore the "
+                   "%s no longer delivers the column%s %.160s, which the job uses. Restore the "
                    "column or change the job; `leat inputs resume %s %s --reason ...` continues "
                    "with nil in its place",
-                   t->name, plural(s.n_missing), names, added, s.plan->job, t->plan->topic);
+                   t->name, plural(n), names, s.plan->job, t->plan->topic);
 }
 
 int used_columns_check(struct pg_session *v, struct pg_session_table *t, struct err *e)

@@ -53,7 +53,7 @@ class Types(unittest.TestCase):
         return [tuple(r.values()) for r in answer.json] if answer.status == 200 else answer.body
 
     def records(self, topic: str) -> Any:
-        return self.server.consume(topic, "--json", "--registry", self.server.registry)
+        return self.server.consume(topic, "--json", "--data", self.server.data)
 
     def expect(self, query: str, *want: tuple[Any, ...]) -> None:
         until(lambda: f"{want}\ninstead of {self.rows(query)}\n{self.server.trace()}",
@@ -80,7 +80,7 @@ class Types(unittest.TestCase):
         self.expect("select * from texts", ("AQ==", "//4=", ["/w==", None]))
         until("all is published", lambda: all(
             len(self.records(topic)) == 4 for topic in ("sealed", "out")))
-        self.assertEqual(self.records("sealed")[2]["value"], {
+        self.assertEqual(self.server.consume("sealed", "--data", self.server.data)[2], {
             "mark": {"base64": "//4="}, "marks": [{"base64": "/w=="}, None],
             "was": {"base64": "AP8Q"}})
         first = self.records("out")[0]
