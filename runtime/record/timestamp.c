@@ -10,6 +10,7 @@
 
 // Below this value, a time in milliseconds can be stored in a double with microsecond precision.
 #define FLOAT_MS_MAX (INT64_C(1) << 43)
+#define FLOAT_NANOS_MS_MAX 1e11          // from here on, 15 digits end at the microseconds
 #define SECONDS_MAX INT64_C(10000000000) // a smaller timestamp may be in seconds, not ms
 enum { NANO_DIGITS = 6 };                // fractional digits beyond the milliseconds
 
@@ -74,6 +75,11 @@ static bool of_token(const struct value *v, struct timestamp *out)
 
         if (t.decoded.type != VALUE_INT)
             return timestamp_of(has_source ? &t.written : &t.decoded, out);
+        // A token stores a JSON number of up to 15 digits as a float, which of_float could round.
+        if (t.written.type == VALUE_FLOAT &&
+            (fabs(t.written.f) < FLOAT_NANOS_MS_MAX || fabs(t.written.f) >= (double)FLOAT_MS_MAX) &&
+            decimal_of_float(t.written.f, &d) == 0)
+            t.written = value_of_decimal(d);
         if (!timestamp_of(&t.written, out))
             out->nanos = 0;
         out->ms = t.decoded.i;

@@ -15,6 +15,7 @@
 #include "runtime/schema/avro/avro.h"
 
 enum { MS_PER_SECOND = 1000, MS_PER_DAY = 86400000, NANOS_PER_SECOND = 1000000000 };
+enum { NANO_DIGITS = 6 }; // of a number of milliseconds, after the point
 enum { DATE_TEXT_BYTES = 10, WIDE_BYTES = 16, DECIMAL_DETAIL_HEAD = 8 };
 // The `kind` of a Decimal's token. Its detail is the precision and the scale, 4 bytes each, and the
 // value's bytes. Job files store this number.
@@ -274,9 +275,14 @@ static bool parse_duration(struct bytes s, struct timestamp *t)
 static bool write_duration(const struct value *v, struct value *f, struct arena *a)
 {
     struct timestamp t = {0};
+    struct value x = *v;
+    struct decimal d;
     struct bytes s;
 
-    if (!(is_string(v, a, &s) ? parse_duration(s, &t) : timestamp_of(v, &t)))
+    // A float counts with the digits that it is printed with, down to nanoseconds.
+    if (x.type == VALUE_FLOAT && decimal_of_float(x.f, &d) == 0)
+        x = value_of_decimal(decimal_round(d, NANO_DIGITS));
+    if (!(is_string(v, a, &s) ? parse_duration(s, &t) : timestamp_of(&x, &t)))
         return false;
 
     __int128 nanos = (__int128)t.ms * NANOS_PER_MS + t.nanos;
