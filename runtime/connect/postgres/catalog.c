@@ -11,10 +11,11 @@
 
 #include <stdlib.h>
 
+#include "runtime/connect/postgres/column_set.h"
 #include "runtime/connect/postgres/outbox_messages.h"
 #include "runtime/connect/postgres/type_conversion.h"
 
-static void add_to_hash(struct pg_session *v, const char **cells, int n)
+void catalog_add_to_hash(struct pg_session *v, const char **cells, int n)
 {
     for (int i = 0; i < n; i++)
         v->catalog = bytes_hash(bytes_str(cells[i]), v->catalog + 1);
@@ -42,7 +43,7 @@ static int add_column(void *arg, const struct bytes *cells, int n, struct err *e
         return err_set(e, LEAT_EAGAIN, "the table is being altered");
     for (int i = 0; i < n; i++)
         texts[i] = cells[i].n > 0 ? (const char *)cells[i].p : "";
-    add_to_hash(l->session, texts, n);
+    catalog_add_to_hash(l->session, texts, n);
     l->table->columns[l->table->n_columns++] =
         (struct pg_column){.name = arena_strdup(&l->session->arena, texts[0]),
                            .type = (uint32_t)strtoul(texts[1], NULL, 10),
@@ -73,9 +74,6 @@ enum table_cell {
     LOGGED,
     IDENTITY,
     N_COLUMNS,
-    ENTRY,
-    FILTERED,
-    PUBLISHED,
     IDENTIFIED,
     GENERATING,
     READABLE,
@@ -86,10 +84,11 @@ enum table_cell {
     TABLE_CELLS
 };
 
-// A subquery for the oids of the table `c` (a pg_class row) and of all its partitions.
+// A subquery for the oids of the table `c` (a pg_class row) and of its partitions, or
+// of its children if they are read.
 #define FAMILY_SQL                                                                                 \
     " (with recursive f(id) as (select c.oid union select inhrelid from f, pg_inherits"            \
-    " where inhparent = id and c.relkind = 'p') table f)"
+    " where inhparent = id and (c.relkind = 'p' or with_children)) table f)"
 
 // A subquery for a partition of table `c` with a generated column in its replica identity.
 #define GENERATING_SQL                                                                             \
@@ -104,10 +103,7 @@ enum table_cell {
 // Selects one table's catalog facts. relfilenode is included to detect a rewrite of the table.
 #define TABLE_SQL                                                                                  \
     "select c.oid, format('%%I.%%I', n.nspname, c.relname), c.relkind, c.relpersistence = 'p',"    \
-    " c.relreplident, c.relnatts, r.oid,"                                                          \
-    " coalesce(to_jsonb(r)->>'prqual', to_jsonb(r)->>'prattrs') is not null,"                      \
-    " exists (select from pg_publication_tables where pubname = p.pubname"                         \
-    " and schemaname = n.nspname and tablename = c.relname),"                                      \
+    " c.relreplident, c.relnatts,"                                                                 \
     " (select bool_and(l.relreplident = 'f' or exists (select from pg_index"                       \
     " where indrelid = l.oid and indimmediate and"                                                 \
     " (indisreplident or indisprimary and l.relreplident = 'd'))) from pg_class l"                 \
@@ -119,29 +115,19 @@ enum table_cell {
     " (select min(inhrelid::regclass::text) from pg_inherits"                                      \
     " where inhparent = c.oid and c.relkind = 'r')"                                                \
     " from pg_class c join pg_namespace n on n.oid = c.relnamespace"                               \
+    " cross join (select %s as with_children) w"                                                   \
     " left join pg_publication p on p.pubname = '%s'"                                              \
-    " left join pg_publication_rel r on r.prpubid = p.oid and r.prrelid = c.oid"                   \
     " where c.oid = coalesce(to_regclass(quote_ident(%s)), to_regclass(%s), to_regclass(%s))"
 
-static int check_table(struct pg_session *v, const char **c, struct err *e)
+static int check_table(const struct pg_table *t, const char **c, struct err *e)
 {
     if ((*c[KIND] != 'r' && *c[KIND] != 'p') || *c[LOGGED] != 't')
         return err_set(e, LEAT_EINVAL,
                        "%s is a view, or a foreign or unlogged table; name an ordinary table",
                        c[NAME]);
-    if (*c[READABLE] != 't')
+    if (*c[READABLE] != 't' && !t->kind->keyed)
         return err_set(e, LEAT_EINVAL, "a permission is missing: grant select on %s to %s", c[NAME],
                        c[USER]);
-    if (*c[FILTERED] == 't')
-        return err_set(e, LEAT_EINVAL,
-                       "publication %s has only some rows or columns of %s; publish the whole "
-                       "table, and filter in the job",
-                       v->plan->slot, c[NAME]);
-    if (*c[PUBLISHED_ANCESTOR] != 0)
-        return err_set(e, LEAT_EINVAL,
-                       "%s is a partition of %s, under whose name publication %s sends its "
-                       "changes; read that table and filter in the job, or drop it from both",
-                       c[NAME], c[PUBLISHED_ANCESTOR], v->plan->slot);
     return 0;
 }
 
@@ -161,24 +147,33 @@ static int read_table(struct pg_session *v, struct pg_session_table *t, struct e
 {
     const char *given = t->table.plan->postgres.table, *name = pg_conn_literal(&v->arena, given);
     const char *parts = pg_conn_literal(&v->arena, quoted_parts(&v->arena, given));
-    const char *sql = arena_printf(&v->arena, TABLE_SQL, publication_name(v), name, parts, name);
+    bool includes = t->table.plan->postgres.children == CHILDREN_INCLUDE;
+    const char *sql = arena_printf(&v->arena, TABLE_SQL, includes ? "true" : "false",
+                                   publication_name(v), name, parts, name);
     const char *c[TABLE_CELLS];
     int rc = pg_conn_row(v->conn, sql, &v->arena, c, TABLE_CELLS, e);
 
     if (rc <= 0)
         return rc < 0 ? rc : err_set(e, LEAT_ENOTFOUND, "the database has no table %s", given);
-    add_to_hash(v, c, TABLE_CELLS);
+    catalog_add_to_hash(v, c, TABLE_CELLS);
     t->table.conn = v->conn;
     t->table.oid = (uint32_t)strtoul(c[OID], NULL, 10);
     t->table.name = c[NAME];
     t->partitioned = *c[KIND] == 'p';
-    t->published = *c[PUBLISHED] == 't';
+    t->table.with_children = includes && !t->partitioned;
+    t->readable = *c[READABLE] == 't';
+    t->published_ancestor = c[PUBLISHED_ANCESTOR];
     t->identified = *c[IDENTIFIED] == 't';
     t->generating = c[GENERATING];
     t->child = *c[CHILD] != 0 ? c[CHILD] : NULL;
-    t->membership = arena_printf(&v->arena, "%s %s %s", c[OID], c[PUBLISHED], c[ENTRY]);
-    rc = check_table(v, c, e);
-    return rc == 0 ? read_columns(v, &t->table, (int)strtol(c[N_COLUMNS], NULL, 10), e) : rc;
+    rc = check_table(&t->table, c, e);
+    if (rc == 0)
+        rc = members_read(v, t, e);
+    if (rc != 0)
+        return rc;
+    t->membership = arena_printf(&v->arena, "%s %c %s", c[OID],
+                                 t->table.members->published ? 't' : 'f', t->table.members->entry);
+    return read_columns(v, &t->table, (int)strtol(c[N_COLUMNS], NULL, 10), e);
 }
 
 // Describes messages as a table that needs nothing from the publication.
@@ -186,8 +181,8 @@ static void describe_messages(struct pg_session *v, struct pg_session_table *t)
 {
     t->table.conn = v->conn;
     t->table.name = arena_printf(&v->arena, "the source %s", t->table.plan->topic);
-    t->published = t->identified = true;
-    t->generating = "";
+    t->identified = t->readable = true;
+    t->generating = t->published_ancestor = "";
     t->membership = "0";
 }
 
@@ -197,11 +192,67 @@ static int check_kind(struct pg_session *v, struct pg_session_table *t, struct e
     struct pg_table table = t->table;
 
     table.arena = &v->arena;
+    table.former_key = buf_bytes(&t->notes[TABLE_SHAPE]);
+    for (size_t i = 0; i < table.former_key.n; i++)
+        if (table.former_key.p[i] == '\n')
+            table.former_key.n = i;
     int rc = table.kind->check(&table, &shape, e);
     t->shape = arena_strdup(&v->arena, buf_cstr(&shape));
-    add_to_hash(v, &t->shape, 1);
+    catalog_add_to_hash(v, &t->shape, 1);
     buf_deinit(&shape);
     return rc;
+}
+
+// Removes the entry from the publication if it makes the application's updates fail. A column list
+// that the job did not ask for stays, since leat would add the table again without it.
+static int withdraw_entry(struct pg_session *v, struct pg_session_table *t, int entry,
+                          struct err *e)
+{
+    struct pg_member *m = &t->table.members[entry];
+    bool identified = t->n_entries == 1 ? t->identified : m->identity == NULL || *m->identity != 0;
+
+    if (!m->published || !v->publication.has_changes ||
+        (m->list != NULL && t->table.plan->postgres.selected.type == VALUE_MISSING) ||
+        (identified && t->generating[0] == 0 && selection_uncovered(t, entry, m->list) == NULL))
+        return 0;
+    int rc = pg_conn_run(v->conn,
+                         arena_printf(&v->arena, "alter publication \"%s\" drop table only %s",
+                                      v->plan->slot, m->name),
+                         e);
+    if (rc == 0) {
+        m->published = m->alterable = false;
+        m->entry = "";
+        m->list = NULL;
+    }
+    return rc == LEAT_ESQL ? 0 : rc; // the ALTER fails if another role owns the publication
+}
+
+static int check_entry(struct pg_session *v, struct pg_session_table *t, int entry, struct err *e)
+{
+    const struct pg_member *m = &t->table.members[entry];
+    const struct pg_member *uncovered = selection_uncovered(t, entry, m->list);
+
+    if (m->has_row_filter || (m->list != NULL && !t->table.kind->keyed))
+        return err_set(e, LEAT_EINVAL,
+                       "publication %s has only some rows or columns of %s; publish %s, and filter "
+                       "in the job",
+                       v->plan->slot, m->name,
+                       t->table.kind->keyed ? "all rows" : "the whole table");
+    if (*t->published_ancestor != 0 && !v->by_partition)
+        return err_set(e, LEAT_EINVAL,
+                       "%s is a partition of %s, under whose name publication %s sends its "
+                       "changes; read that table and filter in the job, or drop it from both",
+                       t->table.name, t->published_ancestor, v->plan->slot);
+    return uncovered != NULL ? selection_reject_list(v, uncovered, m->list, e) : 0;
+}
+
+// Returns the name of the table, or of a child that has no replica identity.
+static const char *unidentified(const struct pg_session_table *t)
+{
+    for (int i = 1; i < t->n_entries; i++)
+        if (t->table.members[i].identity != NULL && *t->table.members[i].identity == 0)
+            return t->table.members[i].name;
+    return t->table.name;
 }
 
 static int check_publishable(struct pg_session *v, struct pg_session_table *t, struct err *e)
@@ -210,13 +261,14 @@ static int check_publishable(struct pg_session *v, struct pg_session_table *t, s
         (!t->identified || t->generating[0] != 0) && (v->n_keyed > 0 || v->publication.has_changes);
     int rc = 0;
 
-    if (breaks_updates && t->published && v->publication.has_changes)
-        rc = pg_conn_run(v->conn,
-                         arena_printf(&v->arena, "alter publication \"%s\" drop table only %s",
-                                      v->plan->slot, t->table.name),
-                         e);
-    if (rc == 0 || rc == LEAT_ESQL) // the ALTER fails if another role owns the publication
+    for (int i = 0; i < t->n_entries && rc == 0; i++)
+        rc = check_entry(v, t, i, e);
+    if (rc == 0 && t->table.kind->keyed)
+        rc = selection_apply(v, t, e);
+    if (rc == 0)
         rc = check_kind(v, t, e);
+    if (rc == 0)
+        rc = selection_plan_entries(v, t, e);
     if (rc == 0 && breaks_updates && t->identified)
         return err_set(e, LEAT_EINVAL,
                        "the replica identity of %s has a generated column, so publication %s would "
@@ -227,7 +279,7 @@ static int check_publishable(struct pg_session *v, struct pg_session_table *t, s
         return err_set(e, LEAT_EINVAL,
                        "%s has no replica identity, so publication %s would make its updates and "
                        "deletions fail; give it a primary key",
-                       t->table.name, v->plan->slot);
+                       unidentified(t), v->plan->slot);
     return rc;
 }
 
@@ -245,9 +297,12 @@ static int read_publication(struct pg_session *v, struct err *e)
                      "select oid, xmin, pubinsert%s%s, pubupdate or pubdelete from pg_publication"
                      " where pubname = '%s'",
                      v->n_keyed > 0 ? " and pubupdate and pubdelete and pubtruncate" : "",
-                     partitioned ? " and pubviaroot" : "", publication_name(v));
+                     v->by_partition ? " and not pubviaroot"
+                     : partitioned   ? " and pubviaroot"
+                                     : "",
+                     publication_name(v));
     int rc = pg_conn_row(v->conn, sql, &v->arena, c, ARRAY_LEN(c), e);
-    add_to_hash(v, c, ARRAY_LEN(c));
+    catalog_add_to_hash(v, c, ARRAY_LEN(c));
     v->publication = (struct pg_session_publication){
         .oid = c[0], .version = c[1], .fits = *c[2] == 't', .has_changes = *c[3] == 't'};
     return rc < 0 ? rc : 0;
@@ -264,7 +319,12 @@ int catalog_read(struct pg_session *v, struct err *e)
         else
             rc = read_table(v, &v->tables[i], e);
     if (rc == 0)
+        rc = members_check_overlaps(v, e);
+    if (rc == 0)
         rc = read_publication(v, e);
+    for (int i = 0; i < v->n_tables; i++)
+        for (int k = 0; k < v->tables[i].n_entries && rc == 0; k++)
+            rc = withdraw_entry(v, &v->tables[i], k, e);
     for (int i = 0; i < v->n_tables && rc == 0; i++)
         rc = check_publishable(v, &v->tables[i], e);
     return rc == LEAT_ESTOPPED ? LEAT_EINVAL : rc; // `leat inputs resume` would not help
@@ -278,40 +338,73 @@ int catalog_recheck(struct pg_session *v, struct err *e)
     arena_init(&now.arena);
     now.tables = arena_zalloc(&now.arena, (size_t)v->n_tables * sizeof *now.tables);
     for (int i = 0; i < v->n_tables; i++)
-        now.tables[i].table = v->tables[i].table;
+        now.tables[i] = v->tables[i]; // the notes are shared, and only read
     int rc = catalog_read(&now, e);
     arena_deinit(&now.arena);
     return rc == 0 && now.catalog != v->catalog ? LEAT_EAGAIN : rc;
 }
 
-static const char *list_tables(struct pg_session *v, bool published_too)
-{
-    const char *list = "";
+// Which entries list_entries returns. Those for ALL and ADDED come with their column lists.
+enum entries { ALL, ADDED, LOCKED, DROPPED };
 
-    for (const struct pg_session_table *t = v->tables; t < v->tables + v->n_tables; t++)
-        if ((published_too || !t->published) && !pg_is_messages(&t->table))
-            list = arena_printf(&v->scratch, "%s%s%s%s", list, list[0] != 0 ? ", " : "",
-                                t->partitioned ? "" : "only ", t->table.name);
-    return list;
+static bool is_repeated(const struct pg_session *v, const struct pg_session_table *t, uint32_t oid)
+{
+    for (const struct pg_session_table *x = v->tables; x < t; x++)
+        for (int i = 0; i < x->n_entries; i++)
+            if (x->table.members[i].oid == oid)
+                return true;
+    return false;
 }
 
-static const char *publishing_sql(struct pg_session *v, const char *added)
+static const char *list_entries(struct pg_session *v, enum entries which)
 {
-    const char *name = v->plan->slot, *all = list_tables(v, true);
-    const char *options =
-        arena_printf(&v->scratch, "(publish = 'insert%s', publish_via_partition_root = true)",
-                     v->n_keyed > 0 ? ", update, delete, truncate" : "");
+    struct buf list = BUF_EMPTY;
+
+    for (const struct pg_session_table *t = v->tables; t < v->tables + v->n_tables; t++)
+        for (int i = 0; i < t->n_entries; i++) {
+            const struct pg_member *m = &t->table.members[i];
+
+            if ((which != ALL && !m->outdated) || (which == DROPPED && *m->entry == 0) ||
+                is_repeated(v, t, m->oid))
+                continue;
+            buf_printf(&list, "%s%s%s", list.n > 0 ? ", " : "", t->partitioned ? "" : "only ",
+                       i == 0 ? t->table.name : m->name);
+            if (m->wanted != NULL && (which == ALL || which == ADDED))
+                buf_printf(&list, " (%s)", column_set_sql(m->wanted, &v->scratch));
+        }
+    const char *text = arena_strdup(&v->scratch, buf_cstr(&list));
+    buf_deinit(&list);
+    return text;
+}
+
+static const char *altering(struct pg_session *v, const char *action, const char *what)
+{
+    return arena_printf(&v->scratch, "alter publication \"%s\" %s %s", v->plan->slot, action, what);
+}
+
+static const char *publishing_sql(struct pg_session *v)
+{
+    const char *all = list_entries(v, ALL), *dropped = list_entries(v, DROPPED);
+    const char *add = altering(v, "add table", list_entries(v, ADDED));
+    const char *options = arena_printf(
+        &v->scratch, "(publish = 'insert%s', publish_via_partition_root = %s)",
+        v->n_keyed > 0 ? ", update, delete, truncate" : "", v->by_partition ? "false" : "true");
+    const char *set_tables = altering(v, "set table", all), *set = altering(v, "set", options);
 
     if (v->publication.oid[0] == 0)
-        return arena_printf(&v->scratch, "create publication \"%s\"%s%s with %s", name,
+        return arena_printf(&v->scratch, "create publication \"%s\"%s%s with %s", v->plan->slot,
                             all[0] != 0 ? " for table " : "", all, options);
     if (all[0] == 0)
-        return arena_printf(&v->scratch, "alter publication \"%s\" set %s", name, options);
+        return set;
+    if (v->publication.fits && dropped[0] != 0)
+        return arena_printf(&v->scratch, "%s; %s", altering(v, "drop table", dropped), add);
     if (v->publication.fits)
-        return arena_printf(&v->scratch, "alter publication \"%s\" add table %s", name, added);
-    return arena_printf(&v->scratch,
-                        "alter publication \"%s\" set table %s; alter publication \"%s\" set %s",
-                        name, all, name, options);
+        return add;
+    // A partitioned table can have a column list only while publish_via_partition_root is set.
+    for (int i = 0; i < v->n_tables; i++)
+        if (v->tables[i].partitioned && v->tables[i].table.members->wanted != NULL)
+            return arena_printf(&v->scratch, "%s; %s", set, set_tables);
+    return arena_printf(&v->scratch, "%s; %s", set_tables, set);
 }
 
 // Raises lock_timeout for one transaction. PostgreSQL cancels an autovacuum only for a session that
@@ -322,12 +415,12 @@ static const char *publishing_sql(struct pg_session *v, const char *added)
 
 int catalog_publish(struct pg_session *v, struct err *e)
 {
-    const char *added = list_tables(v, false);
+    const char *added = list_entries(v, LOCKED);
     struct err why;
 
     if (v->publication.fits && added[0] == 0)
         return 0;
-    const char *sql = publishing_sql(v, added);
+    const char *sql = publishing_sql(v);
     const char *patient = arena_printf(&v->scratch, OUTWAIT_AUTOVACUUM_SQL "%s", sql);
     // Locking the tables waits for open transactions that write to them. Otherwise logical decoding
     // could cache a table as unpublished and skip its changes. That lock makes writers wait, so it

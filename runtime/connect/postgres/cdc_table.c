@@ -1,18 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Change data capture (CDC): a PostgreSQL table as a changelog (from.table). Each record holds a
-// whole row as a JSON object, keyed by the primary key. The local queue (change_spool.h) keeps the
-// newest record of each key.
+// whole row as a JSON object, with the key that cdc_key.c chooses. The local queue
+// (change_spool.h) keeps the newest record of each key.
 //
 //   change                 records
-//   snapshot, insert       the row
-//   update                 the row, unless it is unchanged
+//   insert                 the row
+//   snapshot, update       the row, unless it is unchanged
 //   update of the key      a tombstone for the old key, then the row
 //   delete                 a tombstone
 //   truncate               a tombstone for every key
 //
 // PostgreSQL omits unchanged TOAST values from an update. They are copied from the row's previous
 // record in the local queue, so the table does not need REPLICA IDENTITY FULL.
+//
+// With from = "latest" the first snapshot goes to the baseline, a stream that the job does not read.
+// It supplies TOAST values, and lets a later snapshot find the changes that were missed. A key has
+// a value in at most one of the two streams, and leaves the baseline with its first record.
 //
 // Some statements change rows without appearing in the replication stream: adding a column with a
 // default, changing a type, renaming an enum label, and attaching, detaching or truncating a
@@ -25,37 +29,20 @@
 #include "runtime/connect/postgres/pg_conn.h"
 #include "runtime/connect/postgres/type_conversion.h"
 
-enum {
-    FACT_KEY,
-    FACT_DEFERRABLE,
-    FACT_GENERATED,
-    FACT_NO_IDENTITY,
-    FACT_UNLOGGED,
-    FACT_COLUMNS,
-    FACT_LABELS,
-    FACT_PARTITIONS,
-    FACTS
-};
+enum { FACT_UNLOGGED, FACT_COLUMNS, FACT_LABELS, FACT_PARTITIONS, FACTS };
 
 // Selects the FACT_* values for a table. A column's xmin is included because every ALTER COLUMN
 // changes it, even an ALTER that rewrites the values and keeps the type.
 #define FACTS_SQL                                                                                  \
     "with recursive t as (select %u::oid as id),"                                                  \
-    " pk as (select i.* from pg_index i, t where indrelid = id and indisprimary),"                 \
-    " cols as (select a.*, a.xmin as altered, exists (select from pg_constraint"                   \
-    "   where conrelid = id and contype = 'p' and attnum = any(conkey)) as is_key"                 \
+    " cols as (select a.*, a.xmin as altered"                                                      \
     "  from pg_attribute a, t where attrelid = id and attnum > 0 and not attisdropped),"           \
     " types(id) as (select atttypid from cols"                                                     \
     "  union select greatest(typbasetype, typelem) from pg_type, types where oid = id),"           \
     " family(id) as (select id from t union select inhrelid from family, pg_inherits, pg_class"    \
     "  where inhparent = id and oid = inhrelid and relispartition),"                               \
     " leaves as (select c.* from pg_class c, family where oid = id and relkind <> 'p') "           \
-    "select (select md5(string_agg(format('%%I %%s %%s', attname, atttypid, atttypmod), ','"       \
-    "  order by attnum)) from cols where is_key),"                                                 \
-    " (select 1 from pk where not indimmediate),"                                                  \
-    " (select min(attname::text) from cols where is_key and attgenerated <> ''),"                  \
-    " (select min(oid::regclass::text) from leaves where relreplident not in ('d', 'f') and not"   \
-    "  exists (select from pg_index where indrelid = oid and indisreplident and indisprimary)),"   \
+    "select"                                                                                       \
     " (select min(oid::regclass::text) from leaves where relpersistence <> 'p'),"                  \
     " (select md5(string_agg(attnum || ' ' || altered, ',' order by attnum)) from cols),"          \
     " (select md5(string_agg(enumlabel, ',' order by oid)) from pg_enum, types"                    \
@@ -63,51 +50,32 @@ enum {
     " (select md5(string_agg(relfilenode || ' ' || i.xmin, ',' order by oid))"                     \
     "  from leaves, pg_inherits i where inhrelid = oid)"
 
-// Rejects tables without a usable replica identity: once such a table is published, PostgreSQL
-// rejects every UPDATE and DELETE on it.
-static int check_facts(const char *table, const char *const *facts, struct err *e)
-{
-    if (*facts[FACT_KEY] == 0)
-        return err_set(e, LEAT_EINVAL,
-                       "table %s has no primary key, so a change would not identify its row. Add "
-                       "one: ALTER TABLE %s ADD PRIMARY KEY (...)",
-                       table, table);
-    if (*facts[FACT_DEFERRABLE] != 0)
-        return err_set(e, LEAT_EINVAL,
-                       "the primary key of %s is DEFERRABLE, so two rows can have the same key "
-                       "during a transaction. Replace it with one that is not",
-                       table);
-    if (*facts[FACT_GENERATED] != 0)
-        return err_set(e, LEAT_EINVAL,
-                       "the primary key of %s has the generated column %s, which replication does "
-                       "not send. Choose a key without it",
-                       table, facts[FACT_GENERATED]);
-    if (*facts[FACT_NO_IDENTITY] != 0)
-        return err_set(e, LEAT_EINVAL,
-                       "changes of %s do not carry its primary key. Run: ALTER TABLE %s REPLICA "
-                       "IDENTITY DEFAULT",
-                       table, facts[FACT_NO_IDENTITY]);
-    if (*facts[FACT_UNLOGGED] != 0)
-        return err_set(e, LEAT_EINVAL,
-                       "changes of %s are not written to the WAL. Run: ALTER TABLE %s SET LOGGED",
-                       table, facts[FACT_UNLOGGED]);
-    return 0;
-}
-
 static int captured_check(const struct pg_table *t, struct buf *shape, struct err *e)
 {
     const char *facts[FACTS];
-    int rc =
-        pg_conn_row(t->conn, arena_printf(t->arena, FACTS_SQL, t->oid), t->arena, facts, FACTS, e);
+    int rc = cdc_key_choose(t, shape, e);
 
+    if (rc != 0)
+        return rc;
+    rc = pg_conn_row(t->conn, arena_printf(t->arena, FACTS_SQL, t->oid), t->arena, facts, FACTS, e);
     if (rc <= 0)
         return rc < 0 ? rc : err_set(e, LEAT_EPROTO, "the catalog has no entry for %s", t->name);
-    buf_printf(shape, "%s\n%s %s %s", facts[FACT_KEY], facts[FACT_COLUMNS], facts[FACT_LABELS],
-               facts[FACT_PARTITIONS]);
+    buf_printf(shape, "%s %s %s", facts[FACT_COLUMNS], facts[FACT_LABELS], facts[FACT_PARTITIONS]);
     for (int i = 0; i < t->n_columns; i++) // another lc_monetary changes every amount
         if (pg_type_is_money(t->columns[i].type))
             buf_printf(shape, " money %d", pg_conn_money_scale(t->conn));
-    return check_facts(t->name, facts, e);
+    for (int i = 0; i < t->n_columns && t->selected != NULL; i++)
+        buf_printf(shape, " %s", pg_conn_identifier(t->arena, t->columns[i].name));
+    for (int i = 1; i < t->n_members && t->with_children; i++)
+        buf_printf(shape, " %u:%d%s", t->members[i].oid, t->members[i].published,
+                   t->members[i].entry);
+    if (t->plan->postgres.changes_only)
+        buf_append_str(shape, CDC_SHAPE_LATEST);
+    if (*facts[FACT_UNLOGGED] != 0)
+        return err_set(e, LEAT_EINVAL,
+                       "changes of %s are not written to the WAL. Run: ALTER TABLE %s SET LOGGED",
+                       t->name, facts[FACT_UNLOGGED]);
+    return 0;
 }
 
 // --- rows ---
@@ -147,7 +115,7 @@ static void add_column(const struct pg_table *t, int i, struct bytes cell, struc
     pg_value(t->columns[i].type, cell, pg_conn_money_scale(t->conn), t->arena, &o->values[o->n++]);
 }
 
-// Builds the record key from the primary key: plain text for one column, and a JSON object for
+// Builds the record key from the key columns: plain text for one column, and a JSON object for
 // several, since the job's table may order them differently. PostgreSQL sends an unchanged TOASTed
 // key column only in `old`.
 static int key_of(const struct pg_table *t, const struct pg_row *row, const struct pg_row *old,
@@ -203,39 +171,171 @@ static int value_of(const struct pg_table *t, const struct pg_row *row, struct b
     return write_json(t, &(struct value){.type = VALUE_OBJECT, .object = &o}, value, e);
 }
 
-static int find_before(struct pg_table *t, const struct pg_row *old, struct row_record *before,
-                       struct err *e)
+// The stored version of a row.
+struct stored {
+    struct bytes key;
+    struct spool_row row;
+    bool in_baseline;
+};
+
+// Looks up s->key. Returns 1 if the table has such a row.
+static int find_stored(struct pg_table *t, struct stored *s, struct err *e)
 {
-    int rc = key_of(t, old, old, &before->key, e);
+    int rc = spool_latest(&t->stream, s->key, t->arena, &s->row, e);
+
+    if (rc != 0 || t->baseline == NULL)
+        return rc;
+    rc = spool_latest(t->baseline, s->key, t->arena, &s->row, e);
+    s->in_baseline = rc == 1;
+    return rc;
+}
+
+// Appends a record to the stream `to` in place of the row's stored version, if there is one.
+static int replace(struct pg_table *t, const struct stored *s, struct spool_stream *to,
+                   int64_t time_ms, struct bytes value, struct err *e)
+{
+    int rc = s->in_baseline ? spool_remove(t->baseline, s->row.offset, e) : 0;
+    struct row_record r = {.key = s->key, .value = value};
+
+    return rc == 0 ? spool_append(to, time_ms, &r, BYTES_NULL, e) : rc;
+}
+
+// --- snapshots ---
+
+// Returns whether two versions of a row are equal in the columns that both have.
+static bool agree(struct bytes was, struct bytes now, struct arena *a)
+{
+    struct value row, x, y;
+    struct value_iter it;
+    struct bytes name;
+    struct buf json_x = BUF_EMPTY, json_y = BUF_EMPTY;
+    bool same = value_decode(FORMAT_JSON, was, a, &row, NULL) == 0;
+
+    if (same)
+        value_iter_init(&it, &row, a);
+    while (same && value_iter_token(&it, &name, &x, NULL) == 1) {
+        buf_clear(&json_x);
+        buf_clear(&json_y);
+        same = !find_column(now, name, a, &y) || (value_write_json(&x, &json_x, NULL) == 0 &&
+                                                  value_write_json(&y, &json_y, NULL) == 0 &&
+                                                  bytes_eq(buf_bytes(&json_x), buf_bytes(&json_y)));
+    }
+    buf_deinit(&json_x);
+    buf_deinit(&json_y);
+    return same;
+}
+
+// Marks a stored row as present in the snapshot. PostgreSQL does not keep keys unique across a
+// table and its children, so that is checked here.
+static int mark_present(struct pg_table *t, const struct stored *s, struct err *e)
+{
+    int64_t first = s->in_baseline ? t->snapshot.baseline_first : t->snapshot.first;
+    struct spool_stream *l = s->in_baseline ? t->baseline : &t->stream;
+    int rc = s->row.offset < first ? spool_keep(l, s->row.offset, e) : 0;
+
+    if (rc == 0 && t->with_children)
+        return err_set(e, LEAT_EINVAL,
+                       "%s and its children have two rows with the key %.*s; remove one, or give "
+                       "each table a source of its own",
+                       t->name, BYTES_FMT(s->key));
+    return rc < 0 ? rc : 0;
+}
+
+static int take_read(struct pg_table *t, const struct pg_change *c, struct err *e)
+{
+    bool hides = t->plan->postgres.changes_only;
+    struct stored s = {0};
+    struct bytes value;
+    int rc = key_of(t, &c->row, &c->row, &s.key, e);
 
     if (rc == 0)
-        rc = spool_latest(&t->stream, before->key, t->arena, &before->value, e);
+        rc = value_of(t, &c->row, BYTES_NULL, &value, e);
+    if (rc == 0 && (!t->snapshot.is_first || t->with_children))
+        rc = find_stored(t, &s, e);
     if (rc == 0)
-        return inconsistent(t, e);
-    return rc < 0 ? rc : 0;
+        return replace(t, &s, hides && t->snapshot.is_first ? t->baseline : &t->stream, c->time_ms,
+                       value, e);
+    if (rc == 1)
+        rc = mark_present(t, &s, e);
+    if (rc != 0)
+        return rc;
+    if (bytes_eq(s.row.value, value) && (s.in_baseline ? hides : !t->snapshot.repeats))
+        return 0;
+    // A new or dropped column is no change of a row that has yielded no record.
+    hides = hides && s.in_baseline && agree(s.row.value, value, t->arena);
+    return replace(t, &s, hides ? t->baseline : &t->stream, c->time_ms, value, e);
+}
+
+static int delete_older(struct pg_table *t, const struct pg_snapshot *ends, int64_t time_ms,
+                        struct err *e)
+{
+    int rc = spool_delete_older(&t->stream, ends->first, &t->stream, time_ms, e);
+
+    if (rc == 0 && t->baseline != NULL)
+        rc = spool_delete_older(t->baseline, ends->baseline_first, &t->stream, time_ms, e);
+    return rc;
+}
+
+static struct pg_snapshot ends_of(const struct pg_table *t)
+{
+    return (struct pg_snapshot){.first = t->stream.end,
+                                .baseline_first = t->baseline != NULL ? t->baseline->end : 0};
+}
+
+void cdc_snapshot_begin(struct pg_table *t, bool is_first, bool repeats)
+{
+    t->snapshot = ends_of(t);
+    t->snapshot.is_first = is_first;
+    t->snapshot.repeats = repeats;
+}
+
+int cdc_snapshot_end(struct pg_table *t, int64_t time_ms, struct err *e)
+{
+    return delete_older(t, &t->snapshot, time_ms, e);
+}
+
+// --- changes ---
+
+// Returns LEAT_EAGAIN unless the table has a row with s->key exactly if one is `expected`.
+static int expect_stored(struct pg_table *t, struct stored *s, bool expected, struct err *e)
+{
+    int rc = find_stored(t, s, e);
+
+    return rc < 0 ? rc : (rc == 1) == expected ? 0 : inconsistent(t, e);
 }
 
 static int captured_take(struct pg_table *t, const struct pg_change *c, struct err *e)
 {
     const struct pg_row *old = c->old.cells != NULL ? &c->old : &c->row;
     bool existed = c->kind == PG_UPDATE || c->kind == PG_DELETE, exists = c->kind != PG_DELETE;
-    struct row_record before = {0}, after = {0};
-    int rc = 0;
+    struct stored before = {0}, after = {0};
+    struct bytes value = BYTES_NULL;
 
-    if (c->kind == PG_TRUNCATE)
-        return spool_delete_older(&t->stream, t->stream.end, c->time_ms, e);
-    if (existed)
-        rc = find_before(t, old, &before, e);
+    if (c->kind == PG_READ)
+        return take_read(t, c, e);
+    if (c->kind == PG_TRUNCATE) {
+        struct pg_snapshot ends = ends_of(t);
+
+        return delete_older(t, &ends, c->time_ms, e);
+    }
+    int rc = existed ? key_of(t, old, old, &before.key, e) : 0;
+    if (rc == 0 && existed)
+        rc = expect_stored(t, &before, true, e);
     if (rc == 0 && exists)
         rc = key_of(t, &c->row, old, &after.key, e);
     if (rc == 0 && exists)
-        rc = value_of(t, &c->row, before.value, &after.value, e);
-    if (rc == 0 && existed && !(exists && bytes_eq(before.key, after.key)))
-        rc = spool_append(&t->stream, c->time_ms, &(struct row_record){.key = before.key},
-                          BYTES_NULL, e);
-    if (rc == 0 && exists && !bytes_eq(before.value, after.value))
-        rc = spool_append(&t->stream, c->time_ms, &after, BYTES_NULL, e);
-    return rc;
+        rc = value_of(t, &c->row, before.row.value, &value, e);
+    if (rc != 0)
+        return rc;
+    if (existed && exists && bytes_eq(before.key, after.key))
+        return bytes_eq(before.row.value, value)
+                   ? 0
+                   : replace(t, &before, &t->stream, c->time_ms, value, e);
+    if (existed)
+        rc = replace(t, &before, &t->stream, c->time_ms, BYTES_NULL, e);
+    if (rc == 0 && exists && t->with_children) // another member may have the key
+        rc = expect_stored(t, &after, false, e);
+    return rc == 0 && exists ? replace(t, &after, &t->stream, c->time_ms, value, e) : rc;
 }
 
 const struct pg_table_kind pg_captured_kind = {

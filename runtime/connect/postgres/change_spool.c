@@ -7,6 +7,8 @@
 //   lanes     one row per stream (source): its id, its end, and how far it is trimmed
 //   records   `at` is the stream's number in the upper 16 bits and the offset in the lower 48
 //
+// Within a transaction, a row of `records` with the negated `at` marks a record for spool_keep.
+//
 // Records and their PostgreSQL position are written in one SQLite transaction, so a crash leaves
 // both or neither. The transaction may be larger than memory, since SQLite spills it to its WAL.
 //
@@ -65,19 +67,23 @@ enum statement {
     FORGET,
     TRIM,
     COMPACT,
+    KEEP,
+    REMOVE_UNKEPT,
+    REWRITE,
     STATEMENTS
 };
 
 #define IN_RANGE " WHERE at >= ?1 AND at < ?2"
+#define UNKEPT " AND NOT EXISTS (SELECT 1 FROM records k WHERE k.at = -r.at)"
 #define SAME_KEY " FROM records o WHERE o.keyed_lane = r.keyed_lane AND o.key = r.key"
 
 static const char *const texts[STATEMENTS] = {
     [NOTE] = "SELECT text FROM notes WHERE name = ?1",
     [STREAM] = "SELECT number, id, next, trimmed, bytes FROM lanes WHERE name = ?1",
-    [LATEST] = "SELECT value FROM records WHERE keyed_lane = ?1 AND key = ?2 ORDER BY at DESC",
+    [LATEST] = "SELECT value, at FROM records WHERE keyed_lane = ?1 AND key = ?2 ORDER BY at DESC",
     [NEWEST_ROW] = "SELECT value FROM records r" IN_RANGE " AND value IS NOT NULL"
                    " AND NOT EXISTS (SELECT 1" SAME_KEY " AND o.at > r.at) ORDER BY at DESC",
-    [LIVE_KEYS] = "SELECT key FROM records r" IN_RANGE " AND value IS NOT NULL"
+    [LIVE_KEYS] = "SELECT key FROM records r" IN_RANGE " AND value IS NOT NULL" UNKEPT
                   " AND NOT EXISTS (SELECT 1" SAME_KEY " AND o.at > r.at) ORDER BY at",
     [FUTURE] = "SELECT key, value FROM records r" IN_RANGE " AND time > ?3"
                " AND NOT EXISTS (SELECT 1" SAME_KEY " AND o.at > r.at) ORDER BY at",
@@ -93,6 +99,9 @@ static const char *const texts[STATEMENTS] = {
     [TRIM] = "DELETE FROM records" IN_RANGE,
     [COMPACT] = "DELETE FROM records WHERE at IN (SELECT (SELECT max(o.at)" SAME_KEY
                 " AND o.at < r.at) FROM records r" IN_RANGE ")",
+    [KEEP] = "INSERT OR IGNORE INTO records (at) VALUES (-?1)",
+    [REMOVE_UNKEPT] = "DELETE FROM records AS r" IN_RANGE UNKEPT,
+    [REWRITE] = "UPDATE records SET value = ?2 WHERE at = ?1",
 };
 
 struct spool {
@@ -285,7 +294,7 @@ int spool_append(struct spool_stream *l, int64_t time_ms, const struct row_recor
     return change(l->spool, s, e);
 }
 
-int spool_latest(struct spool_stream *l, struct bytes key, struct arena *a, struct bytes *value,
+int spool_latest(struct spool_stream *l, struct bytes key, struct arena *a, struct spool_row *out,
                  struct err *e)
 {
     struct db_stmt *s = l->spool->stmts[LATEST];
@@ -297,7 +306,8 @@ int spool_latest(struct spool_stream *l, struct bytes key, struct arena *a, stru
     if (rc == 1 && db_column_type(s, 0) == DB_NULL)
         rc = 0;
     if (rc == 1)
-        *value = arena_copy(a, db_column_blob(s, 0));
+        *out =
+            (struct spool_row){db_column_int(s, 1) - at(l, 0), arena_copy(a, db_column_blob(s, 0))};
     db_reset(s);
     return rc;
 }
@@ -347,17 +357,34 @@ int spool_set_binary_fields(struct spool_stream *l, const char *names, struct ar
     return rc != 0 ? rc : from < l->end;
 }
 
-int spool_delete_older(struct spool_stream *l, int64_t offset, int64_t time_ms, struct err *e)
+int spool_keep(struct spool_stream *l, int64_t offset, struct err *e)
 {
-    struct db_stmt *s = ranged(l, LIVE_KEYS, 1, offset);
+    db_bind_int(l->spool->stmts[KEEP], 1, at(l, offset));
+    int rc = change(l->spool, l->spool->stmts[KEEP], e);
+    return rc != 0 ? rc : db_changes(l->spool->db) > 0;
+}
+
+int spool_delete_older(struct spool_stream *l, int64_t offset, struct spool_stream *to,
+                       int64_t time_ms, struct err *e)
+{
+    struct db_stmt *s = ranged(l, LIVE_KEYS, 1, offset), *unmark = l->spool->stmts[TRIM];
     int rc = begin(l->spool, e);
 
     ASSERT(l->keyed && offset <= l->end);
     while (rc == 0 && (rc = db_next(s, e)) == 1)
-        rc = spool_append(l, time_ms, &(struct row_record){.key = db_column_blob(s, 0)}, BYTES_NULL,
-                          e);
+        rc = spool_append(to, time_ms, &(struct row_record){.key = db_column_blob(s, 0)},
+                          BYTES_NULL, e);
     db_reset(s);
-    return rc;
+    if (rc == 0 && to != l)
+        rc = change(l->spool, ranged(l, REMOVE_UNKEPT, 1, offset), e);
+    db_bind_int(unmark, 1, -at(l, l->end));
+    db_bind_int(unmark, 2, -at(l, 0));
+    return rc == 0 ? change(l->spool, unmark, e) : rc;
+}
+
+int spool_remove(struct spool_stream *l, int64_t offset, struct err *e)
+{
+    return change(l->spool, ranged(l, TRIM, offset, offset + 1), e);
 }
 
 int spool_redate(struct spool_stream *l, int64_t time_ms, struct err *e)
@@ -375,6 +402,65 @@ int spool_redate(struct spool_stream *l, int64_t time_ms, struct err *e)
     }
     db_reset(future);
     return rc == 0 ? change(l->spool, redate, e) : rc;
+}
+
+// --- erasing ---
+
+int spool_rewrite(struct spool_stream *l, spool_rewrite_cb *rewrite, void *arg, struct err *e)
+{
+    struct db_stmt *put = l->spool->stmts[REWRITE];
+    struct arena a;
+    int rc = 0;
+
+    arena_init(&a);
+    for (int64_t offset = 1; rc == 0; offset++) {
+        struct db_stmt *s = ranged(l, READ, offset, l->end);
+
+        rc = db_next(s, e);
+        if (rc != 1)
+            break;
+        offset = db_column_int(s, 0) - at(l, 0);
+        bool is_tombstone = db_column_type(s, 4) == DB_NULL;
+        arena_reset(&a);
+        struct bytes value = arena_copy(&a, db_column_blob(s, 4));
+        db_reset(s);
+        rc = is_tombstone ? 0 : rewrite(arg, &value, &a, e);
+        if (rc != 0 || is_tombstone)
+            continue;
+        db_bind_int(put, 1, at(l, offset));
+        db_bind_blob(put, 2, value);
+        rc = change(l->spool, put, e);
+    }
+    arena_deinit(&a);
+    return rc;
+}
+
+// With secure_delete, SQLite zeroes a page when it is freed. So all records are moved out and back,
+// and the pages that were free already are filled and freed again. VACUUM would do the same, but
+// with a copy of the whole file in memory.
+int spool_scrub(struct spool *s, struct err *e)
+{
+    int rc = begin(s, e);
+
+    if (rc == 0)
+        rc = db_exec(s->db,
+                     "PRAGMA secure_delete = ON; CREATE TABLE moved AS SELECT * FROM records;"
+                     "DELETE FROM records; INSERT INTO records SELECT * FROM moved;"
+                     "DELETE FROM moved",
+                     e);
+    for (int64_t n_free = 1; rc == 0 && n_free > 0;) {
+        rc = db_exec(s->db, "INSERT INTO moved (value) VALUES (zeroblob(262144))", e);
+        if (rc == 0)
+            rc = db_query_int(s->db, "PRAGMA freelist_count", &n_free, e);
+    }
+    if (rc == 0)
+        rc = db_exec(s->db, "DROP TABLE moved; PRAGMA secure_delete = OFF", e);
+    return rc != 0 ? err_wrap(e, rc, SPOOL_FILE) : 0;
+}
+
+int spool_empty_wal(struct spool *s, struct err *e)
+{
+    return db_empty_wal(s->db, e);
 }
 
 // --- what the job has committed ---

@@ -27,6 +27,11 @@ struct spool_stream {
     struct spool_stream *next; // next stream of the same spool
 };
 
+struct spool_row {
+    int64_t offset;
+    struct bytes value;
+};
+
 // Opens the spool; a writer creates the file if needed. Only one thread at a time may use it.
 int spool_open(struct spool **out, const char *path, bool writer, struct err *e) LEAT_CHECKED;
 // Closes the spool and discards uncommitted writes. After an error, no other function may be
@@ -48,8 +53,8 @@ int spool_put_note(struct spool *s, const char *name, const char *text, struct e
 // as an SQL literal, for deleting the row later, or BYTES_NULL.
 int spool_append(struct spool_stream *l, int64_t time_ms, const struct row_record *r,
                  struct bytes handle, struct err *e) LEAT_CHECKED;
-// Copies a key's newest value to the arena and returns 1. Returns 0 if the key has no value.
-int spool_latest(struct spool_stream *l, struct bytes key, struct arena *a, struct bytes *value,
+// Copies a key's newest record to the arena and returns 1. Returns 0 if the key has no value.
+int spool_latest(struct spool_stream *l, struct bytes key, struct arena *a, struct spool_row *out,
                  struct err *e) LEAT_CHECKED;
 // Copies the newest value that no later record has replaced, like spool_latest.
 int spool_newest_row(struct spool_stream *l, struct arena *a, struct bytes *value,
@@ -59,12 +64,28 @@ int spool_newest_row(struct spool_stream *l, struct arena *a, struct bytes *valu
 // and returns 1 if there are any.
 int spool_set_binary_fields(struct spool_stream *l, const char *names, struct arena *a,
                             struct err *e) LEAT_CHECKED;
-// Appends a tombstone for each key whose newest value is at an offset below `offset`.
-int spool_delete_older(struct spool_stream *l, int64_t offset, int64_t time_ms,
-                       struct err *e) LEAT_CHECKED;
+// Exempts a record from the stream's next spool_delete_older, which must precede the next commit.
+// Returns 1, or 0 if the record is exempt already.
+int spool_keep(struct spool_stream *l, int64_t offset, struct err *e) LEAT_CHECKED;
+// Appends a tombstone to `to` for each key of `l` whose newest value is at an offset below `offset`.
+// If `to` is another stream, those records are removed from `l`.
+int spool_delete_older(struct spool_stream *l, int64_t offset, struct spool_stream *to,
+                       int64_t time_ms, struct err *e) LEAT_CHECKED;
+// Removes a record from a stream that no job reads.
+int spool_remove(struct spool_stream *l, int64_t offset, struct err *e) LEAT_CHECKED;
 // Lowers later timestamps to `time_ms`. A keyed stream also gets those records again that are the
 // newest of their keys, since the job may have parked them.
 int spool_redate(struct spool_stream *l, int64_t time_ms, struct err *e) LEAT_CHECKED;
+
+// Replaces *value, with memory from the arena.
+typedef int spool_rewrite_cb(void *arg, struct bytes *value, struct arena *a, struct err *e);
+// Replaces every value of the stream in place.
+int spool_rewrite(struct spool_stream *l, spool_rewrite_cb *rewrite, void *arg,
+                  struct err *e) LEAT_CHECKED;
+// Overwrites what deleted and replaced records have left in the file's pages. After the commit, the
+// WAL still has those bytes until spool_empty_wal, which returns LEAT_EBUSY while a reader needs it.
+int spool_scrub(struct spool *s, struct err *e) LEAT_CHECKED;
+int spool_empty_wal(struct spool *s, struct err *e) LEAT_CHECKED;
 
 // Appends the outbox primary keys of offsets [from, to) to `out`, as a comma-separated SQL list.
 int spool_handles(struct spool_stream *l, int64_t from, int64_t to, struct buf *out,

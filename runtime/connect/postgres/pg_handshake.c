@@ -310,10 +310,10 @@ static int settle_table(struct pg_session *v, struct pg_session_table *t, enum p
         rc = used_columns_check(v, t, e);
     if (rc == 0)
         rc = binary_columns_begin(v->receiver->plan, &t->table, e);
-    if (rc == 0 && t->child != NULL)
+    if (rc == 0 && t->child != NULL && t->table.plan->postgres.children == CHILDREN_WARN)
         trace_job(TRACE_WARN, v->receiver->plan->job,
-                  "PostgreSQL: tables that inherit from %s, such as %s, are not read; give each "
-                  "a source of its own, or use declarative partitioning",
+                  "PostgreSQL: tables that inherit from %s, such as %s, are not read; set "
+                  "children = \"include\" to read them, or children = \"ignore\"",
                   t->table.name, t->child);
     if (rc == 0)
         rc = check_handles(v, t, verdict < PG_OTHER_DATABASE || verdict > PG_WENT_BACK, e);
@@ -323,12 +323,29 @@ static int settle_table(struct pg_session *v, struct pg_session_table *t, enum p
         return mark_unread(v, t, e);
     const char *why = discontinuity(v, t);
     if (why == NULL)
-        return 0;
+        rc = outbox_children_gap(v, t, &why, e);
+    if (why == NULL)
+        return rc;
     why = arena_printf(&v->scratch, "%s %s", t->table.name, why);
     if (!v->resumed && !t->table.kind->keyed)
         return pg_session_stop(v, t, why, e);
     trace_job(TRACE_WARN, v->receiver->plan->job, "PostgreSQL: %s; it is read again", why);
     return mark_unread(v, t, e);
+}
+
+// After a restore the job may have published changes that the spool does not know, so a row that
+// equals the stored one can still differ from the last record of its key.
+static int note_repeats(struct pg_session *v, const struct pg_facts *f, struct err *e)
+{
+    const char *restored;
+    int rc = spool_note(v->spool, PG_NOTE_RESTORED, &v->scratch, &restored, e);
+    bool behind = restored[0] != 0 || access(restored_mark(v), F_OK) == 0 ||
+                  (f->slot.exists && v->lsn != 0 && f->slot.confirmed > v->lsn);
+
+    for (int i = 0; i < v->n_tables && behind && !fail_switch("pg_trust_restored"); i++)
+        if (v->tables[i].table.kind->keyed)
+            pg_session_set_note(&v->tables[i].notes[TABLE_REPEATS], "yes");
+    return rc;
 }
 
 // --- continuing ---
@@ -373,11 +390,32 @@ static int create_slot(struct pg_session *v, bool exists, struct err *e)
     return failpoint("pg_slot_made");
 }
 
+// Adjusts a table to the publication as catalog_publish has left it.
+static int settle_published(struct pg_session *v, struct pg_session_table *t, uint64_t server_lsn,
+                            struct err *e)
+{
+    const char *gap = NULL;
+    int rc = outbox_children_gap(v, t, &gap, e);
+
+    if (rc != 0 || gap != NULL) // a child has got rows since settle_table, which reports that
+        return rc != 0 ? rc : LEAT_EAGAIN;
+    outbox_children_store(v, t, server_lsn);
+    if (t->table.kind->keyed && (!note_equals(&t->notes[TABLE_MEMBERSHIP], t->membership) ||
+                                 !note_equals(&t->notes[TABLE_SHAPE], t->shape)))
+        buf_clear(&t->notes[TABLE_READ]);
+    selection_report(v, t);
+    return 0;
+}
+
 // Creates the publication and then the slot. Decoding fails on changes older than the publication.
 static int prepare_stream(struct pg_session *v, const struct pg_facts *f, struct err *e)
 {
     ASSERT(pg_session_is_confirmed(v));
     int rc = catalog_publish(v, e);
+    if (rc == 0)
+        rc = selection_store(v, true, e);
+    for (int i = 0; i < v->n_tables && rc == 0; i++)
+        rc = settle_published(v, &v->tables[i], f->server.lsn, e);
     if (rc == 0 && v->lsn == 0)
         rc = create_slot(v, f->slot.exists, e);
     if (rc != 0)
@@ -402,10 +440,14 @@ int pg_handshake(struct pg_session *v, struct err *e)
         rc = may_start_over(v, verdict, verdict_message(verdict, &f, &v->scratch), e);
     for (int i = 0; i < v->n_tables && rc == 0; i++)
         rc = settle_table(v, &v->tables[i], verdict, e);
+    if (rc == 0 && verdict != PG_CONTINUE)
+        rc = note_repeats(v, &f, e);
     if (verdict != PG_CONTINUE) {
         v->lsn = 0;
         buf_clear(&v->notes[NOTE_REDATED]);
     }
+    for (int i = 0; i < v->n_tables && v->plan->polls; i++)
+        outbox_children_store(v, &v->tables[i], 0);
     if (rc == 0 && v->receiver->gate != NULL)
         rc = spool_put_note(v->spool, PG_NOTE_RESTORED, "", e);
     if (rc == 0)

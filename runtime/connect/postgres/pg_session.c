@@ -26,8 +26,8 @@ enum {
 static const char *const session_note_names[PG_SESSION_NOTES] = {
     "database",    "slot",    "timeline", "lsn",   "time",   "went back",
     "publication", "options", "sources",  "stuck", "redated"};
-static const char *const table_note_names[TABLE_NOTES] = {"read", "tie", "shape", "handles",
-                                                          "stuck"};
+static const char *const table_note_names[TABLE_NOTES] = {
+    "read", "tie", "shape", "handles", "stuck", "columns", "children", "repeats"};
 
 // --- notes and commits ---
 
@@ -199,7 +199,8 @@ static int take_row(void *arg, const struct bytes *cells, int n, struct err *e)
 
 static const char *target(struct pg_session *v, const struct pg_session_table *t)
 {
-    return arena_printf(&v->scratch, "%s%s", t->partitioned ? "" : "only ", t->table.name);
+    return arena_printf(&v->scratch, "%s%s",
+                        t->partitioned || t->table.with_children ? "" : "only ", t->table.name);
 }
 
 int pg_session_read(struct pg_session *v, struct pg_session_table *t, struct pg_connection *conn,
@@ -377,6 +378,17 @@ static int await_room(struct pg_session *v, struct err *e)
 
 // --- lifecycle ---
 
+// A table keeps its baseline until a snapshot without from = "latest" has published the rows.
+static int open_baseline(struct pg_session *v, struct pg_session_table *t, struct err *e)
+{
+    if (!t->table.plan->postgres.changes_only &&
+        strstr(buf_cstr(&t->notes[TABLE_SHAPE]), CDC_SHAPE_LATEST) == NULL)
+        return 0;
+    t->table.baseline = arena_alloc(&v->arena, sizeof *t->table.baseline);
+    return spool_stream(v->spool, arena_printf(&v->scratch, "baseline %s", t->table.plan->topic),
+                        true, t->table.baseline, e);
+}
+
 static int open_spool(struct pg_session *v, struct err *e)
 {
     int rc = spool_open(&v->spool, v->receiver->path, true, e);
@@ -400,7 +412,11 @@ static int open_spool(struct pg_session *v, struct err *e)
         t->first_end = t->table.stream.end;
         if (rc == 0)
             rc = load_notes(v, t, e);
+        if (rc == 0)
+            rc = open_baseline(v, t, e);
     }
+    if (rc == 0) // before the first commit lets the job read the stored rows
+        rc = selection_store(v, false, e);
     // Write a value that always changes, to force an fsync. A killed process may have left an
     // unsynced commit, which must be durable before the job or the server learns of it.
     if (rc == 0)

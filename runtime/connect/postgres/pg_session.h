@@ -6,6 +6,9 @@
 //
 //   pg_session.c     opens the spool and the connection; commits, trims and cleans
 //   catalog.c        finds the tables and the publication, and adjusts the publication
+//   table_members.c  finds the partitions and inheritance children of the tables
+//   column_selection.c   decides which columns are read and published, and erases the others
+//   outbox_children.c    checks that no event of an outbox's child table is missed
 //   pg_handshake.c   compares the server with the spool's notes, and creates the slot
 //   replication.c    snapshots new tables at a known LSN, then reads the replication stream
 //   stream_recovery.c        gives up a slot whose stream always fails at the same position
@@ -60,6 +63,9 @@ enum table_note {
     TABLE_SHAPE,      // the table's schema fingerprint at the time of the snapshot
     TABLE_HANDLES,    // the table oid and key column by which outbox rows are deleted
     TABLE_STUCK,      // set if a replicated change of this table could not be converted
+    TABLE_COLUMNS,    // the columns that the spool may hold (column_selection.c)
+    TABLE_CHILDREN,   // the child tables of an outbox that are read (outbox_children.c)
+    TABLE_REPEATS,    // set if the next snapshot must publish unchanged rows too
     TABLE_NOTES
 };
 
@@ -70,7 +76,10 @@ struct pg_session_table {
     int64_t first_end; // the end of the table's queue when the session began
     // The following fields are read from PostgreSQL's catalog.
     bool partitioned;
-    bool published;
+    int n_entries; // how many of the members need an entry in the publication: no partition does
+    bool readable; // the role may select from the whole table
+    const char *published_ancestor; // a table under whose name this partition is published, or ""
+    const char *oversends;          // a member that is published with unread columns, or NULL
     bool identified; // has a replica identity, without which published updates are rejected
     // The name of the table or partition whose replica identity has an unpublished generated
     // column, or "". PostgreSQL 18 rejects updates to such a table if updates are published.
@@ -96,6 +105,7 @@ struct pg_session {
     struct pg_connection *stream; // the replication connection
     struct pg_session_table *tables;
     int n_tables, n_keyed;
+    bool by_partition; // changes are published under the names of partitions (table_members.c)
     struct pg_session_publication publication;
     uint64_t catalog; // hash of everything read from the catalog
     struct buf notes[PG_SESSION_NOTES];
@@ -153,6 +163,44 @@ int catalog_read(struct pg_session *v, struct err *e) LEAT_CHECKED;
 int catalog_recheck(struct pg_session *v, struct err *e) LEAT_CHECKED;
 // Creates or alters the publication if needed, and reads the catalog again.
 int catalog_publish(struct pg_session *v, struct err *e) LEAT_CHECKED;
+
+void catalog_add_to_hash(struct pg_session *v, const char **cells, int n);
+
+// --- table_members.c ---
+
+int members_read(struct pg_session *v, struct pg_session_table *t, struct err *e) LEAT_CHECKED;
+// Checks the sources that have rows in common, and sets pg_session.by_partition.
+int members_check_overlaps(struct pg_session *v, struct err *e) LEAT_CHECKED;
+
+// --- column_selection.c ---
+
+// Returns the member under a publication entry whose replica identity `list` does not cover, or
+// NULL.
+const struct pg_member *selection_uncovered(const struct pg_session_table *t, int entry,
+                                            const char *list);
+// Returns LEAT_EINVAL with the reason why that member cannot be published with `list`.
+int selection_reject_list(const struct pg_session *v, const struct pg_member *m, const char *list,
+                          struct err *e);
+// Reduces the table's columns to those that are read, and checks the role's privileges on them.
+int selection_apply(struct pg_session *v, struct pg_session_table *t, struct err *e) LEAT_CHECKED;
+// Decides which column list each of the table's publication entries should have.
+int selection_plan_entries(struct pg_session *v, struct pg_session_table *t,
+                           struct err *e) LEAT_CHECKED;
+// Erases stored columns that are no longer read, and notes which remain. May commit. Until the
+// session is `connected`, only the job's own settings are known.
+int selection_store(struct pg_session *v, bool connected, struct err *e) LEAT_CHECKED;
+// Logs how the publication's column list differs from the job's settings.
+void selection_report(struct pg_session *v, const struct pg_session_table *t);
+
+// --- outbox_children.c ---
+
+// Sets *why if events of a child table may have been missed.
+int outbox_children_gap(struct pg_session *v, struct pg_session_table *t, const char **why,
+                        struct err *e) LEAT_CHECKED;
+// Notes that the current children are read from now on.
+void outbox_children_store(struct pg_session *v, struct pg_session_table *t, uint64_t server_lsn);
+// Parses the next child of the note TABLE_CHILDREN. *until is UINT64_MAX for a current child.
+bool outbox_children_next(const char **note, uint32_t *oid, uint64_t *until);
 
 // --- pg_handshake.c ---
 

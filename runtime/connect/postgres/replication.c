@@ -39,9 +39,8 @@
 #include "runtime/base/random.h"
 #include "runtime/base/trace.h"
 #include "runtime/connect/postgres/outbox_messages.h"
-#include "runtime/connect/postgres/pgoutput.h"
+#include "runtime/connect/postgres/replication_relations.h"
 #include "runtime/connect/postgres/synchronous_standbys.h"
-#include "runtime/connect/postgres/type_conversion.h"
 #include "runtime/db/commit_gate.h"
 
 enum {
@@ -63,24 +62,17 @@ enum {
 
 #define STANDBY_TASK "a commit is not visible yet, since it waits for a synchronous standby"
 
-struct relation {
-    struct pg_column *columns;
-    int n_columns;
-    uint64_t read_lsn; // LSN of the table's initial snapshot
-    struct arena arena;
-};
-
 struct stream {
     struct pg_session *session;
-    struct relation *relations; // one for each table of the session
-    const char *application;    // the connection's application_name
-    bool passive;               // leat matches synchronous_standby_names: report no flush LSN
-    bool has_flushed;           // this connection has reported a flush position
-    int wakes;                  // how many more times to call wake_standbys
-    int64_t advance_at_ms;      // when to advance the slot by SQL next, if `passive`
-    uint64_t slot_lsn;          // the slot's position when the stream began
-    bool ends;                  // end the session after advancing the slot
-    struct buf snapshot;        // the latest result of pg_current_snapshot()
+    struct pg_relations *relations; // one for each table of the session
+    const char *application;        // the connection's application_name
+    bool passive;                   // leat matches synchronous_standby_names: report no flush LSN
+    bool has_flushed;               // this connection has reported a flush position
+    int wakes;                      // how many more times to call wake_standbys
+    int64_t advance_at_ms;          // when to advance the slot by SQL next, if `passive`
+    uint64_t slot_lsn;              // the slot's position when the stream began
+    bool ends;                      // end the session after advancing the slot
+    struct buf snapshot;            // the latest result of pg_current_snapshot()
     bool in_transaction;
     bool unchecked;      // other sessions may not see the incoming transaction yet
     uint32_t xid;        // id of the transaction being received
@@ -103,7 +95,7 @@ struct stream {
 
 // --- initial snapshot ---
 
-// Returns whether the primary key's definition is unchanged since the last snapshot. If it has
+// Returns whether the key's definition is unchanged since the last snapshot. If it has
 // changed, new rows cannot replace the old rows by key.
 static bool has_same_key(struct pg_session_table *t)
 {
@@ -116,15 +108,16 @@ static int snapshot_table(struct pg_session *v, struct pg_session_table *t, cons
                           struct err *e)
 {
     struct spool_stream *l = &t->table.stream;
-    int64_t first = l->end;
-    int rc = l->keyed && !has_same_key(t) ? spool_delete_older(l, first, v->time_ms, e) : 0;
+    int rc = l->keyed && !has_same_key(t) ? spool_delete_older(l, l->end, l, v->time_ms, e) : 0;
 
+    cdc_snapshot_begin(&t->table, t->notes[TABLE_MEMBERSHIP].n == 0, t->notes[TABLE_REPEATS].n > 0);
+    buf_clear(&t->notes[TABLE_REPEATS]);
     pg_receiver_report(v->receiver, PG_RECEIVER_WORKING,
                        arena_printf(&v->scratch, "reading %s", t->table.name));
     if (rc == 0)
         rc = pg_session_read(v, t, v->stream, "true", e);
     if (rc == 0 && l->keyed)
-        rc = spool_delete_older(l, first, v->time_ms, e);
+        rc = cdc_snapshot_end(&t->table, v->time_ms, e);
     pg_session_set_note(&t->notes[TABLE_READ], lsn);
     pg_session_set_note(&t->notes[TABLE_MEMBERSHIP], t->membership);
     pg_session_set_note(&t->notes[TABLE_SHAPE], t->shape);
@@ -214,47 +207,25 @@ static int begin_messages(struct pg_session *v, struct pg_session_table *t, stru
 
 // --- messages ---
 
-static int resolve_type(struct pg_session *v, uint32_t *type, struct arena *a, struct err *e)
+// Rechecks the catalog, since the stream describes a relation again after it has changed. A relation
+// that no source has may be a new partition or child.
+static int on_relation(struct stream *s, const struct pgoutput_message *m, struct err *e)
 {
-    const char *base;
+    struct pg_session *v = s->session;
+    bool matters = v->by_partition;
 
-    const char *sql =
-        arena_printf(a, "select %s", pg_value_type_sql(a, arena_printf(a, "%u::oid", *type)));
-    int rc = pg_conn_row(v->conn, sql, a, &base, 1, e);
-    *type = (uint32_t)strtoul(base, NULL, 10);
-    return rc < 0 ? rc : 0;
-}
+    for (int i = 0; i < v->n_tables; i++)
+        matters = matters || v->tables[i].table.with_children || v->tables[i].table.oid == m->oid;
+    int rc = matters ? catalog_recheck(v, e) : 0;
+    for (int i = 0; i < v->n_tables && rc == 0; i++) {
+        struct pg_relation *r = relations_find(&s->relations[i], m->oid);
 
-static int on_relation(struct stream *s, int i, const struct pgoutput_relation *sent, struct err *e)
-{
-    const struct pg_table *t = &s->session->tables[i].table;
-    struct relation *r = &s->relations[i];
-    int rc = catalog_recheck(s->session, e);
-
-    arena_reset(&r->arena);
-    r->n_columns = (int)sent->n_columns;
-    r->columns = arena_zalloc(&r->arena, ((size_t)r->n_columns + 1) * sizeof *r->columns);
-    for (int k = 0; k < r->n_columns && rc == 0; k++) {
-        struct pg_column *c = &r->columns[k];
-        bool resolved = false;
-
-        c->name = arena_strdup(&r->arena, sent->columns[k].name);
-        c->type = sent->columns[k].type;
-        for (int known = 0; known < t->n_columns; known++) {
-            if (strcmp(t->columns[known].name, c->name) == 0)
-                c->key = t->columns[known].key;
-            resolved = resolved || t->columns[known].type == c->type;
-        }
-        if (!resolved)
-            rc = resolve_type(s->session, &c->type, &s->message, e);
+        if (r != NULL)
+            rc = relation_describe(r, &v->tables[i].table, &m->relation, e);
+        if (r != NULL && rc == 0)
+            rc = binary_columns_note(&v->tables[i].table, r->columns, r->n_columns, e);
     }
-    return rc == 0 ? binary_columns_note(&s->session->tables[i].table, r->columns, r->n_columns, e)
-                   : rc;
-}
-
-static bool fits(const struct pgoutput_tuple *t, const struct relation *r)
-{
-    return t->cells == NULL || (r->columns != NULL && (int)t->n_cells == r->n_columns);
+    return rc;
 }
 
 // Ends the session because a change could not be converted, so the table needs a new snapshot.
@@ -276,22 +247,26 @@ static int skip_repeat(struct stream *s, struct err *e)
     return rc != 0 ? rc : LEAT_EAGAIN;
 }
 
-static int on_change(struct stream *s, int i, enum pg_change_kind kind,
+static int on_change(struct stream *s, int i, const struct pg_relation *r, enum pg_change_kind kind,
                      const struct pgoutput_message *m, struct err *e)
 {
     struct pg_session *v = s->session;
     struct pg_table then = v->tables[i].table;
-    const struct relation *r = &s->relations[i];
 
-    if (!s->in_transaction || !fits(&m->row, r) || !fits(&m->old, r))
+    if (!s->in_transaction || !relation_fits(r, &m->row) || !relation_fits(r, &m->old))
         return err_set(e, LEAT_EPROTO, "the stream has an unexpected change of %s", then.name);
-    if (s->commit_lsn < r->read_lsn || (kind != PG_INSERT && !then.kind->keyed))
+    if (s->commit_lsn < s->relations[i].read_lsn || s->commit_lsn >= r->until ||
+        (kind != PG_INSERT && !then.kind->keyed))
         return 0;
     if (s->commit_lsn < v->lsn)
         return skip_repeat(s, e);
     pg_session_advance_time(v, s->time_ms);
-    struct pg_change c = {
-        kind, v->time_ms, {m->row.cells, m->row.unsent}, {m->old.cells, m->old.unsent}};
+    // The stored rows do not say which partition or child they came from.
+    if (kind == PG_TRUNCATE && (r->oid != then.oid || v->tables[i].n_entries > 1))
+        return give_up(v, &v->tables[i],
+                       err_set(e, LEAT_EAGAIN, "a part of %s was truncated", then.name), e);
+    struct pg_change c = {kind, v->time_ms, relation_row(r, &m->row, then.arena),
+                          relation_row(r, &m->old, then.arena)};
     then.columns = r->columns;
     then.n_columns = r->n_columns;
     int rc = then.kind->take(&then, &c, e);
@@ -331,24 +306,23 @@ static int on_message(struct stream *s, int i, const struct pgoutput_message *m,
 static int dispatch_to_table(struct stream *s, int i, const struct pgoutput_message *m,
                              struct err *e)
 {
-    uint32_t oid = s->session->tables[i].table.oid;
+    const struct pg_relation *r;
 
     if (pg_is_messages(&s->session->tables[i].table))
         return on_message(s, i, m, e);
     for (size_t k = 0; k < m->n_truncated; k++)
-        if (m->truncated[k] == oid)
-            return on_change(s, i, PG_TRUNCATE, m, e);
-    if (m->oid != oid)
+        if ((r = relations_find(&s->relations[i], m->truncated[k])) != NULL)
+            return on_change(s, i, r, PG_TRUNCATE, m, e);
+    r = relations_find(&s->relations[i], m->oid);
+    if (r == NULL)
         return 0;
     switch (m->kind) {
-    case PGOUTPUT_RELATION:
-        return on_relation(s, i, &m->relation, e);
     case PGOUTPUT_INSERT:
-        return on_change(s, i, PG_INSERT, m, e);
+        return on_change(s, i, r, PG_INSERT, m, e);
     case PGOUTPUT_UPDATE:
-        return on_change(s, i, PG_UPDATE, m, e);
+        return on_change(s, i, r, PG_UPDATE, m, e);
     case PGOUTPUT_DELETE:
-        return on_change(s, i, PG_DELETE, m, e);
+        return on_change(s, i, r, PG_DELETE, m, e);
     default:
         return 0;
     }
@@ -411,6 +385,8 @@ static int on_frame(struct stream *s, struct bytes frame, struct err *e)
         rc = await_visible(s, e);
         s->unchecked = false;
     }
+    if (rc == 0 && m.kind == PGOUTPUT_RELATION)
+        rc = on_relation(s, &m, e);
     for (int i = 0; i < s->session->n_tables && rc == 0; i++)
         rc = dispatch_to_table(s, i, &m, e);
     if (rc == 0 && m.kind == PGOUTPUT_MESSAGE)
@@ -712,10 +688,8 @@ int replication_run(struct pg_session *v, struct err *e)
             rc = read_new_tables(v, e);
     arena_init(&s.message);
     s.relations = arena_zalloc(&v->arena, (size_t)v->n_tables * sizeof *s.relations);
-    for (int i = 0; i < v->n_tables; i++) {
-        arena_init(&s.relations[i].arena);
-        s.relations[i].read_lsn = continuity_lsn(buf_cstr(&v->tables[i].notes[TABLE_READ]));
-    }
+    for (int i = 0; i < v->n_tables; i++)
+        relations_init(&s.relations[i], v, &v->tables[i]);
     bool streams = rc == 0;
     s.has_records = v->snapshot_lsn != 0;
     if (streams)
@@ -730,7 +704,7 @@ int replication_run(struct pg_session *v, struct err *e)
         rc = on_failure(&s, rc, e);
     buf_deinit(&s.snapshot);
     for (int i = 0; i < v->n_tables; i++)
-        arena_deinit(&s.relations[i].arena);
+        relations_deinit(&s.relations[i]);
     arena_deinit(&s.message);
     return rc;
 }

@@ -17,7 +17,7 @@
 struct pg_column {
     const char *name;
     uint32_t type; // the oid of the column's type; for a domain, of its base type
-    int key;       // position in the primary key, from 1; 0: not part of it
+    int key;       // position in the key, from 1; 0: not part of it
 };
 
 // The cells of a row, one for each column. NULL is BYTES_NULL.
@@ -35,6 +35,32 @@ struct pg_change {
     struct pg_row old;        // the previous row or its key; no cells if the key is unchanged
 };
 
+// A relation whose rows belong to a table: the table itself, a partition or an inheritance child.
+// Sets of columns are as in column_set.h.
+struct pg_member {
+    uint32_t oid;
+    const char *name; // quoted for SQL
+    bool has_rows;    // false for a partitioned table
+    bool logged;
+    const char *identity; // the columns of the replica identity; NULL: FULL
+    // The following fields describe the member in the job's publication.
+    const char *entry; // the oid of its own row in pg_publication_rel, or ""
+    bool published;
+    bool from_creation; // it was created as a child, and its entry, if any, at the same time
+    bool alterable;     // leat's role may replace the entry
+    bool has_row_filter;
+    const char *list;   // the entry's column list
+    const char *wanted; // the column list that it should have
+    bool outdated;      // the entry must be added or replaced
+};
+
+// The state of a captured table while a snapshot is read.
+struct pg_snapshot {
+    int64_t first, baseline_first; // the ends of the two streams when the snapshot began
+    bool is_first;                 // the table has never been read
+    bool repeats;                  // unchanged rows are published too
+};
+
 struct pg_table {
     const struct plan_source *plan;
     const struct pg_table_kind *kind;
@@ -45,7 +71,15 @@ struct pg_table {
     // columns that the table had at the time of the change.
     struct pg_column *columns;
     int n_columns;
+    const char *selected;      // the set of columns that is read; NULL: all
+    bool with_children;        // the tables that inherit from this one are read too
+    struct pg_member *members; // the table itself comes first
+    int n_members;
+    struct bytes former_key; // the first line of the fingerprint at the last snapshot
     struct spool_stream stream;
+    // With from = "latest": the rows that have yielded no record yet. The job does not read them.
+    struct spool_stream *baseline;
+    struct pg_snapshot snapshot;
     struct arena *arena; // reset after each change
 };
 
@@ -54,7 +88,7 @@ struct pg_table_kind {
     // compacted by key. Keys that are missing from a new snapshot get tombstones.
     bool keyed;
     // Checks in the catalog that the table can be read, before it is published and every few
-    // seconds. Appends a schema fingerprint to `shape`, with the primary key on its first line. A
+    // seconds. Appends a schema fingerprint to `shape`, with the key on its first line. A
     // changed fingerprint triggers a new snapshot.
     int (*check)(const struct pg_table *t, struct buf *shape, struct err *e);
     int (*take)(struct pg_table *t, const struct pg_change *c, struct err *e);
@@ -62,5 +96,16 @@ struct pg_table_kind {
 
 extern const struct pg_table_kind pg_outbox_kind;
 extern const struct pg_table_kind pg_captured_kind;
+
+// --- captured tables ---
+
+// The last line of the fingerprint of a table that has a baseline.
+#define CDC_SHAPE_LATEST "\nlatest"
+
+// Chooses the key, marks its columns, and appends its fingerprint and a newline to `shape`.
+int cdc_key_choose(const struct pg_table *t, struct buf *shape, struct err *e) LEAT_CHECKED;
+void cdc_snapshot_begin(struct pg_table *t, bool is_first, bool repeats);
+// Ends a snapshot: appends a tombstone for each stored row that the snapshot did not have.
+int cdc_snapshot_end(struct pg_table *t, int64_t time_ms, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -1,26 +1,17 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests change data capture (from.table): a job's rows converge to those in PostgreSQL."""
-import json
 import re
 import sys
-import unittest
 from pathlib import Path
 from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
+from tests.support.capture_case import JOB, LARGE, CaptureCase
 from tests.support.postgres_test_server import Postgres
 from tests.support.server import Server, leat, main, until
 
-JOB = """job "copy" { version = %d }
-local function rows(name) return from.table { postgres = "env:APP", table = name, slot = "%s" } end
-local function copy(name, key)
-  rows(name) :map(function(row) return row and { row = row } end)
-             :into(table(name)("row json, " .. (key or "id integer primary key")))
-end
-"""
-LARGE = "(select string_agg(md5(i::text), '\"') from generate_series(1, 300) i)"
 DEEP = "[" * 64 + "]" * 64
 # Each case: a PostgreSQL type, a literal, and the value that the job receives.
 VALUES: list[tuple[str, str, Any]] = [
@@ -55,50 +46,13 @@ VALUES: list[tuple[str, str, Any]] = [
 ]
 
 
-class Capture(unittest.TestCase):
-    pg: Postgres
-
+class Capture(CaptureCase):
     @classmethod
     def setUpClass(cls) -> None:
         """Uses unusual server settings, none of which may affect the captured values."""
         cls.pg = cls.enterClassContext(Postgres(
             datestyle="German", timezone="Asia/Kolkata", bytea_output="escape",
             extra_float_digits="-3", intervalstyle="sql_standard"))
-
-    def setUp(self) -> None:
-        self.app = self.pg.database(options="encoding 'LATIN1'")
-        self.slot = self.app.one("select current_database()")
-        self.server = Server("--topic", "out=1", command="run", env={"APP": self.app.url})
-        self.server.args.append(self.server.file("copy.lua", ""))
-        self.addCleanup(self.server.close)
-
-    def start(self, body: str, version: int = 1) -> None:
-        self.server.file("copy.lua", JOB % (version, self.slot) + body)
-        self.server.start()
-
-    def rows(self, query: str) -> Any:
-        answer = self.server.request("POST", "/v1/jobs/copy/sql", {"sql": query})
-        return answer.json if answer.status == 200 else answer.body
-
-    def expect(self, query: str, want: list[Any]) -> None:
-        """Waits until the query's column `row` has these values, in any order."""
-        def texts(rows: list[Any]) -> list[str]:
-            return sorted(json.dumps(row, sort_keys=True) for row in rows)
-
-        def holds() -> bool:
-            got = self.rows(query)
-            return isinstance(got, list) and texts([r["row"] for r in got]) == texts(want)
-
-        until(lambda: f"{want}\ninstead of {self.rows(query)}\n{self.server.trace()}", holds)
-
-    def expect_copies(self, *tables: str) -> None:
-        for name in tables:
-            want = self.app.one(f"select coalesce(json_agg(r), '[]') from {name} r")
-            self.expect(f"select row from {name}", json.loads(want))
-        self.assertEqual(self.server.job("copy")["parked"], 0)
-
-    def expect_reason(self, text: str) -> None:
-        self.server.wait_job("copy", lambda job: text in json.dumps(job))
 
     def test_values_are_the_same_in_the_snapshot_and_in_changes(self) -> None:
         columns = ", ".join(f"c{i} {v[0]} default '{v[1]}'" for i, v in enumerate(VALUES))
@@ -270,12 +224,6 @@ class Capture(unittest.TestCase):
             with Server(job, "--kafka", cluster.address, env=self.server.env) as server:
                 until(server.trace, lambda: cluster.consume("out") == [{"id": 1}])
 
-    def test_a_partition_beside_its_parent_is_refused(self):
-        self.app.sql("""create table t (id int primary key) partition by range (id);
-                        create table part partition of t default""")
-        self.start('copy "t" copy "part"')
-        self.expect_reason("public.part is a partition of t")
-
     def test_children_by_inheritance_are_reported(self):
         self.app.sql("create table t (id int primary key); create table child () inherits (t)")
         self.start('copy "t"')
@@ -287,6 +235,13 @@ class Capture(unittest.TestCase):
             ('from.table { table = "t" }', "postgres is missing"),
             ('from.table { postgres = "env:APP" }', "table is missing"),
             ('from.table { postgres = "password=x", table = "t" }', "has a password"),
+            *((f'from.table {{ postgres = "env:APP", table = "t", {option} }}', reason)
+              for option, reason in [('columns = "id"', "takes a list of names"),
+                                     ("columns = {}", "takes a list of names"),
+                                     ('columns = { id = "key" }', "takes a list of names"),
+                                     ('columns = { "id", "id" }', 'has "id" twice'),
+                                     ('from = "now"', '"earliest" or "latest", not "now"'),
+                                     ("children = true", "children must be a string")]),
             ('rows "out"', "Give it a `name`"),
             ('rows "order lines"', "Give it a `name`"),
         ]:

@@ -106,21 +106,21 @@ static void test_trimmed_events_are_not_skipped_silently(void **state)
 static void test_a_keyed_stream_keeps_the_last_value_of_each_key(void **state)
 {
     struct fixture *f = *state;
-    struct bytes value;
+    struct spool_row row;
 
     append(&f->keyed, "a", "1");
     append(&f->keyed, "b", "1");
     append(&f->keyed, "a", "2");
     append(&f->keyed, "a", "3");
-    assert_int_equal(spool_delete_older(&f->keyed, 3, 0, NULL), 0);
+    assert_int_equal(spool_delete_older(&f->keyed, 3, &f->keyed, 0, NULL), 0);
     assert_int_equal(spool_trim(&f->keyed, 5, NULL), 0);
     expect_records(f, &f->keyed, "2:b1 4:a3 5:b- ");
     assert_int_equal(spool_trim(&f->keyed, 6, NULL), 0);
     expect_records(f, &f->keyed, "4:a3 5:b- ");
     assert_int_equal(f->keyed.bytes, 0);
-    assert_int_equal(spool_latest(&f->keyed, BYTES_LIT("b"), &f->arena, &value, NULL), 0);
-    assert_int_equal(spool_latest(&f->keyed, BYTES_LIT("a"), &f->arena, &value, NULL), 1);
-    assert_true(bytes_eq_str(value, "3"));
+    assert_int_equal(spool_latest(&f->keyed, BYTES_LIT("b"), &f->arena, &row, NULL), 0);
+    assert_int_equal(spool_latest(&f->keyed, BYTES_LIT("a"), &f->arena, &row, NULL), 1);
+    assert_true(bytes_eq_str(row.value, "3"));
 }
 
 int main(void)
