@@ -20,6 +20,7 @@
 // more. With `route`, what it remembers as a key is the topic, a NUL and the key.
 #include "operators/operators.h"
 #include "operators/cache/pack.h"
+#include "operators/support/captured_key.h"
 #include "operators/support/cells.h"
 #include "operators/support/schema_output.h"
 #include "operators/support/retraction_state.h"
@@ -50,12 +51,26 @@ struct record {
 
 static int own_key(struct operator *o, const struct event *ev, struct value *key, struct err *e)
 {
+    const struct plan_schema *s = &o->node->to.key_schema;
+
     *key = ev->key;
-    if (o->node->to.key_schema.subject != NULL)
+    if (s->subject != NULL) {
+        *key = captured_key_for(run_plan(o->run), ev, s->type, run_arena(o->run));
         return value_is_nil(key) ? 0 : schema_output_key(o, key, e);
+    }
     if (!bytes_is_null(ev->key_raw))
         *key = (struct value){.type = VALUE_BYTES, .s = ev->key_raw};
     return 0;
+}
+
+// Evaluates the key. Captured binary data stays marked for a key schema, which may want its bytes.
+static int computed_key(struct operator *o, struct event *ev, struct value *key, struct err *e)
+{
+    if (o->node->to.key_schema.subject == NULL || bytes_is_null(ev->binary_fields))
+        return key_eval(o, &o->node->to.key, ev, key, e);
+
+    int rc = operator_eval_token(o, &o->node->to.key, ev, key, e);
+    return rc != 0 || binary_is_marked(key) ? rc : token_force_key(key, run_arena(o->run), e);
 }
 
 static int to_key(struct operator *o, struct event *ev, struct value *key, struct err *e)
@@ -65,7 +80,7 @@ static int to_key(struct operator *o, struct event *ev, struct value *key, struc
 
     if (!o->node->to.has_key)
         return own_key(o, ev, key, e);
-    rc = key_eval(o, &o->node->to.key, event_or_old(o, ev, &before), key, e);
+    rc = computed_key(o, event_or_old(o, ev, &before), key, e);
     if (rc < 0)
         return err_wrap(e, rc, "key");
     if (value_is_nil(key))

@@ -23,12 +23,16 @@ t :map(function(r) return r and { id = r.id, mark = r.mark } end)
   :into(table "mapped" "id blob primary key, mark blob")
 t :select { "mark", "marks", was = "$old.mark" } :to("sealed", { schema = "sealed-value" })
 t :to "out"
-rows "pairs" :into(table "pairs" "n integer, id blob, primary key (n, id)")
+local pairs = rows "pairs"
+pairs :into(table "pairs" "n integer, id blob, primary key (n, id)")
+pairs :to("keyed", { key_schema = "pair-key" })
 """
 SEALED = {"type": "record", "name": "Seal", "fields": [
     {"name": "mark", "type": ["null", "string", "bytes"], "default": None},
     {"name": "marks", "type": {"type": "array", "items": ["null", "bytes"]}, "default": []},
     {"name": "was", "type": ["null", "bytes"], "default": None}]}
+PAIR = {"type": "record", "name": "Pair", "fields": [
+    {"name": "n", "type": "int"}, {"name": "id", "type": "bytes"}]}
 
 
 class Types(unittest.TestCase):
@@ -68,6 +72,7 @@ class Types(unittest.TestCase):
             insert into pairs values ('\xfe', 1), ('\xfd', 1)""")
         (Path(self.server.folder) / "schemas").mkdir()
         self.server.file("schemas/sealed-value.avsc", json.dumps(SEALED))
+        self.server.file("schemas/pair-key.avsc", json.dumps(PAIR))
         self.start(BYTES_JOB)
         # The control is `note`: text that looks like base64 is not decoded.
         self.expect("select hex(id), hex(mark), cast(note as text) from blobs order by id",
@@ -83,6 +88,8 @@ class Types(unittest.TestCase):
         self.assertEqual(self.server.consume("sealed", "--data", self.server.data)[2], {
             "mark": {"base64": "//4="}, "marks": [{"base64": "/w=="}, None],
             "was": {"base64": "AP8Q"}})
+        self.assertEqual(json.loads(until("a key", lambda: self.records("keyed"))[0]["key"]),
+                         {"n": 1, "id": {"base64": "/g=="}})
         first = self.records("out")[0]
         self.assertEqual(first["value"]["mark"], "AP8Q")
         self.assertFalse(first.get("headers"))

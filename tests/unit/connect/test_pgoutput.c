@@ -183,6 +183,10 @@ static void cells_are_exact_or_remain_strings(void **state)
         assert_string_equal(buf_cstr(&json), cases[i].json);
         buf_deinit(&json);
     }
+    struct value yen, dinars;
+    pg_value(790, BYTES_LIT("$10.00"), 0, *state, &yen);
+    pg_value(790, BYTES_LIT("-$0.05"), 3, *state, &dinars);
+    assert_true(bytes_eq_str(yen.s, "1000") && bytes_eq_str(dinars.s, "-0.005"));
 }
 
 int main(void)
