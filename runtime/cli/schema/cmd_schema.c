@@ -353,12 +353,13 @@ const struct command command_schema = {
     .details =
         "A subject holds the versions of one schema; the subject of a topic's values is called "
         "TOPIC-value. SUBJECT@3 names a version, and SUBJECT alone the latest. A FILE ends in "
-        ".avsc for Avro or in .json for JSON Schema; - is standard input.\n"
+        ".avsc for Avro, .json for JSON Schema or .proto for Protobuf; - is standard input.\n"
         "  list      lists the subjects, each with its latest version\n"
         "  show      prints a schema\n"
         "  check     shows what FILE would change, whether it would be refused, and which jobs and "
         "groups it affects; without a registry it compares with the file in schemas/\n"
-        "  register  registers FILE as the next version, unless check refuses it\n"
+        "  register  registers FILE as the next version, unless check refuses it; the imports of "
+        "a .proto file are registered first\n"
         "  diff      lists the differences between two schemas, the older one first\n"
         "  pull      writes schemas into the directory schemas/, where jobs find them without a "
         "server; without a SUBJECT, the latest version of each\n"
@@ -372,6 +373,7 @@ const struct command command_schema = {
                 "  leat schema check order.avsc --subject orders-value\n"
                 "  leat schema register schemas/orders-value.avsc\n"
                 "  leat schema register order.avsc -s orders-value --reference shop.Money=money@1\n"
+                "  leat schema register proto/shop/order.proto -s orders-value\n"
                 "  leat schema diff orders-value@1 orders-value\n"
                 "  leat schema pull orders-value\n"
                 "  leat schema config orders-value --level FULL_TRANSITIVE --meaning report\n"
@@ -382,7 +384,8 @@ const struct command command_schema = {
              "register: the schema is refused; import: there are conflicts.",
     .max_positional = -1,
     .options = {{"--subject", 's', "SUBJECT", "check, register: the subject (the file's name)"},
-                {"--type", 0, "avro|json", "the type of FILE, if its name does not show it"},
+                {"--type", 0, "avro|json|protobuf",
+                 "the type of FILE, if its name does not show it"},
                 {"--reference", 0, "NAME=SUBJECT",
                  "resolve NAME in FILE to this subject, or with @V to this version; repeatable"},
                 {"--force", 0, NULL, "register: even if check refuses it"},

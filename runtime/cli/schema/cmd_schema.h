@@ -20,6 +20,7 @@ struct schema_run {
     struct catalog files;      // the local schema files, used if no registry is configured
     struct buf json;           // the subcommand's result, which --json prints
     bool refused;              // a schema was refused, so the exit code is EXIT_DECIDE
+    struct err no_imports;     // why the imports of a .proto file could not be read from disk
 };
 
 // Finds the schema registry and sets up s->client, once. Fails as registry_endpoint_open does.
@@ -36,6 +37,20 @@ int schema_run_split(struct schema_run *s, const char *word, const char **subjec
 // Fetches the schema named by "SUBJECT" or "SUBJECT@VERSION".
 int schema_run_fetch(struct schema_run *s, const char *word, const char **subject,
                      struct rest_client_schema *out, struct err *e) LEAT_CHECKED;
+
+// Returns the extension of a kind's files, such as ".avsc".
+static inline const char *schema_run_extension(enum schema_kind kind)
+{
+    return kind == SCHEMA_AVRO ? ".avsc" : kind == SCHEMA_JSON ? ".json" : ".proto";
+}
+
+// Reads the imports of a .proto file into `draft`, if all of them are on disk (proto_references.c).
+void schema_run_find_imports(struct schema_run *s, const char *file,
+                             struct rest_client_schema *draft);
+// Gives `draft` a reference for each import. With `registers`, registers those that are new.
+// `subject` may be NULL.
+int schema_run_refer_to_imports(struct schema_run *s, const char *subject, bool registers,
+                                struct rest_client_schema *draft, struct err *e) LEAT_CHECKED;
 
 // Subcommands that read a schema from a file (cmd_schema_check.c).
 int schema_run_check(struct schema_run *s, struct err *e) LEAT_CHECKED;

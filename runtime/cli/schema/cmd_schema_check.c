@@ -30,10 +30,13 @@ static bool kind_by_name(const char *file, enum schema_kind *out)
 {
     const char *dot = strrchr(file, '.');
 
-    if (dot == NULL || (strcmp(dot, ".avsc") != 0 && strcmp(dot, ".json") != 0))
-        return false;
-    *out = strcmp(dot, ".avsc") == 0 ? SCHEMA_AVRO : SCHEMA_JSON;
-    return true;
+    for (enum schema_kind k = 0; dot != NULL && schema_kind_names[k] != NULL; k++) {
+        if (strcmp(dot, schema_run_extension(k)) == 0) {
+            *out = k;
+            return true;
+        }
+    }
+    return false;
 }
 
 // Appends one `--reference NAME=SUBJECT` option as JSON. If there is a schema registry, looks up
@@ -91,11 +94,16 @@ static int read_draft(struct schema_run *s, const char *file, struct rest_client
         rc = rest_client_kind(bytes_str(type), &out->kind, e);
     else if (!kind_by_name(file, &out->kind))
         rc = err_set(e, LEAT_EUSAGE,
-                     "%s does not end in .avsc or .json: use --type avro or --type json", file);
+                     "%s does not end in .avsc, .json or .proto: use --type avro, json or protobuf",
+                     file);
     if (rc == 0)
         rc = whole_file_read(file, SCHEMA_BYTES_MAX, &text, e);
-    if (rc == 0)
+    if (rc == 0 && out->kind == SCHEMA_PROTOBUF) {
+        out->text = arena_copy(&s->api.arena, bytes_of(buf_cstr(&text), text.n));
+        schema_run_find_imports(s, file, out);
+    } else if (rc == 0) {
         rc = schema_files_text(file, buf_bytes(&text), &s->api.arena, &out->text, e);
+    }
     buf_deinit(&text);
     return rc == 0 ? read_references(s, &out->references, e) : rc;
 }
@@ -134,7 +142,7 @@ static int file_by_subject(struct catalog *c, const char *subject, int32_t versi
     (void)c;
     if (rc != LEAT_ENOTFOUND)
         return rc;
-    return err_set(e, rc, "no registry is configured, and there is no file %s or .json",
+    return err_set(e, rc, "no registry is configured, and there is no file %s, .json or .proto",
                    schema_files_path(SCHEMA_RUN_DIR, subject, version, ".avsc", a));
 }
 
@@ -169,7 +177,7 @@ struct proposal {
     struct err no_registry; // the error from looking for a schema registry, if none was found
 };
 
-static int proposal_read(struct schema_run *s, struct proposal *p, struct err *e)
+static int proposal_read(struct schema_run *s, bool registers, struct proposal *p, struct err *e)
 {
     *p = (struct proposal){.file = s->operands[0]};
     int rc = connect_or_use_files(s, e);
@@ -177,7 +185,12 @@ static int proposal_read(struct schema_run *s, struct proposal *p, struct err *e
     p->no_registry = *e;
     if (rc == 0)
         rc = read_draft(s, p->file, &p->draft, e);
-    return rc == 0 ? subject_of(s, p->file, &p->subject, e) : rc;
+    if (rc == 0)
+        rc = subject_of(s, p->file, &p->subject, e);
+    if (rc != 0 || p->draft.kind != SCHEMA_PROTOBUF || s->client.send == NULL)
+        return rc;
+    rc = schema_run_refer_to_imports(s, p->subject, registers, &p->draft, e);
+    return rc == 0 ? 0 : err_wrap(e, rc, "%s", p->file);
 }
 
 // Returns whether there is a leat server to run the check. A server on the default HTTP port does
@@ -230,7 +243,7 @@ static int review_by_files(struct schema_run *s, const struct proposal *p, struc
     enum schema_kind kind = rc == 0 ? older->source.kind : p->draft.kind;
 
     *project_file = schema_files_path(SCHEMA_RUN_DIR, p->subject, CATALOG_LATEST,
-                                      kind == SCHEMA_AVRO ? ".avsc" : ".json", a);
+                                      schema_run_extension(kind), a);
     if (rc != 0 || is_same_file(*project_file, p->file))
         return err_set(
             e, LEAT_ECONNECT,
@@ -364,7 +377,7 @@ static bool is_refused(struct schema_run *s)
 int schema_run_check(struct schema_run *s, struct err *e)
 {
     struct proposal p;
-    int rc = proposal_read(s, &p, e);
+    int rc = proposal_read(s, false, &p, e);
 
     if (rc == 0)
         rc = get_review(s, &p, e);
@@ -416,7 +429,7 @@ int schema_run_register(struct schema_run *s, struct err *e)
 {
     bool force = args_has(s->args, "--force");
     struct proposal p;
-    int rc = proposal_read(s, &p, e);
+    int rc = proposal_read(s, true, &p, e);
 
     if (rc == 0 && !force)
         rc = get_review(s, &p, e);
@@ -451,6 +464,8 @@ static int read_side(struct schema_run *s, const char *word, const struct schema
 
     if (kind_by_name(word, &kind) || strcmp(word, "-") == 0 || is_file(word)) {
         rc = read_draft(s, word, &one, e);
+        if (rc == 0 && one.kind == SCHEMA_PROTOBUF && one.imports == NULL && s->client.send != NULL)
+            rc = err_wrap(e, schema_run_refer_to_imports(s, NULL, false, &one, e), "%s", word);
     } else if (s->client.send != NULL) {
         rc = schema_run_fetch(s, word, &subject, &one, e);
     } else {

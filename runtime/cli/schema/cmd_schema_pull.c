@@ -2,7 +2,7 @@
 //
 // leat schema pull: downloads schemas into the project, in the layout that local_schema_files.h
 // reads. Each file is replaced atomically. Stale files from an earlier pull of the subject are
-// removed: the file of the other schema type, and the files of schemas that are no longer
+// removed: the files of other schema types, and the files of schemas that are no longer
 // referenced.
 #include "runtime/cli/term/terminal.h"
 #include "runtime/record/json_text.h"
@@ -76,7 +76,7 @@ static int write_parts(struct pull *p, struct err *e)
     return p->text.n_parts == 0 ? p->fs->rmdir(p->fs, p->parts, e) : 0;
 }
 
-// Inlines the references of an Avro schema. Those of a JSON Schema stay separate, in out->parts.
+// Inlines the references of an Avro schema. Those of other types stay separate, in out->parts.
 static int inline_references(struct rest_client *c, const struct rest_client_schema *one,
                              struct schema_text *out, struct err *e)
 {
@@ -105,18 +105,21 @@ static int pull_one(struct rest_client *c, const char *subject, int32_t version,
 
     if (rc != 0)
         return rc;
-    const char *file = path_of(&p, one.kind == SCHEMA_AVRO ? ".avsc" : ".json");
+    const char *file = path_of(&p, schema_run_extension(one.kind));
 
     p.parts = path_of(&p, ".refs");
     rc = inline_references(c, &one, &p.text, e);
+    if (rc == LEAT_EINVAL && one.kind == SCHEMA_PROTOBUF)
+        rc = e->code = LEAT_EUNSUPPORTED;
     if (rc == 0)
         rc = p.fs->mkdir(p.fs, SCHEMA_RUN_DIR, e);
     if (rc == 0)
         rc = write_parts(&p, e);
     if (rc == 0)
         rc = write_text(&p, file, p.text.text, e);
-    if (rc == 0)
-        rc = p.fs->unlink(p.fs, path_of(&p, one.kind == SCHEMA_AVRO ? ".json" : ".avsc"), e);
+    for (enum schema_kind k = 0; rc == 0 && schema_kind_names[k] != NULL; k++)
+        if (k != one.kind)
+            rc = p.fs->unlink(p.fs, path_of(&p, schema_run_extension(k)), e);
     if (rc != 0)
         return err_wrap(e, rc, "%s", subject);
     json_put_open(json, NULL, '{');
@@ -128,7 +131,8 @@ static int pull_one(struct rest_client *c, const char *subject, int32_t version,
     return 0;
 }
 
-// Downloads the latest schema of every subject. Protobuf schemas are skipped with a note.
+// Downloads the latest schema of every subject. A Protobuf schema that leat cannot parse is skipped
+// with a note, since a registry may hold it only for other clients.
 static int pull_all(struct schema_run *s, struct err *e)
 {
     struct rest_client client = s->client;

@@ -116,10 +116,10 @@ struct pb_message {
     const struct pb_field *fields; // in the file's order; extensions are not included
     size_t n_fields;
     const struct bytes *field_names; // the names of `fields`, which decoded objects point at
-    const struct pb_field *const *by_number; // the same fields, in ascending order of number
+    const struct pb_field *const *by_number; // the fields in ascending order of number
     const struct pb_oneof *oneofs;           // without synthetic ones
     size_t n_oneofs;
-    // The declared messages, then those that `map<K, V>` and `group` imply, as Confluent counts them.
+    // The declared messages, then those that maps and groups imply, as Confluent counts them.
     const struct pb_message *nested;
     size_t n_nested;
     const struct pb_enum *enums;
