@@ -295,15 +295,19 @@ static struct nodes messages_of(struct printer *p, const struct node *of, uint32
                                 struct bytes scope)
 {
     struct nodes list = children(p, of, number);
+    bool trailing = true; // only map entries follow
 
-    for (size_t i = 0; i < list.n; i++) {
+    // The serializer that sent a descriptor counts its map entries in the message indexes. An entry
+    // therefore becomes `map<K, V>`, which all clients can parse, only if no index changes.
+    for (size_t i = list.n; i-- > 0;) {
         struct node *m = &list.at[i];
-        struct bytes options =
-            pb_raw_get(p->normalized ? m->linked : m->source, D_MESSAGE_OPTIONS).b;
+        bool as_map = p->normalized || (p->binary && trailing);
+        struct bytes options = pb_raw_get(as_map ? m->linked : m->source, D_MESSAGE_OPTIONS).b;
 
         m->name = bytes_str(
             arena_printf(&p->arena, "%.*s.%.*s", BYTES_FMT(scope), BYTES_FMT(get(m, D_NAME).b)));
         m->implied = pb_raw_get(options, D_OPTIONS_MAP_ENTRY).n != 0;
+        trailing = trailing && m->implied;
     }
     return list;
 }

@@ -244,6 +244,10 @@ static void test_descriptor_in_base64(void **state)
     assert_true(s->message->fields[0].map);
     assert_string_equal(pb_message_at(s->file, (uint32_t[]){0, 1}, 2)->name, "Inner");
     assert_non_null(strstr(printed(binary, SCHEMA_NORMALIZED), "map<string, string> tags = 1;"));
+
+    text = parse(M3("map<string, string> tags = 1; message Inner {}"));
+    binary = parse(as_base64(pb_schema_of(text)->file->descriptor));
+    assert_string_equal(printed(binary, 0), printed(text, 0));
 }
 
 // Every single-byte change of a descriptor is refused, or gives text that parses to the same text.
