@@ -22,7 +22,7 @@ from tests.support.postgres_test_server import Postgres
 from tests.support.server import Server, main, until
 
 LONG = os.environ.get("LEAT_LONG") == "1"
-JOB = """job "books" { version = 1, %(job)s }
+JOB = """job "books" { version = %(version)d, %(job)s }
 local function rows(name)
   return from.table { postgres = "env:APP", table = name, slot = "%(slot)s", %(source)s }
 end
@@ -43,6 +43,7 @@ SPILLS = 'debits:to "out" credits:by "id" :aggregate { x = sum "n" } :into "by_i
 
 class Books(unittest.TestCase):
     pg: Postgres
+    version = 1
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -53,14 +54,15 @@ class Books(unittest.TestCase):
         self.app.sql("create table debits (id int primary key, n int, pad text);"
                      "create table credits (like debits including all)")
         self.slot = self.app.one("select current_database()")
-        self.server = Server("--topic", "out=1", env={"APP": self.app.url})
+        self.server = Server("--topic", "out=1", "--topic", "copies=1",
+                             env={"APP": self.app.url})
         self.server.args.append(self.server.file("books.lua", ""))
         self.addCleanup(self.server.close)
 
     def start(self, more: str, job: str = "commit = { records = 7 }", source: str = "",
               fail: str = "") -> None:
-        self.server.file("books.lua",
-                         JOB % {"job": job, "slot": self.slot, "source": source, "more": more})
+        self.server.file("books.lua", JOB % {"version": self.version, "job": job, "slot": self.slot,
+                                             "source": source, "more": more})
         self.server.env["LEAT_FAIL"] = fail
         self.server.launch() if "kill" in fail else self.server.start()
 
@@ -70,7 +72,7 @@ class Books(unittest.TestCase):
 
     def read(self, query: str) -> Any:
         """Returns the first row, or None while the job database is missing or recovering."""
-        path = f"file:{self.server.data}/jobs/books/1.db?mode=ro"
+        path = f"file:{self.server.data}/jobs/books/{self.version}.db?mode=ro"
         with (contextlib.suppress(sqlite3.OperationalError),
               contextlib.closing(sqlite3.connect(path, uri=True, timeout=60)) as db):
             return db.execute(query).fetchone()
@@ -134,6 +136,47 @@ class Books(unittest.TestCase):
         self.await_sums(50)
         self.assertLess(self.read("select max(records) from _leat_commits"), (100,))
 
+    @unittest.skipUnless(LONG, "LEAT_LONG=1")
+    def test_a_compacted_spool_is_read_in_one_commit(self) -> None:
+        """The debits of the first transaction are compacted away, and its credits remain."""
+        self.book(1, 20)
+        self.start(PUBLISHED)
+        self.await_sums(20)
+        self.app.sql("update debits set pad = 'new'")
+        spool = f"file:{self.server.data}/jobs/books/postgres.db?mode=ro"
+        with contextlib.closing(sqlite3.connect(spool, uri=True, timeout=60)) as db:
+            until("the spool is compacted",
+                  lambda: db.execute("select max(trimmed) from lanes").fetchone() == (41,))
+        self.server.terminate()
+        self.version = 2
+        self.start(PUBLISHED, 'commit = { records = 7 }, rebuild = { outputs = "publish" }')
+        self.await_sums(20)
+        self.assertEqual(self.imbalances(), [])
+        self.assertEqual(self.read("select max(records) from _leat_commits"), (40,))
+
+    @unittest.skipUnless(LONG, "LEAT_LONG=1")
+    def test_a_backlog_of_view_changes_is_emitted_within_the_transaction(self) -> None:
+        self.book(1, 300)
+        self.start("""local pairs = view "pairs" [[ select d.id, d.n + c.n as n from debits d
+                        join credits c on c.id = d.id ]] { materialized = true, key = "id" }
+                      pairs:changes():to "out"
+                      debits:to "copies" """, "commit = { bytes = 300 }")
+        self.await_sums(300)
+        self.app.sql("update credits set n = 2; update debits set n = 2")
+        self.await_sums(600)
+        until("all changes are published", lambda: {
+            row["id"]: row["n"] for row in self.server.consume("out")
+        } == dict.fromkeys(range(1, 301), 4))
+        self.assertEqual(self.read("select count(*) from _leat_commits where records > 0"), (2,))
+
+    @unittest.skipUnless(LONG, "LEAT_LONG=1")
+    def test_a_stop_rolls_a_long_transaction_back(self) -> None:
+        self.book(1, 20000)
+        self.start("debits:map(function(r) for _ = 1, 1e6 do end return r end) :to 'out'")
+        self.server.wait_job("books", lambda j: j["state"] == "running" and j["lag"] == 40000)
+        self.server.terminate(20)
+        self.assertEqual(self.read(SUMS), (0, 0))
+
     def test_a_change_that_stops_the_job_takes_its_transaction_along(self) -> None:
         self.book(1, 3)
         self.start("", 'errors = { park = "stop" }')
@@ -148,13 +191,13 @@ class Books(unittest.TestCase):
         self.assertEqual(self.read(SUMS), (6, 6))
 
     def transfer(self, rng: random.Random) -> None:
-        first = rng.randrange(20000)
-        last, n = first + rng.choice([0, 0, 0, 5, 200, 4000]), rng.randrange(9)
+        first = rng.randrange(3000)
+        last, n = first + rng.choice([0, 0, 0, 5, 60, 700]), rng.randrange(9)
         change = (f"insert into %s select i, {n} from generate_series({first}, {last}) i "
                   f"on conflict (id) do update set n = {n}" if rng.random() < 0.75 else
                   f"delete from %s where id between {first} and {last}")
         self.app.sql(f"{change % 'credits'}; {change % 'debits'}")
-        if rng.random() < 0.01:
+        if rng.random() < 0.02:
             self.app.sql(f"alter table {rng.choice(['debits', 'credits'])} alter n type int")
 
     def run_with_kills(self, source: str) -> set[Any]:
