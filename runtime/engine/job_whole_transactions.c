@@ -46,12 +46,19 @@ static bool is_out_of_memory(const struct job *j)
            (j->step_records % MEMORY_EVERY_RECORDS == 0 && run_is_full(r));
 }
 
-// Corrects the status, which may show an idle job, before a step that can take long.
+// Corrects the status, which may show an idle or waiting job, before a step that can take long.
 static void show_lag(struct job *j)
 {
     pthread_mutex_lock(&j->lock);
     j->status.lag = inputs_lag(&j->in) + j->step_records;
     j->status.done = false;
+    j->status.looked = true;
+    if (j->status.state == JOB_WAITING && j->state == JOB_RUNNING) {
+        j->status.state = JOB_RUNNING;
+        j->status.reason = JOB_REASON_NONE;
+        j->status.absent = j->status.no_space = false;
+        j->status.why[0] = j->status.topic[0] = 0;
+    }
     pthread_mutex_unlock(&j->lock);
 }
 

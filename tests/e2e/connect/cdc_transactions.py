@@ -171,12 +171,13 @@ class Books(unittest.TestCase):
 
     @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_a_stop_rolls_a_long_transaction_back(self) -> None:
-        self.book(1, 20000)
-        self.start("debits:map(function(r) for _ = 1, 1e6 do end return r end) :to 'out'")
-        self.server.wait_job("books", lambda j: j["state"] == "running" and j["lag"] == 40000)
+        self.book(1, 5000)
+        self.start("debits:map(function(r) for _ = 1, 2e6 do end return r end) :to 'out'")
+        self.server.wait_job("books", lambda j: j["state"] == "running" and j["lag"] == 10000)
         self.server.terminate(20)
         self.assertEqual(self.read(SUMS), (0, 0))
 
+    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_a_change_that_stops_the_job_takes_its_transaction_along(self) -> None:
         self.book(1, 3)
         self.start("", 'errors = { park = "stop" }')

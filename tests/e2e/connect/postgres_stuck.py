@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests changes that the stream cannot get past, and commit times in the future.
 
-LEAT_LONG=1 adds missing WAL, a renamed publication and an oversized row.
+LEAT_LONG=1 adds a captured table, missing WAL, a renamed publication and an oversized row.
 """
 import contextlib
 import os
@@ -46,6 +46,7 @@ class Stuck(RelayTest):
                   lambda: db.execute("select * from copy order by id").fetchall() == want)
         self.server.wait_job("relay", lambda j: j["parked"] == 0)
 
+    @long_only
     def test_a_captured_table_recovers_once_its_row_is_corrected(self) -> None:
         self.start_copy()
         self.app.sql(f"insert into t values (2, {LATIN1})")
