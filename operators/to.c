@@ -586,10 +586,10 @@ static const struct setting settings[] = {
      .example = ":to(\"out\", { proto = \"order.proto\", message = \"shop.Order\" })"},
     {SETTING("key_proto", TEXT, struct plan_node, to.key_schema.proto),
      .flags = SETTING_OWN_HASH | SETTING_QUIET, .about = "Like `proto`, for keys.",
-     .example = ":to(\"out\", { key = \"id\", key_proto = \"order_key.proto\" })"},
+     .example = ":to(\"out\", { key = \"customer\", key_proto = \"order_key.proto\" })"},
     {SETTING("key_message", TEXT, struct plan_node, to.key_schema.message),
      .flags = SETTING_OWN_HASH, .about = "Like `message`, for keys.",
-     .example = ":to(\"out\", { key = \"id\", key_proto = \"order_key.proto\", key_message = "
+     .example = ":to(\"out\", { key = \"customer\", key_proto = \"order_key.proto\", key_message = "
                 "\"OrderKey\" })"},
     {0},
 };

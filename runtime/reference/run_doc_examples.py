@@ -27,6 +27,13 @@ DECLARED = {
     "orders": 'local orders = from "orders" { time = "at" }',
 }
 MODULE = "return { gross = function(net) return net * 1.25 end }"  # the text of lib/money.lua
+PROTO_FILES = {
+    "order.proto": """message Order {
+        int64 id = 1; string customer = 2; string type = 3; int64 amount = 4; string at = 5;
+        message Item { string sku = 1; int32 qty = 2; string at = 3; }
+        repeated Item items = 6; }""",
+    "order_key.proto": "message OrderKey { string customer = 1; }",
+}
 
 
 def at(clock: str) -> str:
@@ -142,6 +149,8 @@ def run(leat: str, examples: list[str]) -> dict[str, dict[str, list[str]]]:
         Path(tmp, "lib/money.lua").write_text(MODULE)
         Path(tmp, "schemas").mkdir()
         Path(tmp, "schemas/orders-key.avsc").write_text('"string"')
+        for name, text in PROTO_FILES.items():
+            Path(tmp, name).write_text(f'syntax = "proto3"; package shop; {text}')
         Path(tmp, "next.lua").write_text(job_of('from "orders" :into(totals)'))
         for name, example in files.items():
             Path(tmp, name).write_text(file_of(example), encoding="utf-8")
