@@ -4,7 +4,8 @@ job "captured-bytes" { version = 1 }
 
 local seals = from.table { postgres = "env:SHOP", table = "seals" }
 seals:into(table "copy" [[ id integer primary key, seal blob ]])
-seals:by "id":aggregate { seal = max "seal" }:into(table "texts" [[ id integer primary key, seal text ]])
+seals:by "id":aggregate { seal = max "seal" }
+     :into(table "texts" [[ id integer primary key, seal text ]])
 seals:map(function(row) return row and { id = row.id, moved = row.seal } end)
      :into(table "moved" [[ id integer primary key, moved blob ]])
 

@@ -55,3 +55,21 @@ int binary_columns_begin(const struct plan *p, struct pg_table *t, struct err *e
                       t->name, p->tables[i].name);
     return rc < 0 ? rc : 0;
 }
+
+int binary_columns_changed(struct pg_table *t, int64_t offset, struct err *e)
+{
+    struct buf name = BUF_EMPTY;
+    struct bytes names;
+    int rc = spool_binary_fields(&t->stream, offset, t->arena, &names, e);
+
+    for (int i = 0; i < t->n_columns && rc == 0; i++) {
+        buf_clear(&name);
+        if (names.n > 0)
+            json_write_text(bytes_str(t->columns[i].name), &name);
+
+        bool was_binary = names.n > 0 && memmem(names.p, names.n, name.p, name.n) != NULL;
+        rc = was_binary != pg_type_is_binary(t->columns[i].type);
+    }
+    buf_deinit(&name);
+    return rc;
+}

@@ -259,8 +259,11 @@ static int take_read(struct pg_table *t, const struct pg_change *c, struct err *
         rc = mark_present(t, &s, e);
     if (rc != 0)
         return rc;
-    if (bytes_eq(s.row.value, value) && (s.in_baseline ? hides : !t->snapshot.repeats))
-        return 0;
+    if (bytes_eq(s.row.value, value) && (s.in_baseline ? hides : !t->snapshot.repeats)) {
+        rc = s.in_baseline ? 0 : binary_columns_changed(t, s.row.offset, e);
+        if (rc <= 0)
+            return rc;
+    }
     // A new or dropped column is no change of a row that has yielded no record.
     hides = hides && s.in_baseline && agree(s.row.value, value, t->arena);
     return replace(t, &s, hides ? t->baseline : &t->stream, c->time_ms, value, e);

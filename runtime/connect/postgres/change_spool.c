@@ -340,6 +340,17 @@ static void follow_binary_note(const char **lines, int64_t offset, struct bytes 
     }
 }
 
+int spool_binary_fields(struct spool_stream *l, int64_t offset, struct arena *a,
+                        struct bytes *names, struct err *e)
+{
+    const char *lines;
+    int rc = spool_note(l->spool, binary_note(l, a), a, &lines, e);
+
+    *names = BYTES_LIT("");
+    follow_binary_note(&lines, offset, names);
+    return rc;
+}
+
 int spool_set_binary_fields(struct spool_stream *l, const char *names, struct arena *a,
                             struct err *e)
 {

@@ -59,11 +59,14 @@ int spool_latest(struct spool_stream *l, struct bytes key, struct arena *a, stru
 // Copies the newest value that no later record has replaced, like spool_latest.
 int spool_newest_row(struct spool_stream *l, struct arena *a, struct bytes *value,
                      struct err *e) LEAT_CHECKED;
-// Sets the value of BINARY_FIELDS_HEADER (record/binary_fields.h) with which spool_read delivers the
-// records that are appended from now on; "" for none. The first call also covers earlier records,
-// and returns 1 if there are any.
+// Sets the value of BINARY_FIELDS_HEADER (record/binary_fields.h) with which spool_read delivers
+// the records that are appended from now on; "" for none. The first call also covers earlier
+// records, and returns 1 if there are any.
 int spool_set_binary_fields(struct spool_stream *l, const char *names, struct arena *a,
                             struct err *e) LEAT_CHECKED;
+// Gets that value for the record at `offset`.
+int spool_binary_fields(struct spool_stream *l, int64_t offset, struct arena *a,
+                        struct bytes *names, struct err *e) LEAT_CHECKED;
 // Exempts a record from the stream's next spool_delete_older, which must precede the next commit.
 // Returns 1, or 0 if the record is exempt already.
 int spool_keep(struct spool_stream *l, int64_t offset, struct err *e) LEAT_CHECKED;

@@ -94,6 +94,10 @@ struct pg_table_kind {
     int (*take)(struct pg_table *t, const struct pg_change *c, struct err *e);
 };
 
+// Returns 1 if a column has become binary, or has ceased to be, since the record at `offset`. Its
+// JSON can be the same, as after a change from base64 text to bytea. In binary_columns.c.
+int binary_columns_changed(struct pg_table *t, int64_t offset, struct err *e) LEAT_CHECKED;
+
 extern const struct pg_table_kind pg_outbox_kind;
 extern const struct pg_table_kind pg_captured_kind;
 

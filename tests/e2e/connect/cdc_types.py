@@ -93,6 +93,8 @@ class Types(unittest.TestCase):
         first = self.records("out")[0]
         self.assertEqual(first["value"]["mark"], "AP8Q")
         self.assertFalse(first.get("headers"))
+        self.app.sql("alter table t alter note type bytea using decode(note, 'base64')")
+        self.expect("select hex(note) from blobs", ("00FF10",))
         self.assertEqual(self.server.job("j")["parked"], 0)
 
     def test_a_value_arrives_or_its_reason_shows_it(self) -> None:
