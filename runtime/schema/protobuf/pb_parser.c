@@ -12,7 +12,7 @@
 #include "runtime/schema/protobuf/pb_descriptor_reader.h"
 #include "runtime/schema/protobuf/pb_parser_module.h"
 
-enum { FILES_MAX = SCHEMA_PARTS_MAX + 30 }; // references and built-in imports
+enum { FILES_MAX = SCHEMA_PARTS_MAX + 40 }; // references and built-in imports
 
 #ifdef LEAT_PROTOBUF_PACKAGE
 extern const unsigned char pb_parser_image[];

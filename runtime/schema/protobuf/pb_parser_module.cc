@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Parses and links .proto files with libprotobuf. The library has only a C++ interface, so this file
-// is built as a shared module, which leat embeds and loads on first use (pb_parser.c).
+// Parses and links .proto files with libprotobuf. The library has only a C++ interface, so this
+// file is built as a shared module, which leat embeds and loads on first use (pb_parser.c).
 //
 // The library recurses without a limit and has quadratic checks, so sizes are checked first.
 // Like Confluent's registry, the module accepts options that no import declares.
@@ -23,7 +23,8 @@ namespace {
 
 const int NESTING_MAX = 30, NAME_BYTES_MAX = 200, RANGES_MAX = 1000, META_EXTENSION = 1088;
 const char ROOT_NAME[] = "default"; // as in Confluent's registry
-const char EDITIONS[] = "Protobuf Editions are not supported: use syntax = \"proto3\" or \"proto2\"";
+const char EDITIONS[] =
+    "Protobuf Editions are not supported: use syntax = \"proto3\" or \"proto2\"";
 
 // Keeps the first error of a file, from the tokenizer, the parser or the linker.
 struct Errors : io::ErrorCollector, DescriptorPool::ErrorCollector {
@@ -162,7 +163,9 @@ void add_meta(const UninterpretedOption &o, Message &options)
 {
     static const Message *const prototype = [] {
         static const char text[] = "syntax = 'proto3'; message Meta { string doc = 1; "
-                                   "repeated Param params = 2; repeated string tags = 3; } "
+                                   "repeated Param params = 2; repeated string tags = 3; "
+                                   "repeated Rule rules = 4; } message Rule { string name = 1; "
+                                   "string doc = 2; string expr = 3; string sql = 4; } "
                                    "message Param { string key = 1; string value = 2; }";
         FileDescriptorProto file;
         Errors errors;
@@ -244,6 +247,37 @@ void spell_options(const DescriptorPool &pool, Message &options, const OptionLis
     }
 }
 
+// `closed` is 1 if a range includes its end.
+bool overlap(std::vector<std::pair<int, int>> &ranges, int64_t closed)
+{
+    std::sort(ranges.begin(), ranges.end());
+    for (size_t i = 1; i < ranges.size(); i++)
+        if (ranges[i].first < ranges[i - 1].second + closed)
+            return true;
+    return false;
+}
+
+// The linker would report every pair of overlapping ranges, and every field in each of them.
+bool has_overlapping_ranges(const DescriptorProto &m)
+{
+    std::vector<std::pair<int, int>> all;
+
+    for (const auto &r : m.reserved_range())
+        all.emplace_back(r.start(), r.end());
+    for (const auto &r : m.extension_range())
+        all.emplace_back(r.start(), r.end());
+    return overlap(all, 0);
+}
+
+bool has_overlapping_ranges(const EnumDescriptorProto &en)
+{
+    std::vector<std::pair<int, int>> all;
+
+    for (const auto &r : en.reserved_range())
+        all.emplace_back(r.start(), r.end());
+    return overlap(all, 1);
+}
+
 struct Compiler {
     pb_module_call &call;
     DescriptorPool pool;
@@ -270,12 +304,20 @@ struct Compiler {
         walk(file, [&](Message &m) {
             const Descriptor *type = m.GetDescriptor();
             const FieldDescriptor *name = type->FindFieldByName("name");
+            const auto *message = dynamic_cast<const DescriptorProto *>(&m);
+            const auto *en = dynamic_cast<const EnumDescriptorProto *>(&m);
 
+            if ((message != nullptr && has_overlapping_ranges(*message)) ||
+                (en != nullptr && has_overlapping_ranges(*en)))
+                errors.fail(m.GetReflection()->GetString(m, name) +
+                            ": reserved or extension ranges overlap");
             names++;
             ranges += type->FindFieldByName("start") != nullptr;
             if (name != nullptr && &m != &file)
                 longest = std::max(longest, m.GetReflection()->GetString(m, name).size());
         });
+        if (!errors.first.empty())
+            return false;
         if (longest > NAME_BYTES_MAX)
             return errors.fail("a name has more than " + std::to_string(NAME_BYTES_MAX) + " bytes");
         if (ranges > RANGES_MAX)

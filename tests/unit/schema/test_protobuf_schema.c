@@ -80,6 +80,7 @@ static void test_invalid_text(void **state)
         {P3 "import 'other.proto';", NULL, "import \"other.proto\" was not found"},
         {P3 "import 'part.proto';", P3 "import 'part.proto';", "imports itself"},
         {P3 "import 'part.proto';", "message {", "part.proto: line 1, column 9"},
+        {M3("reserved 1 to 5, 5;"), NULL, "M: reserved or extension ranges overlap"},
         {"", NULL, "empty"},
         {"abcd", NULL, "neither .proto text nor"},
         {"{\"type\": \"record\"}", NULL, "line 1, column 1"},
@@ -102,7 +103,8 @@ static void test_descriptors(void **state)
     const struct schema *s =
         parse(P3 "package shop; import 'google/protobuf/timestamp.proto';"
                  "message Order { map<string, Line> lines = 9; message Line { sint32 n = 1; }"
-                 "optional string note_text = 2 [(confluent.field_meta) = {doc: 'Free text',"
+                 "optional string note_text = 2 [(confluent.field_meta) = {doc: 'Free text', "
+                 "rules: {name: 'r'}"
                  "params: [{key: 'unit', value: 'word'}]}]; repeated int32 a = 3;"
                  "repeated int32 b = 4 [packed = false]; oneof pay { bool cash = 5; }"
                  "google.protobuf.Timestamp at = 6; } message Refund {}");
@@ -150,7 +152,8 @@ static void test_builtin_imports(void **state)
         "google/type/decimal",    "google/type/expr",         "google/type/fraction",
         "google/type/interval",   "google/type/latlng",       "google/type/money",
         "google/type/month",      "google/type/phone_number", "google/type/postal_address",
-        "google/type/quaternion", "google/type/timeofday",
+        "google/type/quaternion", "google/type/timeofday",    "confluent/types/decimal",
+        "confluent/type/variant",
     };
     const char *text = P3;
     size_t tagged = 0;
