@@ -6,6 +6,7 @@
 #include "operators/operators.h"
 
 #include "runtime/plan/outbox_settings.h"
+#include "runtime/plan/plan_debezium.h"
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/expr/expr.h"
@@ -112,7 +113,7 @@ static int from_check(struct plan *p, struct plan_node *n, struct err *e)
                                "topic \"%s\" is already read on line %d: keep that stream in a "
                                "local and use it twice",
                                n->source.topic, other->line);
-    if (check_subjects(p, n, e) != 0)
+    if (plan_debezium_check(p, n, e) != 0 || check_subjects(p, n, e) != 0)
         return LEAT_ELOAD;
     if (is_captured(n))
         return check_captured(p, n, e);
@@ -166,6 +167,13 @@ static void from_means(const struct plan *p, const struct plan_node *n, struct b
         buf_printf(out, "outbox %s,", n->source.outbox.table);
 }
 
+static void from_shape(const struct plan *p, const struct plan_node *n, struct buf *out)
+{
+    (void)p;
+    if (n->source.debezium.on)
+        buf_append_str(out, "debezium rows");
+}
+
 static void from_details(const struct plan *p, const struct plan_node *n, struct buf *out)
 {
     const struct plan_source *s = &n->source;
@@ -190,6 +198,8 @@ static void from_details(const struct plan *p, const struct plan_node *n, struct
         buf_append_str(out, "  idle=off");
     else if (!s->changelog)
         explain_duration(out, "  idle=", s->idle_ms);
+    if (s->debezium.on)
+        buf_append_str(out, "  format=debezium");
     if (s->format != FORMAT_JSON)
         buf_printf(out, "  format=%s", format_names[s->format]);
     if (s->schema.type != NULL)
@@ -272,11 +282,11 @@ static const struct setting settings[] = {
               "record is parked.",
      .example = "from \"orders\" { time = \"at\", ahead = \"1d\" }"},
     {SETTING("format", CHOICE, struct plan_node, source.format),
-     .flags = SETTING_ALWAYS | SETTING_QUIET, .choices = format_names, .only = "from",
+     .flags = SETTING_ALWAYS | SETTING_QUIET, .choices = plan_source_format_names, .only = "from",
      .about = "How values are read; `\"text\"` and `\"bytes\"` give a record with one field of "
               "that name, and with `\"avro\"`, `\"json-schema\"` or `\"protobuf\"` each record is "
-              "read with the "
-              "schema whose id it carries.",
+              "read with the schema whose id it carries. `\"debezium\"` reads Debezium's change "
+              "events as a changelog of rows.",
      .example = "from \"orders\" { format = \"msgpack\" } :select { \"id\" }"},
     {SETTING("schema", SCHEMA, struct plan_node, source.schema),
      .flags = SETTING_ALWAYS | SETTING_OWN_HASH,
@@ -416,6 +426,18 @@ static const struct setting settings[] = {
      .flags = SETTING_OWN_HASH | SETTING_QUIET, .only = "from",
      .about = "Like `message`, for keys.",
      .example = "from \"orders\" { key_proto = \"order_key.proto\", key_message = \"OrderKey\" }"},
+    {SETTING("debezium", FLAG, struct plan_node, source.debezium.on),
+     .flags = SETTING_DERIVED | SETTING_QUIET},
+    {SETTING("placeholder", TEXT, struct plan_node, source.debezium.placeholder), .only = "from",
+     .about =
+         "With `format = \"debezium\"`: the connector's `unavailable.value.placeholder`, if it "
+         "is not the default.",
+     .example = "from \"orders\" { format = \"debezium\", placeholder = \"__unchanged\" }"},
+    {SETTING("types", VALUE, struct plan_node, source.debezium.types), .flags = SETTING_QUIET,
+     .only = "from", .type = "table<string, string|false>",
+     .about = "With `format = \"debezium\"`: Debezium's types of the columns, for JSON without "
+              "schemas. `false` leaves a column out, in any encoding.",
+     .example = "from \"orders\" { format = \"debezium\", types = { amount = \"Decimal(2)\" } }"},
     {0},
 };
 
@@ -433,6 +455,7 @@ const struct word word_from = {
     .check_types = from_check_types,
     .id = from_id,
     .fingerprint = from_means,
+    .shape = from_shape,
     .details = from_details,
     .runs = &operator_passive,
 };

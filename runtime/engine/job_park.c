@@ -51,7 +51,7 @@ static int probe_raw(struct job *j, const struct input_source *s, const struct i
     int rc = class == LEAT_ECRASH ? class : input_decode(s, raw, &ev, &why);
     unsigned how = rc != 0 ? PROBE_NO_TIME : 0;
 
-    if (class_is_unreadable(rc) && !format_has_id(s->plan->format))
+    if (class_is_unreadable(rc) && !format_has_id(s->plan->format) && !s->plan->debezium.on)
         rc = view_scan(&ev.view, s->fields, s->plan->format, raw->record->value, raw->arena, NULL);
     if (how != 0)
         ev.time = raw->now;
@@ -85,7 +85,7 @@ static struct parking_record source_record(const struct job *j, const struct inp
     const struct input_source *s = &j->in.sources[p->source];
 
     return (struct parking_record){.entry = j->plan->nodes[s->node].id,
-                                   .key = p->record.key,
+                                   .key = job_change_of(p) != NULL ? p->event.key_raw : p->record.key,
                                    .record = &p->record,
                                    .topic = s->topic_name,
                                    .partition = p->partition,
@@ -305,7 +305,9 @@ static int source_again(struct job *j, int node, const struct parked_row *row, s
 
     while (s->node != node)
         s++;
-    rc = input_decode(s, &raw, &ev, e);
+    rc = job_debezium_again(j, s, &ev, input_decode(s, &raw, &ev, e), e);
+    if (rc == JOB_DEBEZIUM_DONE)
+        return 0;
     if (rc == 0)
         return enter_again(j, (struct plan_input){node, OUT_MAIN}, &ev, e);
     probed = class_of(rc) != 0 ? probe_raw(j, s, &raw, rc, e) : 0;

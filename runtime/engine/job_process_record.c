@@ -19,6 +19,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/entities/job_entities.h"
+#include "runtime/schema/debezium/debezium.h"
 
 static void clear_suspect(struct job *j, enum flight_phase phase, struct flight_id id)
 {
@@ -101,10 +102,16 @@ static int enter_among_parked(struct job *j, struct input_part *p, struct err *e
     return rc == 0 ? parking_release(&j->parking, &again, e) : rc;
 }
 
+static int enter_head(struct job *j, struct input_part *p, struct err *e)
+{
+    return parking_is_active(&j->parking) ? enter_among_parked(j, p, e) : enter_source(j, p, e);
+}
+
 // Tests for a tombstone in a source with a `time` expression, which cannot give it an event time.
 static bool has_only_send_time(const struct input_source *s, const struct input_part *p)
 {
-    return s->plan->has_time && bytes_is_null(p->record.value);
+    return s->plan->has_time &&
+           bytes_is_null(job_change_of(p) != NULL ? job_change_of(p)->row : p->record.value);
 }
 
 // Advances the source's watermark for the record's event time. Calling it twice is harmless.
@@ -137,12 +144,11 @@ int job_record(struct job *j, struct input_part *p, struct err *e)
         if (rc != 0 || run_time_is_held(j->time))
             return rc != 0 ? rc : 1; // leave the record unread until due windows and timers finish
     }
-    if (omit || (j->mode.omits != NULL && j->mode.omits(j, p)))
-        rc = 0;
-    else if (parking_is_active(&j->parking))
-        rc = enter_among_parked(j, p, e);
+    omit = omit || (j->mode.omits != NULL && j->mode.omits(j, p));
+    if (job_change_of(p) != NULL)
+        rc = job_debezium_record(j, p, enter_head, omit, e);
     else
-        rc = enter_source(j, p, e);
+        rc = omit ? 0 : enter_head(j, p, e);
     if (rc == 0 && j->entities != NULL)
         rc = job_entities_after(j, p, e);
     if (rc != 0)

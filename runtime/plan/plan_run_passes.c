@@ -13,6 +13,7 @@
 //   view readers  rejects joins with materialized views over the tables of aggregates
 //   changelog     finds the nodes that the rows of changelog sources reach
 //   shards        checks that a job with shards groups its records by their partition key
+//   debezium      finds the fields whose units matter, for sources that may read Debezium's events
 //   uses          finds the fields of its subjects that the job uses
 //   fingerprints  hashes each node, with its inputs
 //   lint          adds warnings
@@ -23,6 +24,7 @@
 #include "runtime/plan/plan_passes.h"
 
 #include "runtime/plan/sinks/plan_postgres_targets.h"
+#include "runtime/plan/plan_debezium.h"
 #include "runtime/plan/plan_shard.h"
 
 // Checks a reader of OUT_CHANGES. The inputs of a table's changes() are the table's writers, which
@@ -151,6 +153,8 @@ int plan_finish(struct plan *p, struct err *e)
         rc = plan_pass_changelog(p, e);
     if (rc == 0 && plan_is_sharded(p))
         rc = plan_pass_shards(p, e);
+    if (rc == 0)
+        rc = plan_pass_debezium(p, e);
     if (rc != 0)
         return rc;
     plan_pass_uses(p);

@@ -89,7 +89,7 @@ struct plan_schema *plan_node_schema(const struct plan_node *n, int which)
 bool plan_has_ids(const struct plan *p)
 {
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
-        if (n->kind == NODE_SOURCE && format_has_id(n->source.format))
+        if (n->kind == NODE_SOURCE && (format_has_id(n->source.format) || n->source.debezium.on))
             return true;
         for (int k = 0; k < PLAN_SCHEMAS && plan_node_schema(n, k) != NULL; k++)
             if (plan_node_schema(n, k)->subject != NULL)

@@ -332,7 +332,9 @@ bool type_fits(const struct type *have, const struct type *want, const struct ty
     case TYPE_TIME:
         return have->kind == TYPE_TEXT || (type_is_number(have) && have->kind != TYPE_DECIMAL);
     case TYPE_DECIMAL:
-        return have->kind == TYPE_TEXT || type_is_number(have);
+        return have->kind == TYPE_TEXT || type_is_number(have) ||
+               (have->n_fields == 2 && type_member(have, BYTES_LIT("scale")) != NULL &&
+                type_member(have, BYTES_LIT("value")) != NULL); // see value_decimal
     case TYPE_INTEGER:
     case TYPE_NUMBER:
         return type_is_number(have);

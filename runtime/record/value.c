@@ -5,6 +5,7 @@
 // what it means.
 #include "runtime/record/value.h"
 
+#include "runtime/base/base64.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/number.h"
 #include "runtime/record/cleared_fields.h"
@@ -274,8 +275,36 @@ static int decimal_of_text(struct bytes s, struct decimal *out)
     return decimal_parse(s, out);
 }
 
+// Reads Debezium's VariableScaleDecimal: an object with a `scale`, and a big-endian two's
+// complement `value`, which is base64 in JSON.
+static int read_variable_decimal(const struct value *v, struct arena *a, struct decimal *out)
+{
+    struct value scale, digits;
+
+    if (value_count(v) != 2 || value_member(v, BYTES_LIT("scale"), a, &scale, NULL) != 0 ||
+        value_member(v, BYTES_LIT("value"), a, &digits, NULL) != 0 || scale.type != VALUE_INT)
+        return LEAT_ETYPE;
+    if (digits.type != VALUE_BYTES &&
+        !(digits.type == VALUE_TEXT && v->type == VALUE_DOC_OBJECT && v->format == FORMAT_JSON &&
+          base64_read(digits.s, a, &digits.s)))
+        return LEAT_ETYPE;
+    if (digits.s.n == 0 || digits.s.n > sizeof out->i || scale.i < -DECIMAL_DIGITS_MAX ||
+        scale.i > DECIMAL_DIGITS_MAX)
+        return LEAT_ENUMBER;
+
+    unsigned __int128 bits = digits.s.p[0] >= 0x80 ? ~(unsigned __int128)0 : 0;
+    for (size_t i = 0; i < digits.s.n; i++)
+        bits = bits << 8 | digits.s.p[i];
+    *out = (struct decimal){(__int128)bits, scale.i > 0 ? (int)scale.i : 0};
+    for (int64_t i = scale.i; i < 0; i++)
+        if (__builtin_mul_overflow(out->i, 10, &out->i))
+            return LEAT_ENUMBER;
+    return decimal_fits(*out, DECIMAL_DIGITS_MAX, out->scale) ? 0 : LEAT_ENUMBER;
+}
+
 int value_decimal(const struct value *v, struct decimal *out)
 {
+    struct arena scratch;
     int rc;
 
     switch ((enum value_type)v->type) {
@@ -294,6 +323,12 @@ int value_decimal(const struct value *v, struct decimal *out)
     case VALUE_TEXT:
         rc = decimal_of_text(v->s, out);
         break;
+    case VALUE_OBJECT:
+    case VALUE_DOC_OBJECT:
+        arena_init(&scratch);
+        rc = read_variable_decimal(v, &scratch, out);
+        arena_deinit(&scratch);
+        return rc;
     default:
         return LEAT_ETYPE;
     }

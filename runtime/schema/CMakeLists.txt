@@ -27,4 +27,4 @@ endif()
 
 leat_layer(schema USES base record
     GENERATED ${embedded_c}
-    LIBS PkgConfig::PCRE2)
+    LIBS PkgConfig::PCRE2 PkgConfig::MD)

@@ -90,6 +90,7 @@ static int compile(const struct decoder *d, const struct schema_text *text, stru
         struct decoding *plain = arena_zalloc(a, sizeof *plain);
 
         plain->types_only = true;
+        plain->times = d->how.times;
         rc = w->ops->compile(writer, plain, a, &w->as_written, e);
     }
     return rc != 0 ? rc : w->ops->compile(writer, &d->how, a, &w->program, e);

@@ -20,6 +20,8 @@ struct decoding {
     // The fields that the job uses. A record fails if the writer schema cannot supply one of these.
     // Any other field that the writer schema lacks just reads as missing.
     struct schema_names needed;
+    // The fields that the job uses as times. Avro reads them in the unit of their connect.name.
+    struct schema_names times;
     bool types_only;  // JSON Schema: check only the types
     bool is_key;      // the input is keys; fail if the reader schema drops part of a key
     bool for_display; // an unrepresentable number becomes a string instead of an error

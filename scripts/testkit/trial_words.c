@@ -20,6 +20,7 @@
 #include "scripts/testkit/trial_entities.h"
 #include "scripts/sandbox/values.h"
 #include "runtime/plan/outbox_settings.h"
+#include "runtime/schema/debezium/debezium.h"
 
 #define DAY_MS INT64_C(86400000)
 #define HEADERS_MAX 64
@@ -154,11 +155,27 @@ static struct bytes encode_value(lua_State *L, struct testing *t, const struct p
     return copy;
 }
 
+// Gives the row of one of Debezium's change events, or BYTES_NULL. Its key does not matter here.
+static struct bytes row_of_change(struct testing *t, const struct plan_source *s, struct bytes value)
+{
+    struct debezium_reader *r = debezium_reader_new(s->debezium.options, NULL);
+    struct event ev = {.key_raw = BYTES_LIT("1")};
+    int rc = debezium_read(r, &ev, value, true, &t->arena, NULL);
+
+    debezium_reader_free(r);
+    return rc == 0 ? ev.change->row : BYTES_NULL;
+}
+
 static bool scan(struct testing *t, const struct plan_node *source, struct bytes value,
                  struct view *v)
 {
     struct value root;
 
+    if (source->source.debezium.on) {
+        value = row_of_change(t, &source->source, value);
+        if (bytes_is_null(value))
+            return false;
+    }
     if (!format_has_id(source->source.format))
         return plan_source_scan(&source->source, source->fields, value, &t->arena, v, NULL) == 0;
     if (!test_unframes(t, &source->source.schema, value, &root))
@@ -218,7 +235,7 @@ static struct bytes take_key(lua_State *L, struct testing *t, const struct plan_
         v = test_key_message(t, &source->source.key_schema, v);
     if (source != NULL && test_frames(t, &source->source.key_schema, &v, &copy))
         return copy;
-    if (source != NULL && source->source.key_schema.subject != NULL)
+    if (source != NULL && (source->source.key_schema.subject != NULL || (source->source.debezium.on && value_is_object(&v))))
         rc = value_write_json(&v, &out, &e);
     else
         rc = value_key_bytes(&v, &out, &e);

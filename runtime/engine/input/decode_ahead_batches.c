@@ -7,6 +7,7 @@
 #include "runtime/base/datetime.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/engine/input/input.h"
+#include "runtime/schema/debezium/debezium.h"
 
 enum { PUBLISH_EVERY = 16 }; // decoded entries become visible to the job in groups of this size
 
@@ -54,6 +55,8 @@ static bool decode(struct walk *w, struct decoded_entry *n)
     n->time.type = VALUE_MISSING;
     if (input_decode(w->source->input, &raw, &n->event, &w->ignored) != 0)
         return false;
+    if (n->event.change != NULL && n->event.change->n_gaps > 0)
+        return false; // the job completes the row from its state
     w->near = n->event.time;
     n->n_values = early_exprs_evaluate(&w->source->early, &n->event, n->values, &w->ignored);
     return n->n_values >= 0;

@@ -12,6 +12,7 @@
 #include "runtime/record/binary_fields.h"
 #include "runtime/record/row_record.h"
 #include "runtime/schema/confluent_wire_framing.h"
+#include "runtime/schema/debezium/debezium.h"
 
 // A numeric event time near 1970 may be in seconds by mistake. near_time returns a reference time
 // for that check: the partition's recent event time, or else the record's timestamp if that is
@@ -126,6 +127,49 @@ static int read_key(const struct input_source *s, const struct input_raw *raw, s
     return schemas_key(s->schemas, &in, ev, e);
 }
 
+int input_scan_row(const struct input_source *s, struct bytes row, struct arena *a,
+                   struct event *ev, struct err *e)
+{
+    int rc = plan_source_scan(s->plan, s->fields, row, a, &ev->view, e);
+
+    if (rc == 0)
+        binary_fields_mark_view(ev->binary_fields, &ev->view);
+    return rc;
+}
+
+// Reads one of Debezium's change events. A row with gaps is checked against the job's schema later,
+// when they have been filled (job_debezium.c).
+static int read_change(const struct input_source *s, const struct input_raw *raw, struct event *ev,
+                       struct err *e)
+{
+    int rc = debezium_read(schemas_debezium(s->schemas, s->node), ev, raw->record->value,
+                           raw->by_hand, raw->arena, e);
+    const struct debezium_change *c = ev->change;
+
+    if (c != NULL) {
+        ev->key_raw = c->key;
+        ev->key = value_of_key(c->key);
+        ev->binary_fields = c->binary_fields;
+    }
+    if (rc != 0 || c == NULL)
+        return rc;
+    return c->n_gaps > 0 ? view_scan(&ev->view, s->fields, FORMAT_JSON, c->row, raw->arena, e)
+                         : input_scan_row(s, c->row, raw->arena, ev, e);
+}
+
+// Fails for Debezium's truncate event in a changelog of another format, which would keep its rows.
+static int refuse_truncate(const struct input_source *s, const struct input_raw *raw,
+                           const struct event *ev, struct err *e)
+{
+    const struct debezium_options *o = s->plan->debezium.options;
+
+    if (o == NULL || !o->refuses_truncates || !debezium_is_truncate(&ev->view.root, raw->arena))
+        return 0;
+    return err_set(e, LEAT_ESCHEMA,
+                   "the record is Debezium's event for a TRUNCATE, which names no row, so the job "
+                   "still has the deleted rows: read the topic with format = \"debezium\"");
+}
+
 static int decode(const struct input_source *s, const struct input_raw *raw, struct event *ev,
                   struct err *e)
 {
@@ -136,7 +180,9 @@ static int decode(const struct input_source *s, const struct input_raw *raw, str
         rc = read_headers(raw, ev, e);
     if (s->plan->postgres.address != NULL)
         binary_fields_take_header(ev);
-    if (rc == 0)
+    if (rc == 0 && s->plan->debezium.on)
+        rc = read_change(s, raw, ev, e);
+    else if (rc == 0)
         rc = s->plan->outbox.table == NULL ? read_value(s, raw, ev, e)
                                            : read_outbox_value(s, raw, ev, e);
     if (rc == LEAT_EDECODE && s->plan->changelog && s->plan->postgres.address != NULL &&
@@ -150,7 +196,9 @@ static int decode(const struct input_source *s, const struct input_raw *raw, str
                        "an empty value is not a deletion: a tombstone has a null value (leat "
                        "produce %s --delete KEY)",
                        s->plan->topic);
-    if (rc == 0 && !bytes_is_null(ev->binary_fields))
+    if (rc == 0 && s->plan->changelog && bytes_is_null(r->key))
+        rc = refuse_truncate(s, raw, ev, e);
+    if (rc == 0 && !bytes_is_null(ev->binary_fields) && !s->plan->debezium.on)
         binary_fields_mark_view(ev->binary_fields, &ev->view);
     if (rc == 0 && s->plan->key_schema.subject != NULL && !bytes_is_null(r->key))
         rc = read_key(s, raw, ev, e);

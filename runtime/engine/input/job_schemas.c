@@ -11,6 +11,7 @@
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/record/conform.h"
 #include "runtime/record/passthrough_token.h"
+#include "runtime/schema/debezium/debezium.h"
 #include "runtime/schema/record_decoder.h"
 #include "runtime/schema/json_encoding.h"
 #include "runtime/schema/subject_topic.h"
@@ -18,6 +19,7 @@
 // A node's schema state for its values, or for its keys.
 struct side {
     struct decoder *decoder;
+    struct debezium_reader *debezium;     // reads values and keys with format = "debezium"
     const struct json_encoding *encoding; // converts plain JSON input; created on first use
     int32_t id;
     bool settled; // whether `id`, an output's schema id, has been determined
@@ -117,6 +119,8 @@ static void open_source(struct schemas *s, int node)
 {
     const struct plan_node *n = &s->plan->nodes[node];
 
+    if (n->source.debezium.on)
+        s->sides[node][0].debezium = debezium_reader_new(n->source.debezium.options, &s->recording);
     for (int k = 0; k < PLAN_SCHEMAS; k++) {
         const struct plan_subject *subject = plan_node_schema(n, k)->subject;
         struct decoding how = {.context = subject_context(NULL),
@@ -125,6 +129,8 @@ static void open_source(struct schemas *s, int node)
                                .is_key = k == 1,
                                .unframed = plan_node_schema(n, k)->proto != NULL};
 
+        if (n->source.debezium.options != NULL)
+            how.times = n->source.debezium.options->times;
         if (subject != NULL) {
             how.reader = subject->schema;
             how.context =
@@ -175,6 +181,8 @@ void schemas_free(struct schemas *s)
     for (int i = 0; i < s->plan->n_nodes; i++)
         for (int k = 0; k < PLAN_SCHEMAS; k++)
             decoder_free(s->sides[i][k].decoder);
+    for (int i = 0; i < s->plan->n_nodes; i++)
+        debezium_reader_free(s->sides[i][0].debezium);
     schema_cache_free(s->shared);
     hashmap_deinit(&s->guids);
     arena_deinit(&s->arena);
@@ -368,6 +376,11 @@ int schemas_key(struct schemas *s, const struct schemas_input *in, struct event 
         rc = schemas_key_parts(o, &v, &ev->key, e);
     }
     return rc != 0 ? err_wrap(e, rc, "key") : 0;
+}
+
+struct debezium_reader *schemas_debezium(struct schemas *s, int node)
+{
+    return s->sides[node][0].debezium;
 }
 
 // --- with the commit ---

@@ -13,6 +13,7 @@
 #include "runtime/record/event.h"
 
 struct catalog;
+struct debezium_reader;
 struct field_tree;
 struct schemas;
 
@@ -47,6 +48,9 @@ int schemas_key(struct schemas *s, const struct schemas_input *in, struct event 
 // Builds an event key from a decoded record key: one part for each field of the key schema `o`.
 int schemas_key_parts(const struct field_tree *o, struct view *v, struct value *key,
                       struct err *e) LEAT_CHECKED;
+
+// Returns the deserializer of a source with format = "debezium".
+struct debezium_reader *schemas_debezium(struct schemas *s, int node);
 
 // Stores the schemas seen since the last schemas_committed. Call it inside a step.
 int schemas_write(struct schemas *s, struct store *store, struct err *e) LEAT_CHECKED;

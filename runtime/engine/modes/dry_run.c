@@ -221,14 +221,16 @@ static int enter(struct job *j, const struct input_source *s, struct dry_run *d,
     int rc;
 
     j->run.guilty = n;
-    parking_begin(&j->parking, holds_own(bytes_str(n->id), d->record.key));
     rc = input_decode(s, &raw, &ev, e);
+    parking_begin(&j->parking,
+                  holds_own(bytes_str(n->id), ev.change != NULL ? ev.key_raw : d->record.key));
+    rc = job_debezium_again(j, s, &ev, rc, e);
     if (rc == 0) {
         d->time = ev.time;
         rc = run_enter(&j->run, s->node, OUT_MAIN, &ev, e);
     }
     note_holder(&j->parking, d);
-    return rc;
+    return rc == JOB_DEBEZIUM_DONE ? 0 : rc;
 }
 
 static int run_through(struct job *j, struct dry_run *d, struct err *e)

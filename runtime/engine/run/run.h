@@ -98,6 +98,7 @@ struct run {
     int n_followers;
     struct buf taken;        // the uint64_t hashes that run_taken has noted for this record
     struct state **old_rows; // by node: the rows of changelog sources whose $old is read; or NULL
+    struct debezium_rows *debezium; // by node, for sources with format = "debezium"
     int row_source;          // the source of the row that is being processed
     struct legacy_keys **former_keys; // by node, each loaded when it is first needed; or NULL
 

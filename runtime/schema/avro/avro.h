@@ -140,6 +140,9 @@ void avro_put_real(struct buf *out, enum avro_kind kind, double v);
 
 // Sets t->logical from t->props, if the logical type is known and valid for `t`.
 void avro_logical_find(struct avro *t);
+// Returns the logical type that an integer's connect.name implies, such as a date for
+// io.debezium.time.Date. Returns NULL if there is none, or if `t` has a logical type of its own.
+const struct avro_logical *avro_connect_unit(const struct avro *t);
 // Returns the category of the logical type `name`, or AVRO_PLAIN if it is unknown.
 enum avro_category avro_logical_category(struct bytes name);
 // Appends a default in Avro's encoding. Returns false if it does not match `t` or *steps runs out.

@@ -286,7 +286,8 @@ static bool read_time(struct scan *x, const struct avro_step *s, struct value *o
         return out_of_range(x, s, arena_printf(x->arena, "%lld", (long long)n),
                             "which is not a valid date", out);
     *out = value_int(ms);
-    if ((unit->units_per_ms == 1 && ms >= DATETIME_MIN && ms <= DATETIME_MAX) || x->for_display)
+    if ((unit->units_per_ms == 1 && ms >= DATETIME_MIN && ms <= DATETIME_MAX && !s->keeps_origin) ||
+        x->for_display)
         return true;
 
     struct timestamp exact = {ms, (int32_t)(rest * (NANOS_PER_MS / unit->units_per_ms))};

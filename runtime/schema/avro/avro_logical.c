@@ -26,6 +26,35 @@ static const struct avro_logical logicals[] = {
     {"duration", AVRO_DURATION, ON(FIXED), 12, 1, 1},
 };
 
+// The names by which Debezium and Kafka Connect give an integer a unit, without a logical type.
+static const struct {
+    const char *name;
+    struct avro_logical unit;
+} connect_units[] = {
+#define UNIT(name, category, ms, per_ms) {name, AVRO_##category, ON(INT) | ON(LONG), 0, ms, per_ms}
+    {"io.debezium.time.Date", UNIT("date", INSTANT, 86400000, 1)},
+    {"io.debezium.time.Timestamp", UNIT("local-timestamp-millis", INSTANT, 1, 1)},
+    {"io.debezium.time.MicroTimestamp", UNIT("local-timestamp-micros", INSTANT, 1, 1000)},
+    {"io.debezium.time.NanoTimestamp", UNIT("local-timestamp-nanos", INSTANT, 1, 1000000)},
+    {"io.debezium.time.MicroTime", UNIT("time-micros", TIME_OF_DAY, 1, 1000)},
+    {"io.debezium.time.NanoTime", UNIT("time-micros", TIME_OF_DAY, 1, 1000000)},
+    {"org.apache.kafka.connect.data.Date", UNIT("date", INSTANT, 86400000, 1)},
+    {"org.apache.kafka.connect.data.Timestamp", UNIT("timestamp-millis", INSTANT, 1, 1)},
+#undef UNIT
+};
+
+const struct avro_logical *avro_connect_unit(const struct avro *t)
+{
+    if (t->logical != NULL || t->props.n == 0 || (t->kind != AVRO_INT && t->kind != AVRO_LONG))
+        return NULL;
+
+    struct bytes name = json_object_text(&t->props, "connect.name");
+    for (size_t i = 0; i < ARRAY_LEN(connect_units); i++)
+        if (bytes_eq_str(name, connect_units[i].name))
+            return &connect_units[i].unit;
+    return NULL;
+}
+
 // Reads a decimal's precision and scale. A fixed must be large enough for all digits and the sign.
 static bool read_digits(struct avro *t)
 {

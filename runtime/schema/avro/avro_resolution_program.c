@@ -67,6 +67,27 @@ static enum avro_op scalar_op(const struct avro *reader)
     return category == AVRO_PLAIN ? AVRO_OP_BYTES : AVRO_OP_LOGICAL;
 }
 
+// Reads an integer as a time if its connect.name gives a unit, and the job uses it as a time. The
+// writer's unit counts, since a column's precision may have changed.
+static void compile_connect_time(struct compiler *c, struct avro_step *s)
+{
+    const struct avro_logical *unit = avro_connect_unit(s->writer);
+
+    if (unit == NULL && s->writer->logical == NULL)
+        unit = avro_connect_unit(s->reader);
+    if (unit == NULL || (s->op == AVRO_OP_INTEGER && !schema_names_have(c->how->times, s->field)) ||
+        (s->op == AVRO_OP_TIME && unit->category != avro_category(s->reader)))
+        return;
+
+    struct avro *time = arena_alloc(c->arena, sizeof *time);
+    *time = *s->writer;
+    time->logical = unit;
+    s->op = AVRO_OP_TIME;
+    s->logical = time;
+    s->origin = avro_origin(time, c->arena);
+    s->keeps_origin = true;
+}
+
 static void compile_scalar(struct compiler *c, struct avro_step *s)
 {
     const struct avro *w = s->writer, *r = s->reader;
@@ -77,6 +98,8 @@ static void compile_scalar(struct compiler *c, struct avro_step *s)
     s->logical = same_category ? w : r;
     if (s->op == AVRO_OP_TIME)
         s->origin = avro_origin(r, c->arena);
+    if (s->op == AVRO_OP_INTEGER || s->op == AVRO_OP_TIME)
+        compile_connect_time(c, s);
     s->scale =
         avro_category(r) == AVRO_DECIMAL && r->precision <= DECIMAL_NARROW_DIGITS ? r->scale : -1;
     // Avro lets a string be read as bytes, but such bytes would not be a meaningful decimal.

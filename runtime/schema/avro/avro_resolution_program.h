@@ -47,6 +47,7 @@ struct avro_step {
     const struct avro *logical; // the type that gives the value's time unit or decimal scale
     int scale;                  // target scale of a decimal; -1: unchanged
     struct bytes origin;        // the reader's type name, which is attached to decoded values
+    bool keeps_origin;          // a time gets `origin` even if it is a whole millisecond
     const char *fault;          // error message of AVRO_OP_FAULT
     const int *symbols;         // the reader's index for each writer symbol, or -1
     // The writer's fields in order, followed by defaults for the fields that the writer lacks.

@@ -130,7 +130,7 @@ static int wrong_type(struct writer *w, const struct avro *t, const struct value
         return LEAT_ESCHEMA;
     if (avro_category(t) == AVRO_DECIMAL && t->precision == DECIMAL_DIGITS_MAX &&
         v->type == VALUE_TEXT && decimal_parse(v->s, &d) == LEAT_ERANGE)
-        return mismatch(w, "a decimal of at most 38 digits", v, advice(t, v), at);
+        return mismatch(w, "a decimal of at most 38 digits", v, "", at);
     if (avro_category(t) == AVRO_DECIMAL)
         buf_printf(&wanted, "decimal(%d,%d)", t->precision, t->scale);
     else if (t->logical != NULL)
@@ -209,6 +209,21 @@ static bool put_time(struct buf *out, const struct avro *t, const struct value *
                  time.nanos / (NANOS_PER_MS / unit->units_per_ms);
     avro_put_long(out, (int64_t)n);
     return t->kind == AVRO_LONG ? n == (int64_t)n : n == (int32_t)n;
+}
+
+// Returns whether the value was read as a time, and `t` has a unit only in its connect.name. Sets
+// *time to `t` with that unit. Any other number is in the unit already.
+static bool is_connect_time(const struct avro *t, const struct value *token, struct avro *time)
+{
+    if (!avro_is_remembered(token) || avro_connect_unit(t) == NULL)
+        return false;
+
+    struct bytes origin = token_parts(token).detail;
+    const uint8_t *space = memchr(origin.p, ' ', origin.n);
+    *time = *t;
+    time->logical = avro_connect_unit(t);
+    return space != NULL && avro_logical_category(bytes_of(origin.p, (size_t)(space - origin.p))) ==
+                                time->logical->category;
 }
 
 static bool put_integer(struct buf *out, const struct avro *t, const struct value *v)
@@ -369,6 +384,7 @@ static bool put_bytes(struct writer *w, const struct avro *t, const struct value
 static bool put_scalar(struct writer *w, const struct avro *t, const struct value *token,
                        const struct value *v)
 {
+    struct avro time;
     int symbol;
 
     switch (t->kind) {
@@ -379,6 +395,8 @@ static bool put_scalar(struct writer *w, const struct avro *t, const struct valu
         return v->type == VALUE_BOOL;
     case AVRO_INT:
     case AVRO_LONG:
+        if (is_connect_time(t, token, &time))
+            return put_time(w->out, &time, token, v);
         return t->logical != NULL ? put_time(w->out, t, token, v) : put_integer(w->out, t, v);
     case AVRO_FLOAT:
     case AVRO_DOUBLE:

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The materialized state of a source with format = "debezium": the current version of each row,
+// in the job database. It supplies the values that an update leaves out, the keys that a truncate
+// deletes, and the positions by which a redelivered change is recognized.
+//
+// The state follows the topic, not the job. It is written before a record enters the plan, and
+// stays if the record is parked: a later version may replace the parked one, and still need its
+// values. Applying a change again has no further effect, which retries rely on.
+//
+//   change      stored row of its key             result
+//   any         from later in the log             redelivered: ignored
+//   any         none, and a later truncate ran    truncated: ignored
+//   upsert      any                               stored and emitted, its gaps filled from the row
+//   upsert      lacks a value for a gap           stored with that column unknown; the record fails
+//   delete      any                               the row is removed, and a tombstone is emitted
+//   tombstone   none, or its delete was ignored   ignored
+//   tombstone   any other                         like a delete
+//   unreadable  any                               all columns become unknown; the record fails
+//   truncate                                      its position is stored; debezium_rows_truncate
+//
+// An update of the primary key is a delete and a create with the same position. The delete keeps
+// the row under that position, where the create finds it. If the create is in another partition
+// and comes first, it fails with LEAT_EMISSING and is retried.
+#ifndef LEAT_ENGINE_INPUT_DEBEZIUM_ROWS_H
+#define LEAT_ENGINE_INPUT_DEBEZIUM_ROWS_H
+
+#include "runtime/engine/state.h"
+#include "runtime/schema/debezium/debezium.h"
+
+struct debezium_rows {
+    struct states *states;
+    struct state *state; // NULL: the node is not such a source
+};
+
+int debezium_rows_open(struct debezium_rows *d, struct states *states, const struct plan_node *n,
+                       struct err *e) LEAT_CHECKED;
+
+enum debezium_arrival {
+    DEBEZIUM_READ,     // the record comes from the topic
+    DEBEZIUM_RETRIED,  // it was parked
+    DEBEZIUM_OUTDATED, // it was parked, and a later version of its row has been applied
+};
+
+struct debezium_outcome {
+    bool is_ignored;  // the record must not enter the plan
+    struct bytes row; // the completed row; BYTES_NULL if it had no gaps, or still has some
+    // The key's entry and its earlier content, for debezium_rows_undo; BYTES_NULL: no write.
+    struct bytes entry, before;
+};
+
+// Applies a change other than a truncate. Fails with LEAT_EMISSING or LEAT_ESCHEMA if the row's
+// value or order is not known. Other errors are the store's.
+int debezium_rows_apply(const struct debezium_rows *d, const struct debezium_change *c,
+                        enum debezium_arrival how, struct arena *a, struct debezium_outcome *out,
+                        struct err *e) LEAT_CHECKED;
+// Restores the row, for a record that is left unread.
+int debezium_rows_undo(const struct debezium_rows *d, const struct debezium_outcome *o,
+                       struct err *e) LEAT_CHECKED;
+
+// Stores a truncate, and calls `each` with the key and value of a DEBEZIUM_TRUNCATED_ROW record for
+// each row that it deletes. `each` must apply that record. A result other than 0 stops the calls
+// and is returned. Fails with LEAT_ESCHEMA, and changes nothing, if the order of a row is not known.
+int debezium_rows_truncate(const struct debezium_rows *d, const struct debezium_position *at,
+                           int (*each)(void *arg, struct bytes key, struct bytes value), void *arg,
+                           struct err *e) LEAT_CHECKED;
+
+#endif

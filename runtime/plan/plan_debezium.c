@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Checks the settings of format = "debezium", and prepares what its deserializer needs to know
+// about the job.
+#include "runtime/plan/plan_debezium.h"
+
+#include "runtime/plan/plan_errors.h"
+#include "runtime/plan/plan_field_destinations.h"
+#include "runtime/plan/plan_shard.h"
+#include "runtime/schema/debezium/debezium.h"
+
+// The setting stores its choice in source.format. No job can choose FORMAT_STATE, so its number is
+// free until plan_debezium_check has run.
+#define CHOICE_DEBEZIUM FORMAT_STATE
+
+const char *const plan_source_format_names[] = {
+    [FORMAT_JSON] = "json",         [FORMAT_MSGPACK] = "msgpack",
+    [FORMAT_TEXT] = "text",         [FORMAT_BYTES] = "bytes",
+    [FORMAT_AVRO] = "avro",         [FORMAT_JSON_SCHEMA] = "json-schema",
+    [FORMAT_PROTOBUF] = "protobuf", [CHOICE_DEBEZIUM] = "debezium",
+    [CHOICE_DEBEZIUM + 1] = NULL};
+
+int plan_debezium_check(struct plan *p, struct plan_node *n, struct err *e)
+{
+    struct plan_source *s = &n->source;
+
+    if (s->format != CHOICE_DEBEZIUM)
+        return s->debezium.placeholder == NULL && s->debezium.types.type == VALUE_MISSING
+                   ? 0
+                   : plan_reject(
+                         p, n->line, e,
+                         "in from: `placeholder` and `types` are for format = \"debezium\"");
+    if (s->outbox.table != NULL)
+        return plan_reject(p, n->line, e,
+                           "in from.outbox: format = \"debezium\" is for topics, with `from`");
+    if (s->schema.subject != NULL || s->key_schema.type != NULL)
+        return plan_reject(p, n->line, e,
+                           "in from: format = \"debezium\" finds the schema of each key and value "
+                           "itself: remove `key_schema`, and a `schema` that names a subject. An "
+                           "inline schema describes the rows");
+    if (s->has_key)
+        return plan_reject(p, n->line, e,
+                           "in from: format = \"debezium\" takes the key from the change event: "
+                           "remove `key`");
+
+    struct debezium_options *o = arena_zalloc(&p->arena, sizeof *o);
+    if (debezium_options_parse(o, s->debezium.placeholder, &s->debezium.types, &p->arena, e) != 0)
+        return plan_error(p, n, n->line, e);
+    s->debezium.on = true;
+    s->debezium.options = o;
+    s->format = FORMAT_JSON;
+    s->changelog = true;
+    return 0;
+}
+
+static void warn_of_envelopes(struct plan *p, const struct plan_node *source)
+{
+    for (int i = 0; i < source->n_outs[OUT_MAIN]; i++) {
+        if (!plan_node_names_field(&p->nodes[source->outs[OUT_MAIN][i].node], "after"))
+            continue;
+        plan_warn(p, source->line,
+                  "in from: the job seems to take its rows from the field `after` of Debezium's "
+                  "change events, and would store the placeholder of an unchanged value as data: "
+                  "use format = \"debezium\", which also converts types and applies truncates");
+        return;
+    }
+}
+
+// Tests whether the job keeps the changelog's rows, and has no function that could delete them.
+static bool would_keep_rows(const struct plan *p, int source)
+{
+    bool keeps = false;
+
+    for (int i = source + 1; i < p->n_nodes; i++) {
+        enum node_kind kind = p->nodes[i].kind;
+
+        if (!plan_rows_reach(p, i, source))
+            continue;
+        if (plan_node_names_db(p, i))
+            return false;
+        keeps = keeps || kind == NODE_INTO || kind == NODE_AGGREGATE || p->nodes[i].retracts;
+    }
+    return keeps;
+}
+
+int plan_pass_debezium(struct plan *p, struct err *e)
+{
+    for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        struct plan_source *s = &n->source;
+
+        if (n->kind != NODE_SOURCE)
+            continue;
+        if (s->debezium.on && plan_is_sharded(p) && !s->broadcast)
+            return plan_reject(p, n->line, e,
+                               "in from: a topic with format = \"debezium\" cannot be split among "
+                               "shards, because a truncate or a change of a key concerns rows in "
+                               "other partitions. Only store it with :into, so that every shard "
+                               "reads all of it, or read it in a job without shards");
+
+        struct debezium_options *o = arena_zalloc(&p->arena, sizeof *o);
+        if (s->debezium.on)
+            *o = *s->debezium.options;
+        s->debezium.options = o;
+        if (s->debezium.on) {
+            o->times = plan_fields_reaching(p, DESTINATION_TIME);
+            o->decimals = plan_fields_reaching(p, DESTINATION_DECIMAL);
+            o->blobs = plan_fields_reaching(p, DESTINATION_BLOB);
+            continue;
+        }
+        if (s->format == FORMAT_AVRO)
+            o->times = plan_fields_reaching_times_through_lua(p);
+        if (s->changelog && s->postgres.address == NULL) {
+            o->refuses_truncates = would_keep_rows(p, (int)(n - p->nodes));
+            warn_of_envelopes(p, n);
+        }
+    }
+    return 0;
+}
