@@ -61,10 +61,10 @@ def kcat(newest: bool) -> list[str]:
     return with_librdkafka(newest, debian_python("drive_kcat.py"))
 
 
-def serializers(packages: str) -> list[str]:
+def serializers(packages: str, driver: str = "drive_serializers.py") -> list[str]:
     """Returns the driver's command; `packages` is a requirements file in tests/clients."""
     environment = with_newest_clients.environment(with_newest_clients.HERE / packages)
-    return [str(environment / "bin/python"), "-B", str(HERE / "python/drive_serializers.py")]
+    return [str(environment / "bin/python"), "-B", str(HERE / "python" / driver)]
 
 
 def node(folder: str = "node") -> list[str]:
@@ -114,6 +114,14 @@ def go(driver: str) -> list[str]:
         HERE / "go", "env", "CGO_ENABLED=0", "go", "build", "-buildvcs=false", "-gcflags=all=-N -l",
         "-o", where, "./..."))
     return [str(programs / driver)]
+
+
+def go_confluent() -> list[str]:
+    sources = [*(HERE / "go-confluent").iterdir(), HERE / "go/steps/steps.go"]
+    built = made("go-confluent", sources, lambda where: call(
+        HERE / "go-confluent", "go", "build", "-buildvcs=false", "-gcflags=all=-N -l",
+        "-o", where / "driver", "."))
+    return [str(built / "driver")]
 
 
 def jars(release: str) -> Path:

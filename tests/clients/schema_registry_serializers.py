@@ -12,6 +12,8 @@ no spaces.
     version
     send TOPIC KIND WAY SCHEMA RECORD    registers SCHEMA as TOPIC-value, and sends the record
     read TOPIC KIND SCHEMA COUNT         the first records, read with SCHEMA
+
+The Protobuf serializers have a table and steps of their own (protobuf_serializers.py).
 """
 import contextlib
 import json
@@ -19,15 +21,15 @@ import subprocess
 import sys
 import tempfile
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import IO, Any, TypeVar
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from tests.clients import install_client_libraries
+from tests.clients import install_client_libraries, protobuf_serializers
 from tests.clients.client_driver_control import Driver, StepError
 from tests.support.avro_records import Registry
 from tests.support.server import Server, until
@@ -66,6 +68,12 @@ CLIENTS = [
                     "@confluentinc/schemaregistry"]),
     Client("franz-go", "franz-go sr", partial(install_client_libraries.go, "serializers"),
            NO_HEADER),
+]
+PROTOBUF_CLIENTS = [
+    Client("protobuf-python", "confluent-kafka",
+           partial(install_client_libraries.serializers, "serializers-protobuf.txt",
+                   "drive_protobuf.py")),
+    Client("protobuf-go", "confluent-kafka-go", install_client_libraries.go_confluent),
 ]
 
 
@@ -154,7 +162,10 @@ def read_job(drivers: dict[Client, Driver], cell: Cell) -> None:
            [(r["id"], r["n"]) for r in (OLD, NEW)])
 
 
-def passing(cells: list[Cell], step: Callable[[Cell], None]) -> list[Cell]:
+AnyCell = TypeVar("AnyCell", Cell, protobuf_serializers.Cell)
+
+
+def passing(cells: list[AnyCell], step: Callable[[AnyCell], None]) -> list[AnyCell]:
     passed = []
     for cell in cells:
         try:
@@ -174,12 +185,10 @@ def table(titles: dict[Client, str], passed: list[Cell]) -> str:
     return "\n".join(f"| {' | '.join(row)} |" for row in rows)
 
 
-def main() -> int:
-    known = [client.name for client in CLIENTS]
-    if unknown := set(sys.argv[1:]) - set(known):
-        sys.exit(f"no client {', '.join(unknown)}; there are {', '.join(known)}")
-    commands = {c: c.command() for c in CLIENTS if c.name in (sys.argv[1:] or known)}
-    cells = [Cell(c, kind, way) for c in commands for kind in KINDS for way in c.ways]
+@contextlib.contextmanager
+def running(clients: list[Client]) -> Iterator[tuple[Server, dict[Client, Driver], IO[str]]]:
+    """Yields a server, the clients' drivers, and the file that has their standard error."""
+    commands = {client: client.command() for client in clients}
     settings = 'return { broker = { ["group.initial.rebalance.delay.ms"] = 0 } }'
     with Server(settings=settings) as server, contextlib.ExitStack() as processes:
         drivers, traces = {}, processes.enter_context(tempfile.TemporaryFile("w+"))
@@ -189,16 +198,56 @@ def main() -> int:
                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=traces))
             processes.callback(process.kill)
             drivers[client] = Driver(process)
+        yield server, drivers, traces
+
+
+def report(rows: str, n_passed: int, n_cells: int, traces: IO[str]) -> bool:
+    if n_passed != n_cells:
+        traces.seek(0)
+        print(traces.read()[-10000:])
+    print(f"{rows}\n\n{n_passed} passed, {n_cells - n_passed} failed")
+    return n_passed == n_cells
+
+
+def check_avro_and_json(clients: list[Client]) -> bool:
+    cells = [Cell(c, kind, way) for c in clients for kind in KINDS for way in c.ways]
+    with running(clients) as (server, drivers, traces):
         titles = {client: f"{client.title} {ask('version')[0]}" for client, ask in drivers.items()}
         passed = passing(cells, lambda cell: write(server, drivers[cell.writer], cell))
         passed = passing(passed, partial(read, server, drivers))
         start_job(server, passed)
         passed = passing(passed, partial(read_job, drivers))
-        if passed != cells:
-            traces.seek(0)
-            print(traces.read()[-10000:])
-    print(f"{table(titles, passed)}\n\n{len(passed)} passed, {len(cells) - len(passed)} failed")
-    return 0 if passed == cells else 1
+        return report(table(titles, passed), len(passed), len(cells), traces)
+
+
+def check_protobuf(clients: list[Client]) -> bool:
+    cells = [protobuf_serializers.Cell(client.name, way) for client in clients for way in WAYS]
+    with running(clients) as (server, by_client, traces):
+        drivers = {client.name: driver for client, driver in by_client.items()}
+        protobuf_serializers.load(server, drivers)
+        passed = passing(cells, partial(protobuf_serializers.write, server, drivers))
+        passed = passing(passed, partial(protobuf_serializers.copy_as_json, server, drivers))
+        if passed:
+            protobuf_serializers.start_job(server, passed)
+        passed = passing(passed, partial(protobuf_serializers.read_job, drivers))
+        rows = [["client", *(f"PROTOBUF {way}" for way in WAYS)], ["---"] * (len(WAYS) + 1)]
+        rows += [[f"{client.title} {ask('version')[0]}",
+                  *("yes" if cell in passed else "FAILED"
+                    for cell in cells if cell.writer == client.name)]
+                 for client, ask in by_client.items()]
+        return report("\n".join(f"| {' | '.join(row)} |" for row in rows), len(passed), len(cells),
+                      traces)
+
+
+def main() -> int:
+    known = [client.name for client in CLIENTS + PROTOBUF_CLIENTS]
+    if unknown := set(sys.argv[1:]) - set(known):
+        sys.exit(f"no client {', '.join(unknown)}; there are {', '.join(known)}")
+    results = [check(chosen)
+               for check, clients in ((check_avro_and_json, CLIENTS),
+                                      (check_protobuf, PROTOBUF_CLIENTS))
+               if (chosen := [c for c in clients if c.name in (sys.argv[1:] or known)])]
+    return 0 if all(results) else 1
 
 
 if __name__ == "__main__":
