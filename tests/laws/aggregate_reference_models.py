@@ -51,7 +51,7 @@ def draw(job, s, r, word):
     """Returns the name of a result field and its aggregate."""
     job.use(word)
     n = r.choice([f for f in s.named("int") if f != "t"] or [s.pick(r, "int")])
-    if word == "sum" and job.language.has_wide_decimals and not job.avro and r.random() < 0.5:
+    if word == "sum" and job.language.has_wide_decimals and not job.codec and r.random() < 0.5:
         text = Lua(f'''sum "{n} % 10 * dec'{_cents(WIDE)}'"''')
         return job.name("a"), Aggregate(
             text, "decimal", lambda g: _cents(sum(v % 10 for v in _values(g, n)) * WIDE)

@@ -35,10 +35,12 @@ def _observe(job, s, r, output):
     records, known = last_of_each_key(s.records) if s.changelog else (s.records, True)
     # Unlike `:to`, a sink does not retract: rows that share a key, or have left, remain.
     if s.modelled and known and (not s.changelog or s.versions):
-        output.expected = [x._replace(header=None, value=unmarked(x.value) if job.avro else x.value)
+        output.expected = [x._replace(header=None,
+                                      value=unmarked(x.value) if job.codec else x.value)
                            for x in records]
     output.columns, output.by_key = s.fields, s.changelog or s.coalesced
-    output.ignores_marks = job.avro  # JSON has no Avro encodings to compare
+    output.key_codec = job.codec
+    output.ignores_marks = bool(job.codec)  # JSON has no binary encodings to compare
     output.mirrors = mirrored_table(job, s, r)
     job.outputs.append(output)
 

@@ -9,8 +9,8 @@ sequence under every input schedule.
 import json
 from typing import NamedTuple
 
-import random_job_avro_encoding
 from random_job_builder import (
+    CODECS,
     DAY,
     HOUR,
     MINUTE,
@@ -58,8 +58,8 @@ def _times(r, count, residue):
 
 
 def _marks(job, r, fields, raw):
-    if job.avro:
-        pools = {name: random_job_avro_encoding.SAMPLES[kind] for name, kind in fields.items()
+    if job.codec:
+        pools = {name: job.codec.SAMPLES[kind] for name, kind in fields.items()
                  if name[0] == "m"}
         return {
             name: r.choice([v for v, plain in pool.items() if raw or plain is not ...])
@@ -98,10 +98,10 @@ def _as_lua(job, s, value, raw):
     if value is None:
         return "nil"
     if raw:
-        return lua_string(random_job_avro_encoding.encode(s.fields, value) if job.avro
+        return lua_string(job.codec.encode(job, s.fields, value) if job.codec
                           else to_json(value).encode())
-    if job.avro:
-        value = value | {m: random_job_avro_encoding.SAMPLES[s.fields[m]][value[m]]
+    if job.codec:
+        value = value | {m: job.codec.SAMPLES[s.fields[m]][value[m]]
                          for m in s.marks()}
     return to_lua(value)
 
@@ -121,13 +121,10 @@ def _input(job, s, topic, x, partition, form, raw, timed):
 
 def _schema(job, r, s, form, topic):
     """Returns the options that specify the topic's encoding."""
-    if form == "avro":
-        job.files[f"{topic}-value.avsc"] = json.dumps(random_job_avro_encoding.schema(s.fields,
-                                                                                      topic, False))
-        options = {"schema": f"{topic}-value", "format": r.choice((None, "avro"))}
+    if job.codec:
+        options, _ = job.codec.declare(job, r, topic, s.fields, False)
         if r.random() < 0.2:
-            job.files[f"{topic}-key.avsc"] = '"string"'
-            options["key_schema"], s.plain_key = f"{topic}-key", False
+            options, s.plain_key = options | job.codec.declare_key(job, r, topic), False
         return options
     if form == "json-schema":
         types = {"key": "string", "int": "integer", "list": "array"}
@@ -169,12 +166,12 @@ def source(job, r, changelog=None, shape=None, word="from"):
     forms += [] if changelog or stragglers else ["text", "text", "bytes"]
     forms = {"from": forms, "from.table": ["json", "inline"], "from.outbox": ["outbox"]}[word]
     forms += ["payload"] * (word == "from.outbox" and job.language.has("from.outbox.value"))
-    form = "avro" if job.avro else r.choice(forms)
-    need(word == "from" or not job.avro)
+    form = job.recipe.format if job.codec else r.choice(forms)
+    need(word == "from" or not job.codec)
     wrapped = form in ("text", "bytes")
-    raw = wrapped or job.language.sends_raw and form in ("json", "inline", "avro", "payload")
-    kinds = r.sample(sorted(random_job_avro_encoding.MARKS), 2) if job.avro else ("json", "json")
-    marks = {f"m{kind}" if job.avro else f"m{i}": kind for i, kind in enumerate(kinds)}
+    raw = wrapped or job.language.sends_raw and form in ("json", "inline", "payload", *CODECS)
+    kinds = r.sample(sorted(job.codec.MARKS), 2) if job.codec else ("json", "json")
+    marks = {f"m{kind}" if job.codec else f"m{i}": kind for i, kind in enumerate(kinds)}
     s = Stream("", word, FIELDS | marks, [], changelog=changelog)
     shuffle = 0 if changelog or r.random() < 0.7 else r.choice((3, 12)) * SECOND
     s.slack = 0 if r.random() < 0.85 else 2 * SECOND

@@ -15,7 +15,7 @@ import generate_topic_sink_operator  # noqa: F401
 import generate_window_aggregates  # noqa: F401
 from random_job_builder import SINKS, Job, Unfit, need
 
-FORMATS = ("json", "avro")
+FORMATS = ("json", "avro", "protobuf")
 SOURCES = ("from", "from.table", "from.outbox", "every")
 # For each operator that needs a particular kind of input: the alternative operator sequences that
 # can be put before it.
@@ -115,8 +115,9 @@ def _words(r, pair):
 def draw(language, seed, pairs):
     """Returns the job for a seed. Odd seeds cycle through the operator pairs to cover them."""
     r = random.Random(seed)
-    form = FORMATS[seed // 2 % 2]
-    wanted = pairs[form][seed // 4 * 101 % len(pairs[form])] if seed % 2 else None
+    turn, which = divmod(seed // 2, len(FORMATS))
+    form = FORMATS[which]
+    wanted = pairs[form][turn * 101 % len(pairs[form])] if seed % 2 else None
     for attempt in range(10_000):
         pair = wanted if attempt < 400 else None
         words = _words(r, pair)

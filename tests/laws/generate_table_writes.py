@@ -28,7 +28,7 @@ class Written(NamedTuple):
 
 def declare(job, s, r, key, names, settings):
     fields = {name: s.fields[name] for name in [key, *names]}
-    if not job.avro and s.marks():
+    if not job.codec and s.marks():
         fields[r.choice(s.marks())] = "json"
     var = job.name("t")
     types = {name: TYPES[kind] for name, kind in fields.items()}
@@ -71,7 +71,7 @@ def _materialize(job, table, rows, r):
     columns = {key: table.fields[key], "high": "int?", "joined": "int"}
     own = key if key in ("k", "key") else None
     job.outputs.append(Output(name, "table", rows, columns, key_column=own))
-    if not job.avro:
+    if not job.codec:
         job.lines.append(f'local _ = {name}:changes():to "{name}.changes"')
         job.outputs.append(
             Output(f"{name}.changes", "json", None, columns, by_key=True, mirrors=name))

@@ -3,7 +3,6 @@
 
 import json
 
-import random_job_avro_encoding
 from generate_random_input import KEYS as ROUTES
 from generate_stateless_operators import mapped
 from generate_table_writes import Table, into_results
@@ -11,11 +10,9 @@ from random_job_builder import Output, Stream, need, rule
 
 
 def _encoding(job, s, r, topic):
-    """Returns the format, the options that choose it, and the Avro schema."""
-    if job.avro:
-        schema = random_job_avro_encoding.schema(s.fields, topic, True)
-        job.files[f"{topic}-value.avsc"] = json.dumps(schema)
-        return "avro", {"schema": f"{topic}-value", "format": r.choice((None, "avro"))}, schema
+    """Returns the format, the options that choose it, and the schema of a binary format."""
+    if job.codec:
+        return job.recipe.format, *job.codec.declare(job, r, topic, s.fields, True)
     form = r.choice(["json"] * 10 + ["msgpack", "json-schema"])
     if form == "json-schema":
         job.files[f"{topic}-value.json"] = json.dumps({"type": "object"})
@@ -61,7 +58,7 @@ def _route(job, s, r):
 def to(job, s, r):
     topic, by_key = job.name("out"), s.changelog or s.coalesced
     events = not by_key and not s.tombstones and s.word != "changes"
-    if events and not job.avro and r.random() < 0.03:
+    if events and not job.codec and r.random() < 0.03:
         _as_text(job, s, r, job.name("out"))
     form, options, schema = _encoding(job, s, r, topic)
     records, text_key = s.records, s.text_key and not s.window_key
@@ -74,11 +71,10 @@ def to(job, s, r):
     if events and s.named("key") and r.random() < 0.1:
         options["headers"] = {"other": s.pick(r, "key")}
     if schema and text_key and r.random() < 0.2:
-        job.files[f"{topic}-key.avsc"] = '"string"'
-        options["key_schema"] = f"{topic}-key"
+        options |= job.codec.declare_key(job, r, topic)
     if schema:
         records = mapped(s.but(records=records),
-                         lambda v: random_job_avro_encoding.with_defaults(s.fields, v))
+                         lambda v: job.codec.with_defaults(s.fields, v))
     need(s.keys or not by_key)
     options |= _route(job, s, r)
     parts = {topic: records}

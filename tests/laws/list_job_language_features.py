@@ -18,6 +18,8 @@ NOT_GENERATED = {
     "from.outbox.messages": "a connection setting",
     "from.outbox.format*": "is the setting of `from`",
     "from.outbox.schema": "is the setting of `from`",
+    "from.outbox.proto": "is the setting of `from`",
+    "from.outbox.message": "is the setting of `from`",
     "from.*.slot": "a connection setting",
     "from.from=latest": "leaves out input by design, depending on when the job starts",
     "from.on_gap=skip": "topics in memory lose no records",

@@ -20,8 +20,8 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import unquote_to_bytes
 
-import random_job_avro_encoding
 import random_job_input_schedules
+from random_job_builder import CODECS
 from random_record_value_forms import parse_json, parse_msgpack, to_lua, unmarked
 
 # The most that a failed `t:rows` assertion prints: the size of a cell, the columns, and the rows.
@@ -127,8 +127,8 @@ def _write(directory, run, page):
 
 
 def _value(output, data):
-    if output.format == "avro":
-        return random_job_avro_encoding.decode(output.schema, data)
+    if output.format in CODECS:
+        return CODECS[output.format].decode(output.schema, data)
     if output.format in ("reply", "queue") or output.ignores_marks:
         body = parse_json(data.decode())
         body = body["request"] if output.format == "reply" else body
@@ -143,8 +143,8 @@ def _value(output, data):
 def _record(output, text):
     parts = text.replace("'", '"').split(" ")
     key, header, value = (None if x == "!" else unquote_to_bytes(x) for x in parts)
-    if (output.format == "avro" or output.ignores_marks) and key and key[0] == 0:
-        key = key[6:]  # skip the 5-byte schema id prefix and the string's length byte
+    if (codec := CODECS.get(output.format) or output.key_codec) and key:
+        key = codec.plain_key(key)
     try:
         value = value if value is None else _value(output, value)
     except (ValueError, IndexError, KeyError):

@@ -74,7 +74,7 @@ def against_model(job, result):
                 yield Failure(4, "differs from the batch result", "live", o, want, got, detail)
             elif detail := _difference(o, want, got):
                 yield Failure(1, _what_changed(o, want, got), "live", o, want, got, detail)
-        elif not job.avro and o.format != "msgpack":
+        elif not job.codec and o.format != "msgpack":
             if changed := set(marked(_values(o, got))) - sent:
                 yield Failure(1, "a value has changed", "live", o, [], got, " ".join(changed))
 

@@ -6,6 +6,7 @@ branch index.
 """
 
 import io
+import json
 import struct
 
 from random_record_value_forms import Encoded, Lua
@@ -90,7 +91,24 @@ def schema(fields, name, optional):
     return {"type": "record", "name": name, "fields": out}
 
 
-def encode(fields, value):
+def declare(job, r, topic, fields, is_output):
+    """Adds the schema of a topic's values. Returns the options, and the schema for `decode`."""
+    record = schema(fields, topic, is_output)
+    job.files[f"{topic}-value.avsc"] = json.dumps(record)
+    return {"schema": f"{topic}-value", "format": r.choice((None, "avro"))}, record
+
+
+def declare_key(job, r, topic):
+    job.files[f"{topic}-key.avsc"] = '"string"'
+    return {"key_schema": f"{topic}-key"}
+
+
+def plain_key(key):
+    """Returns the string in a key that may have been written with a key schema."""
+    return key[6:] if key[0] == 0 else key  # skip the schema id prefix and the string's length
+
+
+def encode(job, fields, value):
     """Encodes a source's record, with the five-byte schema id prefix."""
     out = b"\0\0\0\0\1"
     for name, kind in fields.items():

@@ -10,12 +10,15 @@ import copy
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+import random_job_avro_encoding
+import random_job_protobuf_encoding
 from random_record_value_forms import Lua, to_lua
 
 START = 1767225600000  # the clock at the start of a test
 SECOND, MINUTE, HOUR, DAY = 1000, 60_000, 3_600_000, 86_400_000
 RULES = {}
 SQL_TYPES = {"key": "text", "int": "integer", "int?": "integer"}  # what a Copy compares
+CODECS = {"avro": random_job_avro_encoding, "protobuf": random_job_protobuf_encoding}
 SINKS = ("to", "into", "http", "postgres")  # the operators that emit nothing
 
 
@@ -114,6 +117,7 @@ class Output:
     key_column: str | None = None  # the column that holds the source's key
     mirrors: str | None = None  # the table that this changelog must equal
     ignores_marks: bool = False  # pass-through fields are left out of the comparison
+    key_codec: object = None  # the codec that may have written the keys of a JSON output
 
 
 class Copy(NamedTuple):
@@ -128,7 +132,7 @@ class Copy(NamedTuple):
 class Job:
     def __init__(self, language, recipe):
         self.language, self.recipe = language, recipe
-        self.avro = recipe.format == "avro"
+        self.codec = CODECS.get(recipe.format)  # the module of a binary format with schemas
         self.lines, self.streams, self.outputs, self.inputs = [], [], [], []
         self.spare = []  # streams that still need a reader
         self.copies = []

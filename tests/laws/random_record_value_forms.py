@@ -15,7 +15,7 @@ class Digits(str):
 
 
 class Encoded(str):
-    """The Avro encoding of a pass-through field's value, in hexadecimal."""
+    """The binary encoding of a pass-through field's value, in hexadecimal."""
 
 
 _DECODER = json.JSONDecoder(parse_float=Digits, parse_int=Digits)

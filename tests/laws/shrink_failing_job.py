@@ -8,7 +8,7 @@ import property_test_oracles
 import random_job_input_schedules
 import run_check_random_jobs
 import sharded_runs
-from random_job_builder import Unfit, grouped
+from random_job_builder import CODECS, Unfit, grouped
 from random_record_value_forms import Digits, Lua, marked, to_lua
 
 
@@ -84,7 +84,7 @@ from("{o.name}", {{ format = "bytes" }}):map(function(v, ctx)
 end)
 """
     texts = {text: text.strip('"') for text in marked(want)}
-    if o.format != "avro":
+    if o.format not in CODECS:
         fields = {f'"{n}":null' for v in want if v for n in v if n[0] == "m" and v[n] is None}
         texts = {text: text.encode().hex() for text in {*texts, *fields}}
     query = "select count(*) > 0 as found from seen where instr(hex, '{}')"

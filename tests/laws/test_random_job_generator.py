@@ -29,7 +29,7 @@ def setUpModule():
 class Coverage(unittest.TestCase):
     def test_every_operator_setting_and_pair_is_generated(self):
         used, covered = set(), {form: set() for form in PAIRS}
-        for seed in range(1, 4 * max(map(len, PAIRS.values())) + 4):
+        for seed in range(1, 2 * len(PAIRS) * (max(map(len, PAIRS.values())) + 1)):
             job = generate_random_jobs.draw(LANGUAGE, seed, PAIRS)
             run_check_random_jobs.runs_of(job)
             used |= job.used
@@ -106,6 +106,11 @@ class Controls(unittest.TestCase):
     def test_dropped_null(self):
         step = ":map(function(v) local c = copy(v) c.m0 = v.m0 return c end)"
         self.assertIn((1, "a null is dropped or added"), self.before_output(step))
+
+    def test_changed_protobuf_field(self):
+        step = ":map(function(v) return v.mnanos and with(v, { mnanos = v.mnanos + 1 }) or v end)"
+        found = self.caught(jobs("protobuf", "from", "set", count=12), ":to(", f"{step}:to(")
+        self.assertIn((1, "a value has changed"), found)
 
     def test_dependence_on_the_clock(self):
         found = self.before_output(':set { n = "$now" }', "avro")
