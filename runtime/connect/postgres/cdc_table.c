@@ -14,9 +14,9 @@
 // PostgreSQL omits unchanged TOAST values from an update. They are copied from the row's previous
 // record in the local queue, so the table does not need REPLICA IDENTITY FULL.
 //
-// With from = "latest" the first snapshot goes to the baseline, a stream that the job does not read.
-// It supplies TOAST values, and lets a later snapshot find the changes that were missed. A key has
-// a value in at most one of the two streams, and leaves the baseline with its first record.
+// With from = "latest" the first snapshot goes to the baseline, a stream that the job does not
+// read. It supplies TOAST values, and lets a later snapshot find the changes that were missed. A
+// key has a value in at most one of the two streams, and leaves the baseline with its first record.
 //
 // Some statements change rows without appearing in the replication stream: adding a column with a
 // default, changing a type, renaming an enum label, and attaching, detaching or truncating a

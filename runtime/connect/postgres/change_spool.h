@@ -70,8 +70,8 @@ int spool_binary_fields(struct spool_stream *l, int64_t offset, struct arena *a,
 // Exempts a record from the stream's next spool_delete_older, which must precede the next commit.
 // Returns 1, or 0 if the record is exempt already.
 int spool_keep(struct spool_stream *l, int64_t offset, struct err *e) LEAT_CHECKED;
-// Appends a tombstone to `to` for each key of `l` whose newest value is at an offset below `offset`.
-// If `to` is another stream, those records are removed from `l`.
+// Appends a tombstone to `to` for each key of `l` whose newest value is at an offset below
+// `offset`. If `to` is another stream, those records are removed from `l`.
 int spool_delete_older(struct spool_stream *l, int64_t offset, struct spool_stream *to,
                        int64_t time_ms, struct err *e) LEAT_CHECKED;
 // Removes a record from a stream that no job reads.
@@ -86,7 +86,8 @@ typedef int spool_rewrite_cb(void *arg, struct bytes *value, struct arena *a, st
 int spool_rewrite(struct spool_stream *l, spool_rewrite_cb *rewrite, void *arg,
                   struct err *e) LEAT_CHECKED;
 // Overwrites what deleted and replaced records have left in the file's pages. After the commit, the
-// WAL still has those bytes until spool_empty_wal, which returns LEAT_EBUSY while a reader needs it.
+// WAL still has those bytes until spool_empty_wal, which returns LEAT_EBUSY while a reader needs
+// it.
 int spool_scrub(struct spool *s, struct err *e) LEAT_CHECKED;
 int spool_empty_wal(struct spool *s, struct err *e) LEAT_CHECKED;
 

@@ -73,6 +73,7 @@ struct stream {
     uint64_t slot_lsn;              // the slot's position when the stream began
     bool ends;                      // end the session after advancing the slot
     struct buf snapshot;            // the latest result of pg_current_snapshot()
+    bool rechecked;                 // the catalog has been checked since that result
     bool in_transaction;
     bool unchecked;      // other sessions may not see the incoming transaction yet
     uint32_t xid;        // id of the transaction being received
@@ -207,8 +208,8 @@ static int begin_messages(struct pg_session *v, struct pg_session_table *t, stru
 
 // --- messages ---
 
-// Rechecks the catalog, since the stream describes a relation again after it has changed. A relation
-// that no source has may be a new partition or child.
+// Rechecks the catalog, since the stream describes a relation again after it has changed. A
+// relation that no source has may be a new partition or child.
 static int on_relation(struct stream *s, const struct pgoutput_message *m, struct err *e)
 {
     struct pg_session *v = s->session;
@@ -216,6 +217,8 @@ static int on_relation(struct stream *s, const struct pgoutput_message *m, struc
 
     for (int i = 0; i < v->n_tables; i++)
         matters = matters || v->tables[i].table.with_children || v->tables[i].table.oid == m->oid;
+    matters = matters && !s->rechecked; // one check covers all transactions that had ended by then
+    s->rechecked = s->rechecked || matters;
     int rc = matters ? catalog_recheck(v, e) : 0;
     for (int i = 0; i < v->n_tables && rc == 0; i++) {
         struct pg_relation *r = relations_find(&s->relations[i], m->oid);
@@ -533,6 +536,7 @@ static int await_visible(struct stream *s, struct err *e)
         if (rc == 0)
             rc =
                 pg_conn_rows(v->conn, "select pg_current_snapshot()", on_snapshot, &s->snapshot, e);
+        s->rechecked = false;
         ms = ms == 0 ? 2 : ms < STATUS_MS ? 2 * ms : ms;
     }
     return rc;

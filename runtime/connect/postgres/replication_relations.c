@@ -44,8 +44,8 @@ struct pg_relation *relations_find(const struct pg_relations *rs, uint32_t oid)
     return bsearch(&(struct pg_relation){.oid = oid}, rs->all, rs->n, sizeof *rs->all, by_oid);
 }
 
-// Picks the table's columns from those that are sent. If an outbox's columns have changed since, the
-// row is taken as it was sent, because no snapshot will correct it.
+// Picks the table's columns from those that are sent. If an outbox's columns have changed since,
+// the row is taken as it was sent, because no snapshot will correct it.
 static void pick_cells(struct pg_relation *r, const struct pg_table *t,
                        const struct pgoutput_relation *sent)
 {

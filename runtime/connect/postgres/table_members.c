@@ -41,12 +41,13 @@ enum member_cell {
     " (n.nspname, c.relname) in (table sent) or c.relkind = 'p' and not p.pubviaroot and"          \
     "  (p.puballtables or exists (select from pg_partition_ancestors(c.oid), pg_publication_rel"   \
     "  where prpubid = p.oid and prrelid = relid)),"                                               \
-    " exists (select from pg_inherits i, pg_type t where inhrelid = c.oid and t.oid = c.reltype"   \
+    " not c.relispartition and exists (select from pg_inherits i, pg_type t"                       \
+    "  where inhrelid = c.oid and t.oid = c.reltype"                                               \
     "  and i.xmin = t.xmin and (r.oid is null or r.xmin = i.xmin)),"                               \
     " r.oid is not null and p.takes_lists and pg_has_role(p.pubowner, 'usage')"                    \
     "  and pg_has_role(c.relowner, 'usage'),"                                                      \
     " to_jsonb(r)->>'prqual' is not null,"                                                         \
-    " (select " COLUMN_SET_SQL " from pg_attribute where attrelid = c.oid"                         \
+    " (select " COLUMN_SET_SQL " from pg_attribute where r.oid is not null and attrelid = c.oid"   \
     "  and to_jsonb(r)->'prattrs' @> to_jsonb(attnum)),"                                           \
     " c.relreplident = 'f',"                                                                       \
     " (select " COLUMN_SET_SQL " from pg_index join pg_attribute on attrelid = indrelid"           \

@@ -179,7 +179,9 @@ static int explain(const struct search *s, struct bytes name, struct buf *out, s
         buf_append_str(out, *generated != 0
                                 ? "it is a generated column, which is not captured; compute it in "
                                   "the job"
-                                : "the source's `columns` leaves it out");
+                            : t->plan->postgres.selected.type != VALUE_MISSING
+                                ? "the source's `columns` leaves it out"
+                                : "the publication's column list leaves it out");
     for (int i = 0; i < t->n_columns && rc == 0; i++) {
         suggest(&guess, t->columns[i].name);
         rc = bytes_eq_nocase(name, t->columns[i].name);

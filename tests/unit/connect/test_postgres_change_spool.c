@@ -123,6 +123,20 @@ static void test_a_keyed_stream_keeps_the_last_value_of_each_key(void **state)
     assert_true(bytes_eq_str(row.value, "3"));
 }
 
+static void test_kept_records_survive_one_deletion_of_older_ones(void **state)
+{
+    struct fixture *f = *state;
+
+    append(&f->keyed, "a", "1");
+    append(&f->keyed, "b", "1");
+    assert_int_equal(spool_keep(&f->keyed, 1, NULL), 1);
+    assert_int_equal(spool_keep(&f->keyed, 1, NULL), 0);
+    assert_int_equal(spool_delete_older(&f->keyed, 3, &f->keyed, 0, NULL), 0);
+    expect_records(f, &f->keyed, "1:a1 2:b1 3:b- ");
+    assert_int_equal(spool_delete_older(&f->keyed, 4, &f->keyed, 0, NULL), 0);
+    expect_records(f, &f->keyed, "1:a1 2:b1 3:b- 4:a- ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -131,6 +145,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_trimmed_events_are_not_skipped_silently, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_a_keyed_stream_keeps_the_last_value_of_each_key,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_kept_records_survive_one_deletion_of_older_ones,
                                         set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
