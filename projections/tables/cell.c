@@ -344,7 +344,10 @@ static const char *misfit(const struct column *c, const struct value *v)
     struct decimal d;
 
     if (v->type == VALUE_TEXT && is_unbounded(v->s))
-        return "the column holds only finite values: declare it as text, or replace the value";
+        return c->type == LOGICAL_REAL
+                   ? "the column holds only finite values: declare it as any, or replace the value"
+                   : "the column holds only finite values: declare it as text, or replace the "
+                     "value";
     if (c->type == LOGICAL_TIME && v->type == VALUE_TEXT)
         return datetime_why(v->s);
     if (!is_decimal(c))

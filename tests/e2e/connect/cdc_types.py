@@ -108,7 +108,7 @@ class Types(unittest.TestCase):
         self.server.wait_job("j", lambda job: job["parked"] == 4)
         reasons = leat("dlq", "list", "j", "--json", "--data", self.server.data).out
         for shown in ("infinity", "10000-01-01 00:00:00+00", "NaN", str(10**40)):
-            self.assertRegex(reasons, r"as text[^{}]*the value is \\\"" + shown[:10])
+            self.assertRegex(reasons, r"as (text|any)[^{}]*the value is \\\"" + shown[:10])
 
     def test_columns_that_never_come_are_named(self) -> None:
         self.app.sql("""create table t (id int primary key, qty int,
