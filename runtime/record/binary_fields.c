@@ -9,7 +9,7 @@
 
 #define DETAIL "base64"
 
-struct value binary_token(struct bytes base64, struct arena *a)
+static struct value binary_token(struct bytes base64, struct arena *a)
 {
     struct typed_token token = {.decoded = value_text(base64), .detail = BYTES_LIT(DETAIL)};
 

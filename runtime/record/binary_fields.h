@@ -15,8 +15,6 @@
 // The value is a JSON array of field names. The empty name stands for a key of a single column.
 #define BINARY_FIELDS_HEADER "leat.binary"
 
-// Creates the token for a base64 string.
-struct value binary_token(struct bytes base64, struct arena *a);
 bool binary_is_marked(const struct value *v);
 // Replaces a marked value with its VALUE_BYTES. Returns false, and changes nothing, for other
 // values and for a string that is not base64.
