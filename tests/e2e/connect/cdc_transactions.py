@@ -170,6 +170,32 @@ class Books(unittest.TestCase):
         self.assertEqual(self.read("select count(*) from _leat_commits where records > 0"), (2,))
 
     @unittest.skipUnless(LONG, "LEAT_LONG=1")
+    def test_deliveries_are_spilled_and_sent_once(self) -> None:
+        self.book(1, 120, pad=100_000)
+        self.server.args.insert(0, self.server.file(
+            "leat.lua", 'return { sinks = { bi = { postgres = "env:APP" } } }'))
+        self.start('debits:postgres("bi", { table = "log", columns = "id integer, pad text" })',
+                   fail="after_spill=enospc@2")
+        self.await_sums(120)
+        until(self.server.trace, lambda: self.app.sql("select to_regclass('log')") == [("log",)]
+              and self.app.sql("select count(*), sum(id) from log") == [("120", "7260")])
+        self.assertEqual(self.read("select max(records) from _leat_commits"), (240,))
+
+    @unittest.skipUnless(LONG, "LEAT_LONG=1")
+    def test_windows_that_close_in_a_transaction_do_not_split_it(self) -> None:
+        """Row 150 closes a window with more results than fit into the buffers."""
+        self.book(1, 200)
+        self.start("""local copy = table "copy" (columns)
+                      debits:into(copy)
+                      copy:changes() :by "id" :window { size = "1m" } :aggregate { x = count() }
+                        :final() :to "out" """, "commit = { bytes = 300 }",
+                   'time = "1700000000000 + floor(id / 150) * 600000", idle = false')
+        self.await_sums(200)
+        self.server.settled("books")
+        self.assertEqual(sorted(r["id"] for r in self.server.consume("out")), list(range(1, 150)))
+        self.assertEqual(self.read("select max(records) from _leat_commits"), (400,))
+
+    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_a_stop_rolls_a_long_transaction_back(self) -> None:
         self.book(1, 5000)
         self.start("debits:map(function(r) for _ = 1, 2e6 do end return r end) :to 'out'")

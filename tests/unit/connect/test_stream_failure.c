@@ -2,6 +2,8 @@
 //
 // Tests when a failing replication stream counts as stuck.
 #include "runtime/connect/postgres/stream_failure.h"
+
+#include "runtime/base/assert.h"
 #include "tests/support/unit.h"
 
 static void test_only_failures_at_one_position_count(void **state)
