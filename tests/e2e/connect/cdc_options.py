@@ -317,7 +317,7 @@ class Options(CaptureCase):
     def expect_events(self, *ids: int) -> None:
         self.expect_records(*(("k", {"id": i}) for i in ids))
 
-    def test_an_outbox_with_children_misses_no_event(self) -> None:
+    def test_an_outbox_includes_its_children(self) -> None:
         self.app.sql(f"""{OUTBOX}; create table a (more int) inherits (outbox);
                          insert into a (id) values (1)""")
         self.start_outbox('children = "include"')
@@ -329,6 +329,12 @@ class Options(CaptureCase):
         self.app.sql("insert into b (id) values (2); insert into a (id) values (3)")
         self.expect_events(2, 3)
         until("the rows are deleted", lambda: not self.app.sql("select from outbox"))
+
+    @LONG
+    def test_an_outbox_reads_a_dropped_child_and_stops_for_an_unpublished_one(self) -> None:
+        self.app.sql(f"{OUTBOX}; create table a () inherits (outbox)")
+        self.start_outbox('children = "include"')
+        self.await_stream()
         self.server.terminate()
         self.app.sql("insert into a (id) values (4)")
         self.app.sql("drop table a")
