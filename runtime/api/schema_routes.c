@@ -257,7 +257,7 @@ static int fetch(struct http_call *c, struct rest_client *k, const char *paramet
 }
 
 // Writes the schema version in the URL parameter `against`, and its differences from `shown`.
-// Differences are left out for Protobuf if libprotobuf is missing.
+// Differences are left out for a Protobuf schema that leat cannot parse.
 static int put_against(struct http_call *c, struct rest_client *k,
                        const struct rest_client_schema *shown, struct err *e)
 {
@@ -276,7 +276,9 @@ static int put_against(struct http_call *c, struct rest_client *k,
         rc = rest_client_parse(k, shown, &newer, e);
     if (rc == 0)
         review_put_changes(older, newer, &c->arena, out);
-    return rc == LEAT_EUNSUPPORTED ? 0 : rc;
+    if (other.kind != SCHEMA_PROTOBUF && shown->kind != SCHEMA_PROTOBUF)
+        return rc;
+    return rc == LEAT_EUNSUPPORTED || rc == LEAT_EINVAL ? 0 : rc;
 }
 
 static int show(struct http_call *c, struct rest_client *k, struct err *e)
