@@ -150,8 +150,10 @@ static void put_job(struct http_call *c, struct hosted_job *j, struct report *r)
 static struct bytes deserialize(void *deserializer, struct bytes topic, struct bytes raw,
                                 bool is_key, struct arena *a)
 {
-    return deserializer_text(
-        deserializer, (struct deserializer_part){.raw = raw, .is_key = is_key, .topic = topic}, a);
+    // The key of a late record is the operator's, so the source's .proto file does not describe it.
+    struct deserializer_part part = {raw, .is_key = is_key, .topic = is_key ? BYTES_NULL : topic};
+
+    return deserializer_text(deserializer, part, a);
 }
 
 static void put_late(struct http_call *c, struct hosted_job *j, struct report *r)

@@ -31,12 +31,12 @@ static uint64_t field_hash(const struct pb_field *f, struct arena *a)
 }
 
 // The hashes of the fields are summed, so that their order in the file does not matter.
-void plan_protobuf_meaning(const struct plan_subject *s, struct arena *a, struct buf *out)
+void plan_protobuf_meaning(const struct plan_schema *s, struct arena *a, struct buf *out)
 {
-    const struct pb_schema *pb = pb_schema_of(s->schema);
+    const struct pb_schema *pb = pb_schema_of(s->subject->schema);
     const struct pb_message **todo = arena_alloc(a, pb->n_messages * sizeof *todo);
     bool *seen = arena_zalloc(a, pb->n_messages * sizeof *seen);
-    struct schema_names used = plan_subject_needed(s);
+    struct schema_names used = plan_subject_needed(s->subject);
     uint64_t sum = 0;
     size_t n = 0;
 
@@ -54,7 +54,8 @@ void plan_protobuf_meaning(const struct plan_subject *s, struct arena *a, struct
             }
         }
     }
-    buf_printf(out, " message %s numbers %016llx", pb->message->full_name, (unsigned long long)sum);
+    buf_printf(out, "%s%s, field numbers %08x: ", s->proto != NULL ? "unframed " : "",
+               pb->message->full_name, (unsigned)(sum >> 32));
 }
 
 bool plan_protobuf_same(const struct plan_schema *a, const struct plan_schema *b)

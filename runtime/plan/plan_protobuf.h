@@ -11,8 +11,8 @@
 int plan_protobuf_check(struct plan *p, const struct plan_node *n, int which,
                         struct err *e) LEAT_CHECKED;
 
-// Appends how the fields that a source uses are encoded: their numbers and types.
-void plan_protobuf_meaning(const struct plan_subject *s, struct arena *a, struct buf *out);
+// Appends the source's message, its framing, and a hash of the numbers and types of the used fields.
+void plan_protobuf_meaning(const struct plan_schema *s, struct arena *a, struct buf *out);
 
 // Returns whether both schemas are bound to the same message of the same .proto file.
 bool plan_protobuf_same(const struct plan_schema *a, const struct plan_schema *b);

@@ -242,11 +242,9 @@ static void find_uses(struct plan *p, int source, struct plan_schema *s, bool is
     if (!is_key)
         search_from(&x, source);
     buf_clear(&x.text);
-    describe_type(&s->subject->schema->tree, uses, &x.text);
     if (s->subject->schema->source.kind == SCHEMA_PROTOBUF)
-        plan_protobuf_meaning(s->subject, &p->arena, &x.text);
-    if (s->proto != NULL)
-        buf_append_str(&x.text, " unframed");
+        plan_protobuf_meaning(s, &p->arena, &x.text);
+    describe_type(&s->subject->schema->tree, uses, &x.text);
     s->meaning = arena_move_str(&p->arena, &x.text);
 }
 

@@ -33,8 +33,7 @@ size_t parked_row_headers(const struct parked_row *row, struct arena *a, struct 
 struct deserializer_part parked_row_part(const struct parked_row *row, struct bytes raw,
                                          bool is_key)
 {
-    bool is_of_source = row->class != LEAT_ESINK && (!is_key || bytes_is_null(row->record_key) ||
-                                                     bytes_eq(raw, row->record_key));
+    bool is_of_source = row->class != LEAT_ESINK && (!is_key || bytes_eq(raw, row->record_key));
 
     return (struct deserializer_part){raw, .is_key = is_key,
                                       .topic = is_of_source ? row->topic : BYTES_NULL};
