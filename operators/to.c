@@ -556,7 +556,8 @@ static const struct setting settings[] = {
      .choices = format_names,
      .about = "How values are written; without it as JSON, but an unchanged record keeps its "
               "bytes. With "
-              "`\"avro\"`, `\"protobuf\"` or `\"json-schema\"` an inline schema is registered as `TOPIC-value`.",
+              "`\"avro\"`, `\"protobuf\"` or `\"json-schema\"` an inline schema is registered as "
+              "`TOPIC-value`.",
      .example = ":to(\"out\", { format = \"msgpack\" })"},
     {SETTING("schema", SCHEMA, struct plan_node, to.schema), .flags = SETTING_ALWAYS,
      .about = "The schema that every published value must conform to: an inline schema, or a "

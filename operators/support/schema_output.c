@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "operators/support/schema_output.h"
 
-#include "runtime/plan/plan_protobuf.h"
+#include "runtime/plan/schemas/plan_protobuf.h"
 #include "runtime/record/conform.h"
 #include "runtime/schema/confluent_wire_framing.h"
 

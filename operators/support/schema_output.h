@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Serializes the values and keys that `to` publishes with a subject or a .proto file, and checks their settings at
-// load time.
+// Serializes the values and keys that `to` publishes with a subject or a .proto file, and checks
+// their settings at load time.
 #ifndef LEAT_OPERATORS_SUPPORT_SCHEMA_OUTPUT_H
 #define LEAT_OPERATORS_SUPPORT_SCHEMA_OUTPUT_H
 

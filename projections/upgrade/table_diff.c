@@ -89,7 +89,7 @@ static bool was_upgraded(struct pair *p, const struct lineage *l, int part)
                     kind_of(l, part), lineage_name(l, part)) != 0;
 }
 
-// Returns whether the operator uses a subject or .proto file whose text the old version's code lacks.
+// Returns whether the operator uses a subject or .proto file that the old version's code lacks.
 static bool has_other_schema(struct pair *p, const struct plan_node *n)
 {
     for (int i = 0; i < PLAN_SCHEMAS; i++) {

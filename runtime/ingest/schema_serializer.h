@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Serializes values and keys given as JSON (runtime/schema/json_encoding.h) with registered
-// schemas, prefixed with the schema id, or with a .proto file. Registers nothing. Errors that the user can fix are
-// LEAT_EINVAL; `e` must never be NULL.
+// schemas, prefixed with the schema id, or with a .proto file. Registers nothing. Errors that the
+// user can fix are LEAT_EINVAL; `e` must never be NULL.
 #ifndef LEAT_INGEST_SCHEMA_SERIALIZER_H
 #define LEAT_INGEST_SCHEMA_SERIALIZER_H
 

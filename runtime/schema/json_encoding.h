@@ -26,7 +26,7 @@ struct json_encoding;
 // Creates the encoding for a schema. Returns the errors of schema_parse.
 int json_encoding_make(const struct schema_text *t, struct arena *a,
                        const struct json_encoding **out, struct err *e) LEAT_CHECKED;
-// Like json_encoding_make, for a parsed schema that outlives the encoding. Of Protobuf, the encoding
+// Like json_encoding_make, for a parsed schema that outlives the encoding. Of Protobuf, it
 // writes the selected message. With `unframed`, it also shows that message, without indexes.
 int json_encoding_of(const struct schema *schema, bool unframed, struct arena *a,
                      const struct json_encoding **out, struct err *e) LEAT_CHECKED;
@@ -35,7 +35,7 @@ const struct field_tree *json_encoding_fields(const struct json_encoding *s);
 void json_encoding_put_prefix(const struct json_encoding *s, int32_t id, struct buf *out);
 // Returns the full name of the Protobuf message in a payload; NULL if there is none.
 const char *json_encoding_message(const struct json_encoding *s, struct bytes payload);
-// Returns whether the bytes are a JSON object, which a user may give instead of an unframed message.
+// Returns whether the bytes are a JSON object, which a user may give for an unframed message.
 bool json_encoding_is_object(struct bytes b, struct arena *a);
 
 // Appends the JSON for a payload without its schema id, but with any message indexes. LEAT_EDECODE:

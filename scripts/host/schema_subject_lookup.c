@@ -11,7 +11,7 @@
 //
 // A .proto file that the job names is part of the stored code too. Otherwise it is looked up in the
 // job file's directory, and then in the two schemas/ directories.
-#include "runtime/plan/plan_protobuf.h"
+#include "runtime/plan/schemas/plan_protobuf.h"
 #include "runtime/plan/plan_errors.h"
 #include "scripts/host/script_host.h"
 #include "scripts/local_schema_files.h"

@@ -64,5 +64,6 @@ end)
 test("a record that violates the input or an output message is parked", function(t)
   t:send("plain", { van = "v1", state = "LOST" })
   t:send("plain", { van = "bad" })
-  t:rows("select class from _leat_parked order by id", { { class = "schema" }, { class = "schema" } })
+  t:rows("select class from _leat_parked order by id",
+         { { class = "schema" }, { class = "schema" } })
 end)

@@ -386,7 +386,8 @@ const struct command command_consume = {
         "partitions that the Java client and librdkafka choose for the key, and then the "
         "others.\n\n"
         "Values and keys with a schema id from the registry are decoded, and printed as JSON that "
-        "`leat produce --schema` accepts. Expressions see them as a job does. Protobuf without a schema id needs --proto.\n\n"
+        "`leat produce --schema` accepts. Expressions see them as a job does. Protobuf without a "
+        "schema id needs --proto.\n\n"
         "With --json, parts of a record that are not UTF-8 or that were decoded are also given as "
         "key_base64, headers_base64 and value_base64.",
     .examples = "  leat consume telemetry --where \"temperature > 90\"\n"

@@ -87,7 +87,7 @@ function checker() {
             field("Type", "type", { options: Object.entries(TYPES), value: first.type }),
             button("Check")),
         problem(result?.error), result?.data && review(result.data),
-        command("schema", "check", { AVRO: "new.avsc", JSON: "new.json" }[first.type] ?? "new.proto",
+        command("schema", "check", `new.${{ AVRO: "avsc", JSON: "json" }[first.type] ?? "proto"}`,
             "--subject", subject,
             references.map((r) => ["--reference", `${r.name}=${r.subject}@${r.version}`])));
     };

@@ -64,12 +64,12 @@ static const struct refused refusals[] = {
          "within = { '0s', '1h' } })",
      "jobs/t.lua:2: in join: a join of two streams is for events, ..."},
     {JOB "from 'a' { format = 'jsn' }",
-     "jobs/t.lua:2: in from: format is \"json\", \"msgpack\", \"text\", \"bytes\", \"avro\" or "
-     "\"json-schema\", not \"jsn\" "
+     "jobs/t.lua:2: in from: format is \"json\", \"msgpack\", \"text\", \"bytes\", \"avro\", "
+     "\"json-schema\", \"protobuf\" or \"debezium\", not \"jsn\" "
      "(did you mean 'json'?)"},
     {JOB "from 'a' { schema = 's' }",
-     "jobs/t.lua:2: in from: subject s: there is no schemas/s.avsc or .json: `leat schema pull s` "
-     "fetches it"},
+     "jobs/t.lua:2: in from: subject s: there is no schemas/s.avsc, .json or .proto: `leat schema "
+     "pull s` fetches it"},
     {JOB "from 'a' { schema = {} }",
      "jobs/t.lua:2: in from: a schema is a subject, or the result of schema \"name\" { ... }"},
     {JOB "from 'a'\n  :wher 'x > 1'\n  :to 'b'",

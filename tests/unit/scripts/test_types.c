@@ -222,11 +222,11 @@ static void test_outputs(void **state)
         {"orders:to('x', { schema = order })", NULL},
         {"free:to('x', { schema = order })", NULL},
         {"free:to('x', { schema = 'subject' })",
-         AT "to: subject subject: there is no schemas/subject.avsc or .json: `leat schema pull "
-            "subject` fetches it"},
+         AT "to: subject subject: there is no schemas/subject.avsc, .json or .proto: `leat schema "
+            "pull subject` fetches it"},
         {"free:to('x', { format = 'xml' })",
-         AT "to: format is \"json\", \"msgpack\", \"text\", \"bytes\", \"avro\" or "
-            "\"json-schema\", not \"xml\""},
+         AT "to: format is \"json\", \"msgpack\", \"text\", \"bytes\", \"avro\", "
+            "\"json-schema\" or \"protobuf\", not \"xml\""},
         {"free:where { 'a > ?', 5 } :by({ 'a .. ?', 'x' }):to('x', { key = { '? .. a', 'k' } })",
          NULL},
         {"free:select { b = { 'a > ? and ?', 5 } } :to 'x'",

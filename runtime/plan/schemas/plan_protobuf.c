@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/plan/plan_protobuf.h"
+#include "runtime/plan/schemas/plan_protobuf.h"
 
 #include "runtime/plan/plan_errors.h"
 #include "runtime/schema/protobuf/protobuf.h"

@@ -9,7 +9,7 @@
 
 #include "runtime/expr/expr.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
-#include "runtime/plan/plan_protobuf.h"
+#include "runtime/plan/schemas/plan_protobuf.h"
 
 enum reach { UNREACHED, NESTED_ONLY, WHOLE_RECORD };
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Protobuf in a plan: the settings `proto` and `message`, and the field numbers in a fingerprint.
-#ifndef LEAT_PLAN_PLAN_PROTOBUF_H
-#define LEAT_PLAN_PLAN_PROTOBUF_H
+#ifndef LEAT_PLAN_SCHEMAS_PLAN_PROTOBUF_H
+#define LEAT_PLAN_SCHEMAS_PLAN_PROTOBUF_H
 
 #include "runtime/plan/plan_schema_subjects.h"
 
@@ -11,7 +11,7 @@
 int plan_protobuf_check(struct plan *p, const struct plan_node *n, int which,
                         struct err *e) LEAT_CHECKED;
 
-// Appends the source's message, its framing, and a hash of the numbers and types of the used fields.
+// Appends the source's message, its framing, and a hash of the numbers and types of used fields.
 void plan_protobuf_meaning(const struct plan_schema *s, struct arena *a, struct buf *out);
 
 // Returns whether both schemas are bound to the same message of the same .proto file.
