@@ -22,6 +22,9 @@
 
 enum { POSITION_BYTES = 7 * 8 + 4 + 1, KEY_CHANGES_MAX = 64 };
 
+// PostgreSQL moves values out of a row of about this size. Their JSON is rarely smaller than they are.
+enum { TOAST_BYTES = 2000 };
+
 enum row_flag {
     ROW_KEEPS_ON_TOMBSTONE = 1, // a delete was ignored, so its tombstone must be too
     ROW_UNREADABLE = 2,         // the record at `position` could not be read; `row` is older
@@ -177,6 +180,7 @@ struct applying {
     struct value_object columns;
     struct debezium_gap *gaps;
     size_t n_gaps;
+    bool has_doubted; // change->doubtful has been compared with the previous version
 };
 
 static struct value_object members_of(struct bytes json, struct arena *a)
@@ -204,8 +208,31 @@ static bool is_among(const struct value_object *list, struct bytes name)
     return false;
 }
 
+static bool is_large(const struct value *v)
+{
+    return (v->type == VALUE_TEXT || v->type == VALUE_DOC_ARRAY) && v->s.n >= TOAST_BYTES;
+}
+
+// Adds a gap for each null that may stand for the value which the base row has.
+static void add_doubtful(struct applying *x, const struct value_object *known,
+                         const struct value_object *unknown)
+{
+    for (size_t i = 0; i < x->change->n_doubtful && !x->has_doubted; i++) {
+        struct bytes name = x->change->doubtful[i];
+        const struct value *was = column_of(known, name);
+
+        if (was != NULL && (is_large(was) || is_among(unknown, name)))
+            x->gaps[x->n_gaps++] = (struct debezium_gap){name, DEBEZIUM_NULL_OR_UNCHANGED};
+    }
+    x->has_doubted = true;
+}
+
 static void fill_from(struct applying *x, const struct row *base)
 {
+    if (x->n_gaps == 0 &&
+        (x->change->n_doubtful == 0 || (base->json.n < TOAST_BYTES && base->unknown.n == 0)))
+        return;
+
     struct value_object known = members_of(base->json, x->arena);
     struct value_object unknown = members_of(base->unknown, x->arena);
     const struct debezium_position *at = &x->change->position;
@@ -214,11 +241,13 @@ static void fill_from(struct applying *x, const struct row *base)
     if ((base->flags & ROW_UNREADABLE) &&
         (base->position.partition != at->partition || base->position.offset != at->offset))
         return;
+    add_doubtful(x, &known, &unknown);
     for (size_t i = 0; i < x->n_gaps; i++) {
         struct bytes name = x->gaps[i].column;
         struct value *from = column_of(&known, name), *to = column_of(&x->columns, name);
 
-        if (x->gaps[i].is_unchanged && from != NULL && to != NULL && !is_among(&unknown, name))
+        if (x->gaps[i].kind == DEBEZIUM_UNCHANGED && from != NULL && to != NULL &&
+            !is_among(&unknown, name))
             *to = *from;
         else
             x->gaps[left++] = x->gaps[i];
@@ -239,8 +268,7 @@ static int fill_from_moved(struct applying *x, struct bytes *origin, bool remove
         rc = get(x->rows, *origin, x->arena, &blob, e);
         if (rc != 0 || bytes_is_null(blob) || (rc = row_decode(blob, &moved, e)) != 0)
             break;
-        if (x->n_gaps > 0)
-            fill_from(x, &moved);
+        fill_from(x, &moved);
         if (removes)
             rc = put(x->rows, *origin, BYTES_NULL, e);
         *origin = moved.origin;
@@ -257,17 +285,31 @@ static int write_columns(struct applying *x, struct row *row, struct err *e)
     row->json = arena_move(x->arena, &json);
     if (x->n_gaps == 0)
         x->out->row = row->json;
+    return rc;
+}
+
+static struct bytes list_gaps(const struct applying *x)
+{
+    struct buf json = BUF_EMPTY;
+
+    if (x->n_gaps == 0)
+        return BYTES_NULL;
     for (size_t i = 0; i < x->n_gaps; i++) {
         buf_append_byte(&json, i == 0 ? '[' : ',');
         json_write_text(x->gaps[i].column, &json);
     }
-    buf_append_str(&json, x->n_gaps > 0 ? "]" : "");
-    row->unknown = arena_move(x->arena, &json);
-    return rc;
+    buf_append_byte(&json, ']');
+    return arena_move(x->arena, &json);
 }
 
 static int fail_for_gap(const struct applying *x, bool awaits_delete, struct err *e)
 {
+    if (x->gaps[0].kind == DEBEZIUM_NULL_OR_UNCHANGED)
+        return err_set(e, LEAT_ESCHEMA,
+                       "%.*s had a large value and is null now, but for its type Debezium also "
+                       "sends null if the value is unchanged. Set the table's REPLICA IDENTITY to "
+                       "FULL, and have the connector snapshot the row or edit the record",
+                       BYTES_FMT(x->gaps[0].column));
     if (awaits_delete)
         return err_set(e, LEAT_EMISSING,
                        "the row's key has changed and its %.*s is unchanged, but the delete event "
@@ -296,13 +338,12 @@ static int upsert(struct applying *x, bool stores, struct err *e)
     struct row row = {.position = c->position, .binary = c->binary_key_fields, .json = c->row};
     int rc = 0;
 
-    if (c->n_gaps > 0) {
+    x->gaps = arena_alloc(x->arena, (c->n_gaps + c->n_doubtful + 1) * sizeof *c->gaps);
+    for (; x->n_gaps < c->n_gaps; x->n_gaps++)
+        x->gaps[x->n_gaps] = c->gaps[x->n_gaps];
+    if (c->n_gaps > 0)
         x->columns = members_of(c->row, x->arena);
-        x->gaps = memcpy(arena_alloc(x->arena, c->n_gaps * sizeof *c->gaps), c->gaps,
-                         c->n_gaps * sizeof *c->gaps);
-        x->n_gaps = c->n_gaps;
-    }
-    if (c->n_gaps > 0 && x->has_stored && stores && !fail_switch("debezium_forget_unchanged"))
+    if (x->has_stored && stores && !fail_switch("debezium_forget_unchanged"))
         fill_from(x, &x->stored);
     if (stores && (c->changes_key || (x->has_stored && !(x->stored.flags & ROW_UNREADABLE))))
         row.origin = c->changes_key ? moved_entry(&c->position, x->arena) : x->stored.origin;
@@ -311,6 +352,7 @@ static int upsert(struct applying *x, bool stores, struct err *e)
         row.origin = BYTES_NULL;
     if (rc == 0 && c->n_gaps > 0)
         rc = write_columns(x, &row, e);
+    row.unknown = list_gaps(x);
     if (rc == 0 && stores)
         rc = write_row(x, &row, e);
     return rc == 0 && x->n_gaps > 0 ? fail_for_gap(x, row.origin.n > 0, e) : rc;
@@ -435,6 +477,7 @@ struct sweep {
     struct err *err;
 };
 
+// Returns 1 at a row whose order is not known.
 static int collect(void *arg, const struct state_key *k, struct bytes blob)
 {
     struct sweep *s = arg;
@@ -450,7 +493,7 @@ static int collect(void *arg, const struct state_key *k, struct bytes blob)
 
     int order = debezium_order(&row.position, s->truncate);
     if (order >= 0)
-        return order == 0 && entry.p[0] == 'r' ? unknown_order(s->err) : 0;
+        return order == 0 && entry.p[0] == 'r';
     buf_append_be32(&s->doomed, (uint32_t)entry.n);
     buf_append_bytes(&s->doomed, entry);
     buf_append_be32(&s->doomed, (uint32_t)row.binary.n);
@@ -500,8 +543,8 @@ int debezium_rows_truncate(const struct debezium_rows *d, const struct debezium_
     int rc = d->states->ops->scan(d->state, INT64_MIN, INT64_MAX, collect, &s, e);
 
     arena_init(&a);
-    if (rc == 0)
-        rc = note_truncate(d, at, &a, e);
+    if (rc >= 0)
+        rc = rc > 0 ? unknown_order(e) : note_truncate(d, at, &a, e);
     for (size_t i = 0; i < s.doomed.n && rc == 0; arena_reset(&a)) {
         struct bytes entry = take_counted(&s.doomed, &i), binary = take_counted(&s.doomed, &i);
 

@@ -13,6 +13,7 @@
 //   any         none, and a later truncate ran    truncated: ignored
 //   upsert      any                               stored and emitted, its gaps filled from the row
 //   upsert      lacks a value for a gap           stored with that column unknown; the record fails
+//   upsert      has a large value, now "null"     the same, if the type has no placeholder
 //   delete      any                               the row is removed, and a tombstone is emitted
 //   tombstone   none, or its delete was ignored   ignored
 //   tombstone   any other                         like a delete

@@ -55,7 +55,8 @@ struct reading {
     struct debezium_reader *reader;
     struct debezium_change *change;
     struct arena *arena;
-    struct buf binary; // the JSON strings of the binary fields, with commas between them
+    struct buf binary;    // the JSON strings of the binary fields, with commas between them
+    bool omits_unchanged; // PostgreSQL may have left large values out of the event
     struct err *err;
 };
 
@@ -316,6 +317,7 @@ static int read_row(struct reading *x, const struct datum *row)
     int failed = 0;
 
     c->gaps = arena_alloc(x->arena, (columns.n + 1) * sizeof *c->gaps);
+    c->doubtful = arena_alloc(x->arena, (columns.n + 1) * sizeof *c->doubtful);
     for (size_t i = 0; i < columns.n; i++) {
         struct bytes name = columns.names[i];
         struct value *v = &columns.values[i];
@@ -328,12 +330,16 @@ static int read_row(struct reading *x, const struct datum *row)
             continue;
         }
         note_binary(x, t, name);
+        if (v->type == VALUE_NULL && x->omits_unchanged && t != NULL &&
+            connect_lacks_placeholder(t))
+            c->doubtful[c->n_doubtful++] = arena_copy(x->arena, name);
 
         bool is_unchanged =
             !c->position.is_snapshot && connect_is_placeholder(o->placeholder, t, v, x->arena);
         if (!is_unchanged && (rc = convert_column(x, t, name, v, failed ? NULL : x->err)) == 0)
             continue;
-        c->gaps[c->n_gaps++] = (struct debezium_gap){arena_copy(x->arena, name), is_unchanged};
+        c->gaps[c->n_gaps++] = (struct debezium_gap){
+            arena_copy(x->arena, name), is_unchanged ? DEBEZIUM_UNCHANGED : DEBEZIUM_INVALID};
         *v = VALUE_OF_NULL;
         failed = failed != 0 ? failed : rc;
     }
@@ -346,7 +352,8 @@ static int read_row(struct reading *x, const struct datum *row)
 
 // --- keys ---
 
-// Writes the key as from.table does: one column as plain text, several as a JSON object.
+// Writes the key as from.table does: one string as it is, any other column as JSON, and several
+// as a JSON object.
 static int convert_key(struct reading *x, const struct datum *key, struct err *e)
 {
     const struct debezium_options *o = x->reader->options;
@@ -379,13 +386,7 @@ static int convert_key(struct reading *x, const struct datum *key, struct err *e
     if (parts.n > 1)
         return write_json(x, &(struct value){.type = VALUE_OBJECT, .object = &parts},
                           &x->change->key, e);
-    if (parts.values[0].type == VALUE_BYTES) {
-        struct buf text = BUF_EMPTY;
-
-        base64_append(&text, parts.values[0].s);
-        parts.values[0] = value_text(arena_move(x->arena, &text));
-    }
-    if (parts.values[0].type != VALUE_TEXT)
+    if (parts.values[0].type != VALUE_TEXT || x->binary.n > 0)
         return write_json(x, &parts.values[0], &x->change->key, e);
     x->change->key = parts.values[0].s.n > 0 ? arena_copy(x->arena, parts.values[0].s) : no_name;
     return 0;
@@ -461,6 +462,10 @@ static int read_envelope(struct reading *x, const struct datum *envelope, struct
                        shown(json_object_find(&o, "op"), x->arena));
     debezium_position_read(&o, x->arena, &c->position);
     c->position.is_snapshot = op.p[0] == 'r';
+    // With REPLICA IDENTITY FULL an update has `before`, and the connector takes the values there.
+    x->omits_unchanged =
+        x->omits_unchanged && c->position.log == DEBEZIUM_LOG_POSTGRES &&
+        (c->changes_key || (op.p[0] == 'u' && value_is_nil(json_object_find(&o, "before"))));
     c->op = op.p[0] == 't' ? DEBEZIUM_TRUNCATE : op.p[0] == 'd' ? DEBEZIUM_DELETE : DEBEZIUM_UPSERT;
     *row = (struct datum){*after, connect_field(envelope->type, BYTES_LIT("after"), 1)};
     if (c->op != DEBEZIUM_UPSERT || value_is_object(&row->value))
@@ -541,7 +546,8 @@ int debezium_read(struct debezium_reader *r, struct event *ev, struct bytes valu
                   struct arena *a, struct err *e)
 {
     struct debezium_change *c = arena_zalloc(a, sizeof *c);
-    struct reading x = {.reader = r, .change = c, .arena = a, .err = e};
+    struct reading x = {
+        .reader = r, .change = c, .arena = a, .omits_unchanged = !by_hand, .err = e};
     struct ids ids = take_headers(ev, c);
 
     if (r->arena.used > CACHE_BYTES_MAX) { // no change points into the cache

@@ -67,7 +67,7 @@ static void read_commit_lsn(struct bytes lsn, struct debezium_position *out)
     for (size_t i = 0; i < lsn.n; i++)
         if (hex_digit(lsn.p[i]) >= 0)
             n = n << 4 | (unsigned)hex_digit(lsn.p[i]);
-    out->log = 1;
+    out->log = DEBEZIUM_LOG_SQL_SERVER;
     out->major = (uint64_t)(n >> 64);
     out->minor = (uint64_t)n;
 }
@@ -87,7 +87,7 @@ void debezium_position_read(const struct value_object *envelope, struct arena *a
     out->table = table_of(&source);
     out->commit_us = time_of(&source, 1000);
     if (connect_int(&source, "lsn", &lsn)) {
-        out->log = 1;
+        out->log = DEBEZIUM_LOG_POSTGRES;
         out->minor = (uint64_t)lsn;
     } else if (json_object_text(&source, "file").n > 0) {
         read_binlog(&source, json_object_text(&source, "file"), out);

@@ -80,6 +80,8 @@ bool connect_is_binary(const struct connect_type *t);
 bool connect_is_variable_decimal(const struct value *v, struct arena *a);
 // Returns NULL if the setting is empty or invalid.
 const struct debezium_placeholder *connect_placeholder_parse(struct bytes setting, struct arena *a);
+// Returns whether a value of this type can be large, and still has no placeholder.
+bool connect_lacks_placeholder(const struct connect_type *t);
 // Tests an unconverted value. `t` is NULL if its type is unknown.
 bool connect_is_placeholder(const struct debezium_placeholder *p, const struct connect_type *t,
                             const struct value *v, struct arena *a);
@@ -95,6 +97,9 @@ bool connect_convert_time(const struct connect_type *t, struct value *v, struct 
 bool connect_convert_geometry(enum connect_kind kind, struct value *v, struct arena *a);
 
 // --- change_order.c ---
+
+// The values of debezium_position.log for databases whose events name no server.
+enum { DEBEZIUM_LOG_POSTGRES = 1, DEBEZIUM_LOG_SQL_SERVER = 2 };
 
 // Sets the position's fields that come from the envelope.
 void debezium_position_read(const struct value_object *envelope, struct arena *a,

@@ -58,6 +58,8 @@ static const struct logical {
     {"", "bytes", CONNECT_BYTES, 0},
     {"", "float", CONNECT_FLOAT32, 0},
     {"", "double", CONNECT_FLOAT64, 0},
+    {"", "boolean", CONNECT_PLAIN, 0},
+    {"", "int16", CONNECT_PLAIN, 0},
     {"", "plain", CONNECT_PLAIN, 0},
     // Avro's logical types, for a converter that writes no connect.name.
     {AVRO, "decimal", CONNECT_DECIMAL, 0},
@@ -222,7 +224,9 @@ static const struct connect_type *of_avro(struct avro_walk *w, const struct avro
         return w->made[from->number];
 
     struct connect_type *t = w->made[from->number] = arena_zalloc(w->arena, sizeof *t);
-    t->name = bytes_str(avro_kind_names[from->kind]);
+    t->name = json_object_text(&from->props, "connect.type");
+    if (t->name.n == 0)
+        t->name = bytes_str(avro_kind_names[from->kind]);
     if (depth == DEPTH_MAX || from->kind == AVRO_UNION) {
         t->kind = CONNECT_UNSUPPORTED;
     } else if (set_avro_logical(t, from, w->arena)) {

@@ -359,6 +359,17 @@ static bool is_byte(const struct connect_type *t, struct value v, uint8_t byte, 
     return value_decimal(&v, &d) == 0 && decimal_cmp(d, (struct decimal){(int8_t)byte, 0}) == 0;
 }
 
+bool connect_lacks_placeholder(const struct connect_type *t)
+{
+    if (t->kind != CONNECT_ARRAY)
+        return t->kind == CONNECT_DECIMAL || t->kind == CONNECT_VARIABLE_DECIMAL ||
+               t->kind == CONNECT_BITS;
+    t = t->element;
+    if (t->kind == CONNECT_PLAIN)
+        return bytes_eq_str(t->name, "boolean") || bytes_eq_str(t->name, "int16");
+    return t->kind != CONNECT_BYTES && t->kind != CONNECT_JSON && t->kind != CONNECT_DATE;
+}
+
 bool connect_is_placeholder(const struct debezium_placeholder *p, const struct connect_type *t,
                             const struct value *v, struct arena *a)
 {

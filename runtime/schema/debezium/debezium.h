@@ -75,7 +75,12 @@ enum debezium_op {
 // A column whose value the event does not give. The row has null in its place.
 struct debezium_gap {
     struct bytes column;
-    bool is_unchanged; // the event has the placeholder; otherwise its value is invalid
+    enum debezium_gap_kind {
+        DEBEZIUM_UNCHANGED, // the event has the placeholder
+        DEBEZIUM_INVALID,
+        // The PostgreSQL connector has no placeholder for some types, and sends null instead.
+        DEBEZIUM_NULL_OR_UNCHANGED,
+    } kind;
 };
 
 struct debezium_change {
@@ -86,6 +91,9 @@ struct debezium_change {
     struct bytes binary_key_fields, binary_fields;
     struct debezium_gap *gaps;
     size_t n_gaps;
+    // The columns that are DEBEZIUM_NULL_OR_UNCHANGED if their previous value was large.
+    struct bytes *doubtful;
+    size_t n_doubtful;
     bool changes_key;  // the event is the delete or the create of an update of the primary key
     bool is_completed; // the record was made by debezium_completed_row
     struct debezium_position position;

@@ -1,0 +1,163 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests Debezium's change events in Avro, with format = "debezium" and without it, and the jobs
+that are refused. tests/jobs/debezium.lua covers how events are applied."""
+import contextlib
+import json
+import sqlite3
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.avro_records import Registry, Schema, encode, framed, record
+from tests.support.raw_kafka import batch, parse_batches
+from tests.support.server import ROOT, Result, Server, leat, main, until
+
+SAME = "__debezium_unavailable_value"
+AT = 86_400_000_123
+
+
+def named(kind: str, name: str) -> Schema:
+    return {"type": kind, "connect.name": f"io.debezium.time.{name}"}
+
+
+def envelope(row: Schema) -> Schema:
+    source = record(table="string", lsn="long") | {"name": "Source"}
+    return record(after=["null", row], source=source, op="string") | {"name": "Envelope"}
+
+
+WEIGHT = record(scale="int", value="bytes") | {
+    "name": "VariableScaleDecimal", "namespace": "io.debezium.data"}
+PRICE = {"type": "bytes", "logicalType": "decimal", "precision": 10, "scale": 2}
+KEY = record(born=named("int", "Date")) | {"name": "Key"}
+ROW = record(born=named("int", "Date"), at=["null", named("long", "MicroTimestamp")],
+             days=named("int", "Date"), price=PRICE, weight=WEIGHT, body="string")
+ADA = {"born": -3653, "at": AT, "days": 5, "price": 1990, "weight": {"scale": 3, "value": -12345},
+       "body": "long"}
+FORMAT = """job "format" { version = 1 }
+from "people" { format = "debezium" } :into(table "people" [[
+  born time primary key, at time(6), price text, weight text, body text ]])
+"""
+PLAIN = """job "plain" { version = 1 }
+local rows = from "rows" { schema = "rows-value" }
+rows:into(table "people" [[ born time primary key, days integer, weight decimal(9,3) ]])
+rows:map(function(r) return { id = 1, seen = r.at } end)
+  :into(table "renamed" [[ id integer primary key, seen time(6) ]])
+rows:set { body = "body" } :to("copies", { schema = "rows-value" })
+"""
+CONVERTING = """job "converting" { version = 1 }
+from "rows" { schema = "rows-value" } :map(function(r) return { born = r.born * 86400000 } end)
+  :into(table "people" [[ born time primary key ]])
+"""
+
+
+def rows(server: Server, job: str, sql: str) -> list[Any]:
+    server.settled(job)
+    with contextlib.closing(sqlite3.connect(Path(server.data, f"jobs/{job}/1.db"))) as db:
+        return db.execute(sql).fetchall()
+
+
+def produce(server: Server, topic: str, *records: tuple[bytes | None, bytes | None]) -> None:
+    with server.connect() as c:
+        assert c.produce(topic, 0, batch(records))[0] == 0
+
+
+class Avro(unittest.TestCase):
+    def start(self, topic: str, *jobs: str) -> Server:
+        server = Server("--topic", f"{topic}=1", command="run")
+        server.args[:0] = [server.file(f"job{i}.lua", job) for i, job in enumerate(jobs)]
+        self.enterContext(server)
+        return server
+
+    def test_the_format(self) -> None:
+        server = self.start("people", FORMAT)
+        registry = Registry(server.registry)
+        millis = json.loads(json.dumps(ROW).replace("MicroTimestamp", "Timestamp"))
+        keys = [framed(registry.register(f"key{i}", KEY | {"doc": str(i)}), encode(KEY, ADA))
+                for i in range(2)]
+
+        def change(op: str, lsn: int, after: Any, row: Schema = ROW) -> bytes:
+            value = {"after": after, "source": {"table": "people", "lsn": lsn}, "op": op}
+            return framed(registry.register("people-value", envelope(row), force=True),
+                          encode(envelope(row), value))
+
+        people = "select at, price, weight, body from people"
+        produce(server, "people", (keys[0], change("c", 1, ADA)))
+        self.assertEqual(rows(server, "format", people), [(AT, "19.90", "-12.345", "long")])
+        server.kill()
+        server.start()
+        # After ALTER TABLE, the key has another schema id and the timestamp another unit.
+        produce(server, "people", (keys[1], change("u", 2, ADA | {"body": SAME}, millis)),
+                (keys[0], change("c", 1, ADA)))
+        self.assertEqual(rows(server, "format", people), [(AT * 1000, "19.90", "-12.345", "long")])
+        produce(server, "people", (None, change("t", 3, None)))
+        self.assertEqual(rows(server, "format", people), [])
+        failing = {framed(999, b""): "unknown schema id 999", b'{"ts_ms":1}': "is a heartbeat",
+                   b'{"op":"m"}': "logical decoding message", b'{"id":1}': "ExtractNewRecordState",
+                   b'{"op":"c","after":{"at":5}}': 'types = { at = "MicroTimestamp" }'}
+        produce(server, "people", *((b"%d" % i, value) for i, value in enumerate(failing)))
+        parked = rows(server, "format", "select message from _leat_parked order by id")
+        for (message,), reason in zip(parked, failing.values(), strict=True):
+            self.assertIn(reason, message)
+
+    def test_units_without_the_format(self) -> None:
+        server = self.start("rows", PLAIN, CONVERTING)
+        value = framed(Registry(server.registry).register("rows-value", ROW), encode(ROW, ADA))
+        until("the jobs are loaded",
+              lambda: all(j["version"] for j in server.get("/status").json["jobs"]))
+        produce(server, "rows", (None, value))
+        born = -3653 * 86_400_000
+        self.assertEqual(rows(server, "plain", "select born, days, weight from people"),
+                         [(born, 5, -12345)])
+        self.assertEqual(rows(server, "plain", "select seen from renamed"), [(AT,)])
+        self.assertEqual(rows(server, "converting", "select born from people"), [(born,)])
+        with server.connect() as c:
+            copy = parse_batches(c.fetch("copies", 0, 0)[4])[0].records[0].value
+        times = len(framed(0, encode(record(born="int", at=["null", "long"], days="int"), ADA)))
+        self.assertEqual(copy[:times], value[:times])
+
+
+class Checks(unittest.TestCase):
+    def check(self, text: str, *args: str, code: int = 1) -> str:
+        with tempfile.TemporaryDirectory() as directory:
+            Path(directory, "job.lua").write_text(f'job "j" {{ version = 1 }}\n{text}')
+            done: Result = leat("check", "job.lua", *args, cwd=directory, code=code)
+        return " ".join(f"{done.out} {done.err}".split())
+
+    def test_refusals(self) -> None:
+        for options, message in [
+            ('format = "debezium", types = { at = "MicroTimestmp" }', "MicroTimestamp"),
+            ('format = "debezium", types = { n = "Decimal(10,2)" }', "scale alone"),
+            ('format = "debezium", placeholder = "hex:zz"', "invalid placeholder"),
+            ('types = { at = "Date" }', 'are for format = "debezium"'),
+        ]:
+            with self.subTest(options):
+                self.assertIn(message, self.check(f'from "a" {{ {options} }} :to "b"'))
+
+    def test_shards_read_all_of_the_topic_or_refuse_it(self) -> None:
+        source = 'from "a" { format = "debezium" }'
+        self.assertIn("cannot be split", self.check(f'{source} :to "b"', "--shards", "2"))
+        self.check(f'{source} :into(table "t" [[ id integer primary key ]])', "--shards", "2",
+                   code=0)
+
+    def test_a_job_that_unwraps_envelopes_is_told_of_the_format(self) -> None:
+        job = 'from "a" { changelog = true } :map(function(c) return c.%s end) :to "b"'
+        self.assertIn('format = "debezium"', self.check(job % "after", code=0))
+        self.assertNotIn("debezium", self.check(job % "row", code=0))
+
+    def test_controls(self) -> None:
+        for switch, test in [("forget_unchanged", "survives updates"),
+                             ("apply_redelivered", "take no row back"),
+                             ("forget_truncate", "whichever partition")]:
+            with self.subTest(switch):
+                done = leat("test", ROOT / "tests/jobs/debezium.lua", "-k", test, code=1,
+                            env={"LEAT_FAIL": f"debezium_{switch}"})
+                self.assertIn("1 failed", done.out)
+
+
+if __name__ == "__main__":
+    main()
