@@ -7,6 +7,7 @@ sequence under every input schedule.
 """
 
 import json
+import random
 from typing import NamedTuple
 
 from random_job_builder import (
@@ -32,6 +33,7 @@ AWKWARD = ["14.7600", "0.12345678901234567890", "123456789012345678901234567890"
 AWKWARD += ["99999999999999.99", '{"x":1.10,"y":{"z":null}}', "[2.50,{}]", "1.0", "{}"]
 PLAIN, AWKWARD = ([parse_json(text) for text in texts] for texts in (PLAIN, AWKWARD))
 FIELDS = {"k": "key", "g": "key", "id": "int", "n": "int", "t": "int", "l": "list"}
+UNCHANGED = "__debezium_unavailable_value"
 
 
 class Input(NamedTuple):
@@ -119,6 +121,28 @@ def _input(job, s, topic, x, partition, form, raw, timed):
     return Input(topic, x, partition, stamp, _as_lua(job, s, x.value, raw), send)
 
 
+def _as_change_events(r, inputs, options):
+    """Rewrites a JSON changelog and its options as Debezium's. An update has the placeholder for
+    the fields that it leaves unchanged."""
+    placeholder = r.choice((None, "?same"))
+    options |= {"format": "debezium", "placeholder": placeholder}
+    options["types"] = {name: "plain" for name, kind in FIELDS.items() if kind == "int"}
+    rows = {}
+    for lsn, x in enumerate(inputs):
+        before, after = rows.get(x.record.key), x.record.value
+        rows[x.record.key] = after
+        if after is None and before is not None and r.random() < 0.5:
+            yield x  # a tombstone whose delete event has been compacted away
+            continue
+        same = [n for n in after or () if n != "t" and n in (before or ())
+                and to_json(after[n]) == to_json(before[n])]
+        event = {"op": "d" if after is None else "u" if before else r.choice("cr"),
+                 "after": after and after | dict.fromkeys(same, placeholder or UNCHANGED),
+                 "source": {"table": x.topic, "lsn": lsn}}
+        send = x.options | {"raw": True, "key": to_json({"k": x.record.key[0]})}
+        yield x._replace(value=lua_string(to_json(event).encode()), options=send)
+
+
 def _schema(job, r, s, form, topic):
     """Returns the options that specify the topic's encoding."""
     if job.codec:
@@ -195,10 +219,15 @@ def source(job, r, changelog=None, shape=None, word="from"):
         options |= {"value": "payload", "headers": ["h"]}
     elif form == "outbox" and job.language.has("from.outbox.value"):
         options["value"] = r.choice((None, "row"))
-    s.var = _write(job, word, topic, options)
     if form == "outbox":
         records = [(x._replace(header=None), partition) for x, partition in records]
-    job.inputs += [_input(job, s, topic, x, part, form, raw, timed) for x, part in records]
+    inputs = [_input(job, s, topic, x, part, form, raw, timed) for x, part in records]
+    wrapping = random.Random(f"{job.recipe.seed} {topic}")
+    if (word == "from" and changelog and form in ("json", "inline") and wrapping.random() < 0.4
+            and job.language.has("from.format=debezium")):
+        inputs = list(_as_change_events(wrapping, inputs, options))
+    s.var = _write(job, word, topic, options)
+    job.inputs += inputs
     job.has_stragglers |= stragglers
     job.reads_changelog |= changelog
     s.records, s.extra = [x for x, _ in records], None

@@ -237,6 +237,9 @@ static int check_untyped(struct reading *x, struct bytes name, const struct valu
     const char *use, *lacks, *example, *other;
     struct bytes b;
 
+    if (v->type == VALUE_DOC_ARRAY && bytes_starts(v->s, BYTES_LIT("[\"[Ljava.")))
+        return err_set(e, LEAT_ESCHEMA, "%.*s is %s, which is not a valid array", BYTES_FMT(name),
+                       shown(v, x->arena));
     if (is_number && schema_names_have(o->times, name)) {
         use = "a time", lacks = "its unit", example = "MicroTimestamp";
         other = "\"Date\" for days, \"Timestamp\" for milliseconds";
