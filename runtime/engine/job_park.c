@@ -83,9 +83,10 @@ static int park(struct job *j, const struct parking_record *rec, int class, cons
 static struct parking_record source_record(const struct job *j, const struct input_part *p)
 {
     const struct input_source *s = &j->in.sources[p->source];
+    struct bytes key = job_change_of(p) != NULL ? p->event.key_raw : p->record.key;
 
     return (struct parking_record){.entry = j->plan->nodes[s->node].id,
-                                   .key = job_change_of(p) != NULL ? p->event.key_raw : p->record.key,
+                                   .key = key,
                                    .record = &p->record,
                                    .topic = s->topic_name,
                                    .partition = p->partition,

@@ -156,7 +156,8 @@ static struct bytes encode_value(lua_State *L, struct testing *t, const struct p
 }
 
 // Gives the row of one of Debezium's change events, or BYTES_NULL. Its key does not matter here.
-static struct bytes row_of_change(struct testing *t, const struct plan_source *s, struct bytes value)
+static struct bytes row_of_change(struct testing *t, const struct plan_source *s,
+                                  struct bytes value)
 {
     struct debezium_reader *r = debezium_reader_new(s->debezium.options, NULL);
     struct event ev = {.key_raw = BYTES_LIT("1")};
@@ -235,7 +236,8 @@ static struct bytes take_key(lua_State *L, struct testing *t, const struct plan_
         v = test_key_message(t, &source->source.key_schema, v);
     if (source != NULL && test_frames(t, &source->source.key_schema, &v, &copy))
         return copy;
-    if (source != NULL && (source->source.key_schema.subject != NULL || (source->source.debezium.on && value_is_object(&v))))
+    if (source != NULL && (source->source.key_schema.subject != NULL ||
+                           (source->source.debezium.on && value_is_object(&v))))
         rc = value_write_json(&v, &out, &e);
     else
         rc = value_key_bytes(&v, &out, &e);

@@ -120,7 +120,8 @@ test("a custom placeholder, in arrays and maps", function(t)
     t:send("lines", { op = op, after = { invoice = "i1", line = 2, tags = tags } }, { key = key })
   end
   line("c", { "a" })
-  for _, same in ipairs { "??", { "??" }, { "Pz8=" }, { 63, 63 }, { ["??"] = "??" }, '{"??":"??"}' } do
+  local forms = { "??", { "??" }, { "Pz8=" }, { 63, 63 }, { ["??"] = "??" }, '{"??":"??"}' }
+  for _, same in ipairs(forms) do
     line("u", same)
     t:rows("select tags ->> 0 as tag from lines", { { tag = "a" } })
   end
@@ -149,6 +150,15 @@ test("the new key waits for the old one in another partition", function(t)
   t:advance "1m"
   t:parked {}
   has(t, { { id = 2, body = "new", n = 5 } })
+end)
+
+test("a new key takes nothing from a row that a truncate has yet to delete", function(t)
+  send(t, "c", 1, 2, { body = "truncated", n = 0 }, { partition = 1 })
+  send(t, "c", 3, 1, { body = "moved", n = 0 }, { partition = 1 })
+  send(t, "d", 4, 1, nil, { headers = OLD, partition = 1 })
+  send(t, "c", 4, 2, { body = SAME, n = 0 }, { headers = NEW, partition = 1 })
+  send(t, "t", 2)
+  has(t, { { id = 2, body = "moved" } })
 end)
 
 test("a truncate deletes each row", function(t)
@@ -226,7 +236,8 @@ end)
 
 test("MySQL's and SQL Server's positions", function(t)
   for id, log in ipairs {
-    { { file = "binlog.000010", pos = 4, server_id = 1 }, { file = "binlog.000009", pos = 900, server_id = 1 } },
+    { { file = "binlog.000010", pos = 4, server_id = 1 },
+      { file = "binlog.000009", pos = 900, server_id = 1 } },
     { { commit_lsn = "00000026:00000001:0001" }, { commit_lsn = "00000025:00000D98:00a2" } },
   } do
     for n, source in ipairs(log) do

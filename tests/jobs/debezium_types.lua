@@ -24,7 +24,8 @@ local connect = named "org.apache.kafka.connect.data."
 local function scale(n) return connect("Decimal", { scale = tostring(n) }) end
 
 local INVALID = {}
-local BOX = "AQMAAAABAAAABQAAAAAAAAAAAPA/AAAAAAAA8D8AAAAAAADwPwAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA8D8AAAAAAADwPwAAAAAAAPA/"
+local BOX = "AQMAAAABAAAABQAAAAAAAAAAAPA/AAAAAAAA8D8AAAAAAADwPw"
+  .. "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA8D8AAAAAAADwPwAAAAAAAPA/"
 local SEGMENT = "AQIAAAACAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAPg/AAAAAAAA8D8="
 local POINT = "AQEAAAAAAAAAAAD4PwAAAAAAAADA"
 
@@ -58,11 +59,12 @@ local cases = {
     "P0Y-1M10DT-3H0M0.5S", "P-1M10DT-3H0.5S" },
   { time "Year", 2026, 2026 },
   { time "Fortnight", 3, INVALID },
-  { scale(2), "B8Y=", "19.90", "AA==", "0.00", "/w==", "-0.01", "gAAAAAAAAAA=", "-92233720368547758.08",
-    19.5, "19.5", "?", INVALID },
+  { scale(2), "B8Y=", "19.90", "AA==", "0.00", "/w==", "-0.01",
+    "gAAAAAAAAAA=", "-92233720368547758.08", 19.5, "19.5", "?", INVALID },
   { scale(20), "AJ9PJyYXmiJFAddiQiyUZZDZD/////////8=", ("9"):rep(40) .. "." .. ("9"):rep(20) },
   { scale(-2), "Bw==", "700", "AA==", "0" },
-  { data "VariableScaleDecimal", { scale = 3, value = "MDk=" }, "12.345", { scale = 0, value = "gA==" }, "-128" },
+  { data "VariableScaleDecimal", { scale = 3, value = "MDk=" }, "12.345",
+    { scale = 0, value = "gA==" }, "-128" },
   { data "Json", '{"a":[1,null]}', '{"a":[1,null]}', '"12"', "12" },
   { data("Bits", { length = "10" }), "AQI=", "1000000001", "", "0000000000" },
   { data("Bits", { length = "2147483647" }), "BQ==", "101" },
@@ -72,7 +74,8 @@ local cases = {
   { { type = "array", items = time "Date" }, { 0, null }, '["1970-01-01",null]' },
   { { type = "array", items = { type = "string" } }, { "[Ljava.lang.String;@68ced678" }, INVALID },
   { data "geometry.Point", { x = 0.1, y = 1e300 }, "(0.1,1e+300)",
-    { x = 1.5, y = -2, wkb = POINT, srid = 4326 }, "0101000020E6100000000000000000F83F00000000000000C0" },
+    { x = 1.5, y = -2, wkb = POINT, srid = 4326 },
+    "0101000020E6100000000000000000F83F00000000000000C0" },
   { data "geometry.Line", { a = 1, b = -1, c = 0 }, "{1,-1,0}" },
   { data "geometry.Circle", { center = { x = 1, y = 2 }, radius = 3 }, "<(1,2),3>" },
   { data "geometry.Geometry", { wkb = BOX, extensions = { type = "box" } }, "(1,1),(0,0)",
@@ -80,12 +83,13 @@ local cases = {
     { wkb = POINT }, "0101000000000000000000F83F00000000000000C0" },
 }
 
-local function send(t, id, column, op, value)
+local function send(t, id, column, op, value, before)
   column.field = "v"
-  local row = { type = "struct", field = "after", fields = { { type = "int32", field = "id" }, column } }
-  t:send("typed",
-         { schema = { type = "struct", fields = { row } }, payload = { op = op, after = { id = id, v = value } } },
-         { key = { schema = { type = "struct", fields = { row.fields[1] } }, payload = { id = id } } })
+  local function struct(field, ...) return { type = "struct", field = field, fields = { ... } } end
+  local key = { type = "int32", field = "id" }
+  local event = { op = op, after = { id = id, v = value }, before = before, source = { lsn = 1 } }
+  t:send("typed", { schema = struct(nil, struct("after", key, column)), payload = event },
+         { key = { schema = struct(nil, key), payload = { id = id } } })
 end
 
 test("each type", function(t)
@@ -108,7 +112,8 @@ test("each type", function(t)
 end)
 
 test("the placeholders of arrays of dates and of UUIDs", function(t)
-  local dates, uuids = { type = "array", items = time "Date" }, { type = "array", items = data "Uuid" }
+  local dates = { type = "array", items = time "Date" }
+  local uuids = { type = "array", items = data "Uuid" }
   send(t, 1, dates, "c", { 0 })
   send(t, 1, dates, "u", { ("__debezium_unavailable_value"):byte(1, -1) })
   send(t, 2, uuids, "c", { "u" })
@@ -119,11 +124,7 @@ end)
 test("a null that may stand for an unchanged value is parked", function(t)
   local large, column = {}, { type = "array", items = { type = "boolean" }, field = "v" }
   for i = 1, 500 do large[i] = true end
-  local function update(id, value, before)
-    local row = { type = "struct", field = "after", fields = { { field = "id" }, column } }
-    t:send("typed", { schema = { type = "struct", fields = { row } }, payload = {
-      op = "u", source = { lsn = 1 }, before = before, after = { id = id, v = value } } }, { key = id })
-  end
+  local function update(id, value, before) send(t, id, column, "u", value, before) end
   update(1, { true })
   update(1, null)
   update(2, large)
@@ -136,15 +137,18 @@ test("a null that may stand for an unchanged value is parked", function(t)
   t:rows("select id from typed where v is null order by id", { { id = 1 }, { id = 2 } })
 end)
 
-local function plain(t, op, row) t:send("plain", { op = op, after = row }, { key = { id = row.id } }) end
+local function plain(t, op, row)
+  t:send("plain", { op = op, after = row }, { key = { id = row.id } })
+end
 
 test("`types` stands in for the schema", function(t)
-  plain(t, "c", { id = 1, born = -3653, price = "B8Y=", photo = "AP8Q", ms = 1769932800123, secret = "s",
-                  created = "2026-02-01T08:00:00Z" })
-  plain(t, "u", { id = 1, born = -3653, price = "B8Y=", photo = "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==",
-                  cost = { scale = 1, value = "AMc=" } })
+  plain(t, "c", { id = 1, born = -3653, price = "B8Y=", photo = "AP8Q", ms = 1769932800123,
+                  secret = "s", created = "2026-02-01T08:00:00Z" })
+  plain(t, "u", { id = 1, born = -3653, price = "B8Y=", cost = { scale = 1, value = "AMc=" },
+                  photo = "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==" })
   t:rows("select born, price, hex(photo) as photo, secret is null as hidden, cost from plain",
-         { { born = -3653 * 86400000, price = "19.90", photo = "00FF10", hidden = 1, cost = "19.90" } })
+         { { born = -3653 * 86400000, price = "19.90", photo = "00FF10", hidden = 1,
+             cost = "19.90" } })
 end)
 
 test("no unit, scale or encoding is guessed", function(t)
@@ -152,7 +156,8 @@ test("no unit, scale or encoding is guessed", function(t)
   plain(t, "c", { id = 2, cost = "1234" })
   plain(t, "c", { id = 3, scan = "AP8Q" })
   plain(t, "c", { id = 4, cost = "12.34" })
-  t:parked { { key = "1", class = "schema" }, { key = "2", class = "schema" }, { key = "3", class = "schema" } }
+  t:parked { { key = "1", class = "schema" }, { key = "2", class = "schema" },
+             { key = "3", class = "schema" } }
   t:rows("select cost from plain", { { cost = "12.34" } })
 end)
 

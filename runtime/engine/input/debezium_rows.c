@@ -7,7 +7,8 @@
 //   'm' and an origin   the same, for a row whose primary key is being changed
 //   't'                 a position for each table: that of its latest truncate
 //
-//   position   table:8 log:8 major:8 minor:8 commit_us:8 emitted_ns:8 offset:8 partition:4 snapshot:1
+//   position   table:8  log:8  major:8  minor:8  commit_us:8  emitted_ns:8  offset:8  partition:4
+//              is_snapshot:1
 //   origin     length:4, and the key of the 'm' entry that may have the unknown columns
 //   unknown    length:4, and a JSON array of the columns that are null in `row` for lack of a value
 //   binary     length:4, and debezium_change.binary_key_fields
@@ -22,7 +23,7 @@
 
 enum { POSITION_BYTES = 7 * 8 + 4 + 1, KEY_CHANGES_MAX = 64 };
 
-// PostgreSQL moves values out of a row of about this size. Their JSON is rarely smaller than they are.
+// PostgreSQL moves values out of a row of about this size. Their JSON is rarely smaller.
 enum { TOAST_BYTES = 2000 };
 
 enum row_flag {
@@ -331,6 +332,18 @@ static int write_row(struct applying *x, const struct row *row, struct err *e)
     return put(x->rows, x->entry, row != NULL ? row_encode(row, x->arena) : BYTES_NULL, e);
 }
 
+// Tests whether the stored row is the one that the change continues. Under a new key, it may be
+// another row, which a truncate in another partition has yet to delete.
+static bool continues_stored(const struct applying *x)
+{
+    const struct debezium_position *at = &x->change->position, *was = &x->stored.position;
+
+    if (!x->has_stored || !x->change->changes_key)
+        return x->has_stored;
+    return (at->log != 0 || at->offset == was->offset) &&
+           bytes_eq(moved_entry(at, x->arena), moved_entry(was, x->arena));
+}
+
 // Without `stores`, the change is older than the stored row, whose values it must not take.
 static int upsert(struct applying *x, bool stores, struct err *e)
 {
@@ -343,7 +356,7 @@ static int upsert(struct applying *x, bool stores, struct err *e)
         x->gaps[x->n_gaps] = c->gaps[x->n_gaps];
     if (c->n_gaps > 0)
         x->columns = members_of(c->row, x->arena);
-    if (x->has_stored && stores && !fail_switch("debezium_forget_unchanged"))
+    if (stores && continues_stored(x) && !fail_switch("debezium_forget_unchanged"))
         fill_from(x, &x->stored);
     if (stores && (c->changes_key || (x->has_stored && !(x->stored.flags & ROW_UNREADABLE))))
         row.origin = c->changes_key ? moved_entry(&c->position, x->arena) : x->stored.origin;
@@ -365,8 +378,14 @@ static int remove_row(struct applying *x, struct err *e)
 
     if (!x->has_stored)
         return 0;
-    if (c->op == DEBEZIUM_DELETE && c->changes_key)
-        rc = put(x->rows, moved_entry(&c->position, x->arena), x->out->before, e);
+    if (c->op == DEBEZIUM_DELETE && c->changes_key) {
+        struct bytes entry = moved_entry(&c->position, x->arena), first = BYTES_NULL;
+
+        if (c->position.log != 0) // a row that redelivery has brought back may lack values
+            rc = get(x->rows, entry, x->arena, &first, e);
+        if (rc == 0 && bytes_is_null(first))
+            rc = put(x->rows, entry, x->out->before, e);
+    }
     return rc == 0 ? write_row(x, NULL, e) : rc;
 }
 

@@ -61,7 +61,7 @@ int debezium_rows_undo(const struct debezium_rows *d, const struct debezium_outc
 
 // Stores a truncate, and calls `each` with the key and value of a DEBEZIUM_TRUNCATED_ROW record for
 // each row that it deletes. `each` must apply that record. A result other than 0 stops the calls
-// and is returned. Fails with LEAT_ESCHEMA, and changes nothing, if the order of a row is not known.
+// and is returned. Fails with LEAT_ESCHEMA, and changes nothing, if a row's order is unknown.
 int debezium_rows_truncate(const struct debezium_rows *d, const struct debezium_position *at,
                            int (*each)(void *arg, struct bytes key, struct bytes value), void *arg,
                            struct err *e) LEAT_CHECKED;

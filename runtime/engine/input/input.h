@@ -183,9 +183,9 @@ struct input_raw {
 // which input_awaits holds.
 int input_decode(const struct input_source *s, const struct input_raw *raw, struct event *ev,
                  struct err *e) LEAT_CHECKED;
-// Sets the event's value to a row of a source with format = "debezium". Fails like plan_source_scan.
-int input_scan_row(const struct input_source *s, struct bytes row, struct arena *a, struct event *ev,
-                   struct err *e) LEAT_CHECKED;
+// Sets the event's value to a row of a Debezium source. Fails like plan_source_scan.
+int input_scan_row(const struct input_source *s, struct bytes row, struct arena *a,
+                   struct event *ev, struct err *e) LEAT_CHECKED;
 // Whether input_decode would accept `t` as the record's event time, which it has made of `given`
 // with another clock and another `near`.
 bool input_time_holds(const struct input_source *s, const struct input_raw *raw,

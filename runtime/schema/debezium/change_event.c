@@ -14,6 +14,7 @@
 #include "runtime/base/hashmap.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
+#include "runtime/record/json_put.h"
 #include "runtime/schema/avro/avro.h"
 #include "runtime/schema/confluent_wire_framing.h"
 #include "runtime/schema/json_object.h"
@@ -571,24 +572,29 @@ int debezium_read(struct debezium_reader *r, struct event *ev, struct bytes valu
     return rc;
 }
 
+static struct bytes own_record(const char *op, struct bytes row, struct bytes binary,
+                               struct arena *a)
+{
+    struct buf value = BUF_EMPTY;
+
+    json_put_open(&value, NULL, '{');
+    json_put_text(&value, "op", op);
+    if (row.n > 0)
+        json_put_raw(&value, "after", row);
+    if (binary.n > 0)
+        json_put_raw(&value, "binary", binary);
+    json_put_close(&value, '}');
+    return arena_move(a, &value);
+}
+
 struct bytes debezium_truncated_row(struct bytes binary_key_fields, struct arena *a)
 {
-    if (binary_key_fields.n == 0)
-        return BYTES_LIT("{\"op\":\"" TRUNCATED_ROW "\"}");
-    return bytes_str(arena_printf(a, "{\"op\":\"" TRUNCATED_ROW "\",\"binary\":%.*s}",
-                                  BYTES_FMT(binary_key_fields)));
+    return own_record(TRUNCATED_ROW, BYTES_NULL, binary_key_fields, a);
 }
 
 struct bytes debezium_completed_row(struct bytes row, struct bytes binary_fields, struct arena *a)
 {
-    struct buf value = BUF_EMPTY;
-
-    buf_append_str(&value, COMPLETED_START ",\"after\":");
-    buf_append_bytes(&value, row);
-    buf_append_str(&value, binary_fields.n > 0 ? ",\"binary\":" : "");
-    buf_append_bytes(&value, binary_fields);
-    buf_append_byte(&value, '}');
-    return arena_move(a, &value);
+    return own_record(COMPLETED_ROW, row, binary_fields, a);
 }
 
 bool debezium_is_truncate(const struct value *v, struct arena *a)

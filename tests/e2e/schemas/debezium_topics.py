@@ -4,6 +4,8 @@
 that are refused. tests/jobs/debezium.lua covers how events are applied."""
 import contextlib
 import json
+import os
+import random
 import sqlite3
 import sys
 import tempfile
@@ -119,6 +121,76 @@ class Avro(unittest.TestCase):
             copy = parse_batches(c.fetch("copies", 0, 0)[4])[0].records[0].value
         times = len(framed(0, encode(record(born="int", at=["null", "long"], days="int"), ADA)))
         self.assertEqual(copy[:times], value[:times])
+
+
+Record = tuple[bytes | None, bytes | None, list[tuple[bytes, bytes]]]
+
+
+def history(r: random.Random, steps: int) -> tuple[list[list[Record]], list[Any]]:
+    """Returns the three partitions that a restarting connector writes for random statements, and
+    the table's final rows."""
+    table: dict[int, tuple[str, int]] = {}
+    log: list[tuple[int | None, dict[str, Any] | None, list[tuple[bytes, bytes]]]] = []
+
+    def emit(op: str, key: int | None, after: Any = None, header: bytes = b"") -> None:
+        row = after and {"id": key, "body": after[0], "n": after[1]}
+        headers = [(b"__debezium." + header, b"{}")] if header else []
+        source = {"table": "t", "lsn": lsn, "ts_ms": 1 + lsn // 3}
+        log.append((key, {"op": op, "after": row, "source": source}, headers))
+        log.extend([(key, None, headers)] * (op == "d"))
+
+    for lsn in range(steps):
+        key, other, dice = r.randrange(30), r.randrange(30), r.random()
+        if dice < 0.01:
+            table.clear()
+            emit("t", None)
+        elif key not in table or dice < 0.2:
+            op, table[key] = "u" if key in table else "c", (f"body {lsn}", lsn)
+            emit(op, key, table[key])
+        elif dice < 0.3:
+            del table[key]
+            emit("d", key)
+        elif dice < 0.45 and other not in table:
+            table[other] = table.pop(key)
+            emit("d", key, header=b"newkey")
+            emit("c", other, (SAME, table[other][1]), b"oldkey")
+        else:
+            table[key] = (table[key][0], lsn)
+            emit("u", key, (SAME, lsn))
+    partitions: list[list[Record]] = [[], [], []]
+    at = 0
+    while at < len(log):
+        id_, event, headers = log[at]
+        partitions[r.randrange(3) if id_ is None else id_ % 3].append((
+            None if id_ is None else b'{"id":%d}' % id_,
+            None if event is None else json.dumps(event).encode(), headers))
+        at = max(0, at - r.randrange(30)) if r.random() < 0.02 else at + 1
+    return partitions, [(key, *row) for key, row in sorted(table.items())]
+
+
+class Model(unittest.TestCase):
+    def test_any_interleaving_of_partitions_gives_the_table(self) -> None:
+        seeds = range(40 if os.environ.get("LEAT_LONG") else 3)
+        job = 'job "model" { version = 1, errors = { retry = { "10ms", "100ms", "1s", "10s" } } }\n'
+        server = Server(command="run")
+        for seed in seeds:
+            server.args += ["--topic", f"t{seed}=3"]
+            job += f"""from "t{seed}" {{ format = "debezium" }}
+              :into(table "t{seed}" [[ id integer primary key, body text, n integer ]])\n"""
+        server.args.insert(0, server.file("job.lua", job))
+        with server, server.connect() as c:
+            for seed in seeds:
+                r = random.Random(seed)
+                partitions, expected = history(r, 300)
+                while waiting := [i for i, records in enumerate(partitions) if records]:
+                    i, n = r.choice(waiting), r.choice((5, 30, 200))
+                    self.assertEqual(c.produce(f"t{seed}", i, batch(partitions[i][:n]))[0], 0)
+                    del partitions[i][:n]
+                    server.settled("model")
+                parked = "select message from _leat_parked where state <> 'skipped'"
+                until(lambda: f"parked: {rows(server, 'model', parked)}",
+                      lambda: not rows(server, "model", parked))
+                self.assertEqual(rows(server, "model", f"select * from t{seed}"), expected, seed)
 
 
 class Checks(unittest.TestCase):
