@@ -432,12 +432,12 @@ static const struct setting settings[] = {
      .about =
          "With `format = \"debezium\"`: the connector's `unavailable.value.placeholder`, if it "
          "is not the default.",
-     .example = "from \"orders\" { format = \"debezium\", placeholder = \"__unchanged\" }"},
+     .example = "from \"cdc\" { format = \"debezium\", placeholder = \"__unchanged\" }"},
     {SETTING("types", VALUE, struct plan_node, source.debezium.types), .flags = SETTING_QUIET,
      .only = "from", .type = "table<string, string|false>",
      .about = "With `format = \"debezium\"`: Debezium's types of the columns, for JSON without "
               "schemas. `false` leaves a column out, in any encoding.",
-     .example = "from \"orders\" { format = \"debezium\", types = { amount = \"Decimal(2)\" } }"},
+     .example = "from \"cdc\" { format = \"debezium\", types = { amount = \"Decimal(2)\" } }"},
     {0},
 };
 

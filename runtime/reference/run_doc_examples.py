@@ -53,6 +53,7 @@ SAMPLES: list[tuple[str, str | None, Json]] = [
     ("payments", "ann", {"order": 1, "at": at("10:05")}),
     ("orders", "bob", order(2, "bob", "Placed", 80, "10:20", pot=1, cup=4)),
     ("orders", "ann", order(3, "ann", "Paid", 10, "11:10")),
+    ("cdc", "1", {"op": "c", "after": {"id": 1, "amount": "B8Y="}}),
     ("shop", None, {"id": "e1", "aggregatetype": "order", "aggregateid": "1", "type": "Placed",
                     "payload": '{"amount":30}'}),
 ]

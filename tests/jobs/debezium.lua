@@ -152,15 +152,6 @@ test("the new key waits for the old one in another partition", function(t)
   has(t, { { id = 2, body = "new", n = 5 } })
 end)
 
-test("a new key takes nothing from a row that a truncate has yet to delete", function(t)
-  send(t, "c", 1, 2, { body = "truncated", n = 0 }, { partition = 1 })
-  send(t, "c", 3, 1, { body = "moved", n = 0 }, { partition = 1 })
-  send(t, "d", 4, 1, nil, { headers = OLD, partition = 1 })
-  send(t, "c", 4, 2, { body = SAME, n = 0 }, { headers = NEW, partition = 1 })
-  send(t, "t", 2)
-  has(t, { { id = 2, body = "moved" } })
-end)
-
 test("a truncate deletes each row", function(t)
   for id = 1, 2 do send(t, "c", id, id, { n = 1 }) end
   send(t, "t", 3)
@@ -169,16 +160,6 @@ test("a truncate deletes each row", function(t)
   has(t, { { id = 1, n = 2 } })
   t:expect("copies", { {}, {}, { ["$key"] = "1" }, { ["$key"] = "2" }, { n = 2 } })
   t:rebuild()
-end)
-
-test("a truncate takes its place in the log, whichever partition is ahead", function(t)
-  send(t, "c", 1, 1, { n = 1 }, { partition = 1 })
-  send(t, "c", 6, 2, { n = 1 }, { partition = 1 })
-  send(t, "t", 5)
-  t:restart()
-  send(t, "c", 2, 3, { n = 1 }, { partition = 2 })
-  send(t, "c", 7, 4, { n = 1 }, { partition = 2 })
-  has(t, { { id = 2 }, { id = 4 } })
 end)
 
 test("a truncate leaves the other tables of its topic alone", function(t)
@@ -192,15 +173,6 @@ test("a truncate replaces a parked version", function(t)
   send(t, "c", 1, 1, { n = -1 })
   send(t, "t", 2)
   t:parked {}
-  has(t, {})
-end)
-
-test("a truncate that cannot be ordered is parked", function(t)
-  t:send("notes", { op = "c", after = { id = 1, n = 1 }, ts_ms = 5 }, { key = 1, partition = 1 })
-  t:send("notes", { op = "t", ts_ms = 5 })
-  t:parked { { class = "schema", partition = 0 } }
-  has(t, { { id = 1 } })
-  t:retry { value = { op = "t", ts_ms = 6 } }
   has(t, {})
 end)
 

@@ -222,11 +222,11 @@ class Checks(unittest.TestCase):
         self.assertNotIn("debezium", self.check(job % "row", code=0))
 
     def test_controls(self) -> None:
-        for switch, test in [("forget_unchanged", "survives updates"),
-                             ("apply_redelivered", "take no row back"),
-                             ("forget_truncate", "whichever partition")]:
+        for switch, job, test in [("forget_unchanged", "debezium", "survives updates"),
+                                  ("apply_redelivered", "debezium", "take no row back"),
+                                  ("forget_truncate", "debezium_order", "whichever partition")]:
             with self.subTest(switch):
-                done = leat("test", ROOT / "tests/jobs/debezium.lua", "-k", test, code=1,
+                done = leat("test", ROOT / f"tests/jobs/{job}.lua", "-k", test, code=1,
                             env={"LEAT_FAIL": f"debezium_{switch}"})
                 self.assertIn("1 failed", done.out)
 
