@@ -14,13 +14,14 @@
 
 enum {
     MSGPACK_NIL = 0xc0,
+    MSGPACK_EXT8 = 0xc7,
     MSGPACK_FLOAT32 = 0xca,
     MSGPACK_FLOAT64 = 0xcb,
     MSGPACK_INT64 = 0xd3,
     MSGPACK_STR32 = 0xdb
 };
 enum { DOUBLE_DIGITS_MAX = 17 }; // enough digits to distinguish any two doubles
-enum { INT64_BYTES = 9, STR32_HEAD = 5, INT64_SAFE_DIGITS = 18 };
+enum { INT64_BYTES = 9, STR32_HEAD = 5, EXT8_HEAD = 3, FIXEXT_MAX = 16, INT64_SAFE_DIGITS = 18 };
 
 static bool is_scalar(const struct value *v)
 {
@@ -34,6 +35,10 @@ static size_t direct_size(const struct value *v)
         return bytes_is_utf8(v->s) ? STR32_HEAD + v->s.n : 0;
     if (v->type == VALUE_INT || (v->type == VALUE_FLOAT && isfinite(v->f)))
         return INT64_BYTES;
+    if (v->type == VALUE_LAZY && v->format == FORMAT_JSON) // such as a time with nanoseconds
+        return v->s.n > FIXEXT_MAX && v->s.n <= UINT8_MAX && !token_is_canonical(v)
+                   ? EXT8_HEAD + v->s.n
+                   : 0;
     return v->type == VALUE_MISSING ? 1 : 0;
 }
 
@@ -42,6 +47,13 @@ static uint8_t *put_direct(uint8_t *p, const struct value *v)
     if (v->type == VALUE_MISSING) {
         *p = MSGPACK_NIL;
         return p + 1;
+    }
+    if (v->type == VALUE_LAZY) {
+        p[0] = MSGPACK_EXT8;
+        p[1] = (uint8_t)v->s.n;
+        p[2] = MSGPACK_JSON_TOKEN;
+        memcpy(p + EXT8_HEAD, v->s.p, v->s.n);
+        return p + EXT8_HEAD + v->s.n;
     }
     if (v->type != VALUE_TEXT) { // a float's bits are read through the union member `i`
         *p = v->type == VALUE_INT ? MSGPACK_INT64 : MSGPACK_FLOAT64;

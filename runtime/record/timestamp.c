@@ -185,9 +185,16 @@ struct value timestamp_written(struct timestamp t, struct arena *a)
     if (is_plain_number(t))
         return timestamp_number(t);
 
-    struct bytes s = bytes_str(arena_printf(a, "%s%lld.%06d", negative ? "-" : "",
-                                            (long long)(negative ? -(t.ms + 1) : t.ms),
-                                            negative ? NANOS_PER_MS - t.nanos : t.nanos));
+    char *text = arena_alloc(a, 1 + NUMBER_TEXT_SIZE + 1 + NANO_DIGITS);
+    int32_t fraction = negative ? NANOS_PER_MS - t.nanos : t.nanos;
+    size_t point = negative + number_format_int(negative ? -(t.ms + 1) : t.ms, text + negative);
+    struct bytes s = bytes_of(text, point + 1 + NANO_DIGITS);
+
+    if (negative)
+        text[0] = '-';
+    text[point] = '.';
+    for (size_t i = NANO_DIGITS; i > 0; i--, fraction /= 10)
+        text[point + i] = (char)('0' + fraction % 10);
     while (s.p[s.n - 1] == '0')
         s.n--;
     return (struct value){.type = VALUE_LAZY, .format = FORMAT_JSON, .s = s};

@@ -233,7 +233,8 @@ int decoder_scan(struct decoder *d, struct bytes value, struct bytes header, str
         return rc;
     if (w->unreadable != NULL)
         return err_set(e, LEAT_ESCHEMA, "%s", w->unreadable);
-    f.payload = framing_prefixed_payload(&f, w->format == FORMAT_PROTOBUF, a);
+    if (!bytes_is_null(header))
+        f.payload = framing_prefixed_payload(&f, w->format == FORMAT_PROTOBUF, a);
     rc = w->ops->scan(w->program, f.payload, a, v, e);
     if (rc == 0 && d->how.is_key)
         rc = check_key(d, w, f.payload, v, e);

@@ -225,26 +225,6 @@ static struct value real_of(struct scan *x, enum pb_type type, uint64_t bits)
     return token_not_finite(f, x->arena);
 }
 
-// Checks short strings, which most are, without a call.
-static ALWAYS_INLINE bool is_utf8(struct bytes s)
-{
-    uint64_t head, tail;
-    uint32_t first, last;
-
-    if (s.n >= sizeof head && s.n <= 2 * sizeof head) {
-        memcpy(&head, s.p, sizeof head);
-        memcpy(&tail, s.p + s.n - sizeof tail, sizeof tail);
-    } else if (s.n >= sizeof first && s.n < sizeof head) {
-        memcpy(&first, s.p, sizeof first);
-        memcpy(&last, s.p + s.n - sizeof last, sizeof last);
-        head = first;
-        tail = last;
-    } else {
-        return bytes_is_utf8(s);
-    }
-    return ((head | tail) & UINT64_C(0x8080808080808080)) == 0 || bytes_is_utf8(s);
-}
-
 static ALWAYS_INLINE void set_type(struct value *out, enum value_type type)
 {
     out->type = (uint8_t)type;
@@ -258,7 +238,7 @@ static ALWAYS_INLINE bool read_scalar(struct scan *x, const struct pb_step *s, e
     int64_t n;
 
     if (s->op >= PB_OP_TEXT) {
-        bool is_text = s->op != PB_OP_BYTES && is_utf8(raw.run);
+        bool is_text = s->op != PB_OP_BYTES && bytes_is_utf8(raw.run);
 
         set_type(out, is_text ? VALUE_TEXT : VALUE_BYTES);
         out->s = raw.run;
@@ -368,7 +348,7 @@ static bool read_element(struct scan *x, const struct pb_step *s, struct pb_datu
     return ok;
 }
 
-static bool read_fields(struct scan *x, struct reading *r, struct bytes content);
+static ALWAYS_INLINE bool read_fields(struct scan *x, struct reading *r, struct bytes content);
 
 static bool key_text(struct scan *x, const struct value *key, struct bytes *text)
 {
@@ -594,14 +574,13 @@ static bool complete_field(struct scan *x, struct reading *r, const struct pb_st
 
 // --- messages ---
 
-static bool read_fields(struct scan *x, struct reading *r, struct bytes content)
+// Reads the entry at the front of `in`, which the fast path has left, and all further ones.
+static __attribute__((noinline)) bool read_entries(struct scan *x, struct reading *r,
+                                                   struct pb_input in)
 {
     const struct pb_plan *p = r->plan;
-    struct pb_input in = pb_input_of(content);
-    struct value *values = r->values;
 
-    memcpy(values, p->blank, p->reader->n_fields * sizeof *values);
-    while (in.p != in.end) {
+    for (; in.p != in.end; in.p = pb_decode_fast(p, in.p, in.end, r->values)) {
         const uint8_t *start = in.p;
         struct pb_entry entry;
 
@@ -613,11 +592,23 @@ static bool read_fields(struct scan *x, struct reading *r, struct bytes content)
             if (!keep_unknown(x, r, entry.number, bytes_of(start, (size_t)(in.p - start))))
                 return false;
         } else if (s->is_simple && s->wire == entry.wire
-                       ? !read_scalar(x, s, s->type, entry.value, &values[s->index])
+                       ? !read_scalar(x, s, s->type, entry.value, &r->values[s->index])
                        : !read_entry(x, r, s, entry)) {
             return fail_in(x, s);
         }
     }
+    return true;
+}
+
+static ALWAYS_INLINE bool read_fields(struct scan *x, struct reading *r, struct bytes content)
+{
+    const struct pb_plan *p = r->plan;
+    struct pb_input in = pb_input_of(content);
+
+    memcpy(r->values, p->blank, p->reader->n_fields * sizeof *r->values);
+    in.p = pb_decode_fast(p, in.p, in.end, r->values);
+    if (in.p != in.end && !read_entries(x, r, in))
+        return false;
     for (size_t i = 0; i < p->n_late; i++)
         if (!complete_field(x, r, p->late[i]))
             return fail_in(x, p->late[i]);

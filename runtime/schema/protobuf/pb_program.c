@@ -7,7 +7,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/record/passthrough_token.h"
 
-enum { DENSE_MIN = 16, DENSE_PER_FIELD = 4 };
+enum { DENSE_MIN = 16, DENSE_PER_FIELD = 4, SHORTCUT_NUMBERS_MAX = 256 };
 
 struct compiler {
     struct arena *arena;
@@ -122,6 +122,37 @@ static struct value blank_of(const struct pb_message *m, const struct pb_field *
     }
 }
 
+static enum pb_fast fast_kind(const struct pb_step *s)
+{
+    if (!s->is_simple || s->index > UINT16_MAX)
+        return PB_FAST_NONE;
+    if (s->op == PB_OP_TEXT || s->op == PB_OP_LOOSE_TEXT)
+        return PB_FAST_TEXT;
+    if (s->type == PB_DOUBLE)
+        return PB_FAST_DOUBLE;
+    if (s->op != PB_OP_INTEGER)
+        return PB_FAST_NONE;
+    return s->type == PB_INT32    ? PB_FAST_INT32
+           : s->type == PB_INT64  ? PB_FAST_INT64
+           : s->type == PB_UINT64 ? PB_FAST_UINT64
+                                  : PB_FAST_NONE;
+}
+
+static void add_shortcuts(struct compiler *c, struct pb_plan *p)
+{
+    size_t numbers = p->n_dense < SHORTCUT_NUMBERS_MAX ? p->n_dense : SHORTCUT_NUMBERS_MAX;
+
+    p->n_shortcuts = numbers << 3;
+    p->shortcuts = arena_zalloc(c->arena, p->n_shortcuts * sizeof *p->shortcuts);
+    for (size_t number = 1; number < numbers; number++) {
+        const struct pb_step *s = p->dense[number];
+
+        if (s != NULL)
+            p->shortcuts[number << 3 | s->wire] =
+                (struct pb_shortcut){(uint8_t)fast_kind(s), (uint16_t)s->index};
+    }
+}
+
 static void fill(struct compiler *c, struct pb_plan *p)
 {
     const struct pb_message *m = p->reader;
@@ -143,6 +174,7 @@ static void fill(struct compiler *c, struct pb_plan *p)
         if (f->map || f->required || f->fallback.declared || (f->message != NULL && !f->repeated))
             p->late[p->n_late++] = &p->steps[i];
     }
+    add_shortcuts(c, p);
     c->steps += 8 * (n + DENSE_MIN / DENSE_PER_FIELD);
 }
 

@@ -33,6 +33,21 @@ struct pb_step {
     const char *fault;             // PB_OP_FAULT
 };
 
+enum pb_fast {
+    PB_FAST_NONE,
+    PB_FAST_TEXT,
+    PB_FAST_DOUBLE,
+    PB_FAST_INT32,
+    PB_FAST_INT64,
+    PB_FAST_UINT64,
+};
+
+// How pb_decode_fast reads the entries with one tag.
+struct pb_shortcut {
+    uint8_t kind;   // enum pb_fast
+    uint16_t index; // the field's index
+};
+
 // How to decode a message.
 struct pb_plan {
     const struct pb_message *writer, *reader;
@@ -40,6 +55,8 @@ struct pb_plan {
     struct value *blank;          // the fields' values before the first entry is read
     const struct pb_step **dense; // the steps by field number, for numbers below n_dense
     uint32_t n_dense;
+    struct pb_shortcut *shortcuts; // by tag; every tag of one byte has an element
+    size_t n_shortcuts;
     // The fields that need work after the last entry: singular messages, maps, required fields and
     // those with a declared default.
     const struct pb_step **late;
@@ -57,5 +74,9 @@ struct pb_program {
     const int *slots; // for view_place_members of a message of `root`; may be NULL
     bool unframed, is_key, for_display;
 };
+
+// Stores the entries from `p` on in `values` while they have a shortcut. Returns where it stopped.
+const uint8_t *pb_decode_fast(const struct pb_plan *plan, const uint8_t *p, const uint8_t *end,
+                              struct value *values);
 
 #endif
