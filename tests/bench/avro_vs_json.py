@@ -1,12 +1,15 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""make bench: compares a job on Avro with the same job on JSON, in one run.
+"""make bench: compares a job on Avro and on Protobuf with the same job on JSON, in one run.
 
-    tests/bench/avro_vs_json.py [--pairs N] [--keys N,N] [--records N]
+    tests/bench/avro_vs_json.py [--pairs N] [--keys N,N] [--records N] [--instructions]
 
-The jobs `native` and `lua` of tests/bench/jobs read the same readings, once as JSON without a
-schema and once as Avro through a subject. Each run is `leat run --until end`, timed from process
-start to exit. The two formats alternate, and must produce the same table.
+The jobs `native` and `lua` of tests/bench/jobs read the same readings, as JSON without a schema,
+and as Avro and Protobuf through a subject. Each run is `leat run --until end`, timed from process
+start to exit. The formats alternate, and must produce the same table.
+
+With --instructions, Valgrind counts the instructions of the job's turns instead, on one thread.
+That result is stable on a busy machine.
 """
 import argparse
 import json
@@ -29,8 +32,16 @@ FIELDS = {"device": "string", "site": "string", "ts": "long", "temp": "double", 
           "status": "string", "seq": "int", "fw": "string", "rssi": "int"}
 SCHEMA = {"type": "record", "name": "Reading",
           "fields": [{"name": name, "type": kind} for name, kind in FIELDS.items()]}
-SOURCES = {"json": 'from "bench.readings"',
-           "avro": 'from "bench.avro" { schema = "bench.avro-value" }'}
+PROTO_TYPES = {"string": "string", "long": "int64", "double": "double", "int": "int32"}
+PROTO = 'syntax = "proto3"; message Reading {' + "".join(
+    f" {PROTO_TYPES[kind]} {name} = {i};" for i, (name, kind) in enumerate(FIELDS.items(), 1)) + "}"
+# client.c expects the ids 1 and 2.
+SUBJECTS = {"avro": {"schema": json.dumps(SCHEMA)},
+            "protobuf": {"schema": PROTO, "schemaType": "PROTOBUF"}}
+SOURCES = {"json": 'from "bench.readings"'} | {
+    form: f'from "bench.{form}" {{ schema = "bench.{form}-value" }}' for form in SUBJECTS}
+# Commits are by record count, so that Valgrind's slowness adds none.
+COMMITS = 'version = 1, commit = { records = 100000, every = "1m" }'
 
 
 def children_cpu():
@@ -46,30 +57,41 @@ class Formats(Table):
 
     def fill(self, data, keys):
         with Leat(self, data, "--page-cache-acks", "--topic", "bench.readings=1",
-                  "--topic", "bench.avro=1") as server:
-            request = urllib.request.Request(
-                f"http://{server.registry}/subjects/bench.avro-value/versions",
-                json.dumps({"schema": json.dumps(SCHEMA)}).encode(),
-                {"Content-Type": "application/json"})
-            with urllib.request.urlopen(request, timeout=60) as answer:
-                assert json.load(answer)["id"] == 1
-            for verb, topic in ("telemetry", "bench.readings"), ("avro", "bench.avro"):
+                  "--topic", "bench.avro=1", "--topic", "bench.protobuf=1",
+                  "--registry-listen", "127.0.0.1:0") as server:
+            for number, (form, body) in enumerate(SUBJECTS.items(), 1):
+                request = urllib.request.Request(
+                    f"http://{server.registry}/subjects/bench.{form}-value/versions",
+                    json.dumps(body).encode(), {"Content-Type": "application/json"})
+                with urllib.request.urlopen(request, timeout=60) as answer:
+                    assert json.load(answer)["id"] == number
+            for verb, topic in [("telemetry", "bench.readings"),
+                                *((form, f"bench.{form}") for form in SUBJECTS)]:
                 subprocess.run(servers.client(self, verb, server, self.args.records, keys, topic),
                                check=True, stdout=subprocess.DEVNULL, timeout=600)
 
     def run(self, data, job, form):
-        """Returns records per second, CPU ns per record, and the resulting table."""
+        """Returns records per second, CPU ns or instructions per record, and the table."""
         file = Path(self.dir, f"{job}.lua")
         text = Path(ROOT, f"tests/bench/jobs/{job}.lua").read_text()
+        if self.args.instructions:
+            text = text.replace("version = 1", COMMITS)
         file.write_text(text.replace(SOURCES["json"], SOURCES[form]))
         shutil.rmtree(os.path.join(data, "jobs"), ignore_errors=True)
         command = [LEAT, "run", str(file), "--until", "end", "--data", data,
-                   "--kafka-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0"]
+                   "--kafka-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0",
+                   "--registry-listen", "127.0.0.1:0"]
+        counts = Path(self.dir, f"{job}-{form}.callgrind")
+        if self.args.instructions:
+            command = ["valgrind", "-q", "--tool=callgrind", "--toggle-collect=job_turn",
+                       f"--callgrind-out-file={counts}", *command, "--no-second-core"]
         self.saw(command)
         start, cpu = time.monotonic(), children_cpu()
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
         rate = self.args.records / (time.monotonic() - start)
         cpu = (children_cpu() - cpu) / self.args.records * 1e9
+        if self.args.instructions:
+            cpu = int(counts.read_text().rpartition("totals:")[2]) / self.args.records
         db = sqlite3.connect(os.path.join(data, f"jobs/{job}/1.db"))
         sums = db.execute("select count(*), sum(n), round(sum(total), 2), min(low), max(high) "
                           "from readings").fetchone()
@@ -82,15 +104,19 @@ class Formats(Table):
         for _ in range(self.args.pairs):
             forms.reverse()
             runs = {form: self.run(data, job, form) for form in forms}
-            if runs["avro"][2] != runs["json"][2] or not runs["avro"][2][0]:
+            if len({run[2] for run in runs.values()}) > 1 or not runs["json"][2][0]:
                 raise SystemExit(f"bench: {job}: the tables differ: {runs}")
             for form in forms:
                 rates[form].append(runs[form][0])
                 cpus[form].append(runs[form][1])
-        self.row(f"{job}, {keys:,} keys, Avro / JSON", "records/s", rates["avro"], rates["json"],
-                 gate=1)
-        self.row(f"{job}, {keys:,} keys, CPU per record, Avro / JSON", "ns", cpus["avro"],
-                 cpus["json"], less=True)
+        for form in SUBJECTS:
+            what, versus = f"{job}, {keys:,} keys", f"{form.title()} / JSON"
+            if self.args.instructions:
+                self.row(f"{what}, instructions, {versus}", "/record", cpus[form], cpus["json"],
+                         less=True, gate=1)
+                continue
+            self.row(f"{what}, {versus}", "records/s", rates[form], rates["json"], gate=1)
+            self.row(f"{what}, CPU per record, {versus}", "ns", cpus[form], cpus["json"], less=True)
 
 
 def main():
@@ -100,6 +126,7 @@ def main():
     p.add_argument("--keys", type=lambda s: [int(k) for k in s.split(",")],
                    default=[1000, 100_000], help="key counts (1000,100000)")
     p.add_argument("--records", type=int, default=2_000_000, help="records in a topic (2000000)")
+    p.add_argument("--instructions", action="store_true", help="count instructions with Valgrind")
     p.add_argument("--dir", default=os.path.join(ROOT, "build/bench"),
                    help="where topics and files go: the disk that is measured")
     formats = Formats(p.parse_args())

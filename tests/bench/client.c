@@ -12,6 +12,7 @@
 //   bench_client gather HOST:PORT TOPIC COUNT PARTITIONS  consume from all of them
 //   bench_client telemetry HOST:PORT TOPIC COUNT KEYS     readings of KEYS devices, for the jobs
 //   bench_client avro HOST:PORT TOPIC COUNT KEYS          the same readings as Avro
+//   bench_client protobuf HOST:PORT TOPIC COUNT KEYS      the same readings as Protobuf
 //   bench_client nexmark HOST:PORT TOPIC COUNT 0          NEXMark's persons, auctions and bids
 //   bench_client spread HOST:PORT TOPIC COUNT KEYS        small events: each key once, then random
 //
@@ -320,14 +321,17 @@ static size_t reading_json(const struct reading *r, char *out, size_t cap)
                             r->seq, r->firmware, r->rssi);
 }
 
+static char *varint(char *at, uint64_t v)
+{
+    for (; v >= 0x80; v >>= 7)
+        *at++ = (char)(v | 0x80);
+    *at++ = (char)v;
+    return at;
+}
+
 static char *avro_long(char *at, int64_t v)
 {
-    uint64_t zigzag = (uint64_t)v << 1 ^ (uint64_t)(v >> 63);
-
-    for (; zigzag >= 0x80; zigzag >>= 7)
-        *at++ = (char)(zigzag | 0x80);
-    *at++ = (char)zigzag;
-    return at;
+    return varint(at, (uint64_t)v << 1 ^ (uint64_t)(v >> 63));
 }
 
 static char *avro_string(char *at, const char *s)
@@ -345,6 +349,34 @@ static size_t reading_avro(const struct reading *r, char *out, size_t cap)
     at = mempcpy(mempcpy(at, &r->temp, sizeof r->temp), &r->humidity, sizeof r->humidity);
     at = avro_long(avro_string(at, r->status), r->seq);
     return (size_t)(avro_long(avro_string(at, r->firmware), r->rssi) - out);
+}
+
+static char *protobuf_number(char *at, unsigned field, int64_t v)
+{
+    return varint(varint(at, field << 3), (uint64_t)v);
+}
+
+static char *protobuf_double(char *at, unsigned field, double v)
+{
+    return mempcpy(varint(at, field << 3 | 1), &v, sizeof v);
+}
+
+static char *protobuf_string(char *at, unsigned field, const char *s)
+{
+    return mempcpy(varint(varint(at, field << 3 | 2), strlen(s)), s, strlen(s));
+}
+
+// The message is that of avro_vs_json.py, which registers its schema with the id 2.
+static size_t reading_protobuf(const struct reading *r, char *out, size_t cap)
+{
+    char *at = mempcpy(out, "\0\0\0\0\2\0", 6);
+
+    (void)cap;
+    at = protobuf_string(protobuf_string(at, 1, r->device), 2, r->site);
+    at = protobuf_double(protobuf_number(at, 3, r->time), 4, r->temp);
+    at = protobuf_string(protobuf_double(at, 5, r->humidity), 6, r->status);
+    at = protobuf_string(protobuf_number(at, 7, r->seq), 8, r->firmware);
+    return (size_t)(protobuf_number(at, 9, r->rssi) - out);
 }
 
 typedef size_t (*encode_cb)(const struct reading *r, char *out, size_t cap);
@@ -557,6 +589,8 @@ int main(int argc, char **argv)
         nexmark(argv[2], argv[3], n);
     else if (strcmp(argv[1], "spread") == 0)
         spread(argv[2], argv[3], n, (unsigned)size);
+    else if (strcmp(argv[1], "protobuf") == 0)
+        telemetry(argv[2], argv[3], n, (unsigned)size, reading_protobuf);
     else
         telemetry(argv[2], argv[3], n, (unsigned)size,
                   strcmp(argv[1], "avro") == 0 ? reading_avro : reading_json);
