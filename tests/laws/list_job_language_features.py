@@ -24,6 +24,7 @@ NOT_GENERATED = {
     "from.table.columns": "chooses columns in PostgreSQL",
     "from.table.from*": "concerns the snapshot of PostgreSQL",
     "from.*.slot": "a connection setting",
+    "from.table.transactions*": "tests send no transactions; see e2e/connect/cdc_transactions.py",
     "from.from=latest": "leaves out input by design, depending on when the job starts",
     "from.on_gap=skip": "topics in memory lose no records",
     "from.key": "is added for the run with shards (sharded_runs.py)",
