@@ -98,7 +98,7 @@ def declare(job, r, topic, fields, is_output):
 
 
 def declare_key(job, r, topic):
-    job.files[f"{topic}-key.proto"] = 'syntax = "proto3"; message Key { string k = 1; }'
+    job.files[f"{topic}-key.proto"] = 'syntax = "proto3"; message Key { string key = 1; }'
     return _options(job, r, f"{topic}-key", "key_", "Key")
 
 
