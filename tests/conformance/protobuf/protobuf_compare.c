@@ -6,8 +6,8 @@
 //   schema MESSAGE IMPORT WRITER READER   sets the schemas; both import IMPORT as "shared.proto"
 //   show PAYLOAD                          the writer's message as JSON, as `leat consume` prints it
 //   write JSON                            the writer's message for a JSON value
-//   move PAYLOAD                          reads with the reader, stores in state, writes the reader's
-//   select PAYLOAD                        like move, but without the message's own unknown fields
+//   move PAYLOAD                          reads with the reader, stores in state, and writes again
+//   select PAYLOAD                        like move, but drops the top level's unknown fields
 #include <stdio.h>
 #include <stdlib.h>
 
