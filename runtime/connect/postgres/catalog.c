@@ -344,6 +344,43 @@ int catalog_recheck(struct pg_session *v, struct err *e)
     return rc == 0 && now.catalog != v->catalog ? LEAT_EAGAIN : rc;
 }
 
+// Selects the versions of the catalog rows that change with the statements that alter a table's
+// rows outside of the replication stream.
+#define VERSIONS_SQL                                                                               \
+    "select md5(concat("                                                                           \
+    "array(select xmin from pg_class where oid = any('{%s}') order by oid),"                       \
+    "array(select xmin from pg_inherits where inhparent = any('{%s}') order by inhrelid),"         \
+    "array(select xmin from pg_attribute where attrelid = any('{%s}') and attnum > 0"              \
+    " order by attrelid, attnum)))"
+
+int catalog_recheck_quickly(struct pg_session *v, struct err *e)
+{
+    struct buf members = BUF_EMPTY, tables = BUF_EMPTY;
+    const char *versions;
+
+    buf_append_byte(&members, '0');
+    buf_append_byte(&tables, '0');
+    for (const struct pg_session_table *t = v->tables; t < v->tables + v->n_tables; t++) {
+        if (!t->table.kind->keyed)
+            continue;
+        buf_printf(&tables, ",%u", t->table.oid);
+        for (int i = 0; i < t->table.n_members; i++)
+            buf_printf(&members, ",%u", t->table.members[i].oid);
+    }
+    const char *all = buf_cstr(&members);
+    int rc = pg_conn_row(v->conn, arena_printf(&v->row, VERSIONS_SQL, all, all, buf_cstr(&tables)),
+                         &v->row, &versions, 1, e);
+    uint64_t altered = rc == 1 ? bytes_hash(bytes_str(versions), 0) : 0;
+    buf_deinit(&members);
+    buf_deinit(&tables);
+    arena_reset(&v->row);
+    if (rc >= 0)
+        rc = altered == v->altered ? 0 : catalog_recheck(v, e);
+    if (rc == 0)
+        v->altered = altered;
+    return rc;
+}
+
 // Which entries list_entries returns. Those for ALL and ADDED come with their column lists.
 enum entries { ALL, ADDED, LOCKED, DROPPED };
 

@@ -202,26 +202,53 @@ static int replace(struct pg_table *t, const struct stored *s, struct spool_stre
 
 // --- snapshots ---
 
-// Returns whether two versions of a row are equal in the columns that both have.
-static bool agree(struct bytes was, struct bytes now, struct arena *a)
+static bool is_same(const struct pg_table *t, const struct value *x, const struct value *y)
+{
+    struct bytes json_x, json_y;
+
+    return write_json(t, x, &json_x, NULL) == 0 && write_json(t, y, &json_y, NULL) == 0 &&
+           bytes_eq(json_x, json_y);
+}
+
+static bool is_column(const struct pg_table *t, struct bytes name)
+{
+    for (int i = 0; i < t->n_columns; i++)
+        if (bytes_eq_str(name, t->columns[i].name))
+            return true;
+    return false;
+}
+
+// Returns whether `was` has the value under a name that is gone, as after RENAME COLUMN.
+static bool is_renamed(const struct pg_table *t, struct bytes was, const struct value *now)
+{
+    struct value row, x;
+    struct value_iter it;
+    struct bytes name;
+
+    if (value_decode(FORMAT_JSON, was, t->arena, &row, NULL) != 0)
+        return false;
+    value_iter_init(&it, &row, t->arena);
+    while (value_iter_token(&it, &name, &x, NULL) == 1)
+        if (!is_column(t, name) && is_same(t, &x, now))
+            return true;
+    return false;
+}
+
+// Returns whether adding, dropping and renaming columns explains how `now` differs from `was`.
+static bool agree(const struct pg_table *t, struct bytes was, struct bytes now)
 {
     struct value row, x, y;
     struct value_iter it;
     struct bytes name;
-    struct buf json_x = BUF_EMPTY, json_y = BUF_EMPTY;
-    bool same = value_decode(FORMAT_JSON, was, a, &row, NULL) == 0;
+    bool same = value_decode(FORMAT_JSON, now, t->arena, &row, NULL) == 0;
 
     if (same)
-        value_iter_init(&it, &row, a);
-    while (same && value_iter_token(&it, &name, &x, NULL) == 1) {
-        buf_clear(&json_x);
-        buf_clear(&json_y);
-        same = !find_column(now, name, a, &y) || (value_write_json(&x, &json_x, NULL) == 0 &&
-                                                  value_write_json(&y, &json_y, NULL) == 0 &&
-                                                  bytes_eq(buf_bytes(&json_x), buf_bytes(&json_y)));
-    }
-    buf_deinit(&json_x);
-    buf_deinit(&json_y);
+        value_iter_init(&it, &row, t->arena);
+    while (same && value_iter_token(&it, &name, &y, NULL) == 1)
+        if (find_column(was, name, t->arena, &x))
+            same = is_same(t, &x, &y);
+        else if (find_column(t->snapshot.fills, name, t->arena, &x))
+            same = is_same(t, &x, &y) || is_renamed(t, was, &y);
     return same;
 }
 
@@ -265,7 +292,7 @@ static int take_read(struct pg_table *t, const struct pg_change *c, struct err *
             return rc;
     }
     // A new or dropped column is no change of a row that has yielded no record.
-    hides = hides && s.in_baseline && agree(s.row.value, value, t->arena);
+    hides = hides && s.in_baseline && agree(t, s.row.value, value);
     return replace(t, &s, hides ? t->baseline : &t->stream, c->time_ms, value, e);
 }
 
@@ -290,6 +317,49 @@ void cdc_snapshot_begin(struct pg_table *t, bool is_first, bool repeats)
     t->snapshot = ends_of(t);
     t->snapshot.is_first = is_first;
     t->snapshot.repeats = repeats;
+}
+
+// Selects the default that ADD COLUMN has stored in the catalog instead of in the rows. A
+// partitioned table has it only in its partitions.
+#define FILLS_SQL                                                                                  \
+    "select attname, array_to_string(attmissingval, '') from pg_attribute where atthasmissing"     \
+    " and attrelid in (select %u::oid union select relid from pg_partition_tree(%u))"
+
+struct fills {
+    const struct pg_table *table;
+    struct bytes *cells;
+};
+
+static int note_fill(void *arg, const struct bytes *cells, int n, struct err *e)
+{
+    const struct fills *f = arg;
+
+    if (n != 2)
+        return err_set(e, LEAT_EPROTO, "a row of the catalog has %d columns", n);
+    for (int i = 0; i < f->table->n_columns; i++)
+        if (bytes_eq_str(cells[0], f->table->columns[i].name))
+            f->cells[i] = arena_copy(f->table->arena, cells[1]);
+    return 0;
+}
+
+int cdc_snapshot_find_fills(struct pg_table *t, const char *former_shape, struct arena *a,
+                            struct err *e)
+{
+    // After a list of columns, which the fingerprint has in quotes, a column that the stored rows
+    // lack need not be new in the table.
+    if (t->baseline == NULL || t->snapshot.is_first || strchr(former_shape, '"') != NULL)
+        return 0;
+
+    struct fills f = {t, arena_alloc(t->arena, ((size_t)t->n_columns + 1) * sizeof *f.cells)};
+    struct bytes row;
+    for (int i = 0; i < t->n_columns; i++)
+        f.cells[i] = BYTES_NULL;
+    int rc = pg_conn_rows(t->conn, arena_printf(a, FILLS_SQL, t->oid, t->oid), note_fill, &f, e);
+    if (rc == 0)
+        rc = value_of(t, &(struct pg_row){.cells = f.cells}, BYTES_NULL, &row, e);
+    if (rc == 0)
+        t->snapshot.fills = arena_copy(a, row);
+    return rc;
 }
 
 int cdc_snapshot_end(struct pg_table *t, int64_t time_ms, struct err *e)

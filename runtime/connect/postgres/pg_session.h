@@ -108,6 +108,7 @@ struct pg_session {
     bool by_partition; // changes are published under the names of partitions (table_members.c)
     struct pg_session_publication publication;
     uint64_t catalog; // hash of everything read from the catalog
+    uint64_t altered; // hash of the row versions that catalog_recheck_quickly has last accepted
     struct buf notes[PG_SESSION_NOTES];
     uint64_t lsn;    // all transactions that committed below this LSN have been read
     int64_t time_ms; // time of the newest record; never decreases
@@ -161,6 +162,8 @@ void pg_session_set_note(struct buf *note, const char *text);
 int catalog_read(struct pg_session *v, struct err *e) LEAT_CHECKED;
 // Returns LEAT_EAGAIN if the catalog has changed since catalog_read.
 int catalog_recheck(struct pg_session *v, struct err *e) LEAT_CHECKED;
+// Does the same with a single query, unless a table, a column or a partition has been altered.
+int catalog_recheck_quickly(struct pg_session *v, struct err *e) LEAT_CHECKED;
 // Creates or alters the publication if needed, and reads the catalog again.
 int catalog_publish(struct pg_session *v, struct err *e) LEAT_CHECKED;
 
@@ -229,7 +232,7 @@ int pg_time_repair(struct pg_session *v, struct err *e) LEAT_CHECKED;
 // --- used_columns.c ---
 
 // Warns about columns that the job uses in vain. Fails if the table has lost a column that the
-// job uses and has received so far.
+// job uses and has received so far, or if its new key does not fit the job's copy.
 int used_columns_check(struct pg_session *v, struct pg_session_table *t,
                        struct err *e) LEAT_CHECKED;
 

@@ -116,6 +116,8 @@ static int snapshot_table(struct pg_session *v, struct pg_session_table *t, cons
     pg_receiver_report(v->receiver, PG_RECEIVER_WORKING,
                        arena_printf(&v->scratch, "reading %s", t->table.name));
     if (rc == 0)
+        rc = cdc_snapshot_find_fills(&t->table, buf_cstr(&t->notes[TABLE_SHAPE]), &v->scratch, e);
+    if (rc == 0)
         rc = pg_session_read(v, t, v->stream, "true", e);
     if (rc == 0 && l->keyed)
         rc = cdc_snapshot_end(&t->table, v->time_ms, e);
@@ -473,12 +475,26 @@ static uint64_t confirmable(const struct stream *s)
     return s->seen < s->replicated ? s->seen : s->replicated;
 }
 
+// Returns LEAT_EAGAIN if a table has been altered. The records may then be only the streamed part
+// of a migration, and have to wait for the new snapshot that supplies the other part.
+static int check_whole(const struct stream *s, struct err *e)
+{
+    struct pg_session *v = s->session;
+
+    for (int i = 0; i < v->n_tables && s->has_records && !fail_switch("pg_trust_catalog"); i++)
+        if (pg_keeps_transactions(v->tables[i].table.plan))
+            return catalog_recheck_quickly(v, e);
+    return 0;
+}
+
 static int store(struct stream *s, struct err *e)
 {
     struct pg_session *v = s->session;
     int rc = fail_switch("pg_confirm_early") ? confirm(s, v->lsn, false, e) : 0;
 
     ASSERT(!s->in_transaction || s->unchecked);
+    if (rc == 0)
+        rc = check_whole(s, e);
     if (rc == 0)
         rc = pg_session_commit(v, e);
     if (rc != 0)
@@ -666,9 +682,10 @@ static int advance(struct stream *s, struct err *e)
 static int on_failure(struct stream *s, int why, struct err *e)
 {
     struct pg_session *v = s->session;
+    struct err ignored;
 
     v->receiver->failures.commit_lsn = s->in_transaction ? s->commit_lsn : 0;
-    if (s->broken && !s->in_transaction && may_store(s)) {
+    if (s->broken && !s->in_transaction && may_store(s) && check_whole(s, &ignored) == 0) {
         int rc = pg_session_commit(v, e);
 
         if (rc != 0)

@@ -59,6 +59,8 @@ struct pg_snapshot {
     int64_t first, baseline_first; // the ends of the two streams when the snapshot began
     bool is_first;                 // the table has never been read
     bool repeats;                  // unchanged rows are published too
+    // A row with the values that ADD COLUMN has left in older rows; BYTES_NULL: not known.
+    struct bytes fills;
 };
 
 struct pg_table {
@@ -109,6 +111,10 @@ extern const struct pg_table_kind pg_captured_kind;
 // Chooses the key, marks its columns, and appends its fingerprint and a newline to `shape`.
 int cdc_key_choose(const struct pg_table *t, struct buf *shape, struct err *e) LEAT_CHECKED;
 void cdc_snapshot_begin(struct pg_table *t, bool is_first, bool repeats);
+// Sets pg_snapshot.fills, in `a`, if the table has a baseline. `former_shape` is the fingerprint at
+// the last snapshot.
+int cdc_snapshot_find_fills(struct pg_table *t, const char *former_shape, struct arena *a,
+                            struct err *e) LEAT_CHECKED;
 // Ends a snapshot: appends a tombstone for each stored row that the snapshot did not have.
 int cdc_snapshot_end(struct pg_table *t, int64_t time_ms, struct err *e) LEAT_CHECKED;
 

@@ -9,6 +9,7 @@
 //   neither has                         the job runs, with a warning in the log and in its status
 //
 // A job that also uses the new name of a renamed column is prepared for it, and does not wait.
+// A job also waits if the table's key changes to other columns than the primary key of its copy.
 //
 // A warning needs certainty, so it considers only the operators that receive the table's own
 // fields. Waiting can be overridden, so it considers every operator downstream, and takes
@@ -140,12 +141,15 @@ static bool receives_row(const struct search *s, struct plan_node *n)
     return n == &s->plan->nodes[s->source];
 }
 
-static void search_plan(struct search *s)
+static void search_schema(struct search *s, const struct type *schema)
 {
-    const struct type *schema = s->table->plan->schema.type;
-
     for (size_t i = 0; schema != NULL && i < schema->n_fields; i++)
         note_use(s, schema->fields[i].name);
+}
+
+static void search_plan(struct search *s)
+{
+    search_schema(s, s->table->plan->schema.type);
     for (int i = s->source; i < s->plan->n_nodes; i++) {
         struct plan_node *n = &s->plan->nodes[i];
         bool is_direct = receives_row(s, n);
@@ -156,6 +160,10 @@ static void search_plan(struct search *s)
         (void)plan_node_exprs(n, search_expr, s);
         if (n->kind == NODE_INTO && n->into.n == 0)
             search_into(s, n);
+        // An output schema would publish a default, such as Protobuf's 0, for a lost column. It may
+        // have defaults for fields that the table never had, so those get no warning.
+        if (n->kind == NODE_TO && s->among != NULL)
+            search_schema(s, n->to.schema.type);
         if (s->among != NULL && plan_node_has_fn(n))
             search_code(s);
     }
@@ -275,6 +283,8 @@ static int check_lost(struct pg_session *v, struct pg_table *t, struct err *e)
     struct value row;
     int rc = spool_newest_row(&t->stream, s.arena, &stored, e);
 
+    if (rc == 0 && t->baseline != NULL)
+        rc = spool_newest_row(t->baseline, s.arena, &stored, e);
     if (rc <= 0 || value_decode(FORMAT_JSON, stored, s.arena, &row, NULL) != 0)
         return rc < 0 ? rc : 0;
     s.among = &row;
@@ -298,11 +308,60 @@ static int check_lost(struct pg_session *v, struct pg_table *t, struct err *e)
                    t->name, plural(n), names, s.plan->job, t->plan->topic);
 }
 
+// Returns whether the copy's primary key consists of other columns of the table than its key.
+static bool has_other_key(const struct search *s, const struct plan_table *copy)
+{
+    const struct pg_table *t = s->table;
+    bool differs = false;
+    int n_foreign = 0; // the key columns of the copy that the table lacks
+
+    for (size_t i = 0; copy->row != NULL && i < copy->row->n_fields; i++)
+        n_foreign += plan_column_is_key(copy, copy->row->fields[i].name, s->arena);
+    if (n_foreign == 0)
+        return false;
+    for (int i = 0; i < t->n_columns; i++) {
+        bool is_key = plan_column_is_key(copy, bytes_str(t->columns[i].name), s->arena);
+
+        n_foreign -= is_key;
+        differs = differs || is_key != (t->columns[i].key != 0);
+    }
+    return differs && n_foreign == 0;
+}
+
+// Fails if the table has got another key, with which a copy would lose its rows and park the new.
+static int check_key(struct pg_session *v, struct pg_session_table *t, struct err *e)
+{
+    struct search s = search_new(v, &t->table);
+    const char *was = buf_cstr(&t->notes[TABLE_SHAPE]), *key = "";
+
+    if (*was == 0 || strncmp(was, t->shape, strcspn(was, "\n") + 1) == 0)
+        return 0;
+    for (int i = 0; i < t->table.n_columns; i++)
+        if (t->table.columns[i].key != 0)
+            key = arena_printf(s.arena, "%s%s%s", key, *key != 0 ? ", " : "",
+                               t->table.columns[i].name);
+    for (int i = s.source; i < s.plan->n_nodes; i++) {
+        struct plan_node *n = &s.plan->nodes[i];
+
+        if (n->kind == NODE_INTO && n->into.n == 0 && receives_row(&s, n) &&
+            !(n->row_effects & (ROWS_REBUILT | ROWS_REKEYED)) &&
+            has_other_key(&s, &s.plan->tables[n->into.table]))
+            return err_set(e, LEAT_EINVAL,
+                           "the key of %s is now (%.120s), but the job's table %s has another "
+                           "primary key. Restore the former key or replica identity, or deploy a "
+                           "version of the job with the new key and another `name` for the source",
+                           t->table.name, key, s.plan->tables[n->into.table].name);
+    }
+    return 0;
+}
+
 int used_columns_check(struct pg_session *v, struct pg_session_table *t, struct err *e)
 {
     if (!t->table.kind->keyed)
         return 0; // an outbox waits for every column that the job reads (outbox.c)
 
     int rc = v->resumed ? 0 : check_lost(v, &t->table, e);
+    if (rc == 0 && !v->resumed)
+        rc = check_key(v, t, e);
     return rc == 0 ? warn(v, t, e) : rc;
 }

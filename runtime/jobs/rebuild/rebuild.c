@@ -138,6 +138,9 @@ static void update_status(struct rebuild *r)
     if (r->old_paused && !r->switched && strcmp(r->state, "building") != 0)
         buf_printf(&r->sentence, ". Version %d reads nothing meanwhile; `leat %s %s` resumes it",
                    r->from, r->back ? "switch" : "rollback", plan_of(r)->job);
+    if (r->old_paused && strcmp(r->state, "stopped") == 0)
+        buf_printf(&r->sentence, ". Run that before `leat inputs resume`, which acts on version %d",
+                   r->from);
     const char *sentence = buf_cstr(&r->sentence);
     pthread_mutex_unlock(&r->lock);
     if (r->state != was && strcmp(r->state, "building") != 0)

@@ -259,11 +259,47 @@ static bool write_timestamp(const struct value *v, struct value *f)
     return true;
 }
 
-// Reads a string in seconds, such as "-1.5s", or a duration as jobs write it, such as "1h30m".
+// Reads what follows the P of an ISO 8601 duration, such as "P1DT-2H0.5S". Each part has its own
+// sign, as in PostgreSQL. A day has 24 hours; years and months have no fixed length.
+static bool parse_iso_duration(struct bytes s, struct timestamp *t)
+{
+    static const struct {
+        char letter;
+        int seconds;
+    } units[] = {{'D', 86400}, {'H', 3600}, {'M', 60}, {'S', 1}};
+    __int128 nanos = 0;
+    bool found = false;
+
+    for (size_t i = 0; i < ARRAY_LEN(units) && s.n > 0; i++) {
+        if (i == 1 && (s.p[0] != 'T' || s.n == 1))
+            return false;
+        if (i == 1)
+            s = bytes_of(s.p + 1, s.n - 1);
+
+        const uint8_t *end = memchr(s.p, units[i].letter, s.n);
+        struct decimal d;
+        if (end == NULL)
+            continue;
+        size_t n = (size_t)(end - s.p);
+        if (decimal_parse(bytes_of(s.p, n), &d) != 0 || decimal_rescale(d, 9, &d) != 0 ||
+            !decimal_fits(d, 19, 9))
+            return false;
+        nanos += d.i * units[i].seconds;
+        s = bytes_of(end + 1, s.n - n - 1);
+        found = true;
+    }
+    *t = time_of_nanos(nanos);
+    return found && s.n == 0;
+}
+
+// Reads a string in seconds, such as "-1.5s", a duration as jobs write it, such as "1h30m", or one
+// of ISO 8601.
 static bool parse_duration(struct bytes s, struct timestamp *t)
 {
     struct decimal d;
 
+    if (s.n > 0 && s.p[0] == 'P')
+        return parse_iso_duration(bytes_of(s.p + 1, s.n - 1), t);
     if (s.n < 2 || s.p[s.n - 1] != 's' || decimal_parse(bytes_of(s.p, s.n - 1), &d) != 0)
         return duration_parse(s, &t->ms) == 0;
     if (decimal_rescale(d, 9, &d) != 0 || !decimal_fits(d, 21, 9))
@@ -426,7 +462,9 @@ static const char *write_fields(enum pb_well_known kind, const struct value *v, 
     case PB_TIMESTAMP:
         return write_timestamp(v, f) ? NULL : "a time in the years 1 to 9999";
     case PB_DURATION:
-        return write_duration(v, f, a) ? NULL : "milliseconds, or a duration such as \"1.5s\"";
+        return write_duration(v, f, a)
+                   ? NULL
+                   : "milliseconds, or a duration without months such as \"1.5s\" or \"P1DT2H\"";
     case PB_DATE:
         return write_date(v, f) ? NULL : "a date, or a time at midnight UTC";
     case PB_TIME_OF_DAY:

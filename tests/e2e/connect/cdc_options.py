@@ -174,6 +174,30 @@ class Options(CaptureCase):
         self.expect_records(("1", {"id": 1, "n": 1}), ("4", {"id": 4, "n": 2}), ("7", None),
                             ("5", None), ("1", None), ("4", None), ("6", None))
 
+    def test_latest_publishes_the_update_of_a_new_column(self) -> None:
+        self.app.sql("""create table t (id int primary key, n int) partition by list (id);
+            create table part partition of t default;
+            insert into t values (1, 1), (2, 2), (3, 3)""")
+        self.start('rows("t", { from = "latest" }) :to "out"')
+        self.await_stream()
+        self.app.sql("""alter table t add tags int[] default '{5}', add note text default '';
+            alter table t add more int; alter table t rename n to m;
+            update t set tags = null where id = 2; update t set more = 1 where id = 3""")
+        self.expect_records(("2", {"id": 2, "m": 2, "tags": None, "note": "", "more": None}),
+                            ("3", {"id": 3, "m": 3, "tags": [5], "note": "", "more": 1}))
+
+    @LONG
+    def test_latest_does_not_take_a_wider_list_for_a_change(self) -> None:
+        self.app.sql(LOGINS)
+        self.start('rows("t", { from = "latest", columns = { "id" } }) :to "out"')
+        self.await_stream()
+        self.server.terminate()
+        self.start('rows("t", { from = "latest" }) :to "out"', version=2)
+        self.expect_log("is read again")
+        self.await_stream()
+        self.app.sql("insert into t values (2)")
+        self.expect_records(("2", {"id": 2, "secret": None, "name": None}))
+
     @LONG
     def test_latest_survives_a_new_version_and_can_be_given_up(self) -> None:
         self.app.sql("create table t (id int primary key, n int); insert into t values (1), (2)")
@@ -254,6 +278,20 @@ class Options(CaptureCase):
         self.expect_reason("another `name` to change its key")
         self.app.sql("update t set mail = 'b'; alter table t replica identity default")
         self.expect_copies("t")
+
+    @LONG
+    def test_a_new_key_does_not_empty_the_copy(self) -> None:
+        self.app.sql("""create table t (id int primary key, mail text not null unique);
+            alter table t replica identity using index t_mail_key; insert into t values (1, 'a')""")
+        self.start('rows "t" :into(table "t" "id integer, mail text primary key")')
+        self.expect("select mail as row from t", ["a"])
+        self.app.sql("alter table t replica identity default; update t set mail = 'b'")
+        self.expect_reason("the key of public.t is now (id)")
+        self.expect("select mail as row from t", ["a"])
+        self.server.terminate()
+        self.start("""rows("t", { name = "by_id" })
+                      :into(table "t" "id integer primary key, mail text")""", version=2)
+        self.expect("select mail as row from t", ["b"])
 
     # --- partitions and children ---
 

@@ -117,6 +117,24 @@ class Books(unittest.TestCase):
     def test_control_a_snapshot_ahead_of_the_stream_is_seen(self) -> None:
         self.assertEqual(self.run_history(fail="pg_snapshot_alone"), [20])
 
+    def migrate(self, fail: str = "") -> list[int]:
+        """Changes one table by a rewrite, which is not streamed, and the other by an update."""
+        self.book(1, 20)
+        self.start(PUBLISHED, fail=fail)
+        self.await_sums(20)
+        self.app.sql("update debits set n = 2; update credits set n = 2")
+        self.await_sums(40)
+        self.app.sql("alter table debits alter n type bigint using 3; update credits set n = 3")
+        self.await_sums(60)
+        return self.imbalances()
+
+    def test_a_migration_is_seen_whole(self) -> None:
+        self.assertEqual(self.migrate(), [])
+
+    @unittest.skipUnless(LONG, "LEAT_LONG=1")
+    def test_control_without_a_catalog_check_half_a_migration_is_seen(self) -> None:
+        self.assertEqual(self.migrate(fail="pg_trust_catalog"), [-20])
+
     def test_a_kill_after_a_spill_leaves_nothing(self) -> None:
         self.book(1, 50)
         self.start(SPILLS, "commit = { bytes = 100 }", fail="after_spill=kill@3")

@@ -146,6 +146,20 @@ class Types(unittest.TestCase):
         self.expect("select spent from totals", (None,))
         self.server.wait_job("j", lambda job: "reads 'total'" in job["schema_why"])
 
+    def test_a_protobuf_output_gets_intervals_and_no_default_for_a_lost_column(self) -> None:
+        self.app.sql("""create table t (id int primary key, price int, took interval);
+            insert into t values (1, 5, '1 month'), (2, 5, '1 day -2 hours -0.000001 seconds'),
+                                 (3, 5, '-90 minutes'), (4, 5, '0'), (5, 5, '2 days')""")
+        self.server.file("t.proto", """syntax = "proto3"; import "google/protobuf/duration.proto";
+            message T { int32 id = 1; int32 price = 2; google.protobuf.Duration took = 3; }""")
+        self.start("""rows "t" :to("out", { proto = "t.proto" })""")
+        self.server.wait_job("j", lambda job: job["parked"] == 1)
+        self.app.sql("alter table t drop price")
+        self.server.wait_job("j", lambda job: "delivers the column price" in job["why"])
+        got = self.server.consume("out", "--proto", f"{self.server.folder}/t.proto")
+        self.assertEqual([(r["price"], float(r["took"].removesuffix("s"))) for r in got],
+                         [(5, 79199.999999), (5, -5400), (5, 0), (5, 172800)])
+
 
 if __name__ == "__main__":
     main()
