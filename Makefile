@@ -102,6 +102,7 @@ bench: release
 	tests/bench/avro_vs_json.py || broker=1; \
 	tests/bench/sinks.py || broker=1; \
 	tests/bench/postgres_sink.py || broker=1; \
+	tests/bench/debezium_capture.py || broker=1; \
 	tests/bench/commands.py || broker=1; \
 	tests/bench/views/costs.py || broker=1; \
 	tests/bench/views/foreign_key_join.py || broker=1; \
