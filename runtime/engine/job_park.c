@@ -299,7 +299,8 @@ static int source_again(struct job *j, int node, const struct parked_row *row, s
                             .now = j->now,
                             .arena = &j->arena,
                             .near = row->time,
-                            .by_hand = !bytes_is_null(row->edited)};
+                            .by_hand = !bytes_is_null(row->edited),
+                            .edit_of = bytes_is_null(row->edited) ? BYTES_NULL : row->value};
     const struct input_source *s = j->in.sources;
     struct event ev;
     int rc, probed;

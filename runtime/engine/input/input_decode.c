@@ -90,8 +90,16 @@ static int read_value(const struct input_source *s, const struct input_raw *raw,
     struct bytes value = raw->record->value;
 
     if (format_has_id(s->plan->format) && !bytes_is_null(value)) {
-        struct schemas_input in = with_id(s, raw, value, FRAMING_VALUE_HEADER, ev);
+        struct framing original = {0};
 
+        if (!bytes_is_null(raw->edit_of) &&
+            framing_read(raw->edit_of,
+                         framing_header(ev->headers, ev->n_headers, FRAMING_VALUE_HEADER),
+                         &original, NULL) != 0)
+            original = (struct framing){0};
+
+        struct schemas_input in = with_id(s, raw, value, FRAMING_VALUE_HEADER, ev);
+        in.edit_of = original;
         return schemas_value(s->schemas, &in, &ev->view, e);
     }
     if (s->plan->changelog && s->plan->format == FORMAT_JSON && bytes_eq_str(value, "null"))

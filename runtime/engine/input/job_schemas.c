@@ -14,6 +14,7 @@
 #include "runtime/schema/debezium/debezium.h"
 #include "runtime/schema/record_decoder.h"
 #include "runtime/schema/json_encoding.h"
+#include "runtime/schema/message_choice.h"
 #include "runtime/schema/subject_topic.h"
 
 // A node's schema state for its values, or for its keys.
@@ -292,6 +293,63 @@ static int scan_plain(struct schemas *s, const struct schemas_input *in, int whi
     return rc;
 }
 
+// Encodes an edit with the writer schema of the record that it replaces, which is the schema that
+// the user was shown. That version may have fields or enum values that the job's version lacks.
+// Returns LEAT_ENOTFOUND if the record has no such schema.
+static int encode_like_original(struct schemas *s, const struct schemas_input *in, struct err *e)
+{
+    const struct plan_schema *own = plan_node_schema(&s->plan->nodes[in->node], 0);
+    const struct catalog_entry *known = &own->subject->entry;
+    struct bytes context = subject_context(known->subject != NULL ? known->subject : own->name);
+    struct message_choice choice = {0};
+    const struct json_encoding *encoding;
+    struct catalog_entry entry = {0};
+    const struct schema *writer;
+    int32_t id = in->edit_of.id;
+    struct value json;
+    int rc = 0;
+
+    if (in->edit_of.by_guid)
+        rc = recording_id_of(&s->recording, context, in->edit_of.guid, &id, e);
+    if (rc == 0)
+        rc = id == 0 || id == known->id ? LEAT_ENOTFOUND
+                                        : look_up(s, context, id, in->arena, &entry, e);
+    if (rc != 0)
+        return rc;
+    if (entry.text.kind == SCHEMA_PROTOBUF)
+        choice.name = own->subject->schema->name;
+    if (entry.text.kind != own->subject->schema->source.kind ||
+        schema_parse(&entry.text, SCHEMA_AS_STORED, in->arena, &writer, e) != 0 ||
+        message_choose(&writer, choice, in->arena, e) != 0 ||
+        json_encoding_of(writer, false, in->arena, &encoding, e) != 0 ||
+        value_decode(FORMAT_JSON, in->bytes, in->arena, &json, e) != 0)
+        return LEAT_ENOTFOUND;
+    buf_clear(&s->encoded);
+    json_encoding_put_prefix(encoding, id, &s->encoded);
+    return json_encoding_write(encoding, &json, &(struct schema_writing){.arena = in->arena},
+                               &s->encoded, e);
+}
+
+// Reads a user's JSON with the job's schema, or else with that of the record that it replaces.
+static int scan_edit(struct schemas *s, const struct schemas_input *in, int which, struct view *v,
+                     struct err *e)
+{
+    int rc = scan_plain(s, in, which, v, e);
+    struct err why = {0};
+
+    if (rc != LEAT_ESCHEMA || which != 0 || s->catalog == NULL ||
+        plan_node_schema(&s->plan->nodes[in->node], 0)->subject == NULL)
+        return rc;
+
+    int again = encode_like_original(s, in, &why);
+    if (again == LEAT_ENOTFOUND)
+        return rc;
+    if (again != 0)
+        return err_set(e, again, "%s", why.text);
+    return decoder_scan(s->sides[in->node][0].decoder,
+                        arena_copy(in->arena, buf_bytes(&s->encoded)), BYTES_NULL, in->arena, v, e);
+}
+
 // Decodes a message of a .proto file. A user's JSON is told from it by being a valid object.
 static int scan_unframed(struct schemas *s, const struct schemas_input *in, int which,
                          struct view *v, struct err *e)
@@ -322,7 +380,7 @@ static int scan(struct schemas *s, const struct schemas_input *in, int which, st
     if (plan_node_schema(&s->plan->nodes[in->node], which)->proto != NULL)
         return scan_unframed(s, in, which, v, e);
     if ((in->by_hand || is_test) && !has_id && bytes_is_null(in->header))
-        return scan_plain(s, in, which, v, e);
+        return scan_edit(s, in, which, v, e);
     if (is_test && plan_node_schema(&s->plan->nodes[in->node], which)->subject != NULL)
         return decoder_scan_own(d, in->bytes, in->arena, v, e);
     return decoder_scan(d, in->bytes, in->header, in->arena, v, e);

@@ -11,6 +11,7 @@
 
 #include "runtime/engine/store.h"
 #include "runtime/record/event.h"
+#include "runtime/schema/confluent_wire_framing.h"
 
 struct catalog;
 struct debezium_reader;
@@ -37,6 +38,7 @@ struct schemas_input {
     struct bytes header; // the record header that carries the schema id, if any
     bool by_hand;        // whether a user typed the bytes, which may then be plain JSON
     struct arena *arena;
+    struct framing edit_of; // the framing of the value that the user has replaced, or all zero
 };
 
 // Creates the view of a non-null value. The errors are those of decoder_scan.
