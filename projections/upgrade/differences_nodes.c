@@ -8,6 +8,7 @@
 // The fingerprints have the last word: an operator that keeps rows and whose inputs mean something
 // else is a rebuild, whether or not a cause was found (streams that were joined up another way).
 #include "projections/upgrade/differences_parts.h"
+#include "projections/upgrade/protobuf_names.h"
 #include "projections/upgrade/view_outputs.h"
 #include "runtime/record/json_get.h"
 
@@ -186,6 +187,25 @@ static void begins_to_remember(struct finding *f, const struct sketch_node *was,
                                    : "earlier rows are kept: a new version corrects them"});
 }
 
+// A lost name is a rebuild even without state, because a comparison with it would never match.
+static void changed_names(struct finding *f, const struct sketch_node *was, int i)
+{
+    const struct sketch_node *is = &f->is->nodes[i];
+    struct difference d = {.sign = '~', .text = protobuf_name_lost(was, is, f->arena)};
+
+    if (d.text != NULL) {
+        d.class = UPGRADE_REBUILD;
+        d.from_now = true;
+        d.why = "the job's code, tables or state may have the old name";
+    } else if (keeper_behind(f, f->is, f->was, i) != NULL) {
+        d.class = UPGRADE_FROM_NOW;
+        d.text = protobuf_symbol_added(was, is, f->arena);
+        d.why = "if records already had it, a new version corrects their results";
+    }
+    if (d.text != NULL)
+        node_differs(f, is, d);
+}
+
 // --- gone ---
 
 static void gone_node(struct finding *f, int i)
@@ -259,6 +279,7 @@ void find_nodes(struct finding *f)
             if (!means_the_same(f, &f->was->nodes[old], &f->is->nodes[i]))
                 changed_node(f, &f->was->nodes[old], i);
             changed_timing(f, &f->was->nodes[old], &f->is->nodes[i]);
+            changed_names(f, &f->was->nodes[old], i);
             begins_to_remember(f, &f->was->nodes[old], &f->is->nodes[i]);
         }
     }

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "projections/upgrade/protobuf_names.h"
 #include "runtime/record/json_get.h"
 #include "runtime/plan/outbox_settings.h"
 
@@ -13,6 +14,7 @@ struct side {
     struct arena *arena;
     int n;
     bool *feeds, *changed;
+    bool is_old; // `own` is the old version
 };
 
 static bool texts_equal(const char *a, const char *b)
@@ -56,7 +58,8 @@ static bool is_equal(const struct side *s, int part)
                             &s->other->tables[other - s->other->n_nodes], s->arena);
     const struct sketch_node *x = &s->own->nodes[part], *y = &s->other->nodes[other];
     return x->fingerprint == y->fingerprint && x->shape == y->shape &&
-           sketch_retracts(x) == sketch_retracts(y);
+           sketch_retracts(x) == sketch_retracts(y) &&
+           protobuf_name_lost(s->is_old ? x : y, s->is_old ? y : x, s->arena) == NULL;
 }
 
 // --- dependency edges ---
@@ -114,9 +117,11 @@ static void link_view(struct side *s, int part)
         s->feeds[(s->own->n_nodes + t) * s->n + part] = reads[t];
 }
 
-static struct side side_of(const struct sketch *own, const struct sketch *other, struct arena *a)
+static struct side side_of(const struct lineage *l, bool is_old)
 {
-    struct side s = {own, other, a, .n = own->n_nodes + own->n_tables};
+    const struct sketch *own = is_old ? &l->was : &l->is, *other = is_old ? &l->is : &l->was;
+    struct arena *a = l->arena;
+    struct side s = {own, other, a, .n = own->n_nodes + own->n_tables, .is_old = is_old};
 
     s.feeds = arena_zalloc(a, (size_t)s.n * (size_t)s.n * sizeof *s.feeds);
     s.changed = arena_zalloc(a, (size_t)s.n * sizeof *s.changed);
@@ -174,7 +179,7 @@ static bool need_written_tables(struct lineage *l)
 
 void lineage_trace(struct lineage *l)
 {
-    struct side was = side_of(&l->was, &l->is, l->arena), is = side_of(&l->is, &l->was, l->arena);
+    struct side was = side_of(l, true), is = side_of(l, false);
 
     l->n = is.n;
     l->feeds = is.feeds;

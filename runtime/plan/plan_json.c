@@ -10,6 +10,7 @@
 #include "runtime/record/json_put.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/plan/schemas/plan_protobuf_names.h"
 
 static void node_json(const struct plan *p, int i, struct buf *out)
 {
@@ -36,6 +37,7 @@ static void node_json(const struct plan *p, int i, struct buf *out)
     }
     json_put_close(out, ']');
     settings_json(p, n->word->settings, plan_node_settings(n), out);
+    plan_protobuf_names_json(p, i, out);
     json_put_close(out, '}');
 }
 
