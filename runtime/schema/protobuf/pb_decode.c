@@ -185,14 +185,25 @@ static ALWAYS_INLINE bool integer_of(struct scan *x, enum pb_type type, uint64_t
                 pb_type_names[type]);
 }
 
-// Returns an enum's name. An undeclared number reads as its digits, and is a number in JSON.
-static struct value symbol_of(struct scan *x, const struct pb_enum *en, int64_t n)
+// Returns an enum's name. A value that only the writer declares has the writer's name, as it will
+// once the job has that version; its token's detail, "ENUM=NUMBER", lets the encoder write it. An
+// undeclared number reads as its digits, and is a number in JSON.
+static struct value symbol_of(struct scan *x, const struct pb_step *s, int64_t n)
 {
+    const struct pb_enum *en = s->field->enumeration;
     const struct pb_enum_value *known = n == (int32_t)n ? pb_enum_numbered(en, (int32_t)n) : NULL;
     char digits[NUMBER_TEXT_SIZE];
 
     if (known != NULL)
         return value_text(known->name);
+    if (s->symbols != NULL && (known = pb_enum_numbered(s->symbols, (int32_t)n)) != NULL &&
+        pb_enum_named(en, known->name) == NULL) {
+        const char *detail = arena_printf(x->arena, "%s=%d", en->full_name, known->number);
+
+        return token_typed(
+            &(struct typed_token){.decoded = value_text(known->name), .detail = bytes_str(detail)},
+            x->arena);
+    }
 
     struct value text = value_text(bytes_of(digits, number_format_int(n, digits)));
     return token_typed(&(struct typed_token){.decoded = text, .written = value_int(n)}, x->arena);
@@ -258,7 +269,7 @@ static ALWAYS_INLINE bool read_scalar(struct scan *x, const struct pb_step *s, e
     } else if (n < 0 && (type == PB_UINT64 || type == PB_FIXED64)) {
         *out = large_unsigned(x, raw.bits);
     } else if (s->op == PB_OP_ENUM) {
-        *out = symbol_of(x, s->field->enumeration, n);
+        *out = symbol_of(x, s, n);
     } else {
         set_type(out, VALUE_INT);
         out->i = n;
@@ -631,6 +642,39 @@ static bool keep_leftovers(struct scan *x, const struct reading *r, struct value
     return true;
 }
 
+// Returns whether the record has set a member of `oneof` that only its writer's schema declares.
+static bool has_newer_member(const struct reading *r, const struct pb_oneof *oneof)
+{
+    struct pb_input in = pb_input_of(r->unknown.all);
+    struct pb_entry entry;
+
+    while (in.p != in.end && pb_take_entry(&in, 0, &entry)) {
+        const struct pb_field *f = pb_field_numbered(r->plan->writer, entry.number);
+
+        if (f != NULL && f->oneof != NULL && bytes_eq(f->oneof->name, oneof->name))
+            return true;
+    }
+    return false;
+}
+
+// Setting a member of a oneof clears the others, so that a row does not keep an earlier one.
+static void clear_other_members(const struct reading *r)
+{
+    const struct pb_message *m = r->plan->reader;
+    const struct pb_oneof *oneof = NULL; // the members of a oneof are declared together
+    bool is_set = false;
+
+    for (size_t i = 0; i < m->n_fields; i++) {
+        if (m->fields[i].oneof != oneof) {
+            oneof = m->fields[i].oneof;
+            is_set =
+                oneof != NULL && (r->chosen[oneof - m->oneofs] != 0 || has_newer_member(r, oneof));
+        }
+        if (is_set && r->values[i].type == VALUE_MISSING)
+            r->values[i] = VALUE_OF_CLEARED;
+    }
+}
+
 // Reads a message as an object of its fields. Only the maps and lists of a JSON value add depth.
 static bool read_object(struct scan *x, const struct pb_plan *p, struct bytes content,
                         struct value *out)
@@ -652,6 +696,8 @@ static bool read_object(struct scan *x, const struct pb_plan *p, struct bytes co
     x->depth += levels;
     bool ok = (!p->has_collections || has_depth(x, 1)) && read_fields(x, &r, content);
     x->depth -= levels;
+    if (m->n_oneofs > 0 && ok && m->well_known == PB_PLAIN)
+        clear_other_members(&r);
     *out = (struct value){.type = VALUE_OBJECT, .object = o};
     return ok && (r.unknown.all.n + r.unset.all.n == 0 || keep_leftovers(x, &r, o));
 }

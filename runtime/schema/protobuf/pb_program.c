@@ -81,6 +81,7 @@ static struct pb_step step_of(struct compiler *c, const struct pb_plan *p, const
     if (from == NULL)
         from = f;
     s.type = (uint8_t)from->type;
+    s.symbols = from->enumeration;
     s.wire = (uint8_t)pb_wire_of(from->type);
     if (!converts(from->type, f->type)) {
         s.op = PB_OP_FAULT;

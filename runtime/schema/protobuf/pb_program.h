@@ -29,6 +29,7 @@ struct pb_step {
     bool is_simple; // a singular scalar outside a oneof, so a value only replaces the last one
     uint32_t index; // field->index
     const struct pb_field *field;
+    const struct pb_enum *symbols; // the writer's enum; NULL: it has none
     const struct pb_plan *message; // PB_OP_MESSAGE
     const char *fault;             // PB_OP_FAULT
 };

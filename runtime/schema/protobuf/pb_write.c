@@ -114,7 +114,7 @@ static int wrong_scalar(struct writer *w, const struct pb_field *f, const struct
     struct buf wanted = BUF_EMPTY;
 
     if (f->type == PB_BYTES && w->how->from_json)
-        buf_append_str(&wanted, "bytes in base64");
+        buf_append_str(&wanted, "binary data, or a string in base64");
     else if (f->type != PB_ENUM)
         buf_append_str(&wanted, f->type == PB_STRING ? "a UTF-8 string" : pb_type_names[f->type]);
     for (size_t i = 0; f->type == PB_ENUM && i < en->n_values && i < SYMBOLS_SHOWN; i++)
@@ -216,6 +216,21 @@ static bool real_bits(enum pb_type type, const struct value *v, struct arena *a,
     return type == PB_DOUBLE || !isfinite(f) || isfinite((float)f);
 }
 
+// Reads the number of a value that only a newer version of `en` declares (see pb_decode.c).
+static bool newer_symbol(const struct pb_enum *en, const struct value *v, __int128 *n)
+{
+    struct bytes detail = token_is_typed(v) ? token_parts(v).detail : BYTES_NULL;
+    size_t length = strlen(en->full_name);
+    int64_t number;
+
+    if (detail.n <= length || detail.p[length] != '=' ||
+        !bytes_starts(detail, bytes_str(en->full_name)) ||
+        number_parse_int(bytes_of(detail.p + length + 1, detail.n - length - 1), &number) != 0)
+        return false;
+    *n = number;
+    return true;
+}
+
 static bool enum_bits(const struct pb_enum *en, const struct value *v, struct arena *a,
                       uint64_t *bits)
 {
@@ -224,7 +239,8 @@ static bool enum_bits(const struct pb_enum *en, const struct value *v, struct ar
         value_force(&x, a, NULL) == 0 && x.type == VALUE_TEXT ? pb_enum_named(en, x.s) : NULL;
     __int128 n = named != NULL ? named->number : 0;
 
-    return (named != NULL || whole_number(v, a, &n)) && integer_bits(PB_ENUM, n, bits);
+    return (named != NULL || newer_symbol(en, v, &n) || whole_number(v, a, &n)) &&
+           integer_bits(PB_ENUM, n, bits);
 }
 
 // Converts a value for the scalar field `f` of the message `m`.
