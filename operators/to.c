@@ -509,6 +509,7 @@ static int to_check_types(struct plan *p, const struct plan_node *n, struct err 
                    : 0;
     for (size_t i = 0; i < have->n_fields && !type_eq(have, want); i++)
         if (type_member(want, have->fields[i].name) == NULL &&
+            have->fields[i].type->kind != TYPE_NIL && // :set has removed it
             !may_be_spare(p, n, have->fields[i].name))
             return plan_reject(p, n->line, e, "in to: %s has no field '%.*s'%s", want->name,
                                BYTES_FMT(have->fields[i].name),
