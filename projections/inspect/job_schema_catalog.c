@@ -60,7 +60,7 @@ static int by_id(struct catalog *c, struct bytes context, int32_t id, struct are
     struct catalog *r = of(c)->registry;
     struct store_schema like = {.id = id};
 
-    // A caller that shows a job's records knows no subject, but the job's database knows the context.
+    // A caller that shows a job's records knows no subject, but the database knows the context.
     if (bytes_is_null(context) && from_files(of(c), LEAT_ENOTFOUND, context, &like, a, out) == 0 &&
         subject_context(out->subject).n > 0)
         return 0;

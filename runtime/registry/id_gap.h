@@ -2,7 +2,7 @@
 //
 // A gap in the sequence of schema ids, after a restore or the forced recovery of a cluster. Ids may
 // have been assigned that the surviving log lacks, and clients cache schemas by id. The first new
-// id after a recovery therefore skips the gap, and is written atomically with a record that says so.
+// id after a recovery therefore skips the gap, and is written atomically with a record of that.
 #ifndef LEAT_REGISTRY_ID_GAP_H
 #define LEAT_REGISTRY_ID_GAP_H
 

@@ -45,8 +45,8 @@ static inline int catalog_check_rules(const struct catalog_entry *entry, bool wr
 
 struct catalog;
 
-// The data that a returned entry points to is allocated in the arena `a`. Each context of a registry
-// has its own ids; `context` is the result of subject_context, or BYTES_NULL if no subject is known.
+// The data that a returned entry points to is allocated in the arena `a`. Each registry context has
+// its own ids; `context` is the result of subject_context, or BYTES_NULL if no subject is known.
 struct catalog_ops {
     int (*by_id)(struct catalog *c, struct bytes context, int32_t id, struct arena *a,
                  struct catalog_entry *out, struct err *e);
