@@ -151,7 +151,7 @@ static bool is_named(const void *arg, struct bytes name)
 
 static int write_value(struct rig *r, const struct schema *s, struct value v)
 {
-    struct schema_writing how = {&r->arena, {is_named, "spare"}};
+    struct schema_writing how = {.arena = &r->arena, .droppable = {is_named, "spare"}};
 
     buf_clear(&r->text);
     return schema_write(s, &v, &how, &r->text, &r->e);
