@@ -21,6 +21,8 @@ struct sources_host {
     const char *job_file;      // path of the job database; sources keep their files beside it
     void (*wake)(void *waker); // makes the job poll its inputs; thread-safe
     void *waker;
+    bool is_new;      // this version of the job has not processed a record from PostgreSQL yet
+    int carried_from; // the version whose state this one is being built from with `carry`, or 0
 };
 
 // Creates the source for one kind of input, or returns NULL if the job has no such input.

@@ -416,9 +416,10 @@ static struct flight *map_flight(const struct hosted_job *j, struct job_instance
     return in->flight;
 }
 
-// Creates the instance, which takes over `store`, and starts its worker.
+// Creates the instance, which takes over `store`, and starts its worker. `runs` is the version that
+// has run until now.
 static int start_instance(struct hosted_job *j, const struct job_host *host, struct store *store,
-                          struct err *e)
+                          int runs, struct err *e)
 {
     struct job_config c = {.plan = j->plan, .clock = clock_system(), .rests = j->rests};
     struct job_instance *in = heap_zalloc(sizeof *in);
@@ -430,9 +431,15 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
     in->io = host->home->ops->attach(
         host->home, &(struct job_io_owner){j->plan, in->store, worker_wake, &in->worker});
     c.store = in->store;
-    c.source = in->sources =
-        sources_new(j->plan, in->io->source,
-                    &(struct sources_host){clock_system(), j->db, worker_wake, &in->worker});
+    c.source = in->sources = sources_new(
+        j->plan, in->io->source,
+        &(struct sources_host){.clock = clock_system(),
+                               .job_file = j->db,
+                               .wake = worker_wake,
+                               .waker = &in->worker,
+                               .is_new = job_version_is_new_to_postgres(j->plan, store),
+                               .carried_from =
+                                   j->understudy != NULL && j->plan->rebuild.carry ? runs : 0});
     c.publisher = in->io->publisher;
     c.sinks = hosted_sinks_init(&in->sinks, host->sinks,
                                 &(struct sink_host){.plan = j->plan,
@@ -508,7 +515,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
         rc = write_roles(j, host->data_dir, e);
     }
     if (rc == 0)
-        rc = start_instance(j, host, store, e);
+        rc = start_instance(j, host, store, v.runs, e);
     else
         jobfile_close(store);
     if (rc == 0) {

@@ -9,6 +9,8 @@
 #include "runtime/base/heap.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/plan/sinks/plan_sinks.h"
+#include "runtime/engine/store.h"
+#include "runtime/plan/plan_postgres_validation.h"
 
 static int look_at(const char *data_dir, const struct plan *p, int version, struct job_versions *v,
                    struct err *e)
@@ -117,4 +119,29 @@ enum version_start job_versions_decide(const struct plan *p, const struct job_ve
     if (p->rebuild.carry || v->lacks || v->comparable || plan_has_sinks(p))
         return VERSION_BESIDE;
     return plan_has_outputs(p) && !v->published ? at_once : VERSION_BESIDE;
+}
+
+struct progress_search {
+    const struct plan *plan;
+    bool found;
+};
+
+static int find_progress(void *arg, const struct store_offset *o)
+{
+    struct progress_search *s = arg;
+
+    for (const struct plan_node *n = s->plan->nodes; n < s->plan->nodes + s->plan->n_nodes; n++)
+        if (n->kind == NODE_SOURCE && n->source.postgres.address != NULL && o->next > 1 &&
+            strcmp(n->source.topic, o->topic) == 0)
+            s->found = true;
+    return 0;
+}
+
+bool job_version_is_new_to_postgres(const struct plan *p, struct store *store)
+{
+    struct progress_search s = {.plan = p};
+
+    // The job reads its offsets again when it starts, and reports a failure then.
+    return plan_postgres_of(p) != NULL &&
+           store->ops->offsets(store, find_progress, &s, &(struct err){0}) == 0 && !s.found;
 }

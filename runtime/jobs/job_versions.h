@@ -43,4 +43,9 @@ int job_versions_check_sinks(const char *data_dir, const struct plan *p,
 enum version_start job_versions_decide(const struct plan *p, const struct job_versions *v,
                                        struct err *why);
 
+struct store;
+
+// Returns whether the version reads PostgreSQL, and its database has no progress in that yet.
+bool job_version_is_new_to_postgres(const struct plan *p, struct store *store);
+
 #endif

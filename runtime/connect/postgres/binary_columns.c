@@ -2,13 +2,28 @@
 //
 // Lists a table's bytea columns for the job, to which they arrive as base64 strings
 // (record/binary_fields.h).
+//
+// Releases with spool format 1 had no such list, so blob columns got the letters of the base64. A
+// job version with such rows must keep getting them: bytes would give a blob key a second row, and
+// its deletion would miss the first. The note SPOOL_NOTE_BYTES_FROM divides the versions:
+//
+//   the version that opens the spool                       the note    the version gets
+//   has blob columns, and is carried from one with base64  becomes 0   base64, with a warning
+//   is new or has no blob columns, and the note is 0       becomes it  bytes
+//   has blob columns, and the note is 0 or higher than it  stays       base64, with a warning
+//   any other                                              stays       bytes
 #include "runtime/connect/postgres/pg_session.h"
 
-#include "runtime/base/trace.h"
-#include "runtime/connect/postgres/type_conversion.h"
+#include <stdio.h>
+#include <stdlib.h>
 
-// Returns 1 if the list has columns, and is the first one for records that are already stored.
-static int note(struct pg_table *t, const struct pg_column *columns, int n, struct err *e)
+#include "runtime/base/failpoint.h"
+#include "runtime/base/trace.h"
+#include "runtime/connect/postgres/outbox_messages.h"
+#include "runtime/connect/postgres/type_conversion.h"
+#include "runtime/plan/sinks/plan_postgres_targets.h"
+
+int binary_columns_note(struct pg_table *t, const struct pg_column *columns, int n, struct err *e)
 {
     struct buf names = BUF_EMPTY;
     int n_keys = 0, n_binary_keys = 0;
@@ -28,32 +43,99 @@ static int note(struct pg_table *t, const struct pg_column *columns, int n, stru
                        t->kind->keyed && n_keys == 1 && n_binary_keys == 1 ? ",\"\"]" : "]");
 
     int rc = spool_set_binary_fields(&t->stream, buf_cstr(&names), t->arena, e);
-    if (rc == 1 && names.n == 0)
-        rc = 0;
     buf_deinit(&names);
     return rc;
 }
 
-int binary_columns_note(struct pg_table *t, const struct pg_column *columns, int n, struct err *e)
+// The word may also occur in a name, which only keeps a version on base64 without need.
+static bool mentions_blob(const char *columns)
 {
-    int rc = note(t, columns, n, e);
-
-    return rc < 0 ? rc : 0;
+    return columns != NULL && strcasestr(columns, "blob") != NULL;
 }
 
-int binary_columns_begin(const struct plan *p, struct pg_table *t, struct err *e)
+// Covers the job's tables, and thus their mirrors, and the tables that it appends to in PostgreSQL.
+static bool has_blob_columns(const struct plan *p)
 {
-    int rc = note(t, t->columns, t->n_columns, e);
+    const struct postgres_target *target;
 
-    for (int i = 0; i < p->n_tables && rc == 1; i++)
-        if (p->tables[i].body != NULL && strcasestr(p->tables[i].body, "blob") != NULL)
-            trace_job(TRACE_WARN, p->job,
-                      "PostgreSQL: blob columns now get the bytes of the bytea columns of %s, and "
-                      "no longer "
-                      "their base64. If table %s has such a column, raise the job's version to "
-                      "correct its rows",
-                      t->name, p->tables[i].name);
-    return rc < 0 ? rc : 0;
+    for (int i = 0; i < p->n_tables; i++)
+        if (mentions_blob(p->tables[i].body))
+            return true;
+    for (int i = 0; (target = plan_postgres_target(p, i)) != NULL; i++)
+        if (mentions_blob(target->columns))
+            return true;
+    return false;
+}
+
+static bool gets_bytes(int version, int bytes_from)
+{
+    return bytes_from > 0 && version >= bytes_from;
+}
+
+// Returns the new value of SPOOL_NOTE_BYTES_FROM.
+static int next_bytes_from(const struct pg_receiver *f, bool has_blobs, int bytes_from)
+{
+    if (has_blobs && f->host.carried_from > 0 && !gets_bytes(f->host.carried_from, bytes_from))
+        return 0;
+    return bytes_from == 0 && (f->host.is_new || !has_blobs) ? f->plan->version : bytes_from;
+}
+
+// Shows the warning in the job's status, and logs it if it is new.
+static void warn(struct pg_session *v, const struct pg_session_table *t, struct bytes names)
+{
+    struct pg_receiver *f = v->receiver;
+    char *shown = f->sources[t - v->tables].base64_warning, text[ERR_TEXT_MAX] = "";
+
+    if (t->table.stream.as_base64 && names.n > 0)
+        snprintf(text, sizeof text,
+                 "blob columns get the bytea columns of %s as base64, as they did under an earlier "
+                 "leat; to get the bytes, raise the job's version, without `carry`",
+                 t->table.plan->topic);
+    pthread_mutex_lock(&f->lock);
+    bool is_new = strcmp(shown, text) != 0;
+    memcpy(shown, text, sizeof text);
+    pthread_mutex_unlock(&f->lock);
+    if (is_new && text[0] != 0)
+        trace_job(TRACE_WARN, f->plan->job, "PostgreSQL: %s", text);
+}
+
+int binary_columns_open(struct pg_session *v, struct err *e)
+{
+    const struct plan *p = v->receiver->plan;
+    bool has_blobs = has_blob_columns(p);
+    const char *note;
+    int rc = spool_note(v->spool, SPOOL_NOTE_BYTES_FROM, &v->scratch, &note, e);
+
+    if (rc != 0 || note[0] == 0 || fail_switch("pg_bytes_at_once"))
+        return rc;
+    int bytes_from = next_bytes_from(v->receiver, has_blobs, (int)strtol(note, NULL, 10));
+    rc = spool_put_note(v->spool, SPOOL_NOTE_BYTES_FROM,
+                        arena_printf(&v->scratch, "%d", bytes_from), e);
+    for (struct pg_session_table *t = v->tables; t < v->tables + v->n_tables && rc == 0; t++) {
+        struct spool_stream *l = &t->table.stream;
+        struct bytes names;
+
+        l->as_base64 = has_blobs && !gets_bytes(p->version, bytes_from);
+        rc = spool_binary_fields(l, INT64_MAX, &v->scratch, &names, e);
+        t->withheld = has_blobs && !l->as_base64 && bytes_is_null(names) && l->end > 1 &&
+                      !pg_is_messages(&t->table);
+        warn(v, t, names);
+    }
+    return rc;
+}
+
+int binary_columns_begin(struct pg_session *v, struct pg_session_table *t, struct err *e)
+{
+    struct bytes names;
+    int rc = binary_columns_note(&t->table, t->table.columns, t->table.n_columns, e);
+
+    if (rc == 0)
+        rc = spool_binary_fields(&t->table.stream, INT64_MAX, &v->scratch, &names, e);
+    if (rc != 0)
+        return rc;
+    t->withheld = false;
+    warn(v, t, names);
+    return 0;
 }
 
 int binary_columns_changed(struct pg_table *t, int64_t offset, struct err *e)

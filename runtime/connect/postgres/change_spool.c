@@ -30,7 +30,7 @@
 #include "runtime/record/binary_fields.h"
 
 enum {
-    FORMAT = 1,
+    FORMAT = 2,
     OFFSET_BITS = 48,
     RECORD_OVERHEAD = 32,
     // Leaves room in a batch for the records before it.
@@ -46,7 +46,13 @@ static const char schema[] =
     "CREATE TABLE records (at INTEGER PRIMARY KEY, keyed_lane INTEGER, bytes INTEGER, time INTEGER,"
     " handle TEXT, key BLOB, headers BLOB, value BLOB);"
     "CREATE INDEX by_key ON records (keyed_lane, key) WHERE keyed_lane IS NOT NULL;"
-    "PRAGMA user_version = 1; COMMIT";
+    "PRAGMA user_version = 2; COMMIT";
+
+// Format 2 has the same tables. A release that knows only format 1 would ignore its further notes
+// and baseline streams, and deliver rows, columns and encodings that the job does not expect.
+static const char migration_from_1[] =
+    "BEGIN; INSERT OR REPLACE INTO notes VALUES ('" SPOOL_NOTE_BYTES_FROM "', '0');"
+    "PRAGMA user_version = 2; COMMIT";
 
 // Prepared statements. Those from STREAM_ADD on are for writers only.
 enum statement {
@@ -120,7 +126,9 @@ static int check_format(struct spool *s, struct err *e)
 
     if (rc == 0 && format > FORMAT)
         return err_set(e, LEAT_EUNSUPPORTED, "it was written by a newer version of leat");
-    return rc == 0 && format == 0 ? db_exec(s->db, schema, e) : rc;
+    if (rc != 0 || format == FORMAT)
+        return rc;
+    return db_exec(s->db, format == 0 ? schema : migration_from_1, e);
 }
 
 int spool_open(struct spool **out, const char *path, bool writer, struct err *e)
@@ -346,7 +354,7 @@ int spool_binary_fields(struct spool_stream *l, int64_t offset, struct arena *a,
     const char *lines;
     int rc = spool_note(l->spool, binary_note(l, a), a, &lines, e);
 
-    *names = BYTES_LIT("");
+    *names = BYTES_NULL;
     follow_binary_note(&lines, offset, names);
     return rc;
 }
@@ -363,9 +371,8 @@ int spool_set_binary_fields(struct spool_stream *l, const char *names, struct ar
     if (rc != 0 || (note[0] != 0 && bytes_eq_str(last, names)))
         return rc;
     int64_t from = note[0] != 0 ? l->end : 1;
-    rc = spool_put_note(l->spool, binary_note(l, a),
-                        arena_printf(a, "%s%lld %s\n", note, (long long)from, names), e);
-    return rc != 0 ? rc : from < l->end;
+    return spool_put_note(l->spool, binary_note(l, a),
+                          arena_printf(a, "%s%lld %s\n", note, (long long)from, names), e);
 }
 
 int spool_keep(struct spool_stream *l, int64_t offset, struct err *e)
@@ -566,7 +573,7 @@ int spool_read(const struct spool_stream *l, int64_t *offset, size_t bytes_max, 
         if (b->buf.n >= bytes_max || !batch_builder_place(b, found, 0))
             next = found;
         else
-            rc = add_record(l->spool, s, binary, e);
+            rc = add_record(l->spool, s, l->as_base64 ? BYTES_NULL : binary, e);
     }
     arena_deinit(&a);
     db_reset(s);

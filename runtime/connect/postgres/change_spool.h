@@ -12,6 +12,9 @@
 #define SPOOL_FILE "postgres.db" // in the job's directory
 // Suffix of the empty marker file that a restore from backup leaves beside the spool.
 #define SPOOL_RESTORED ".restored"
+// The note with the lowest job version that gets bytea columns as bytes (binary_columns.c). Only a
+// spool that was migrated from format 1 has it; it starts as 0, for no version.
+#define SPOOL_NOTE_BYTES_FROM "bytes from version"
 
 struct spool;
 
@@ -24,6 +27,7 @@ struct spool_stream {
     int64_t end;     // the offset of the next record
     int64_t trimmed; // records below this offset have been deleted, or compacted if `keyed`
     int64_t bytes;   // the size of the records from `trimmed` on
+    bool as_base64;  // spool_read leaves out BINARY_FIELDS_HEADER
     struct spool_stream *next; // next stream of the same spool
 };
 
@@ -61,10 +65,10 @@ int spool_newest_row(struct spool_stream *l, struct arena *a, struct bytes *valu
                      struct err *e) LEAT_CHECKED;
 // Sets the value of BINARY_FIELDS_HEADER (record/binary_fields.h) with which spool_read delivers
 // the records that are appended from now on; "" for none. The first call also covers earlier
-// records, and returns 1 if there are any.
+// records.
 int spool_set_binary_fields(struct spool_stream *l, const char *names, struct arena *a,
                             struct err *e) LEAT_CHECKED;
-// Gets that value for the record at `offset`.
+// Gets that value for the record at `offset`, or BYTES_NULL if none has ever been set.
 int spool_binary_fields(struct spool_stream *l, int64_t offset, struct arena *a,
                         struct bytes *names, struct err *e) LEAT_CHECKED;
 // Exempts a record from the stream's next spool_delete_older, which must precede the next commit.

@@ -28,10 +28,11 @@ enum pg_receiver_state {
 struct pg_receiver_source {
     const struct plan_source *plan;
     // These fields are guarded by the receiver's lock.
-    struct spool_stream stream; // queue offsets at the last commit; zero before the first
-    int64_t committed;          // the job's committed offset; 0: not reported yet
-    int64_t confirmed;          // the part of `committed` that no takeover can discard
-    char warning[ERR_TEXT_MAX]; // the columns that the job uses and does not get, or ""
+    struct spool_stream stream;        // queue offsets at the last commit; zero before the first
+    int64_t committed;                 // the job's committed offset; 0: not reported yet
+    int64_t confirmed;                 // the part of `committed` that no takeover can discard
+    char warning[ERR_TEXT_MAX];        // the columns that the job uses and does not get, or ""
+    char base64_warning[ERR_TEXT_MAX]; // set if bytea columns reach blob columns as base64
 };
 
 struct pg_receiver {

@@ -76,6 +76,8 @@ static void publish_streams(struct pg_session *v)
     for (int i = 0; i < v->n_tables; i++) {
         const struct spool_stream *l = &v->tables[i].table.stream;
 
+        if (v->tables[i].withheld)
+            continue;
         if (!uuid_eq(l->id, f->sources[i].stream.id))
             f->sources[i].committed = f->sources[i].confirmed = 0;
         grown = grown || l->end != f->sources[i].stream.end;
@@ -417,6 +419,8 @@ static int open_spool(struct pg_session *v, struct err *e)
     }
     if (rc == 0) // before the first commit lets the job read the stored rows
         rc = selection_store(v, false, e);
+    if (rc == 0)
+        rc = binary_columns_open(v, e);
     // Write a value that always changes, to force an fsync. A killed process may have left an
     // unsynced commit, which must be durable before the job or the server learns of it.
     if (rc == 0)

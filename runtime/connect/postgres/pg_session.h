@@ -74,6 +74,7 @@ struct pg_session_table {
     const char *stream_name;
     struct buf notes[TABLE_NOTES];
     int64_t first_end; // the end of the table's queue when the session began
+    bool withheld;     // the job may not read the queue until its binary columns are known
     // The following fields are read from PostgreSQL's catalog.
     bool partitioned;
     int n_entries; // how many of the members need an entry in the publication: no partition does
@@ -241,8 +242,11 @@ int used_columns_check(struct pg_session *v, struct pg_session_table *t,
 // Notes in the spool which of these columns are binary in the table's next records.
 int binary_columns_note(struct pg_table *t, const struct pg_column *columns, int n,
                         struct err *e) LEAT_CHECKED;
-// Does the same for the catalog's columns, and warns if an earlier release has filled the spool.
-int binary_columns_begin(const struct plan *p, struct pg_table *t, struct err *e) LEAT_CHECKED;
+// Decides whether the job's version gets bytes or base64. Precedes the session's first commit.
+int binary_columns_open(struct pg_session *v, struct err *e) LEAT_CHECKED;
+// Notes which of the catalog's columns are binary, and warns if the job gets them as base64.
+int binary_columns_begin(struct pg_session *v, struct pg_session_table *t,
+                         struct err *e) LEAT_CHECKED;
 
 // --- replication.c and outbox_polling.c: neither returns 0 ---
 

@@ -87,10 +87,12 @@ static void stream_confirmed(struct source_partition *p, int64_t next)
 static void stream_warning(struct source_partition *p, char *out, size_t size)
 {
     struct pg_receiver *f = &stream_of(p)->source->receiver;
+    const struct pg_receiver_source *s = &f->sources[stream_of(p)->i];
 
     pthread_mutex_lock(&f->lock);
-    if (f->sources[stream_of(p)->i].warning[0] != 0)
-        snprintf(out, size, "%s", f->sources[stream_of(p)->i].warning);
+    if (s->warning[0] != 0 || s->base64_warning[0] != 0)
+        snprintf(out, size, "%s%s%s", s->base64_warning,
+                 s->warning[0] != 0 && s->base64_warning[0] != 0 ? "; " : "", s->warning);
     pthread_mutex_unlock(&f->lock);
 }
 

@@ -128,8 +128,11 @@ static int stage_backfill(struct state_migration *c, struct err *e)
         return rc;
     struct job_io *io = c->backend->ops->attach(
         c->backend, &(struct job_io_owner){.plan = c->plan, .store = c->store, .wake = on_wake});
-    struct source *sources = sources_new(
-        c->plan, io->source, &(struct sources_host){clock_system(), c->target, on_wake, NULL});
+    struct source *sources = sources_new(c->plan, io->source,
+                                         &(struct sources_host){.clock = clock_system(),
+                                                                .job_file = c->target,
+                                                                .wake = on_wake,
+                                                                .carried_from = c->from});
     rc = await_admission(c, io, e);
     if (rc == 0)
         rc = backfill_run(&(struct backfill_config){&c->lineage, c->copy, c->store, sources,

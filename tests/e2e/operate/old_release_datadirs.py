@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that data directories from earlier releases open intact and continue with equal results."""
+import os
 import sys
 import tarfile
 import tempfile
@@ -67,6 +68,13 @@ class Golden(unittest.TestCase):
             with self.subTest(path.name):
                 schemas.check_and_go_on(path)
 
+    def test_protobuf_and_debezium(self) -> None:
+        kept = sorted(folders.HERE.glob("protobuf-*.tar.gz"))
+        self.assertGreater(len(kept), 0)
+        for path in kept:
+            with self.subTest(path.name):
+                schemas.check_protobuf(path)
+
     def test_records_that_wait_are_published_once(self) -> None:
         kept = sorted(folders.HERE.glob("waiting-*.tar.gz"))
         self.assertGreater(len(kept), 0)
@@ -118,6 +126,19 @@ class WithPostgres(unittest.TestCase):
         for path in kept:
             with self.subTest(path.name):
                 pipelines.check_and_go_on(path)
+
+    def test_a_version_keeps_its_encoding_of_bytea(self) -> None:
+        kept = sorted(folders.HERE.glob("capture-*.tar.gz"))
+        self.assertGreater(len(kept), 1)
+        for path in kept:
+            with self.subTest(path.name):
+                pipelines.check_capture(path)
+
+    @unittest.skipUnless(os.environ.get("LEAT_LONG"), "needs LEAT_LONG=1")
+    def test_control_bytes_in_an_old_version_give_a_key_two_rows(self) -> None:
+        with self.assertRaisesRegex(AssertionError, "01 FFFE.*41513D3D"):
+            pipelines.check_capture(folders.HERE / "capture-1.tar.gz",
+                                    LEAT_FAIL="pg_bytes_at_once")
 
 
 if __name__ == "__main__":

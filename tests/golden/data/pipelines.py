@@ -8,6 +8,9 @@
     vault     a backup of that directory
     postgres  a data directory whose spool has rows that the job has not read
 
+A NAME that starts with "capture" writes NAME.tar.gz instead, with one data directory that has
+captured bytea and money. Unless NAME is capture-1, it also uses the options of spool format 2.
+
 Nothing here depends on the age of the directories when they are opened.
 """
 import contextlib
@@ -45,6 +48,21 @@ from.table { postgres = "env:SHOP", table = "shops" }
 TABLES = """create table outbox (id text primary key, aggregatetype text, aggregateid text,
                                  type text, payload jsonb);
             create table shops (id int primary key, name text)"""
+FEES = """job "fees" { version = %d, rebuild = { carry = %s } }
+from.table { postgres = "env:SHOP", table = "fees" }
+  :into(table "fees" [[ id blob primary key, seal blob, fee text ]])
+"""
+FEES_TABLE = "create table fees (id bytea primary key, seal bytea, fee money);"
+USERS = """from.table { postgres = "env:SHOP", table = "users", from = "latest",
+             columns = { "id", "name" }, children = "include" }
+  :into(table "users" [[ id integer primary key, name text ]])
+"""
+USERS_TABLES = """create table users (id int primary key, name text, secret text);
+    create table admins (primary key (id)) inherits (users);
+    insert into users values (1, 'quiet', 's'); insert into admins values (2, 'old', 's');"""
+FEE_ROWS = "select hex(id) || ' ' || hex(seal) || ' ' || fee from fees order by id"
+AS_BASE64 = f"{b'AQ=='.hex()} {b'//4='.hex()} 1204.50".upper()
+AS_BYTES = "01 FFFE 1204.50"
 
 
 def server(data: Path, job: str, **env: str) -> Server:
@@ -124,6 +142,48 @@ def finish_spool(data: Path) -> None:
                   column(s, "relay", "select id from shops") == [3])
 
 
+def leave_capture(data: Path, has_options: bool) -> None:
+    with Postgres() as pg:
+        app = pg.database()
+        app.sql(FEES_TABLE + USERS_TABLES +
+                r"insert into fees values ('\x01', '\x00ff10', 1204.5), ('\x02', '', 3)")
+        with server(data, FEES % (1, "false") + USERS * has_options, SHOP=app.url) as s:
+            until("the rows are read", lambda: len(column(s, "fees", FEE_ROWS)) == 2)
+            app.sql("update admins set name = 'new'")
+            until("the change is read", lambda: not has_options or
+                  column(s, "fees", "select name from users") == ["new"])
+
+
+def check_capture(path: Path, **env: str) -> None:
+    """Changes one row with a blob key and deletes the other, and then rebuilds the job."""
+    has_options = path.name != "capture-1.tar.gz"
+    more = USERS * has_options
+    with tempfile.TemporaryDirectory() as folder, tarfile.open(path) as tar, Postgres() as pg:
+        tar.extractall(folder)
+        app = pg.database()
+        app.sql(FEES_TABLE + USERS_TABLES + r"""update admins set name = 'newer';
+            insert into fees values ('\x01', '\xfffe', 1204.5)""")
+        with server(Path(folder), FEES % (1, "false") + more, SHOP=app.url, **env) as s:
+            def expect(row: str) -> None:
+                until("the changed row is read",
+                      lambda: {AS_BYTES, AS_BASE64} & set(column(s, "fees", FEE_ROWS)))
+                assert column(s, "fees", FEE_ROWS) == [row], column(s, "fees", FEE_ROWS)
+                s.wait_job("fees", lambda j: ("raise the job's version" in j["schema_why"]) ==
+                           (row == AS_BASE64))
+                if has_options:
+                    until("only the changed user is read",
+                          lambda: column(s, "fees", "select name from users") == ["newer"])
+
+            s.wait_job("fees", lambda j: j["state"] == "stopped")
+            leat("inputs", "resume", "fees", "fees", *["users"] * has_options, "--reason", "moved",
+                 "--data", folder)
+            expect(AS_BYTES if has_options else AS_BASE64)
+            for version, carry in [(2, "false")] if has_options else [(2, "true"), (3, "false")]:
+                s.file("job.lua", FEES % (version, carry) + more)
+                leat("switch", "fees", "--accept", "--data", folder)
+                expect(AS_BASE64 if carry == "true" else AS_BYTES)
+
+
 def check_and_go_on(path: Path) -> None:
     with tempfile.TemporaryDirectory() as name, tarfile.open(path) as tar:
         folder = Path(name)
@@ -137,6 +197,10 @@ def check_and_go_on(path: Path) -> None:
 
 def make(name: str) -> None:
     with tempfile.TemporaryDirectory() as folder:
+        if name.startswith("capture"):
+            leave_capture(Path(folder), name != "capture-1")
+            pack(folder, name)
+            return
         leave_rebuild(Path(folder))
         leave_spool(Path(folder))
         pack(folder, f"pipelines-{name}")
