@@ -67,6 +67,61 @@ class Quick(FailoverCase):
         self.expect(standby)
 
 
+class Formats(FailoverCase):
+    def test_proto_files_survive_a_takeover_and_a_rebuild(self):
+        def files(version, number):
+            return {"sums.lua": self.code(version).replace('.in"', '.in" { proto = "move.proto" }'),
+                    "move.proto": f"""syntax = "proto3"; import "unit.proto";
+                                      message Move {{ int64 n = {number}; Unit unit = 3; }}""",
+                    "unit.proto": 'syntax = "proto3"; enum Unit { PIECES = 0; }'}
+
+        def encode(n):
+            return bytes([0x08, n, 0x10, 2 * n])
+
+        def start(given):
+            process = self.group.add("--standby", jobs={"sums.lua": given["sums.lua"]})
+            for name, text in given.items():
+                process.file(name, text)
+            return process.start()
+
+        first = start(files(1, 1))
+        self.send(1, 2, encode=encode)
+        self.expect(first)
+        second = start(files(1, 2))  # its .proto file differs, and must not be used
+        first.kill()
+        self.send(3, encode=encode)
+        self.expect(second)
+        second.file("sums.lua", files(2, 2)["sums.lua"])
+        self.command(second, "switch", "sums", "--accept")
+        self.assertEqual(self.query(second), [{"total": 12}])
+        self.command(second, "rollback", "sums", "--accept")
+        self.send(4, encode=encode)
+        self.expect(second)
+
+    def test_debezium_rows_survive_a_takeover_and_a_rebuild(self):
+        def code(version):
+            return f"""job "sums" {{ version = {version} }}
+                from "{self.tag}.in" {{ format = "debezium" }}
+                  :into(table "notes" "id text primary key, body text, n integer")
+                query "total" {{ sql = "select body, n from notes" }}"""
+
+        def change(n):
+            row = {"id": "a", "n": n, "body": "long" if n == 1 else "__debezium_unavailable_value"}
+            return json.dumps({"op": "u", "after": row, "source": {"lsn": n}}).encode()
+
+        first, second = (self.group.start("--standby", jobs={"sums.lua": code(1)}) for _ in "ab")
+        self.send(1, 3, key=b'{"id": "a"}', encode=change)
+        self.assertEqual(self.query(second), [{"body": "long", "n": 3}])
+        owner = self.group.owner("sums")
+        owner.kill()
+        other = second if owner is first else first
+        self.send(4, 3, key=b'{"id": "a"}', encode=change)  # 3 is delivered again
+        self.assertEqual(self.query(other), [{"body": "long", "n": 4}])
+        other.file("sums.lua", code(2))
+        self.command(other, "switch", "sums")
+        self.assertEqual(self.query(other), [{"body": "long", "n": 4}])
+
+
 class Deploying(FailoverCase):
     def await_file_problem(self, process):
         self.until("the file is a problem", lambda: "not-reloaded" in [

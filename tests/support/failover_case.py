@@ -48,9 +48,10 @@ class FailoverCase(unittest.TestCase):
     def until(self, what: str, condition: Any) -> Any:
         return until(lambda: f"{what}\n{self.group.traces()}", condition)
 
-    def send(self, *numbers: int, encode: Callable[[int], bytes] = as_json) -> None:
+    def send(self, *numbers: int, encode: Callable[[int], bytes] = as_json,
+             key: bytes = b"a") -> None:
         """Produces the numbers to the first partition, to which murmur2 assigns their key."""
-        values = [(b"a", encode(n)) for n in numbers]
+        values = [(key, encode(n)) for n in numbers]
         with self.kafka.leader(f"{self.tag}.in", 0).connect() as c:
             error, offset = c.produce(f"{self.tag}.in", 0, batch(values))[:2]
         self.assertEqual(error, 0)
