@@ -318,6 +318,11 @@ static int report_mismatch(const struct rowkey *k, const struct value *parts,
         struct value part = rowkey_typed(k, i, parts[i]);
 
         describe(&part, is, sizeof(is));
+        if (!fits(k->types[i], &part) && is_other_key(&part, a))
+            return err_set(e, LEAT_EKEY,
+                           "the key %.*s has other columns than the primary key of %s: give the "
+                           "table a primary key with the key's columns, or use :by",
+                           BYTES_FMT(part.s), k->table);
         if (!fits(k->types[i], &part))
             return err_set(e, LEAT_EKEY, "the key %s is not of type %s, which %s.%s requires", is,
                            k->types[i], k->table, k->names[i]);

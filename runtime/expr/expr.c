@@ -7,6 +7,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/expr/code.h"
+#include "runtime/expr/compared_fields.h"
 
 static void list_paths(struct expr *x, const struct node *n)
 {
@@ -181,6 +182,44 @@ static bool orders_untyped(const struct node *n)
 bool expr_orders_untyped(const struct expr *x)
 {
     return orders_untyped(x->tree);
+}
+
+static bool compares_operands(const struct node *n)
+{
+    bool is_equality = n->kind == EXPR_BINARY && (n->op == OP_EQ || n->op == OP_NE);
+    bool compares = orders(n);
+
+    for (int i = 0; i < n->n_args; i++) {
+        if (n->args[i]->kind == EXPR_CONST && n->args[i]->value.type == VALUE_TEXT)
+            return false;
+        compares = compares || (is_equality && type_is_number(n->args[i]->type));
+    }
+    return compares;
+}
+
+// Tests whether the node's value can be that of its argument i.
+static bool forwards(const struct node *n, int i)
+{
+    if (n->kind == EXPR_CALL)
+        return n->fn->gives == GIVES_EITHER;
+    return n->kind == EXPR_BINARY && (n->op == OP_OR || (n->op == OP_AND && i == 1));
+}
+
+static void find_compared(const struct node *n, bool is_compared,
+                          void (*each)(void *arg, struct bytes field), void *arg)
+{
+    if (is_compared && n->kind == EXPR_PATH && n->n_steps == 1 && !type_is_known(n->type) &&
+        !bytes_is_null(n->steps[0].name))
+        each(arg, n->steps[0].name);
+    for (int i = 0; i < n->n_args; i++)
+        find_compared(n->args[i], compares_operands(n) || (is_compared && forwards(n, i)), each,
+                      arg);
+}
+
+void expr_compared_fields(const struct expr *x, bool is_ordered,
+                          void (*each)(void *arg, struct bytes field), void *arg)
+{
+    find_compared(x->tree, is_ordered, each, arg);
 }
 
 static bool reads(const struct expr *x, enum meta meta)

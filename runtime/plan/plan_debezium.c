@@ -4,8 +4,11 @@
 // about the job.
 #include "runtime/plan/plan_debezium.h"
 
+#include "runtime/expr/compared_fields.h"
+#include "runtime/plan/operator_setting.h"
 #include "runtime/plan/plan_errors.h"
 #include "runtime/plan/plan_field_destinations.h"
+#include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/schema/debezium/debezium.h"
 
@@ -83,6 +86,109 @@ static bool would_keep_rows(const struct plan *p, int source)
     return keeps;
 }
 
+// --- columns that the job compares ---
+
+struct column {
+    struct bytes name;
+    const struct column *next;
+};
+
+struct comparing {
+    struct plan *plan;
+    const struct plan_node *source, *node; // `node` is the one whose expressions are being searched
+    const struct column *columns;
+};
+
+static bool is_listed(const void *list, struct bytes name)
+{
+    const struct column *c = list;
+
+    while (c != NULL && !bytes_eq(c->name, name))
+        c = c->next;
+    return c != NULL;
+}
+
+// Returns the input field that the node emits unchanged as `name`, or BYTES_NULL.
+static struct bytes copied_from(struct plan_node *n, struct bytes name)
+{
+    const char *word = plan_node_word(n);
+
+    if (plan_node_has(n, TRAIT_SAME_VALUE) || strcmp(word, "join") == 0)
+        return name;
+    if (strcmp(word, "set") != 0 && strcmp(word, "select") != 0)
+        return BYTES_NULL;
+    for (const struct setting *s = n->word->settings; s->name != NULL; s++) {
+        if (s->kind != SETTING_FIELDS)
+            continue;
+
+        const struct plan_field *fields = setting_items(s, plan_node_settings(n));
+        for (int i = 0; i < setting_count(s, plan_node_settings(n)); i++) {
+            const struct expr *x = fields[i].expr.compiled;
+
+            if (!bytes_eq(fields[i].name, name))
+                continue;
+            return x != NULL && expr_is_path(x, NULL) && bytes_eq(expr_path(x, 0), expr_field(x, 0))
+                       ? expr_field(x, 0)
+                       : BYTES_NULL;
+        }
+    }
+    return strcmp(word, "set") == 0 ? name : BYTES_NULL;
+}
+
+// Lists the source's column, if there is one, of which the node's input field is a copy.
+static void trace_column(struct comparing *c, const struct plan_node *n, struct bytes name)
+{
+    int n_inputs = strcmp(plan_node_word(n), "join") == 0 ? 1 : n->n_inputs;
+
+    for (int i = 0; i < n_inputs && !bytes_is_null(name); i++) {
+        struct plan_node *from = &c->plan->nodes[n->inputs[i].node];
+
+        if (from != c->source) {
+            trace_column(c, from, copied_from(from, name));
+        } else if (!is_listed(c->columns, name)) {
+            struct column *added = arena_alloc(&c->plan->arena, sizeof *added);
+
+            *added = (struct column){name, c->columns};
+            c->columns = added;
+        }
+    }
+}
+
+static void note_field(void *arg, struct bytes field)
+{
+    struct comparing *c = arg;
+
+    trace_column(c, c->node, field);
+}
+
+static int search_expr(void *arg, struct plan_expr *x)
+{
+    if (x->compiled != NULL)
+        expr_compared_fields(x->compiled, false, note_field, arg);
+    return 0;
+}
+
+// Returns the columns that reach a comparison, or an aggregate of numbers, as they came. Unlike
+// plan_fields_reaching, this never includes a field that only has the same name.
+static struct schema_names compared_columns(struct plan *p, const struct plan_node *source)
+{
+    struct comparing c = {.plan = p, .source = source};
+
+    for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        c.node = n;
+        (void)plan_node_exprs(n, search_expr, &c);
+        for (int i = 0; n->kind == NODE_AGGREGATE && i < n->aggregate.n; i++) {
+            const struct plan_aggregate *a = &n->aggregate.aggs[i];
+            enum agg_wants wants = a->function->wants;
+
+            if (a->arg.compiled != NULL &&
+                (wants == AGG_WANTS_ORDERED || wants == AGG_WANTS_NUMBERS))
+                expr_compared_fields(a->arg.compiled, true, note_field, &c);
+        }
+    }
+    return (struct schema_names){is_listed, c.columns};
+}
+
 int plan_pass_debezium(struct plan *p, struct err *e)
 {
     for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
@@ -105,6 +211,7 @@ int plan_pass_debezium(struct plan *p, struct err *e)
             o->times = plan_fields_reaching(p, DESTINATION_TIME);
             o->decimals = plan_fields_reaching(p, DESTINATION_DECIMAL);
             o->blobs = plan_fields_reaching(p, DESTINATION_BLOB);
+            o->compared = compared_columns(p, n);
             continue;
         }
         if (s->format == FORMAT_AVRO)

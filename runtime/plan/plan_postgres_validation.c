@@ -108,14 +108,14 @@ struct bytes plan_postgres_column(const struct plan_postgres *s, const char *rol
     return bytes_str(role);
 }
 
-// Returns the name of a CDC table without a schema that is upstream of the node, or NULL.
-static const char *untyped_table(const struct plan *p, const struct plan_node *n)
+// Returns a CDC source without a schema that is upstream of the node, or NULL.
+static const struct plan_source *untyped_table(const struct plan *p, const struct plan_node *n)
 {
-    const char *table = NULL;
+    const struct plan_source *table = NULL;
 
-    if (n->kind == NODE_SOURCE && n->source.postgres.address != NULL &&
+    if (n->kind == NODE_SOURCE && (n->source.postgres.address != NULL || n->source.debezium.on) &&
         n->source.outbox.table == NULL && n->source.schema.type == NULL)
-        return n->source.postgres.table;
+        return &n->source;
     for (int i = 0; i < n->n_inputs && table == NULL; i++)
         table = untyped_table(p, &p->nodes[n->inputs[i].node]);
     return table;
@@ -141,14 +141,18 @@ static bool orders_untyped(struct plan_node *n)
 
 bool plan_postgres_misorders(const struct plan *p, struct plan_node *n, struct err *warning)
 {
-    const char *table =
-        orders_untyped(n) && plan_postgres_of(p) != NULL ? untyped_table(p, n) : NULL;
+    bool captures = plan_postgres_of(p) != NULL;
+
+    for (int i = 0; i < p->n_nodes; i++)
+        captures = captures || (p->nodes[i].kind == NODE_SOURCE && p->nodes[i].source.debezium.on);
+
+    const struct plan_source *table = captures && orders_untyped(n) ? untyped_table(p, n) : NULL;
 
     if (table != NULL)
-        (void)err_set(
-            warning, LEAT_ETYPE,
-            "in %s: from.table \"%s\" has no schema, so a numeric column is ordered as text "
-            "(\"7.50\" above \"19.90\"): give it a schema, with numerics as decimals",
-            plan_node_word(n), table);
+        (void)err_set(warning, LEAT_ETYPE,
+                      "in %s: %s \"%s\" has no schema, so a numeric column is ordered as text "
+                      "(\"7.50\" above \"19.90\"): give it a schema, with numerics as decimals",
+                      plan_node_word(n), table->debezium.on ? "from" : "from.table",
+                      table->debezium.on ? table->topic : table->postgres.table);
     return table != NULL;
 }

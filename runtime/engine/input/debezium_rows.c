@@ -3,7 +3,7 @@
 // The entries of the state table "ID/rows". All numbers are big-endian.
 //
 //   key                 content
-//   'r' and a row key   flags:1  position  origin  unknown  binary  row
+//   'r' and a row key   flags:1  position  origin  unknown  binary  [other]  row
 //   'm' and an origin   the same, for a row whose primary key is being changed
 //   't'                 a position for each table: that of its latest truncate
 //
@@ -12,6 +12,8 @@
 //   origin     length:4, and the key of the 'm' entry that may have the unknown columns
 //   unknown    length:4, and a JSON array of the columns that are null in `row` for lack of a value
 //   binary     length:4, and debezium_change.binary_key_fields
+//   other      length:4, and with ROW_DISPLACES the displaced row's entry, or with ROW_SURVIVED
+//              the origin of the delete; absent without these flags
 //   row        a JSON object, up to the end
 #include "runtime/engine/input/debezium_rows.h"
 
@@ -29,12 +31,15 @@ enum { TOAST_BYTES = 2000 };
 enum row_flag {
     ROW_KEEPS_ON_TOMBSTONE = 1, // a delete was ignored, so its tombstone must be too
     ROW_UNREADABLE = 2,         // the record at `position` could not be read; `row` is older
+    ROW_DISPLACES = 4,          // the row was created over another with the same key
+    ROW_MOVED_IN = 8,           // with ROW_DISPLACES: the row came from another key
+    ROW_SURVIVED = 16,          // the other row with the same key has been deleted
 };
 
 struct row {
     uint8_t flags;
     struct debezium_position position;
-    struct bytes origin, unknown, binary, json;
+    struct bytes origin, unknown, binary, other, json;
 };
 
 // --- encoding ---
@@ -68,14 +73,20 @@ static struct debezium_position position_at(const uint8_t *p)
                                       .is_snapshot = p[60] != 0};
 }
 
+// Returns how many fields with a length an entry has.
+static size_t n_counted(uint8_t flags)
+{
+    return flags & (ROW_DISPLACES | ROW_SURVIVED) ? 4 : 3;
+}
+
 static struct bytes row_encode(const struct row *r, struct arena *a)
 {
-    const struct bytes counted[] = {r->origin, r->unknown, r->binary};
+    const struct bytes counted[] = {r->origin, r->unknown, r->binary, r->other};
     struct buf out = BUF_EMPTY;
 
     buf_append_byte(&out, r->flags);
     put_position(&out, &r->position);
-    for (size_t i = 0; i < ARRAY_LEN(counted); i++) {
+    for (size_t i = 0; i < n_counted(r->flags); i++) {
         buf_append_be32(&out, (uint32_t)counted[i].n);
         buf_append_bytes(&out, counted[i]);
     }
@@ -85,16 +96,16 @@ static struct bytes row_encode(const struct row *r, struct arena *a)
 
 static int row_decode(struct bytes blob, struct row *r, struct err *e)
 {
-    struct bytes *counted[] = {&r->origin, &r->unknown, &r->binary};
+    struct bytes *counted[] = {&r->origin, &r->unknown, &r->binary, &r->other};
     size_t at = 1 + POSITION_BYTES;
 
-    for (size_t i = 0; i < ARRAY_LEN(counted); i++) {
+    *r = (struct row){.flags = blob.n > 0 ? blob.p[0] : 0};
+    for (size_t i = 0; i < n_counted(r->flags); i++) {
         if (blob.n < at + 4 || load_be32(blob.p + at) > blob.n - at - 4)
             return err_set(e, LEAT_ECORRUPT, "a stored row of a Debezium topic cannot be read");
         *counted[i] = bytes_of(blob.p + at + 4, load_be32(blob.p + at));
         at += 4 + counted[i]->n;
     }
-    r->flags = blob.p[0];
     r->position = position_at(blob.p + 1);
     r->json = bytes_of(blob.p + at, blob.n - at);
     return 0;
@@ -332,6 +343,72 @@ static int write_row(struct applying *x, const struct row *row, struct err *e)
     return put(x->rows, x->entry, row != NULL ? row_encode(row, x->arena) : BYTES_NULL, e);
 }
 
+static bool is_at(const struct applying *x, struct bytes origin)
+{
+    return bytes_eq(moved_entry(&x->change->position, x->arena), origin);
+}
+
+// Keeps the stored row if `row` is created over it, since both may exist until the commit.
+static void displace(const struct applying *x, struct row *row)
+{
+    const struct debezium_change *c = x->change;
+    struct row displaced = x->stored;
+
+    if (!x->has_stored || !c->is_create || c->position.log == 0 || x->n_gaps > 0)
+        return;
+    if (is_at(x, moved_entry(&x->stored.position, x->arena))) { // the same create again
+        row->flags = x->stored.flags & (ROW_DISPLACES | ROW_MOVED_IN | ROW_SURVIVED);
+        row->other = x->stored.other;
+    } else if (displaced.unknown.n == 0 && !(displaced.flags & ROW_UNREADABLE)) {
+        displaced.flags = 0;
+        row->flags = ROW_DISPLACES | (c->changes_key ? ROW_MOVED_IN : 0);
+        row->other = row_encode(&displaced, x->arena);
+    }
+}
+
+// Tests whether `before` has the row's values. Columns that were added or dropped do not count.
+static bool describes(struct bytes before, const struct row *row, struct arena *a)
+{
+    struct value_object given = members_of(before, a), stored = members_of(row->json, a);
+
+    for (size_t i = 0; i < given.n; i++) {
+        const struct value *v = column_of(&stored, given.names[i]);
+
+        if (v != NULL && !value_eq(v, &given.values[i], a))
+            return false;
+    }
+    return given.n > 0;
+}
+
+// Applies a delete to one of two rows with the same key, and keeps the other. Returns 1 if it has,
+// 0 if the delete concerns the only row, or an error.
+static int remove_one_of_two(struct applying *x, struct err *e)
+{
+    const struct debezium_change *c = x->change;
+    struct row kept = x->stored, displaced;
+
+    if (!(kept.flags & ROW_DISPLACES) || !(c->changes_key || (kept.flags & ROW_MOVED_IN)) ||
+        c->position.commit_us != kept.position.commit_us)
+        return 0;
+
+    int rc = row_decode(kept.other, &displaced, e);
+    if (rc != 0)
+        return rc;
+    // Of two equal rows the older is kept, since a truncate in another partition may yet delete it.
+    if (describes(c->before, &kept, x->arena)) {
+        kept = displaced;
+        x->out->row = kept.json;
+    } else if (describes(c->before, &displaced, x->arena)) {
+        x->out->is_ignored = true;
+    } else {
+        return 0;
+    }
+    kept.flags = ROW_SURVIVED | ROW_KEEPS_ON_TOMBSTONE;
+    kept.other = moved_entry(&c->position, x->arena);
+    rc = write_row(x, &kept, e);
+    return rc != 0 ? rc : 1;
+}
+
 // Tests whether the stored row is the one that the change continues. Under a new key, it may be
 // another row, which a truncate in another partition has yet to delete.
 static bool continues_stored(const struct applying *x)
@@ -366,6 +443,8 @@ static int upsert(struct applying *x, bool stores, struct err *e)
     if (rc == 0 && c->n_gaps > 0)
         rc = write_columns(x, &row, e);
     row.unknown = list_gaps(x);
+    if (stores)
+        displace(x, &row);
     if (rc == 0 && stores)
         rc = write_row(x, &row, e);
     return rc == 0 && x->n_gaps > 0 ? fail_for_gap(x, row.origin.n > 0, e) : rc;
@@ -378,6 +457,8 @@ static int remove_row(struct applying *x, struct err *e)
 
     if (!x->has_stored)
         return 0;
+    if (c->op == DEBEZIUM_DELETE && (rc = remove_one_of_two(x, e)) != 0)
+        return rc < 0 ? rc : 0;
     if (c->op == DEBEZIUM_DELETE && c->changes_key) {
         struct bytes entry = moved_entry(&c->position, x->arena), first = BYTES_NULL;
 
@@ -418,6 +499,9 @@ static int is_superseded(const struct applying *x, struct err *e)
     const struct debezium_position *at = &x->change->position;
     struct bytes all;
 
+    if (x->has_stored && (x->stored.flags & ROW_SURVIVED) && x->change->op == DEBEZIUM_DELETE &&
+        is_at(x, x->stored.other))
+        return 1;
     if (x->has_stored)
         return debezium_is_redelivered(at, &x->stored.position) &&
                !fail_switch("debezium_apply_redelivered");

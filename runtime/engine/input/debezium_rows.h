@@ -23,6 +23,16 @@
 // An update of the primary key is a delete and a create with the same position. The delete keeps
 // the row under that position, where the create finds it. If the create is in another partition
 // and comes first, it fails with LEAT_EMISSING and is retried.
+//
+// With a deferrable primary key, two rows can have one key until their transaction ends, as in
+// "set id = id + 1". Such a table has REPLICA IDENTITY FULL, so `before` tells the rows apart.
+// These rules apply if one of the two rows changes its key:
+//
+//   change   stored row of its key              result
+//   create   any other                          that row is displaced, and kept in the same entry
+//   delete   has displaced the row in `before`  ignored, with its tombstone
+//   delete   is `before`, and has displaced one the displaced row is restored and emitted
+//   delete   has survived this delete           redelivered: ignored
 #ifndef LEAT_ENGINE_INPUT_DEBEZIUM_ROWS_H
 #define LEAT_ENGINE_INPUT_DEBEZIUM_ROWS_H
 

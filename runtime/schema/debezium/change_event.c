@@ -261,17 +261,23 @@ static int check_untyped(struct reading *x, struct bytes name, const struct valu
                    other);
 }
 
-static int convert_column(struct reading *x, const struct connect_type *t, struct bytes name,
-                          struct value *v, struct err *e)
+// Returns `t`, or for a value without a type the one that its shape tells, if any.
+static const struct connect_type *evident_type(const struct connect_type *t, const struct value *v,
+                                               struct arena *a)
 {
     static const struct connect_type variable = {.kind = CONNECT_VARIABLE_DECIMAL};
     struct value converted = *v;
 
-    if (t == NULL && connect_is_variable_decimal(v, x->arena) &&
-        connect_convert(&variable, &converted, x->arena)) {
-        *v = converted;
-        return 0;
-    }
+    if (t == NULL && connect_is_variable_decimal(v, a) && connect_convert(&variable, &converted, a))
+        return &variable;
+    return t;
+}
+
+static int convert_column(struct reading *x, const struct connect_type *t, struct bytes name,
+                          struct value *v, struct err *e)
+{
+    struct value converted = *v;
+
     if (t == NULL)
         return check_untyped(x, name, v, e);
     if (connect_convert(t, &converted, x->arena)) {
@@ -285,6 +291,24 @@ static int convert_column(struct reading *x, const struct connect_type *t, struc
                        BYTES_FMT(name), BYTES_FMT(t->name), BYTES_FMT(name));
     return err_set(e, LEAT_ESCHEMA, "%.*s is %s, which is not a valid %.*s", BYTES_FMT(name),
                    shown(v, x->arena), BYTES_FMT(t->name));
+}
+
+// Refuses a string that the job would compare as one, although it stands for a number or a time.
+static int check_compared(struct reading *x, const struct connect_type *t, struct bytes name,
+                          const struct value *v)
+{
+    enum connect_kind kind = t != NULL ? t->kind : CONNECT_PLAIN;
+    bool is_decimal = kind == CONNECT_DECIMAL || kind == CONNECT_VARIABLE_DECIMAL;
+    bool is_time = kind == CONNECT_ZONED_TIMESTAMP || kind == CONNECT_INSTANT;
+
+    if ((!is_decimal && !is_time) || v->type != VALUE_TEXT ||
+        !schema_names_have(x->reader->options->compared, name))
+        return 0;
+    return err_set(x->err, LEAT_ESCHEMA,
+                   "%.*s is a %s, but the job compares or aggregates it as the string %s: write "
+                   "%s(%.*s) there, or declare the column in the source's `schema`",
+                   BYTES_FMT(name), is_decimal ? "decimal" : "timestamp", shown(v, x->arena),
+                   is_decimal ? "dec" : "time", BYTES_FMT(name));
 }
 
 static void note_binary(struct reading *x, const struct connect_type *t, struct bytes name)
@@ -340,8 +364,11 @@ static int read_row(struct reading *x, const struct datum *row)
 
         bool is_unchanged =
             !c->position.is_snapshot && connect_is_placeholder(o->placeholder, t, v, x->arena);
-        if (!is_unchanged && (rc = convert_column(x, t, name, v, failed ? NULL : x->err)) == 0)
+        t = evident_type(t, v, x->arena);
+        if (!is_unchanged && (rc = convert_column(x, t, name, v, failed ? NULL : x->err)) == 0) {
+            failed = failed != 0 ? failed : check_compared(x, t, name, v);
             continue;
+        }
         c->gaps[c->n_gaps++] = (struct debezium_gap){
             arena_copy(x->arena, name), is_unchanged ? DEBEZIUM_UNCHANGED : DEBEZIUM_INVALID};
         *v = VALUE_OF_NULL;
@@ -352,6 +379,17 @@ static int read_row(struct reading *x, const struct datum *row)
         write_json(x, &(struct value){.type = VALUE_OBJECT, .object = &columns}, &c->row, x->err);
     c->op = rc == 0 ? DEBEZIUM_UPSERT : DEBEZIUM_UNREADABLE;
     return rc != 0 ? rc : failed;
+}
+
+// Converts the `before` of a delete. A delete does not need it, so its errors are ignored.
+static void read_before(struct reading *x, const struct datum *before)
+{
+    struct debezium_change scratch = {0};
+    struct reading y = {.reader = x->reader, .change = &scratch, .arena = x->arena};
+
+    if (value_is_object(&before->value) && read_row(&y, before) == 0)
+        x->change->before = scratch.row;
+    buf_deinit(&y.binary);
 }
 
 // --- keys ---
@@ -383,7 +421,8 @@ static int convert_key(struct reading *x, const struct datum *key, struct err *e
                            "REPLICA IDENTITY to FULL",
                            BYTES_FMT(parts.names[i]));
         note_binary(x, t, parts.n > 1 ? parts.names[i] : no_name);
-        rc = convert_column(x, t, parts.names[i], &parts.values[i], e);
+        rc = convert_column(x, evident_type(t, &parts.values[i], x->arena), parts.names[i],
+                            &parts.values[i], e);
     }
     if (rc != 0 || parts.n == 0 || (parts.n == 1 && value_is_nil(&parts.values[0])))
         return rc;
@@ -411,6 +450,11 @@ static int read_key(struct reading *x, struct bytes raw, struct bytes header)
     if (rc != 0)
         return err_wrap(x->err, rc, "key");
     x->change->binary_key_fields = binary_list(x);
+    if (bytes_is_null(x->change->key) && value_is_object(&key.value))
+        return err_set(x->err, LEAT_ESCHEMA,
+                       "the change event's key is null, so it names no row: the connector's "
+                       "message.key.columns must name columns that are never null, and in "
+                       "PostgreSQL the table's REPLICA IDENTITY must include them");
     if (bytes_is_null(x->change->key))
         return err_set(x->err, LEAT_ESCHEMA,
                        "the change event has no key, so it names no row: give the table a primary "
@@ -440,7 +484,7 @@ static int refuse_foreign(const struct value_object *o, struct err *e)
     return err_set(e, LEAT_ESCHEMA, "the record %s", what);
 }
 
-// Sets the change's operation and position, and gives the row of an upsert.
+// Sets the change's operation and position, and gives the row of an upsert or a delete.
 static int read_envelope(struct reading *x, const struct datum *envelope, struct datum *row)
 {
     struct debezium_change *c = x->change;
@@ -471,7 +515,11 @@ static int read_envelope(struct reading *x, const struct datum *envelope, struct
         x->omits_unchanged && c->position.log == DEBEZIUM_LOG_POSTGRES &&
         (c->changes_key || (op.p[0] == 'u' && value_is_nil(json_object_find(&o, "before"))));
     c->op = op.p[0] == 't' ? DEBEZIUM_TRUNCATE : op.p[0] == 'd' ? DEBEZIUM_DELETE : DEBEZIUM_UPSERT;
+    c->is_create = op.p[0] == 'c';
     *row = (struct datum){*after, connect_field(envelope->type, BYTES_LIT("after"), 1)};
+    if (c->op == DEBEZIUM_DELETE)
+        *row = (struct datum){*json_object_find(&o, "before"),
+                              connect_field(envelope->type, BYTES_LIT("before"), 0)};
     if (c->op != DEBEZIUM_UPSERT || value_is_object(&row->value))
         return 0;
     c->op = DEBEZIUM_UNREADABLE;
@@ -542,6 +590,8 @@ static int read_record(struct reading *x, struct bytes key, struct bytes value, 
     if (rc != 0 || key_rc != 0 || c->is_completed)
         return rc != 0 ? rc : key_rc;
     rc = c->op == DEBEZIUM_UPSERT ? read_row(x, &row) : 0;
+    if (c->op == DEBEZIUM_DELETE)
+        read_before(x, &row);
     c->binary_fields = binary_list(x);
     return rc;
 }

@@ -28,6 +28,9 @@ struct debezium_options {
     // The fields that the job uses as times, as decimals and as bytes. A value without a type is
     // refused there if its unit, scale or encoding would have to be guessed.
     struct schema_names times, decimals, blobs;
+    // The columns that the job compares or sums as they are. Decimals and zoned timestamps are
+    // refused there, because they are strings that do not sort by value.
+    struct schema_names compared;
     bool refuses_truncates; // a changelog in another format parks Debezium's truncate events
 };
 
@@ -87,6 +90,8 @@ struct debezium_change {
     enum debezium_op op;
     struct bytes key; // as from.table writes it; BYTES_NULL for a truncate
     struct bytes row; // a JSON object for an upsert; otherwise BYTES_NULL
+    // For a delete, `before` in the same form, or BYTES_NULL. It may have only the key's values.
+    struct bytes before;
     // The fields of the key, and of key and row, that are base64 (binary_fields.h), or BYTES_NULL.
     struct bytes binary_key_fields, binary_fields;
     struct debezium_gap *gaps;
@@ -94,6 +99,7 @@ struct debezium_change {
     // The columns that are DEBEZIUM_NULL_OR_UNCHANGED if their previous value was large.
     struct bytes *doubtful;
     size_t n_doubtful;
+    bool is_create;
     bool changes_key;  // the event is the delete or the create of an update of the primary key
     bool is_completed; // the record was made by debezium_completed_row
     struct debezium_position position;

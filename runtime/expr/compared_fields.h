@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Finds the fields whose type decides the result of a comparison in an expression.
+#ifndef LEAT_EXPR_COMPARED_FIELDS_H
+#define LEAT_EXPR_COMPARED_FIELDS_H
+
+#include "runtime/expr/expr.h"
+
+// Calls `each` with the top-level fields of unknown type that the expression orders, or tests for
+// equality with a number. A comparison with a string constant does not count. With `is_ordered`,
+// the caller orders the expression's result too.
+void expr_compared_fields(const struct expr *x, bool is_ordered,
+                          void (*each)(void *arg, struct bytes field), void *arg);
+
+#endif
