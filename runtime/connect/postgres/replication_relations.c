@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "runtime/connect/postgres/column_set.h"
 #include "runtime/connect/postgres/type_conversion.h"
 
 static int by_oid(const void *a, const void *b)
@@ -65,6 +66,28 @@ static void pick_cells(struct pg_relation *r, const struct pg_table *t,
     r->n_columns = n;
 }
 
+// Leaves out the generated columns, which PostgreSQL 18 sends with publish_generated_columns. A
+// snapshot does not have them.
+static int skip_generated(struct pg_relation *r, const struct pg_table *t,
+                          const struct pgoutput_relation *sent, struct err *e)
+{
+    const char *generated;
+    const char *sql = arena_printf(&r->arena,
+                                   "select " COLUMN_SET_SQL " from pg_attribute"
+                                   " where attrelid = %u and attgenerated <> ''",
+                                   t->oid);
+    int rc = pg_conn_row(t->conn, sql, &r->arena, &generated, 1, e);
+
+    if (rc < 0 || *generated == 0)
+        return rc < 0 ? rc : 0;
+    r->cells = arena_alloc(&r->arena, ((size_t)r->n_sent + 1) * sizeof *r->cells);
+    r->n_columns = 0;
+    for (int k = 0; k < r->n_sent; k++)
+        if (!column_set_has(generated, bytes_str(sent->columns[k].name)))
+            r->cells[r->n_columns++] = k;
+    return 0;
+}
+
 static int resolve_type(const struct pg_table *t, uint32_t *type, struct arena *a, struct err *e)
 {
     const char *base;
@@ -86,6 +109,8 @@ int relation_describe(struct pg_relation *r, const struct pg_table *t,
     r->cells = NULL;
     if (r->oid != t->oid || t->kind->keyed)
         pick_cells(r, t, sent);
+    if (r->cells == NULL && !t->kind->keyed && pg_conn_version(t->conn) >= 180000)
+        rc = skip_generated(r, t, sent, e);
     r->columns = arena_zalloc(&r->arena, ((size_t)r->n_columns + 1) * sizeof *r->columns);
     for (int k = 0; k < r->n_columns && rc == 0; k++) {
         const struct pgoutput_column *from = &sent->columns[r->cells != NULL ? r->cells[k] : k];

@@ -355,6 +355,21 @@ class Options(CaptureCase):
     def expect_events(self, *ids: int) -> None:
         self.expect_records(*(("k", {"id": i}) for i in ids))
 
+    def test_an_outbox_omits_generated_columns_that_are_published(self) -> None:
+        if int(self.app.one("show server_version_num")) < 180000:
+            self.skipTest("needs PostgreSQL 18")
+        self.app.sql(f"""{OUTBOX}; insert into outbox (id) values (1);
+            alter table outbox add twice int generated always as (2 * id) stored, add note text;
+            create publication {self.slot} for table outbox with (publish = 'insert',
+                publish_via_partition_root, publish_generated_columns = stored)""")
+        self.start(f"""from.outbox {{ name = "shop", postgres = "env:APP", table = "outbox",
+                       slot = "{self.slot}" }} :to "out" """)
+        until(self.server.trace, lambda: self.server.consume("out"))
+        self.app.sql("insert into outbox (id, note) values (2, 'b')")
+        until(self.server.trace, lambda: len(self.server.consume("out")) == 2)
+        first, second = self.server.consume("out")
+        self.assertEqual((list(second), second["note"]), (list(first), "b"))
+
     def test_an_outbox_includes_its_children(self) -> None:
         self.app.sql(f"""{OUTBOX}; create table a (more int) inherits (outbox);
                          insert into a (id) values (1)""")
