@@ -71,7 +71,7 @@ static bool may_defer(const struct job *j)
 static bool wants_seal(const struct job *j)
 {
     return may_defer(j) && !j->run.careful && !j->stop_after && inputs_can_seal(&j->in) &&
-           !j->whole.spills && !j->whole.has_spilled &&
+           !j->whole.spills && j->whole.n_spills == 0 &&
            job_deadlines_rounds(j, &(const struct deadline_round *){NULL}) == 0 &&
            j->run.out.n == 0 && relay_is_idle(&j->relay);
 }

@@ -326,7 +326,7 @@ static int add_owed(void *arg, const struct outbox_row *r)
 static int work(struct job *j, struct err *e)
 {
     struct parking_again again = {.rerun = job_retry, .arg = j, .now = j->parking.now};
-    bool first = !j->whole.has_spilled;
+    bool first = j->whole.n_spills == 0;
     int rc;
 
     if (first)
@@ -351,11 +351,22 @@ static int work(struct job *j, struct err *e)
     return rc == 0 && j->mode.after_records != NULL ? j->mode.after_records(j, e) : rc;
 }
 
+// Emits the net changes at the end of a part. All parts of a transaction have the same time, and a
+// row can get the same value in several, so the ids of their deliveries need the part's number.
+static int emit_net_changes(struct job *j, int (*emit)(struct run *r, struct err *e), struct err *e)
+{
+    uint64_t outer = run_set_occurrence(&j->run, j->whole.n_spills);
+    int rc = emit(&j->run, e);
+
+    (void)run_set_occurrence(&j->run, outer);
+    return rc;
+}
+
 static int settle(struct job *j, struct err *e)
 {
     arena_reset(&j->arena);
     j->run.arena = &j->arena;
-    return run_settle(&j->run, e);
+    return emit_net_changes(j, run_settle, e);
 }
 
 // Lets the tables buffer the step's writes, unless records are likely to be rolled back.
@@ -401,7 +412,7 @@ int job_maintain_views(struct job *j, enum step_phase *phase, struct err *e)
             return rc;
         *phase = STEP_RECORDS;
         j->run.arena = &j->arena;
-        rc = run_view_changes(&j->run, e);
+        rc = emit_net_changes(j, run_view_changes, e);
         if (rc != 1)
             return rc;
         if (round == ROUNDS_MAX + j->plan->n_tables) // each view takes a round of its own
@@ -421,7 +432,7 @@ static int write_all(struct job *j, struct err *e)
 {
     int rc = run_time_save(j->time, e);
 
-    if (rc == 0 && !j->whole.has_spilled)
+    if (rc == 0 && j->whole.n_spills == 0)
         rc = relay_mark(&j->relay, e);
     if (rc == 0 && j->entities != NULL)
         rc = job_entities_write(j, e);
@@ -474,7 +485,7 @@ static int run_part(struct job *j, enum step_phase *phase, struct err *e)
     if (rc != 0 || j->store->views == NULL)
         return rc;
     rc = job_maintain_views(j, phase, e);
-    if (rc == 0 && !j->mode.dictates_steps && j->step_records > 0 && !j->whole.has_spilled)
+    if (rc == 0 && !j->mode.dictates_steps && j->step_records > 0 && j->whole.n_spills == 0)
         j->timing.refresh_cap =
             step_refresh_cap(j->timing.refresh_cap, j->step_records, j->timing.refresh_ms,
                              step_collect_ms(j->plan->commit.every_ms, j->timing.write_ms));
@@ -492,7 +503,7 @@ static int spill(struct job *j, struct err *e)
     run_time_committed(j->time);
     if (j->store->views != NULL)
         j->store->views->spilled(j->store);
-    j->whole.has_spilled = true;
+    j->whole.n_spills++;
     rc = failpoint("after_spill");
     return rc != 0 ? err_set(e, rc, "failpoint after_spill") : 0;
 }

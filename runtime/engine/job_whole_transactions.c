@@ -71,7 +71,8 @@ void whole_begin_step(struct job *j)
 {
     struct whole_transactions *w = &j->whole;
 
-    w->enabled = w->wants_end = w->spills = w->has_spilled = w->canceled = false;
+    w->enabled = w->wants_end = w->spills = w->canceled = false;
+    w->n_spills = 0;
     w->newest = INT64_MIN;
     w->boundary = w->part_start = 0;
     for (int i = 0; i < j->in.n_parts && !j->mode.muted && !j->mode.dictates_steps; i++)

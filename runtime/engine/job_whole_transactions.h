@@ -42,8 +42,8 @@ struct whole_transactions {
     bool enabled;
     bool wants_end;     // a cap has been reached
     bool spills;        // the present part is not the last
-    bool has_spilled;   // the present part is not the first
     bool canceled;      // it is interrupted, or is to be repeated at once
+    uint64_t n_spills;  // the number of parts before the present one
     int64_t newest;     // the latest timestamp that it has read; INT64_MIN: none
     int64_t boundary;   // its number of records at the last boundary
     int64_t part_start; // its number of records when the present part began

@@ -217,6 +217,45 @@ class Takeovers(ClusterJobCase):
         self.assertEqual([r["n"] for r in leader.consume("out")], list(range(300)))
         self.until("the outbox is empty", lambda: app.one("select count(*) from outbox") == "0")
 
+    def test_a_captured_transaction_that_spills_is_published_once(self):
+        app = self.enterContext(Postgres()).database()
+        app.sql("create table t (id int primary key)")
+        self.create(env={"SHOP": app.url})
+        for node in self.cluster.nodes:
+            node.file("sums.lua", """job "sums" { version = 1, commit = { bytes = 200 } }
+                local t = from.table { postgres = "env:SHOP", table = "t" }
+                t:into(table "t" "id integer primary key") t:to "out"
+                view "size" "select count(*) as n from t" { materialized = true }
+                query "total" { sql = "select n from size" }""")
+            node.env["LEAT_FAIL"] = "after_spill=kill@30"  # in a node's second transaction
+        self.cluster.start()
+        self.until("the table is read", lambda: self.query(self.cluster.leader()) == [{"n": 0}])
+        deaths = 0
+        for end in (400, 800, 1200):
+            self.cluster.in_sync()
+            app.sql(f"insert into t select generate_series({end - 400}, {end - 1})")
+
+            def is_applied(end=end):
+                nonlocal deaths
+                for node in self.cluster.nodes:
+                    if not node.is_running():
+                        deaths += 1
+                        node.env["LEAT_FAIL"] = ""
+                        node.start()
+                try:
+                    answer = self.cluster.nodes[0].request("GET", "/q/sums/total")
+                except OSError:
+                    return False
+                if answer.status == 200:
+                    self.assertIn(answer.json, ([{"n": end - 400}], [{"n": end}]))
+                return answer.status == 200 and answer.json == [{"n": end}]
+
+            self.until("the transaction is applied", is_applied)
+        leader = self.cluster.in_sync()
+        self.until("all is published", lambda: len(leader.consume("out")) >= 1200)
+        self.assertEqual([r["id"] for r in leader.consume("out")], list(range(1200)))
+        self.assertGreater(deaths, 0)
+
     def test_the_state_log_is_truncated_on_all_nodes(self):
         self.create()
         for node in self.cluster.nodes:

@@ -188,6 +188,41 @@ class Books(unittest.TestCase):
         self.assertEqual(self.read("select count(*) from _leat_commits where records > 0"), (2,))
 
     @unittest.skipUnless(LONG, "LEAT_LONG=1")
+    def test_view_changes_of_a_killed_transaction_are_published_once(self) -> None:
+        job = """view "pairs" [[ select d.id, d.n + c.n as n from debits d
+                   join credits c on c.id = d.id ]] { materialized = true, key = "id" }
+                   :changes():to "out" debits:to "copies" """
+        self.book(1, 60)
+        self.start(job, "commit = { bytes = 100 }")
+        self.await_sums(60)
+        self.server.settled("books")
+        self.server.terminate()
+        self.app.sql("update credits set n = 2; update debits set n = 2")
+        self.start(job, "commit = { bytes = 100 }", fail="after_spill=kill@8")
+        until(self.server.trace, lambda: not self.server.is_running())
+        self.assertEqual(self.read(SUMS), (60, 60))
+        self.start(job, "commit = { bytes = 100 }", fail="after_spill=enospc@5")
+        self.await_sums(120)
+        self.server.settled("books")
+        changes = [(row["id"], row["n"]) for row in self.server.consume("out")]
+        self.assertEqual(dict(changes), dict.fromkeys(range(1, 61), 4))
+        self.assertEqual(len(changes), len(set(changes)))
+
+    def test_a_value_that_recurs_in_a_transaction_gets_a_new_delivery_id(self) -> None:
+        """The sink's database does not exist, so the deliveries stay queued."""
+        self.book(1, 40)
+        self.server.args.insert(0, self.server.file(
+            "leat.lua", 'return { sinks = { bi = { postgres = "env:ABSENT" } } }'))
+        self.server.env["ABSENT"] = self.app.url + "_absent"
+        self.start("""view "odd" "select count(*) % 2 as n from debits" { materialized = true }
+                        :changes() :postgres("bi", { table = "log", columns = "n integer" })
+                      debits:to "out" """, "commit = { bytes = 1 }")
+        self.await_sums(40)
+        deliveries, ids = self.read("select count(*), count(distinct id) from _leat_deliveries")
+        self.assertGreater(deliveries, 4)
+        self.assertEqual(ids, deliveries)
+
+    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_deliveries_are_spilled_and_sent_once(self) -> None:
         self.book(1, 120, pad=100_000)
         self.server.args.insert(0, self.server.file(
