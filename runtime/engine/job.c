@@ -530,16 +530,7 @@ static void publish_status(struct job *j)
                                    sizeof s.compacted_why))
             break;
     snprintf(s.schema_why, sizeof s.schema_why, "%s", schemas_warning(j->run.schemas));
-    for (int i = 0; i < j->in.n_parts; i++) {
-        struct source_partition *log = j->in.parts[i].log;
-        size_t n = strlen(s.schema_why);
-        char warning[ERR_TEXT_MAX] = "";
-
-        if (log != NULL && log->ops->warning != NULL)
-            log->ops->warning(log, warning, sizeof warning);
-        if (warning[0] != 0)
-            snprintf(s.schema_why + n, sizeof s.schema_why - n, "%s%s", n > 0 ? "; " : "", warning);
-    }
+    inputs_tell_missing_columns(&j->in, s.schema_why, s.lost_columns);
     tell_hold(&j->in, &s.hold);
     s.looked = !j->uninformed || s.lag > 0;
     s.done = j->nothing_left && s.lag == 0 && s.hold.offsets == 0 && s.outbox_waiting == 0;

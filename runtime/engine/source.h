@@ -116,6 +116,8 @@ struct source_partition_ops {
     int (*resume)(struct source_partition *p, struct source_mark m, struct err *e);
     // Writes a warning for the status of a running job, or leaves `out` unchanged. May be NULL.
     void (*warning)(struct source_partition *p, char *out, size_t size);
+    // Likewise lists the columns that the job uses, and that the input has had and has no longer.
+    void (*lost_columns)(struct source_partition *p, char *out, size_t size);
     void (*close)(struct source_partition *p);
     // Whoever reads the job's status can see the stable end too (job_status.stable_ends).
     bool in_process;

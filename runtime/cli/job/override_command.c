@@ -12,6 +12,7 @@
 #include "runtime/cli/job/dlq.h"
 #include "runtime/cli/job/outbox_sinks.h"
 #include "runtime/cli/output.h"
+#include "runtime/engine/job_stall_reason.h"
 #include "runtime/record/json_put.h"
 
 struct override_command {
@@ -237,6 +238,44 @@ static int run_at_owner(struct override_command *c, struct override_result *resu
     return rc;
 }
 
+// --- a job that is changing its version ---
+
+// Fails if the job only serves queries while another version is built. `leat inputs resume` would
+// not reach that version, and would act on the paused one whenever it runs again.
+static int check_reads(const struct override_request *r, struct err *e)
+{
+    struct api_client q;
+    int rc = 0;
+
+    if (api_client_open_data(&q, r->data_dir, e) != 0 ||
+        api_client_request(&q, "/status", BYTES_NULL, e) != 0) {
+        api_client_close(&q);
+        return 0; // without a server, the action is stored in the job database
+    }
+    struct value_array jobs = api_client_array(&q, &q.root, "jobs");
+    for (size_t i = 0; i < jobs.n && rc == 0; i++) {
+        const struct value *job = &jobs.items[i];
+        struct value rebuild;
+
+        if (strcmp(api_client_text(&q, job, "job"), r->job) != 0 ||
+            strcmp(api_client_text(&q, job, "reason"), job_reason_name(JOB_REASON_QUERIES_ONLY)) !=
+                0 ||
+            value_member(job, BYTES_LIT("rebuild"), &q.arena, &rebuild, NULL) != 0 ||
+            rebuild.type == VALUE_MISSING)
+            continue;
+        bool back = strcmp(api_client_text(&q, &rebuild, "order"), "rollback") == 0;
+        const char *from = api_client_text(&q, &rebuild, "from");
+        rc = err_set(e, LEAT_EBUSY,
+                     "nothing was changed: version %s of job %s is being built, and its inputs "
+                     "cannot be resumed until it has taken over. Run `leat %s %s`, which resumes "
+                     "version %s, then this command again, then `leat %s %s`",
+                     api_client_text(&q, &rebuild, "to"), r->job, back ? "switch" : "rollback",
+                     r->job, from, back ? "rollback" : "switch", r->job);
+    }
+    api_client_close(&q);
+    return rc;
+}
+
 // --- all shards ---
 
 // Runs the action in each selected shard. It is no error if only some have blocked records.
@@ -333,6 +372,8 @@ int override_command_run(struct args *a, enum ruling_kind kind, int64_t from, st
 
     if (rc == 0)
         rc = choose_sinks(&c, e);
+    if (rc == 0 && kind == RULING_RESUME)
+        rc = check_reads(&c.request, e);
     if (rc == 0)
         rc = run_in_shards(&c, e);
     arena_deinit(arena);

@@ -32,6 +32,7 @@ struct pg_receiver_source {
     int64_t committed;                 // the job's committed offset; 0: not reported yet
     int64_t confirmed;                 // the part of `committed` that no takeover can discard
     char warning[ERR_TEXT_MAX];        // the columns that the job uses and does not get, or ""
+    char lost_columns[ERR_TEXT_MAX];   // the used columns that the table has had, and has no longer
     char base64_warning[ERR_TEXT_MAX]; // set if bytea columns reach blob columns as base64
 };
 

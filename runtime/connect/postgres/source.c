@@ -96,6 +96,15 @@ static void stream_warning(struct source_partition *p, char *out, size_t size)
     pthread_mutex_unlock(&f->lock);
 }
 
+static void stream_lost_columns(struct source_partition *p, char *out, size_t size)
+{
+    struct pg_receiver *f = &stream_of(p)->source->receiver;
+
+    pthread_mutex_lock(&f->lock);
+    snprintf(out, size, "%s", f->sources[stream_of(p)->i].lost_columns);
+    pthread_mutex_unlock(&f->lock);
+}
+
 static void stream_close(struct source_partition *p)
 {
     heap_free(stream_of(p));
@@ -108,6 +117,7 @@ static const struct source_partition_ops stream_ops = {
     .committed = stream_committed,
     .confirmed = stream_confirmed,
     .warning = stream_warning,
+    .lost_columns = stream_lost_columns,
     .close = stream_close,
 };
 
@@ -119,6 +129,7 @@ static const struct source_partition_ops whole_stream_ops = {
     .committed = stream_committed,
     .confirmed = stream_confirmed,
     .warning = stream_warning,
+    .lost_columns = stream_lost_columns,
     .close = stream_close,
 };
 

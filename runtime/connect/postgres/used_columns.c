@@ -8,6 +8,9 @@
 //   table no longer delivers            as they were; `leat inputs resume` continues with nil
 //   neither has                         the job runs, with a warning in the log and in its status
 //
+// The spool also remembers every column that the table has delivered. A version that uses one that
+// is gone reports it, and a rollback to that version waits for `--accept` (jobs/rebuild/rebuild.c).
+//
 // A job that also uses the new name of a renamed column is prepared for it, and does not wait.
 // A job also waits if the table's key changes to other columns than the primary key of its copy.
 //
@@ -21,6 +24,7 @@
 #include "runtime/base/plural.h"
 #include "runtime/base/suggest.h"
 #include "runtime/base/trace.h"
+#include "runtime/connect/postgres/column_set.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/plan_columns.h"
 #include "runtime/plan/plan_lookup_joins.h"
@@ -308,6 +312,37 @@ static int check_lost(struct pg_session *v, struct pg_table *t, struct err *e)
                    t->name, plural(n), names, s.plan->job, t->plan->topic);
 }
 
+// Adds the table's columns to those that it has ever delivered, and reports those that are gone and
+// that the job uses. The stored rows no longer show them once another version has continued.
+static int report_former(struct pg_session *v, const struct pg_session_table *t, struct err *e)
+{
+    struct arena *a = &v->scratch;
+    struct pg_receiver *f = v->receiver;
+    const char *note = arena_printf(a, "%s: delivered", t->stream_name);
+    const char *ever, *now = "", *lost = "";
+    struct bytes name;
+    int rc = spool_note(v->spool, note, a, &ever, e);
+
+    if (rc != 0)
+        return rc;
+    for (int i = 0; i < t->table.n_columns; i++)
+        now = arena_printf(a, "%s%s" COLUMN_SET_END, now, t->table.columns[i].name);
+    const char *all = now;
+    while (column_set_next(&ever, &name)) {
+        if (column_set_has(now, name))
+            continue;
+        const char *column = arena_printf(a, "%.*s", BYTES_FMT(name));
+        all = arena_printf(a, "%s%s" COLUMN_SET_END, all, column);
+        if (uses(v, &t->table, column))
+            lost =
+                arena_printf(a, "%s%s%s.%s", lost, *lost != 0 ? ", " : "", t->table.name, column);
+    }
+    pthread_mutex_lock(&f->lock);
+    snprintf(f->sources[t - v->tables].lost_columns, ERR_TEXT_MAX, "%s", lost);
+    pthread_mutex_unlock(&f->lock);
+    return spool_put_note(v->spool, note, all, e);
+}
+
 // Returns whether the copy's primary key consists of other columns of the table than its key.
 static bool has_other_key(const struct search *s, const struct plan_table *copy)
 {
@@ -363,5 +398,7 @@ int used_columns_check(struct pg_session *v, struct pg_session_table *t, struct 
     int rc = v->resumed ? 0 : check_lost(v, &t->table, e);
     if (rc == 0 && !v->resumed)
         rc = check_key(v, t, e);
+    if (rc == 0)
+        rc = report_former(v, t, e);
     return rc == 0 ? warn(v, t, e) : rc;
 }

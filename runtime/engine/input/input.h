@@ -210,6 +210,8 @@ void inputs_tell_slowest(const struct inputs *in, char *out, size_t n);
 // Writes a warning if a source takes its event time from timestamps that seem to be in seconds, and
 // "" otherwise.
 void inputs_tell_seconds(const struct inputs *in, int64_t now, char *out, size_t n);
+// Appends the partitions' `warning` and `lost_columns` (source.h) to texts of ERR_TEXT_MAX bytes.
+void inputs_tell_missing_columns(const struct inputs *in, char *warning, char *lost);
 // Whether a topic can be the one that had the id `known`.
 bool input_is_same_topic(struct uuid known, const struct source_topic *is);
 // Tells the partitions from n_begun on where the job begins.

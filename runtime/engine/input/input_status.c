@@ -93,3 +93,29 @@ int64_t inputs_held(const struct inputs *in)
         held += in->parts[i].hold.offsets;
     return held;
 }
+
+static void append_report(struct source_partition *log,
+                          void (*report)(struct source_partition *p, char *out, size_t size),
+                          char *out)
+{
+    if (report == NULL)
+        return;
+
+    char text[ERR_TEXT_MAX] = "";
+    size_t n = strlen(out);
+    report(log, text, sizeof text);
+    if (text[0] != 0)
+        snprintf(out + n, ERR_TEXT_MAX - n, "%s%s", n > 0 ? "; " : "", text);
+}
+
+void inputs_tell_missing_columns(const struct inputs *in, char *warning, char *lost)
+{
+    for (int i = 0; i < in->n_parts; i++) {
+        struct source_partition *log = in->parts[i].log;
+
+        if (log == NULL)
+            continue;
+        append_report(log, log->ops->warning, warning);
+        append_report(log, log->ops->lost_columns, lost);
+    }
+}

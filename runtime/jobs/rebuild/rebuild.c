@@ -254,6 +254,9 @@ static void find_objections(struct rebuild *r)
                    parked, parked == 1 ? "" : "s", r->from, r->report.first_parked);
     if (r->status.compacted_why[0] != 0)
         buf_append_str(add_objection(r), r->status.compacted_why);
+    if (r->back && r->status.lost_columns[0] != 0)
+        buf_printf(add_objection(r), "it gets nil for columns that are no longer delivered (%s)",
+                   r->status.lost_columns);
 }
 
 // Fails if the old version's database disagrees with its output topics, e.g. after a restore.

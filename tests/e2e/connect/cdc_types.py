@@ -146,6 +146,35 @@ class Types(unittest.TestCase):
         self.expect("select spent from totals", (None,))
         self.server.wait_job("j", lambda job: "reads 'total'" in job["schema_why"])
 
+    def test_a_version_that_uses_a_lost_column_does_not_take_over_unnoticed(self) -> None:
+        def command(*args: str, code: int = 0) -> str:
+            done = leat(*args, "--data", self.server.data, code=code)
+            return " ".join((done.out + done.err).split())
+
+        def write(version: int, column: str) -> None:
+            head = HEAD.replace("version = 1", f"version = {version}")
+            self.server.file("j.lua", head % self.app.one("select current_database()")
+                             + body % column)
+
+        body = """rows "t" :map(function(r) return r and { n = r.%s } end)
+                           :into(table "t" "id integer primary key, n integer")"""
+        self.app.sql("""create table t (id int primary key, price int, cost int);
+                        insert into t values (1, 5, 7)""")
+        self.start(body % "price")
+        self.expect("select n from t", (5,))
+        self.app.sql("alter table t drop price")
+        write(2, "price")
+        self.server.wait_job("j", lambda job: job["reason"] == "queries-only")
+        self.assertIn("Run `leat rollback j`",
+                      command("inputs", "resume", "j", "t", "--reason", "test", code=1))
+        write(2, "cost")
+        command("switch", "j", "--accept")
+        self.expect("select n from t", (7,))
+        self.assertIn("no longer delivered (public.t.price)", command("rollback", "j", code=4))
+        self.assertEqual(self.rows("select n from t"), [(7,)])
+        command("rollback", "j", "--accept")
+        self.expect("select n from t", (None,))
+
     def test_a_protobuf_output_gets_intervals_and_no_default_for_a_lost_column(self) -> None:
         self.app.sql("""create table t (id int primary key, price int, took interval);
             insert into t values (1, 5, '1 month'), (2, 5, '1 day -2 hours -0.000001 seconds'),
