@@ -8,8 +8,10 @@ enum { CUT_ALONE_MAX = 3, TEXT_PER_CUT = 2 };
 
 bool binary_needed(struct bytes source)
 {
-    static const char *const words[] = {"msgpack", "bytes",   "blob", "BLOB",
-                                        "pack",    "require", "avro", "schema"};
+    // A .proto file is recognized by the end of its name: "proto" alone is common in other jobs.
+    static const char *const words[] = {"msgpack",  "bytes",    "blob",    "BLOB",
+                                        "pack",     "require",  "avro",    "schema",
+                                        "protobuf", ".proto\"", ".proto'", ".proto]"};
 
     for (size_t i = 0; i < ARRAY_LEN(words); i++)
         if (memmem(source.p, source.n, words[i], strlen(words[i])) != NULL)
