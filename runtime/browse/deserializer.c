@@ -265,11 +265,15 @@ static int find(struct deserializer *l, struct deserializer_part part, struct fr
 // --- records ---
 
 // Returns the decoding error `why`, and reports the first such error through hooks->warn. A key is
-// reported only for LEAT_ECONNECT, since plain keys often look as if they had a schema id.
+// reported only for LEAT_ECONNECT, since plain keys often look as if they had a schema id. A
+// job's undecodable records are not reported: each is parked with its own error.
 static int failed(struct deserializer *l, struct deserializer_part part, const struct err *why,
                   struct err *e)
 {
-    if (l->hooks != NULL && !l->has_warned && (!part.is_key || why->code == LEAT_ECONNECT)) {
+    bool is_parked_for_it = l->stored.job != NULL && why->code == LEAT_EDECODE;
+
+    if (l->hooks != NULL && !l->has_warned && !is_parked_for_it &&
+        (!part.is_key || why->code == LEAT_ECONNECT)) {
         l->has_warned = true;
         l->hooks->warn(l->hooks, part.is_key, why);
     }

@@ -64,6 +64,7 @@ class Running(unittest.TestCase):
     def parked(self):
         self.server.settled("shop")
         done = leat("dlq", "export", "shop", "--data", self.server.data)
+        self.assertEqual(done.err, "", "each record has its own error")
         return [json.loads(line) for line in done.out.splitlines()]
 
     def test_plain_messages(self):
