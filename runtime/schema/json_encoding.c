@@ -6,17 +6,16 @@
 #include "runtime/schema/json_encoding.h"
 
 #include <math.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #include "runtime/base/base64.h"
 #include "runtime/base/datetime.h"
 #include "runtime/record/timestamp.h"
 #include "runtime/schema/avro/avro.h"
+#include "runtime/schema/narrow_float.h"
 #include "runtime/schema/protobuf/protobuf.h"
 #include "runtime/schema/schema_ops.h"
 
-enum { DAY_MS = 86400000, DATE_CHARS = 10, FLOAT_DIGITS_MAX = 9 };
+enum { DAY_MS = 86400000, DATE_CHARS = 10 };
 
 struct json_encoding {
     const struct schema *schema;
@@ -202,18 +201,6 @@ static struct value show_time(const struct avro_logical *unit, int64_t n, struct
                                              finer + 1, has_zone ? "Z" : "")));
 }
 
-static double shortest_float(double f)
-{
-    char text[32];
-
-    for (int digits = 1; digits < FLOAT_DIGITS_MAX; digits++) {
-        snprintf(text, sizeof text, "%.*g", digits, f);
-        if ((float)strtod(text, NULL) == (float)f)
-            return strtod(text, NULL);
-    }
-    return f;
-}
-
 static bool is_printable(struct bytes b)
 {
     for (size_t i = 0; i < b.n; i++)
@@ -253,7 +240,7 @@ static void show_scalar(const struct json_encoding *s, const struct avro *t, str
     else if (t != NULL && v->type == VALUE_INT && s->times[t->number] != NULL)
         *v = show_time(s->times[t->number], v->i, a);
     else if (t != NULL && v->type == VALUE_FLOAT && t->kind == AVRO_FLOAT)
-        v->f = shortest_float(v->f);
+        v->f = narrow_float_shortest(v->f);
 }
 
 // Returns the record or map type in `t` that `o` was decoded as; NULL for an Avro duration.

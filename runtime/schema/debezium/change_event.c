@@ -58,6 +58,7 @@ struct reading {
     struct arena *arena;
     struct buf binary;    // the JSON strings of the binary fields, with commas between them
     bool omits_unchanged; // PostgreSQL may have left large values out of the event
+    size_t used_max;      // the arena's use at which the conversion of columns stops
     struct err *err;
 };
 
@@ -280,7 +281,15 @@ static int convert_column(struct reading *x, const struct connect_type *t, struc
 
     if (t == NULL)
         return check_untyped(x, name, v, e);
-    if (connect_convert(t, &converted, x->arena)) {
+
+    bool is_valid = connect_convert(t, &converted, x->arena);
+    if (x->arena->used > x->used_max)
+        return err_set(
+            e, LEAT_ESCHEMA,
+            "the row takes more than %d MiB once %.*s is converted: leave a large column "
+            "out with types = { %.*s = false }",
+            CONNECT_CONVERTED_BYTES_MAX >> 20, BYTES_FMT(name), BYTES_FMT(name));
+    if (is_valid) {
         *v = converted;
         return 0;
     }
@@ -344,6 +353,7 @@ static int read_row(struct reading *x, const struct datum *row)
     struct debezium_change *c = x->change;
     int failed = 0;
 
+    x->used_max = x->arena->used + CONNECT_CONVERTED_BYTES_MAX;
     c->gaps = arena_alloc(x->arena, (columns.n + 1) * sizeof *c->gaps);
     c->doubtful = arena_alloc(x->arena, (columns.n + 1) * sizeof *c->doubtful);
     for (size_t i = 0; i < columns.n; i++) {
@@ -368,6 +378,10 @@ static int read_row(struct reading *x, const struct datum *row)
         if (!is_unchanged && (rc = convert_column(x, t, name, v, failed ? NULL : x->err)) == 0) {
             failed = failed != 0 ? failed : check_compared(x, t, name, v);
             continue;
+        }
+        if (rc != 0 && x->arena->used > x->used_max) {
+            c->op = DEBEZIUM_UNREADABLE;
+            return failed != 0 ? failed : rc;
         }
         c->gaps[c->n_gaps++] = (struct debezium_gap){
             arena_copy(x->arena, name), is_unchanged ? DEBEZIUM_UNCHANGED : DEBEZIUM_INVALID};
@@ -406,6 +420,7 @@ static int convert_key(struct reading *x, const struct datum *key, struct err *e
                                           : (struct value_object){1, &no_name, &scalar};
     int rc = 0;
 
+    x->used_max = x->arena->used + CONNECT_CONVERTED_BYTES_MAX;
     for (size_t i = 0; i < parts.n && rc == 0; i++) {
         const struct connect_type *t =
             is_struct ? connect_field(key->type ? key->type : o->declared, parts.names[i], i)

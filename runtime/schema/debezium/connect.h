@@ -70,9 +70,14 @@ bool connect_int(const struct value_object *o, const char *name, int64_t *out);
 
 // --- connect_value.c ---
 
+// The memory that converting a row or a key may take. A few bytes can stand for a long value, such
+// as a decimal with a large scale.
+enum { CONNECT_CONVERTED_BYTES_MAX = 256 << 20 };
+
 // Gives the bytes of a value from Avro, or of a base64 string.
 bool connect_bytes(const struct value *v, struct arena *a, struct bytes *out);
-// Converts a value as Connect has written it. Returns false if it is invalid for the type.
+// Converts a value as Connect has written it. Returns false if it is invalid for the type, or
+// takes more than CONNECT_CONVERTED_BYTES_MAX.
 bool connect_convert(const struct connect_type *t, struct value *v, struct arena *a);
 // Returns whether a converted value of this type is base64, or an array of such strings.
 bool connect_is_binary(const struct connect_type *t);

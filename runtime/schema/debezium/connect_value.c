@@ -7,18 +7,16 @@
 #include "runtime/schema/debezium/connect.h"
 
 #include <md5.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #include "runtime/base/base64.h"
 #include "runtime/base/hex.h"
 #include "runtime/schema/json_object.h"
+#include "runtime/schema/narrow_float.h"
 
 // PostgreSQL's largest numeric has 147,455 digits, which take 61,230 bytes.
 enum { DECIMAL_BYTES_MAX = 64 * 1024, SCALE_MAX = 131072, LIMB = 1000000000, LIMB_DIGITS = 9 };
 enum { JSON_NESTED_LEVELS = 7 };    // the levels that from.table reserves around a JSON value
 enum { BITS_LENGTH_MAX = 1 << 20 }; // a larger length stands for a column without a limit
-enum { FLOAT32_DIGITS = 9 };
 
 bool connect_bytes(const struct value *v, struct arena *a, struct bytes *out)
 {
@@ -53,6 +51,15 @@ static void put_magnitude(struct buf *out, struct bytes b, bool negative, struct
         buf_printf(out, "%0*u", LIMB_DIGITS, limbs[--n]);
 }
 
+static void put_zeros(struct buf *out, int64_t n)
+{
+    if (n <= 0)
+        return;
+    buf_reserve(out, (size_t)n);
+    memset(out->p + out->n, '0', (size_t)n);
+    out->n += (size_t)n;
+}
+
 static bool convert_unscaled(struct value *v, const struct value *unscaled, int64_t scale,
                              struct arena *a)
 {
@@ -71,11 +78,13 @@ static bool convert_unscaled(struct value *v, const struct value *unscaled, int6
         whole = 1;
     buf_append_str(&text, negative ? "-" : "");
     buf_append_str(&text, whole <= 0 ? "0" : "");
-    for (int64_t i = whole < 0 ? whole : 0; i < n || i < whole; i++) {
-        if (i == whole)
-            buf_append_byte(&text, '.');
-        buf_append_byte(&text, i >= 0 && i < n ? digits.p[i] : '0');
-    }
+
+    size_t before = whole <= 0 ? 0 : (size_t)(whole < n ? whole : n);
+    buf_append(&text, digits.p, before);
+    put_zeros(&text, whole - n);
+    buf_append_str(&text, whole < n ? "." : "");
+    put_zeros(&text, -whole);
+    buf_append(&text, digits.p + before, digits.n - before);
     buf_deinit(&digits);
     *v = value_text(arena_move(a, &text));
     return true;
@@ -135,20 +144,12 @@ static bool convert_variable_decimal(struct value *v, struct arena *a)
 // number that identifies it, as the database prints it.
 static bool convert_float(struct value *v, bool is_narrow, struct arena *a)
 {
-    char text[32];
-
     if (value_force(v, a, NULL) != 0)
         return false;
     if (v->type == VALUE_INT)
         *v = value_float((double)v->i);
-    for (int digits = 1; is_narrow && v->type == VALUE_FLOAT && digits <= FLOAT32_DIGITS;
-         digits++) {
-        snprintf(text, sizeof text, "%.*g", digits, v->f);
-        if (strtof(text, NULL) == (float)v->f) {
-            v->f = strtod(text, NULL);
-            break;
-        }
-    }
+    if (is_narrow && v->type == VALUE_FLOAT)
+        v->f = narrow_float_shortest(v->f);
     return v->type == VALUE_FLOAT || v->type == VALUE_TEXT;
 }
 
@@ -210,6 +211,7 @@ static bool convert_members(const struct connect_type *t, struct value *v, struc
 {
     struct value_object from = connect_members(v, a), *to = arena_alloc(a, sizeof *to);
     bool is_array = value_is_array(v), ok = true;
+    size_t used_max = a->used + CONNECT_CONVERTED_BYTES_MAX;
 
     if (t->kind == CONNECT_MAP && is_array) // the pairs of a map whose keys are not strings
         return true;
@@ -223,7 +225,7 @@ static bool convert_members(const struct connect_type *t, struct value *v, struc
 
         to->values[i] = from.values[i];
         ok = inner != NULL && !is_java_array(&from.values[i]) &&
-             connect_convert(inner, &to->values[i], a);
+             connect_convert(inner, &to->values[i], a) && a->used <= used_max;
     }
     *v = (struct value){.type = VALUE_OBJECT, .object = to};
     if (is_array) {

@@ -14,8 +14,6 @@
 #include "runtime/schema/protobuf/pb_program.h"
 
 #include <math.h>
-#include <stdio.h>
-#include <stdlib.h>
 
 #include "runtime/base/endian.h"
 #include "runtime/base/limits.h"
@@ -23,11 +21,12 @@
 #include "runtime/record/cleared_fields.h"
 #include "runtime/record/field_name_index.h"
 #include "runtime/record/passthrough_token.h"
+#include "runtime/schema/narrow_float.h"
 #include "runtime/schema/protobuf/pb_well_known.h"
 
 #define ALWAYS_INLINE inline __attribute__((always_inline))
 
-enum { ELEMENTS_MIN = 4, KEYS_FEW = 8, PATH_BYTES_MAX = 100, FLOAT_DIGITS_MAX = 9 };
+enum { ELEMENTS_MIN = 4, KEYS_FEW = 8, PATH_BYTES_MAX = 100 };
 enum { MSGPACK_UINT64 = 0xcf };
 
 struct scan {
@@ -209,28 +208,13 @@ static struct value symbol_of(struct scan *x, const struct pb_step *s, int64_t n
     return token_typed(&(struct typed_token){.decoded = text, .written = value_int(n)}, x->arena);
 }
 
-// Returns the number with the fewest digits that gives the float `f`, such as 0.1.
-static double shortest_float(double f)
-{
-    char text[NUMBER_TEXT_SIZE];
-
-    for (int digits = 1; digits <= FLOAT_DIGITS_MAX; digits++) {
-        (void)snprintf(text, sizeof text, "%.*g", digits, f);
-
-        double shown = strtod(text, NULL);
-        if ((double)(float)shown == f)
-            return shown;
-    }
-    return f;
-}
-
 // NaN and the infinities become tokens: jobs can copy them, but not compute with them.
 static struct value real_of(struct scan *x, enum pb_type type, uint64_t bits)
 {
     double f = pb_real_of(type, bits);
 
     if (isfinite(f))
-        return value_float(x->for_display && type == PB_FLOAT ? shortest_float(f) : f);
+        return value_float(x->for_display && type == PB_FLOAT ? narrow_float_shortest(f) : f);
     if (x->for_display)
         return value_text(bytes_str(isnan(f) ? "NaN" : f < 0 ? "-Infinity" : "Infinity"));
     return token_not_finite(f, x->arena);
