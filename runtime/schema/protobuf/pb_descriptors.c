@@ -57,6 +57,25 @@ static const char *declare(struct builder *b, const struct pb_message *parent, c
 
 // --- the first pass ---
 
+static int compare_enum_values(const void *a, const void *b)
+{
+    const struct pb_enum_value *const *x = a, *const *y = b;
+
+    if ((*x)->number != (*y)->number)
+        return (*x)->number < (*y)->number ? -1 : 1;
+    return (*x > *y) - (*x < *y);
+}
+
+static void index_values(struct builder *b, struct pb_enum *en)
+{
+    const struct pb_enum_value **sorted = arena_alloc(b->arena, en->n_values * sizeof(void *));
+
+    for (size_t i = 0; i < en->n_values; i++)
+        sorted[i] = &en->values[i];
+    qsort(sorted, en->n_values, sizeof(void *), compare_enum_values);
+    en->by_number = sorted;
+}
+
 static const struct pb_enum *declare_enums(struct builder *b, struct bytes raw,
                                            const struct pb_message *parent, size_t *n)
 {
@@ -74,6 +93,7 @@ static const struct pb_enum *declare_enums(struct builder *b, struct bytes raw,
         while (pb_raw_next(&each.b, D_ENUM_VALUE, &v))
             values[en->n_values++] = (struct pb_enum_value){
                 copy_of(b, v.b, D_NAME), (int32_t)pb_raw_get(v.b, D_VALUE_NUMBER).n};
+        index_values(b, en);
     }
     return all;
 }
@@ -373,10 +393,18 @@ const struct pb_field *pb_field_named(const struct pb_message *m, struct bytes n
 
 const struct pb_enum_value *pb_enum_numbered(const struct pb_enum *en, int32_t number)
 {
-    for (size_t i = 0; i < en->n_values; i++)
-        if (en->values[i].number == number)
-            return &en->values[i];
-    return NULL;
+    size_t low = 0, high = en->n_values;
+
+    // Of several names for one number, finds the first.
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (en->by_number[middle]->number < number)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low < en->n_values && en->by_number[low]->number == number ? en->by_number[low] : NULL;
 }
 
 const struct pb_enum_value *pb_enum_named(const struct pb_enum *en, struct bytes name)

@@ -22,6 +22,8 @@ using std::string;
 namespace {
 
 const int NESTING_MAX = 30, NAME_BYTES_MAX = 200, RANGES_MAX = 1000, META_EXTENSION = 1088;
+const size_t FULL_NAME_BYTES_MAX = 1000;
+const size_t OPTIONS_MAX = 20000, INPUT_MIB_MAX = 8; // of a file and all its imports
 const char ROOT_NAME[] = "default"; // as in Confluent's registry
 const char EDITIONS[] =
     "Protobuf Editions are not supported: use syntax = \"proto3\" or \"proto2\"";
@@ -216,13 +218,41 @@ void drop_custom_options(Message &options, const OptionList &list)
         list.RemoveLast();
 }
 
-// Rewrites the options of a compiled file as uninterpreted ones, whose identifier is their text.
-void spell_options(const DescriptorPool &pool, Message &options, const OptionList &list)
+// Adds the values in a serialized message to `n`, without building it: two bytes of input can stand
+// for a message with room for thousands of fields. Returns false if the message is invalid.
+bool count_values(const Descriptor &type, const UnknownFieldSet &set, int depth, size_t &n)
 {
-    const Descriptor *type = pool.FindMessageTypeByName(options.GetTypeName());
-    DynamicMessageFactory factory;
-    std::unique_ptr<Message> all(type != nullptr ? factory.GetPrototype(type)->New()
-                                                 : options.New());
+    const int FIELDS_PER_VALUE = 64;
+
+    n += type.field_count() / FIELDS_PER_VALUE;
+    if (depth > NESTING_MAX || type.options().message_set_wire_format())
+        return false;
+    for (int i = 0; i < set.field_count() && n <= OPTIONS_MAX; i++) {
+        const UnknownField &value = set.field(i);
+        const FieldDescriptor *f = type.FindFieldByNumber(value.number());
+        bool is_run = value.type() == UnknownField::TYPE_LENGTH_DELIMITED;
+        UnknownFieldSet inner;
+
+        if (f == nullptr)
+            f = type.file()->pool()->FindExtensionByNumber(&type, value.number());
+        n += f != nullptr && is_run && f->is_packable() ? value.length_delimited().size() : 1;
+        if (f == nullptr || f->message_type() == nullptr)
+            continue;
+        if (is_run && !inner.ParseFromString(value.length_delimited()))
+            return false;
+        if (!count_values(*f->message_type(),
+                          value.type() == UnknownField::TYPE_GROUP ? value.group() : inner,
+                          depth + 1, n))
+            return false;
+    }
+    return true;
+}
+
+// Rewrites the options of a compiled file as uninterpreted ones, whose identifier is their text.
+// `prototype` knows the file's custom options.
+void spell_options(const Message &prototype, Message &options, const OptionList &list)
+{
+    std::unique_ptr<Message> all(prototype.New());
     std::vector<const FieldDescriptor *> fields;
     TextFormat::Printer printer;
 
@@ -278,11 +308,20 @@ bool has_overlapping_ranges(const EnumDescriptorProto &en)
     return overlap(all, 1);
 }
 
+template <typename Messages> size_t longest_full_name(const Messages &messages)
+{
+    size_t longest = 0;
+
+    for (const DescriptorProto &m : messages)
+        longest = std::max(longest, 1 + m.name().size() + longest_full_name(m.nested_type()));
+    return longest;
+}
+
 struct Compiler {
     pb_module_call &call;
     DescriptorPool pool;
     std::set<string> started;
-    size_t names = 0;
+    size_t names = 0, n_options = 0, input_bytes = 0;
 
     explicit Compiler(pb_module_call &c) : call(c) {}
 
@@ -294,6 +333,12 @@ struct Compiler {
         string bytes = file.SerializePartialAsString();
 
         call.emit(call.arg, what, bytes.data(), bytes.size());
+    }
+
+    bool check_option_count(Errors &errors) const
+    {
+        return n_options <= OPTIONS_MAX ||
+               errors.fail("more than " + std::to_string(OPTIONS_MAX) + " options");
     }
 
     bool check_sizes(FileDescriptorProto &file, Errors &errors)
@@ -320,11 +365,51 @@ struct Compiler {
             return false;
         if (longest > NAME_BYTES_MAX)
             return errors.fail("a name has more than " + std::to_string(NAME_BYTES_MAX) + " bytes");
+        if (file.package().size() + longest_full_name(file.message_type()) > FULL_NAME_BYTES_MAX)
+            return errors.fail("the full name of a message has more than " +
+                               std::to_string(FULL_NAME_BYTES_MAX) + " bytes");
+        walk_options(file, [&](Message &, const OptionList &list) { n_options += list.size(); });
+        if (!check_option_count(errors))
+            return false;
         if (ranges > RANGES_MAX)
             return errors.fail("more than " + std::to_string(RANGES_MAX) +
                                " reserved and extension ranges");
         return names <= call.names_max ||
                errors.fail("more than " + std::to_string(call.names_max) + " declarations");
+    }
+
+    // The linker accepts these two uses of an explicit map_entry, which no `map<K, V>` stands for.
+    bool check_map_entries(FileDescriptorProto &linked, Errors &errors)
+    {
+        walk(linked, [&](Message &m) {
+            const auto *message = dynamic_cast<const DescriptorProto *>(&m);
+            const auto *f = dynamic_cast<const FieldDescriptorProto *>(&m);
+
+            if (message != nullptr && message->options().map_entry() &&
+                message->oneof_decl_size() > 0)
+                errors.fail(message->name() + ": a map entry cannot have a oneof: use map<K, V>");
+            if (f != nullptr && f->type() == FieldDescriptorProto::TYPE_GROUP &&
+                pool.FindMessageTypeByName(f->type_name().substr(1))->options().map_entry())
+                errors.fail(f->name() + ": a group cannot be a map entry: use map<K, V>");
+        });
+        return errors.first.empty();
+    }
+
+    bool spell_all_options(FileDescriptorProto &file, Errors &errors)
+    {
+        DynamicMessageFactory factory;
+
+        walk_options(file, [&](Message &options, const OptionList &list) {
+            const Descriptor *type = pool.FindMessageTypeByName(options.GetTypeName());
+            UnknownFieldSet set;
+
+            if (!set.ParseFromString(options.SerializePartialAsString()) ||
+                !count_values(type != nullptr ? *type : *options.GetDescriptor(), set, 0, n_options))
+                errors.fail("the value of an option is invalid");
+            if (errors.first.empty() && check_option_count(errors))
+                spell_options(type != nullptr ? *factory.GetPrototype(type) : options, options, list);
+        });
+        return errors.first.empty();
     }
 
     bool link(FileDescriptorProto &file, Errors &errors)
@@ -340,6 +425,8 @@ struct Compiler {
             return errors.fail("invalid file");
         built->CopyTo(&linked);
         built->CopyJsonNameTo(&linked);
+        if (!check_map_entries(linked, errors))
+            return false;
         emit(PB_OUTPUT_LINKED, linked);
         return true;
     }
@@ -349,6 +436,9 @@ struct Compiler {
         FileDescriptorProto file;
         bool root = &in == &call.root;
 
+        if ((input_bytes += in.n) > INPUT_MIB_MAX << 20)
+            return errors.fail("the file and its imports have more than " +
+                               std::to_string(INPUT_MIB_MAX) + " MiB");
         if (!parse(in, file, errors))
             return false;
         file.clear_source_code_info();
@@ -366,7 +456,8 @@ struct Compiler {
         if (!link(file, errors))
             return false;
         if (root && in.binary) {
-            walk_options(file, [&](Message &m, const OptionList &l) { spell_options(pool, m, l); });
+            if (!spell_all_options(file, errors))
+                return false;
             emit(PB_OUTPUT_SOURCE, file);
         }
         return true;

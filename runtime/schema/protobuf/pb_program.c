@@ -179,13 +179,6 @@ static void fill(struct compiler *c, struct pb_plan *p)
     c->steps += 8 * (n + DENSE_MIN / DENSE_PER_FIELD);
 }
 
-static const char *name_in_package(const struct pb_message *m)
-{
-    size_t n = strlen(m->file->package);
-
-    return m->full_name + (n > 0 ? n + 1 : 0);
-}
-
 // Finds the reader's message in the writer's own file. The package may have another name.
 static const struct pb_message *counterpart(const struct pb_schema *writer,
                                             const struct pb_message *reader)
@@ -193,7 +186,7 @@ static const struct pb_message *counterpart(const struct pb_schema *writer,
     for (size_t i = 0; i < writer->n_messages; i++) {
         const struct pb_message *m = writer->messages[i];
 
-        if (m->file == writer->file && strcmp(name_in_package(m), name_in_package(reader)) == 0)
+        if (m->file == writer->file && strcmp(pb_local_name(m), pb_local_name(reader)) == 0)
             return m;
     }
     return NULL;

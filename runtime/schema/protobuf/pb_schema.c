@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Protobuf as a kind of schema: parsing a file, and selecting one of its messages.
+#include "runtime/base/limits.h"
 #include "runtime/schema/protobuf/pb_parser.h"
 #include "runtime/schema/protobuf/protobuf_codec.h"
 #include "runtime/schema/schema_ops.h"
@@ -35,9 +36,14 @@ static int compile_as_text(const struct schema_text *t, struct arena *a, struct 
     p->public.from_descriptor = true;
     pb_print_file(out, false, &text);
     printed.text = buf_bytes(&text);
-    rc = pb_parser_run(&printed, a, out, e);
+    if (text.n > SCHEMA_BYTES_MAX)
+        rc = err_set(e, LEAT_ETOOBIG,
+                     "as a .proto file, the schema has %zu bytes, and the limit is %d", text.n,
+                     SCHEMA_BYTES_MAX);
+    else if ((rc = pb_parser_run(&printed, a, out, e)) != 0)
+        rc = err_wrap(e, rc, "the descriptor is not a valid .proto file");
     buf_deinit(&text);
-    return rc == 0 ? 0 : err_wrap(e, rc, "the descriptor is not a valid .proto file");
+    return rc;
 }
 
 static int parse(const struct schema_text *t, enum schema_strictness strictness, struct arena *a,

@@ -67,6 +67,7 @@ struct pb_enum {
     const char *name, *full_name;
     const struct pb_enum_value *values; // in the file's order; at least one; numbers may repeat
     size_t n_values;
+    const struct pb_enum_value *const *by_number; // sorted; aliases keep their order
     bool closed; // proto2: an undeclared number is an unknown field
 };
 

@@ -3,6 +3,7 @@
 // Tests .proto files as schemas: parsing, descriptors, canonical text, compatibility, the semantic
 // rules, and files generated from job types.
 #include "runtime/base/base64.h"
+#include "runtime/base/varint.h"
 #include "runtime/schema/evolution_semantic_rules.h"
 #include "runtime/schema/protobuf/protobuf.h"
 #include "runtime/schema/schema_diff.h"
@@ -88,6 +89,12 @@ static void test_invalid_text(void **state)
         {repeated(P3 "package a", ".a", 20000, ";"), NULL, "a name has more than 200 bytes"},
         {repeated(P3 "message M { reserved 9999", ", #", 1001, "; }"), NULL, "more than 1000 res"},
         {repeated(P3 "enum E { Z = 0;", "V# = #;", 10000, "}"), NULL, "more than 10000 decl"},
+        {repeated(repeated(P3, repeated("message ", "N", 190, "{"), 6, ""), "}", 6, ""), NULL,
+         "the full name of a message has more than 1000 bytes"},
+        {M2("repeated group G = 1 { option map_entry = true; }"), NULL, "g: a group cannot be"},
+        {M3("message AEntry { option map_entry = true; oneof o { bool key = 1; bool value = 2; } }"
+            "repeated AEntry a = 1;"),
+         NULL, "AEntry: a map entry cannot have a oneof"},
     };
 
     (void)state;
@@ -273,6 +280,48 @@ static void test_damaged_descriptors(void **state)
     }
 }
 
+// Returns a descriptor whose file option number 5000 has `n` packed values.
+static const char *with_option_values(uint32_t n)
+{
+    const struct schema *s =
+        parse(P2 "import 'google/protobuf/descriptor.proto';"
+                 "extend google.protobuf.FileOptions { repeated int32 x = 5000; }");
+    struct buf b = BUF_EMPTY;
+    uint8_t length[VARINT32_MAX];
+    size_t size = varint_put_u32(length, n);
+
+    buf_append_bytes(&b, pb_schema_of(s)->file->descriptor);
+    buf_append_byte(&b, 8 << 3 | 2); // FileDescriptorProto.options
+    buf_append(&b, length, varint_put_u32(length, (uint32_t)(3 + size + n)));
+    buf_append(&b, length, varint_put_u32(length, 5000 << 3 | 2));
+    buf_append(&b, length, varint_put_u32(length, n));
+    for (uint32_t i = 0; i < n; i++)
+        buf_append_byte(&b, 7);
+    return as_base64(arena_move(&arena, &b));
+}
+
+static void test_option_limit(void **state)
+{
+    (void)state;
+    assert_non_null(strstr(printed(parse(with_option_values(2)), 0), "(x) = 7;\noption (x) = 7;"));
+    assert_null(try_parse(with_option_values(20001), NULL));
+    assert_string_equal(e.text, "more than 20000 options");
+}
+
+static void test_enum_numbers(void **state)
+{
+    const struct schema *s =
+        parse(P2 "enum E { option allow_alias = true; C = 5; A = -1; B = 5; D = 9; }");
+    const struct pb_enum *en = pb_schema_of(s)->file->enums;
+
+    (void)state;
+    for (int32_t n = -2; n <= 10; n++)
+        assert_ptr_equal(pb_enum_numbered(en, n), n == 5    ? en->values
+                                                  : n == -1 ? en->values + 1
+                                                  : n == 9  ? en->values + 3
+                                                            : NULL);
+}
+
 static const char *rules_of(const struct findings *f)
 {
     const char *all = "";
@@ -430,6 +479,8 @@ int main(void)
         cmocka_unit_test(test_canonical_text),
         cmocka_unit_test(test_descriptor_in_base64),
         cmocka_unit_test(test_damaged_descriptors),
+        cmocka_unit_test(test_option_limit),
+        cmocka_unit_test(test_enum_numbers),
         cmocka_unit_test(test_compatibility),
         cmocka_unit_test(test_semantic_rules),
         cmocka_unit_test(test_diff),
