@@ -93,10 +93,10 @@ class Bench:
     def check_counts(self) -> None:
         """Neither side may have merged or skipped changes."""
         for server, topic in self.topics:
-            keys = subprocess.check_output([binary(), "consume", topic, "--brokers", server.address,
-                                            "--raw", "--as", "bytes", "--select", "$offset",
-                                            "--format", "lines"])
-            assert keys.count(b"\n") == self.changes, (topic, keys.count(b"\n"), self.changes)
+            count = subprocess.check_output(
+                [binary(), "consume", topic, "--brokers", server.address, "--raw", "--as", "bytes",
+                 "--select", "$offset", "--format", "ndjson"]).count(b"\n")
+            assert count == self.changes, (topic, count, self.changes)
 
 
 def run(table: Table, encoding: str, args: argparse.Namespace) -> None:
