@@ -103,8 +103,8 @@ static const char *const texts[STATEMENTS] = {
     [REDATE] = "UPDATE records SET time = ?3" IN_RANGE " AND time > ?3",
     [FORGET] = "UPDATE records SET handle = NULL" IN_RANGE " AND handle IS NOT NULL",
     [TRIM] = "DELETE FROM records" IN_RANGE,
-    [COMPACT] = "DELETE FROM records WHERE at IN (SELECT (SELECT max(o.at)" SAME_KEY
-                " AND o.at < r.at) FROM records r" IN_RANGE ")",
+    [COMPACT] = "DELETE FROM records WHERE at IN (SELECT (SELECT o.at" SAME_KEY
+                " AND o.at < r.at ORDER BY o.at DESC) FROM records r" IN_RANGE ")",
     [KEEP] = "INSERT OR IGNORE INTO records (at) VALUES (-?1)",
     [REMOVE_UNKEPT] = "DELETE FROM records AS r" IN_RANGE UNKEPT,
     [REWRITE] = "UPDATE records SET value = ?2 WHERE at = ?1",

@@ -51,6 +51,11 @@ enum {
     WAIT_MS = 200,
     GATHER_MS = 50, // how often to commit the local queue while changes keep arriving
     BATCH_MS = 5,   // pause after a commit, to batch a busy server's transactions
+    // From this many changes per millisecond, the pause is BUSY_MS. A commit has a fixed cost in
+    // the spool, the job and its outputs, which would otherwise be paid for every few records.
+    BUSY_CHANGES_PER_MS = 2,
+    BUSY_CHANGES_MIN = 20,
+    BUSY_MS = 50,
     STATUS_MS = 100,
     LONG_WAIT_MS = 32,
     ADVANCE_MS = LEAT_TESTING ? 1000 : 30000,
@@ -91,6 +96,8 @@ struct stream {
     int64_t ticket;
     uint64_t replicated; // the part of `stored` that no takeover can discard
     int64_t stored_ms, status_ms;
+    int64_t n_changes; // the number of row changes since the last commit of the local queue
+    bool is_busy;      // that commit had BUSY_CHANGES_PER_MS
     struct arena message;
 };
 
@@ -277,6 +284,7 @@ static int on_change(struct stream *s, int i, const struct pg_relation *r, enum 
     int rc = then.kind->take(&then, &c, e);
     v->tables[i].table.stream = then.stream;
     arena_reset(then.arena);
+    s->n_changes++;
     s->has_records = true;
     return rc == LEAT_ESTOPPED || rc == LEAT_EAGAIN ? give_up(v, &v->tables[i], rc, e) : rc;
 }
@@ -501,7 +509,11 @@ static int store(struct stream *s, struct err *e)
         return rc;
     v->snapshot_lsn = 0;
     s->stored = v->lsn;
-    s->stored_ms = clock_mono_ms(v->receiver->host.clock);
+    int64_t now = clock_mono_ms(v->receiver->host.clock);
+    s->is_busy = s->n_changes >= BUSY_CHANGES_MIN &&
+                 s->n_changes >= BUSY_CHANGES_PER_MS * (now - s->stored_ms);
+    s->n_changes = 0;
+    s->stored_ms = now;
     s->has_records = false;
     follow_confirmations(s);
     rc = s->passive ? 0 : check_standby_names(s, e);
@@ -591,7 +603,8 @@ static int turn(struct stream *s, struct err *e)
         s->ends = rc == LEAT_EAGAIN;
         return ADVANCE;
     }
-    return rc == 0 && gathers ? pg_receiver_pause(v->receiver, BATCH_MS) : rc;
+    return rc == 0 && gathers ? pg_receiver_pause(v->receiver, s->is_busy ? BUSY_MS : BATCH_MS)
+                              : rc;
 }
 
 static bool reads_messages(const struct pg_session *v)
