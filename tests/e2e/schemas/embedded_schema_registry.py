@@ -149,7 +149,8 @@ class Topic(unittest.TestCase):
             vault, before = Vault(s), all_of(s)
             vault.take()
             restored = Server()
-            vault.restore(restored)
+            # Without the gap that a restore leaves, the next id shows the highest one.
+            vault.restore(restored, env={"LEAT_FAIL": "restore_as_copy"})
         with restored:
             self.assertEqual(all_of(restored), before)
             self.assertEqual(register(restored, "new", 9), 5)
