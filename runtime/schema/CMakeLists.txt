@@ -2,7 +2,8 @@
 # links neither libstdc++ nor libprotobuf. It is not optimised, because the library does the work.
 pkg_check_modules(PROTOBUF protobuf>=3.15)
 find_program(LEAT_CXX NAMES $ENV{CXX} g++ c++ clang++)
-if(PROTOBUF_FOUND AND LEAT_CXX)
+find_file(PROTOBUF_PARSER_HEADER google/protobuf/compiler/parser.h HINTS ${PROTOBUF_INCLUDE_DIRS})
+if(PROTOBUF_FOUND AND PROTOBUF_PARSER_HEADER AND LEAT_CXX)
     set(module ${CMAKE_CURRENT_BINARY_DIR}/pb_parser_module.so)
     add_custom_command(OUTPUT ${module}
         COMMAND ${CMAKE_C_COMPILER_LAUNCHER} ${LEAT_CXX} -std=c++17 -O0 -Wall -Wextra -fPIC
@@ -22,7 +23,7 @@ if(PROTOBUF_FOUND AND LEAT_CXX)
         COMPILE_DEFINITIONS LEAT_PROTOBUF_PACKAGE="${package}")
 else()
     unset(LEAT_PROTOBUF_PACKAGE CACHE)
-    message(WARNING "leat will refuse Protobuf schemas: install libprotobuf-dev and g++")
+    message(WARNING "leat will refuse Protobuf schemas: install libprotoc-dev and g++")
 endif()
 
 leat_layer(schema USES base record

@@ -42,7 +42,7 @@ static int load_module(pb_module_compile **out, struct err *e)
 {
     *out = NULL;
     return err_set(e, LEAT_EUNSUPPORTED,
-                   "this leat was built without Protobuf: install the packages libprotobuf-dev and "
+                   "this leat was built without Protobuf: install the packages libprotoc-dev and "
                    "g++, and build it again");
 }
 #endif
