@@ -50,6 +50,11 @@ def _why_not_compared(verdict, warnings):
     return "exempt from law 2" if 2 in verdict.exempt or verdict.results["live"].error else None
 
 
+def _reorders_keys(job):
+    """Tests whether an output can be read back in other shards than those that wrote it."""
+    return job.mixes_keys or "key_schema" in _text(job, True)
+
+
 def compare(engine, verdicts):
     """Runs the jobs that can be split with shards, and adds the differences to their Verdicts.
     Notes the outcome for each job in its `notes`."""
@@ -63,6 +68,8 @@ def compare(engine, verdicts):
         if verdict.notes["shards"] != "compared":
             continue
         job = _ended_in_every_shard(verdict.job)
+        if _reorders_keys(job):  # t:written would expect appended rows in the order of the topic
+            job.copies = [c for c in job.copies if c.key is not None]
         pace = random.Random(f"shards {job.recipe.seed}").choice(
             [random_job_input_schedules.live, random_job_input_schedules.backlog,
              random_job_input_schedules.bursts])
@@ -79,6 +86,6 @@ def compare(engine, verdicts):
                                             detail=f"{result.late} late, parked {result.parked}"))
         else:
             # Law 2 also compares the order of each output key, which holds only within a shard.
-            law = 4 if verdict.job.mixes_keys or "key_schema" in run.text else 2
+            law = 4 if _reorders_keys(verdict.job) else 2
             verdict.failures.extend(
                 property_test_oracles.against_itself(verdict.job, law, "shards", live, result))
