@@ -196,6 +196,7 @@ static int fetch_by_id(struct fetch *f, int32_t id)
         rc = take_schema(f, &o);
     if (rc == 0)
         (void)find_use(f, id, NULL); // the subject is only for messages: ignore errors
+    // Callers derive the schema's context from its subject, so the subject must name that context.
     if (!bytes_eq_str(subject_context(f->out->entry.subject), f->context))
         f->out->entry.subject = f->context[0] != 0 ? f->context : NULL;
     return rc;

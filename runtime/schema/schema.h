@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A parsed Avro or JSON Schema, as stored in a schema registry. Nothing in this directory does I/O.
+// A parsed Avro, JSON or Protobuf schema, as stored in a schema registry. Nothing in this directory
+// does I/O, except for loading the .proto parser.
 //
 //   schema.h       one schema: canonical text, job type, compatibility check, serialization
 //   field_tree.h   its fields, in one form for all kinds of schema
@@ -51,7 +52,7 @@ enum schema_strictness {
 };
 
 // Parses a copy of the text. LEAT_EINVAL: invalid schema; LEAT_ETOOBIG: over SCHEMA_BYTES_MAX;
-// LEAT_EUNSUPPORTED: Protobuf.
+// LEAT_EUNSUPPORTED: a Protobuf schema, if its parser cannot be loaded.
 int schema_parse(const struct schema_text *t, enum schema_strictness strictness, struct arena *a,
                  const struct schema **out, struct err *e) LEAT_CHECKED;
 struct schema_text schema_text_copy(const struct schema_text *t, struct arena *a);

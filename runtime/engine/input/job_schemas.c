@@ -350,7 +350,7 @@ static int scan_edit(struct schemas *s, const struct schemas_input *in, int whic
                         arena_copy(in->arena, buf_bytes(&s->encoded)), BYTES_NULL, in->arena, v, e);
 }
 
-// Decodes a message of a .proto file. A user's JSON is told from it by being a valid object.
+// Decodes a message of a .proto file. An edited record or a test's record may be a JSON object.
 static int scan_unframed(struct schemas *s, const struct schemas_input *in, int which,
                          struct view *v, struct err *e)
 {
