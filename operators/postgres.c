@@ -16,6 +16,7 @@
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 #include "runtime/record/binary_fields.h"
 #include "runtime/record/cleared_fields.h"
+#include "runtime/record/json_null.h"
 #include "runtime/record/json_put.h"
 #include "runtime/record/passthrough_token.h"
 #include "runtime/record/timestamp.h"
@@ -115,7 +116,11 @@ static int put_column(struct append *x, const struct append_column *c, struct ev
     if (rc == 0 && v.type == VALUE_MISSING && !value_is_cleared(&v) && c->key_part >= 0 &&
         c->key_part < group_key_parts(&ev->key, &parts))
         v = parts[c->key_part];
-    if (rc == 0 && !value_is_nil(&v)) {
+    if (rc != 0)
+        return err_wrap(e, rc, "column %s", c->name);
+    if (value_is_json_null(&v) && c->encoding == ENCODE_JSON) {
+        json_put_raw(&x->body, c->name, BYTES_LIT(JSON_NULL_TEXT));
+    } else if (!value_is_nil(&v)) {
         json_put_name(&x->body, c->name);
         rc = put_value(x, c, v, e);
     }

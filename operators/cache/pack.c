@@ -3,6 +3,7 @@
 
 #include "runtime/base/endian.h"
 #include "runtime/base/varint.h"
+#include "runtime/record/json_null.h"
 #include "runtime/record/passthrough_token.h"
 
 enum { STORED_FORMAT_STATE = 4 }; // the number that FORMAT_STATE has in job files
@@ -82,7 +83,7 @@ void pack_scale(struct buf *out, uint8_t scale, int64_t high)
 
 int pack_value(struct buf *out, const struct value *v, struct err *e)
 {
-    if (v->type == VALUE_LAZY)
+    if (v->type == VALUE_LAZY || value_is_json_null(v))
         return pack_token(out, v, e);
     if (v->type == VALUE_OBJECT || v->type == VALUE_ARRAY)
         return pack_built(out, v, e);

@@ -11,6 +11,7 @@
 #include "runtime/base/decimal.h"
 #include "runtime/base/number.h"
 #include "runtime/record/binary_fields.h"
+#include "runtime/record/json_null.h"
 #include "runtime/record/timestamp.h"
 #include "runtime/record/passthrough_token.h"
 
@@ -406,7 +407,9 @@ int cell_convert(const struct column *c, const struct value *v, struct arena *tm
 
     ASSERT(v->type != VALUE_MISSING);
     if (v->type == VALUE_NULL) {
-        *to = VALUE_OF_NULL;
+        bool is_value = value_is_json_null(v) && c->type == LOGICAL_JSON && c->pk == 0;
+
+        *to = is_value ? value_text(BYTES_LIT("null")) : VALUE_OF_NULL;
         return 0;
     }
     if (c->type == LOGICAL_BLOB && binary_unwrap(&forced, tmp)) {
@@ -467,8 +470,8 @@ static int read_json(struct db_stmt *s, int i, struct arena *a, struct value *ou
 {
     struct bytes raw = db_column_text(s, i);
 
-    if (bytes_is_null(raw)) {
-        *out = VALUE_OF_NULL;
+    if (bytes_is_null(raw) || bytes_eq_str(raw, "null")) {
+        *out = bytes_is_null(raw) ? VALUE_OF_NULL : VALUE_OF_JSON_NULL;
         return 0;
     }
     return value_decode(FORMAT_JSON, arena_copy(a, raw), a, out, e);

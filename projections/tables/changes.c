@@ -21,6 +21,7 @@
 #include "projections/tables/hook.h"
 #include "projections/views/view_changes.h"
 #include "runtime/base/heap.h"
+#include "runtime/record/json_null.h"
 
 struct change {
     int table;
@@ -60,7 +61,7 @@ struct value changes_cell_value(struct value stored, const struct column *c, str
     cell_decimal(&stored, c);
     if (c->type == LOGICAL_JSON && stored.type == VALUE_TEXT &&
         value_decode(FORMAT_JSON, stored.s, a, &decoded, NULL) == 0)
-        return decoded;
+        return decoded.type == VALUE_NULL ? VALUE_OF_JSON_NULL : decoded;
     return stored;
 }
 

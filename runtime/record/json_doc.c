@@ -5,6 +5,7 @@
 #include "runtime/record/fieldplan.h"
 
 #include "runtime/base/number.h"
+#include "runtime/record/json_null.h"
 
 #if defined(__SSE2__)
 #include <emmintrin.h>
@@ -109,7 +110,9 @@ static const uint8_t *take_token(const uint8_t *p, const uint8_t *end, struct va
         if (*first == 't' || *first == 'f')
             *out = value_bool(*first == 't');
         else if (*first == 'n')
-            *out = VALUE_OF_NULL;
+            *out = bytes_starts(bytes_of(first, (size_t)(end - first)), BYTES_LIT(JSON_NULL_TEXT))
+                       ? VALUE_OF_STORED_JSON_NULL
+                       : VALUE_OF_NULL;
         else
             token_set(out, VALUE_LAZY, FORMAT_JSON, first, p);
         return p;

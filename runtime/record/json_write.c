@@ -13,6 +13,7 @@
 #include "runtime/base/endian.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
+#include "runtime/record/json_null.h"
 #include "runtime/record/passthrough_token.h"
 
 static void write_escape(uint8_t c, struct buf *out)
@@ -165,8 +166,10 @@ static int write_value(const struct writer *w, const struct value *v, int depth)
 
     switch ((enum value_type)v->type) {
     case VALUE_MISSING:
-    case VALUE_NULL:
         buf_append_str(w->out, "null");
+        return 0;
+    case VALUE_NULL:
+        buf_append_str(w->out, v->scale == JSON_NULL_STORED ? JSON_NULL_TEXT : "null");
         return 0;
     case VALUE_BOOL:
         buf_append_str(w->out, v->b ? "true" : "false");

@@ -17,6 +17,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
 #include "runtime/record/cleared_fields.h"
+#include "runtime/record/json_null.h"
 #include "runtime/record/passthrough_token.h"
 
 struct reader {
@@ -206,7 +207,9 @@ static bool read_token(enum format f, const struct head *h, const uint8_t *paylo
         return false;
     switch (payload[0]) {
     case MSGPACK_JSON_TOKEN:
-        return json_scan(s, NULL, NULL, out, NULL) == 0 && out->type == VALUE_LAZY;
+        *out = VALUE_OF_JSON_NULL;
+        return bytes_eq_str(s, "null") ||
+               (json_scan(s, NULL, NULL, out, NULL) == 0 && out->type == VALUE_LAZY);
     case MSGPACK_OWN_TOKEN:
         inner = head_read(s.p, s.p + s.n);
         token_set(out, VALUE_LAZY, FORMAT_MSGPACK, s.p, s.p + s.n);

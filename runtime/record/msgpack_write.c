@@ -13,6 +13,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
 #include "runtime/record/cleared_fields.h"
+#include "runtime/record/json_null.h"
 #include "runtime/record/passthrough_token.h"
 
 static int append(void *out, const char *p, size_t n)
@@ -236,7 +237,10 @@ static int put_value(struct buf *out, enum format f, const struct value *v, int 
     switch ((enum value_type)v->type) {
     case VALUE_MISSING:
     case VALUE_NULL:
-        buf_append_byte(out, 0xc0);
+        if (f == FORMAT_STATE && value_is_json_null(v))
+            put_token(out, MSGPACK_JSON_TOKEN, BYTES_LIT("null"));
+        else
+            buf_append_byte(out, 0xc0);
         return 0;
     case VALUE_BOOL:
         buf_append_byte(out, v->b ? 0xc3 : 0xc2);

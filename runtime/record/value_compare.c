@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "runtime/base/limits.h"
+#include "runtime/record/json_null.h"
 #include "runtime/record/passthrough_token.h"
 
 static bool is_number(const struct value *v)
@@ -119,8 +120,9 @@ static int member_order(const void *a, const void *b)
 }
 
 // The members that read as something, sorted by name, the last of each name. n < 0: cannot be read.
-static struct member *members_sorted(const struct value *v, struct arena *tmp, int64_t *n)
+static struct member *members_sorted(const struct value *v, const struct comparison *c, int64_t *n)
 {
+    struct arena *tmp = c->tmp;
     size_t count = value_count(v), kept = 0;
     struct member *m = arena_alloc(tmp, count * sizeof *m);
     struct value_iter it;
@@ -136,7 +138,7 @@ static struct member *members_sorted(const struct value *v, struct arena *tmp, i
         qsort(m, count, sizeof *m, member_order);
     for (size_t i = 0; i < count; i++) {
         bool last = i + 1 == count || !bytes_eq(m[i].name, m[i + 1].name);
-        if (last && !value_is_nil(&m[i].value))
+        if (last && (!value_is_nil(&m[i].value) || (c->tokens && value_is_json_null(&m[i].value))))
             m[kept++] = m[i];
     }
     *n = (int64_t)kept;
@@ -147,7 +149,7 @@ static bool objects_equal(const struct value *a, const struct value *b, const st
                           int depth)
 {
     int64_t na, nb;
-    const struct member *ma = members_sorted(a, c->tmp, &na), *mb = members_sorted(b, c->tmp, &nb);
+    const struct member *ma = members_sorted(a, c, &na), *mb = members_sorted(b, c, &nb);
 
     if (na < 0 || na != nb)
         return false;
@@ -171,6 +173,8 @@ static bool equal(const struct value *a, const struct value *b, const struct com
 
     if (c->tokens && (has_form(a) || has_form(b)))
         return a->type == b->type && a->format == b->format && bytes_eq(a->s, b->s);
+    if (c->tokens && value_is_json_null(a) != value_is_json_null(b))
+        return false;
     if (ra != 0 || rb != 0)
         return ra == rb && a->format == b->format && bytes_eq(a->s, b->s);
     if (value_is_nil(&va) || value_is_nil(&vb))

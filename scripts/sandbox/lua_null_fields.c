@@ -2,6 +2,7 @@
 #include "scripts/sandbox/lua_null_fields.h"
 
 #include "runtime/record/cleared_fields.h"
+#include "runtime/record/json_null.h"
 #include "scripts/sandbox/host.h"
 
 static const char names_key; // its address is the metatable key for the set of null field names
@@ -49,7 +50,7 @@ void nulls_add(lua_State *L, int i, struct bytes name, const struct value *v)
     if (value_is_hidden(v))
         lua_pushlstring(L, (const char *)v->s.p, v->s.n);
     else
-        lua_pushboolean(L, true);
+        lua_pushboolean(L, value_is_json_null(v));
     lua_rawset(L, -3);
     lua_pop(L, 1);
 }
@@ -57,7 +58,9 @@ void nulls_add(lua_State *L, int i, struct bytes name, const struct value *v)
 // Returns the value for the entry of a set of null fields that is on top of the stack.
 static struct value tracked_value(lua_State *L)
 {
-    return lua_type(L, -1) == LUA_TSTRING ? value_hidden(lua_bytes(L, -1)) : VALUE_OF_NULL;
+    if (lua_type(L, -1) == LUA_TSTRING)
+        return value_hidden(lua_bytes(L, -1));
+    return lua_toboolean(L, -1) ? VALUE_OF_JSON_NULL : VALUE_OF_NULL;
 }
 
 void nulls_copy(lua_State *L, int from, int to)

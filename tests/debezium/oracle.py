@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares a copy with its source table, value for value, by casting it back in PostgreSQL.
 
-A value of a copy must print exactly as the source's does. There are two exceptions:
-
-- Debezium has lost the value. Its records, read without leat, must then differ from the source in
-  one of the ways that `debezium_loss` lists, and the copy must equal those records. If the record
-  holds no value at all (`is_unreadable`), leat may park it instead.
-- leat stores the JSON value null as NULL.
+A value of a copy must print exactly as the source's does. The only exception is a value that
+Debezium has lost. Its records, read without leat, must then differ from the source in one of the
+ways that `debezium_loss` lists, and the copy must equal those records. If the record holds no value
+at all (`is_unreadable`), leat may park it instead.
 """
 
 import re
@@ -22,7 +20,6 @@ from tests.support.postgres_test_server import Session, SqlError
 
 OMITTED_ARRAYS = {"interval", "money", "name", "point", "refcursor", "varbit", "xml"}
 NULL_ARRAYS = {"bit", "box", "circle", "line", "lseg", "path", "polygon", "int2vector", "oidvector"}
-JSON_NULL = "leat: the JSON value null is stored as NULL"
 
 
 @dataclass
@@ -158,8 +155,6 @@ class Oracle:
     def explain(self, t: Table, c: Column, want: str | None, got: str | None, row: SentRow | None,
                 encoding: str) -> tuple[str | None, str]:
         """Returns the known cause of a difference, or None and what Debezium sent."""
-        if c.base in ("json", "jsonb") and (want, got) in (("null", None), ('{"null"}', "{NULL}")):
-            return JSON_NULL, ""
         if row is None:
             return None, ""
         sent = self.cast(c, literals.of_record(c, row.fields.get(c.name)))

@@ -28,6 +28,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/connect/postgres/pg_conn.h"
 #include "runtime/connect/postgres/type_conversion.h"
+#include "runtime/record/json_null.h"
 
 enum { FACT_UNLOGGED, FACT_COLUMNS, FACT_LABELS, FACT_PARTITIONS, FACTS };
 
@@ -50,11 +51,64 @@ enum { FACT_UNLOGGED, FACT_COLUMNS, FACT_LABELS, FACT_PARTITIONS, FACTS };
     " (select md5(string_agg(relfilenode || ' ' || i.xmin, ',' order by oid))"                     \
     "  from leaves, pg_inherits i where inhrelid = oid)"
 
+// Selects the columns that have money inside a composite type or a range, at any depth.
+#define NESTED_MONEY_SQL                                                                           \
+    "with recursive parts(name, id, nested) as ("                                                  \
+    " select attname, atttypid, false from pg_attribute"                                           \
+    "  where attrelid = %u and attnum > 0 and not attisdropped"                                    \
+    " union select name, part, nested or y.typtype in ('c', 'r')"                                  \
+    "  from parts join pg_type y on y.oid = id, lateral ("                                         \
+    "   select greatest(y.typbasetype, y.typelem)"                                                 \
+    "   union select atttypid from pg_attribute where attrelid = y.typrelid and attnum > 0"        \
+    "   union select rngsubtype from pg_range where rngtypid = y.oid"                              \
+    "   union select rngtypid from pg_range r"                                                     \
+    "    where to_jsonb(r) ->> 'rngmultitypid' = y.oid::text) p(part)) "                           \
+    "select name from parts where nested and id = 'money'::regtype"
+
+struct nested_money {
+    const struct pg_table *table;
+    const char *column; // the last one that is read, or NULL
+};
+
+static int note_nested_money(void *arg, const struct bytes *cells, int n, struct err *e)
+{
+    struct nested_money *found = arg;
+
+    (void)e;
+    for (int i = 0; i < found->table->n_columns && n == 1; i++)
+        if (bytes_eq_str(cells[0], found->table->columns[i].name))
+            found->column = found->table->columns[i].name;
+    return 0;
+}
+
+// Refuses money that stays part of a value's text, where the session's locale gives it two
+// decimals, if the currency has another number of them.
+static int check_nested_money(const struct pg_table *t, struct err *e)
+{
+    struct nested_money found = {.table = t};
+    int scale = pg_conn_money_scale(t->conn);
+
+    if (scale == 2)
+        return 0;
+
+    int rc = pg_conn_rows(t->conn, arena_printf(t->arena, NESTED_MONEY_SQL, t->oid),
+                          note_nested_money, &found, e);
+    if (rc != 0 || found.column == NULL)
+        return rc;
+    return err_set(e, LEAT_EINVAL,
+                   "column %s of %s has money inside a composite type or a range, which would "
+                   "arrive with 2 decimals instead of the currency's %d: use numeric there, or "
+                   "leave the column out with `columns`",
+                   found.column, t->name, scale);
+}
+
 static int captured_check(const struct pg_table *t, struct buf *shape, struct err *e)
 {
     const char *facts[FACTS];
     int rc = cdc_key_choose(t, shape, e);
 
+    if (rc == 0)
+        rc = check_nested_money(t, e);
     if (rc != 0)
         return rc;
     rc = pg_conn_row(t->conn, arena_printf(t->arena, FACTS_SQL, t->oid), t->arena, facts, FACTS, e);
@@ -132,6 +186,8 @@ static int key_of(const struct pg_table *t, const struct pg_row *row, const stru
         if (bytes_is_null(cell))
             return inconsistent(t, e);
         add_column(t, i, cell, &parts);
+        if (value_is_json_null(&parts.values[parts.n - 1])) // a key has no NULL to differ from
+            parts.values[parts.n - 1] = VALUE_OF_NULL;
     }
     if (parts.n == 0)
         return inconsistent(t, e);

@@ -12,6 +12,7 @@
 #include "runtime/base/decimal.h"
 #include "runtime/base/hex.h"
 #include "runtime/base/number.h"
+#include "runtime/record/json_null.h"
 
 enum { // PostgreSQL's values
     DIMENSIONS_MAX = 6,
@@ -56,8 +57,12 @@ static bool convert_json(struct bytes text, struct arena *a, struct value *out)
     memset(nested, '[', around);
     memcpy(nested + around, text.p, text.n);
     memset(nested + around + text.n, ']', around);
-    return value_decode(FORMAT_JSON, bytes_of(nested, n), a, out, NULL) == 0 &&
-           value_decode(FORMAT_JSON, text, a, out, NULL) == 0;
+    if (value_decode(FORMAT_JSON, bytes_of(nested, n), a, out, NULL) != 0 ||
+        value_decode(FORMAT_JSON, text, a, out, NULL) != 0)
+        return false;
+    if (out->type == VALUE_NULL)
+        *out = VALUE_OF_STORED_JSON_NULL;
+    return true;
 }
 
 // Converts "2026-01-31 12:00:00.5+00" to "2026-01-31T12:00:00.5Z".
@@ -158,7 +163,7 @@ static bool array_read_element(struct array_reader *r, struct value *out)
     if (!quoted && bytes_eq_str(text, "NULL"))
         text = BYTES_NULL;
     pg_value(r->element_type, text, r->money_scale, r->arena, out);
-    return !quoted || array_skip(r, '"');
+    return !value_is_json_null(out) && (!quoted || array_skip(r, '"'));
 }
 
 static bool array_read(struct array_reader *r, int dimension, struct value *out)
@@ -185,7 +190,7 @@ static bool array_read(struct array_reader *r, int dimension, struct value *out)
 }
 
 // An array whose lower bound is not 1 starts with its bounds, as in [0:1]={7,8}, and stays a
-// string.
+// string. So does one with the JSON value null, since null in a list stands for SQL's NULL.
 static bool convert_array(uint32_t element_type, struct bytes text, int money_scale,
                           struct arena *a, struct value *out)
 {

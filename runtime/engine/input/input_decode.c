@@ -10,6 +10,7 @@
 #include "runtime/engine/operator.h"
 #include "runtime/expr/expr.h"
 #include "runtime/record/binary_fields.h"
+#include "runtime/record/json_null.h"
 #include "runtime/record/row_record.h"
 #include "runtime/schema/confluent_wire_framing.h"
 #include "runtime/schema/debezium/debezium.h"
@@ -140,9 +141,11 @@ int input_scan_row(const struct input_source *s, struct bytes row, struct arena 
 {
     int rc = plan_source_scan(s->plan, s->fields, row, a, &ev->view, e);
 
-    if (rc == 0)
-        binary_fields_mark_view(ev->binary_fields, &ev->view);
-    return rc;
+    if (rc != 0)
+        return rc;
+    json_null_load_row(&ev->view);
+    binary_fields_mark_view(ev->binary_fields, &ev->view);
+    return 0;
 }
 
 // Reads one of Debezium's change events. A row with gaps is checked against the job's schema later,
@@ -206,6 +209,8 @@ static int decode(const struct input_source *s, const struct input_raw *raw, str
                        s->plan->topic);
     if (rc == 0 && s->plan->changelog && bytes_is_null(r->key))
         rc = refuse_truncate(s, raw, ev, e);
+    if (rc == 0 && s->plan->postgres.address != NULL && !s->plan->outbox.payload_only)
+        json_null_load_row(&ev->view);
     if (rc == 0 && !bytes_is_null(ev->binary_fields) && !s->plan->debezium.on)
         binary_fields_mark_view(ev->binary_fields, &ev->view);
     if (rc == 0 && s->plan->key_schema.subject != NULL && !bytes_is_null(r->key))

@@ -12,6 +12,7 @@
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/record/binary_fields.h"
 #include "runtime/record/canonical_key_identity.h"
+#include "runtime/record/json_null.h"
 
 static void find_followers(struct run *r)
 {
@@ -173,13 +174,16 @@ int run_old_row(struct run *r, int source, struct event *row, struct err *e)
                            old, e);
     else if (rc >= 0)
         rc = plan_source_scan(&n->source, n->fields, rc > 0 ? raw : BYTES_NULL, r->arena, old, e);
-    if (rc == 0)
+    if (rc == 0) {
+        json_null_load_row(old);
         binary_fields_mark_view(row->binary_fields, old);
+    }
     row->old = old;
     if (rc != 0 || bytes_is_null(row->key_raw) || run_leaves_out(r, NULL))
         return rc;
-    return value_is_nil(&row->view.root) ? ops->del(st, &k, e)
-                                         : ops->put(st, &k, NULL, row->view.raw, e);
+    return value_is_nil(&row->view.root)
+               ? ops->del(st, &k, e)
+               : ops->put(st, &k, NULL, json_null_stored_row(&row->view), e);
 }
 
 int run_rows(struct run *r, int source, struct event *row, struct err *e)

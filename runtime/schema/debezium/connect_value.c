@@ -10,6 +10,7 @@
 
 #include "runtime/base/base64.h"
 #include "runtime/base/hex.h"
+#include "runtime/record/json_null.h"
 #include "runtime/schema/json_object.h"
 #include "runtime/schema/narrow_float.h"
 
@@ -168,7 +169,7 @@ static bool convert_json(struct value *v, struct arena *a)
     memset(nested + n - JSON_NESTED_LEVELS, ']', JSON_NESTED_LEVELS);
     if (value_decode(FORMAT_JSON, bytes_of(nested, n), a, &parsed, NULL) == 0 &&
         value_decode(FORMAT_JSON, v->s, a, &parsed, NULL) == 0)
-        *v = parsed;
+        *v = parsed.type == VALUE_NULL ? VALUE_OF_STORED_JSON_NULL : parsed;
     return true;
 }
 
@@ -207,10 +208,43 @@ static bool is_java_array(const struct value *v)
            memmem(v->s.p, v->s.n, ";@", 2) != NULL;
 }
 
+static void put_array_element(struct buf *out, struct bytes text)
+{
+    bool is_quoted = bytes_eq_nocase(text, "null");
+
+    for (size_t i = 0; i < text.n; i++)
+        is_quoted = is_quoted || text.p[i] <= ' ' || strchr("{},\"\\", text.p[i]) != NULL;
+    buf_append_str(out, is_quoted ? "\"" : "");
+    for (size_t i = 0; i < text.n; i++) {
+        if (text.p[i] == '"' || text.p[i] == '\\')
+            buf_append_byte(out, '\\');
+        buf_append_byte(out, text.p[i]);
+    }
+    buf_append_str(out, is_quoted ? "\"" : "");
+}
+
+// Writes strings and nulls as PostgreSQL's text of an array, as in {1,"null",NULL}.
+static struct value array_text(const struct value_object *elements, struct arena *a)
+{
+    struct buf text = BUF_EMPTY;
+
+    for (size_t i = 0; i < elements->n; i++) {
+        buf_append_byte(&text, i == 0 ? '{' : ',');
+        if (value_is_nil(&elements->values[i]))
+            buf_append_str(&text, "NULL");
+        else
+            put_array_element(&text, elements->values[i].s);
+    }
+    buf_append_byte(&text, '}');
+    return value_text(arena_move(a, &text));
+}
+
+// Converts a struct, a map or an array. An array with the JSON value null becomes a string, since
+// null in a list stands for SQL's NULL.
 static bool convert_members(const struct connect_type *t, struct value *v, struct arena *a)
 {
     struct value_object from = connect_members(v, a), *to = arena_alloc(a, sizeof *to);
-    bool is_array = value_is_array(v), ok = true;
+    bool is_array = value_is_array(v), has_json_null = false, ok = true;
     size_t used_max = a->used + CONNECT_CONVERTED_BYTES_MAX;
 
     if (t->kind == CONNECT_MAP && is_array) // the pairs of a map whose keys are not strings
@@ -226,9 +260,15 @@ static bool convert_members(const struct connect_type *t, struct value *v, struc
         to->values[i] = from.values[i];
         ok = inner != NULL && !is_java_array(&from.values[i]) &&
              connect_convert(inner, &to->values[i], a) && a->used <= used_max;
+        if (value_is_json_null(&to->values[i])) {
+            has_json_null = true;
+            to->values[i] = VALUE_OF_NULL;
+        }
     }
     *v = (struct value){.type = VALUE_OBJECT, .object = to};
-    if (is_array) {
+    if (ok && is_array && has_json_null && t->element->kind == CONNECT_JSON) {
+        *v = array_text(&from, a);
+    } else if (is_array) {
         struct value_array *array = arena_alloc(a, sizeof *array);
 
         *array = (struct value_array){to->n, to->values};

@@ -97,6 +97,25 @@ class Types(unittest.TestCase):
         self.expect("select hex(note) from blobs", ("00FF10",))
         self.assertEqual(self.server.job("j")["parked"], 0)
 
+    def test_json_null_is_not_sql_null(self) -> None:
+        self.app.sql("""create table t (id int primary key, j jsonb, js json[]);
+            insert into t values (1, 'null', '{1,"null",NULL}'), (2, null, '{NULL}'),
+                                 (3, '"12"', null), (4, '12', null), (5, 'true', null)""")
+        self.start("""local t = rows "t"
+            t :into(table "t" "id integer primary key, j json, js json")
+            t :where "id == 1 and j == nil" :to "out" """)
+        copy = "select j || '' from t order by id"
+        self.expect(copy, ("null",), (None,), ('"12"',), ("12",), ("true",))
+        self.expect("select js ->> '$' || '' from t where id < 3 order by id",
+                    ('{1,"null",NULL}',), ("[null]",))
+        published = until("a record", lambda: self.server.leat("consume", "out").out)
+        self.assertIn('{"id":1,"j":null,"js"', published)
+        self.app.sql("""delete from t where id > 2;
+                        update t set j = case id when 2 then 'null'::jsonb end""")
+        self.expect(copy, (None,), ("null",))
+        self.app.sql("alter table t alter j type jsonb using case id when 1 then 'null'::jsonb end")
+        self.expect(copy, ("null",), (None,))
+
     def test_a_value_arrives_or_its_reason_shows_it(self) -> None:
         self.app.sql("""create table t (id money primary key, at timestamptz, f float8, n numeric);
             insert into t (id) values (-1204.5);

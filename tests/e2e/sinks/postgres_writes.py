@@ -31,6 +31,12 @@ items:postgres "bi"
 view "kinds" [[ select kind, count(*) as n from items group by kind ]]
   :postgres("bi", {{ key = "kind", every = "50ms" }})
 from "notes" :postgres("bi", {{ table = "notes", columns = "n integer, note text" }})
+
+local changes = from "docs" {{ format = "debezium", types = {{ j = "Json" }} }}
+local docs = table "docs" [[ id integer primary key, j json ]]
+changes:into(docs)
+docs:postgres "bi"
+changes:postgres("bi", {{ table = "docs_log", columns = "id integer, j json" }})
 """
 WAITS = """job "waits" { version = 1 }
 local stock = table "stock" [[ id integer primary key, price decimal(10,4), place text ]]
@@ -99,6 +105,12 @@ class Writes(SinkCase):
                         " order by attnum",
                         "bigint", "text", "double precision", "numeric(10,2)", "numeric(38,4)",
                         "boolean", *["timestamp with time zone"] * 2, "jsonb", "jsonb", "bytea")
+
+    def test_a_captured_json_null_is_not_sql_null(self):
+        for n, j in enumerate(("null", None)):
+            self.server.send("docs", {"op": "c", "after": {"id": n, "j": j}}, key=str(n))
+        for table in "docs", "docs_log":
+            self.expect(f"select id, j from {table} order by id", (0, "null"), (1, None))
 
     def test_a_mirror_keeps_the_types_and_further_columns_of_its_table(self):
         self.server.send("items", *map(put, range(250)))
