@@ -10,6 +10,7 @@
 #include "runtime/plan/plan_field_destinations.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/plan/schemas/plan_name_list.h"
 #include "runtime/schema/debezium/debezium.h"
 
 // The setting stores its choice in source.format. No job can choose FORMAT_STATE, so its number is
@@ -88,25 +89,11 @@ static bool would_keep_rows(const struct plan *p, int source)
 
 // --- columns that the job compares ---
 
-struct column {
-    struct bytes name;
-    const struct column *next;
-};
-
 struct comparing {
     struct plan *plan;
     const struct plan_node *source, *node; // `node` is the one whose expressions are being searched
-    const struct column *columns;
+    const struct name_list *columns;
 };
-
-static bool is_listed(const void *list, struct bytes name)
-{
-    const struct column *c = list;
-
-    while (c != NULL && !bytes_eq(c->name, name))
-        c = c->next;
-    return c != NULL;
-}
 
 // Returns the input field that the node emits unchanged as `name`, or BYTES_NULL.
 static struct bytes copied_from(struct plan_node *n, struct bytes name)
@@ -143,14 +130,10 @@ static void trace_column(struct comparing *c, const struct plan_node *n, struct 
     for (int i = 0; i < n_inputs && !bytes_is_null(name); i++) {
         struct plan_node *from = &c->plan->nodes[n->inputs[i].node];
 
-        if (from != c->source) {
+        if (from != c->source)
             trace_column(c, from, copied_from(from, name));
-        } else if (!is_listed(c->columns, name)) {
-            struct column *added = arena_alloc(&c->plan->arena, sizeof *added);
-
-            *added = (struct column){name, c->columns};
-            c->columns = added;
-        }
+        else
+            name_list_add(&c->columns, name, &c->plan->arena);
     }
 }
 
@@ -186,7 +169,7 @@ static struct schema_names compared_columns(struct plan *p, const struct plan_no
                 expr_compared_fields(a->arg.compiled, true, note_field, &c);
         }
     }
-    return (struct schema_names){is_listed, c.columns};
+    return (struct schema_names){name_list_has, c.columns};
 }
 
 int plan_pass_debezium(struct plan *p, struct err *e)

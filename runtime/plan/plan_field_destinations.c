@@ -6,44 +6,25 @@
 #include "runtime/plan/plan_field_destinations.h"
 
 #include "runtime/base/sql_text.h"
-#include "runtime/expr/expr.h"
+#include "runtime/expr/operand_fields.h"
 #include "runtime/plan/operator_setting.h"
 #include "runtime/plan/plan_passes.h"
-
-// A name, or the description of a Lua function (fn_ops.fingerprint).
-struct item {
-    struct bytes text;
-    const struct item *next;
-};
+#include "runtime/plan/schemas/plan_name_list.h"
 
 struct reach {
     struct plan *plan;
     enum destination destination;
-    const struct item *names;
-    const struct item *renaming; // the functions that may copy a field to a destination
-    const struct item
-        *converting; // the functions that have a conversion factor among their constants
+    const struct name_list *names;
+    // These lists hold descriptions of Lua functions (fn_ops.fingerprint).
+    const struct name_list *renaming;   // those that may copy a field to a destination
+    const struct name_list *converting; // those that have a conversion factor among their constants
 };
 
-static void push(struct reach *r, const struct item **list, struct bytes text)
+static void add(void *arg, struct bytes name)
 {
-    struct item *x = arena_alloc(&r->plan->arena, sizeof *x);
+    struct reach *r = arg;
 
-    *x = (struct item){arena_copy(&r->plan->arena, text), *list};
-    *list = x;
-}
-
-static bool is_listed(const struct item *list, struct bytes name)
-{
-    while (list != NULL && !bytes_eq(list->text, name))
-        list = list->next;
-    return list != NULL;
-}
-
-static void add(struct reach *r, struct bytes name)
-{
-    if (name.n > 0 && !is_listed(r->names, name))
-        push(r, &r->names, name);
+    name_list_add(&r->names, name, &r->plan->arena);
 }
 
 // Finds a constant in a function's description, where its size precedes it.
@@ -58,7 +39,7 @@ static bool has_constant(struct bytes code, struct bytes constant)
     return false;
 }
 
-static bool any_has_constant(const struct item *functions, struct bytes constant)
+static bool any_has_constant(const struct name_list *functions, struct bytes constant)
 {
     while (functions != NULL && !has_constant(functions->text, constant))
         functions = functions->next;
@@ -69,7 +50,7 @@ static bool reaches(const void *arg, struct bytes name)
 {
     const struct reach *r = arg;
 
-    return (is_listed(r->names, name) || any_has_constant(r->renaming, name)) &&
+    return (name_list_has(r->names, name) || any_has_constant(r->renaming, name)) &&
            !any_has_constant(r->converting, name);
 }
 
@@ -110,7 +91,7 @@ static int add_operands(void *arg, struct plan_expr *x)
     struct reach *r = arg;
     struct bytes name;
 
-    if (x->compiled == NULL || strpbrk(x->text, "*/") != NULL)
+    if (x->compiled == NULL || expr_scales(x->compiled))
         return 0;
     if (expr_is_path(x->compiled, &name))
         add(r, name);
@@ -120,33 +101,18 @@ static int add_operands(void *arg, struct plan_expr *x)
     return 0;
 }
 
-// Adds the fields that are the first argument of a call to the function.
-static void add_arguments(struct reach *r, const struct plan_expr *x, const char *function)
-{
-    for (int i = 0; i < expr_paths(x->compiled); i++) {
-        struct bytes path = expr_path(x->compiled, i);
-        struct buf call = BUF_EMPTY;
-
-        buf_printf(&call, "%s(%.*s", function, BYTES_FMT(path));
-        for (const char *at = x->text; (at = strstr(at, buf_cstr(&call))) != NULL; at++)
-            if (at[call.n] == ')' || at[call.n] == ',')
-                add(r, last_step(path));
-        buf_deinit(&call);
-    }
-}
-
 // The functions of times are those that take a time zone.
 static int add_calls(void *arg, struct plan_expr *x)
 {
     struct reach *r = arg;
 
-    if (x->compiled == NULL || strchr(x->text, '(') == NULL)
+    if (x->compiled == NULL)
         return 0;
     if (r->destination == DESTINATION_DECIMAL)
-        add_arguments(r, x, "dec");
+        expr_first_arguments(x->compiled, "dec", add, r);
     for (int i = 0; r->destination == DESTINATION_TIME && expr_function(i) != NULL; i++)
         if (expr_function_zone(i) >= 0)
-            add_arguments(r, x, expr_function(i));
+            expr_first_arguments(x->compiled, expr_function(i), add, r);
     return 0;
 }
 
@@ -193,9 +159,9 @@ static void follow_settings(struct reach *r, const struct setting *table, void *
 
             if (s->kind == SETTING_LIST)
                 follow_settings(r, s->rows, setting_element(s, settings, i));
-            else if (has_fields && is_listed(r->names, fields[i].name))
+            else if (has_fields && name_list_has(r->names, fields[i].name))
                 (void)add_operands(r, &fields[i].expr);
-            else if (!has_fields && is_listed(r->names, aggregates[i].name))
+            else if (!has_fields && name_list_has(r->names, aggregates[i].name))
                 (void)add_operands(r, aggregates[i].has_kept ? &aggregates[i].kept
                                                              : &aggregates[i].arg);
         }
@@ -205,7 +171,7 @@ static void follow_settings(struct reach *r, const struct setting *table, void *
 static struct reach *analyse(struct plan *p, enum destination d)
 {
     struct reach *r = arena_alloc(&p->arena, sizeof *r);
-    const struct item *known = NULL;
+    const struct name_list *known = NULL;
 
     *r = (struct reach){.plan = p, .destination = d};
     add_destinations(r);
@@ -242,13 +208,14 @@ static void classify_fn(void *arg, struct fn *f)
 {
     struct reach *r = arg;
     struct buf code = BUF_EMPTY;
-    const struct item *name = r->names;
+    const struct name_list *name = r->names;
 
     f->ops->fingerprint(f, &code);
     while (name != NULL && !has_constant(buf_bytes(&code), name->text))
         name = name->next;
     if (name != NULL)
-        push(r, has_factor(buf_bytes(&code)) ? &r->converting : &r->renaming, buf_bytes(&code));
+        name_list_add(has_factor(buf_bytes(&code)) ? &r->converting : &r->renaming,
+                      buf_bytes(&code), &r->plan->arena);
     buf_deinit(&code);
 }
 

@@ -13,6 +13,7 @@
 
 #include "runtime/base/datetime.h"
 #include "runtime/base/limits.h"
+#include "runtime/base/twos_complement.h"
 #include "runtime/base/varint.h"
 #include "runtime/record/timestamp.h"
 #include "runtime/record/passthrough_token.h"
@@ -389,13 +390,9 @@ static const char *decimal_text(struct scan *x, struct bytes b, int64_t scale)
 // Reads a big-endian unscaled decimal. Returns false if it or `scale` exceeds 38 digits.
 static bool decimal_as_written(struct bytes b, int64_t scale, struct decimal *out)
 {
-    unsigned __int128 bits = b.n > 0 && b.p[0] >= 0x80 ? ~(unsigned __int128)0 : 0;
-
-    if (b.n > sizeof bits || scale < 0 || scale > DECIMAL_DIGITS_MAX)
+    if (b.n > TWOS_COMPLEMENT_BYTES || scale < 0 || scale > DECIMAL_DIGITS_MAX)
         return false;
-    for (size_t i = 0; i < b.n; i++)
-        bits = bits << 8 | b.p[i];
-    *out = (struct decimal){(__int128)bits, (int)scale};
+    *out = (struct decimal){twos_complement_read(b), (int)scale};
     return decimal_fits(*out, DECIMAL_DIGITS_MAX, out->scale);
 }
 

@@ -20,12 +20,13 @@
 #include "runtime/base/datetime.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/suggest.h"
+#include "runtime/base/twos_complement.h"
 #include "runtime/record/binary_fields.h"
 #include "runtime/record/timestamp.h"
 #include "runtime/record/passthrough_token.h"
 #include "runtime/schema/avro/avro_text_values.h"
 
-enum { WIDE_DIGITS_MAX = 38, WIDE_BYTES = 16 }; // capacity of a 128-bit integer
+enum { WIDE_DIGITS_MAX = 38 }; // capacity of a 128-bit integer
 
 enum { DOC_BYTES_PER_STEP = 64, BRANCHES_PER_STEP = 32 };
 enum { FEW_FIELDS = 16 }; // records with this many fields or fewer need no allocation
@@ -250,18 +251,6 @@ static bool put_real(struct buf *out, const struct avro *t, const struct value *
     return true;
 }
 
-// Writes the shortest two's complement of `n` at the end of `to`, and returns those bytes.
-static struct bytes twos_complement(__int128 n, uint8_t to[WIDE_BYTES])
-{
-    size_t first = 0;
-
-    for (size_t i = WIDE_BYTES; i-- > 0; n >>= 8)
-        to[i] = (uint8_t)(n & 0xff);
-    while (first + 1 < WIDE_BYTES && to[first] == (to[first + 1] < 0x80 ? 0 : 0xff))
-        first++;
-    return bytes_of(to + first, WIDE_BYTES - first);
-}
-
 static void put_unscaled(struct buf *out, const struct avro *t, struct bytes b)
 {
     if (t->kind == AVRO_BYTES)
@@ -274,7 +263,7 @@ static void put_unscaled(struct buf *out, const struct avro *t, struct bytes b)
 static bool put_decimal(struct buf *out, const struct avro *t, struct decimal d)
 {
     __int128 n, limit = 1;
-    uint8_t room[WIDE_BYTES];
+    uint8_t room[TWOS_COMPLEMENT_BYTES];
 
     if (d.scale > t->scale && decimal_rescale(d, t->scale, &d) != 0)
         return false;
@@ -286,15 +275,15 @@ static bool put_decimal(struct buf *out, const struct avro *t, struct decimal d)
             return false;
     if (n >= limit || n <= -limit)
         return false;
-    put_unscaled(out, t, twos_complement(n, room));
+    put_unscaled(out, t, twos_complement_write(n, room));
     return true;
 }
 
 // Writes an Avro big-decimal. The 2 extra bytes are the varints of its length and its scale.
 static void put_big_decimal(struct buf *out, struct decimal d)
 {
-    uint8_t room[WIDE_BYTES];
-    struct bytes b = twos_complement(d.i, room);
+    uint8_t room[TWOS_COMPLEMENT_BYTES];
+    struct bytes b = twos_complement_write(d.i, room);
 
     avro_put_long(out, (int64_t)b.n + 2);
     put_run(out, b);

@@ -10,13 +10,14 @@
 #include "runtime/base/base64.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/endian.h"
+#include "runtime/base/twos_complement.h"
 #include "runtime/record/passthrough_token.h"
 #include "runtime/record/timestamp.h"
 #include "runtime/schema/avro/avro.h"
 
 enum { MS_PER_SECOND = 1000, MS_PER_DAY = 86400000, NANOS_PER_SECOND = 1000000000 };
 enum { NANO_DIGITS = 6 }; // of a number of milliseconds, after the point
-enum { DATE_TEXT_BYTES = 10, WIDE_BYTES = 16, DECIMAL_DETAIL_HEAD = 8 };
+enum { DATE_TEXT_BYTES = 10, DECIMAL_DETAIL_HEAD = 8 };
 // The `kind` of a Decimal's token. Its detail is the precision and the scale, 4 bytes each, and the
 // value's bytes. Job files store this number.
 enum { KIND_DECIMAL = 64 };
@@ -31,18 +32,6 @@ static struct timestamp time_of_nanos(__int128 nanos)
     __int128 rest = nanos % NANOS_PER_MS + (nanos % NANOS_PER_MS < 0 ? NANOS_PER_MS : 0);
 
     return (struct timestamp){(int64_t)((nanos - rest) / NANOS_PER_MS), (int32_t)rest};
-}
-
-// Returns the shortest big-endian two's complement of `n`, which it writes at the end of `to`.
-static struct bytes unscaled_bytes(__int128 n, uint8_t to[WIDE_BYTES])
-{
-    size_t first = 0;
-
-    store_be64(to, (uint64_t)(n >> 64));
-    store_be64(to + WIDE_BYTES / 2, (uint64_t)n);
-    while (first + 1 < WIDE_BYTES && to[first] == (to[first + 1] < 0x80 ? 0 : 0xff))
-        first++;
-    return bytes_of(to + first, WIDE_BYTES - first);
 }
 
 // Counts the digits of a number of at most 38 digits, as Java's BigDecimal.precision() does.
@@ -148,24 +137,21 @@ static void read_time_of_day(const struct conversion *c, const int64_t *n)
 static void read_decimal(const struct conversion *c, struct bytes b, int64_t precision,
                          int64_t scale)
 {
-    unsigned __int128 bits = b.n > 0 && b.p[0] >= 0x80 ? ~(unsigned __int128)0 : 0;
-    uint8_t room[WIDE_BYTES], detail[DECIMAL_DETAIL_HEAD + WIDE_BYTES];
+    uint8_t room[TWOS_COMPLEMENT_BYTES], detail[DECIMAL_DETAIL_HEAD + TWOS_COMPLEMENT_BYTES];
 
-    if (b.n > WIDE_BYTES || !in_range(precision, 0, UINT32_MAX) ||
+    if (b.n > TWOS_COMPLEMENT_BYTES || !in_range(precision, 0, UINT32_MAX) ||
         !in_range(scale, -DECIMAL_DIGITS_MAX, DECIMAL_DIGITS_MAX))
         return;
-    for (size_t i = 0; i < b.n; i++)
-        bits = bits << 8 | b.p[i];
 
-    struct decimal d = {(__int128)bits, scale > 0 ? (int)scale : 0};
+    struct decimal d = {twos_complement_read(b), scale > 0 ? (int)scale : 0};
     if (!decimal_fits(d, DECIMAL_DIGITS_MAX, d.scale))
         return;
     for (int64_t i = scale; i < 0; i++)
         if (decimal_mul_exact(d, (struct decimal){10, 0}, &d) != 0)
             return;
     *c->out = value_of_decimal(d);
-    if (c->for_display ||
-        (scale >= 0 && precision == precision_of(d.i) && bytes_eq(b, unscaled_bytes(d.i, room))))
+    if (c->for_display || (scale >= 0 && precision == precision_of(d.i) &&
+                           bytes_eq(b, twos_complement_write(d.i, room))))
         return;
     store_be32(detail, (uint32_t)precision);
     store_be32(detail + 4, (uint32_t)scale);
@@ -380,7 +366,7 @@ static bool write_decimal(const struct value *v, struct value *f, struct arena *
     if ((!is_json_number && !value_digits(&x, a, &x) && value_force(&x, a, NULL) != 0) ||
         value_decimal(&x, &d) != 0)
         return false;
-    f[0].s = unscaled_bytes(d.i, arena_alloc(a, WIDE_BYTES));
+    f[0].s = twos_complement_write(d.i, arena_alloc(a, TWOS_COMPLEMENT_BYTES));
     f[1] = value_int(precision_of(d.i));
     f[2] = value_int(d.scale);
     return true;

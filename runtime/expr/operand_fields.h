@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Finds how an expression uses its fields, by walking its tree.
+#ifndef LEAT_EXPR_OPERAND_FIELDS_H
+#define LEAT_EXPR_OPERAND_FIELDS_H
+
+#include "runtime/expr/expr.h"
+
+// Returns whether the expression multiplies or divides anything but constants.
+bool expr_scales(const struct expr *x);
+// Calls `each` with the last name of every path that is the first argument of a call to `function`.
+void expr_first_arguments(const struct expr *x, const char *function,
+                          void (*each)(void *arg, struct bytes field), void *arg);
+
+#endif
