@@ -17,27 +17,27 @@ parcels:by "id" :process { on = function(v, ctx)
   ctx.state.seal = v.seal
   return earlier and { id = v.id, seal = earlier, scans = { bytes("abcd") } }
 end } :to("earlier", PARCEL)
+rows:changes() :map(function(v) return { seal = v.label and v.label.code, scans = v.scans } end)
+  :to("through_lua", PARCEL)
 from "json" :to("converted", PARCEL)
 
 -- The bytes "abcd" are text and valid base64 too, so nothing but their type identifies them.
-local ABCD = "YWJjZA=="
-local AS_JSON = { id = "p", seal = ABCD, label = { code = ABCD }, scans = { ABCD } }
 local BINARY = { id = "p", seal = "abcd", label = { code = "abcd" }, scans = { "abcd" } }
 
 test("bytes stay the same in json columns, keys and state", function(t)
   t:send("parcels", BINARY)
   t:expect("current", { BINARY })
   t:expect("unchanged", { BINARY })
+  t:expect("through_lua", { { seal = "abcd", scans = { "abcd" } } })
   t:expect("by_seal", { { seal = "abcd", label = { code = "abcd" } } })
   t:send("parcels", BINARY)
   t:expect("earlier", { { seal = "abcd", scans = { "abcd" } } })
 end)
 
-test("a JSON record has bytes in base64, and other text is parked", function(t)
-  t:send("json", AS_JSON)
-  t:expect("converted", { BINARY })
+test("a string is written as its own bytes, whether or not it looks like base64", function(t)
+  t:send("json", BINARY)
   t:send("json", { seal = "not base64!" })
-  t:rows("select class from _leat_parked", { { class = "schema" } })
+  t:expect("converted", { BINARY, { seal = "not base64!" } })
 end)
 
 test("a member of a oneof replaces the others in a row", function(t)

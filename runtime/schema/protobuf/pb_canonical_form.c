@@ -8,6 +8,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "runtime/record/field_name_index.h"
 #include "runtime/schema/protobuf/pb_descriptor_reader.h"
 #include "runtime/schema/protobuf/pb_parser.h"
 
@@ -25,6 +26,8 @@ struct node {
 struct nodes {
     struct node *at;
     size_t n;
+    struct bytes *names; // of a list of messages: their full names, which `index` finds
+    struct name_index index;
 };
 
 struct printer {
@@ -40,7 +43,7 @@ static struct nodes children(struct printer *p, const struct node *of, uint32_t 
 {
     struct bytes source = of->source, linked = of->linked;
     struct nodes list = {
-        arena_alloc(&p->arena, (pb_raw_count(source, number) + 1) * sizeof *list.at), 0};
+        .at = arena_alloc(&p->arena, (pb_raw_count(source, number) + 1) * sizeof *list.at)};
 
     for (struct pb_raw s, l; pb_raw_next(&source, number, &s); list.n++) {
         pb_raw_next(&linked, number, &l);
@@ -297,6 +300,8 @@ static struct nodes messages_of(struct printer *p, const struct node *of, uint32
     struct nodes list = children(p, of, number);
     bool trailing = true; // only map entries follow
 
+    list.names = arena_alloc(&p->arena, (list.n + 1) * sizeof *list.names);
+    name_index_init(&list.index, list.n, &p->arena);
     // The serializer that sent a descriptor counts its map entries in the message indexes. An entry
     // therefore becomes `map<K, V>`, which all clients can parse, only if no index changes.
     for (size_t i = list.n; i-- > 0;) {
@@ -306,6 +311,8 @@ static struct nodes messages_of(struct printer *p, const struct node *of, uint32
 
         m->name = bytes_str(
             arena_printf(&p->arena, "%.*s.%.*s", BYTES_FMT(scope), BYTES_FMT(get(m, D_NAME).b)));
+        list.names[i] = m->name;
+        *name_index_slot(&list.index, list.names, m->name) = (uint32_t)i + 1;
         m->implied = pb_raw_get(options, D_OPTIONS_MAP_ENTRY).n != 0;
         trailing = trailing && m->implied;
     }
@@ -315,19 +322,9 @@ static struct nodes messages_of(struct printer *p, const struct node *of, uint32
 static struct node *message_of(const struct node *f, struct nodes messages)
 {
     struct bytes name = pb_raw_get(f->linked, D_FIELD_TYPE_NAME).b;
-    size_t scope = name.n;
+    uint32_t at = name.n > 0 ? *name_index_slot(&messages.index, messages.names, name) : 0;
 
-    // The names share a prefix, which may be long, so the last part is compared first.
-    while (scope > 0 && name.p[scope - 1] != '.')
-        scope--;
-    for (size_t i = 0; name.n > 0 && i < messages.n; i++) {
-        struct bytes each = messages.at[i].name;
-
-        if (each.n == name.n && memcmp(each.p + scope, name.p + scope, name.n - scope) == 0 &&
-            bytes_eq(each, name))
-            return &messages.at[i];
-    }
-    return NULL;
+    return at != 0 ? &messages.at[at - 1] : NULL;
 }
 
 static bool is_group(const struct node *f)
@@ -367,7 +364,7 @@ static void put_field(struct printer *p, const struct node *f, struct nodes mess
 {
     struct node *m = message_of(f, messages);
     bool group = m != NULL && is_group(f);
-    struct nodes entry = {NULL, 0};
+    struct nodes entry = {0};
 
     if (m != NULL && m->implied && !group)
         entry = children(p, m, D_MESSAGE_FIELD);
@@ -488,7 +485,7 @@ static void put_enum(struct printer *p, const struct node *en)
     put_reserved(p, en, D_ENUM_RESERVED_RANGE);
     put_option_lines(p, en, D_ENUM_OPTIONS);
     // The first value is the default, so it keeps its place.
-    normalize_by(p, (struct nodes){values.at + 1, values.n - 1}, D_VALUE_NUMBER);
+    normalize_by(p, (struct nodes){.at = values.at + 1, .n = values.n - 1}, D_VALUE_NUMBER);
     for (size_t i = 0; i < values.n; i++) {
         start_line(p, "");
         buf_printf(p->out, "%.*s = %d", BYTES_FMT(get(&values.at[i], D_NAME).b),

@@ -26,7 +26,7 @@
 
 #define ALWAYS_INLINE inline __attribute__((always_inline))
 
-enum { ELEMENTS_MIN = 4, KEYS_FEW = 8, PATH_BYTES_MAX = 100 };
+enum { ELEMENTS_MIN = 4, KEYS_FEW = 8, PATH_BYTES_MAX = 100, DEFAULT_BYTES_PER_VALUE = 256 };
 enum { MSGPACK_UINT64 = 0xcf };
 
 struct scan {
@@ -541,7 +541,8 @@ static bool read_default(struct scan *x, struct reading *r, const struct pb_step
     const struct pb_field *f = s->field;
     uint8_t *number = try_alloc(x, VARINT32_MAX);
 
-    return number != NULL &&
+    // A long default costs time in each message, though the record has no bytes for it.
+    return number != NULL && spend(x, f->fallback.text.n / DEFAULT_BYTES_PER_VALUE) &&
            pieces_add(x, &r->unset, bytes_of(number, varint_put_u32(number, f->number))) &&
            read_scalar(x, s, f->type, pb_datum_default(f), &r->values[s->index]);
 }
@@ -626,35 +627,35 @@ static bool keep_leftovers(struct scan *x, const struct reading *r, struct value
     return true;
 }
 
-// Returns whether the record has set a member of `oneof` that only its writer's schema declares.
-static bool has_newer_member(const struct reading *r, const struct pb_oneof *oneof)
+// Marks the oneofs in which the record has set a member that only its writer's schema declares.
+static void choose_newer_members(const struct reading *r)
 {
+    const struct pb_plan *p = r->plan;
     struct pb_input in = pb_input_of(r->unknown.all);
     struct pb_entry entry;
 
     while (in.p != in.end && pb_take_entry(&in, 0, &entry)) {
-        const struct pb_field *f = pb_field_numbered(r->plan->writer, entry.number);
+        const struct pb_field *f = pb_field_numbered(p->writer, entry.number);
+        uint32_t same =
+            f != NULL && f->oneof != NULL ? p->same_oneof[f->oneof - p->writer->oneofs] : 0;
 
-        if (f != NULL && f->oneof != NULL && bytes_eq(f->oneof->name, oneof->name))
-            return true;
+        if (same != 0)
+            r->chosen[same - 1] = UINT32_MAX;
     }
-    return false;
 }
 
 // Setting a member of a oneof clears the others, so that a row does not keep an earlier one.
 static void clear_other_members(const struct reading *r)
 {
     const struct pb_message *m = r->plan->reader;
-    const struct pb_oneof *oneof = NULL; // the members of a oneof are declared together
-    bool is_set = false;
 
+    if (r->plan->same_oneof != NULL)
+        choose_newer_members(r);
     for (size_t i = 0; i < m->n_fields; i++) {
-        if (m->fields[i].oneof != oneof) {
-            oneof = m->fields[i].oneof;
-            is_set =
-                oneof != NULL && (r->chosen[oneof - m->oneofs] != 0 || has_newer_member(r, oneof));
-        }
-        if (is_set && r->values[i].type == VALUE_MISSING)
+        const struct pb_oneof *oneof = m->fields[i].oneof;
+
+        if (oneof != NULL && r->chosen[oneof - m->oneofs] != 0 &&
+            r->values[i].type == VALUE_MISSING)
             r->values[i] = VALUE_OF_CLEARED;
     }
 }

@@ -7,6 +7,7 @@
 #include "runtime/base/buf.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/base/random.h"
+#include "runtime/record/field_name_index.h"
 #include "runtime/schema/protobuf/pb_descriptor_reader.h"
 #include "runtime/schema/protobuf/pb_parser.h"
 
@@ -14,6 +15,13 @@ const char *const pb_type_names[PB_SINT64 + 1] = {
     NULL,      "double",   "float",    "int64",  "uint64",  "int32", "fixed64",
     "fixed32", "bool",     "string",   "group",  "message", "bytes", "uint32",
     "enum",    "sfixed32", "sfixed64", "sint32", "sint64",
+};
+
+enum { NAMES_FEW = 16 }; // so few names are searched faster than they are hashed
+
+struct pb_names {
+    const struct bytes *names;
+    struct name_index index;
 };
 
 struct declared {
@@ -55,6 +63,33 @@ static const char *declare(struct builder *b, const struct pb_message *parent, c
     return full;
 }
 
+// Indexes `n` names that lie `stride` bytes apart. Of equal names, the first counts.
+static const struct pb_names *index_names(struct builder *b, const struct bytes *first, size_t n,
+                                          size_t stride)
+{
+    if (n <= NAMES_FEW)
+        return NULL;
+
+    struct pb_names *x = arena_alloc(b->arena, sizeof *x);
+    struct bytes *names = arena_alloc(b->arena, n * sizeof *names);
+    x->names = names;
+    name_index_init(&x->index, n, b->arena);
+    for (size_t i = 0; i < n; i++) {
+        memcpy(&names[i], (const char *)first + i * stride, sizeof *names);
+
+        uint32_t *slot = name_index_slot(&x->index, names, names[i]);
+        if (*slot == 0)
+            *slot = (uint32_t)i + 1;
+    }
+    return x;
+}
+
+// Returns where a search of the list should begin: at the name, or past the end if it is absent.
+static size_t search_from(const struct pb_names *x, struct bytes name)
+{
+    return x != NULL ? (size_t)*name_index_slot(&x->index, x->names, name) - 1 : 0;
+}
+
 // --- the first pass ---
 
 static int compare_enum_values(const void *a, const void *b)
@@ -74,6 +109,7 @@ static void index_values(struct builder *b, struct pb_enum *en)
         sorted[i] = &en->values[i];
     qsort(sorted, en->n_values, sizeof(void *), compare_enum_values);
     en->by_number = sorted;
+    en->by_name = index_names(b, &en->values->name, en->n_values, sizeof *en->values);
 }
 
 static const struct pb_enum *declare_enums(struct builder *b, struct bytes raw,
@@ -257,6 +293,8 @@ static void read_fields(struct builder *b, struct pb_message *m, struct bytes ra
     m->fields = fields;
     m->field_names = names;
     m->by_number = sorted;
+    m->by_name = index_names(b, &fields->name, m->n_fields, sizeof *fields);
+    m->by_json_name = index_names(b, &fields->json_name, m->n_fields, sizeof *fields);
 }
 
 // --- well-known types ---
@@ -352,13 +390,16 @@ void pb_descriptors_build(const struct pb_compiled *c, struct arena *a, struct p
     s->n_messages = b.declared.n / sizeof(struct declared);
 
     const struct pb_message **messages = arena_alloc(a, (s->n_messages + 1) * sizeof(void *));
+    struct bytes *names = arena_alloc(a, (s->n_messages + 1) * sizeof *names);
     for (size_t i = 0; i < s->n_messages; i++) {
         const struct declared *d = (const struct declared *)b.declared.p + i;
 
         read_fields(&b, d->message, d->raw);
         messages[i] = d->message;
+        names[i] = bytes_str(d->message->full_name);
     }
     s->messages = messages;
+    s->by_full_name = index_names(&b, names, s->n_messages, sizeof *names);
     tag_well_known(&b);
     hashmap_deinit(&b.types);
     buf_deinit(&b.declared);
@@ -385,9 +426,25 @@ const struct pb_field *pb_field_numbered(const struct pb_message *m, uint32_t nu
 
 const struct pb_field *pb_field_named(const struct pb_message *m, struct bytes name)
 {
-    for (size_t i = 0; i < m->n_fields; i++)
+    for (size_t i = search_from(m->by_name, name); i < m->n_fields; i++)
         if (bytes_eq_short(m->fields[i].name, name))
             return &m->fields[i];
+    return NULL;
+}
+
+const struct pb_field *pb_field_json_named(const struct pb_message *m, struct bytes name)
+{
+    for (size_t i = search_from(m->by_json_name, name); i < m->n_fields; i++)
+        if (bytes_eq_short(m->fields[i].json_name, name))
+            return &m->fields[i];
+    return NULL;
+}
+
+const struct pb_message *pb_message_full_named(const struct pb_schema *s, struct bytes name)
+{
+    for (size_t i = search_from(s->by_full_name, name); i < s->n_messages; i++)
+        if (bytes_eq_str(name, s->messages[i]->full_name))
+            return s->messages[i]->map_entry ? NULL : s->messages[i];
     return NULL;
 }
 
@@ -409,7 +466,7 @@ const struct pb_enum_value *pb_enum_numbered(const struct pb_enum *en, int32_t n
 
 const struct pb_enum_value *pb_enum_named(const struct pb_enum *en, struct bytes name)
 {
-    for (size_t i = 0; i < en->n_values; i++)
+    for (size_t i = search_from(en->by_name, name); i < en->n_values; i++)
         if (bytes_eq_short(en->values[i].name, name))
             return &en->values[i];
     return NULL;
@@ -427,17 +484,13 @@ const struct pb_message *pb_message_at(const struct pb_file *f, const uint32_t *
 
 const struct pb_message *pb_message_named(const struct pb_schema *s, const char *name)
 {
-    const struct pb_message *relative = NULL;
+    const struct pb_message *found = pb_message_full_named(s, bytes_str(name + (name[0] == '.')));
 
-    for (size_t i = 0; i < s->n_messages; i++) {
+    for (size_t i = 0; found == NULL && i < s->n_messages; i++) {
         const struct pb_message *m = s->messages[i];
 
-        if (m->map_entry)
-            continue;
-        if (strcmp(m->full_name, name + (name[0] == '.')) == 0)
-            return m;
-        if (m->file == s->file && strcmp(pb_local_name(m), name) == 0)
-            relative = m;
+        if (!m->map_entry && m->file == s->file && strcmp(pb_local_name(m), name) == 0)
+            found = m;
     }
-    return relative;
+    return found;
 }

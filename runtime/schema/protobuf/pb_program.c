@@ -5,6 +5,7 @@
 #include "runtime/schema/protobuf/pb_program.h"
 
 #include "runtime/base/limits.h"
+#include "runtime/record/field_name_index.h"
 #include "runtime/record/passthrough_token.h"
 
 enum { DENSE_MIN = 16, DENSE_PER_FIELD = 4, SHORTCUT_NUMBERS_MAX = 256 };
@@ -154,6 +155,27 @@ static void add_shortcuts(struct compiler *c, struct pb_plan *p)
     }
 }
 
+static void match_oneofs(struct compiler *c, struct pb_plan *p)
+{
+    const struct pb_message *from = p->writer, *to = p->reader;
+    struct name_index index;
+
+    if (from == to || from->n_oneofs == 0 || to->n_oneofs == 0)
+        return;
+
+    struct bytes *names = arena_alloc(c->arena, to->n_oneofs * sizeof *names);
+    uint32_t *same = arena_alloc(c->arena, from->n_oneofs * sizeof *same);
+    name_index_init(&index, to->n_oneofs, c->arena);
+    for (size_t i = 0; i < to->n_oneofs; i++) {
+        names[i] = to->oneofs[i].name;
+        *name_index_slot(&index, names, names[i]) = (uint32_t)i + 1;
+    }
+    for (size_t i = 0; i < from->n_oneofs; i++)
+        same[i] = *name_index_slot(&index, names, from->oneofs[i].name);
+    p->same_oneof = same;
+    c->steps += from->n_oneofs;
+}
+
 static void fill(struct compiler *c, struct pb_plan *p)
 {
     const struct pb_message *m = p->reader;
@@ -176,6 +198,7 @@ static void fill(struct compiler *c, struct pb_plan *p)
             p->late[p->n_late++] = &p->steps[i];
     }
     add_shortcuts(c, p);
+    match_oneofs(c, p);
     c->steps += 8 * (n + DENSE_MIN / DENSE_PER_FIELD);
 }
 

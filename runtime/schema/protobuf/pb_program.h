@@ -62,6 +62,9 @@ struct pb_plan {
     // those with a declared default.
     const struct pb_step **late;
     size_t n_late;
+    // By oneof of the writer: 1 + the index of the reader's oneof of that name, or 0. NULL if the
+    // writer is the reader, or if either has no oneof.
+    const uint32_t *same_oneof;
     bool has_collections; // a field is a list or a map, even if the record has no entry for it
     struct pb_plan *same_reader, *next; // lists of pb_compile
 };

@@ -19,6 +19,7 @@
 #include "runtime/record/binary_fields.h"
 #include "runtime/record/cleared_fields.h"
 #include "runtime/record/passthrough_token.h"
+#include "runtime/schema/protobuf/pb_stored_json.h"
 #include "runtime/schema/protobuf/pb_well_known.h"
 #include "runtime/schema/protobuf/pb_wire.h"
 
@@ -46,9 +47,10 @@ struct writer {
 struct message {
     const struct pb_message *type;
     struct value *fields; // by index
-    struct pb_leftovers leftovers;
-    bool is_converted; // a well-known type, whose fields the job does not see
-    bool is_in_any;    // the object also has ANY_TAG
+    struct bytes unknown; // pb_leftovers.unknown
+    bool *was_unset;      // by index: the field is in pb_leftovers.unset; NULL: none is
+    bool is_converted;    // a well-known type, whose fields the job does not see
+    bool is_in_any;       // the object also has ANY_TAG
 };
 
 static int put_message(struct writer *w, struct message m, const struct value *v,
@@ -107,13 +109,19 @@ static int mismatch(struct writer *w, const char *wanted, const struct value *v,
     return rc;
 }
 
+// Returns whether `v`, if it is a string, stands for bytes in base64 rather than for its own.
+static bool is_base64(const struct writer *w, const struct value *v)
+{
+    return w->how->from_json || pb_stored_json_is_marked(v);
+}
+
 static int wrong_scalar(struct writer *w, const struct pb_field *f, const struct value *v,
                         const struct path *at)
 {
     const struct pb_enum *en = f->enumeration;
     struct buf wanted = BUF_EMPTY;
 
-    if (f->type == PB_BYTES && w->how->from_json)
+    if (f->type == PB_BYTES && is_base64(w, v))
         buf_append_str(&wanted, "binary data, or a string in base64");
     else if (f->type != PB_ENUM)
         buf_append_str(&wanted, f->type == PB_STRING ? "a UTF-8 string" : pb_type_names[f->type]);
@@ -271,7 +279,7 @@ static bool raw_of(struct writer *w, const struct pb_message *m, const struct pb
         raw->run = x.s;
         if (f->type == PB_STRING)
             return !m->file->proto3 || bytes_is_utf8(x.s);
-        return x.type == VALUE_BYTES || !w->how->from_json || base64_read(x.s, a, &raw->run);
+        return x.type == VALUE_BYTES || !is_base64(w, v) || base64_read(x.s, a, &raw->run);
     default:
         return whole_number(v, a, &n) && integer_bits(f->type, n, &raw->bits);
     }
@@ -318,24 +326,13 @@ static void close_run(struct buf *out, size_t start)
 
 // --- fields ---
 
-static bool was_unset(const struct message *m, uint32_t number)
-{
-    struct pb_input in = pb_input_of(m->leftovers.unset);
-    uint64_t unset;
-
-    while (in.p != in.end && pb_take_varint(&in, &unset))
-        if (unset == number)
-            return true;
-    return false;
-}
-
 static bool is_omitted(const struct message *m, const struct pb_field *f, struct pb_datum raw)
 {
     if (f->repeated || f->required || m->type->map_entry)
         return false;
     if (!f->has_presence)
         return raw.bits == 0 && raw.run.n == 0;
-    if (!f->fallback.declared || !was_unset(m, f->number))
+    if (!f->fallback.declared || m->was_unset == NULL || !m->was_unset[f->index])
         return false;
 
     struct pb_datum fallback = pb_datum_default(f);
@@ -456,10 +453,7 @@ static const struct pb_field *find_field(const struct pb_message *m, struct byte
             return &m->fields[i];
 
     const struct pb_field *f = pb_field_named(m, name);
-    for (size_t i = 0; f == NULL && i < m->n_fields; i++)
-        if (bytes_eq_short(m->fields[i].json_name, name))
-            f = &m->fields[i];
-    return f;
+    return f != NULL ? f : pb_field_json_named(m, name);
 }
 
 static int no_such_field(struct writer *w, const struct pb_message *m, struct bytes name,
@@ -473,7 +467,22 @@ static int no_such_field(struct writer *w, const struct pb_message *m, struct by
                   m->full_name, suggest_text(&s));
 }
 
-// Stores each field of the object `v` in m->fields, and its hidden field in m->leftovers.
+static void take_leftovers(struct writer *w, struct message *m, const struct pb_leftovers *l)
+{
+    struct pb_input in = pb_input_of(l->unset);
+    uint64_t number;
+
+    m->unknown = l->unknown;
+    m->was_unset = l->unset.n > 0 ? arena_zalloc(w->how->arena, m->type->n_fields + 1) : NULL;
+    while (m->was_unset != NULL && in.p != in.end && pb_take_varint(&in, &number)) {
+        const struct pb_field *f = pb_field_numbered(m->type, (uint32_t)number);
+
+        if (f != NULL)
+            m->was_unset[f->index] = true;
+    }
+}
+
+// Stores each field of the object `v` in m->fields, and unpacks its hidden field.
 static int sort_fields(struct writer *w, struct message *m, const struct value *v,
                        const struct path *at)
 {
@@ -496,7 +505,7 @@ static int sort_fields(struct writer *w, struct message *m, const struct value *
         } else if (value_is_hidden(&member)) {
             if (pb_leftovers_unpack(&member, &hidden) &&
                 bytes_eq_str(hidden.message, m->type->full_name))
-                m->leftovers = hidden;
+                take_leftovers(w, m, &hidden);
         } else if (!value_is_nil(&member) && !schema_names_have(w->how->droppable, name) &&
                    !(m->is_in_any && bytes_eq_str(name, ANY_TAG))) {
             return no_such_field(w, m->type, name, at);
@@ -509,7 +518,7 @@ static int sort_fields(struct writer *w, struct message *m, const struct value *
 // the job has given to the field replaces it.
 static int put_unknown(struct writer *w, const struct message *m, const struct path *at)
 {
-    struct pb_input in = pb_input_of(m->leftovers.unknown);
+    struct pb_input in = pb_input_of(m->unknown);
     struct pb_entry entry;
 
     for (const uint8_t *start = in.p; in.p != in.end; start = in.p) {
@@ -578,10 +587,11 @@ static int put_tagged_any(struct writer *w, const struct value *v, struct bytes 
 {
     const char *text = (const char *)arena_copy(w->how->arena, url).p, *slash = strrchr(text, '/');
     const char *name = slash != NULL ? slash + 1 : text;
-    struct message m = {.type = pb_message_named(w->schema, name), .is_in_any = true};
+    struct message m = {.type = pb_message_full_named(w->schema, bytes_str(name)),
+                        .is_in_any = true};
     struct value content = *v, own;
 
-    if (m.type == NULL || strcmp(m.type->full_name, name) != 0)
+    if (m.type == NULL)
         return refuse(w, LEAT_ESCHEMA, at,
                       "holds a %.100s, which the schema neither declares nor imports: give its "
                       "type_url and its value as bytes",

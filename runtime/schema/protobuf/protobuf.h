@@ -57,6 +57,7 @@ enum pb_well_known {
 
 struct pb_file;
 struct pb_message;
+struct pb_names; // a hash index; NULL in place of one for a short list
 
 struct pb_enum_value {
     struct bytes name;
@@ -68,6 +69,7 @@ struct pb_enum {
     const struct pb_enum_value *values; // in the file's order; at least one; numbers may repeat
     size_t n_values;
     const struct pb_enum_value *const *by_number; // sorted; aliases keep their order
+    const struct pb_names *by_name;
     bool closed; // proto2: an undeclared number is an unknown field
 };
 
@@ -118,7 +120,8 @@ struct pb_message {
     size_t n_fields;
     const struct bytes *field_names; // the names of `fields`, which decoded objects point at
     const struct pb_field *const *by_number; // the fields in ascending order of number
-    const struct pb_oneof *oneofs;           // without synthetic ones
+    const struct pb_names *by_name, *by_json_name;
+    const struct pb_oneof *oneofs; // without synthetic ones
     size_t n_oneofs;
     // The declared messages, then those that maps and groups imply, as Confluent counts them.
     const struct pb_message *nested;
@@ -148,6 +151,7 @@ struct pb_schema {
     size_t n_files;
     const struct pb_message *const *messages; // of all files, by id
     size_t n_messages;
+    const struct pb_names *by_full_name;
     bool from_descriptor; // the source is a FileDescriptorProto in base64, as serializers send it
 };
 
@@ -166,6 +170,8 @@ static inline const char *pb_local_name(const struct pb_message *m)
 // These return NULL if there is no match.
 const struct pb_field *pb_field_numbered(const struct pb_message *m, uint32_t number);
 const struct pb_field *pb_field_named(const struct pb_message *m, struct bytes name);
+const struct pb_field *pb_field_json_named(const struct pb_message *m, struct bytes name);
+const struct pb_message *pb_message_full_named(const struct pb_schema *s, struct bytes name);
 const struct pb_enum_value *pb_enum_numbered(const struct pb_enum *en, int32_t number);
 const struct pb_enum_value *pb_enum_named(const struct pb_enum *en, struct bytes name);
 // Follows the message indexes of Confluent's framing. No indexes means the first message.

@@ -4,6 +4,8 @@
 // schema evolution. tests/conformance/protobuf compares the rest with Google's library.
 #include "tests/unit/schema/avro_fixture.h"
 
+#include <time.h>
+
 #include "runtime/base/limits.h"
 #include "runtime/schema/protobuf/pb_wire.h"
 #include "runtime/schema/protobuf/protobuf_codec.h"
@@ -338,6 +340,55 @@ static void message_indexes_select_the_message(void **state)
     decoder_free(d);
 }
 
+// Returns `head`, then `format` for each number from 1 to n, then `tail`. A # is the number.
+static const char *repeat(struct rig *r, const char *head, const char *format, int n,
+                          const char *tail)
+{
+    struct buf b = BUF_EMPTY;
+
+    buf_append_str(&b, head);
+    for (int i = 1; i <= n; i++)
+        for (const char *p = format; *p != 0; p++)
+            if (*p == '#')
+                buf_printf(&b, "%d", i);
+            else
+                buf_append_byte(&b, (uint8_t)*p);
+    buf_append_str(&b, tail);
+    return arena_move_str(&r->arena, &b);
+}
+
+static void long_lists_of_names_are_searched_by_hash(void **state)
+{
+    struct rig *r = *state;
+    const char *text =
+        repeat(r, "syntax = 'proto3'; import 'google/protobuf/any.proto'; message A {",
+               "E a_b# = #;", 20, "google.protobuf.Any any = 21; } enum E { Z = 0;");
+    const struct schema *s =
+        proto(r, repeat(r, repeat(r, text, "V# = #;", 20, "}"), "message M# {}", 20, ""));
+
+    assert_string_equal(encoded(r, s, json(r, "{'a_b15':'V20','aB2':'V1'}")), "10017814");
+    assert_string_equal(encoded(r, s, json(r, "{'any':{'@type':'/M9'}}")), "aa01050a032f4d39");
+    expect_part(encoded(r, s, json(r, "{'any':{'@type':'/M21'}}")), "neither declares");
+    expect_part(encoded(r, s, json(r, "{'a_b1':'V21'}")), "must be one of");
+    expect_part(encoded(r, s, json(r, "{'a_b21':'V1'}")), "has the field 'a_b21'");
+}
+
+// Going over the unknown fields once for each oneof would take a billion steps.
+static void many_oneofs_and_unknown_fields_take_linear_time(void **state)
+{
+    struct rig *r = *state;
+    const char *text =
+        repeat(r, "syntax = 'proto3'; message A {", "oneof o# { int32 f# = 2#; }", 2000, "}");
+    const struct schema *writer = proto(r, text);
+    struct bytes payload = bytes_str(repeat(r, "", "\x08\x01", 500000, ""));
+    struct view v;
+
+    r->how.reader = proto(r, text);
+    clock_t start = clock();
+    assert_int_equal(scan(r, writer, payload, &v), 0);
+    assert_true(clock() - start < 2 * CLOCKS_PER_SEC);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -350,6 +401,8 @@ int main(void)
         RIG_TEST(fields_are_matched_by_number),
         RIG_TEST(unknown_fields_return_only_to_their_message),
         RIG_TEST(message_indexes_select_the_message),
+        RIG_TEST(long_lists_of_names_are_searched_by_hash),
+        RIG_TEST(many_oneofs_and_unknown_fields_take_linear_time),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
