@@ -20,6 +20,7 @@
 #include "runtime/engine/delivery.h"
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/errors/dlq_derived_record.h"
+#include "runtime/engine/errors/edited_value.h"
 #include "runtime/record/conform.h"
 
 #define FINAL_SUFFIX "/final"
@@ -343,9 +344,14 @@ static int born_again(struct job *j, int node, const struct parked_row *row, str
         born_restore(&j->plan->nodes[node], &ev->view);
     if (rc == 0 && !bytes_is_null(row->record_key))
         rc = derived_record_read(row->record_key, &j->arena, ev, &exact, e);
-    if (rc == 0 && !value_is_nil(&exact) && bytes_is_null(row->edited))
-        view_of(&ev->view, j->plan->nodes[node].out_fields, exact, &j->arena);
-    return rc;
+    if (rc != 0 || value_is_nil(&exact))
+        return rc;
+
+    struct value root = bytes_is_null(row->edited) ? exact : ev->view.root;
+    if (!bytes_is_null(row->edited))
+        edited_value_restore(&root, &exact, j->plan->job, &j->arena);
+    view_of(&ev->view, j->plan->nodes[node].out_fields, root, &j->arena);
+    return 0;
 }
 
 int job_run_again(struct job *j, const struct parked_row *row, struct err *e)

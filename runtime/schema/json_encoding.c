@@ -272,8 +272,8 @@ static void show(const struct json_encoding *s, const struct avro *t, struct val
     }
 }
 
-int json_encoding_show(const struct json_encoding *s, struct bytes payload, struct arena *a,
-                       struct buf *out, struct err *e)
+int json_encoding_decode(const struct json_encoding *s, struct bytes payload, struct arena *a,
+                         struct value *out, struct err *e)
 {
     struct view v;
     int rc = s->program != NULL
@@ -282,7 +282,17 @@ int json_encoding_show(const struct json_encoding *s, struct bytes payload, stru
 
     if (rc == 0 && s->root != NULL)
         show(s, s->root, &v.root, a);
-    return rc != 0 ? rc : value_write_json(&v.root, out, e);
+    *out = rc == 0 ? v.root : VALUE_OF_MISSING;
+    return rc;
+}
+
+int json_encoding_show(const struct json_encoding *s, struct bytes payload, struct arena *a,
+                       struct buf *out, struct err *e)
+{
+    struct value v;
+    int rc = json_encoding_decode(s, payload, a, &v, e);
+
+    return rc != 0 ? rc : value_write_json(&v, out, e);
 }
 
 // --- JSON to Avro: invalid values are left unchanged, so the writer reports their path ---

@@ -42,6 +42,9 @@ bool json_encoding_is_object(struct bytes b, struct arena *a);
 // the bytes are invalid for the schema. A JSON payload is not validated against its schema.
 int json_encoding_show(const struct json_encoding *s, struct bytes payload, struct arena *a,
                        struct buf *out, struct err *e) LEAT_CHECKED;
+// Does the same, but returns the value that json_encoding_show would write.
+int json_encoding_decode(const struct json_encoding *s, struct bytes payload, struct arena *a,
+                         struct value *out, struct err *e) LEAT_CHECKED;
 // Serializes a value given in this encoding; otherwise like schema_write.
 int json_encoding_write(const struct json_encoding *s, const struct value *v,
                         const struct schema_writing *w, struct buf *out,

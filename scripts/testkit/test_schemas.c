@@ -3,6 +3,7 @@
 // Schema framing for job tests, which send and expect plain values even if the job uses a subject.
 // A test has no registry, so a value's schema id is ignored and the job's own schema is used.
 #include "runtime/plan/plan_schema_subjects.h"
+#include "runtime/schema/json_encoding.h"
 #include "runtime/schema/record_decoder.h"
 #include "scripts/testkit/testing.h"
 #include "runtime/plan/sinks/topic_pattern.h"
@@ -36,6 +37,24 @@ struct value test_key_message(struct testing *t, const struct plan_schema *s, st
     o->names[0] = s->type->fields[0].name;
     o->values[0] = key;
     return (struct value){.type = VALUE_OBJECT, .object = o};
+}
+
+struct bytes test_as_edit(struct testing *t, const struct plan_node *source, struct bytes value)
+{
+    const struct plan_schema *s = source != NULL ? &source->source.schema : NULL;
+    const struct json_encoding *encoding;
+    struct framing f = {.payload = value};
+    struct buf json = BUF_EMPTY;
+
+    if (s == NULL || s->subject == NULL || s->subject->schema->source.kind != SCHEMA_PROTOBUF ||
+        bytes_is_null(value) || json_encoding_is_object(value, &t->arena))
+        return value;
+    if ((s->proto != NULL || framing_read(value, BYTES_NULL, &f, NULL) == 0) &&
+        json_encoding_of(s->subject->schema, s->proto != NULL, &t->arena, &encoding, NULL) == 0 &&
+        json_encoding_show(encoding, f.payload, &t->arena, &json, NULL) == 0)
+        value = arena_copy(&t->arena, buf_bytes(&json));
+    buf_deinit(&json);
+    return value;
 }
 
 bool test_unframes(struct testing *t, const struct plan_schema *s, struct bytes raw,

@@ -83,6 +83,9 @@ bool test_frames(struct testing *t, const struct plan_schema *s, const struct va
                  struct bytes *out);
 // Puts a scalar key into a Protobuf key message that has one field. Returns other keys unchanged.
 struct value test_key_message(struct testing *t, const struct plan_schema *s, struct value key);
+// Converts a Protobuf message of the source, which may be NULL, to the JSON that a user would give
+// to `leat dlq edit`. Returns any other value unchanged.
+struct bytes test_as_edit(struct testing *t, const struct plan_node *source, struct bytes value);
 bool test_unframes(struct testing *t, const struct plan_schema *s, struct bytes raw,
                    struct value *out);
 // Reads a value or a key that the job has published to the topic.

@@ -503,6 +503,7 @@ static int decide(lua_State *L, const char *word, enum decision_kind kind)
     (void)option(L, 2, "value");
     value_take(L, lua_gettop(L), &t->arena, &v);
     d->value = encode_value(L, t, source_of(t, c.topic), &v);
+    d->value = test_as_edit(t, source_of(t, c.topic), d->value);
     test_perform(L, t, &(struct act){.kind = ACT_DECIDE, .decision = d});
     return 0;
 }

@@ -97,7 +97,7 @@ static int read_value(const struct input_source *s, const struct input_raw *raw,
             framing_read(raw->edit_of,
                          framing_header(ev->headers, ev->n_headers, FRAMING_VALUE_HEADER),
                          &original, NULL) != 0)
-            original = (struct framing){0};
+            original = (struct framing){.payload = raw->edit_of};
 
         struct schemas_input in = with_id(s, raw, value, FRAMING_VALUE_HEADER, ev);
         in.edit_of = original;

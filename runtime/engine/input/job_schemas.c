@@ -7,6 +7,7 @@
 #include "runtime/base/array.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/base/random.h"
+#include "runtime/engine/errors/edited_value.h"
 #include "runtime/engine/input/schema_cache.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/record/conform.h"
@@ -256,6 +257,66 @@ int32_t schemas_output_id(const struct schemas *s, const struct plan_node *to, b
 
 // --- inputs ---
 
+// Finds the writer schema of the record that an edit replaces, which is the schema that the user
+// was shown. Returns LEAT_ENOTFOUND if the record has no such schema, or has the job's own.
+static int original_encoding(struct schemas *s, const struct schemas_input *in, int32_t *id,
+                             const struct json_encoding **out, struct err *e)
+{
+    const struct plan_schema *own = plan_node_schema(&s->plan->nodes[in->node], 0);
+    const struct catalog_entry *known = &own->subject->entry;
+    struct bytes context = subject_context(known->subject != NULL ? known->subject : own->name);
+    struct message_choice choice = {0};
+    struct catalog_entry entry = {0};
+    const struct schema *writer;
+    int rc = 0;
+
+    *id = in->edit_of.id;
+    if (in->edit_of.by_guid)
+        rc = recording_id_of(&s->recording, context, in->edit_of.guid, id, e);
+    if (rc == 0)
+        rc = *id == 0 || *id == known->id ? LEAT_ENOTFOUND
+                                          : look_up(s, context, *id, in->arena, &entry, e);
+    if (rc != 0)
+        return rc;
+    if (entry.text.kind == SCHEMA_PROTOBUF)
+        choice.name = own->subject->schema->name;
+    if (entry.text.kind != own->subject->schema->source.kind ||
+        schema_parse(&entry.text, SCHEMA_AS_STORED, in->arena, &writer, e) != 0 ||
+        message_choose(&writer, choice, in->arena, e) != 0 ||
+        json_encoding_of(writer, false, in->arena, out, e) != 0)
+        return LEAT_ENOTFOUND;
+    return 0;
+}
+
+// Gives an edit of a Protobuf message the fields that the user was not shown. `own` decodes the
+// original unless that has a schema of its own. Fails only while the registry has not responded.
+static int keep_unknown_fields(struct schemas *s, const struct schemas_input *in,
+                               const struct json_encoding *own, struct value *edit, struct err *e)
+{
+    const struct plan_schema *schema = plan_node_schema(&s->plan->nodes[in->node], 0);
+    const struct json_encoding *shown = own;
+    struct bytes payload = in->edit_of.payload;
+    struct value original;
+    struct err why = {0};
+    int32_t id;
+
+    if (payload.n == 0 || schema->subject->schema->source.kind != SCHEMA_PROTOBUF)
+        return 0;
+    if (schema->proto == NULL) {
+        int rc = original_encoding(s, in, &id, &shown, &why);
+
+        if (rc != 0 && rc != LEAT_ENOTFOUND)
+            return err_set(e, rc, "%s", why.text);
+        if (rc != 0 && id != schema->subject->entry.id)
+            return 0;
+        payload = framing_prefixed_payload(&in->edit_of, true, in->arena);
+    }
+    if (!json_encoding_is_object(payload, in->arena) &&
+        json_encoding_decode(shown, payload, in->arena, &original, &why) == 0)
+        edited_value_restore(edit, &original, s->plan->job, in->arena);
+    return 0;
+}
+
 // Encodes plain JSON with the job's own schema and decodes the result, to validate and convert it
 // like any record. If the schema has no registry id, the record's raw bytes remain the JSON.
 static int scan_plain(struct schemas *s, const struct schemas_input *in, int which, struct view *v,
@@ -278,6 +339,8 @@ static int scan_plain(struct schemas *s, const struct schemas_input *in, int whi
     buf_clear(&s->encoded);
     if (rc == 0 && side->encoding == NULL)
         rc = json_encoding_of(subject->schema, unframed, &s->encodings, &side->encoding, e);
+    if (rc == 0 && which == 0)
+        rc = keep_unknown_fields(s, in, side->encoding, &json, e);
     if (rc == 0)
         json_encoding_put_prefix(side->encoding, subject->entry.id, &s->encoded);
     if (rc == 0)
@@ -293,37 +356,21 @@ static int scan_plain(struct schemas *s, const struct schemas_input *in, int whi
     return rc;
 }
 
-// Encodes an edit with the writer schema of the record that it replaces, which is the schema that
-// the user was shown. That version may have fields or enum values that the job's version lacks.
-// Returns LEAT_ENOTFOUND if the record has no such schema.
+// Encodes an edit with the writer schema of the record that it replaces. That version may have
+// fields or enum values that the job's version lacks. Returns as original_encoding does.
 static int encode_like_original(struct schemas *s, const struct schemas_input *in, struct err *e)
 {
-    const struct plan_schema *own = plan_node_schema(&s->plan->nodes[in->node], 0);
-    const struct catalog_entry *known = &own->subject->entry;
-    struct bytes context = subject_context(known->subject != NULL ? known->subject : own->name);
-    struct message_choice choice = {0};
     const struct json_encoding *encoding;
-    struct catalog_entry entry = {0};
-    const struct schema *writer;
-    int32_t id = in->edit_of.id;
     struct value json;
-    int rc = 0;
+    int32_t id;
+    int rc = original_encoding(s, in, &id, &encoding, e);
 
-    if (in->edit_of.by_guid)
-        rc = recording_id_of(&s->recording, context, in->edit_of.guid, &id, e);
-    if (rc == 0)
-        rc = id == 0 || id == known->id ? LEAT_ENOTFOUND
-                                        : look_up(s, context, id, in->arena, &entry, e);
     if (rc != 0)
         return rc;
-    if (entry.text.kind == SCHEMA_PROTOBUF)
-        choice.name = own->subject->schema->name;
-    if (entry.text.kind != own->subject->schema->source.kind ||
-        schema_parse(&entry.text, SCHEMA_AS_STORED, in->arena, &writer, e) != 0 ||
-        message_choose(&writer, choice, in->arena, e) != 0 ||
-        json_encoding_of(writer, false, in->arena, &encoding, e) != 0 ||
-        value_decode(FORMAT_JSON, in->bytes, in->arena, &json, e) != 0)
+    if (value_decode(FORMAT_JSON, in->bytes, in->arena, &json, e) != 0)
         return LEAT_ENOTFOUND;
+    if ((rc = keep_unknown_fields(s, in, encoding, &json, e)) != 0)
+        return rc;
     buf_clear(&s->encoded);
     json_encoding_put_prefix(encoding, id, &s->encoded);
     return json_encoding_write(encoding, &json, &(struct schema_writing){.arena = in->arena},

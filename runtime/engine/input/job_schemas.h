@@ -38,7 +38,7 @@ struct schemas_input {
     struct bytes header; // the record header that carries the schema id, if any
     bool by_hand;        // whether a user typed the bytes, which may then be plain JSON
     struct arena *arena;
-    struct framing edit_of; // the framing of the value that the user has replaced, or all zero
+    struct framing edit_of; // the value that the user has replaced, or all zero
 };
 
 // Creates the view of a non-null value. The errors are those of decoder_scan.
