@@ -240,6 +240,7 @@ static int show(struct broker_call *d, struct err *e)
         search_event(d->topic.name, partition, &r, d->arena, &ev, e) != 0)
         return e->code;
     how.deserializer = deserializer_new(server_catalog(api_server(d->call)), NULL);
+    deserializer_for_topic(how.deserializer, bytes_str(d->topic.name));
     bool decoded = record_view(&how, &ev, r.value, d->arena, e) == 0;
 
     buf_append_byte(d->out, '{');

@@ -18,6 +18,7 @@
 #include "runtime/record/json_put.h"
 #include "runtime/schema/record_decoder.h"
 #include "runtime/schema/json_encoding.h"
+#include "runtime/schema/subject_topic.h"
 
 enum {
     UNKNOWN_MAX = 200,
@@ -52,7 +53,10 @@ struct deserializer {
     struct arena arena;               // holds the cache entries
     deserializer_find_proto *find_proto;
     struct unframed *unframed;
-    struct arena protos; // holds the list `unframed`
+    struct arena protos;  // holds the list `unframed`, `wildcard` and `context`
+    const char *wildcard; // SUBJECT_ANY_CONTEXT and the topic, until `context` is known; else NULL
+    struct bytes context; // the registry context of the ids; BYTES_NULL: the default one
+    bool is_ambiguous;    // several contexts have a subject of the topic
     int n_unknown;
     int64_t unknown_ms;
     struct err registry_error; // the last error of the registry
@@ -77,6 +81,12 @@ struct deserializer *deserializer_new_lazy(struct deserializer_hooks *hooks,
     struct deserializer *l = deserializer_new(NULL, fields);
 
     l->hooks = hooks;
+    return l;
+}
+
+struct deserializer *deserializer_for_topic(struct deserializer *l, struct bytes topic)
+{
+    l->wildcard = arena_printf(&l->protos, SUBJECT_ANY_CONTEXT "%.*s", BYTES_FMT(topic));
     return l;
 }
 
@@ -160,14 +170,35 @@ static struct unframed *unframed_of(struct deserializer *l, struct deserializer_
 
 // --- schemas ---
 
+static int find_context(struct deserializer *l, struct err *e)
+{
+    struct catalog_entry entry = {0};
+    int rc =
+        l->catalog->ops->by_subject(l->catalog, l->wildcard, CATALOG_LATEST, &l->protos, &entry, e);
+
+    if (rc != 0 && rc != LEAT_ENOTFOUND)
+        return rc;
+    l->wildcard = NULL;
+    l->is_ambiguous = rc == 0 && entry.subject == NULL;
+    if (rc == 0)
+        l->context = subject_context(entry.subject);
+    return 0;
+}
+
 static int lookup_once(struct deserializer *l, const struct framing *f, struct arena *a,
                        struct catalog_entry *out, struct err *e)
 {
     int32_t id = f->id;
-    int rc = f->by_guid ? l->catalog->ops->id_of(l->catalog, BYTES_NULL, f->guid, &id, e) : 0;
+    int rc = l->wildcard != NULL ? find_context(l, e) : 0;
 
+    if (rc == 0 && l->is_ambiguous)
+        rc = err_set(e, LEAT_ENOTFOUND,
+                     "several registry contexts have a subject of the topic: choose one by ending "
+                     "the registry's URL with /contexts/.NAME");
+    if (rc == 0 && f->by_guid)
+        rc = l->catalog->ops->id_of(l->catalog, l->context, f->guid, &id, e);
     if (rc == 0)
-        rc = l->catalog->ops->by_id(l->catalog, BYTES_NULL, id, a, out, e);
+        rc = l->catalog->ops->by_id(l->catalog, l->context, id, a, out, e);
     out->id = id;
     return rc;
 }
@@ -348,9 +379,10 @@ int deserializer_view(struct deserializer *l, struct deserializer_part part, str
     if (rc != 1)
         return rc < 0 ? failed(l, part, &why, e) : 0;
     if (l->decoder == NULL)
-        l->decoder = decoder_new(
-            l->catalog,
-            &(struct decoding){.fields = l->fields, .types_only = true, .for_display = true});
+        l->decoder = decoder_new(l->catalog, &(struct decoding){.context = l->context,
+                                                                .fields = l->fields,
+                                                                .types_only = true,
+                                                                .for_display = true});
     if (decoder_scan(l->decoder, part.raw, part.header, a, v, &why) == 0 ||
         (k->entry.text.kind == SCHEMA_JSON &&
          view_scan(v, l->fields, FORMAT_JSON, f.payload, a, &why) == 0))

@@ -28,6 +28,9 @@ struct deserializer *deserializer_new(struct catalog *c, const struct fieldplan 
 struct deserializer *deserializer_new_lazy(struct deserializer_hooks *hooks,
                                            const struct fieldplan *fields);
 
+// Makes a new deserializer look up ids in the registry context of the topic's subjects. Returns it.
+struct deserializer *deserializer_for_topic(struct deserializer *l, struct bytes topic);
+
 // Returns the message of a .proto file with which a job reads a topic's keys or values, or NULL.
 typedef const struct schema *deserializer_find_proto(const char *data_dir, const char *job,
                                                      struct bytes topic, bool is_key,

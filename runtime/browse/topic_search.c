@@ -239,6 +239,7 @@ int search_open(struct search **out, struct broker *b, const struct broker_topic
     s->backwards = q->from.kind == SEEK_NEWEST && !q->follow;
     s->options = (struct record_options){deserializer_new(q->catalog, s->fields), s->fields,
                                          q->format, q->whole};
+    deserializer_for_topic(s->options.deserializer, bytes_str(t->name));
     s->seeks_unicode = seeks_unicode(q->where);
     s->q.where = s->q.after = NULL;
     scan_init(&s->scan);

@@ -314,6 +314,38 @@ static int fetch_by_subject(struct fetch *f, const struct remote_query *q,
     return rc != 0 ? rc : take_ids(f, before);
 }
 
+// Finds the context that has the subjects of `topic` (SUBJECT_ANY_CONTEXT).
+static int fetch_topic_context(struct fetch *f, const char *topic)
+{
+    enum { UNAUTHORIZED = 401, FORBIDDEN = 403 };
+    bool is_default = strstr(remote_url(f->remote), "/contexts/") != NULL, several = false;
+    struct value_object all = {0};
+    const char *found = NULL;
+    int rc = is_default ? 0 : get_list(f, "/subjects?subjectPrefix=%3A%2A%3A", &all);
+    int status = f->error_code >= 10000 ? f->error_code / 100 : f->error_code;
+
+    if (rc != 0 && status != UNAUTHORIZED && status != FORBIDDEN)
+        return rc;
+    for (size_t i = 0; i < all.n; i++) {
+        struct value *v = &all.values[i];
+
+        if (value_force(v, &f->tmp, NULL) != 0 || v->type != VALUE_TEXT)
+            continue;
+
+        const char *subject = (const char *)arena_copy(&f->tmp, v->s).p;
+        struct bytes context = subject_context(subject);
+        if (!bytes_eq_str(subject_topic(bytes_str(subject + context.n)), topic))
+            continue;
+        is_default |= context.n == 0;
+        several |= found != NULL && !bytes_eq(subject_context(found), context);
+        found = subject;
+    }
+    if (is_default || found == NULL)
+        return err_set(f->e, LEAT_ENOTFOUND, "the topic belongs to the default context");
+    f->out->entry.subject = several ? NULL : arena_strdup(&f->out->arena, found);
+    return 0;
+}
+
 // Registers a schema. Tries a lookup first, which works without write permission or when read-only.
 static int fetch_register(struct fetch *f, const struct remote_query *q)
 {
@@ -343,7 +375,9 @@ static int fetch(struct fetch *f, const struct remote_query *q, const struct rem
     case REMOTE_ID_OF:
         return fetch_id_of(f, q->text);
     case REMOTE_BY_SUBJECT:
-        return fetch_by_subject(f, q, before);
+        return bytes_starts(bytes_str(q->subject), BYTES_LIT(SUBJECT_ANY_CONTEXT))
+                   ? fetch_topic_context(f, q->subject + strlen(SUBJECT_ANY_CONTEXT))
+                   : fetch_by_subject(f, q, before);
     case REMOTE_REGISTER:
         return fetch_register(f, q);
     case REMOTE_HAS_ID:

@@ -7,6 +7,11 @@
 
 #include "runtime/base/bytes.h"
 
+// A catalog's by_subject finds a topic's context by this prefix and the topic's name. The entry has
+// only a `subject`: one of the topic's, or NULL if several contexts have one. LEAT_ENOTFOUND means
+// the default context.
+#define SUBJECT_ANY_CONTEXT ":*:"
+
 // Returns the topic that a subject is named after, or BYTES_NULL if it has neither suffix.
 struct bytes subject_topic(struct bytes subject);
 // Returns the prefix that names a subject's context, such as ":.eu:". It is empty for the default

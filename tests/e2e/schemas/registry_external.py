@@ -145,6 +145,16 @@ class Contexts(unittest.TestCase):
                                "--csv").out
             self.assertEqual(nets, "a,b\n19,100\n")
 
+            mock.answers["/subjects"] = ["home-value", ":.us:home-value", ":.eu:eu-value"]
+            for topic, net in (("home", 19), ("eu", 100)):
+                shown = server.leat("consume", topic, "--registry", mock.url,
+                                    "--where", f"pay.net == {net}").out
+                self.assertEqual(json.loads(shown)["pay"]["net"], net)
+                self.assertIn(f'"net":{net}', server.get(f"/v1/topics/{topic}/records").body)
+            mock.answers["/subjects"] = [":.us:eu-value", ":.eu:eu-value"]
+            self.assertIn("several registry contexts",
+                          server.leat("consume", "eu", "--registry", mock.url, "--json").err)
+
 
 class Broker(unittest.TestCase):
     """Each test uses different schema ids, since the server caches the registry's responses."""
