@@ -5,7 +5,8 @@
 #ifndef LEAT_BASE_TWOS_COMPLEMENT_H
 #define LEAT_BASE_TWOS_COMPLEMENT_H
 
-#include "runtime/base/bytes.h"
+#include "runtime/base/arena.h"
+#include "runtime/base/buf.h"
 
 enum { TWOS_COMPLEMENT_BYTES = 16 }; // the capacity of a 128-bit integer
 
@@ -30,5 +31,8 @@ static inline struct bytes twos_complement_write(__int128 n, uint8_t to[TWOS_COM
         first++;
     return bytes_of(to + first, TWOS_COMPLEMENT_BYTES - first);
 }
+
+// Appends the decimal digits of a number of any length, without its sign.
+void twos_complement_put_magnitude(struct buf *out, struct bytes b, struct arena *a);
 
 #endif

@@ -349,39 +349,23 @@ static bool read_symbol(struct scan *x, const struct avro_step *s, struct value 
 // zeros of the fraction.
 static const char *decimal_text(struct scan *x, struct bytes b, int64_t scale)
 {
-    uint8_t magnitude[DECIMAL_BYTES_MAX];
-    char digits[DECIMAL_TEXT_DIGITS]; // least significant digit first
+    struct buf text = BUF_EMPTY;
     bool negative = b.n > 0 && b.p[0] >= 0x80;
-    int n = 0;
 
-    ASSERT(b.n <= DECIMAL_BYTES_MAX);
-    for (unsigned carry = negative, i = (unsigned)b.n; i-- > 0; carry >>= 8) {
-        carry += negative ? (uint8_t)~b.p[i] : b.p[i];
-        magnitude[i] = (uint8_t)carry;
-    }
-    for (unsigned left = 1; left != 0;) {
-        unsigned remainder = 0;
+    twos_complement_put_magnitude(&text, b, x->arena);
 
-        left = 0;
-        for (size_t i = 0; i < b.n; i++) {
-            remainder = remainder << 8 | magnitude[i];
-            left |= magnitude[i] = (uint8_t)(remainder / 10);
-            remainder %= 10;
-        }
-        if (n == 0 && remainder == 0 && scale > 0 && left != 0)
-            scale--;
-        else
-            digits[n++] = (char)('0' + remainder);
-    }
-
-    if (n == 1 && digits[0] == '0')
+    struct bytes digits = arena_move(x->arena, &text);
+    int64_t n = (int64_t)digits.n;
+    for (; scale > 0 && n > 1 && digits.p[n - 1] == '0'; scale--)
+        n--;
+    if (digits.p[0] == '0')
         return "0";
 
-    struct buf text = BUF_EMPTY;
     bool has_point = scale > 0 && scale < DECIMAL_TEXT_DIGITS;
     buf_append_str(&text, negative ? "-" : "");
     for (int64_t i = has_point && scale >= n ? scale : n - 1; i >= 0; i--)
-        buf_printf(&text, has_point && i == scale ? "%c." : "%c", i < n ? digits[i] : '0');
+        buf_printf(&text, has_point && i == scale ? "%c." : "%c",
+                   i < n ? digits.p[n - 1 - i] : '0');
     if (!has_point && scale != 0)
         buf_printf(&text, "e%lld", (long long)-scale);
     return arena_move_str(x->arena, &text);

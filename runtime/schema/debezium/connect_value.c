@@ -10,12 +10,13 @@
 
 #include "runtime/base/base64.h"
 #include "runtime/base/hex.h"
+#include "runtime/base/twos_complement.h"
 #include "runtime/record/json_null.h"
 #include "runtime/schema/json_object.h"
 #include "runtime/schema/narrow_float.h"
 
 // PostgreSQL's largest numeric has 147,455 digits, which take 61,230 bytes.
-enum { DECIMAL_BYTES_MAX = 64 * 1024, SCALE_MAX = 131072, LIMB = 1000000000, LIMB_DIGITS = 9 };
+enum { DECIMAL_BYTES_MAX = 64 * 1024, SCALE_MAX = 131072 };
 enum { JSON_NESTED_LEVELS = 7 };    // the levels that from.table reserves around a JSON value
 enum { BITS_LENGTH_MAX = 1 << 20 }; // a larger length stands for a column without a limit
 
@@ -26,31 +27,6 @@ bool connect_bytes(const struct value *v, struct arena *a, struct bytes *out)
 }
 
 // --- decimals ---
-
-// Appends the magnitude of a big-endian two's complement integer.
-static void put_magnitude(struct buf *out, struct bytes b, bool negative, struct arena *a)
-{
-    uint32_t *limbs = arena_zalloc(a, (b.n / 3 + 2) * sizeof *limbs); // least significant first
-    size_t n = 1;
-
-    for (size_t i = 0, width; i < b.n; i += width) {
-        uint64_t carry = 0;
-
-        width = b.n - i < 4 ? b.n - i : 4;
-        for (size_t k = 0; k < width; k++)
-            carry = carry << 8 | (uint8_t)(negative ? ~b.p[i + k] : b.p[i + k]);
-        carry += negative && i + width == b.n;
-        for (size_t k = 0; k < n || carry != 0; k++) {
-            carry += (uint64_t)limbs[k] << 8 * width;
-            limbs[k] = (uint32_t)(carry % LIMB);
-            carry /= LIMB;
-            n += k == n;
-        }
-    }
-    buf_printf(out, "%u", limbs[--n]);
-    while (n > 0)
-        buf_printf(out, "%0*u", LIMB_DIGITS, limbs[--n]);
-}
 
 static void put_zeros(struct buf *out, int64_t n)
 {
@@ -72,7 +48,7 @@ static bool convert_unscaled(struct value *v, const struct value *unscaled, int6
         return false;
 
     bool negative = b.p[0] >= 0x80;
-    put_magnitude(&digits, b, negative, a);
+    twos_complement_put_magnitude(&digits, b, a);
 
     int64_t n = (int64_t)digits.n, whole = n - scale; // the number of digits before the point
     if (scale < 0 && digits.p[0] == '0')
