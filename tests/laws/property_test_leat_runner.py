@@ -27,6 +27,7 @@ from random_record_value_forms import parse_json, parse_msgpack, to_lua, unmarke
 # The most that a failed `t:rows` assertion prints: the size of a cell, the columns, and the rows.
 PIECE, COLUMNS, ROWS = 360, "abcdef", 8
 CPU_SECONDS = 10
+ONLY_THE_ORDER_DIFFERS = "(all are there, in another order)"  # in the message of an assertion
 PAGE = PIECE * len(COLUMNS) * ROWS
 
 CAPTURE = r"""
@@ -180,10 +181,10 @@ def _result(job, text):
     return Result(None, found, int(late[0]), [_cell("key", x) for x in parked], raw)
 
 
-def _copies_check(job, result):
+def _copies_check(copies, result):
     """Returns assertions that the job's tables in PostgreSQL equal the outputs that they copy."""
     lines = []
-    for table, output, columns, key in job.copies:
+    for table, output, columns, key, _ in copies:
         rows = result.outputs[output.name]
         if key is None:
             rows = [x.value for x in rows if x.value is not None]
@@ -193,6 +194,18 @@ def _copies_check(job, result):
         cells = ", ".join(to_lua({c: row.get(c) for c in columns}) for row in rows)
         lines.append(f't:written("pg", "{table}", {{ {cells} }})')
     return lines
+
+
+def _with_copies_checks(run, results):
+    """Returns the run's scripts with those assertions. A test ends at its first failure, so each
+    table whose order may differ gets a script of its own, named "PACE/TABLE"."""
+    scripts = {}
+    for pace, lines in run.scripts.items():
+        groups = {pace: [c for c in run.job.copies if c.ordered]}
+        groups |= {f"{pace}/{c.table}": [c] for c in run.job.copies if not c.ordered}
+        scripts |= {name: [*lines, *_copies_check(copies, results[pace])]
+                    for name, copies in groups.items() if copies and not results[pace].error}
+    return scripts
 
 
 class Engine:
@@ -300,15 +313,14 @@ class Engine:
         A test cannot print what it has written to PostgreSQL. So such a run is repeated, with
         assertions that are made from its first results."""
         results = self._results(runs)
-        again = {
-            i: run._replace(scripts={
-                pace: [*lines, *_copies_check(run.job, results[i][pace])]
-                for pace, lines in run.scripts.items() if not results[i][pace].error})
-            for i, run in enumerate(runs) if run.job.copies
-        }
+        again = {i: run._replace(scripts=_with_copies_checks(run, results[i]))
+                 for i, run in enumerate(runs) if run.job.copies}
         again = {i: run for i, run in again.items() if run.scripts}
         for i, checked in zip(again, self._results(list(again.values())) if again else []):
-            results[i] |= checked
+            for name, result in checked.items():
+                pace, _, table = name.partition("/")
+                if not table or result.error and ONLY_THE_ORDER_DIFFERS not in result.error:
+                    results[i][pace] = results[i][pace] if results[i][pace].error else result
         return results
 
     def _results(self, runs):

@@ -127,6 +127,7 @@ class Copy(NamedTuple):
     of: Output
     columns: list
     key: str | None = None  # the primary key of a mirror; None for an append
+    ordered: bool = True  # the rows of an append are in the order of the output
 
 
 class Job:

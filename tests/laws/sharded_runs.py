@@ -68,8 +68,8 @@ def compare(engine, verdicts):
         if verdict.notes["shards"] != "compared":
             continue
         job = _ended_in_every_shard(verdict.job)
-        if _reorders_keys(job):  # t:written would expect appended rows in the order of the topic
-            job.copies = [c for c in job.copies if c.key is not None]
+        if _reorders_keys(job):
+            job.copies = [c._replace(ordered=c.key is not None) for c in job.copies]
         pace = random.Random(f"shards {job.recipe.seed}").choice(
             [random_job_input_schedules.live, random_job_input_schedules.backlog,
              random_job_input_schedules.bursts])
