@@ -121,26 +121,55 @@ def _input(job, s, topic, x, partition, form, raw, timed):
     return Input(topic, x, partition, stamp, _as_lua(job, s, x.value, raw), send)
 
 
-def _as_change_events(r, inputs, options):
+def _as_change_events(r, inputs, options, truncated):
     """Rewrites a JSON changelog and its options as Debezium's. An update has the placeholder for
-    the fields that it leaves unchanged."""
+    the fields that it leaves unchanged. The tombstones in `truncated` become one truncate. An
+    update is sometimes followed by earlier versions of its row, as from a restarted connector."""
     placeholder = r.choice((None, "?same"))
     options |= {"format": "debezium", "placeholder": placeholder}
     options["types"] = {name: "plain" for name, kind in FIELDS.items() if kind == "int"}
-    rows = {}
+    rows, sent = {}, {}
     for lsn, x in enumerate(inputs):
         before, after = rows.get(x.record.key), x.record.value
         rows[x.record.key] = after
+        if after is None:
+            sent.pop(x.record.key, None)  # a deleted row would come back until its delete does
+        if x.record in truncated:
+            if x.record == truncated[0]:
+                event = {"op": "t", "source": {"table": x.topic, "lsn": lsn}}
+                yield x._replace(value=lua_string(to_json(event).encode()),
+                                 options=x.options | {"raw": True, "key": None})
+            continue
         if after is None and before is not None and r.random() < 0.5:
             yield x  # a tombstone whose delete event has been compacted away
             continue
         same = [n for n in after or () if n != "t" and n in (before or ())
                 and to_json(after[n]) == to_json(before[n])]
-        event = {"op": "d" if after is None else "u" if before else r.choice("cr"),
+        event = {"op": "d" if after is None else "u" if before else r.choice("ccr"),
                  "after": after and after | dict.fromkeys(same, placeholder or UNCHANGED),
                  "source": {"table": x.topic, "lsn": lsn}}
         send = x.options | {"raw": True, "key": to_json({"k": x.record.key[0]})}
-        yield x._replace(value=lua_string(to_json(event).encode()), options=send)
+        x = x._replace(value=lua_string(to_json(event).encode()), options=send)
+        yield x
+        if after is not None and event["op"] != "r":
+            earlier = sent.setdefault(x.record.key, [])
+            if r.random() < 0.4:
+                yield from (x._replace(value=value) for value in earlier)
+            earlier.append(x.value)
+
+
+def _with_truncate(r, s, records):
+    """Sometimes replaces a record with the tombstones of a truncate, in the order of their keys.
+    Returns all records, and those tombstones."""
+    if not records or s.extra or s.partitioned or r.random() < 0.3:
+        return records, []
+    at = r.randrange(len(records))
+    last = {x.key: x for x, _ in records[:at]}
+    deleted = [records[at][0]._replace(key=key, value=None)
+               for key in sorted(last) if last[key].value]
+    if not deleted:
+        return records, []
+    return records[:at] + [(x, 0) for x in deleted] + records[at + 1:], deleted
 
 
 def _schema(job, r, s, form, topic):
@@ -221,11 +250,14 @@ def source(job, r, changelog=None, shape=None, word="from"):
         options["value"] = r.choice((None, "row"))
     if form == "outbox":
         records = [(x._replace(header=None), partition) for x, partition in records]
-    inputs = [_input(job, s, topic, x, part, form, raw, timed) for x, part in records]
     wrapping = random.Random(f"{job.recipe.seed} {topic}")
-    if (word == "from" and changelog and form in ("json", "inline") and wrapping.random() < 0.4
-            and job.language.has("from.format=debezium")):
-        inputs = list(_as_change_events(wrapping, inputs, options))
+    is_debezium = (word == "from" and changelog and form in ("json", "inline")
+                   and wrapping.random() < 0.4 and job.language.has("from.format=debezium"))
+    records, truncated = _with_truncate(wrapping, s, records) if is_debezium else (records, [])
+    inputs = [_input(job, s, topic, x, part, form, raw, timed) for x, part in records]
+    if is_debezium:
+        inputs = list(_as_change_events(wrapping, inputs, options, truncated))
+        job.mixes_keys |= bool(truncated)
     s.var = _write(job, word, topic, options)
     job.inputs += inputs
     job.has_stragglers |= stragglers
