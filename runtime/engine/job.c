@@ -30,6 +30,7 @@
 #include "runtime/db/commit_gate.h"
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/job_outputs.h"
+#include "runtime/engine/job_debezium.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/progress/progress_tracker.h"
@@ -531,6 +532,7 @@ static void publish_status(struct job *j)
             break;
     snprintf(s.schema_why, sizeof s.schema_why, "%s", schemas_warning(j->run.schemas));
     inputs_tell_missing_columns(&j->in, s.schema_why, s.lost_columns);
+    job_debezium_report(j, &s);
     tell_hold(&j->in, &s.hold);
     s.looked = !j->uninformed || s.lag > 0;
     s.done = j->nothing_left && s.lag == 0 && s.hold.offsets == 0 && s.outbox_waiting == 0;

@@ -8,10 +8,23 @@
 //
 // A record whose unchanged values have been filled in is parked as the completed row. By the time
 // of its retry, the stored row may be a later version.
-#include "runtime/engine/job_parts.h"
+//
+// Where the events do not tell the right result, the job warns, and counts in _leat_numbers:
+//
+//   stale-rows:ID       rows that the last snapshot of their table lacks
+//   doubtful-nulls:ID   updates with a null that may stand for an unchanged value
+//   shared-keys:ID      changes that may have lost a row under a deferrable key
+#include "runtime/engine/job_debezium.h"
 
+#include <stdio.h>
+
+#include "runtime/base/plural.h"
+#include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/input/debezium_rows.h"
+#include "runtime/engine/job_parts.h"
+
+enum { NAME_BYTES = 300 };
 
 // A truncate that is being turned into records.
 struct truncation {
@@ -24,6 +37,135 @@ struct truncation {
     struct arena arena;
     struct err *err;
 };
+
+// --- warnings ---
+
+static const char *number_name(const struct job *j, const struct input_source *s, const char *what,
+                               char out[NAME_BYTES])
+{
+    snprintf(out, NAME_BYTES, "%s:%s", what, j->plan->nodes[s->node].id);
+    return out;
+}
+
+static int count(struct job *j, const struct input_source *s, const char *what, int more,
+                 struct err *e)
+{
+    char name[NAME_BYTES];
+    int64_t n = 0;
+    int rc = run_number_get(&j->run, number_name(j, s, what, name), &n, e);
+
+    return rc < 0 ? rc : run_number_put(&j->run, name, n + more > 0 ? n + more : 0, e);
+}
+
+static int set_stale(struct job *j, const struct input_source *s, int64_t n, struct err *e)
+{
+    char name[NAME_BYTES];
+
+    j->run.debezium[s->node].knows_stale = false;
+    return run_number_put(&j->run, number_name(j, s, "stale-rows", name), n, e);
+}
+
+static int end_snapshot(struct job *j, const struct input_source *s,
+                        const struct debezium_position *at, struct err *e)
+{
+    int64_t n;
+    int rc = debezium_rows_end_snapshot(&j->run.debezium[s->node], at, j->run.arena, &n, e);
+
+    return rc != 0 ? rc : set_stale(j, s, n, e);
+}
+
+static int keep_stale(struct job *j, const struct input_source *s,
+                      const struct debezium_position *at, struct err *e)
+{
+    int64_t n;
+    int rc = debezium_rows_keep_stale(&j->run.debezium[s->node], at, j->run.arena, &n, e);
+
+    return rc != 0 ? rc : set_stale(j, s, n, e);
+}
+
+static void log_warning(const struct job *j, const char *text)
+{
+    trace_job(TRACE_WARN, j->plan->job, "%s", text);
+}
+
+// Counts what an applied change has left in doubt, and logs the first doubt of each kind.
+static int note_outcome(struct job *j, const struct input_source *s, const struct event *ev,
+                        const struct debezium_outcome *o, struct err *e)
+{
+    struct debezium_rows *d = &j->run.debezium[s->node];
+    int rc = 0;
+
+    if (o->doubtful_null.n > 0 && d->null_warning.code == 0) {
+        (void)err_set(&d->null_warning, LEAT_ESCHEMA,
+                      "%.90s/%d@%lld sets %.*s to null, but for its type Debezium also sends null "
+                      "if a TOASTed value is unchanged, so the job may have lost the value. Set "
+                      "the table's REPLICA IDENTITY to FULL, and have the connector snapshot it",
+                      s->plan->topic, ev->partition, (long long)ev->offset,
+                      BYTES_FMT(o->doubtful_null));
+        log_warning(j, d->null_warning.text);
+    }
+    if (o->may_lose_row && d->key_warning.code == 0) {
+        (void)err_set(&d->key_warning, LEAT_ESCHEMA,
+                      "%.90s/%d@%lld changes a key that had several rows, and the job cannot tell "
+                      "which remain. If the table's primary key is DEFERRABLE, the job may lack a "
+                      "row: have the connector snapshot the table",
+                      s->plan->topic, ev->partition, (long long)ev->offset);
+        log_warning(j, d->key_warning.text);
+    }
+    if (o->doubtful_null.n > 0)
+        rc = count(j, s, "doubtful-nulls", 1, e);
+    if (rc == 0 && o->may_lose_row)
+        rc = count(j, s, "shared-keys", 1, e);
+    if (rc != 0 || o->more_stale == 0)
+        return rc;
+    d->knows_stale = false;
+    return count(j, s, "stale-rows", o->more_stale, e);
+}
+
+// Returns whether the source has stale rows, and formats the warning. Until the job has caught up,
+// the rest of the snapshot may be waiting in other partitions.
+static bool report_stale(struct job *j, const struct input_source *s, int64_t lag, struct err *out)
+{
+    struct debezium_rows *d = &j->run.debezium[s->node];
+    char name[NAME_BYTES];
+
+    if (!d->knows_stale && !j->sealed.waiting) {
+        d->n_stale = 0;
+        d->knows_stale =
+            run_number_get(&j->run, number_name(j, s, "stale-rows", name), &d->n_stale, out) >= 0;
+    }
+    d->has_logged_stale = d->has_logged_stale && d->n_stale > 0;
+    if (d->n_stale == 0 || (!d->has_logged_stale && (lag > 0 || !d->knows_stale)))
+        return false;
+    (void)err_set(out, LEAT_ESCHEMA,
+                  "the last snapshot in %.90s lacks %lld row%s that the job has. If it covers the "
+                  "whole table, run: echo '{\"op\":\"delete stale rows\"}' | leat produce %.90s. "
+                  "If it is filtered, send \"keep stale rows\" instead",
+                  s->plan->topic, COUNTED(d->n_stale), s->plan->topic);
+    if (!d->has_logged_stale)
+        log_warning(j, out->text);
+    d->has_logged_stale = true;
+    return true;
+}
+
+void job_debezium_report(struct job *j, struct job_status *status)
+{
+    for (int i = 0; j->ready && i < j->in.n_sources; i++) {
+        const struct input_source *s = &j->in.sources[i];
+        const struct debezium_rows *d = &j->run.debezium[s->node];
+        const struct err *shown = d->key_warning.code != 0 ? &d->key_warning : &d->null_warning;
+        struct err stale;
+
+        if (d->state == NULL)
+            continue;
+        if (report_stale(j, s, status->lag, &stale))
+            shown = &stale;
+        if (status->schema_why[0] == 0)
+            snprintf(status->schema_why, sizeof status->schema_why, "%s", shown->text);
+    }
+}
+
+// --- changes ---
 
 // Applies the event's change, and gives the event its completed row.
 static int apply(struct job *j, const struct input_source *s, struct event *ev,
@@ -48,6 +190,16 @@ static int decode_truncated(struct truncation *t, const struct batch_record *r, 
     return input_decode(t->source, &raw, ev, t->err);
 }
 
+static int truncate_rows(struct truncation *t,
+                         int (*each)(void *arg, struct bytes key, struct bytes value))
+{
+    const struct debezium_change *c = t->event->change;
+
+    if (c->scope == DEBEZIUM_NO_ROWS)
+        return keep_stale(t->job, t->source, &c->position, t->err);
+    return debezium_rows_truncate(&t->job->run.debezium[t->source->node], c, each, t, t->err);
+}
+
 // --- from the topic ---
 
 static int enter_change(struct job *j, struct input_part *p, job_enter_cb *enter, struct err *e)
@@ -64,7 +216,7 @@ static int enter_change(struct job *j, struct input_part *p, job_enter_cb *enter
         return rc;
     }
     if (o.is_ignored || enter == NULL)
-        return 0;
+        return note_outcome(j, s, &p->event, &o, e);
     if (rc != 0 && p->class == 0) {
         p->class = class_of(rc);
         p->message = arena_strdup(j->run.arena, why.text);
@@ -74,7 +226,7 @@ static int enter_change(struct job *j, struct input_part *p, job_enter_cb *enter
     rc = enter(j, p, e);
     p->record.value = value;
     if (rc != 1)
-        return rc;
+        return rc != 0 ? rc : note_outcome(j, s, &p->event, &o, e);
     rc = debezium_rows_undo(&j->run.debezium[s->node], &o, e);
     return rc != 0 ? rc : 1;
 }
@@ -108,13 +260,17 @@ int job_debezium_record(struct job *j, struct input_part *p, job_enter_cb *enter
                         struct err *e)
 {
     const struct input_source *s = &j->in.sources[p->source];
+    const struct debezium_change *c = p->event.change;
     struct truncation t = {j, s, &p->event, p, enter, .err = e};
 
-    if (p->event.change->op != DEBEZIUM_TRUNCATE)
-        return enter_change(j, p, omit ? NULL : enter, e);
+    if (c->op != DEBEZIUM_TRUNCATE) {
+        int rc = enter_change(j, p, omit ? NULL : enter, e);
+
+        j->run.arena = &p->arena;
+        return rc == 0 && c->ends_snapshot ? end_snapshot(j, s, &c->position, e) : rc;
+    }
     if (p->class == 0) {
-        int rc = debezium_rows_truncate(&j->run.debezium[s->node], &p->event.change->position,
-                                        enter_truncated, &t, e);
+        int rc = truncate_rows(&t, enter_truncated);
 
         j->run.arena = &p->arena;
         if (class_of(rc) == 0)
@@ -142,7 +298,9 @@ static int retry_truncated(void *arg, struct bytes key, struct bytes value)
     int rc = decode_truncated(t, &r, &ev);
     if (rc == 0)
         rc = run_enter(&j->run, t->source->node, OUT_MAIN, &ev, t->err);
-    return rc == 0 ? apply(j, t->source, &ev, DEBEZIUM_READ, &o, t->err) : rc;
+    if (rc == 0)
+        rc = apply(j, t->source, &ev, DEBEZIUM_READ, &o, t->err);
+    return rc == 0 ? note_outcome(j, t->source, &ev, &o, t->err) : rc;
 }
 
 static int retry_truncate(struct job *j, const struct input_source *s, const struct event *ev,
@@ -154,8 +312,7 @@ static int retry_truncate(struct job *j, const struct input_source *s, const str
     arena_init(&t.arena);
     j->run.arena = &t.arena;
 
-    int rc = debezium_rows_truncate(&j->run.debezium[s->node], &ev->change->position,
-                                    retry_truncated, &t, e);
+    int rc = truncate_rows(&t, retry_truncated);
     j->run.arena = outer;
     arena_deinit(&t.arena);
     return rc == 0 ? JOB_DEBEZIUM_DONE : rc;
@@ -175,6 +332,10 @@ int job_debezium_again(struct job *j, const struct input_source *s, struct event
     struct err why = {0};
     int rc = apply(j, s, ev, is_outdated ? DEBEZIUM_OUTDATED : DEBEZIUM_RETRIED, &o, &why);
     if (rc != 0 && (class == 0 || class_of(rc) == 0)) {
+        *e = why;
+        return rc;
+    }
+    if ((rc = note_outcome(j, s, ev, &o, &why)) != 0) {
         *e = why;
         return rc;
     }

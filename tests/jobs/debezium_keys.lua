@@ -11,9 +11,10 @@ from "routed" { format = "debezium" } :by "id"
 local OLD, NEW = { ["__debezium.newkey"] = "{}" }, { ["__debezium.oldkey"] = "{}" }
 
 -- Sends a change. A transaction has up to ten positions, and commits at its number.
-local function send(t, op, lsn, id, name, headers)
+local function send(t, op, lsn, id, name, headers, was)
   local event = { op = op, source = { table = "rows", lsn = lsn, ts_ms = lsn // 10 + 1 } }
   event[op == "d" and "before" or "after"] = { id = id, name = name }
+  if was then event.before = { id = id, name = was } end
   t:send("rows", event, { key = { id = id }, headers = headers })
   if op == "d" then t:send("rows", nil, { key = { id = id }, headers = headers }) end
 end
@@ -70,6 +71,52 @@ test("a row is inserted before the one with its key moves away", function(t)
   has(t, "1a 2b 3new 4c")
 end)
 
+test("three rows share a key, and any of them stays, also after redelivery", function(t)
+  local lsn = 10
+  fill(t)
+  for _, leaving in ipairs { "ab", "bc", "ca", "ba", "cb", "ac" } do
+    local one, other = leaving:sub(1, 1), leaving:sub(2)
+    local stays = ("abc"):gsub("[" .. leaving .. "]", "")
+    local moves = { { "a", 1, 3 }, { "b", 2, 3 }, { one, 3, 11 }, { other, 3, 12 } }
+    for first = 1, #moves do
+      for i = first, #moves do move(t, lsn + i, moves[i][1], moves[i][2], moves[i][3]) end
+      has(t, ("3%s 11%s 12%s"):format(stays, one, other))
+    end
+    send(t, "t", lsn + 10)
+    for id, name in ipairs { "a", "b", "c" } do send(t, "c", lsn + 20 + id, id, name) end
+    lsn = lsn + 30
+  end
+end)
+
+for _, case in ipairs { { "a", "a2", "2b 3c 9a2" }, { "b", "b2", "2a 3c 9b2" },
+                        { "a", "b", "2a2 3c 9b" }, { "b", "a", "2b2 3c 9a" } } do
+  test("one of two rows is updated while they share a key: " .. case[3], function(t)
+    fill(t)
+    for _ = 1, 2 do
+      move(t, 11, "a", 1, 2)
+      send(t, "u", 12, 2, case[1] .. "2", nil, case[1])
+      move(t, 13, case[2], 2, 9)
+      has(t, case[3])
+    end
+  end)
+end
+
+test("a row is inserted before the one with its key is deleted", function(t)
+  fill(t)
+  send(t, "c", 11, 3, "new")
+  send(t, "d", 12, 3, "c")
+  has(t, "1a 2b 3new")
+end)
+
+test("a row that a truncate in another partition has deleted is not restored", function(t)
+  fill(t)
+  send(t, "c", 11, 7, "new")
+  move(t, 12, "new", 7, 2)
+  t:send("rows", { op = "t", source = { table = "rows", lsn = 5, ts_ms = 1 } }, { partition = 1 })
+  move(t, 13, "new", 2, 9)
+  has(t, "9new")
+end)
+
 test("a row whose deletion was missed does not come back", function(t)
   fill(t)
   move(t, 11, "a", 1, 2)
@@ -77,6 +124,7 @@ test("a row whose deletion was missed does not come back", function(t)
   send(t, "c", 31, 3, "new")
   send(t, "d", 32, 3, "new")
   t:rows("select * from rows", {})
+  t:rows("select value from _leat_numbers where name like 'shared-keys:%'", { { value = 1 } })
 end)
 
 test("a user's truncate removes the rows that a second snapshot lacks", function(t)

@@ -1,115 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The entries of the state table "ID/rows". All numbers are big-endian.
-//
-//   key                 content
-//   'r' and a row key   flags:1  position  origin  unknown  binary  [other]  row
-//   'm' and an origin   the same, for a row whose primary key is being changed
-//   't'                 a position for each table: that of its latest truncate
-//
-//   position   table:8  log:8  major:8  minor:8  commit_us:8  emitted_ns:8  offset:8  partition:4
-//              is_snapshot:1
-//   origin     length:4, and the key of the 'm' entry that may have the unknown columns
-//   unknown    length:4, and a JSON array of the columns that are null in `row` for lack of a value
-//   binary     length:4, and debezium_change.binary_key_fields
-//   other      length:4, and with ROW_DISPLACES the displaced row's entry, or with ROW_SURVIVED
-//              the origin of the delete; absent without these flags
-//   row        a JSON object, up to the end
+// Applies Debezium's change events to the stored rows. The header has the rules, and
+// debezium_entry.h the encoding.
 #include "runtime/engine/input/debezium_rows.h"
 
 #include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/engine/input/debezium_entry.h"
 #include "runtime/schema/json_object.h"
 
 #define TRUNCATES BYTES_LIT("t")
+#define SNAPSHOTS BYTES_LIT("s")
 
-enum { POSITION_BYTES = 7 * 8 + 4 + 1, KEY_CHANGES_MAX = 64 };
+enum { KEY_CHANGES_MAX = 64, SHARING_MAX = 64 };
 
 // PostgreSQL moves values out of a row of about this size. Their JSON is rarely smaller.
 enum { TOAST_BYTES = 2000 };
-
-enum row_flag {
-    ROW_KEEPS_ON_TOMBSTONE = 1, // a delete was ignored, so its tombstone must be too
-    ROW_UNREADABLE = 2,         // the record at `position` could not be read; `row` is older
-    ROW_DISPLACES = 4,          // the row was created over another with the same key
-    ROW_MOVED_IN = 8,           // with ROW_DISPLACES: the row came from another key
-    ROW_SURVIVED = 16,          // the other row with the same key has been deleted
-};
-
-struct row {
-    uint8_t flags;
-    struct debezium_position position;
-    struct bytes origin, unknown, binary, other, json;
-};
-
-// --- encoding ---
-
-static void put_position(struct buf *out, const struct debezium_position *p)
-{
-    const uint64_t fields[] = {p->table,
-                               p->log,
-                               p->major,
-                               p->minor,
-                               (uint64_t)p->commit_us,
-                               (uint64_t)p->emitted_ns,
-                               (uint64_t)p->offset};
-
-    for (size_t i = 0; i < ARRAY_LEN(fields); i++)
-        buf_append_be64(out, fields[i]);
-    buf_append_be32(out, (uint32_t)p->partition);
-    buf_append_byte(out, p->is_snapshot);
-}
-
-static struct debezium_position position_at(const uint8_t *p)
-{
-    return (struct debezium_position){.table = load_be64(p),
-                                      .log = load_be64(p + 8),
-                                      .major = load_be64(p + 16),
-                                      .minor = load_be64(p + 24),
-                                      .commit_us = (int64_t)load_be64(p + 32),
-                                      .emitted_ns = (int64_t)load_be64(p + 40),
-                                      .offset = (int64_t)load_be64(p + 48),
-                                      .partition = (int32_t)load_be32(p + 56),
-                                      .is_snapshot = p[60] != 0};
-}
-
-// Returns how many fields with a length an entry has.
-static size_t n_counted(uint8_t flags)
-{
-    return flags & (ROW_DISPLACES | ROW_SURVIVED) ? 4 : 3;
-}
-
-static struct bytes row_encode(const struct row *r, struct arena *a)
-{
-    const struct bytes counted[] = {r->origin, r->unknown, r->binary, r->other};
-    struct buf out = BUF_EMPTY;
-
-    buf_append_byte(&out, r->flags);
-    put_position(&out, &r->position);
-    for (size_t i = 0; i < n_counted(r->flags); i++) {
-        buf_append_be32(&out, (uint32_t)counted[i].n);
-        buf_append_bytes(&out, counted[i]);
-    }
-    buf_append_bytes(&out, r->json);
-    return arena_move(a, &out);
-}
-
-static int row_decode(struct bytes blob, struct row *r, struct err *e)
-{
-    struct bytes *counted[] = {&r->origin, &r->unknown, &r->binary, &r->other};
-    size_t at = 1 + POSITION_BYTES;
-
-    *r = (struct row){.flags = blob.n > 0 ? blob.p[0] : 0};
-    for (size_t i = 0; i < n_counted(r->flags); i++) {
-        if (blob.n < at + 4 || load_be32(blob.p + at) > blob.n - at - 4)
-            return err_set(e, LEAT_ECORRUPT, "a stored row of a Debezium topic cannot be read");
-        *counted[i] = bytes_of(blob.p + at + 4, load_be32(blob.p + at));
-        at += 4 + counted[i]->n;
-    }
-    r->position = position_at(blob.p + 1);
-    r->json = bytes_of(blob.p + at, blob.n - at);
-    return 0;
-}
+// It leaves values of up to 24 bytes in the row. Numbers with fewer digits are that small.
+enum { OUT_OF_LINE_DIGITS_MIN = 32 };
 
 static struct bytes row_entry(struct bytes key, struct arena *a)
 {
@@ -118,17 +26,6 @@ static struct bytes row_entry(struct bytes key, struct arena *a)
     entry[0] = 'r';
     memcpy(entry + 1, key.p, key.n);
     return bytes_of(entry, key.n + 1);
-}
-
-static struct bytes moved_entry(const struct debezium_position *p, struct arena *a)
-{
-    const uint64_t fields[] = {p->table, p->major, p->minor, (uint64_t)p->commit_us};
-    struct buf entry = BUF_EMPTY;
-
-    buf_append_byte(&entry, 'm');
-    for (size_t i = 0; i < ARRAY_LEN(fields); i++)
-        buf_append_be64(&entry, fields[i]);
-    return arena_move(a, &entry);
 }
 
 // --- the table ---
@@ -187,7 +84,7 @@ struct applying {
     struct debezium_outcome *out;
     struct bytes entry;
     bool has_stored;
-    struct row stored;
+    struct debezium_entry stored;
     // The row's columns, and the gaps among them that are not filled yet.
     struct value_object columns;
     struct debezium_gap *gaps;
@@ -225,24 +122,39 @@ static bool is_large(const struct value *v)
     return (v->type == VALUE_TEXT || v->type == VALUE_DOC_ARRAY) && v->s.n >= TOAST_BYTES;
 }
 
-// Adds a gap for each null that may stand for the value which the base row has.
+// Tests whether PostgreSQL can store the value out of line, and its type can lack a placeholder.
+static bool may_be_out_of_line(const struct value *v, enum debezium_gap_kind kind)
+{
+    if (v->type != VALUE_TEXT)
+        return v->type == VALUE_DOC_ARRAY && v->s.n > strlen("[]");
+    for (size_t i = 0; i < v->s.n && kind == DEBEZIUM_UNTYPED_NULL; i++)
+        if ((v->s.p[i] < '0' || v->s.p[i] > '9') && v->s.p[i] != '.' && v->s.p[i] != '-')
+            return false;
+    return v->s.n >= OUT_OF_LINE_DIGITS_MIN;
+}
+
+// Adds a gap for each null that probably stands for the value which the base row has, and notes a
+// null that may do so.
 static void add_doubtful(struct applying *x, const struct value_object *known,
                          const struct value_object *unknown)
 {
     for (size_t i = 0; i < x->change->n_doubtful && !x->has_doubted; i++) {
-        struct bytes name = x->change->doubtful[i];
-        const struct value *was = column_of(known, name);
+        struct debezium_gap g = x->change->doubtful[i];
+        const struct value *was = column_of(known, g.column);
 
-        if (was != NULL && (is_large(was) || is_among(unknown, name)))
-            x->gaps[x->n_gaps++] = (struct debezium_gap){name, DEBEZIUM_NULL_OR_UNCHANGED};
+        if (was == NULL)
+            continue;
+        if (g.kind == DEBEZIUM_NULL_OR_UNCHANGED && (is_large(was) || is_among(unknown, g.column)))
+            x->gaps[x->n_gaps++] = g;
+        else if (may_be_out_of_line(was, g.kind))
+            x->out->doubtful_null = g.column;
     }
     x->has_doubted = true;
 }
 
-static void fill_from(struct applying *x, const struct row *base)
+static void fill_from(struct applying *x, const struct debezium_entry *base)
 {
-    if (x->n_gaps == 0 &&
-        (x->change->n_doubtful == 0 || (base->json.n < TOAST_BYTES && base->unknown.n == 0)))
+    if (x->n_gaps == 0 && x->change->n_doubtful == 0)
         return;
 
     struct value_object known = members_of(base->json, x->arena);
@@ -275,10 +187,10 @@ static int fill_from_moved(struct applying *x, struct bytes *origin, bool remove
 
     for (int i = 0; i < KEY_CHANGES_MAX && origin->n > 0 && rc == 0; i++) {
         struct bytes blob;
-        struct row moved;
+        struct debezium_entry moved;
 
         rc = get(x->rows, *origin, x->arena, &blob, e);
-        if (rc != 0 || bytes_is_null(blob) || (rc = row_decode(blob, &moved, e)) != 0)
+        if (rc != 0 || bytes_is_null(blob) || (rc = debezium_entry_decode(blob, &moved, e)) != 0)
             break;
         fill_from(x, &moved);
         if (removes)
@@ -288,7 +200,7 @@ static int fill_from_moved(struct applying *x, struct bytes *origin, bool remove
     return rc;
 }
 
-static int write_columns(struct applying *x, struct row *row, struct err *e)
+static int write_columns(struct applying *x, struct debezium_entry *row, struct err *e)
 {
     struct buf json = BUF_EMPTY;
     int rc =
@@ -337,37 +249,67 @@ static int fail_for_gap(const struct applying *x, bool awaits_delete, struct err
 
 // --- changes ---
 
-static int write_row(struct applying *x, const struct row *row, struct err *e)
+static bool is_stale(const struct debezium_entry *row, struct bytes snapshots)
 {
+    for (size_t i = 0; i + POSITION_BYTES <= snapshots.n; i += POSITION_BYTES) {
+        struct debezium_position end = debezium_position_at(snapshots.p + i);
+
+        if (debezium_precedes_snapshot(&row->position, &end))
+            return !(row->flags & ROW_UNREADABLE); // that record may be the snapshot's
+    }
+    return false;
+}
+
+static int write_row(struct applying *x, const struct debezium_entry *row, struct err *e)
+{
+    struct bytes snapshots;
+    int rc = get(x->rows, SNAPSHOTS, x->arena, &snapshots, e);
+
+    if (rc != 0)
+        return rc;
     x->out->entry = x->entry;
-    return put(x->rows, x->entry, row != NULL ? row_encode(row, x->arena) : BYTES_NULL, e);
+    x->out->more_stale = (row != NULL && is_stale(row, snapshots)) -
+                         (x->has_stored && is_stale(&x->stored, snapshots));
+    return put(x->rows, x->entry, row != NULL ? debezium_entry_encode(row, x->arena) : BYTES_NULL,
+               e);
+}
+
+static int unknown_order(struct err *e)
+{
+    return err_set(e, LEAT_ESCHEMA,
+                   "a truncate and a change of its table are in different partitions, and neither "
+                   "their `source` nor their times tell which came first: keep `source` in the "
+                   "change events, or give the topic one partition");
+}
+
+// Returns 1 if a truncate from after `at` has been applied, 0 if not, or an error.
+static int is_truncated(const struct applying *x, const struct debezium_position *at, struct err *e)
+{
+    struct bytes all;
+    int rc = get(x->rows, TRUNCATES, x->arena, &all, e);
+
+    for (size_t i = 0; i + POSITION_BYTES <= all.n && rc == 0; i += POSITION_BYTES) {
+        struct debezium_position truncate = debezium_position_at(all.p + i);
+        int order = 1;
+
+        if (truncate.is_snapshot)
+            order = debezium_precedes_snapshot(at, &truncate) ? -1 : 1;
+        else if (debezium_same_table(at, &truncate))
+            order = debezium_order(at, &truncate);
+        rc = order == 0 ? unknown_order(e) : order < 0 && !fail_switch("debezium_forget_truncate");
+    }
+    return rc;
 }
 
 static bool is_at(const struct applying *x, struct bytes origin)
 {
-    return bytes_eq(moved_entry(&x->change->position, x->arena), origin);
+    return bytes_eq(debezium_origin(&x->change->position, x->arena), origin);
 }
 
-// Keeps the stored row if `row` is created over it, since both may exist until the commit.
-static void displace(const struct applying *x, struct row *row)
-{
-    const struct debezium_change *c = x->change;
-    struct row displaced = x->stored;
-
-    if (!x->has_stored || !c->is_create || c->position.log == 0 || x->n_gaps > 0)
-        return;
-    if (is_at(x, moved_entry(&x->stored.position, x->arena))) { // the same create again
-        row->flags = x->stored.flags & (ROW_DISPLACES | ROW_MOVED_IN | ROW_SURVIVED);
-        row->other = x->stored.other;
-    } else if (displaced.unknown.n == 0 && !(displaced.flags & ROW_UNREADABLE)) {
-        displaced.flags = 0;
-        row->flags = ROW_DISPLACES | (c->changes_key ? ROW_MOVED_IN : 0);
-        row->other = row_encode(&displaced, x->arena);
-    }
-}
+// --- rows that share a key ---
 
 // Tests whether `before` has the row's values. Columns that were added or dropped do not count.
-static bool describes(struct bytes before, const struct row *row, struct arena *a)
+static bool describes(struct bytes before, const struct debezium_entry *row, struct arena *a)
 {
     struct value_object given = members_of(before, a), stored = members_of(row->json, a);
 
@@ -380,34 +322,128 @@ static bool describes(struct bytes before, const struct row *row, struct arena *
     return given.n > 0;
 }
 
-// Applies a delete to one of two rows with the same key, and keeps the other. Returns 1 if it has,
-// 0 if the delete concerns the only row, or an error.
-static int remove_one_of_two(struct applying *x, struct err *e)
+// The rows that have the change's key, the stored one first.
+struct sharing {
+    struct debezium_entry rows[SHARING_MAX];
+    int n;
+    uint8_t moved_in; // ROW_MOVED_IN or 0
+};
+
+// Lists the stored row, and those that it has displaced in the change's transaction.
+static int list_sharing(const struct applying *x, struct sharing **out, struct err *e)
+{
+    struct sharing *s = *out = arena_alloc(x->arena, sizeof *s);
+    struct debezium_entry row = x->stored;
+    int rc = 0;
+
+    s->rows[0] = row;
+    s->n = 1;
+    s->moved_in = 0;
+    if (row.position.commit_us != x->change->position.commit_us)
+        return 0;
+    s->moved_in = row.flags & ROW_MOVED_IN;
+    while (rc >= 0 && (row.flags & ROW_DISPLACES) && s->n < SHARING_MAX) {
+        rc = debezium_entry_decode(row.displaced, &row, e);
+        if (rc == 0 && (rc = is_truncated(x, &row.position, e)) == 0)
+            s->rows[s->n++] = row;
+    }
+    return rc < 0 ? rc : 0;
+}
+
+// Makes `top` displace the listed rows from `first` on.
+static void stack_on(const struct sharing *s, int first, struct debezium_entry *top,
+                     struct arena *a)
+{
+    struct bytes below = BYTES_NULL;
+
+    for (int i = s->n - 1; i >= first; i--) {
+        struct debezium_entry row = s->rows[i];
+
+        row.flags = (row.flags & ROW_UNREADABLE) | (below.n > 0 ? ROW_DISPLACES : 0);
+        row.displaced = below;
+        below = debezium_entry_encode(&row, a);
+    }
+    top->displaced = below;
+    top->flags = below.n > 0 ? ROW_DISPLACES | s->moved_in : 0;
+}
+
+// Removes the row that `before` describes from the list, and returns its index, or -1. Of equal
+// rows the older is kept, since a truncate in another partition may yet delete it.
+static int take_described(struct applying *x, struct sharing *s)
+{
+    for (int i = 0; i < s->n; i++) {
+        if (!describes(x->change->before, &s->rows[i], x->arena))
+            continue;
+        memmove(&s->rows[i], &s->rows[i + 1], (size_t)(--s->n - i) * sizeof *s->rows);
+        return i;
+    }
+    x->out->may_lose_row = s->n > 1 && s->moved_in != 0 && x->change->before.n > 0;
+    return -1;
+}
+
+// Keeps the other rows of the key under `row`, since they may exist until the commit.
+static int displace(struct applying *x, struct debezium_entry *row, struct err *e)
 {
     const struct debezium_change *c = x->change;
-    struct row kept = x->stored, displaced;
+    struct sharing *s;
 
-    if (!(kept.flags & ROW_DISPLACES) || !(c->changes_key || (kept.flags & ROW_MOVED_IN)) ||
-        c->position.commit_us != kept.position.commit_us)
+    if (!x->has_stored || c->position.log == 0 || c->position.is_snapshot ||
+        !(c->is_create || (x->stored.flags & (ROW_DISPLACES | ROW_SURVIVED))))
         return 0;
-
-    int rc = row_decode(kept.other, &displaced, e);
-    if (rc != 0)
-        return rc;
-    // Of two equal rows the older is kept, since a truncate in another partition may yet delete it.
-    if (describes(c->before, &kept, x->arena)) {
-        kept = displaced;
-        x->out->row = kept.json;
-    } else if (describes(c->before, &displaced, x->arena)) {
-        x->out->is_ignored = true;
-    } else {
+    if (is_at(x, debezium_origin(&x->stored.position, x->arena))) { // the same change again
+        row->flags = x->stored.flags & (ROW_DISPLACES | ROW_MOVED_IN | ROW_SURVIVED);
+        row->survived = x->stored.survived;
+        row->displaced = x->stored.displaced;
         return 0;
     }
-    kept.flags = ROW_SURVIVED | ROW_KEEPS_ON_TOMBSTONE;
-    kept.other = moved_entry(&c->position, x->arena);
+
+    int rc = list_sharing(x, &s, e);
+    if (rc != 0 || (!c->is_create && take_described(x, s) < 0))
+        return rc;
+    if (s->n == SHARING_MAX) {
+        x->out->may_lose_row = true;
+        s->n--;
+    }
+    s->moved_in |= c->changes_key ? ROW_MOVED_IN : 0;
+    stack_on(s, 0, row, x->arena);
+    return 0;
+}
+
+// Applies a delete to one of several rows with the same key, and keeps the others. Returns 1 if it
+// has, 0 if the delete concerns the only row, or an error.
+static int remove_one_of_several(struct applying *x, struct err *e)
+{
+    const struct debezium_change *c = x->change;
+    struct sharing *s;
+
+    if (!(x->stored.flags & ROW_DISPLACES))
+        return 0;
+
+    int rc = list_sharing(x, &s, e), taken = rc == 0 && s->n > 1 ? take_described(x, s) : -1;
+    if (taken < 0)
+        return rc;
+
+    struct debezium_entry kept = s->rows[0];
+    // A plain insert and its delete look the same over a row whose deletion the job has missed.
+    bool may_be_deleted = !c->changes_key && s->moved_in == 0 && s->n == 1 &&
+                          kept.position.commit_us != c->position.commit_us;
+    if (taken == 0 && (may_be_deleted || kept.unknown.n > 0 || (kept.flags & ROW_UNREADABLE))) {
+        x->out->may_lose_row = true;
+        return 0;
+    }
+    if (taken == 0)
+        x->out->row = kept.json;
+    else
+        x->out->is_ignored = true;
+    s->moved_in |= c->changes_key ? ROW_MOVED_IN : 0;
+    stack_on(s, 1, &kept, x->arena);
+    kept.flags |= (s->rows[0].flags & ROW_UNREADABLE) | ROW_SURVIVED | ROW_KEEPS_ON_TOMBSTONE;
+    kept.survived = debezium_origin(&c->position, x->arena);
     rc = write_row(x, &kept, e);
     return rc != 0 ? rc : 1;
 }
+
+// --- applying a change ---
 
 // Tests whether the stored row is the one that the change continues. Under a new key, it may be
 // another row, which a truncate in another partition has yet to delete.
@@ -418,14 +454,15 @@ static bool continues_stored(const struct applying *x)
     if (!x->has_stored || !x->change->changes_key)
         return x->has_stored;
     return (at->log != 0 || at->offset == was->offset) &&
-           bytes_eq(moved_entry(at, x->arena), moved_entry(was, x->arena));
+           bytes_eq(debezium_origin(at, x->arena), debezium_origin(was, x->arena));
 }
 
 // Without `stores`, the change is older than the stored row, whose values it must not take.
 static int upsert(struct applying *x, bool stores, struct err *e)
 {
     const struct debezium_change *c = x->change;
-    struct row row = {.position = c->position, .binary = c->binary_key_fields, .json = c->row};
+    struct debezium_entry row = {
+        .position = c->position, .binary = c->binary_key_fields, .json = c->row};
     int rc = 0;
 
     x->gaps = arena_alloc(x->arena, (c->n_gaps + c->n_doubtful + 1) * sizeof *c->gaps);
@@ -436,15 +473,15 @@ static int upsert(struct applying *x, bool stores, struct err *e)
     if (stores && continues_stored(x) && !fail_switch("debezium_forget_unchanged"))
         fill_from(x, &x->stored);
     if (stores && (c->changes_key || (x->has_stored && !(x->stored.flags & ROW_UNREADABLE))))
-        row.origin = c->changes_key ? moved_entry(&c->position, x->arena) : x->stored.origin;
+        row.origin = c->changes_key ? debezium_origin(&c->position, x->arena) : x->stored.origin;
     rc = fill_from_moved(x, &row.origin, stores, e);
     if (x->n_gaps == 0)
         row.origin = BYTES_NULL;
     if (rc == 0 && c->n_gaps > 0)
         rc = write_columns(x, &row, e);
     row.unknown = list_gaps(x);
-    if (stores)
-        displace(x, &row);
+    if (rc == 0 && stores)
+        rc = displace(x, &row, e);
     if (rc == 0 && stores)
         rc = write_row(x, &row, e);
     return rc == 0 && x->n_gaps > 0 ? fail_for_gap(x, row.origin.n > 0, e) : rc;
@@ -457,10 +494,10 @@ static int remove_row(struct applying *x, struct err *e)
 
     if (!x->has_stored)
         return 0;
-    if (c->op == DEBEZIUM_DELETE && (rc = remove_one_of_two(x, e)) != 0)
+    if (c->op == DEBEZIUM_DELETE && (rc = remove_one_of_several(x, e)) != 0)
         return rc < 0 ? rc : 0;
     if (c->op == DEBEZIUM_DELETE && c->changes_key) {
-        struct bytes entry = moved_entry(&c->position, x->arena), first = BYTES_NULL;
+        struct bytes entry = debezium_origin(&c->position, x->arena), first = BYTES_NULL;
 
         if (c->position.log != 0) // a row that redelivery has brought back may lack values
             rc = get(x->rows, entry, x->arena, &first, e);
@@ -472,48 +509,38 @@ static int remove_row(struct applying *x, struct err *e)
 
 static int mark_unreadable(struct applying *x, struct err *e)
 {
-    struct row row = x->stored;
+    struct debezium_entry row = x->stored;
     const struct debezium_position *at = &x->change->position;
 
     if (row.flags & ROW_UNREADABLE && row.position.offset != at->offset)
         row.json = BYTES_NULL; // two versions are missing, so no retry may use it
     if (!x->has_stored)
-        row = (struct row){.position = *at, .binary = x->change->binary_key_fields};
+        row = (struct debezium_entry){.position = *at, .binary = x->change->binary_key_fields};
     row.flags = ROW_UNREADABLE;
     row.position.partition = at->partition;
     row.position.offset = at->offset;
     return write_row(x, &row, e);
 }
 
-static int unknown_order(struct err *e)
-{
-    return err_set(e, LEAT_ESCHEMA,
-                   "a truncate and a change of its table are in different partitions, and neither "
-                   "their `source` nor their times tell which came first: keep `source` in the "
-                   "change events, or give the topic one partition");
-}
-
 // Returns 1 if a later change or truncate has been applied, 0 if not, or an error.
 static int is_superseded(const struct applying *x, struct err *e)
 {
     const struct debezium_position *at = &x->change->position;
-    struct bytes all;
 
-    if (x->has_stored && (x->stored.flags & ROW_SURVIVED) && x->change->op == DEBEZIUM_DELETE &&
-        is_at(x, x->stored.other))
-        return 1;
-    if (x->has_stored)
-        return debezium_is_redelivered(at, &x->stored.position) &&
-               !fail_switch("debezium_apply_redelivered");
+    if (!x->has_stored)
+        return is_truncated(x, at, e);
+    if (x->stored.flags & ROW_SURVIVED) {
+        struct debezium_position deleted = debezium_entry_survived(&x->stored);
 
-    int rc = get(x->rows, TRUNCATES, x->arena, &all, e);
-    for (size_t i = 0; i + POSITION_BYTES <= all.n && rc == 0; i += POSITION_BYTES) {
-        struct debezium_position truncate = position_at(all.p + i);
-        int order = debezium_same_table(at, &truncate) ? debezium_order(at, &truncate) : 1;
-
-        rc = order == 0 ? unknown_order(e) : order < 0 && !fail_switch("debezium_forget_truncate");
+        if (x->change->op == DEBEZIUM_DELETE && is_at(x, x->stored.survived))
+            return 1;
+        // The row's own change may be a retry.
+        if (debezium_is_redelivered(at, &deleted) &&
+            !is_at(x, debezium_origin(&x->stored.position, x->arena)))
+            return 1;
     }
-    return rc;
+    return debezium_is_redelivered(at, &x->stored.position) &&
+           !fail_switch("debezium_apply_redelivered");
 }
 
 static int ignore(struct applying *x, struct err *e)
@@ -522,7 +549,7 @@ static int ignore(struct applying *x, struct err *e)
 
     x->out->is_ignored = true;
     if (c->op == DEBEZIUM_UPSERT && c->changes_key)
-        return put(x->rows, moved_entry(&c->position, x->arena), BYTES_NULL, e);
+        return put(x->rows, debezium_origin(&c->position, x->arena), BYTES_NULL, e);
     if (c->op != DEBEZIUM_DELETE || !x->has_stored)
         return 0;
     x->stored.flags |= ROW_KEEPS_ON_TOMBSTONE;
@@ -554,7 +581,7 @@ int debezium_rows_apply(const struct debezium_rows *d, const struct debezium_cha
 
     int rc = get(d, x.entry, a, &out->before, e);
     x.has_stored = !bytes_is_null(out->before);
-    if (rc != 0 || (x.has_stored && (rc = row_decode(out->before, &x.stored, e)) != 0))
+    if (rc != 0 || (x.has_stored && (rc = debezium_entry_decode(out->before, &x.stored, e)) != 0))
         return rc;
     if (how == DEBEZIUM_OUTDATED || (how == DEBEZIUM_RETRIED && x.has_stored &&
                                      x.stored.position.partition == c->position.partition &&
@@ -572,10 +599,13 @@ int debezium_rows_apply(const struct debezium_rows *d, const struct debezium_cha
     return c->op == DEBEZIUM_UPSERT ? upsert(&x, true, e) : remove_row(&x, e);
 }
 
-// --- truncates ---
+// --- truncates and snapshots ---
 
 struct sweep {
-    const struct debezium_position *truncate;
+    const struct debezium_position *truncate; // NULL: the sweep looks for stale rows
+    struct bytes snapshots;
+    bool only_counts;
+    int64_t n_rows;
     struct buf doomed; // for each row, its entry and its `binary`, each after its length
     struct err *err;
 };
@@ -585,18 +615,22 @@ static int collect(void *arg, const struct state_key *k, struct bytes blob)
 {
     struct sweep *s = arg;
     struct bytes entry = k->parts[0].s;
-    struct row row;
+    struct debezium_entry row;
 
-    if (bytes_eq(entry, TRUNCATES))
+    if (entry.p[0] != 'r' && (entry.p[0] != 'm' || s->truncate == NULL))
         return 0;
 
-    int rc = row_decode(blob, &row, s->err);
-    if (rc != 0 || !debezium_same_table(&row.position, s->truncate))
+    int rc = debezium_entry_decode(blob, &row, s->err);
+    if (rc != 0 || !(s->truncate != NULL ? debezium_same_table(&row.position, s->truncate)
+                                         : is_stale(&row, s->snapshots)))
         return rc;
 
-    int order = debezium_order(&row.position, s->truncate);
+    int order = s->truncate != NULL ? debezium_order(&row.position, s->truncate) : -1;
     if (order >= 0)
         return order == 0 && entry.p[0] == 'r';
+    s->n_rows++;
+    if (s->only_counts)
+        return 0;
     buf_append_be32(&s->doomed, (uint32_t)entry.n);
     buf_append_bytes(&s->doomed, entry);
     buf_append_be32(&s->doomed, (uint32_t)row.binary.n);
@@ -604,29 +638,84 @@ static int collect(void *arg, const struct state_key *k, struct bytes blob)
     return 0;
 }
 
-// Stores the truncate's position, unless a later one of its table is stored.
-static int note_truncate(const struct debezium_rows *d, const struct debezium_position *at,
-                         struct arena *a, struct err *e)
+// Stores a position in the entry TRUNCATES or SNAPSHOTS, unless that has a later one of its table.
+static int note_latest(const struct debezium_rows *d, struct bytes entry,
+                       const struct debezium_position *at, struct arena *a, struct err *e)
 {
     struct buf kept = BUF_EMPTY;
     struct bytes all;
     bool is_latest = true;
-    int rc = get(d, TRUNCATES, a, &all, e);
+    int rc = get(d, entry, a, &all, e);
 
     for (size_t i = 0; i + POSITION_BYTES <= all.n; i += POSITION_BYTES) {
-        struct debezium_position other = position_at(all.p + i);
+        struct debezium_position other = debezium_position_at(all.p + i);
+        bool is_alike = other.table == at->table && other.is_snapshot == at->is_snapshot;
 
-        if (other.table == at->table && debezium_order(at, &other) >= 0)
+        if (is_alike && debezium_order(at, &other) >= 0)
             continue;
-        is_latest = is_latest && other.table != at->table;
-        put_position(&kept, &other);
+        is_latest = is_latest && !is_alike;
+        debezium_position_put(&kept, &other);
     }
     if (is_latest)
-        put_position(&kept, at);
+        debezium_position_put(&kept, at);
     if (rc == 0)
-        rc = put(d, TRUNCATES, buf_bytes(&kept), e);
+        rc = put(d, entry, buf_bytes(&kept), e);
     buf_deinit(&kept);
     return rc;
+}
+
+static int scan_rows(const struct debezium_rows *d, struct sweep *s)
+{
+    return d->states->ops->scan(d->state, INT64_MIN, INT64_MAX, collect, s, s->err);
+}
+
+static int count_stale(const struct debezium_rows *d, struct arena *a, int64_t *n, struct err *e)
+{
+    struct sweep s = {.only_counts = true, .err = e};
+    int rc = get(d, SNAPSHOTS, a, &s.snapshots, e);
+
+    if (rc == 0 && s.snapshots.n > 0)
+        rc = scan_rows(d, &s);
+    *n = s.n_rows;
+    return rc;
+}
+
+// Gives the snapshots that ended before a user's record, or with `later` the others. In a rebuild,
+// another partition may have reached a snapshot that the user could not know of.
+static int select_snapshots(const struct debezium_rows *d, const struct debezium_position *record,
+                            bool later, struct arena *a, struct bytes *out, struct err *e)
+{
+    struct buf selected = BUF_EMPTY;
+    struct bytes all;
+    int rc = get(d, SNAPSHOTS, a, &all, e);
+
+    for (size_t i = 0; i + POSITION_BYTES <= all.n; i += POSITION_BYTES) {
+        struct debezium_position end = debezium_position_at(all.p + i);
+
+        if ((debezium_order(&end, record) > 0) == later)
+            debezium_position_put(&selected, &end);
+    }
+    *out = arena_move(a, &selected);
+    return rc;
+}
+
+int debezium_rows_end_snapshot(const struct debezium_rows *d, const struct debezium_position *at,
+                               struct arena *a, int64_t *n_stale, struct err *e)
+{
+    int rc = note_latest(d, SNAPSHOTS, at, a, e);
+
+    return rc != 0 ? rc : count_stale(d, a, n_stale, e);
+}
+
+int debezium_rows_keep_stale(const struct debezium_rows *d, const struct debezium_position *at,
+                             struct arena *a, int64_t *n_stale, struct err *e)
+{
+    struct bytes later;
+    int rc = select_snapshots(d, at, true, a, &later, e);
+
+    if (rc == 0)
+        rc = put(d, SNAPSHOTS, later.n > 0 ? later : BYTES_NULL, e);
+    return rc != 0 ? rc : count_stale(d, a, n_stale, e);
 }
 
 static struct bytes take_counted(const struct buf *b, size_t *at)
@@ -637,17 +726,26 @@ static struct bytes take_counted(const struct buf *b, size_t *at)
     return taken;
 }
 
-int debezium_rows_truncate(const struct debezium_rows *d, const struct debezium_position *at,
+int debezium_rows_truncate(const struct debezium_rows *d, const struct debezium_change *c,
                            int (*each)(void *arg, struct bytes key, struct bytes value), void *arg,
                            struct err *e)
 {
-    struct sweep s = {.truncate = at, .err = e};
+    struct sweep s = {.truncate = c->scope == DEBEZIUM_ALL_ROWS ? &c->position : NULL, .err = e};
     struct arena a;
-    int rc = d->states->ops->scan(d->state, INT64_MIN, INT64_MAX, collect, &s, e);
 
+    ASSERT(c->scope != DEBEZIUM_NO_ROWS);
     arena_init(&a);
-    if (rc >= 0)
-        rc = rc > 0 ? unknown_order(e) : note_truncate(d, at, &a, e);
+
+    int rc = s.truncate != NULL ? 0 : select_snapshots(d, &c->position, false, &a, &s.snapshots, e);
+    if (rc == 0)
+        rc = scan_rows(d, &s);
+    if (rc >= 0 && s.truncate != NULL)
+        rc = rc > 0 ? unknown_order(e) : note_latest(d, TRUNCATES, s.truncate, &a, e);
+    for (size_t i = 0; i < s.snapshots.n && rc == 0; i += POSITION_BYTES) {
+        struct debezium_position end = debezium_position_at(s.snapshots.p + i);
+
+        rc = note_latest(d, TRUNCATES, &end, &a, e);
+    }
     for (size_t i = 0; i < s.doomed.n && rc == 0; arena_reset(&a)) {
         struct bytes entry = take_counted(&s.doomed, &i), binary = take_counted(&s.doomed, &i);
 

@@ -24,15 +24,20 @@
 // the row under that position, where the create finds it. If the create is in another partition
 // and comes first, it fails with LEAT_EMISSING and is retried.
 //
-// With a deferrable primary key, two rows can have one key until their transaction ends, as in
-// "set id = id + 1". Such a table has REPLICA IDENTITY FULL, so `before` tells the rows apart.
-// These rules apply if one of the two rows changes its key:
+// With a deferrable primary key, several rows can have one key until their transaction ends, as in
+// "set id = id + 1". Such a table has REPLICA IDENTITY FULL, so `before` tells the rows apart:
 //
 //   change   stored row of its key              result
 //   create   any other                          that row is displaced, and kept in the same entry
+//   update   has displaced rows                 the row in `before` is replaced, and displaces them
 //   delete   has displaced the row in `before`  ignored, with its tombstone
 //   delete   is `before`, and has displaced one the displaced row is restored and emitted
-//   delete   has survived this delete           redelivered: ignored
+//   any      has survived a later delete        redelivered: ignored
+//
+// A row is stale if its version is from before the last finished snapshot of its table. Either it
+// was deleted while the connector had no position, or the snapshot was filtered. Events do not tell
+// which, so stale rows are only counted until a user decides. Deleting them is a truncate at the
+// snapshot, so stale changes that arrive from other partitions afterwards are ignored.
 #ifndef LEAT_ENGINE_INPUT_DEBEZIUM_ROWS_H
 #define LEAT_ENGINE_INPUT_DEBEZIUM_ROWS_H
 
@@ -42,6 +47,10 @@
 struct debezium_rows {
     struct states *states;
     struct state *state; // NULL: the node is not such a source
+    // The state of the source's warnings (job_debezium.c).
+    int64_t n_stale;
+    bool knows_stale, has_logged_stale;
+    struct err null_warning, key_warning; // the code is 0 until the first occurrence
 };
 
 int debezium_rows_open(struct debezium_rows *d, struct states *states, const struct plan_node *n,
@@ -58,6 +67,9 @@ struct debezium_outcome {
     struct bytes row; // the completed row; BYTES_NULL if it had no gaps, or still has some
     // The key's entry and its earlier content, for debezium_rows_undo; BYTES_NULL: no write.
     struct bytes entry, before;
+    int more_stale;             // the change in the number of stale rows
+    struct bytes doubtful_null; // a column that became null and may be unchanged, or BYTES_NULL
+    bool may_lose_row;          // the key may have another row, which cannot be restored
 };
 
 // Applies a change other than a truncate. Fails with LEAT_EMISSING or LEAT_ESCHEMA if the row's
@@ -72,8 +84,15 @@ int debezium_rows_undo(const struct debezium_rows *d, const struct debezium_outc
 // Stores a truncate, and calls `each` with the key and value of a DEBEZIUM_TRUNCATED_ROW record for
 // each row that it deletes. `each` must apply that record. A result other than 0 stops the calls
 // and is returned. Fails with LEAT_ESCHEMA, and changes nothing, if a row's order is unknown.
-int debezium_rows_truncate(const struct debezium_rows *d, const struct debezium_position *at,
+int debezium_rows_truncate(const struct debezium_rows *d, const struct debezium_change *c,
                            int (*each)(void *arg, struct bytes key, struct bytes value), void *arg,
                            struct err *e) LEAT_CHECKED;
+
+// Stores the position of a snapshot's last row, and counts the stale rows of all tables.
+int debezium_rows_end_snapshot(const struct debezium_rows *d, const struct debezium_position *at,
+                               struct arena *a, int64_t *n_stale, struct err *e) LEAT_CHECKED;
+// Forgets the snapshots that ended before `at`, and counts the rows that are still stale.
+int debezium_rows_keep_stale(const struct debezium_rows *d, const struct debezium_position *at,
+                             struct arena *a, int64_t *n_stale, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -25,6 +25,9 @@
 // The two values of `op` that leat uses for records of its own.
 #define TRUNCATED_ROW "truncated row"
 #define COMPLETED_ROW "completed row"
+// The two that users send after a snapshot.
+#define DELETE_STALE "delete stale rows"
+#define KEEP_STALE "keep stale rows"
 #define COMPLETED_START "{\"op\":\"" COMPLETED_ROW "\""
 #define SCHEMA_START "{\"schema\":"
 #define PAYLOAD_START ",\"payload\":"
@@ -58,6 +61,7 @@ struct reading {
     struct arena *arena;
     struct buf binary;    // the JSON strings of the binary fields, with commas between them
     bool omits_unchanged; // PostgreSQL may have left large values out of the event
+    struct datum before;  // the envelope's `before`, if the change needs it
     size_t used_max;      // the arena's use at which the conversion of columns stops
     struct err *err;
 };
@@ -368,9 +372,11 @@ static int read_row(struct reading *x, const struct datum *row)
             continue;
         }
         note_binary(x, t, name);
-        if (v->type == VALUE_NULL && x->omits_unchanged && t != NULL &&
-            connect_lacks_placeholder(t))
-            c->doubtful[c->n_doubtful++] = arena_copy(x->arena, name);
+        if (v->type == VALUE_NULL && x->omits_unchanged &&
+            (t == NULL || connect_lacks_placeholder(t)))
+            c->doubtful[c->n_doubtful++] = (struct debezium_gap){
+                arena_copy(x->arena, name),
+                t != NULL ? DEBEZIUM_NULL_OR_UNCHANGED : DEBEZIUM_UNTYPED_NULL};
 
         bool is_unchanged =
             !c->position.is_snapshot && connect_is_placeholder(o->placeholder, t, v, x->arena);
@@ -395,13 +401,14 @@ static int read_row(struct reading *x, const struct datum *row)
     return rc != 0 ? rc : failed;
 }
 
-// Converts the `before` of a delete. A delete does not need it, so its errors are ignored.
-static void read_before(struct reading *x, const struct datum *before)
+// Converts `before`. It only tells rows with the same key apart, so its errors are ignored, and an
+// invalid column is null, as in the stored row.
+static void read_before(struct reading *x)
 {
     struct debezium_change scratch = {0};
     struct reading y = {.reader = x->reader, .change = &scratch, .arena = x->arena};
 
-    if (value_is_object(&before->value) && read_row(&y, before) == 0)
+    if (value_is_object(&x->before.value) && (read_row(&y, &x->before) == 0 || scratch.row.n > 0))
         x->change->before = scratch.row;
     buf_deinit(&y.binary);
 }
@@ -499,7 +506,20 @@ static int refuse_foreign(const struct value_object *o, struct err *e)
     return err_set(e, LEAT_ESCHEMA, "the record %s", what);
 }
 
-// Sets the change's operation and position, and gives the row of an upsert or a delete.
+// Tests for the mark of a table's last row. Incremental snapshots and empty tables have none.
+static bool is_last_of_snapshot(const struct value_object *envelope, struct arena *a)
+{
+    const struct value *block = json_object_find(envelope, "source");
+
+    if (!value_is_object(block))
+        return false;
+
+    struct value_object source = connect_members(block, a);
+    struct bytes mark = json_object_text(&source, "snapshot");
+    return bytes_eq_str(mark, "last") || bytes_eq_str(mark, "last_in_data_collection");
+}
+
+// Sets the change's operation and position, and gives the row of an upsert.
 static int read_envelope(struct reading *x, const struct datum *envelope, struct datum *row)
 {
     struct debezium_change *c = x->change;
@@ -518,6 +538,11 @@ static int read_envelope(struct reading *x, const struct datum *envelope, struct
         c->binary_fields = binary->type == VALUE_DOC_ARRAY ? binary->s : BYTES_NULL;
         return 0;
     }
+    if (bytes_eq_str(op, DELETE_STALE) || bytes_eq_str(op, KEEP_STALE)) {
+        c->op = DEBEZIUM_TRUNCATE;
+        c->scope = bytes_eq_str(op, KEEP_STALE) ? DEBEZIUM_NO_ROWS : DEBEZIUM_STALE_ROWS;
+        return 0;
+    }
     if (op.n == 0 || bytes_eq_str(op, "m"))
         return refuse_foreign(&o, x->err);
     if (op.n > 1 || memchr("crudt", op.p[0], strlen("crudt")) == NULL)
@@ -525,6 +550,7 @@ static int read_envelope(struct reading *x, const struct datum *envelope, struct
                        shown(json_object_find(&o, "op"), x->arena));
     debezium_position_read(&o, x->arena, &c->position);
     c->position.is_snapshot = op.p[0] == 'r';
+    c->ends_snapshot = c->position.is_snapshot && is_last_of_snapshot(&o, x->arena);
     // With REPLICA IDENTITY FULL an update has `before`, and the connector takes the values there.
     x->omits_unchanged =
         x->omits_unchanged && c->position.log == DEBEZIUM_LOG_POSTGRES &&
@@ -532,9 +558,9 @@ static int read_envelope(struct reading *x, const struct datum *envelope, struct
     c->op = op.p[0] == 't' ? DEBEZIUM_TRUNCATE : op.p[0] == 'd' ? DEBEZIUM_DELETE : DEBEZIUM_UPSERT;
     c->is_create = op.p[0] == 'c';
     *row = (struct datum){*after, connect_field(envelope->type, BYTES_LIT("after"), 1)};
-    if (c->op == DEBEZIUM_DELETE)
-        *row = (struct datum){*json_object_find(&o, "before"),
-                              connect_field(envelope->type, BYTES_LIT("before"), 0)};
+    if (c->op == DEBEZIUM_DELETE || (op.p[0] == 'u' && c->position.log == DEBEZIUM_LOG_POSTGRES))
+        x->before = (struct datum){*json_object_find(&o, "before"),
+                                   connect_field(envelope->type, BYTES_LIT("before"), 0)};
     if (c->op != DEBEZIUM_UPSERT || value_is_object(&row->value))
         return 0;
     c->op = DEBEZIUM_UNREADABLE;
@@ -605,8 +631,7 @@ static int read_record(struct reading *x, struct bytes key, struct bytes value, 
     if (rc != 0 || key_rc != 0 || c->is_completed)
         return rc != 0 ? rc : key_rc;
     rc = c->op == DEBEZIUM_UPSERT ? read_row(x, &row) : 0;
-    if (c->op == DEBEZIUM_DELETE)
-        read_before(x, &row);
+    read_before(x);
     c->binary_fields = binary_list(x);
     return rc;
 }

@@ -129,3 +129,19 @@ int debezium_order(const struct debezium_position *change, const struct debezium
         return COMPARE(change->offset, truncate->offset);
     return COMPARE(change->emitted_ns, truncate->emitted_ns);
 }
+
+// All rows of a snapshot have its position. Other versions are ordered as the connector sent them,
+// because the log before that position can still be streamed after the snapshot.
+bool debezium_precedes_snapshot(const struct debezium_position *version,
+                                const struct debezium_position *end)
+{
+    bool is_same_place = version->log == end->log && version->major == end->major &&
+                         version->minor == end->minor &&
+                         (end->log != 0 || version->commit_us == end->commit_us);
+
+    if (version->table != end->table || (version->is_snapshot && is_same_place) ||
+        log_order(version, end) > 0)
+        return false;
+    return version->partition == end->partition ? version->offset < end->offset
+                                                : version->emitted_ns < end->emitted_ns;
+}

@@ -63,6 +63,9 @@ bool debezium_same_table(const struct debezium_position *a, const struct debeziu
 // if the change came first, a positive one if the truncate did, and 0 if that is not known.
 int debezium_order(const struct debezium_position *change,
                    const struct debezium_position *truncate);
+// Returns whether a row's version is from before the snapshot that ends at `end`.
+bool debezium_precedes_snapshot(const struct debezium_position *version,
+                                const struct debezium_position *end);
 
 // --- change events ---
 
@@ -75,6 +78,13 @@ enum debezium_op {
     DEBEZIUM_UNREADABLE,    // only the key could be read
 };
 
+// The rows that a DEBEZIUM_TRUNCATE deletes. A row is stale if its table's last snapshot lacks it.
+enum debezium_scope {
+    DEBEZIUM_ALL_ROWS,
+    DEBEZIUM_STALE_ROWS, // a user's {"op":"delete stale rows"}
+    DEBEZIUM_NO_ROWS,    // a user's {"op":"keep stale rows"}
+};
+
 // A column whose value the event does not give. The row has null in its place.
 struct debezium_gap {
     struct bytes column;
@@ -83,6 +93,7 @@ struct debezium_gap {
         DEBEZIUM_INVALID,
         // The PostgreSQL connector has no placeholder for some types, and sends null instead.
         DEBEZIUM_NULL_OR_UNCHANGED,
+        DEBEZIUM_UNTYPED_NULL, // a null in a column that may have such a type
     } kind;
 };
 
@@ -90,15 +101,18 @@ struct debezium_change {
     enum debezium_op op;
     struct bytes key; // as from.table writes it; BYTES_NULL for a truncate
     struct bytes row; // a JSON object for an upsert; otherwise BYTES_NULL
-    // For a delete, `before` in the same form, or BYTES_NULL. It may have only the key's values.
+    // For a delete or an update in PostgreSQL, `before` in the same form, or BYTES_NULL. It may
+    // have only the key's values.
     struct bytes before;
     // The fields of the key, and of key and row, that are base64 (binary_fields.h), or BYTES_NULL.
     struct bytes binary_key_fields, binary_fields;
     struct debezium_gap *gaps;
     size_t n_gaps;
-    // The columns that are DEBEZIUM_NULL_OR_UNCHANGED if their previous value was large.
-    struct bytes *doubtful;
+    // The null columns that may be unchanged, if their previous value could be stored out of line.
+    struct debezium_gap *doubtful;
     size_t n_doubtful;
+    enum debezium_scope scope;
+    bool ends_snapshot; // the row is the last of its table in a snapshot
     bool is_create;
     bool changes_key;  // the event is the delete or the create of an update of the primary key
     bool is_completed; // the record was made by debezium_completed_row

@@ -12,6 +12,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.golden.data import (
     broker_state,
+    debezium,
     folders,
     laws,
     pipelines,
@@ -74,6 +75,13 @@ class Golden(unittest.TestCase):
         for path in kept:
             with self.subTest(path.name):
                 schemas.check_protobuf(path)
+
+    def test_shared_keys_and_stale_rows_of_debezium(self) -> None:
+        kept = sorted(folders.HERE.glob("debezium-*.tar.gz"))
+        self.assertGreater(len(kept), 0)
+        for path in kept:
+            with self.subTest(path.name):
+                debezium.check_and_go_on(path)
 
     def test_records_that_wait_are_published_once(self) -> None:
         kept = sorted(folders.HERE.glob("waiting-*.tar.gz"))
