@@ -250,9 +250,13 @@ static int find_stored(struct pg_table *t, struct stored *s, struct err *e)
 static int replace(struct pg_table *t, const struct stored *s, struct spool_stream *to,
                    int64_t time_ms, struct bytes value, struct err *e)
 {
-    int rc = s->in_baseline ? spool_remove(t->baseline, s->row.offset, e) : 0;
     struct row_record r = {.key = s->key, .value = value};
 
+    if (s->row.offset != 0 && !s->in_baseline) {
+        ASSERT(to == &t->stream);
+        return spool_replace(to, s->row.offset, time_ms, &r, e);
+    }
+    int rc = s->in_baseline ? spool_remove(t->baseline, s->row.offset, e) : 0;
     return rc == 0 ? spool_append(to, time_ms, &r, BYTES_NULL, e) : rc;
 }
 

@@ -6,6 +6,10 @@
 //   notes     named strings: which server, which slot, up to which LSN or snapshot
 //   lanes     one row per stream (source): its id, its end, and how far it is trimmed
 //   records   `at` is the stream's number in the upper 16 bits and the offset in the lower 48
+//   latest    for each key of a CDC table, the `at` of its newest record
+//
+// A record `replaces` the previous one of its key, so compaction needs no search by key. The keys
+// in `latest` are text and come first, because SQLite has a faster comparison for that case.
 //
 // Within a transaction, a row of `records` with the negated `at` marks a record for spool_keep.
 //
@@ -30,7 +34,7 @@
 #include "runtime/record/binary_fields.h"
 
 enum {
-    FORMAT = 2,
+    FORMAT = 3,
     OFFSET_BITS = 48,
     RECORD_OVERHEAD = 32,
     // Leaves room in a batch for the records before it.
@@ -39,20 +43,38 @@ enum {
     CHECKPOINT_BYTES = 4 * 1024 * 1024,
 };
 
+#define CREATE_LATEST                                                                              \
+    "CREATE TABLE latest (key TEXT, lane INTEGER, at INTEGER, PRIMARY KEY (key, lane))"            \
+    " WITHOUT ROWID;"
+
 static const char schema[] =
     "BEGIN; CREATE TABLE notes (name TEXT PRIMARY KEY, text TEXT NOT NULL) WITHOUT ROWID;"
     "CREATE TABLE lanes (number INTEGER PRIMARY KEY, name TEXT NOT NULL UNIQUE, id BLOB NOT NULL,"
     " next INTEGER DEFAULT 1, trimmed INTEGER DEFAULT 1, bytes INTEGER DEFAULT 0);"
-    "CREATE TABLE records (at INTEGER PRIMARY KEY, keyed_lane INTEGER, bytes INTEGER, time INTEGER,"
-    " handle TEXT, key BLOB, headers BLOB, value BLOB);"
-    "CREATE INDEX by_key ON records (keyed_lane, key) WHERE keyed_lane IS NOT NULL;"
-    "PRAGMA user_version = 2; COMMIT";
+    "CREATE TABLE records (at INTEGER PRIMARY KEY, replaces INTEGER, bytes INTEGER, time INTEGER,"
+    " handle TEXT, key BLOB, headers BLOB, value BLOB);" CREATE_LATEST
+    "PRAGMA user_version = 3; COMMIT";
 
-// Format 2 has the same tables. A release that knows only format 1 would ignore its further notes
-// and baseline streams, and deliver rows, columns and encodings that the job does not expect.
+// Format 2 has the tables of format 1. A release that knows only format 1 would ignore its further
+// notes and baseline streams, and deliver rows, columns and encodings that the job does not expect.
 static const char migration_from_1[] =
     "BEGIN; INSERT OR REPLACE INTO notes VALUES ('" SPOOL_NOTE_BYTES_FROM "', '0');"
     "PRAGMA user_version = 2; COMMIT";
+
+// Format 2 has the stream's number in place of `replaces`, and an index on that and the key. The
+// number can stay in records that replace none, since it is the `at` of no record.
+static const char migration_from_2[] =
+    "BEGIN;" CREATE_LATEST
+    "INSERT INTO latest SELECT CAST(key AS TEXT), keyed_lane, max(at) FROM records"
+    " WHERE keyed_lane IS NOT NULL GROUP BY keyed_lane, key;"
+    "CREATE TABLE replaced (at INTEGER PRIMARY KEY, previous INTEGER NOT NULL);"
+    "INSERT OR IGNORE INTO replaced SELECT at, (SELECT max(o.at) FROM records o"
+    "  WHERE o.keyed_lane = r.keyed_lane AND o.key = r.key AND o.at < r.at)"
+    " FROM lanes JOIN records r ON at >= (number << 48) + trimmed AND at < (number << 48) + next;"
+    "DROP INDEX by_key; ALTER TABLE records RENAME COLUMN keyed_lane TO replaces;"
+    "UPDATE records SET replaces = (SELECT previous FROM replaced WHERE at = records.at)"
+    " WHERE at IN (SELECT at FROM replaced);"
+    "DROP TABLE replaced; PRAGMA user_version = 3; COMMIT";
 
 // Prepared statements. Those from STREAM_ADD on are for writers only.
 enum statement {
@@ -69,30 +91,34 @@ enum statement {
     STREAM_PUT,
     NOTE_PUT,
     APPEND,
+    KEY_ADD,
+    KEY_MOVE,
+    KEY_REMOVE,
     REDATE,
     FORGET,
     TRIM,
     COMPACT,
     KEEP,
-    REMOVE_UNKEPT,
     REWRITE,
     STATEMENTS
 };
 
 #define IN_RANGE " WHERE at >= ?1 AND at < ?2"
 #define UNKEPT " AND NOT EXISTS (SELECT 1 FROM records k WHERE k.at = -r.at)"
-#define SAME_KEY " FROM records o WHERE o.keyed_lane = r.keyed_lane AND o.key = r.key"
+#define IS_LATEST                                                                                  \
+    " AND at = (SELECT at FROM latest WHERE key = CAST(r.key AS TEXT) AND lane = r.at >> 48)"
 
 static const char *const texts[STATEMENTS] = {
     [NOTE] = "SELECT text FROM notes WHERE name = ?1",
     [STREAM] = "SELECT number, id, next, trimmed, bytes FROM lanes WHERE name = ?1",
-    [LATEST] = "SELECT value, at FROM records WHERE keyed_lane = ?1 AND key = ?2 ORDER BY at DESC",
-    [NEWEST_ROW] = "SELECT value FROM records r" IN_RANGE " AND value IS NOT NULL"
-                   " AND NOT EXISTS (SELECT 1" SAME_KEY " AND o.at > r.at) ORDER BY at DESC",
-    [LIVE_KEYS] = "SELECT key FROM records r" IN_RANGE " AND value IS NOT NULL" UNKEPT
-                  " AND NOT EXISTS (SELECT 1" SAME_KEY " AND o.at > r.at) ORDER BY at",
-    [FUTURE] = "SELECT key, value FROM records r" IN_RANGE " AND time > ?3"
-               " AND NOT EXISTS (SELECT 1" SAME_KEY " AND o.at > r.at) ORDER BY at",
+    [LATEST] =
+        "SELECT value, at FROM latest n JOIN records USING (at) WHERE n.key = ?1 AND lane = ?2",
+    [NEWEST_ROW] = "SELECT value FROM records r" IN_RANGE " AND value IS NOT NULL" IS_LATEST
+                   " ORDER BY at DESC",
+    [LIVE_KEYS] = "SELECT key, at FROM records r" IN_RANGE " AND value IS NOT NULL" UNKEPT IS_LATEST
+                  " ORDER BY at",
+    [FUTURE] =
+        "SELECT key, value FROM records r" IN_RANGE " AND time > ?3" IS_LATEST " ORDER BY at",
     [HANDLES] = "SELECT group_concat(handle) FROM records" IN_RANGE,
     [SIZE] = "SELECT sum(bytes) FROM records" IN_RANGE,
     [READ] = "SELECT at, time, key, headers, value FROM records" IN_RANGE " ORDER BY at",
@@ -100,13 +126,16 @@ static const char *const texts[STATEMENTS] = {
     [STREAM_PUT] = "UPDATE lanes SET next = ?2, trimmed = ?3, bytes = ?4 WHERE number = ?1",
     [NOTE_PUT] = "INSERT INTO notes VALUES (?1, ?2) ON CONFLICT DO UPDATE SET text = ?2",
     [APPEND] = "INSERT INTO records VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
+    [KEY_ADD] = "INSERT OR IGNORE INTO latest VALUES (?1, ?2, ?3)",
+    [KEY_MOVE] = "UPDATE latest SET at = ?3 WHERE key = ?1 AND lane = ?2",
+    [KEY_REMOVE] = "DELETE FROM latest WHERE lane = ?1 >> 48"
+                   " AND key = (SELECT CAST(key AS TEXT) FROM records WHERE at = ?1)",
     [REDATE] = "UPDATE records SET time = ?3" IN_RANGE " AND time > ?3",
     [FORGET] = "UPDATE records SET handle = NULL" IN_RANGE " AND handle IS NOT NULL",
     [TRIM] = "DELETE FROM records" IN_RANGE,
-    [COMPACT] = "DELETE FROM records WHERE at IN (SELECT (SELECT o.at" SAME_KEY
-                " AND o.at < r.at ORDER BY o.at DESC) FROM records r" IN_RANGE ")",
+    [COMPACT] = "DELETE FROM records WHERE at IN (SELECT replaces FROM records" IN_RANGE
+                " AND replaces IS NOT NULL)",
     [KEEP] = "INSERT OR IGNORE INTO records (at) VALUES (-?1)",
-    [REMOVE_UNKEPT] = "DELETE FROM records AS r" IN_RANGE UNKEPT,
     [REWRITE] = "UPDATE records SET value = ?2 WHERE at = ?1",
 };
 
@@ -128,7 +157,10 @@ static int check_format(struct spool *s, struct err *e)
         return err_set(e, LEAT_EUNSUPPORTED, "it was written by a newer version of leat");
     if (rc != 0 || format == FORMAT)
         return rc;
-    return db_exec(s->db, format == 0 ? schema : migration_from_1, e);
+    if (format == 0)
+        return db_exec(s->db, schema, e);
+    rc = format == 1 ? db_exec(s->db, migration_from_1, e) : 0;
+    return rc == 0 ? db_exec(s->db, migration_from_2, e) : rc;
 }
 
 int spool_open(struct spool **out, const char *path, bool writer, struct err *e)
@@ -274,8 +306,21 @@ static void pack(struct buf *out, struct bytes b)
     buf_append_bytes(out, b);
 }
 
-int spool_append(struct spool_stream *l, int64_t time_ms, const struct row_record *r,
-                 struct bytes handle, struct err *e)
+static struct db_stmt *by_key(const struct spool_stream *l, enum statement which, struct bytes key)
+{
+    struct db_stmt *s = l->spool->stmts[which];
+
+    ASSERT(l->keyed && !bytes_is_null(key));
+    db_bind_text(s, 1, key);
+    db_bind_int(s, 2, l->number);
+    if (which != LATEST)
+        db_bind_int(s, 3, at(l, l->end));
+    return s;
+}
+
+// Appends a record that replaces the one at the offset `replaced`, or none if that is 0.
+static int insert(struct spool_stream *l, int64_t replaced, int64_t time_ms,
+                  const struct row_record *r, struct bytes handle, struct err *e)
 {
     struct db_stmt *s = l->spool->stmts[APPEND];
     struct buf *packed = &l->spool->packed;
@@ -287,8 +332,8 @@ int spool_append(struct spool_stream *l, int64_t time_ms, const struct row_recor
     }
     int64_t bytes = (int64_t)(RECORD_OVERHEAD + handle.n + r->key.n + packed->n + r->value.n);
     db_bind_int(s, 1, at(l, l->end));
-    if (l->keyed)
-        db_bind_int(s, 2, l->number);
+    if (replaced != 0)
+        db_bind_int(s, 2, at(l, replaced));
     else
         db_bind_null(s, 2);
     db_bind_int(s, 3, bytes);
@@ -302,15 +347,39 @@ int spool_append(struct spool_stream *l, int64_t time_ms, const struct row_recor
     return change(l->spool, s, e);
 }
 
+int spool_replace(struct spool_stream *l, int64_t offset, int64_t time_ms,
+                  const struct row_record *r, struct err *e)
+{
+    int rc = change(l->spool, by_key(l, KEY_MOVE, r->key), e);
+
+    ASSERT(offset > 0 && offset < l->end);
+    return rc == 0 ? insert(l, offset, time_ms, r, BYTES_NULL, e) : rc;
+}
+
+int spool_append(struct spool_stream *l, int64_t time_ms, const struct row_record *r,
+                 struct bytes handle, struct err *e)
+{
+    int rc = l->keyed ? change(l->spool, by_key(l, KEY_ADD, r->key), e) : 0;
+
+    if (rc != 0)
+        return rc;
+    if (!l->keyed || db_changes(l->spool->db) > 0)
+        return insert(l, 0, time_ms, r, handle, e);
+    struct db_stmt *s = by_key(l, LATEST, r->key);
+    rc = db_next(s, e);
+    if (rc != 1)
+        return rc < 0 ? rc : err_set(e, LEAT_ECORRUPT, SPOOL_FILE ": a key has lost its record");
+    int64_t replaced = db_column_int(s, 1) - at(l, 0);
+    db_reset(s);
+    return spool_replace(l, replaced, time_ms, r, e);
+}
+
 int spool_latest(struct spool_stream *l, struct bytes key, struct arena *a, struct spool_row *out,
                  struct err *e)
 {
-    struct db_stmt *s = l->spool->stmts[LATEST];
-
-    ASSERT(l->keyed);
-    db_bind_int(s, 1, l->number);
-    db_bind_blob(s, 2, key);
+    struct db_stmt *s = by_key(l, LATEST, key);
     int rc = db_next(s, e);
+
     if (rc == 1 && db_column_type(s, 0) == DB_NULL)
         rc = 0;
     if (rc == 1)
@@ -389,12 +458,16 @@ int spool_delete_older(struct spool_stream *l, int64_t offset, struct spool_stre
     int rc = begin(l->spool, e);
 
     ASSERT(l->keyed && offset <= l->end);
-    while (rc == 0 && (rc = db_next(s, e)) == 1)
-        rc = spool_append(to, time_ms, &(struct row_record){.key = db_column_blob(s, 0)},
-                          BYTES_NULL, e);
+    while (rc == 0 && (rc = db_next(s, e)) == 1) {
+        struct row_record tombstone = {.key = db_column_blob(s, 0)};
+        int64_t found = db_column_int(s, 1) - at(l, 0);
+
+        rc = to == l ? spool_replace(l, found, time_ms, &tombstone, e)
+                     : spool_append(to, time_ms, &tombstone, BYTES_NULL, e);
+        if (rc == 0 && to != l)
+            rc = spool_remove(l, found, e);
+    }
     db_reset(s);
-    if (rc == 0 && to != l)
-        rc = change(l->spool, ranged(l, REMOVE_UNKEPT, 1, offset), e);
     db_bind_int(unmark, 1, -at(l, l->end));
     db_bind_int(unmark, 2, -at(l, 0));
     return rc == 0 ? change(l->spool, unmark, e) : rc;
@@ -402,7 +475,9 @@ int spool_delete_older(struct spool_stream *l, int64_t offset, struct spool_stre
 
 int spool_remove(struct spool_stream *l, int64_t offset, struct err *e)
 {
-    return change(l->spool, ranged(l, TRIM, offset, offset + 1), e);
+    db_bind_int(l->spool->stmts[KEY_REMOVE], 1, at(l, offset));
+    int rc = change(l->spool, l->spool->stmts[KEY_REMOVE], e);
+    return rc == 0 ? change(l->spool, ranged(l, TRIM, offset, offset + 1), e) : rc;
 }
 
 int spool_redate(struct spool_stream *l, int64_t time_ms, struct err *e)
@@ -453,9 +528,9 @@ int spool_rewrite(struct spool_stream *l, spool_rewrite_cb *rewrite, void *arg, 
     return rc;
 }
 
-// With secure_delete, SQLite zeroes a page when it is freed. So all records are moved out and back,
-// and the pages that were free already are filled and freed again. VACUUM would do the same, but
-// with a copy of the whole file in memory.
+// With secure_delete, SQLite zeroes a page when it is freed. So records and keys are moved out and
+// back, and the pages that were free already are filled and freed again. VACUUM would do the same,
+// but with a copy of the whole file in memory.
 int spool_scrub(struct spool *s, struct err *e)
 {
     int rc = begin(s, e);
@@ -464,6 +539,8 @@ int spool_scrub(struct spool *s, struct err *e)
         rc = db_exec(s->db,
                      "PRAGMA secure_delete = ON; CREATE TABLE moved AS SELECT * FROM records;"
                      "DELETE FROM records; INSERT INTO records SELECT * FROM moved;"
+                     "DELETE FROM moved; INSERT INTO moved (key, bytes, at) SELECT * FROM latest;"
+                     "DELETE FROM latest; INSERT INTO latest SELECT key, bytes, at FROM moved;"
                      "DELETE FROM moved",
                      e);
     for (int64_t n_free = 1; rc == 0 && n_free > 0;) {

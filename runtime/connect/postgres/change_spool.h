@@ -57,6 +57,9 @@ int spool_put_note(struct spool *s, const char *name, const char *text, struct e
 // as an SQL literal, for deleting the row later, or BYTES_NULL.
 int spool_append(struct spool_stream *l, int64_t time_ms, const struct row_record *r,
                  struct bytes handle, struct err *e) LEAT_CHECKED;
+// Does the same with less work, if the caller knows the offset of the newest record of r->key.
+int spool_replace(struct spool_stream *l, int64_t offset, int64_t time_ms,
+                  const struct row_record *r, struct err *e) LEAT_CHECKED;
 // Copies a key's newest record to the arena and returns 1. Returns 0 if the key has no value.
 int spool_latest(struct spool_stream *l, struct bytes key, struct arena *a, struct spool_row *out,
                  struct err *e) LEAT_CHECKED;
@@ -78,7 +81,7 @@ int spool_keep(struct spool_stream *l, int64_t offset, struct err *e) LEAT_CHECK
 // `offset`. If `to` is another stream, those records are removed from `l`.
 int spool_delete_older(struct spool_stream *l, int64_t offset, struct spool_stream *to,
                        int64_t time_ms, struct err *e) LEAT_CHECKED;
-// Removes a record from a stream that no job reads.
+// Removes a key's only record from a stream that no job reads.
 int spool_remove(struct spool_stream *l, int64_t offset, struct err *e) LEAT_CHECKED;
 // Lowers later timestamps to `time_ms`. A keyed stream also gets those records again that are the
 // newest of their keys, since the job may have parked them.

@@ -148,9 +148,10 @@ class Stuck(RelayTest):
         with contextlib.closing(sqlite3.connect(spool)) as db:
             db.executescript(f"""
                 update notes set text = text + {YEAR_MS} where name = 'time';
-                insert into records select at + 1, keyed_lane, bytes, time + {YEAR_MS}, null,
-                  cast('1' as blob), headers, cast('{{"id":1,"name":"Eve"}}' as blob)
-                  from records order by at desc limit 1;
+                insert into records select at + 1, (select at from latest where key = '1'), bytes,
+                  time + {YEAR_MS}, null, cast('1' as blob), headers,
+                  cast('{{"id":1,"name":"Eve"}}' as blob) from records order by at desc limit 1;
+                replace into latest select '1', max(at) >> 48, max(at) from records;
                 update lanes set next = next + 1,
                   bytes = bytes + (select max(bytes) from records)""")
         self.server.env["SHOP"] = self.app.url.replace("postgres@", "nobody@")

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "runtime/connect/postgres/change_spool.h"
+#include "runtime/db/db.h"
 #include "runtime/record/batch.h"
 #include "tests/support/unit.h"
 
@@ -137,6 +138,69 @@ static void test_kept_records_survive_one_deletion_of_older_ones(void **state)
     expect_records(f, &f->keyed, "1:a1 2:b1 3:b- 4:a- ");
 }
 
+static void test_removed_keys_can_be_added_again(void **state)
+{
+    struct fixture *f = *state;
+    struct spool_stream baseline;
+
+    assert_int_equal(spool_stream(f->spool, "baseline", true, &baseline, NULL), 0);
+    append(&baseline, "a", "1");
+    append(&baseline, "b", "1");
+    append(&baseline, "", "1");
+    append(&f->keyed, "a", "2");
+    assert_int_equal(spool_remove(&baseline, 1, NULL), 0);
+    assert_int_equal(spool_keep(&baseline, 2, NULL), 1);
+    assert_int_equal(spool_delete_older(&baseline, 4, &f->keyed, 0, NULL), 0);
+    append(&baseline, "a", "3");
+    append(&baseline, "", "3");
+    append(&f->keyed, "a", "4");
+    append(&f->keyed, "", "4");
+    assert_int_equal(spool_trim(&f->keyed, f->keyed.end, NULL), 0);
+    expect_records(f, &baseline, "2:b1 4:a3 5:3 ");
+    expect_records(f, &f->keyed, "3:a4 4:4 ");
+}
+
+// A spool of format 2. The keyed stream is compacted below offset 4, and has an outbox beside it.
+static const char format_2[] =
+    "CREATE TABLE notes (name TEXT PRIMARY KEY, text TEXT NOT NULL) WITHOUT ROWID;"
+    "CREATE TABLE lanes (number INTEGER PRIMARY KEY, name TEXT NOT NULL UNIQUE, id BLOB NOT NULL,"
+    " next INTEGER DEFAULT 1, trimmed INTEGER DEFAULT 1, bytes INTEGER DEFAULT 0);"
+    "CREATE TABLE records (at INTEGER PRIMARY KEY, keyed_lane INTEGER, bytes INTEGER, time INTEGER,"
+    " handle TEXT, key BLOB, headers BLOB, value BLOB);"
+    "CREATE INDEX by_key ON records (keyed_lane, key) WHERE keyed_lane IS NOT NULL;"
+    "INSERT INTO lanes VALUES (1, 'plain', randomblob(16), 3, 1, 2),"
+    " (2, 'keyed', randomblob(16), 8, 4, 4);"
+    "INSERT INTO records SELECT (column1 << 48) + column2, nullif(column1, 1), 1, 0, NULL,"
+    " CAST(column3 AS BLOB), x'', CAST(column4 AS BLOB) FROM (VALUES (1, 1, 'a', 1), (1, 2, 'a', "
+    "2),"
+    " (2, 2, 'a', 1), (2, 3, 'b', 1), (2, 4, 'a', 2), (2, 5, 'c', 1), (2, 6, 'a', 3), (2, 7, 'c', "
+    "NULL));"
+    "PRAGMA user_version = 2";
+
+static void test_compaction_continues_after_the_migration_from_format_2(void **state)
+{
+    struct fixture *f = *state;
+    struct spool_row row;
+    struct db *db;
+
+    spool_close(f->spool);
+    f->spool = NULL;
+    unlink(f->path);
+    assert_int_equal(db_open(&db, f->path, &(struct db_options){.create = true}, NULL), 0);
+    db_set_policy(db, NULL);
+    assert_int_equal(db_exec(db, format_2, NULL), 0);
+    db_close(db);
+    reopen(f);
+    expect_records(f, &f->keyed, "2:a1 3:b1 4:a2 5:c1 6:a3 7:c- ");
+    assert_int_equal(spool_latest(&f->keyed, BYTES_LIT("c"), &f->arena, &row, NULL), 0);
+    assert_int_equal(spool_latest(&f->keyed, BYTES_LIT("a"), &f->arena, &row, NULL), 1);
+    assert_int_equal(row.offset, 6);
+    append(&f->keyed, "b", "2");
+    assert_int_equal(spool_trim(&f->keyed, f->keyed.end, NULL), 0);
+    expect_records(f, &f->keyed, "6:a3 7:c- 8:b2 ");
+    expect_records(f, &f->plain, "1:a1 2:a2 ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -147,6 +211,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_keyed_stream_keeps_the_last_value_of_each_key,
                                         set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_kept_records_survive_one_deletion_of_older_ones,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_removed_keys_can_be_added_again, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_compaction_continues_after_the_migration_from_format_2,
                                         set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
