@@ -392,30 +392,8 @@ static int64_t next_wake(struct job *j, int64_t step_wait)
 
 // --- status ---
 
-static int by_value(const void *a, const void *b)
-{
-    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-
-    return (x > y) - (x < y);
-}
-
-static void percentiles(const struct job *j, struct job_status *s)
-{
-    int64_t sorted[COMMIT_SAMPLES];
-    size_t n = j->commits < COMMIT_SAMPLES ? (size_t)j->commits : COMMIT_SAMPLES;
-
-    s->commit_p50_us = j->status.commit_p50_us;
-    s->commit_p99_us = j->status.commit_p99_us;
-    if (n == 0 || (j->pipeline == NULL && j->commits == j->status.commits))
-        return;
-    memcpy(sorted, j->micros, n * sizeof *sorted);
-    qsort(sorted, n, sizeof *sorted, by_value);
-    s->commit_p50_us = sorted[n / 2];
-    s->commit_p99_us = sorted[n - 1 - n / 100];
-}
-
 // As it is stored, until this run has counted for itself. `last` saves waiting for a sealed step.
-static int64_t number(struct job *j, const struct run_number *x, int64_t last)
+static int64_t number(struct job *j, struct run_number *x, int64_t last)
 {
     int64_t v = 0;
     struct err e;
@@ -424,6 +402,8 @@ static int64_t number(struct job *j, const struct run_number *x, int64_t last)
         return x != NULL ? x->value : 0;
     if (j->sealed.waiting)
         return last;
+    if (j->ready)
+        return run_number_load(&j->run, x, &e) < 0 ? 0 : x->value;
     return run_number_get(&j->run, x->name, &v, &e) < 0 ? 0 : v;
 }
 
@@ -537,7 +517,8 @@ static void publish_status(struct job *j)
     s.looked = !j->uninformed || s.lag > 0;
     s.done = j->nothing_left && s.lag == 0 && s.hold.offsets == 0 && s.outbox_waiting == 0;
     job_sinks_report(j, &s);
-    percentiles(j, &s);
+    s.commit_p50_us = recent_samples_percentile(&j->commit_us, 50);
+    s.commit_p99_us = recent_samples_percentile(&j->commit_us, 99);
     if (j->sealed.waiting) {
         j->sealed.status = s;
         return;

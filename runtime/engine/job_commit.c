@@ -110,7 +110,8 @@ static void announce(struct job *j, const struct job_sealed *step, int64_t commi
     inputs_announce(&j->in);
     histogram_add(&j->tally.steps, ns / 1000);
     j->records_in += step->records;
-    j->micros[j->commits++ % COMMIT_SAMPLES] = commit_ns / 1000;
+    j->commits++;
+    recent_samples_add(&j->commit_us, commit_ns / 1000);
     if (!step->was_optimistic)
         j->plain_left -= j->plain_left > 0 ? step->records + 1 : 0;
     else

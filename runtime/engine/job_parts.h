@@ -8,6 +8,7 @@
 
 #include <pthread.h>
 
+#include "runtime/base/recent_samples.h"
 #include "runtime/engine/output/fencing.h"
 #include "runtime/engine/input/input.h"
 #include "runtime/engine/job.h"
@@ -20,7 +21,6 @@
 #include "runtime/engine/errors/suspect.h"
 
 enum {
-    COMMIT_SAMPLES = 256,
     CLOCK_EVERY_RECORDS = 64, // the most records between two readings of the clock
     CLOCK_SLOW_MS = 5,        // readings this far apart mean slow records: read it after each
     MEMORY_EVERY_RECORDS = 8, // one record may bring in STATE_BYTES_MAX
@@ -117,7 +117,7 @@ struct job {
     bool time_first;  // run_time_moves_first
     int64_t records_in, records_out, commits;
     int64_t passed_over;            // the stored number PASSED_OVER
-    int64_t micros[COMMIT_SAMPLES]; // how long the last commits took; a ring
+    struct recent_samples commit_us; // how long the last commits took
     struct job_counters tally;
     int64_t *step_expired; // rows that have expired in this step, by table
 

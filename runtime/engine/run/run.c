@@ -669,7 +669,7 @@ int run_output(struct run *r, const struct plan_node *to, struct event *ev, stru
     return rc;
 }
 
-static int number_load(struct run *r, struct run_number *x, struct err *e)
+int run_number_load(struct run *r, struct run_number *x, struct err *e)
 {
     int rc;
 
@@ -711,7 +711,7 @@ void run_count(struct run *r, struct run_number *x)
 {
     struct err e;
 
-    if (number_load(r, x, &e) < 0)
+    if (run_number_load(r, x, &e) < 0)
         return; // the store is broken; the step will find out when it writes
     run_undo_bytes(r, x, sizeof *x);
     x->value++;

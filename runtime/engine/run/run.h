@@ -190,6 +190,8 @@ int run_flush(struct run *r, struct err *e) LEAT_CHECKED;
 int run_write(struct run *r, struct err *e) LEAT_CHECKED;
 // Writes the samples of late records early: between records, when there are many.
 int run_trim(struct run *r, struct err *e) LEAT_CHECKED;
+// Reads x->value from the store, unless it is known. Returns a negative error code on failure.
+int run_number_load(struct run *r, struct run_number *x, struct err *e) LEAT_CHECKED;
 void run_count(struct run *r, struct run_number *x); // adds one; undone if the record fails
 // The last late record and what had moved time past it, for a person; "" for none.
 void run_tell_late(const struct run *r, char *out, size_t n);
