@@ -75,8 +75,10 @@ static int put(struct operator *o, bool is_key, const struct value *v, struct bu
                struct err *e)
 {
     const struct plan_schema *s = plan_node_schema(o->node, is_key);
+    // JSON records and json columns hold bytes as base64. A plain key holds them as they are.
     struct schema_writing how = {.arena = run_arena(o->run),
-                                 .droppable = plan_source_fields(run_plan(o->run))};
+                                 .droppable = plan_source_fields(run_plan(o->run)),
+                                 .from_json = !is_key};
 
     if (s->proto == NULL)
         schema_put_prefix(s->subject->schema, run_schema_id(o->run, o->node, is_key), out);

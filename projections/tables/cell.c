@@ -14,7 +14,6 @@
 #include "runtime/record/json_null.h"
 #include "runtime/record/timestamp.h"
 #include "runtime/record/passthrough_token.h"
-#include "runtime/schema/protobuf/pb_stored_json.h"
 
 enum { SHOWN_BYTES_MAX = 60 }; // how much of a refused value an error shows
 
@@ -467,18 +466,7 @@ int cell_bind(struct db_stmt *s, int i, const struct column *c, const struct val
     return rc;
 }
 
-int cell_of_json(struct bytes text, const struct column *c, struct arena *a, struct value *out,
-                 struct err *e)
-{
-    int rc = value_decode(FORMAT_JSON, text, a, out, e);
-
-    if (rc == 0 && c->marks_strings)
-        pb_stored_json_mark(out, a);
-    return rc;
-}
-
-static int read_json(struct db_stmt *s, int i, const struct column *c, struct arena *a,
-                     struct value *out, struct err *e)
+static int read_json(struct db_stmt *s, int i, struct arena *a, struct value *out, struct err *e)
 {
     struct bytes raw = db_column_text(s, i);
 
@@ -486,7 +474,7 @@ static int read_json(struct db_stmt *s, int i, const struct column *c, struct ar
         *out = bytes_is_null(raw) ? VALUE_OF_NULL : VALUE_OF_JSON_NULL;
         return 0;
     }
-    return cell_of_json(arena_copy(a, raw), c, a, out, e);
+    return value_decode(FORMAT_JSON, arena_copy(a, raw), a, out, e);
 }
 
 struct value cell_stored(struct db_stmt *s, int i)
@@ -537,7 +525,7 @@ int cell_read(struct db_stmt *s, int i, const struct column *c, struct arena *a,
               struct err *e)
 {
     if (c != NULL && c->type == LOGICAL_JSON)
-        return read_json(s, i, c, a, out, e);
+        return read_json(s, i, a, out, e);
     *out = read_stored(s, i, a);
     if (c != NULL && is_decimal(c))
         cell_decimal(out, c);

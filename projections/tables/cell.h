@@ -59,7 +59,6 @@ struct column {
     bool not_null;
     bool generated;  // the column is computed from others
     bool is_virtual; // the column is computed and not stored
-    bool marks_strings; // json: the job writes Protobuf bytes (pb_stored_json.h)
 };
 
 // Whether the column is declared time(6), and so stores microseconds.
@@ -89,9 +88,6 @@ int cell_bind(struct db_stmt *s, int i, const struct column *c, const struct val
               struct arena *tmp, struct err *e) LEAT_CHECKED;
 // Returns column i of the current row as it is stored, without a copy.
 struct value cell_stored(struct db_stmt *s, int i);
-// Decodes the text of a json column. The result points into `text` and the arena.
-int cell_of_json(struct bytes text, const struct column *c, struct arena *a, struct value *out,
-                 struct err *e) LEAT_CHECKED;
 // Copies column i of the current row into the arena. If `c` is NULL, the value is as it is stored.
 int cell_read(struct db_stmt *s, int i, const struct column *c, struct arena *a, struct value *out,
               struct err *e) LEAT_CHECKED;

@@ -60,7 +60,7 @@ struct value changes_cell_value(struct value stored, const struct column *c, str
         return cell_of_micros(stored.i, a);
     cell_decimal(&stored, c);
     if (c->type == LOGICAL_JSON && stored.type == VALUE_TEXT &&
-        cell_of_json(stored.s, c, a, &decoded, NULL) == 0)
+        value_decode(FORMAT_JSON, stored.s, a, &decoded, NULL) == 0)
         return decoded.type == VALUE_NULL ? VALUE_OF_JSON_NULL : decoded;
     return stored;
 }

@@ -781,9 +781,5 @@ int ddl_build(struct db *scratch, const struct plan *p, struct arena *a, struct 
         rc = history_build(scratch, p, a, out, e);
     if (rc == 0)
         rc = build_indexes(scratch, p, a, out, e);
-    if (rc == 0)
-        rc = build_views(scratch, p, a, out, e);
-    if (rc == 0)
-        ddl_mark_json_columns(out, p);
-    return rc;
+    return rc == 0 ? build_views(scratch, p, a, out, e) : rc;
 }

@@ -85,9 +85,6 @@ int ddl_build(struct db *scratch, const struct plan *p, struct arena *a, struct 
 // The table or history table with that name, or NULL.
 const struct jobtable *ddl_readable(const struct ddl *d, const char *name);
 
-// Sets marks_strings on the json columns, if the plan has an output with Protobuf bytes.
-void ddl_mark_json_columns(struct ddl *d, const struct plan *p);
-
 // The column with that name, or NULL.
 const struct column *jobtable_column(const struct jobtable *t, struct bytes name);
 // Reads the current row of a statement whose first columns are those of the table.

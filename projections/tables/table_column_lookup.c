@@ -4,8 +4,6 @@
 #include <strings.h>
 
 #include "projections/tables/ddl.h"
-#include "runtime/plan/plan_schema_subjects.h"
-#include "runtime/schema/protobuf/pb_stored_json.h"
 
 const struct jobtable *ddl_readable(const struct ddl *d, const char *name)
 {
@@ -43,24 +41,4 @@ int jobtable_read_row(struct db_stmt *s, const struct jobtable *t, struct arena 
     }
     *row = (struct value){.type = VALUE_OBJECT, .object = o};
     return rc;
-}
-
-static bool writes_protobuf_bytes(const struct plan *p)
-{
-    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
-        for (int k = 0; k < PLAN_SCHEMAS && n->kind == NODE_TO; k++)
-            if (plan_node_schema(n, k)->subject != NULL &&
-                pb_has_bytes(plan_node_schema(n, k)->subject->schema))
-                return true;
-    return false;
-}
-
-void ddl_mark_json_columns(struct ddl *d, const struct plan *p)
-{
-    if (!writes_protobuf_bytes(p))
-        return;
-    for (int i = 0; i < d->n_tables; i++)
-        for (struct jobtable *t = &d->tables[i]; t != NULL; t = t->history)
-            for (struct column *c = t->columns; c < t->columns + t->n_columns; c++)
-                c->marks_strings = c->type == LOGICAL_JSON && c->pk == 0;
 }

@@ -20,8 +20,13 @@ end } :to("earlier", PARCEL)
 rows:changes() :map(function(v) return { seal = v.label and v.label.code, scans = v.scans } end)
   :to("through_lua", PARCEL)
 from "json" :to("converted", PARCEL)
+local seals = from("seals", { schema = "seals-value" })
+seals:to("from_avro", PARCEL)
+seals:map(function(v) return { seal = v.seal } end) :to("from_avro_in_lua", PARCEL)
 
 -- The bytes "abcd" are text and valid base64 too, so nothing but their type identifies them.
+local ABCD = "YWJjZA=="
+local AS_JSON = { id = "p", seal = ABCD, label = { code = ABCD }, scans = { ABCD } }
 local BINARY = { id = "p", seal = "abcd", label = { code = "abcd" }, scans = { "abcd" } }
 
 test("bytes stay the same in json columns, keys and state", function(t)
@@ -34,10 +39,17 @@ test("bytes stay the same in json columns, keys and state", function(t)
   t:expect("earlier", { { seal = "abcd", scans = { "abcd" } } })
 end)
 
-test("a string is written as its own bytes, whether or not it looks like base64", function(t)
-  t:send("json", BINARY)
+test("a JSON record has bytes in base64, and other text is parked", function(t)
+  t:send("json", AS_JSON)
+  t:expect("converted", { BINARY })
   t:send("json", { seal = "not base64!" })
-  t:expect("converted", { BINARY, { seal = "not base64!" } })
+  t:rows("select class from _leat_parked", { { class = "schema" } })
+end)
+
+test("Avro's bytes are not taken for base64", function(t)
+  t:send("seals", { seal = "abcd" })
+  t:expect("from_avro", { { seal = "abcd" } })
+  t:expect("from_avro_in_lua", { { seal = "abcd" } })
 end)
 
 test("a member of a oneof replaces the others in a row", function(t)

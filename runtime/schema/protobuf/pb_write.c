@@ -19,7 +19,6 @@
 #include "runtime/record/binary_fields.h"
 #include "runtime/record/cleared_fields.h"
 #include "runtime/record/passthrough_token.h"
-#include "runtime/schema/protobuf/pb_stored_json.h"
 #include "runtime/schema/protobuf/pb_well_known.h"
 #include "runtime/schema/protobuf/pb_wire.h"
 
@@ -109,19 +108,13 @@ static int mismatch(struct writer *w, const char *wanted, const struct value *v,
     return rc;
 }
 
-// Returns whether `v`, if it is a string, stands for bytes in base64 rather than for its own.
-static bool is_base64(const struct writer *w, const struct value *v)
-{
-    return w->how->from_json || pb_stored_json_is_marked(v);
-}
-
 static int wrong_scalar(struct writer *w, const struct pb_field *f, const struct value *v,
                         const struct path *at)
 {
     const struct pb_enum *en = f->enumeration;
     struct buf wanted = BUF_EMPTY;
 
-    if (f->type == PB_BYTES && is_base64(w, v))
+    if (f->type == PB_BYTES && w->how->from_json)
         buf_append_str(&wanted, "binary data, or a string in base64");
     else if (f->type != PB_ENUM)
         buf_append_str(&wanted, f->type == PB_STRING ? "a UTF-8 string" : pb_type_names[f->type]);
@@ -279,7 +272,7 @@ static bool raw_of(struct writer *w, const struct pb_message *m, const struct pb
         raw->run = x.s;
         if (f->type == PB_STRING)
             return !m->file->proto3 || bytes_is_utf8(x.s);
-        return x.type == VALUE_BYTES || !is_base64(w, v) || base64_read(x.s, a, &raw->run);
+        return x.type == VALUE_BYTES || !w->how->from_json || base64_read(x.s, a, &raw->run);
     default:
         return whole_number(v, a, &n) && integer_bits(f->type, n, &raw->bits);
     }
