@@ -115,6 +115,9 @@ static int from_check(struct plan *p, struct plan_node *n, struct err *e)
                                n->source.topic, other->line);
     if (plan_debezium_check(p, n, e) != 0 || check_subjects(p, n, e) != 0)
         return LEAT_ELOAD;
+    if (n->source.debezium.complete_snapshots && !n->source.debezium.on)
+        return plan_reject(p, n->line, e,
+                           "in from: `complete_snapshots` is for format = \"debezium\"");
     if (is_captured(n))
         return check_captured(p, n, e);
     if (!is_outbox(n))
@@ -438,6 +441,11 @@ static const struct setting settings[] = {
      .about = "With `format = \"debezium\"`: Debezium's types of the columns, for JSON without "
               "schemas. `false` leaves a column out, in any encoding.",
      .example = "from \"cdc\" { format = \"debezium\", types = { amount = \"Decimal(2)\" } }"},
+    {SETTING("complete_snapshots", FLAG, struct plan_node, source.debezium.complete_snapshots),
+     .only = "from",
+     .about = "With `format = \"debezium\"`: declares that no snapshot is filtered, so that the "
+              "rows which a finished snapshot lacks are deleted.",
+     .example = "from \"cdc\" { format = \"debezium\", complete_snapshots = true }"},
     {0},
 };
 

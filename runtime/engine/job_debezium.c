@@ -256,6 +256,21 @@ static int enter_truncated(void *arg, struct bytes key, struct bytes value)
     return rc;
 }
 
+// Runs before a snapshot's last row, because it can leave that record unread. Without a position in
+// the log, the snapshot's own rows cannot be recognized with certainty, so none is deleted.
+static int finish_snapshot(struct truncation *t)
+{
+    struct debezium_change stale = *t->event->change;
+    int rc = end_snapshot(t->job, t->source, &stale.position, t->err);
+
+    if (rc != 0 || !t->source->plan->debezium.complete_snapshots || stale.position.log == 0)
+        return rc;
+    stale.scope = DEBEZIUM_STALE_ROWS;
+    rc = debezium_rows_truncate(&t->job->run.debezium[t->source->node], &stale, enter_truncated, t,
+                                t->err);
+    return class_of(rc) != 0 ? 0 : rc; // the rows that remain are reported as stale
+}
+
 int job_debezium_record(struct job *j, struct input_part *p, job_enter_cb *enter, bool omit,
                         struct err *e)
 {
@@ -264,10 +279,10 @@ int job_debezium_record(struct job *j, struct input_part *p, job_enter_cb *enter
     struct truncation t = {j, s, &p->event, p, enter, .err = e};
 
     if (c->op != DEBEZIUM_TRUNCATE) {
-        int rc = enter_change(j, p, omit ? NULL : enter, e);
+        int rc = c->ends_snapshot ? finish_snapshot(&t) : 0;
 
         j->run.arena = &p->arena;
-        return rc == 0 && c->ends_snapshot ? end_snapshot(j, s, &c->position, e) : rc;
+        return rc != 0 ? rc : enter_change(j, p, omit ? NULL : enter, e);
     }
     if (p->class == 0) {
         int rc = truncate_rows(&t, enter_truncated);

@@ -5,6 +5,10 @@ job "debezium-doubts" { version = 1 }
 from "rows" { format = "debezium", types = { m = "Decimal(0)" } }
   :into(table "rows" [[ id integer primary key, m text ]])
 
+local complete = from "complete" { format = "debezium", complete_snapshots = true }
+complete:into(table "complete" [[ id integer primary key ]])
+complete:to "copies"
+
 local sent = 0
 
 -- Sends a change to the partition of its key. `mark` is the `snapshot` of a row that is read.
@@ -71,6 +75,25 @@ test("the count follows a partition that lags", function(t)
   has(t, "1,2,3", 1)
   t:send("rows", { op = "t" })
   counted(t, "stale-rows", 0)
+end)
+
+test("a complete snapshot deletes the rows that it lacks, whichever partition lags", function(t)
+  local function read(lsn, id, mark, partition)
+    t:send("complete", { op = "r", after = { id = id }, ts_ms = lsn,
+                         source = { table = "complete", lsn = lsn, snapshot = mark } },
+           { key = id, partition = partition })
+  end
+  for id = 1, 3 do read(10, id, "true") end
+  t:expect("copies", { {}, {}, {} })
+  read(20, 1, "first")
+  read(20, 3, "last")
+  t:expect("copies", { { id = 1 }, { ["$key"] = "2" }, { id = 3 } })
+  read(10, 4, "true", 1)
+  read(10, 5, "last", 1)
+  read(20, 5, "true", 1)
+  t:rows("select group_concat(id) as ids from complete", { { ids = "1,3,5" } })
+  counted(t, "stale-rows", 0)
+  t:rebuild()
 end)
 
 test("an incremental snapshot makes no row stale", function(t)

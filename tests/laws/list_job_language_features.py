@@ -27,6 +27,7 @@ NOT_GENERATED = {
     "from.table.transactions*": "tests send no transactions; see e2e/connect/cdc_transactions.py",
     "from.from=latest": "leaves out input by design, depending on when the job starts",
     "from.on_gap=skip": "topics in memory lose no records",
+    "from.complete_snapshots": "the input has no second snapshot; see jobs/debezium_doubts.lua",
     "from.key": "is added for the run with shards (sharded_runs.py)",
     "job.shards*": "is added for the run with shards (sharded_runs.py)",
     "entity": "replaces a source for the run with an entity (entity_runs.py)",

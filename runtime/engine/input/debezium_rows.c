@@ -604,6 +604,7 @@ int debezium_rows_apply(const struct debezium_rows *d, const struct debezium_cha
 struct sweep {
     const struct debezium_position *truncate; // NULL: the sweep looks for stale rows
     struct bytes snapshots;
+    struct bytes spared; // the entry of a row that is about to be replaced, or BYTES_NULL
     bool only_counts;
     int64_t n_rows;
     struct buf doomed; // for each row, its entry and its `binary`, each after its length
@@ -617,7 +618,8 @@ static int collect(void *arg, const struct state_key *k, struct bytes blob)
     struct bytes entry = k->parts[0].s;
     struct debezium_entry row;
 
-    if (entry.p[0] != 'r' && (entry.p[0] != 'm' || s->truncate == NULL))
+    if ((entry.p[0] != 'r' && (entry.p[0] != 'm' || s->truncate == NULL)) ||
+        bytes_eq(entry, s->spared))
         return 0;
 
     int rc = debezium_entry_decode(blob, &row, s->err);
@@ -735,6 +737,8 @@ int debezium_rows_truncate(const struct debezium_rows *d, const struct debezium_
 
     ASSERT(c->scope != DEBEZIUM_NO_ROWS);
     arena_init(&a);
+    if (c->ends_snapshot)
+        s.spared = row_entry(c->key, &a);
 
     int rc = s.truncate != NULL ? 0 : select_snapshots(d, &c->position, false, &a, &s.snapshots, e);
     if (rc == 0)

@@ -36,8 +36,9 @@
 //
 // A row is stale if its version is from before the last finished snapshot of its table. Either it
 // was deleted while the connector had no position, or the snapshot was filtered. Events do not tell
-// which, so stale rows are only counted until a user decides. Deleting them is a truncate at the
-// snapshot, so stale changes that arrive from other partitions afterwards are ignored.
+// which, so stale rows are only counted until a user decides, with a record or with the setting
+// complete_snapshots. Deleting them is a truncate at the snapshot, so stale changes that arrive
+// from other partitions afterwards are ignored.
 #ifndef LEAT_ENGINE_INPUT_DEBEZIUM_ROWS_H
 #define LEAT_ENGINE_INPUT_DEBEZIUM_ROWS_H
 

@@ -206,6 +206,7 @@ class Checks(unittest.TestCase):
             ('format = "debezium", types = { n = "Decimal(10,2)" }', "scale alone"),
             ('format = "debezium", placeholder = "hex:zz"', "invalid placeholder"),
             ('types = { at = "Date" }', 'are for format = "debezium"'),
+            ("complete_snapshots = true", 'is for format = "debezium"'),
         ]:
             with self.subTest(options):
                 self.assertIn(message, self.check(f'from "a" {{ {options} }} :to "b"'))
