@@ -55,7 +55,7 @@ enum {
     // the spool, the job and its outputs, which would otherwise be paid for every few records.
     BUSY_CHANGES_PER_MS = 2,
     BUSY_CHANGES_MIN = 20,
-    BUSY_MS = 100,
+    BUSY_MS = 50,
     STATUS_MS = 100,
     LONG_WAIT_MS = 32,
     ADVANCE_MS = LEAT_TESTING ? 1000 : 30000,
