@@ -392,7 +392,7 @@ static int64_t next_wake(struct job *j, int64_t step_wait)
 
 // --- status ---
 
-// As it is stored, until this run has counted for itself. `last` saves waiting for a sealed step.
+// Returns a counter, which is cached once the job is ready. `last` saves waiting for a sealed step.
 static int64_t number(struct job *j, struct run_number *x, int64_t last)
 {
     int64_t v = 0;
