@@ -38,6 +38,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/random.h"
 #include "runtime/base/trace.h"
+#include "runtime/connect/postgres/commit_pacing.h"
 #include "runtime/connect/postgres/outbox_messages.h"
 #include "runtime/connect/postgres/replication_relations.h"
 #include "runtime/connect/postgres/synchronous_standbys.h"
@@ -49,13 +50,6 @@ enum {
     KEEPALIVE_BYTES = 18,
     STATUS_BYTES = 34,
     WAIT_MS = 200,
-    GATHER_MS = 50, // how often to commit the local queue while changes keep arriving
-    BATCH_MS = 5,   // pause after a commit, to batch a busy server's transactions
-    // From this many changes per millisecond, the pause is BUSY_MS. A commit has a fixed cost in
-    // the spool, the job and its outputs, which would otherwise be paid for every few records.
-    BUSY_CHANGES_PER_MS = 2,
-    BUSY_CHANGES_MIN = 20,
-    BUSY_MS = 50,
     STATUS_MS = 100,
     LONG_WAIT_MS = 32,
     ADVANCE_MS = LEAT_TESTING ? 1000 : 30000,
@@ -95,9 +89,9 @@ struct stream {
     uint64_t ticketed;    // an earlier value of `stored`, whose commit `ticket` covers
     int64_t ticket;
     uint64_t replicated; // the part of `stored` that no takeover can discard
-    int64_t stored_ms, status_ms;
-    int64_t n_changes; // the number of row changes since the last commit of the local queue
-    bool is_busy;      // that commit had BUSY_CHANGES_PER_MS
+    int64_t received_ms; // when the current frame arrived
+    int64_t status_ms;
+    struct commit_pacing pacing;
     struct arena message;
 };
 
@@ -284,7 +278,7 @@ static int on_change(struct stream *s, int i, const struct pg_relation *r, enum 
     int rc = then.kind->take(&then, &c, e);
     v->tables[i].table.stream = then.stream;
     arena_reset(then.arena);
-    s->n_changes++;
+    commit_pacing_add_change(&s->pacing, s->received_ms);
     s->has_records = true;
     return rc == LEAT_ESTOPPED || rc == LEAT_EAGAIN ? give_up(v, &v->tables[i], rc, e) : rc;
 }
@@ -312,6 +306,7 @@ static int on_message(struct stream *s, int i, const struct pgoutput_message *m,
         rc = pg_messages_reject(t, m->content, v->time_ms, e);
     }
     arena_reset(t->arena);
+    commit_pacing_add_change(&s->pacing, s->received_ms);
     s->has_records = true;
     return rc;
 }
@@ -458,8 +453,8 @@ static bool is_commit_due(const struct stream *s, bool paused, int64_t now)
     if (s->in_transaction || s->session->lsn == s->stored)
         return false;
     if (s->has_records)
-        return paused || now - s->stored_ms >= GATHER_MS;
-    return s->reply_requested || now - s->stored_ms >= HEARTBEAT_MS;
+        return paused || commit_pacing_is_overdue(&s->pacing, now);
+    return s->reply_requested || now - s->pacing.committed_ms >= HEARTBEAT_MS;
 }
 
 // Moves `replicated` towards `stored`. One LSN at a time waits for its ticket.
@@ -509,11 +504,7 @@ static int store(struct stream *s, struct err *e)
         return rc;
     v->snapshot_lsn = 0;
     s->stored = v->lsn;
-    int64_t now = clock_mono_ms(v->receiver->host.clock);
-    s->is_busy = s->n_changes >= BUSY_CHANGES_MIN &&
-                 s->n_changes >= BUSY_CHANGES_PER_MS * (now - s->stored_ms);
-    s->n_changes = 0;
-    s->stored_ms = now;
+    commit_pacing_committed(&s->pacing, clock_mono_ms(v->receiver->host.clock));
     s->has_records = false;
     follow_confirmations(s);
     rc = s->passive ? 0 : check_standby_names(s, e);
@@ -580,6 +571,7 @@ static int turn(struct stream *s, struct err *e)
     bool paused = rc == 0;
     bool gathers = paused && s->has_records && !s->in_transaction;
 
+    s->received_ms = now;
     s->broken = rc == LEAT_ESQL || rc == LEAT_ECONNECT;
     if (rc == 1)
         rc = on_frame(s, frame, e);
@@ -603,7 +595,7 @@ static int turn(struct stream *s, struct err *e)
         s->ends = rc == LEAT_EAGAIN;
         return ADVANCE;
     }
-    return rc == 0 && gathers ? pg_receiver_pause(v->receiver, s->is_busy ? BUSY_MS : BATCH_MS)
+    return rc == 0 && gathers ? pg_receiver_pause(v->receiver, commit_pacing_pause_ms(&s->pacing))
                               : rc;
 }
 

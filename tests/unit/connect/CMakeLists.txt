@@ -1,6 +1,7 @@
 leat_test(continuity SOURCES test_pg_slot_continuity.c USES connect)
 leat_test(stream_failure SOURCES test_stream_failure.c USES connect)
 leat_test(standby SOURCES test_synchronous_standbys.c USES connect)
+leat_test(commit_pacing SOURCES test_commit_pacing.c USES connect)
 leat_test(spool SOURCES test_postgres_change_spool.c USES connect)
 leat_test(embedded SOURCES test_embedded.c USES connect broker)
 leat_test(idle_predictor SOURCES test_writer_idle_predictor.c USES connect SLICE LEAT_SLICE=1)
