@@ -37,11 +37,14 @@ endif()
 # apply a million relocations to the sanitizers' descriptors, which takes 30 ms.
 if(LEAT_SANITIZE STREQUAL "address,undefined")
     target_link_options(leat_flags INTERFACE -no-pie)
-    # This build links some 200 test programs, which takes minutes with the default linker.
+endif()
+# A test build links some 200 programs, which takes minutes with the default linker. mold 1.10 is no
+# alternative: it can start the RELRO segment at an unmapped .tbss, and such a program never loads.
+if(LEAT_TESTING)
     include(CheckLinkerFlag)
-    check_linker_flag(C -fuse-ld=mold LEAT_HAVE_MOLD)
-    if(LEAT_HAVE_MOLD)
-        target_link_options(leat_flags INTERFACE -fuse-ld=mold)
+    check_linker_flag(C -fuse-ld=lld LEAT_HAVE_LLD)
+    if(LEAT_HAVE_LLD)
+        target_link_options(leat_flags INTERFACE -fuse-ld=lld)
     endif()
 endif()
 
