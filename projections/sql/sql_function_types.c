@@ -454,6 +454,8 @@ struct sql_item sql_call(struct typer *t, const char *name, size_t from)
     arguments(t, c);
     if (rule == MIN_MAX)
         sql_inferred_min_max(t, c->args, c->n);
+    if (rule == COMMON_LAST && c->n > 3) // newer versions of SQLite accept further conditions
+        typer_reject(t, "iif takes one condition: for more, write case when ... then ... end");
     if (rule == COMMON_LAST && c->n > 0)
         sql_truth(t, &c->args[0]);
     plain_arguments(t, c, rule);

@@ -1,20 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "projections/views/view_sorted_aggregates.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 #include "projections/views/view_stage.h"
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
-
-#define JSON_SUBTYPE 'J' // how SQLite's functions mark a string as JSON
-
-// Newer versions of SQLite require these flags of functions that use subtypes.
-#ifdef SQLITE_RESULT_SUBTYPE
-#define SUBTYPE_FLAGS (SQLITE_SUBTYPE | SQLITE_RESULT_SUBTYPE)
-#else
-#define SUBTYPE_FLAGS SQLITE_SUBTYPE
-#endif
+#include "runtime/db/db_library_probe.h"
 
 enum sorted_kind { SORTED_ARRAY, SORTED_OBJECT, SORTED_CONCAT };
 
@@ -73,8 +66,10 @@ static bool append_json(struct buf *out, sqlite3_value *v)
 
     if (type == SQLITE_NULL)
         buf_append_str(out, "null");
-    else if (type == SQLITE_TEXT && sqlite3_value_subtype(v) != JSON_SUBTYPE)
+    else if (type == SQLITE_TEXT && sqlite3_value_subtype(v) != DB_JSON_SUBTYPE)
         view_append_json_string(out, text_of(v));
+    else if (type == SQLITE_FLOAT && isinf(sqlite3_value_double(v)))
+        buf_printf(out, "%s%s", sqlite3_value_double(v) < 0 ? "-" : "", db_library_json_infinity());
     else if (type != SQLITE_BLOB)
         buf_append_bytes(out, text_of(v));
     return type != SQLITE_BLOB;
@@ -190,7 +185,7 @@ static void sorted_final(sqlite3_context *c)
     if (f->kind != SORTED_CONCAT || s->n > 0)
         sqlite3_result_text64(c, buf_cstr(&s->text), s->text.n, SQLITE_TRANSIENT, SQLITE_UTF8);
     if (f->kind != SORTED_CONCAT)
-        sqlite3_result_subtype(c, JSON_SUBTYPE);
+        sqlite3_result_subtype(c, DB_JSON_SUBTYPE);
     buf_deinit(&s->text);
     arena_deinit(&s->arena);
     heap_free(s->elements);
@@ -208,7 +203,7 @@ int view_sorted_aggregates_install(struct db *db, struct err *e)
     for (size_t i = 0; i < ARRAY_LEN(functions); i++) {
         int rc = sqlite3_create_function_v2(db_handle(db), functions[i].name, -1,
                                             SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS |
-                                                SUBTYPE_FLAGS,
+                                                SQLITE_SUBTYPE | DB_RESULT_SUBTYPE,
                                             &functions[i], NULL, sorted_step, sorted_final, NULL);
         if (rc != SQLITE_OK)
             return db_error(db, rc, e);

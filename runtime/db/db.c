@@ -17,6 +17,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/db/db_internal.h"
+#include "runtime/db/db_library_probe.h"
 #include "runtime/db/db_query.h"
 #include "runtime/db/db_reader_admission.h"
 
@@ -191,10 +192,6 @@ static int set_common(struct db *db, const struct db_options *o, struct err *e)
     (void)sqlite3_db_config(db->h, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0, NULL);
     (void)sqlite3_db_config(db->h, SQLITE_DBCONFIG_DQS_DML, 0, NULL);
     (void)sqlite3_db_config(db->h, SQLITE_DBCONFIG_DQS_DDL, 0, NULL);
-    // SQLite 3.40 reads a generated column as NULL in the unmatched rows of a right or full join if
-    // it takes the value from an index. This is the flag SQLITE_IndexedExpr of that version.
-    if (sqlite3_libversion_number() / 1000 == 3040)
-        (void)sqlite3_test_control(SQLITE_TESTCTRL_OPTIMIZATIONS, db->h, 0x01000000U);
     if (o->mode == DB_READER || o->no_final_checkpoint)
         (void)sqlite3_db_config(db->h, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     // Distributions build SQLite so that it writes zeros over every page that rows have left: twice
@@ -253,7 +250,7 @@ static int open_handle(struct db *db, const char *path, const struct db_options 
     rc = sqlite3_open_v2(o->mode == DB_MEMORY ? ":memory:" : path, &db->h, flags,
                          db->vfs ? db->vfs->name : NULL);
     if (rc == SQLITE_OK)
-        return 0;
+        return db_library_adapt(db->h, e);
     if (db->h == NULL)
         return err_set(e, LEAT_ENOMEM, "%s: out of memory", path);
     if ((rc & 0xff) == SQLITE_CANTOPEN && sqlite3_system_errno(db->h) != 0)

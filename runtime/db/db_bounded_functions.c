@@ -10,18 +10,14 @@
 #include <string.h>
 
 #include "runtime/db/db_internal.h"
+#include "runtime/db/db_library_probe.h"
 
 enum {
     COMPARISONS_PER_CHECK = 100000, // the work of trim between two checks of the deadline
     PATCH_COMPARISONS_MAX = 100000000,
-    JSON_SUBTYPE = 'J', // the subtype with which SQLite marks a string as JSON
 };
 
 enum trim_side { TRIM_LEFT = 1, TRIM_RIGHT = 2 };
-
-#ifndef SQLITE_RESULT_SUBTYPE // the flag exists since SQLite 3.45
-#define SQLITE_RESULT_SUBTYPE 0
-#endif
 
 static bool is_continuation(uint8_t byte)
 {
@@ -199,7 +195,7 @@ static void call_patch(sqlite3_context *c, sqlite3_stmt *s, sqlite3_value **v)
         sqlite3_result_error_code(c, rc);
     } else if (sqlite3_column_type(s, 0) != SQLITE_NULL) {
         sqlite3_result_value(c, sqlite3_column_value(s, 0));
-        sqlite3_result_subtype(c, JSON_SUBTYPE);
+        sqlite3_result_subtype(c, DB_JSON_SUBTYPE);
     }
     (void)sqlite3_reset(s);
     (void)sqlite3_clear_bindings(s);
@@ -237,7 +233,7 @@ int db_bounded_functions_install(struct db *db, struct err *e)
         {"trim", sql_trim, 0},
         {"ltrim", sql_ltrim, 0},
         {"rtrim", sql_rtrim, 0},
-        {"json_patch", sql_json_patch, SQLITE_RESULT_SUBTYPE},
+        {"json_patch", sql_json_patch, DB_RESULT_SUBTYPE},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(functions); i++) {

@@ -342,9 +342,12 @@ static void copy_names(struct function *f)
         dump_put_count(f->out, new_start(f, dump_count(f->r)));
         dump_put_count(f->out, new_start(f, dump_count(f->r)));
     }
-    n = copy_count(f); // copy the upvalue names; the added upvalue has no name
+    // From 5.4.5 on, Lua reads a name for each upvalue, whatever this count is.
+    n = dump_count(f->r);
+    dump_put_count(f->out, n + 1);
     for (size_t i = 0; i < n && !f->r->bad; i++)
         copy_text(f);
+    dump_put_count(f->out, 0); // the added upvalue's name, a null string
 }
 
 // Reads a function's instructions and the types of its constants. Returns the constants' address.

@@ -24,6 +24,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/plan/fn.h"
+#include "scripts/sandbox/lua_library_probe.h"
 #include "scripts/sandbox/watchdog.h"
 
 enum { BLOCK_CACHE_BYTES = 128 * 1024 };
@@ -368,8 +369,10 @@ static int open_environment(lua_State *L)
 
 int host_open(struct host *h, int64_t time_ms, struct err *e)
 {
-    int rc;
+    int rc = library_probe_lua(e);
 
+    if (rc != 0)
+        return rc;
     h->memory_used = 0;
     h->blocks.limit = fast_path("block_cache") ? BLOCK_CACHE_BYTES : 0;
     if (h->memory_max == 0)

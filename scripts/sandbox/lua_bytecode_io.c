@@ -52,10 +52,9 @@ void dump_put_count(struct buf *out, size_t n)
 struct bytes dump_text(struct dump_reader *r)
 {
     size_t n = dump_count(r);
+    const uint8_t *p = n > 0 ? dump_take(r, n - 1) : NULL;
 
-    if (n == 0 || r->bad)
-        return BYTES_NULL;
-    return bytes_of(dump_take(r, n - 1), n - 1);
+    return p != NULL ? bytes_of(p, n - 1) : BYTES_NULL;
 }
 
 uint8_t dump_constant(struct dump_reader *r, struct bytes *out)

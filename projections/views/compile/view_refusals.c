@@ -66,13 +66,17 @@ static void check_call(struct planner *p, const struct sql_expr *x)
                                         "_leat_micros", NULL};
     static const char *const now[] = {"'now'", NULL};
     static const char *const machine_zone[] = {"'localtime'", "'utc'", NULL};
+    static const char *const precise_now[] = {"'subsec'", "'subsecond'", NULL}; // as the time
     bool date = is_among(x->op, dates);
+    int i_time = strcmp(x->op, "strftime") == 0;
 
     if (is_among(x->op, varying))
         planner_refuse(p,
                        "%s is not deterministic. Compute it in the query, or store it in a table",
                        sql_expr_label(x, p->arena));
-    else if (date && (may_be(x, now) || x->n_args == (strcmp(x->op, "strftime") == 0)))
+    else if (date && (may_be(x, now) || x->n_args <= i_time ||
+                      (x->args[i_time]->kind == EXPR_LITERAL &&
+                       is_among(x->args[i_time]->op, precise_now))))
         planner_refuse(p, "%s is not deterministic. Filter in the query, or give the table a ttl",
                        x->op[0] == '_' ? "'now'" : sql_expr_label(x, p->arena));
     else if (date && may_be(x, machine_zone))
