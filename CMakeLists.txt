@@ -14,13 +14,13 @@ set(CMAKE_C_EXTENSIONS ON)
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 include(leat)
+include(missing_feature)
 
+cmake_host_system_information(RESULT LEAT_DISTRIBUTION QUERY DISTRIB_VERSION_CODENAME)
 find_package(PkgConfig REQUIRED)
 find_package(Threads REQUIRED)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv>=1.44)
-pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3>=3.38)
-pkg_search_module(LUA REQUIRED IMPORTED_TARGET lua5.4 lua-5.4 lua54 lua>=5.4)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
 pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)
 pkg_check_modules(SNAPPY REQUIRED IMPORTED_TARGET snappy)
@@ -35,8 +35,9 @@ pkg_check_modules(CURL REQUIRED libcurl)   # headers only: loaded at run time
 pkg_check_modules(EDIT REQUIRED libedit)   # headers only: loaded at run time
 pkg_check_modules(B2 REQUIRED libb2)   # headers only: loaded at run time
 pkg_search_module(MSGPACK REQUIRED IMPORTED_TARGET msgpack msgpack-c)
+include(lua)
+include(sqlite)
 include(libraft)
-include(sqlite_options)
 
 add_subdirectory(runtime)
 add_subdirectory(operators)

@@ -25,9 +25,18 @@ set(CPACK_PRE_BUILD_SCRIPTS ${CMAKE_SOURCE_DIR}/cmake/debian/arrange.cmake)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-# The first six are loaded by name, so dpkg-shlibdeps cannot find them.
-set(CPACK_DEBIAN_PACKAGE_DEPENDS
-    "librdkafka1 (>= 2.0), libb2-1, libcurl4, libedit2, libgnutls30 (>= 3.7), libmicrohttpd12, tzdata, systemd-standalone-sysusers | systemd-sysusers")
+# These libraries are loaded by name, so dpkg-shlibdeps cannot find them. Debian 13 renamed three.
+string(JOIN ", " CPACK_DEBIAN_PACKAGE_DEPENDS
+    "librdkafka1 (>= 2.0)" libb2-1 libedit2 "libcurl4t64 | libcurl4"
+    "libgnutls30t64 | libgnutls30 (>= 3.7)" "libmicrohttpd12t64 | libmicrohttpd12"
+    tzdata "systemd-standalone-sysusers | systemd-sysusers")
+if(LEAT_DISTRIBUTION STREQUAL trixie)
+    string(APPEND CPACK_DEBIAN_PACKAGE_DEPENDS ", tzdata-legacy") # zones such as US/Eastern
+endif()
+set(CPACK_LEAT_UNIT_DIRECTORY usr/lib/systemd/system)
+if(LEAT_DISTRIBUTION STREQUAL bookworm)
+    set(CPACK_LEAT_UNIT_DIRECTORY lib/systemd/system)
+endif()
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libpq5 (>= 13)")
 if(LEAT_PROTOBUF_PACKAGE)
     string(APPEND CPACK_DEBIAN_PACKAGE_RECOMMENDS ", ${LEAT_PROTOBUF_PACKAGE}")

@@ -7,7 +7,7 @@ set(doc "${root}/usr/share/doc/leat")
 set(systemd "${doc}/examples/systemd")
 
 file(REMOVE_RECURSE "${root}/usr/lib/systemd")
-file(COPY "${systemd}/leat.service" DESTINATION "${root}/lib/systemd/system")
+file(COPY "${systemd}/leat.service" DESTINATION "${root}/${CPACK_LEAT_UNIT_DIRECTORY}")
 file(COPY "${systemd}/leat.lua" DESTINATION "${root}/etc/leat")
 file(MAKE_DIRECTORY "${root}/etc/leat/jobs")
 file(RENAME "${root}/usr/share/zsh/site-functions" "${root}/usr/share/zsh/vendor-completions")

@@ -24,10 +24,9 @@ static const char *own_address(const struct cluster *c)
 int cluster_open(struct cluster **out, const struct cluster_config *config, struct err *e)
 {
     if (!raft_driver_is_available())
-        return err_set(
-            e, LEAT_EUSAGE,
-            "this build of leat cannot run a cluster, because it lacks libraft 0.22.1 or "
-            "later: install libraft-dev and build again, or remove `peers`");
+        return err_set(e, LEAT_EUSAGE,
+                       "this build of leat cannot run a cluster, because it lacks libraft 0.22.1: "
+                       "install libraft-dev and build again, or remove `peers`");
 
     struct cluster *c = heap_zalloc(sizeof *c);
     c->config = *config;

@@ -1,16 +1,23 @@
 # The .proto parser is a C++ module that is embedded in leat and loaded on first use, so that leat
 # links neither libstdc++ nor libprotobuf. It is not optimised, because the library does the work.
-pkg_check_modules(PROTOBUF protobuf>=3.15)
+pkg_check_modules(PROTOBUF protobuf>=3.21)
 find_program(LEAT_CXX NAMES $ENV{CXX} g++ c++ clang++)
 find_file(PROTOBUF_PARSER_HEADER google/protobuf/compiler/parser.h HINTS ${PROTOBUF_INCLUDE_DIRS})
 if(PROTOBUF_FOUND AND PROTOBUF_PARSER_HEADER AND LEAT_CXX)
     set(module ${CMAKE_CURRENT_BINARY_DIR}/pb_parser_module.so)
+    # A library outside the system's directories must also be found at run time.
+    set(run_paths ${PROTOBUF_LDFLAGS})
+    list(FILTER run_paths INCLUDE REGEX "^-L")
+    foreach(directory IN LISTS CMAKE_C_IMPLICIT_LINK_DIRECTORIES)
+        list(REMOVE_ITEM run_paths -L${directory})
+    endforeach()
+    list(TRANSFORM run_paths REPLACE "^-L" -Wl,-rpath,)
     add_custom_command(OUTPUT ${module}
         COMMAND ${CMAKE_C_COMPILER_LAUNCHER} ${LEAT_CXX} -std=c++17 -O0 -Wall -Wextra -fPIC
                 -fvisibility=hidden -fstack-protector-strong -I${CMAKE_SOURCE_DIR}
                 ${PROTOBUF_CFLAGS} -c protobuf/pb_parser_module.cc -o ${module}.o
         COMMAND ${LEAT_CXX} -shared -s -Wl,-z,relro,-z,now,-z,defs ${module}.o ${PROTOBUF_LDFLAGS}
-                -o ${module}
+                ${run_paths} -o ${module}
         DEPENDS protobuf/pb_parser_module.cc protobuf/pb_parser_module.h
         WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
         VERBATIM)
@@ -18,12 +25,16 @@ if(PROTOBUF_FOUND AND PROTOBUF_PARSER_HEADER AND LEAT_CXX)
     # Debian names the package after the library's ABI version, as in libprotobuf32.
     file(REAL_PATH ${pkgcfg_lib_PROTOBUF_protobuf} library)
     string(REGEX REPLACE ".*\\.so\\.([0-9]+).*" "libprotobuf\\1" package ${library})
+    if(LEAT_DISTRIBUTION STREQUAL trixie)
+        string(APPEND package t64)
+    endif()
     set(LEAT_PROTOBUF_PACKAGE ${package} CACHE INTERNAL "")
     set_source_files_properties(protobuf/pb_parser.c PROPERTIES
         COMPILE_DEFINITIONS LEAT_PROTOBUF_PACKAGE="${package}")
 else()
     unset(LEAT_PROTOBUF_PACKAGE CACHE)
-    message(WARNING "leat will refuse Protobuf schemas: install libprotoc-dev and g++")
+    leat_missing_feature(protobuf "this leat refuses Protobuf schemas. Install g++, and protobuf "
+                                  "3.21 or later (libprotobuf-dev and libprotoc-dev).")
 endif()
 
 leat_layer(schema USES base record

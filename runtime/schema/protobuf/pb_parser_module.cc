@@ -19,6 +19,22 @@
 using namespace google::protobuf;
 using std::string;
 
+// Protobuf 22 moved to Abseil's strings and logging, and renamed the hook for errors.
+#if GOOGLE_PROTOBUF_VERSION >= 4022000
+#include <absl/log/globals.h>
+#define RECORD_ERROR RecordError
+using Text = absl::string_view;
+
+// Nothing else in the process uses Abseil, so its log stays off.
+struct QuietLog {
+    QuietLog() { absl::SetMinLogLevel(absl::LogSeverityAtLeast::kFatal); }
+};
+#else
+#define RECORD_ERROR AddError
+using Text = const string &;
+using QuietLog = LogSilencer;
+#endif
+
 namespace {
 
 const int NESTING_MAX = 30, NAME_BYTES_MAX = 200, RANGES_MAX = 1000, META_EXTENSION = 1088;
@@ -40,21 +56,21 @@ struct Errors : io::ErrorCollector, DescriptorPool::ErrorCollector {
         return false;
     }
 
-    void AddError(int line, io::ColumnNumber column, const string &text) override
+    void RECORD_ERROR(int line, io::ColumnNumber column, Text text) override
     {
         fail("line " + std::to_string(line + 1) + ", column " + std::to_string(column + 1) + ": " +
-             text);
+             string(text));
     }
 
-    void AddError(const string &, const string &element, const Message *at, ErrorLocation where,
-                  const string &text) override
+    void RECORD_ERROR(Text, Text element, const Message *at, ErrorLocation where,
+                      Text text) override
     {
         int line, column;
 
         if (places.Find(at, where, &line, &column))
-            AddError(line, column, text);
+            RECORD_ERROR(line, column, text);
         else
-            fail(element + ": " + text);
+            fail(string(element) + ": " + string(text));
     }
 };
 
@@ -68,11 +84,11 @@ bool check_tokens(const pb_module_file &in, Errors &errors)
         const io::Tokenizer::Token &t = tokens.current();
 
         if (first && t.text == "edition")
-            errors.AddError(t.line, t.column, EDITIONS);
+            errors.RECORD_ERROR(t.line, t.column, EDITIONS);
         // Angle brackets in an option need not be balanced; add_meta() limits their depth.
         if (t.text == "{" && ++depth > NESTING_MAX)
-            errors.AddError(t.line, t.column,
-                            "nested more than " + std::to_string(NESTING_MAX) + " levels deep");
+            errors.RECORD_ERROR(t.line, t.column,
+                                "nested more than " + std::to_string(NESTING_MAX) + " levels deep");
         if (t.text == "}" && depth > 0)
             depth--;
     }
@@ -80,18 +96,20 @@ bool check_tokens(const pb_module_file &in, Errors &errors)
 }
 
 // After an error the parser skips blocks by rules of its own, so the input ends at the first error.
-struct Input : io::ArrayInputStream {
+struct Input : io::ZeroCopyInputStream {
+    io::ArrayInputStream array;
     const Errors &errors;
 
-    Input(const pb_module_file &in, const Errors &e)
-        : io::ArrayInputStream(in.p, (int)in.n, 256), errors(e)
-    {
-    }
+    Input(const pb_module_file &in, const Errors &e) : array(in.p, (int)in.n, 256), errors(e) {}
 
     bool Next(const void **data, int *size) override
     {
-        return errors.first.empty() && io::ArrayInputStream::Next(data, size);
+        return errors.first.empty() && array.Next(data, size);
     }
+
+    void BackUp(int n) override { array.BackUp(n); }
+    bool Skip(int n) override { return array.Skip(n); }
+    int64_t ByteCount() const override { return array.ByteCount(); }
 };
 
 // Moves the messages that maps and groups imply to the end. Message indexes do not count them.
@@ -161,7 +179,7 @@ template <typename F> void walk_options(FileDescriptorProto &file, const F &visi
 using OptionList = MutableRepeatedFieldRef<UninterpretedOption>;
 
 // Serializes an option such as confluent.field_meta, whether or not the file imports its type.
-void add_meta(const UninterpretedOption &o, Message &options)
+bool add_meta(const UninterpretedOption &o, string &out)
 {
     static const Message *const prototype = [] {
         static const char text[] = "syntax = 'proto3'; message Meta { string doc = 1; "
@@ -180,7 +198,6 @@ void add_meta(const UninterpretedOption &o, Message &options)
     }();
     std::unique_ptr<Message> meta(prototype->New());
     TextFormat::Parser parser;
-    UnknownFieldSet *out = options.GetReflection()->MutableUnknownFields(&options);
     const string &part = o.name(o.name_size() - 1).name_part();
 
     parser.SetRecursionLimit(NESTING_MAX);
@@ -190,10 +207,8 @@ void add_meta(const UninterpretedOption &o, Message &options)
     else if (!parser.ParseFromString(o.name_size() == 1 ? o.aggregate_value()
                                                         : part + "{" + o.aggregate_value() + "}",
                                      meta.get()))
-        return;
-    if (out->empty())
-        out->AddLengthDelimited(META_EXTENSION);
-    meta->AppendToString(out->mutable_field(0)->mutable_length_delimited());
+        return false;
+    return meta->AppendToString(&out);
 }
 
 // Leaves only the standard options for the linker to interpret.
@@ -203,6 +218,8 @@ void drop_custom_options(Message &options, const OptionList &list)
                                            "confluent.field_meta", "confluent.enum_meta",
                                            "confluent.enum_value_meta"};
     UninterpretedOption scratch;
+    string meta;
+    bool has_meta = false;
     int kept = 0;
 
     for (int i = 0; i < list.size(); i++) {
@@ -210,12 +227,15 @@ void drop_custom_options(Message &options, const OptionList &list)
         const string &name = o.name(0).name_part();
 
         if (metas.count(name.substr(name[0] == '.')) != 0)
-            add_meta(o, options);
+            has_meta |= add_meta(o, meta);
         else if (!o.name(0).is_extension() && options.GetDescriptor()->FindFieldByName(name))
             list.SwapElements(i, kept++);
     }
     while (list.size() > kept)
         list.RemoveLast();
+    if (has_meta)
+        options.GetReflection()->MutableUnknownFields(&options)->AddLengthDelimited(META_EXTENSION,
+                                                                                    meta);
 }
 
 // Adds the values in a serialized message to `n`, without building it: two bytes of input can stand
@@ -491,7 +511,7 @@ struct Compiler {
 extern "C" __attribute__((visibility("default"))) bool leat_pb_compile(pb_module_call *call)
 {
     try {
-        LogSilencer silence;
+        QuietLog quiet;
         Errors errors;
 
         if (Compiler(*call).load(ROOT_NAME, call->root, errors))

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-# Stops the configuration if SQLite lacks a function that only a build option provides.
+#
+# Defines the target PkgConfig::SQLITE, and stops the configuration if SQLite lacks a function that
+# only a build option provides. runtime/db/db_library_probe.c tests the library that is loaded later.
 include(CheckFunctionExists)
+pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3>=3.40)
 
 function(require_sqlite_option option symbol)
     set(CMAKE_REQUIRED_LIBRARIES PkgConfig::SQLITE)
