@@ -38,7 +38,7 @@ CASES = [
     ("id", "select id, date(n) as d from (select id, 'now' as n from a)", "not deterministic"),
     ("id", "select id, date((select 'now')) as d from a", "not deterministic"),
     ("id", "select id, unixepoch() as t from a", "unixepoch() is not deterministic"),
-    ("id", "select id, unixepoch('subsec') as t from a", "is not deterministic"),
+    ("id", "select id, unixepoch('subsec') as t from a", "'subsec'"),
     ("id", "select id, strftime('%s') as t from a", "is not deterministic"),
     ("id", "select id, current_date as d from a", "current_date is not deterministic"),
     ("id", "select id, date(at, 'localtime') as d from a", "the machine's time zone"),

@@ -94,7 +94,7 @@ static void a_record_has_every_field_and_stays_until_it_is_removed(void **state)
     assert_int_equal(audit_peek(f->audit, entries, 2), 1);
     assert_int_equal(audit_peek(f->audit, entries, 2), 1);
     assert_string_equal(
-        arena_copy(&f->arena, entries[0].json).p,
+        (const char *)arena_copy(&f->arena, entries[0].json).p,
         "{\"time\":\"2026-01-01T00:00:00.000Z\",\"count\":1,\"verdict\":\"denied\","
         "\"via\":\"kafka\",\"address\":\"10.0.0.1\",\"operation\":\"Write\","
         "\"principal\":\"User:alice\",\"resource_type\":\"topic\",\"resource\":\"t1\","

@@ -376,7 +376,7 @@ static void a_failed_append_changes_nothing(void **state)
 
     r->full = true;
     assert_int_equal(post(r, "/subjects/a/versions", "\"int\"").error_code, REGISTRY_NOT_WRITTEN);
-    assert_string_equal(send_to(r, r->registry, "GET", "/subjects", "").body.p, "[]");
+    assert_string_equal((const char *)send_to(r, r->registry, "GET", "/subjects", "").body.p, "[]");
     r->full = false;
     assert_int_equal(post(r, "/subjects/a/versions", "\"long\"").status, 200);
     assert_true(registry_has_id(r->registry, BYTES_LIT("a"), 1));

@@ -123,9 +123,9 @@ static void test_descriptors(void **state)
     assert_string_equal(s->name, "shop.Order");
     assert_true(m->fields[0].map && m->by_number[5] == &m->fields[0]);
     assert_true(note->has_presence && note->oneof == NULL && m->n_oneofs == 1);
-    assert_string_equal(note->json_name.p, "noteText");
-    assert_string_equal(note->doc.p, "Free text");
-    assert_string_equal(s->tree.fields[1].traits[TRAIT_UNIT].p, "\"word\"");
+    assert_string_equal((const char *)note->json_name.p, "noteText");
+    assert_string_equal((const char *)note->doc.p, "Free text");
+    assert_string_equal((const char *)s->tree.fields[1].traits[TRAIT_UNIT].p, "\"word\"");
     assert_true(m->fields[2].packed && !m->fields[3].packed && !m->fields[2].has_presence);
     assert_ptr_equal(m->fields[4].oneof, &m->oneofs[0]);
     assert_int_equal(m->fields[5].message->well_known, PB_TIMESTAMP);
@@ -465,7 +465,8 @@ static void test_generated_files(void **state)
     assert_string_equal(broken_rules(small, large), "");
     assert_int_equal(pb_field_named(m, id.name)->number, 23900639); // in stored records
     assert_int_equal(small->tree.fields[0].number, pb_field_named(m, id.name)->number);
-    assert_string_equal(pb_field_named(m, BYTES_LIT("price"))->params[1].value.p, "2");
+    assert_string_equal((const char *)pb_field_named(m, BYTES_LIT("price"))->params[1].value.p,
+                        "2");
     assert_null(generated(&grid, 1));
     assert_null(generated(&(struct type_field){BYTES_LIT("a-b"), &type_text}, 1));
 }
