@@ -117,7 +117,7 @@ enum table_cell {
     " from pg_class c join pg_namespace n on n.oid = c.relnamespace"                               \
     " cross join (select %s as with_children) w"                                                   \
     " left join pg_publication p on p.pubname = '%s'"                                              \
-    " where c.oid = coalesce(to_regclass(quote_ident(%s)), to_regclass(%s), to_regclass(%s))"
+    " where c.oid = %s"
 
 static int check_table(const struct pg_table *t, const char **c, struct err *e)
 {
@@ -143,13 +143,21 @@ static const char *quoted_parts(struct arena *a, const char *given)
                         pg_conn_identifier(a, dot + 1));
 }
 
+const char *catalog_table_oid(struct arena *a, const char *given)
+{
+    const char *name = pg_conn_literal(a, given);
+
+    return arena_printf(a,
+                        "coalesce(to_regclass(quote_ident(%s)), to_regclass(%s), to_regclass(%s))",
+                        name, pg_conn_literal(a, quoted_parts(a, given)), name);
+}
+
 static int read_table(struct pg_session *v, struct pg_session_table *t, struct err *e)
 {
-    const char *given = t->table.plan->postgres.table, *name = pg_conn_literal(&v->arena, given);
-    const char *parts = pg_conn_literal(&v->arena, quoted_parts(&v->arena, given));
+    const char *given = t->table.plan->postgres.table;
     bool includes = t->table.plan->postgres.children == CHILDREN_INCLUDE;
     const char *sql = arena_printf(&v->arena, TABLE_SQL, includes ? "true" : "false",
-                                   publication_name(v), name, parts, name);
+                                   publication_name(v), catalog_table_oid(&v->arena, given));
     const char *c[TABLE_CELLS];
     int rc = pg_conn_row(v->conn, sql, &v->arena, c, TABLE_CELLS, e);
 

@@ -169,6 +169,8 @@ int catalog_recheck_quickly(struct pg_session *v, struct err *e) LEAT_CHECKED;
 int catalog_publish(struct pg_session *v, struct err *e) LEAT_CHECKED;
 
 void catalog_add_to_hash(struct pg_session *v, const char **cells, int n);
+// Returns an SQL expression for the table that a source's setting `table` names.
+const char *catalog_table_oid(struct arena *a, const char *given);
 
 // --- table_members.c ---
 

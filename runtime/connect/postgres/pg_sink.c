@@ -50,6 +50,7 @@ struct pg_sink {
     struct row_batch batch;
     int64_t commits_read; // `commits` when the last read began
     struct err error;
+    struct buf warned; // as in sink_session_options
 };
 
 static int64_t now_ms(void)
@@ -132,7 +133,8 @@ static int open_session(struct pg_sink *s, struct err *e)
     struct sink_session_options options = {.address = s->host.settings->postgres,
                                            .plan = s->host.plan,
                                            .sink = s->host.settings->name,
-                                           .stop_fd = s->stop_fd};
+                                           .stop_fd = s->stop_fd,
+                                           .warned = &s->warned};
     struct feed_history h = {0};
     int rc = await_stored(s, NULL, e);
 
@@ -290,6 +292,7 @@ static void *run(void *arg)
     }
     sink_session_close(&s->session);
     row_batch_deinit(&s->batch);
+    buf_deinit(&s->warned);
     return NULL;
 }
 

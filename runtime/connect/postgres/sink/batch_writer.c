@@ -4,13 +4,18 @@
 // savepoints that isolate the rejected rows.
 //
 // Deletions come first, and the last table's first. So a foreign key between two mirrors holds in
-// most cases without being deferred, if the job mirrors the parent first.
+// most cases without being deferred, if the job mirrors the parent first. With referential actions
+// the bulk mode upserts first, so that rows have left a parent before it is deleted.
+//
+// A repair (referential_actions.h) writes the mirrors twice. The first round lets the actions run
+// and rejects nothing. The second is guarded again, and restores what the actions have changed.
 #include "runtime/connect/postgres/sink/row_batch.h"
 
 #include "runtime/base/array.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/base/random.h"
+#include "runtime/connect/postgres/sink/referential_actions.h"
 #include "runtime/record/json_put.h"
 #include "runtime/record/value.h"
 
@@ -25,7 +30,8 @@ enum {
 
 enum { ALL_APPENDS = -1 };
 
-enum pass_kind { PASS_PUT, PASS_DIFFERING, PASS_REMOVE, PASS_LIST };
+// PASS_UNLISTED reads no rows: it deletes all that PASS_LIST has not listed.
+enum pass_kind { PASS_PUT, PASS_DIFFERING, PASS_REMOVE, PASS_LIST, PASS_UNLISTED };
 
 // One scan of the spool, which does the same with each row that it selects.
 struct pass {
@@ -50,6 +56,7 @@ struct writer {
     struct pass *postponed; // rows of mirrors that other rows may yet make valid, one in each pass
     size_t n_postponed, cap_postponed;
     bool postpones;
+    bool unguarded; // this is the first round of a repair
 };
 
 // Tests whether PostgreSQL could not parse a value. Types such as tsvector and ltree report that as
@@ -73,7 +80,7 @@ static bool is_data_error(const struct writer *w, int rc)
 static bool depends_on_other_rows(const char *state)
 {
     return strcmp(state, "23503") == 0 || strcmp(state, "23505") == 0 ||
-           strcmp(state, "23P01") == 0;
+           strcmp(state, "23P01") == 0 || strcmp(state, REPAIRABLE_SQLSTATE) == 0;
 }
 
 // --- rows ---
@@ -229,44 +236,114 @@ static int check_unique(struct writer *w, const struct target_table *t, const ch
                    t->target->table, key);
 }
 
-static int remove_in_bulk(struct writer *w, int target, struct err *e)
+// One statement can delete rows that reference each other.
+static bool copies_keys(const struct writer *w, int target)
 {
-    const struct target_sql *sql = &w->session->tables[target].sql;
-    struct pass p = pass_over(w, target, PASS_REMOVE);
+    return w->batch->parts[target].removes >=
+           (w->session->tables[target].guards.references_itself ? 2 : COPY_FROM_ROWS);
+}
 
-    if (w->batch->parts[target].removes < COPY_FROM_ROWS)
-        return queue_pass(w, p, e);
-    int rc = copy_pass(w, p, sql->copy_keys, e);
-    return rc == 0 ? pg_conn_run(w->conn, sql->remove_listed, e) : rc;
+static bool copies_rows(const struct writer *w, int target)
+{
+    return w->batch->parts[target].whole || w->batch->parts[target].puts >= COPY_FROM_ROWS;
+}
+
+static int run_statement(struct writer *w, const char *sql, struct err *e)
+{
+    int rc = finish_pipeline(w, e);
+
+    return rc == 0 ? pg_conn_run(w->conn, sql, e) : rc;
+}
+
+// Fills a mirror's temporary tables.
+static int stage_in_bulk(struct writer *w, int target, struct err *e)
+{
+    const struct target_table *t = &w->session->tables[target];
+    int rc = 0;
+
+    if (copies_keys(w, target))
+        rc = copy_pass(w, pass_over(w, target, PASS_REMOVE), t->sql.copy_keys, e);
+    if (rc != 0 || !copies_rows(w, target))
+        return rc;
+    rc = copy_pass(w, pass_over(w, target, PASS_PUT), t->sql.copy, e);
+    if (rc == 0 && w->batch->parts[target].whole)
+        rc = pg_conn_run(w->conn, t->sql.analyze, e);
+    return rc == 0 ? check_unique(w, t, t->sql.repeated_row, e) : rc;
+}
+
+static int remove_in_bulk(struct writer *w, struct err *e)
+{
+    int rc = 0;
+
+    for (int i = w->session->feed->n_mirrors - 1; i >= 0 && rc == 0; i--) {
+        int target = w->session->order[i];
+        const struct target_sql *sql = &w->session->tables[target].sql;
+
+        if (w->batch->parts[target].whole)
+            rc = run_statement(w, sql->remove_unstaged, e);
+        else if (copies_keys(w, target))
+            rc = run_statement(w, sql->remove_listed, e);
+        else
+            rc = queue_pass(w, pass_over(w, target, PASS_REMOVE), e);
+    }
+    return rc;
 }
 
 static int put_in_bulk(struct writer *w, int target, struct err *e)
 {
     const struct target_table *t = &w->session->tables[target];
-    const struct batch_part *part = &w->batch->parts[target];
     struct pass p = pass_over(w, target, PASS_PUT);
 
-    if (!part->whole && part->puts < COPY_FROM_ROWS)
+    if (!copies_rows(w, target))
         return queue_pass(w, p, e);
-    int rc = copy_pass(w, p, t->sql.copy, e);
+    if (t->target->kind == FEED_APPEND)
+        return copy_pass(w, p, t->sql.copy, e);
+    return run_statement(w, w->batch->parts[target].whole ? t->sql.merge_differing : t->sql.merge,
+                         e);
+}
+
+static int mirror_in_bulk(struct writer *w, struct err *e)
+{
+    bool removes_last = w->session->has_guards && !w->batch->repairs;
+    int rc = removes_last ? 0 : remove_in_bulk(w, e);
+
+    for (int i = 0; i < w->session->feed->n_mirrors && rc == 0; i++) {
+        rc = put_in_bulk(w, w->session->order[i], e);
+        if (rc == 0 && fail_switch("postgres_commit_per_table")) {
+            rc = run_statement(w, "commit; begin", e); // which empties the temporary tables
+            if (rc == 0 && i + 1 < w->session->feed->n_mirrors)
+                rc = stage_in_bulk(w, w->session->order[i + 1], e);
+        }
+    }
+    return rc == 0 && removes_last ? remove_in_bulk(w, e) : rc;
+}
+
+// Writes the mirrors in one round, or in the two of a repair.
+static int write_mirrors(struct writer *w, int (*write)(struct writer *, struct err *),
+                         struct err *e)
+{
+    if (!w->batch->repairs)
+        return write(w, e);
+    int rc = run_statement(w, "set local " REPAIR_SETTING " = 'on'", e);
+    w->unguarded = true;
     if (rc == 0)
-        rc = check_unique(w, t, t->sql.repeated_row, e);
-    if (rc != 0 || t->target->kind == FEED_APPEND)
-        return rc;
-    return pg_conn_run(w->conn, part->whole ? t->sql.resync : t->sql.merge, e);
+        rc = write(w, e);
+    w->unguarded = false;
+    if (rc == 0)
+        rc = run_statement(w, "set local " REPAIR_SETTING " = 'off'", e);
+    return rc == 0 ? write(w, e) : rc;
 }
 
 static int write_in_bulk(struct writer *w, struct err *e)
 {
-    int rc = 0;
+    int n_mirrors = w->session->feed->n_mirrors, rc = 0;
 
-    for (int i = w->session->feed->n_mirrors - 1; i >= 0 && rc == 0; i--)
-        rc = remove_in_bulk(w, i, e);
-    for (int i = 0; i < (int)w->batch->n_parts && rc == 0; i++) {
+    for (int i = 0; i < n_mirrors && rc == 0; i++)
+        rc = stage_in_bulk(w, i, e);
+    if (rc == 0)
+        rc = write_mirrors(w, mirror_in_bulk, e);
+    for (int i = n_mirrors; i < (int)w->batch->n_parts && rc == 0; i++)
         rc = put_in_bulk(w, i, e);
-        if (rc == 0 && fail_switch("postgres_commit_per_table") && finish_pipeline(w, e) == 0)
-            rc = pg_conn_run(w->conn, "commit; begin", e);
-    }
     return rc == 0 ? finish_pipeline(w, e) : rc;
 }
 
@@ -300,6 +377,20 @@ static int reject(struct writer *w, const struct pass *p, const struct feed_row 
     return a->used < REJECTION_BYTES_MAX ? 0 : park_rejected(w, e);
 }
 
+// Arranges another attempt at a pass that has failed: later in this round, in the next round, or in
+// a repair (LEAT_EAGAIN). Returns 1 if there will be none.
+static int try_later(struct writer *w, struct pass p, const char *state, struct err *e)
+{
+    if (w->postpones && depends_on_other_rows(state) && w->n_postponed < POSTPONED_ROWS_MAX) {
+        ARRAY_PUSH(w->postponed, w->n_postponed, w->cap_postponed, p);
+        return 0;
+    }
+    if (w->batch->repairs || strcmp(state, REPAIRABLE_SQLSTATE) != 0)
+        return !w->unguarded;
+    w->batch->repairs = true;
+    return err_set(e, LEAT_EAGAIN, "a referential action requires a resync");
+}
+
 // Rejects or postpones the next row of the pass for the error in `e`, whose SQLSTATE is `state`. A
 // key that PostgreSQL cannot parse is in none of its rows, so there is nothing to delete.
 static int reject_next(struct writer *w, struct pass *p, const char *state, struct err *e)
@@ -312,11 +403,28 @@ static int reject_next(struct writer *w, struct pass *p, const char *state, stru
     ASSERT(rc != 0);
     if (rc < 0 || (p->kind == PASS_REMOVE && is_unparsable(state)))
         return rc < 0 ? rc : 0;
-    if (!w->postpones || !depends_on_other_rows(state) || w->n_postponed == POSTPONED_ROWS_MAX)
-        return reject(w, p, &row, reason.text, e);
     only.end = p->at;
-    ARRAY_PUSH(w->postponed, w->n_postponed, w->cap_postponed, only);
-    return 0;
+    rc = try_later(w, only, state, e);
+    if (rc != 1)
+        return rc;
+    const char *action = w->session->tables[row.target].guards.repaired_after;
+    if (w->batch->repairs && action != NULL && strcmp(state, "23503") == 0)
+        (void)err_wrap(&reason, LEAT_ESQL, "in a resync of the table with %s", action);
+    return reject(w, p, &row, reason.text, e);
+}
+
+static int remove_unlisted(struct writer *w, struct pass p, struct err *e)
+{
+    int rc = pg_conn_run(w->conn, "savepoint leat", e);
+
+    if (rc == 0)
+        rc = pg_conn_run(w->conn, w->session->tables[p.target].sql.remove_unlisted, e);
+    if (!is_data_error(w, rc))
+        return rc == 0 ? pg_conn_run(w->conn, "release leat", e) : rc;
+    rc = try_later(w, p, pg_conn_sqlstate(w->conn), e);
+    if (rc != 0)
+        return rc < 0 ? rc : LEAT_ESQL;
+    return pg_conn_run(w->conn, "rollback to leat; release leat", e);
 }
 
 // Queues up to `most` rows under a savepoint, stopping at an invalid row. Returns their number.
@@ -352,6 +460,8 @@ static int write_pass(struct writer *w, struct pass p, struct err *e)
 {
     int most = SAVEPOINT_ROWS_MAX, rc = 0;
 
+    if (p.kind == PASS_UNLISTED)
+        return remove_unlisted(w, p, e);
     while (rc == 0 && p.at < p.end) {
         struct pass window = p;
         int succeeded = 0, n = queue_window(w, &window, most, e);
@@ -381,16 +491,14 @@ static int write_pass(struct writer *w, struct pass p, struct err *e)
     return rc;
 }
 
-static int remove_by_row(struct writer *w, int target, struct err *e)
+static int stage_by_row(struct writer *w, int target, struct err *e)
 {
     const struct target_table *t = &w->session->tables[target];
 
     if (!w->batch->parts[target].whole)
-        return write_pass(w, pass_over(w, target, PASS_REMOVE), e);
+        return 0;
     int rc = write_pass(w, pass_over(w, target, PASS_LIST), e);
-    if (rc == 0)
-        rc = check_unique(w, t, t->sql.repeated_key, e);
-    return rc == 0 ? pg_conn_run(w->conn, t->sql.remove_unlisted, e) : rc;
+    return rc == 0 ? check_unique(w, t, t->sql.repeated_key, e) : rc;
 }
 
 // Repeats the postponed rows while some succeed, and a last time to reject the rest. Each round
@@ -415,6 +523,22 @@ static int write_postponed(struct writer *w, struct err *e)
     return rc;
 }
 
+static int mirror_by_row(struct writer *w, struct err *e)
+{
+    const struct batch_part *parts = w->batch->parts;
+    const int *order = w->session->order;
+    int n_mirrors = w->session->feed->n_mirrors, rc = 0;
+
+    w->postpones = true;
+    for (int i = n_mirrors - 1; i >= 0 && rc == 0; i--)
+        rc = write_pass(
+            w, pass_over(w, order[i], parts[order[i]].whole ? PASS_UNLISTED : PASS_REMOVE), e);
+    for (int i = 0; i < n_mirrors && rc == 0; i++)
+        rc = write_pass(
+            w, pass_over(w, order[i], parts[order[i]].whole ? PASS_DIFFERING : PASS_PUT), e);
+    return rc == 0 ? write_postponed(w, e) : rc;
+}
+
 static int write_by_row(struct writer *w, enum pg_write_mode mode, struct err *e)
 {
     static const char check_now[] = "set constraints all immediate";
@@ -423,13 +547,10 @@ static int write_by_row(struct writer *w, enum pg_write_mode mode, struct err *e
     int n_mirrors = w->session->feed->n_mirrors;
     int rc = mode == PG_WRITE_IMMEDIATE ? pg_conn_run(w->conn, check_now, e) : 0;
 
-    w->postpones = true;
-    for (int i = n_mirrors - 1; i >= 0 && rc == 0; i--)
-        rc = remove_by_row(w, i, e);
     for (int i = 0; i < n_mirrors && rc == 0; i++)
-        rc = write_pass(w, pass_over(w, i, b->parts[i].whole ? PASS_DIFFERING : PASS_PUT), e);
+        rc = stage_by_row(w, i, e);
     if (rc == 0)
-        rc = write_postponed(w, e);
+        rc = write_mirrors(w, mirror_by_row, e);
     if (rc == 0)
         rc = write_pass(w, appends, e);
     if (rc == 0)
@@ -448,6 +569,9 @@ static int transact(struct writer *w, enum pg_write_mode mode, struct err *e)
 
     if (rc == 0)
         rc = mode == PG_WRITE_BULK ? write_in_bulk(w, e) : write_by_row(w, mode, e);
+    // A foreign key can be added until the transaction has locked the table by writing it.
+    if (rc == 0 && w->session->feed->n_mirrors > 0)
+        rc = sink_session_check_tables(w->session, e);
     if (rc == 0)
         rc = pg_conn_run(w->conn, "commit", e);
     if (rc == 0 && failpoint("postgres_committed") != 0)

@@ -64,6 +64,8 @@ static int needs_copy(struct row_batch *b, struct sink_feed *feed, const struct 
     bool changed = sink_session_version(s, i) != s->versions[i];
     int64_t at = b->hurries ? min_i64(b->next_copy_at[i], b->quiet_at) : b->next_copy_at[i];
 
+    if (b->repairs && s->tables[i].guards.repaired_after != NULL)
+        return 1;
     if (feed->targets[i]->kind == FEED_TABLE || (changed && now >= at))
         return changed;
     int rc = feed->ops->retried(feed, i, s->at, e);
@@ -123,6 +125,7 @@ int row_batch_read(struct row_batch *b, struct sink_feed *feed, struct sink_sess
 void row_batch_committed(struct row_batch *b, struct sink_session *s, int64_t now)
 {
     s->at = b->at;
+    b->repairs = false;
     for (int i = 0; i < s->feed->n_mirrors; i++) {
         s->versions[i] = b->versions[i];
         if (b->parts[i].whole)

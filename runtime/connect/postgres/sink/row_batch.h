@@ -32,6 +32,7 @@ struct row_batch {
     // With `hurries`, a view is also copied at `quiet_at`, once its tables have stopped changing.
     bool hurries;
     int64_t quiet_at;
+    bool repairs; // the next commit is a repair (referential_actions.h)
 };
 
 void row_batch_init(struct row_batch *b, const struct sink_feed *feed, const char *directory);
@@ -53,6 +54,7 @@ struct rejection_handler {
 
 // Writes the batch in one transaction. LEAT_ECONSTRAINT means that PostgreSQL has rejected data in
 // a way that this mode cannot attribute to a row; the transaction is then rolled back.
+// LEAT_EAGAIN: a new session has to read the batch again, as a repair.
 int row_batch_write(struct row_batch *b, struct sink_session *s, enum pg_write_mode mode,
                     const struct rejection_handler *h, struct err *e) LEAT_CHECKED;
 

@@ -10,7 +10,10 @@
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/trace.h"
 #include "runtime/connect/postgres/sink/claim_rules.h"
+#include "runtime/connect/postgres/sink/referential_actions.h"
+#include "runtime/connect/postgres/sink/source_overlap.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
@@ -37,7 +40,6 @@ enum { EPOCH, TIMELINE, SEQ, CHANGES, MIRRORS, PROGRESS_CELLS };
 #define PROGRESS_COLUMNS "epoch, timeline, seq, changes, mirrors"
 
 struct claim {
-    const struct sink_session_options *options;
     const struct feed_history *history;
     const char *accept_command;
     struct value mirrors; // the column of that name
@@ -66,8 +68,8 @@ static int ensure_progress_table(struct sink_session *s, struct err *e)
 static int take_row(struct sink_session *s, struct claim *c, struct err *e)
 {
     struct arena *a = &s->arena;
-    const char *job = pg_conn_literal(a, plan_instance(c->options->plan));
-    const char *sink = pg_conn_literal(a, c->options->sink), *cells[PROGRESS_CELLS];
+    const char *job = pg_conn_literal(a, plan_instance(s->options.plan));
+    const char *sink = pg_conn_literal(a, s->options.sink), *cells[PROGRESS_CELLS];
     const char *sql = arena_printf(a,
                                    "begin; set local lock_timeout = '10s';"
                                    " insert into leat_progress as p (job, sink) values (%s, %s)"
@@ -175,14 +177,37 @@ int sink_session_probe(struct sink_session *s, struct err *e)
 
 // --- tables ---
 
+int sink_session_check_tables(struct sink_session *s, struct err *e)
+{
+    struct arena a = {0};
+    int rc = require_row(s, "select 1", &a, e);
+
+    arena_deinit(&a);
+    return rc;
+}
+
+void sink_session_warn(struct sink_session *s, const char *text)
+{
+    if (strstr(buf_cstr(s->options.warned), text) != NULL)
+        return;
+    buf_append_str(s->options.warned, text);
+    trace_job(TRACE_WARN, s->options.plan->job, "sink %s: %s", s->options.sink, text);
+}
+
 static int open_tables(struct sink_session *s, struct err *e)
 {
     int rc = 0;
 
     s->tables = heap_realloc(s->tables, (size_t)(s->feed->n_targets + 1) * sizeof *s->tables);
-    for (; s->n_tables < s->feed->n_targets && rc == 0; s->n_tables++)
-        rc = target_table_open(&s->tables[s->n_tables], s->feed->targets[s->n_tables], s->conn,
-                               &s->arena, e);
+    for (; s->n_tables < s->feed->n_targets && rc == 0; s->n_tables++) {
+        struct target_table *t = &s->tables[s->n_tables];
+
+        rc = target_table_open(t, s->feed->targets[s->n_tables], s->conn, &s->arena, e);
+        if (rc == 0)
+            rc = source_overlap_check(s, t, e);
+        if (rc == 0)
+            rc = target_table_migrate(t, s->conn, &s->arena, e);
+    }
     return rc;
 }
 
@@ -310,6 +335,8 @@ static int claim(struct sink_session *s, struct claim *c, struct err *e)
     if (rc == 0)
         rc = open_tables(s, e);
     if (rc == 0)
+        rc = referential_actions_read(s, e);
+    if (rc == 0)
         rc = settle_row(s, c, verdict, e);
     return rc == 0 ? commit_and_prepare(s, e) : rc;
 }
@@ -317,15 +344,14 @@ static int claim(struct sink_session *s, struct claim *c, struct err *e)
 int sink_session_open(struct sink_session *s, const struct sink_session_options *o,
                       const struct sink_feed *feed, const struct feed_history *h, struct err *e)
 {
-    *s = (struct sink_session){.feed = feed, .check_tables = ""};
+    *s = (struct sink_session){.options = *o, .feed = feed, .check_tables = ""};
     s->versions = arena_zalloc(&s->arena, (size_t)(feed->n_mirrors + 1) * sizeof *s->versions);
     struct pg_conn_options connection = {
         .address = o->address,
         .name = arena_printf(&s->arena, "leat %s sink %s", plan_instance(o->plan), o->sink),
         .for_sink = true,
         .stop_fd = o->stop_fd};
-    struct claim c = {.options = o,
-                      .history = h,
+    struct claim c = {.history = h,
                       .accept_command = arena_printf(&s->arena, "leat outbox accept %s %s",
                                                      o->plan->job, o->sink)};
     int rc = pg_conn_open(&s->conn, &connection, e);

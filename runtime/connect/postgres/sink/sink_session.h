@@ -15,11 +15,13 @@ struct sink_session_options {
     const char *address;
     const struct plan *plan;
     const char *sink;
-    int stop_fd; // as in pg_conn_options
+    int stop_fd;        // as in pg_conn_options
+    struct buf *warned; // the warnings that the sink's sessions have logged
 };
 
 struct sink_session {
     struct pg_connection *conn; // NULL: the session is closed
+    struct sink_session_options options;
     const struct sink_feed *feed;
     struct arena arena;
     const char *this_row; // an SQL condition that selects the progress row
@@ -31,6 +33,9 @@ struct sink_session {
     const char *check_tables; // the statements target_sql.altered of the prepared tables
     // For each mirror, the sink_session_version of its last whole copy; 0: it needs one.
     uint64_t *versions;
+    int *order;      // the indexes of the mirrors, with the parents of referential actions first
+    bool has_guards; // whether a statement can start a referential action
+    struct err source_failure; // why the job's source was unreachable, which is tried only once
 };
 
 // Connects, claims the progress row, and brings the schema up to date. Fails with LEAT_EFORK or
@@ -51,5 +56,9 @@ int sink_session_advance(struct sink_session *s, bool begins, struct feed_positi
                          const uint64_t *versions, struct err *e) LEAT_CHECKED;
 // Checks that the progress row and the tables' columns are as this session left them.
 int sink_session_probe(struct sink_session *s, struct err *e) LEAT_CHECKED;
+// Checks only the tables.
+int sink_session_check_tables(struct sink_session *s, struct err *e) LEAT_CHECKED;
+// Logs a warning, unless the sink has already done so.
+void sink_session_warn(struct sink_session *s, const char *text);
 
 #endif

@@ -17,7 +17,6 @@ struct inspection {
     struct target_table *table;
     struct pg_connection *conn;
     struct arena *arena;
-    const char *relation; // an SQL expression for the table's oid
     struct found_column *columns;
     const char *required; // a further column that needs a value in every row, or NULL
 };
@@ -211,7 +210,7 @@ static int ensure_table(const struct inspection *x, struct err *e)
                          arena_printf(a,
                                       "select (select relkind from pg_class where oid = %s),"
                                       " exists (select from pg_namespace where nspname = %s)",
-                                      x->relation, pg_conn_literal(a, schema ? schema : "")),
+                                      x->table->relation, pg_conn_literal(a, schema ? schema : "")),
                          a, cells, 2, e);
 
     if (rc < 0)
@@ -224,14 +223,25 @@ static int ensure_table(const struct inspection *x, struct err *e)
                    x->table->target->table);
 }
 
-static int read_full_name(const struct inspection *x, struct err *e)
-{
-    const char *sql = arena_printf(x->arena,
-                                   "select relnamespace::regnamespace || '.' ||"
-                                   " quote_ident(relname) from pg_class where oid = %s",
-                                   x->relation);
-    int rc = pg_conn_row(x->conn, sql, x->arena, &x->table->full_name, 1, e);
+// Takes an oid, and the columns of pg_inherits to which and from which it is followed.
+#define RELATIVES_SQL                                                                              \
+    "array(with recursive r(id) as (select %s::oid"                                                \
+    " union select %s from r join pg_inherits on %s = id) table r)"
 
+static int read_names(const struct inspection *x, struct err *e)
+{
+    struct target_table *t = x->table;
+    const char *sql = arena_printf(x->arena,
+                                   "select oid, relnamespace::regnamespace || '.' ||"
+                                   " quote_ident(relname) from pg_class where oid = %s",
+                                   t->relation);
+    const char *cells[2];
+    int rc = pg_conn_row(x->conn, sql, x->arena, cells, 2, e);
+
+    t->full_name = cells[1];
+    t->ancestors = arena_printf(x->arena, RELATIVES_SQL, cells[0], "inhparent", "inhrelid");
+    t->family = arena_printf(x->arena, "%s || " RELATIVES_SQL, t->ancestors, cells[0], "inhrelid",
+                             "inhparent");
     return rc < 0 ? rc : 0;
 }
 
@@ -301,7 +311,8 @@ static int read_columns(struct inspection *x, struct err *e)
 {
     x->table->identity = 0;
     x->table->xmin_sum = 0;
-    return pg_conn_rows(x->conn, arena_printf(x->arena, COLUMNS_SQL, x->relation, x->relation),
+    return pg_conn_rows(x->conn,
+                        arena_printf(x->arena, COLUMNS_SQL, x->table->relation, x->table->relation),
                         note_column, x, e);
 }
 
@@ -367,12 +378,10 @@ static int check_key(const struct inspection *x, struct err *e)
 {
     const struct feed_target *t = x->table->target;
     struct arena *a = x->arena;
-    struct buf names = BUF_EMPTY;
     int n = 0;
 
     for (int i = 0; i < t->n_columns; i++)
-        if (t->columns[i].key)
-            buf_printf(&names, "%s%s", n++ > 0 ? ", " : "", pg_conn_literal(a, t->columns[i].name));
+        n += t->columns[i].key;
     const char *sql = arena_printf(
         a,
         "select indexrelid::regclass, exists (select from pg_collation"
@@ -381,7 +390,7 @@ static int check_key(const struct inspection *x, struct err *e)
         " and indpred is null and indnkeyatts = %d and indnkeyatts = (select count(*)"
         " from pg_attribute where attrelid = indrelid and attname in (%s)"
         " and attnum = any ((indkey::int2[])[0:indnkeyatts - 1])) order by 2 desc limit 1",
-        x->relation, n, arena_move_str(a, &names));
+        x->table->relation, n, target_table_literals(x->table, true, a));
     const char *cells[2];
     int rc = pg_conn_row(x->conn, sql, a, cells, 2, e);
     if (rc == 1 && cells[1][0] == 't')
@@ -403,7 +412,7 @@ static int check_childless(const struct inspection *x, struct err *e)
     const char *sql = arena_printf(x->arena,
                                    "select from pg_inherits join pg_class on oid = inhparent"
                                    " where oid = %s and relkind = 'r' limit 1",
-                                   x->relation);
+                                   x->table->relation);
     int rc = pg_conn_row(x->conn, sql, NULL, NULL, 0, e);
 
     if (rc <= 0)
@@ -418,22 +427,30 @@ int target_table_open(struct target_table *t, const struct feed_target *target,
                       struct pg_connection *conn, struct arena *a, struct err *e)
 {
     size_t n = (size_t)target->n_columns;
-    struct inspection x = {
-        .table = t, .conn = conn, .arena = a, .columns = arena_zalloc(a, n * sizeof *x.columns)};
+    struct inspection x = {.table = t, .conn = conn, .arena = a};
 
     *t = (struct target_table){.target = target,
+                               .watched = "",
+                               .guards = {.create = "", .on_delete = "", .on_update = ""},
                                .name = pg_conn_identifier(a, target->name.name),
                                .spellings = arena_zalloc(a, n * sizeof *t->spellings),
                                .is_json = arena_zalloc(a, n * sizeof *t->is_json)};
     if (target->name.schema != NULL)
         t->name = arena_printf(a, "%s.%s", pg_conn_identifier(a, target->name.schema), t->name);
-    x.relation = arena_printf(a, "to_regclass(%s)", pg_conn_literal(a, t->name));
+    t->relation = arena_printf(a, "to_regclass(%s)", pg_conn_literal(a, t->name));
     int rc = ensure_table(&x, e);
-    if (rc == 0)
-        rc = read_full_name(&x, e);
-    if (rc == 0)
-        rc = ensure_columns(&x, e);
-    if (rc != 0 || target->kind == FEED_APPEND)
+    return rc == 0 ? read_names(&x, e) : rc;
+}
+
+int target_table_migrate(struct target_table *t, struct pg_connection *conn, struct arena *a,
+                         struct err *e)
+{
+    size_t n = (size_t)t->target->n_columns;
+    struct inspection x = {
+        .table = t, .conn = conn, .arena = a, .columns = arena_zalloc(a, n * sizeof *x.columns)};
+    int rc = ensure_columns(&x, e);
+
+    if (rc != 0 || t->target->kind == FEED_APPEND)
         return rc;
     rc = check_childless(&x, e);
     return rc == 0 ? check_key(&x, e) : rc;

@@ -13,17 +13,28 @@
 // The statements of one table. Those that use the session's temporary tables `leat_rows_N` and
 // `leat_keys_N` are only for mirrors.
 struct target_sql {
-    const char *altered;                  // selects 'altered' if a column has changed
+    const char *altered;                  // selects 'altered' after DDL that concerns the sink
     const char *put, *differing, *remove; // the names of prepared statements, for one row each
     const char *list;                     // the name of one that adds a key to leat_keys_N
     const char *copy;                     // COPY into an append's table, or into leat_rows_N
     const char *copy_keys;                // COPY into leat_keys_N
+    const char *analyze;                  // collects the statistics of leat_rows_N
     const char *merge;                    // upserts leat_rows_N
-    const char *resync;                   // makes the table equal to leat_rows_N
+    const char *merge_differing;          // upserts those of its rows that the table lacks
+    const char *remove_unstaged;          // deletes the rows that leat_rows_N lacks
     const char *remove_listed;            // deletes the rows in leat_keys_N
     const char *remove_unlisted;          // deletes all other rows
     const char *repeated_row;             // selects a key that leat_rows_N has twice
     const char *repeated_key;             // selects a key that leat_keys_N has twice
+};
+
+// What the foreign keys of a mirror add to its statements (referential_actions.h).
+struct target_guards {
+    const char *create;    // the statements that create the functions
+    const char *on_delete; // their calls for a deleted row `s`, each after a comma
+    const char *on_update; // their calls for a row that has changed from `t` to `s`
+    bool references_itself;
+    const char *repaired_after; // the description of a repairable action on this table, or NULL
 };
 
 // The type of a mirror's key column, if it accepts several spellings of a value.
@@ -35,14 +46,25 @@ struct target_table {
     const char *full_name;        // the name with the schema in which it was found
     bool *is_json;                // for each of the target's columns, whether it is json or jsonb
     enum key_spelling *spellings; // for each of the target's columns
-    uint64_t identity; // a hash that changes when one of those columns is recreated or altered
-    int64_t xmin_sum;  // the sum of xmin over all columns in pg_attribute, which DDL changes
+    uint64_t identity;     // a hash that changes when one of those columns is recreated or altered
+    int64_t xmin_sum;      // the sum of xmin over all columns in pg_attribute, which DDL changes
+    const char *relation;  // an SQL expression for the table's oid
+    const char *ancestors; // one for the array of the table and all tables that it is a part of
+    const char *family;    // one for that array with the table's partitions and children
+    const char *watched;   // the conditions of target_table_watch, each after OR
+    struct target_guards guards;
     struct target_sql sql;
 };
 
-// Checks the table, and creates what it lacks. A transaction must be open. The result is in `a`.
+// Finds or creates the table. A transaction must be open. The result is in `a`.
 int target_table_open(struct target_table *t, const struct feed_target *target,
                       struct pg_connection *conn, struct arena *a, struct err *e) LEAT_CHECKED;
+// Checks the open table's columns and key, and adds the missing columns.
+int target_table_migrate(struct target_table *t, struct pg_connection *conn, struct arena *a,
+                         struct err *e) LEAT_CHECKED;
+// Runs a query of one value. The table counts as altered once that value changes.
+int target_table_watch(struct target_table *t, const char *sql, struct pg_connection *conn,
+                       struct arena *a, struct err *e) LEAT_CHECKED;
 // Prepares the statements and temporary tables, once in a session (target_sql.c).
 int target_table_prepare(struct target_table *t, struct pg_connection *conn, struct arena *a,
                          struct err *e) LEAT_CHECKED;
@@ -52,5 +74,7 @@ const char *target_table_misspelling(const struct target_table *t, const struct 
 // Lists all columns, or only those of the key, as in `prefix"a", prefix"b"`.
 const char *target_table_columns(const struct target_table *t, bool only_key, const char *prefix,
                                  struct arena *a);
+// Lists the same names as string literals.
+const char *target_table_literals(const struct target_table *t, bool only_key, struct arena *a);
 
 #endif
