@@ -99,7 +99,8 @@ static void describe_locations(struct request *r,
 {
     for (size_t i = 0; i < N_LOCATION_SETTINGS; i++) {
         struct location_setting s = location_setting(r, i);
-        struct config_origins o = {.items = {{s.entry.name, s.value, CONFIG_SOURCE_START}}, .n = 1};
+        enum config_source source = s.value.n > 0 ? CONFIG_SOURCE_START : CONFIG_SOURCE_DEFAULT;
+        struct config_origins o = {.items = {{s.entry.name, s.value, source}}, .n = 1};
 
         if (!is_requested(in, s.entry.name))
             continue;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "runtime/base/host_port_address.h"
+#include "runtime/broker/metadata/cluster_state.h"
 
 static void put_listener(const struct listener_config *l, const char *host, int port,
                          struct buf *out)
@@ -48,6 +49,17 @@ static void put_login_lifetime(const struct request *r, struct buf *out)
     buf_printf(out, "%lld", (long long)l->session_ms);
 }
 
+static void put_rack(const struct request *r, struct buf *out)
+{
+    const struct broker *b = r->broker;
+    const struct node_record *node = b->config.replicated && b->metadata.cluster != NULL
+                                         ? cluster_state_node(b->metadata.cluster, b->role.node)
+                                         : NULL;
+
+    if (node != NULL)
+        buf_append_str(out, node->rack);
+}
+
 static void put_directory(const struct request *r, struct buf *out)
 {
     const char *dir = r->broker->config.data_dir;
@@ -67,6 +79,7 @@ struct location_setting location_setting(struct request *r, size_t i)
     } all[N_LOCATION_SETTINGS] = {
         {"advertised.listeners", "The addresses that clients are told to connect to.",
          put_advertised, false},
+        {"broker.rack", "The rack of this node of a cluster.", put_rack, false},
         {"connections.max.reauth.ms", "How long a SASL login on this listener lasts; 0: forever.",
          put_login_lifetime, true},
         {"listeners", "The addresses on which the server accepts Kafka clients.", put_listeners,
@@ -77,9 +90,11 @@ struct location_setting location_setting(struct request *r, size_t i)
 
     ASSERT(i < N_LOCATION_SETTINGS);
     all[i].put(r, &value);
+    struct bytes text = arena_move(&r->arena, &value);
+
     return (struct location_setting){
         .entry = {.name = all[i].name,
                   .type = all[i].is_number ? CONFIG_LONG : CONFIG_STRING,
                   .about = all[i].about},
-        .value = arena_move(&r->arena, &value)};
+        .value = text.n > 0 ? text : BYTES_NULL};
 }

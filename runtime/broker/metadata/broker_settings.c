@@ -129,6 +129,8 @@ static int refuse_name(struct bytes name, struct err *e)
         return err_set(e, LEAT_EINVAL,
                        "%.*s is read-only: set `listen`, `advertise` or `data` in leat.lua",
                        BYTES_FMT(name));
+    if (bytes_eq_str(name, "broker.rack"))
+        return err_set(e, LEAT_EINVAL, "broker.rack is read-only: start the node with --rack");
     if (bytes_eq_str(name, "connections.max.reauth.ms"))
         return err_set(e, LEAT_EINVAL, "%.*s is read-only: set `auth.session` in leat.lua",
                        BYTES_FMT(name));
