@@ -10,6 +10,7 @@
 // the I/O thread parses it, and the broker's network loop writes the response.
 #include "runtime/ingest/record_reader.h"
 #include "runtime/api/broker_call.h"
+#include "runtime/api/token_commands.h"
 #include "runtime/browse/record_json.h"
 #include "runtime/browse/topic_search.h"
 #include "runtime/base/failpoint.h"
@@ -57,7 +58,8 @@ struct append {
     struct batch_builder batch;
     struct buf notes;
     struct serializer encoder;
-    bool async; // the request is being parsed on the I/O thread, which must not block
+    bool async;            // the request is being parsed on the I/O thread, which must not block
+    const char *commanded; // the job to which the records are a token's commands, or NULL
 
     // The current round.
     struct produce_request_topic topic;
@@ -86,6 +88,8 @@ static int enqueue(struct append *a, struct new_record r, struct err *e)
 {
     const struct broker_topic *t = &a->request->topic;
 
+    if (a->commanded != NULL && token_commands_set_user(a->request, &r.value, e) != 0)
+        return e->code;
     if (r.partition == -1)
         r.partition =
             bytes_is_null(r.key) ? a->keyless : partitioner_murmur2(r.key, t->n_partitions);
@@ -503,6 +507,7 @@ static void append_init(struct append *a, struct broker_call *d)
     size_t n = (size_t)d->topic.n_partitions;
 
     *a = (struct append){.request = d,
+                         .commanded = token_commands_job(d),
                          .queues = arena_zalloc(d->arena, n * sizeof *a->queues),
                          .now_ms = clock_wall_ms(clock_system()),
                          .keyless = (int32_t)(random_entropy_u64() % n)};
@@ -516,7 +521,8 @@ static int append(struct broker_call *d, struct err *e)
     struct append a;
 
     append_init(&a, d);
-    int rc = find_schemas(d, &a.encoder, e);
+    bool allowed = a.commanded == NULL || token_commands_require(d, a.commanded);
+    int rc = allowed ? find_schemas(d, &a.encoder, e) : LEAT_EINVAL;
 
     if (rc == 0)
         rc = value_is_object(&d->call->body) ? read_json(&a, e) : read_file(&a, e);
@@ -561,7 +567,8 @@ static bool prepare_only_round(struct append *a, struct broker_call *d)
 
     append_init(a, d);
     a->async = true;
-    bool built = read_json(a, &e) == 0 && a->n_records > 0 && round_build(a, &e) == 0;
+    bool built = a->commanded == NULL && read_json(a, &e) == 0 && a->n_records > 0 &&
+                 round_build(a, &e) == 0;
 
     batch_builder_deinit(&a->batch);
     return built && (a->n_unknown == a->n_records || fail_switch("async_produce_drops_rounds")) &&

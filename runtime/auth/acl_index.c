@@ -11,12 +11,6 @@ struct subject_key {
     uint8_t bytes[3 + sizeof(struct acl_address) + PRINCIPAL_NAME_MAX + 1 + ACL_NAME_MAX];
 };
 
-// The operations that matching ACLs name.
-struct verdicts {
-    uint32_t allowed;
-    uint32_t denied;
-};
-
 // Builds a key with the first ACL_NAME_MAX bytes of `name`. A NULL address is the wildcard.
 static void key_init(struct subject_key *k, enum acl_resource resource, struct bytes principal,
                      const struct acl_address *address, struct bytes name)
@@ -144,7 +138,7 @@ static uint32_t operations_of(const struct acl *acl)
     return bits;
 }
 
-static void collect(const struct acl_index *x, struct bytes key, struct verdicts *v)
+static void collect(const struct acl_index *x, struct bytes key, struct acl_verdicts *v)
 {
     const struct link *head = hashmap_get(&x->by_subject, key);
 
@@ -166,30 +160,33 @@ struct question {
     enum acl_pattern pattern;
     struct bytes name;
     const struct acl_address *address; // NULL if the client's address is unknown
+    size_t prefix_min;
 };
 
 // Collects the ACLs of one principal and host that apply to all resources of the question.
 static void collect_patterns(const struct acl_index *x, const struct question *q,
                              struct bytes principal, const struct acl_address *address,
-                             struct verdicts *v)
+                             struct acl_verdicts *v)
 {
     struct subject_key k;
 
     key_init(&k, q->resource, principal, address, q->name);
     if (q->pattern == ACL_LITERAL && q->name.n <= ACL_NAME_MAX)
         collect(x, key_bytes(&k, ACL_LITERAL, q->name.n), v);
-    for (size_t n = 1; n <= q->name.n && n <= ACL_NAME_MAX; n++)
+    for (size_t n = q->prefix_min; n <= q->name.n && n <= ACL_NAME_MAX; n++)
         if (x->n_prefixes[n] > 0)
             collect(x, key_bytes(&k, ACL_PREFIXED, n), v);
     k.bytes[k.name_offset] = (uint8_t)ACL_WILDCARD[0];
-    collect(x, key_bytes(&k, ACL_LITERAL, 1), v);
+    if (q->prefix_min == 0)
+        collect(x, key_bytes(&k, ACL_LITERAL, 1), v);
 }
 
-static struct verdicts answer(const struct acl_index *x, const struct principal *p,
-                              const struct question *q)
+static struct acl_verdicts answer(const struct acl_index *x, const struct principal *p,
+                                  const struct question *q)
 {
-    const struct bytes principals[] = {bytes_str(p->name), BYTES_LIT(ACL_ALL_USERS)};
-    struct verdicts v = {0};
+    const struct bytes principals[] = {bytes_str(p->name), bytes_str(p->alias),
+                                       BYTES_LIT(ACL_ALL_USERS)};
+    struct acl_verdicts v = {0};
 
     for (size_t i = 0; i < ARRAY_LEN(principals); i++) {
         if (acl_index_of_principal(x, principals[i]) == NULL)
@@ -198,6 +195,7 @@ static struct verdicts answer(const struct acl_index *x, const struct principal 
         if (q->address != NULL)
             collect_patterns(x, q, principals[i], q->address, &v);
     }
+    v.allowed &= ~v.denied;
     return v;
 }
 
@@ -210,24 +208,24 @@ static const struct acl_address *address_of(const struct acl_index *x, const str
     return x->n_with_host > 0 && acl_address_parse(host, room) ? room : NULL;
 }
 
-uint32_t acl_index_operations(const struct acl_index *x, const struct principal *p,
-                              enum acl_resource resource, struct bytes name)
+struct acl_verdicts acl_index_verdicts(const struct acl_index *x, const struct principal *p,
+                                       enum acl_resource resource, struct bytes name,
+                                       size_t prefix_min)
 {
     struct acl_address room;
 
     if (principal_user(p).n == 0)
-        return 0;
-    struct verdicts v =
-        answer(x, p, &(struct question){resource, ACL_LITERAL, name, address_of(x, p, &room)});
-
-    return v.allowed & ~v.denied;
+        return (struct acl_verdicts){0};
+    return answer(
+        x, p, &(struct question){resource, ACL_LITERAL, name, address_of(x, p, &room), prefix_min});
 }
 
 // Looks for an ACL that allows the operation, and whose resources are not all denied.
 bool acl_index_allows_any(const struct acl_index *x, const struct principal *p,
                           enum acl_operation operation, enum acl_resource resource)
 {
-    const struct bytes principals[] = {bytes_str(p->name), BYTES_LIT(ACL_ALL_USERS)};
+    const struct bytes principals[] = {bytes_str(p->name), bytes_str(p->alias),
+                                       BYTES_LIT(ACL_ALL_USERS)};
     struct acl_address room;
     const struct acl_address *address = address_of(x, p, &room);
 
@@ -240,10 +238,10 @@ bool acl_index_allows_any(const struct acl_index *x, const struct principal *p,
             if (acl->resource != resource || acl->permission != ACL_ALLOW ||
                 (operations_of(acl) & BIT(operation)) == 0)
                 continue;
-            struct verdicts v =
-                answer(x, p, &(struct question){resource, acl->pattern, acl->name, address});
+            struct acl_verdicts v =
+                answer(x, p, &(struct question){resource, acl->pattern, acl->name, address, 0});
 
-            if ((v.allowed & ~v.denied & BIT(operation)) != 0)
+            if ((v.allowed & BIT(operation)) != 0)
                 return true;
         }
     }

@@ -31,9 +31,17 @@ void acl_index_deinit(struct acl_index *x);
 void acl_index_add(struct acl_index *x, struct indexed_acl *item);
 void acl_index_remove(struct acl_index *x, struct indexed_acl *item);
 
-// Returns the operations that the ACLs allow `p` on a resource: bit N stands for operation N.
-uint32_t acl_index_operations(const struct acl_index *x, const struct principal *p,
-                              enum acl_resource resource, struct bytes name);
+// The operations that matching ACLs allow and deny: bit N stands for operation N.
+struct acl_verdicts {
+    uint32_t allowed; // without those that are denied
+    uint32_t denied;
+};
+
+// Returns the verdicts of the ACLs of `p` on a resource. Only its exact name and prefixes of at
+// least `prefix_min` bytes count. The wildcard is the prefix of 0 bytes.
+struct acl_verdicts acl_index_verdicts(const struct acl_index *x, const struct principal *p,
+                                       enum acl_resource resource, struct bytes name,
+                                       size_t prefix_min);
 // Returns whether the ACLs allow `p` the operation on some resource of this type.
 bool acl_index_allows_any(const struct acl_index *x, const struct principal *p,
                           enum acl_operation operation, enum acl_resource resource);

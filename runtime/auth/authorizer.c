@@ -10,6 +10,7 @@
 
 #include "runtime/auth/acl_index.h"
 #include "runtime/auth/authorizer_entries.h"
+#include "runtime/auth/state_log_access.h"
 #include "runtime/base/array.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/hashmap_borrowed.h"
@@ -38,6 +39,8 @@ struct authorizer {
     struct hashmap entries[ACCESS_KINDS]; // `struct stored`, by key
     struct hashmap logins;                // the credentials and tokens, by serial number
     struct hashmap tokens;                // the tokens, by id
+    struct hashmap job_inputs;    // by job: names that each end with a NUL, and then an empty one
+    struct hashmap client_topics; // a set of the topics that are only named like state logs
     struct acl_index acls;
     uint64_t last_serial;
     uint8_t secret[AUTHORIZER_SECRET_SIZE];
@@ -59,6 +62,8 @@ struct authorizer *authorizer_new(void)
         hashmap_init(&a->entries[kind], seed);
     hashmap_init(&a->logins, seed);
     hashmap_init(&a->tokens, seed);
+    hashmap_init(&a->job_inputs, seed);
+    hashmap_init(&a->client_topics, seed);
     acl_index_init(&a->acls, seed);
     random_entropy(a->secret, sizeof a->secret);
     return a;
@@ -78,6 +83,10 @@ void authorizer_free(struct authorizer *a)
     hashmap_deinit_borrowed(&a->logins);
     hashmap_deinit(&a->tokens);
     hashmap_deinit(&a->super_users);
+    for (size_t i = 0; hashmap_next(&a->job_inputs, &i, NULL, &stored);)
+        heap_free(stored);
+    hashmap_deinit(&a->job_inputs);
+    hashmap_deinit(&a->client_topics);
     acl_index_deinit(&a->acls);
     pthread_rwlock_destroy(&a->lock);
     heap_free(a);
@@ -118,6 +127,68 @@ bool authorizer_is_super_user(struct authorizer *a, const char *principal)
     return contains(a, &a->super_users, bytes_str(principal));
 }
 
+// --- state logs ---
+
+void authorizer_set_job_inputs(struct authorizer *a, const char *job, struct bytes inputs)
+{
+    pthread_rwlock_wrlock(&a->lock);
+    heap_free(hashmap_remove(&a->job_inputs, bytes_str(job)));
+    if (inputs.n > 0)
+        hashmap_put(&a->job_inputs, bytes_str(job),
+                    memcpy(heap_zalloc(inputs.n + 1), inputs.p, inputs.n));
+    a->generation++;
+    pthread_rwlock_unlock(&a->lock);
+}
+
+void authorizer_set_client_topic(struct authorizer *a, const char *topic, bool exists)
+{
+    if (!bytes_starts(bytes_str(topic), BYTES_LIT(JOB_STATE_TOPIC_PREFIX)))
+        return;
+    pthread_rwlock_wrlock(&a->lock);
+    if (exists)
+        hashmap_put(&a->client_topics, bytes_str(topic), a);
+    else
+        hashmap_remove(&a->client_topics, bytes_str(topic));
+    a->generation++;
+    pthread_rwlock_unlock(&a->lock);
+}
+
+struct bytes authorizer_state_log_job(struct authorizer *a, struct bytes topic)
+{
+    const struct bytes prefix = BYTES_LIT(JOB_STATE_TOPIC_PREFIX);
+
+    if (!bytes_starts(topic, prefix) || contains(a, &a->client_topics, topic))
+        return BYTES_NULL;
+    return bytes_of(topic.p + prefix.n, topic.n - prefix.n);
+}
+
+// Returns the operations that the ACLs on a state log may allow (state_log_access.h).
+static uint32_t state_log_operations(const struct authorizer *a, const struct principal *p,
+                                     struct bytes topic, struct bytes job)
+{
+    const struct acl_index *x = &a->acls;
+    const char *input = hashmap_get(&a->job_inputs, job);
+    uint32_t always = ~(1U << ACL_READ | 1U << ACL_DESCRIBE) |
+                      acl_index_verdicts(x, p, ACL_TOPIC, topic, SIZE_MAX).allowed;
+
+    if (input == NULL) {
+        struct acl_verdicts v =
+            acl_index_verdicts(x, p, ACL_CLUSTER, BYTES_LIT(ACL_CLUSTER_NAME), 0);
+
+        return (v.allowed >> ACL_ALTER & 1) != 0 ? UINT32_MAX : always;
+    }
+    uint32_t by_prefix = acl_index_verdicts(x, p, ACL_TOPIC, topic, topic.n - job.n).allowed;
+    uint32_t by_inputs = UINT32_MAX;
+
+    for (; *input != 0; input += strlen(input) + 1) {
+        struct acl_verdicts v = acl_index_verdicts(x, p, ACL_TOPIC, bytes_str(input), 0);
+
+        by_inputs &= v.allowed;
+        by_prefix &= ~v.denied;
+    }
+    return always | by_prefix | by_inputs;
+}
+
 // --- verdicts ---
 
 static bool is_unrestricted(const struct authorizer *a, const struct principal *p)
@@ -130,9 +201,13 @@ static uint32_t allowed_operations(struct authorizer *a, const struct principal 
 {
     if (is_unrestricted(a, p))
         return UINT32_MAX;
-    pthread_rwlock_rdlock(&a->lock);
-    uint32_t operations = acl_index_operations(&a->acls, p, resource, name);
+    struct bytes job = resource == ACL_TOPIC ? authorizer_state_log_job(a, name) : BYTES_NULL;
 
+    pthread_rwlock_rdlock(&a->lock);
+    uint32_t operations = acl_index_verdicts(&a->acls, p, resource, name, 0).allowed;
+
+    if (!bytes_is_null(job))
+        operations &= state_log_operations(a, p, name, job);
     pthread_rwlock_unlock(&a->lock);
     return operations;
 }

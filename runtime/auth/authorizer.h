@@ -5,7 +5,7 @@
 // (broker_authorizer). A server without a broker creates one and fills it from a file of tokens.
 //
 // A super user may do everything. For others, a matching ACL that denies decides first, then one
-// that allows. Without either the verdict is no.
+// that allows. Without either the verdict is no. State logs need more (state_log_access.h).
 //
 // Threads: any. Results are copies, and no function waits for a disk.
 #ifndef LEAT_AUTH_AUTHORIZER_H

@@ -36,6 +36,14 @@ bool principal_init_user(struct principal *p, struct authorizer *a, struct bytes
     return true;
 }
 
+void principal_set_alias(struct principal *p, struct authorizer *a, const char *user)
+{
+    if (!user_name_is_valid(bytes_str(user)) || bytes_eq_str(principal_user(p), user))
+        return;
+    snprintf(p->alias, sizeof p->alias, PRINCIPAL_USER_PREFIX "%s", user);
+    p->super = p->super || authorizer_is_super_user(a, p->alias);
+}
+
 void principal_init_anonymous(struct principal *p, struct authorizer *a, const char *host)
 {
     init(p, PRINCIPAL_USER_PREFIX, BYTES_LIT(USER_ANONYMOUS), host);

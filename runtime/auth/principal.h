@@ -22,9 +22,10 @@
 struct authorizer;
 
 struct principal {
-    char name[PRINCIPAL_NAME_MAX + 1]; // "User:alice", "User:CN=billing,O=Shop" or "Token:shop"
-    char host[46];                     // the client's IP address as text, or "" if it is unknown
-    bool super;                        // a super user, to whom ACLs do not apply
+    char name[PRINCIPAL_NAME_MAX + 1];  // "User:alice", "User:CN=billing,O=Shop" or "Token:shop"
+    char alias[PRINCIPAL_NAME_MAX + 1]; // Kafka's spelling of a subject, if it differs; or ""
+    char host[46];                      // the client's IP address as text, or "" if it is unknown
+    bool super;                         // a super user, to whom ACLs do not apply
     // The serial number of the stored credential or token that the login used, or 0 for none.
     // Whoever checks the credential sets this; see authorizer_login_valid.
     uint64_t credential;
@@ -36,6 +37,9 @@ struct principal {
 // to nobody, unless user_name_is_valid(user).
 bool principal_init_user(struct principal *p, struct authorizer *a, struct bytes user,
                          const char *host) LEAT_CHECKED;
+// Gives a user a second name, without "User:", whose ACLs and entry in `super` apply too. Ignores a
+// name that is not valid, such as "".
+void principal_set_alias(struct principal *p, struct authorizer *a, const char *user);
 // Sets `p` to User:ANONYMOUS, for a client that did not authenticate.
 void principal_init_anonymous(struct principal *p, struct authorizer *a, const char *host);
 // Sets `p` to the super user User:leat, for a client that presented the token of admin.json.

@@ -63,19 +63,25 @@ static bool next_pattern(struct bytes *rest, enum token_scope wanted, struct byt
     return false;
 }
 
-static bool pattern_covers(struct bytes pattern, struct bytes name)
+static bool pattern_covers(struct bytes pattern, struct bytes name, size_t prefix_min)
 {
     if (pattern.n > 0 && pattern.p[pattern.n - 1] == '*')
-        return bytes_starts(name, bytes_of(pattern.p, pattern.n - 1));
+        return pattern.n > prefix_min && bytes_starts(name, bytes_of(pattern.p, pattern.n - 1));
     return pattern.n > 0 && bytes_eq(pattern, name);
 }
 
 bool token_allows(const struct token *t, enum token_scope scope, struct bytes name)
 {
+    return token_allows_narrowly(t, scope, name, 0);
+}
+
+bool token_allows_narrowly(const struct token *t, enum token_scope scope, struct bytes name,
+                           size_t prefix_min)
+{
     struct bytes pattern;
 
     for (struct bytes rest = bytes_str(t->grants); next_pattern(&rest, scope, &pattern);)
-        if (pattern_covers(pattern, name))
+        if (pattern_covers(pattern, name, prefix_min))
             return true;
     return false;
 }

@@ -42,6 +42,9 @@ struct token {
 const char *token_scope_name(enum token_scope scope);
 // Returns whether the token has `scope` for the job or topic `name`.
 bool token_allows(const struct token *t, enum token_scope scope, struct bytes name);
+// Like token_allows, but counts only the exact name and prefixes of at least `prefix_min` bytes.
+bool token_allows_narrowly(const struct token *t, enum token_scope scope, struct bytes name,
+                           size_t prefix_min);
 // Returns whether the token has `scope` for at least one name.
 bool token_allows_any(const struct token *t, enum token_scope scope);
 // Returns whether the token has `scope` for every name.

@@ -191,8 +191,10 @@ int login_begin(struct session *s)
         return 0;
     }
     s->login->has_certificate = true;
-    if (principal_init_user(&s->principal, users, bytes_str(certified), host))
+    if (principal_init_user(&s->principal, users, bytes_str(certified), host)) {
+        principal_set_alias(&s->principal, users, conn_client_alias(s->conn));
         return 0;
+    }
     trace(TRACE_INFO, "login", "%s: closed: the client certificate's name \"%s\" is not valid",
           conn_peer(s->conn), certified);
     audit_failure(s->broker, host, NULL, "the client certificate's name is not a valid user name");

@@ -6,10 +6,8 @@
 #ifndef LEAT_BROKER_RESERVED_TOPICS_H
 #define LEAT_BROKER_RESERVED_TOPICS_H
 
+#include "runtime/auth/state_log_access.h"
 #include "runtime/broker/broker.h"
-
-// The beginning of the names of the jobs' state logs in a cluster. These topics stay internal.
-#define JOB_STATE_TOPIC_PREFIX "__job_state."
 
 // Reserves the topic if it exists, and otherwise prevents others from creating it. Call it before
 // broker_start, or in a cluster at any time, for at most two names, which must outlive the broker.

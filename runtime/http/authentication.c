@@ -131,10 +131,11 @@ static void accept_certificate(struct request *r)
 {
     struct authorizer *authorizer = r->call.server->config.authorizer;
     struct buf user = BUF_EMPTY;
+    const char *alias = "";
 
     if ((r->listener->config.methods & AUTH_CERT) == 0 || authorizer == NULL)
         return;
-    if (request_certificate_user(r, &user, &r->caller.certificate)) {
+    if (request_certificate_user(r, &user, &alias, &r->caller.certificate)) {
         if (tls_client_is_revoked(&r->caller.certificate)) // since the connection's handshake
             authentication_failed(r, "certificate", "the client certificate has been revoked");
         else if (principal_init_user(&r->caller.principal, authorizer, buf_bytes(&user),
@@ -144,6 +145,8 @@ static void accept_certificate(struct request *r)
             authentication_failed(r, "certificate",
                                   "the subject of the client certificate is not a valid user name");
     }
+    if (r->caller.kind == CALLER_USER)
+        principal_set_alias(&r->caller.principal, authorizer, alias);
     buf_deinit(&user);
 }
 

@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "runtime/auth/state_log_access.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/http/http_internal.h"
@@ -139,6 +140,15 @@ static const char *acl_target(const struct http_rule *rule)
     return strcmp(rule->resource, "subject") == 0 ? "its topic" : "it";
 }
 
+static bool reads_state_log(const struct http_call *c, enum http_permission permission,
+                            struct bytes name)
+{
+    struct authorizer *authorizer = c->server->config.authorizer;
+
+    return (permission == PERMIT_READ_TOPIC || permission == PERMIT_DESCRIBE_TOPIC) &&
+           authorizer != NULL && !bytes_is_null(authorizer_state_log_job(authorizer, name));
+}
+
 // Refuses with the same response whether or not the resource exists. `shown` may be empty.
 static void refuse(struct http_call *c, enum http_permission permission, struct bytes name,
                    struct bytes shown)
@@ -153,6 +163,11 @@ static void refuse(struct http_call *c, enum http_permission permission, struct 
     audit_denied(c, is_token ? scope : rule->acl, rule->resource, name);
     if (!caller_has_logged_in(c->caller))
         refuse_stranger(c);
+    else if (reads_state_log(c, permission, name))
+        http_answer_problem(&c->answer, 403, "permission",
+                            "%s may not %s %.*s: a state log requires that permission on both the "
+                            "topic and its job, or on the topic by its exact name",
+                            who, rule->action, BYTES_FMT(shown));
     else if (is_token)
         http_answer_problem(&c->answer, 403, "permission",
                             "%s may not %s%s%.*s: that requires a token with the scope %s for %s; "

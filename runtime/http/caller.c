@@ -14,6 +14,7 @@
 #include "runtime/http/caller.h"
 
 #include "runtime/auth/authorizer.h"
+#include "runtime/auth/state_log_access.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/http/http_internal.h"
 #include "runtime/plan/plan.h"
@@ -129,6 +130,22 @@ static bool token_may(const struct token *t, enum http_permission permission, st
            (permission == PERMIT_READ_SUBJECT &&
             (token_allows(t, TOKEN_PRODUCE, name) ||
              token_allows(t, TOKEN_READ, BYTES_LIT(SCHEMAS_TOPIC_NAME))));
+}
+
+// Returns whether the permission is to read a state log that only a wildcard of the token covers,
+// and whose job the token may not read (state_log_access.h).
+static bool is_hidden_state_log(const struct http_caller *c, enum http_permission permission,
+                                struct bytes name)
+{
+    const struct http_rule *rule = http_rule(permission);
+    struct authorizer *authorizer = c->server->config.authorizer;
+
+    if (rule->scope != TOKEN_READ || !is_about(rule, "topic") || authorizer == NULL)
+        return false;
+    struct bytes job = authorizer_state_log_job(authorizer, name);
+
+    return !bytes_is_null(job) && !token_may(&c->token, PERMIT_READ_JOB, job) &&
+           !token_allows_narrowly(&c->token, TOKEN_READ, name, name.n - job.n);
 }
 
 // --- users ---
@@ -251,7 +268,7 @@ bool caller_may(const struct http_caller *c, enum http_permission permission, st
         fail_switch("http_ignores_permissions"))
         return true;
     if (c->kind == CALLER_TOKEN)
-        return token_may(&c->token, permission, name);
+        return token_may(&c->token, permission, name) && !is_hidden_state_log(c, permission, name);
     return is_under_acls(c) && user_may(c, permission, name);
 }
 

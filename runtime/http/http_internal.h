@@ -183,8 +183,8 @@ static inline int64_t http_now_ms(const struct http_server *s)
 void listeners_init(struct http_server *s);
 void listeners_stop(struct http_server *s);
 // Appends the user name of the connection's verified client certificate, without "User:", and sets
-// `certificate`. Returns false if there is no such certificate.
-bool request_certificate_user(const struct request *r, struct buf *user,
+// `alias` (tls_client_alias) and `certificate`. Returns false if there is no such certificate.
+bool request_certificate_user(const struct request *r, struct buf *user, const char **alias,
                               struct tls_client_certificate *certificate);
 
 // The callbacks of libmicrohttpd for the life of a request (server.c). `cls` is the listener.
@@ -332,7 +332,8 @@ void workers_submit(struct request *r);
 // Starts the thread that checks request and stream timeouts. On failure, sets an error response.
 bool ticker_start(struct http_call *c);
 // Makes the request run again after the job's next commit, or fails it if it may not wait longer.
-void waits_request(struct http_call *c, const char *job);
+// A timeout names the job `shown`.
+void waits_request(struct http_call *c, const char *job, const char *shown);
 void waits_park(struct request *r);
 
 // Returns whether the handler's response must be held, by waits_park (confirmed_responses.c).

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/http/job_queries.h"
 
+#include "runtime/auth/authorizer.h"
+#include "runtime/auth/state_log_access.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/trace.h"
 #include "runtime/http/command_paths.h"
 #include "runtime/http/http_internal.h"
 
@@ -100,6 +103,15 @@ static int job_add(struct http_paths *s, struct http_job *j, struct err *e)
     return rc;
 }
 
+// Returns whether some caller may see one job and not another.
+static bool hides_jobs(const struct http_server *s)
+{
+    for (size_t i = 0; i < s->n_listeners; i++)
+        if (s->listeners[i].config.methods != 0 && !s->listeners[i].config.token_only)
+            return true;
+    return s->config.authorizer != NULL && authorizer_enforces_acls(s->config.authorizer);
+}
+
 int http_check_job(struct http_server *s, struct http_job *j, const struct http_job *old,
                    struct err *e)
 {
@@ -113,7 +125,35 @@ int http_check_job(struct http_server *s, struct http_job *j, const struct http_
     job_drop(&scratch, j);
     heap_free(scratch.paths);
     heap_free(scratch.jobs);
-    return rc != 0 ? rc : command_paths_check_job(s, j, old, e);
+    if (rc == 0)
+        rc = command_paths_check_job(s, j, old, e);
+    if (rc != LEAT_EEXISTS || e == NULL || !hides_jobs(s))
+        return rc;
+    trace(TRACE_WARN, "http", "%s", e->text); // the error becomes a part of the job's status
+    return err_set(e, rc,
+                   "a path of job %s is taken by another query or command: change one of the two, "
+                   "which the server's log names",
+                   j->name);
+}
+
+// Gives the authorizer the inputs of the job `name`, which decide who may read its state log.
+static void publish_inputs(struct http_server *s, const char *name)
+{
+    struct buf inputs = BUF_EMPTY;
+
+    if (s->config.authorizer == NULL)
+        return;
+    for (size_t i = 0; i < s->named.n_jobs; i++) {
+        const struct plan *p = s->named.jobs[i]->plan;
+
+        if (p == NULL || strcmp(s->named.jobs[i]->name, name) != 0)
+            continue;
+        for (int k = 0; k < p->n_nodes; k++)
+            if (p->nodes[k].kind == NODE_SOURCE)
+                buf_append(&inputs, p->nodes[k].source.topic, strlen(p->nodes[k].source.topic) + 1);
+    }
+    authorizer_set_job_inputs(s->config.authorizer, name, buf_bytes(&inputs));
+    buf_deinit(&inputs);
 }
 
 void http_replace_job(struct http_server *s, struct http_job *old, struct http_job *j)
@@ -132,6 +172,10 @@ void http_replace_job(struct http_server *s, struct http_job *old, struct http_j
     }
     DEBUG_ASSERT(paths_are_sound(&s->named));
     pthread_mutex_unlock(&s->paths_lock);
+    if (was_listed)
+        publish_inputs(s, old->name);
+    if (j != NULL)
+        publish_inputs(s, j->name);
     streams_recheck(s); // the new job may have other inputs
     if (was_listed)
         http_job_release(old);

@@ -49,7 +49,8 @@ static inline struct plan_shard http_job_shard(const struct http_job *j)
 }
 
 // Checks that the job `j` could replace `old`, which may be NULL. Fails with LEAT_EEXISTS, naming
-// both queries, if two queries would have the same URL path.
+// both queries, if two queries would have the same URL path. With authentication, only the log
+// names them.
 int http_check_job(struct http_server *s, struct http_job *j, const struct http_job *old,
                    struct err *e) LEAT_CHECKED;
 // Atomically replaces the query URLs of the job `old` with those of `j`. Either may be NULL.

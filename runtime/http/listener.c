@@ -208,7 +208,7 @@ int http_port(const struct http_server *s)
     return http_listener_port(s, 0);
 }
 
-bool request_certificate_user(const struct request *r, struct buf *user,
+bool request_certificate_user(const struct request *r, struct buf *user, const char **alias,
                               struct tls_client_certificate *certificate)
 {
     const struct tls_connection *t = tls_of(mhd_of(r), r->connection);
@@ -217,6 +217,7 @@ bool request_certificate_user(const struct request *r, struct buf *user,
     if (name == NULL)
         return false;
     buf_append_str(user, name);
+    *alias = tls_client_alias(t->session);
     *certificate = tls_client_certificate(t->session);
     return true;
 }

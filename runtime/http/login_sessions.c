@@ -28,7 +28,8 @@ bool secret_matches(const char *given, const char *secret)
 static bool is_same_login(const struct http_caller *a, const struct http_caller *b)
 {
     return a->kind == b->kind && a->principal.credential == b->principal.credential &&
-           memcmp(&a->certificate.id, &b->certificate.id, sizeof a->certificate.id) == 0 &&
+           strcmp(a->principal.alias, b->principal.alias) == 0 &&
+           memcmp(a->certificate.chain, b->certificate.chain, sizeof a->certificate.chain) == 0 &&
            strcmp(a->principal.name, b->principal.name) == 0;
 }
 

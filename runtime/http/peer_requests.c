@@ -83,6 +83,8 @@ void http_caller_encode(const struct http_caller *caller, struct buf *out)
         peer_header_add(out, "open", "true");
     if (caller->kind == CALLER_USER)
         peer_header_add(out, "name", caller->principal.name + strlen(PRINCIPAL_USER_PREFIX));
+    if (caller->principal.alias[0] != 0)
+        peer_header_add(out, "alias", caller->principal.alias + strlen(PRINCIPAL_USER_PREFIX));
     if (caller->kind == CALLER_TOKEN) {
         peer_header_add(out, "name", caller->token.name);
         peer_header_add(out, "grants", caller->token.grants);
@@ -158,6 +160,7 @@ static void set_caller(struct request *r, struct bytes identity)
                principal_init_user(&caller->principal, authorizer,
                                    bytes_str(field_of(identity, "name")), r->address)) {
         caller->kind = CALLER_USER;
+        principal_set_alias(&caller->principal, authorizer, field_of(identity, "alias"));
     } else if (!has_kind(identity, CALLER_ANONYMOUS)) {
         caller->kind = CALLER_NOBODY;
     }

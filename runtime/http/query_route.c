@@ -65,7 +65,7 @@ static bool await_position(struct http_call *c, struct http_job *j, bool through
     if (rc < 0)
         query_route_failed(c, j, NULL, &e);
     if (rc == 0)
-        waits_request(c, j->name);
+        waits_request(c, j->name, j->name);
     return rc == 1;
 }
 

@@ -104,7 +104,7 @@ bool ticker_start(struct http_call *c)
 }
 
 // The number of waiting requests is limited, since each costs a database read after every commit.
-void waits_request(struct http_call *c, const char *job)
+void waits_request(struct http_call *c, const char *job, const char *shown)
 {
     struct request *r = request_of(c);
     bool is_new = !r->counted;
@@ -115,9 +115,9 @@ void waits_request(struct http_call *c, const char *job)
                             "%d requests are already waiting for positions: try again",
                             HTTP_WAITS_MAX);
     } else if (is_overdue(r)) {
-        http_answer_problem(&c->answer, 504, NULL, "job %s has not reached %.*s within %d ms", job,
-                            BYTES_FMT(c->min_position), MIN_POSITION_WAIT_MS);
-        json_put_text(&c->answer.body, "job", job);
+        http_answer_problem(&c->answer, 504, NULL, "job %s has not reached %.*s within %d ms",
+                            shown, BYTES_FMT(c->min_position), MIN_POSITION_WAIT_MS);
+        json_put_text(&c->answer.body, "job", shown);
         json_put_bytes(&c->answer.body, "position", c->min_position);
     } else if (ticker_start(c)) {
         r->awaited = heap_strdup(job);

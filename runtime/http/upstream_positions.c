@@ -89,10 +89,21 @@ static int follow_all(struct upstream_wait *w, char *position, struct query_read
     return 0;
 }
 
-static void wait_for(struct http_call *c, const struct http_job *lagging)
+static bool may_know_job(const struct http_call *c, const struct http_job *j)
 {
-    waits_request(c, lagging->name);
-    if (c->answer.status != 504 || lagging->progress != NULL || lagging->topology != NULL)
+    return caller_may(c->caller, PERMIT_QUERY_JOB, bytes_str(j->name)) ||
+           caller_may(c->caller, PERMIT_COMMAND_JOB, bytes_str(j->name));
+}
+
+// Waits for `lagging`. If the caller may not see that job, a timeout names `queried` instead.
+static void wait_for(struct http_call *c, const struct http_job *lagging,
+                     const struct http_job *queried)
+{
+    const struct http_job *shown = may_know_job(c, lagging) ? lagging : queried;
+
+    waits_request(c, lagging->name, shown->name);
+    if (c->answer.status != 504 || shown != lagging || lagging->progress != NULL ||
+        lagging->topology != NULL)
         return;
     http_answer_problem(&c->answer, 504, NULL,
                         "%.*s has to pass job %s, which does not run in this process: start it "
@@ -114,7 +125,7 @@ int upstream_positions_await(struct http_call *c, struct http_job *j, struct que
     list_jobs(&w, all, j, &a);
     int rc = follow_all(&w, arena_printf(&a, "%.*s", BYTES_FMT(c->min_position)), r, e);
     if (rc == 0 && w.lagging != NULL)
-        wait_for(c, w.lagging);
+        wait_for(c, w.lagging, j);
     for (struct http_job **held = all; *held != NULL; held++)
         http_job_release(*held);
     arena_deinit(&a);

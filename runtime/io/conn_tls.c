@@ -27,6 +27,11 @@ const char *conn_client_name(const struct conn *c)
     return c->tls != NULL ? tls_client_name(c->tls) : NULL;
 }
 
+const char *conn_client_alias(const struct conn *c)
+{
+    return tls_client_alias(c->tls);
+}
+
 bool conn_client_is_revoked(const struct conn *c)
 {
     struct tls_client_certificate certificate = tls_client_certificate(c->tls);

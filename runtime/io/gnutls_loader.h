@@ -91,6 +91,7 @@
     X(x509_crt_check_key_purpose)                                                                  \
     X(x509_crt_check_revocation)                                                                   \
     X(x509_crt_deinit)                                                                             \
+    X(x509_crt_equals)                                                                             \
     X(x509_crt_export2)                                                                            \
     X(x509_crt_get_activation_time)                                                                \
     X(x509_crt_get_dn3)                                                                            \
@@ -99,6 +100,7 @@
     X(x509_crt_get_key_id)                                                                         \
     X(x509_crt_get_key_purpose_oid)                                                                \
     X(x509_crt_get_pk_algorithm)                                                                   \
+    X(x509_crt_get_raw_dn)                                                                         \
     X(x509_crt_get_raw_issuer_dn)                                                                  \
     X(x509_crt_get_serial)                                                                         \
     X(x509_crt_get_subject_alt_name)                                                               \

@@ -86,6 +86,8 @@ const struct listener_config *conn_listener(const struct conn *c);
 bool conn_is_encrypted(const struct conn *c);
 // Returns the user name of the verified client certificate ("CN=billing,O=Shop"), or NULL.
 const char *conn_client_name(const struct conn *c);
+// Returns Kafka's spelling of the name that conn_client_name has returned, or "".
+const char *conn_client_alias(const struct conn *c);
 // Returns whether the certificate for which conn_client_name has returned a name is now revoked.
 bool conn_client_is_revoked(const struct conn *c);
 // Writes the host name that a TLS client asked for (SNI), if the certificate is valid for it.

@@ -205,7 +205,7 @@ bool tls_client_is_revoked(const struct tls_client_certificate *certificate)
     if (identity == NULL || fail_switch("tls_revocation_spares_logins"))
         return false;
     pthread_mutex_lock(&identity->lock);
-    bool revoked = tls_credentials_revoke(identity->current, &certificate->id);
+    bool revoked = tls_credentials_revoke(identity->current, certificate);
     pthread_mutex_unlock(&identity->lock);
     return revoked;
 }

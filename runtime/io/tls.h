@@ -16,6 +16,7 @@
 
 enum {
     TLS_NAME_SIZE = 256,      // the size of a subject or a host name, with its NUL
+    TLS_CHAIN_MAX = 16,       // the certificates of a chain that is checked for revocation
     TLS_EXPIRY_WARN_DAYS = 14 // the time before expiry from which the status warns
 };
 
@@ -28,8 +29,9 @@ struct tls_certificate_id {
 
 // A verified client certificate. It is a plain value that may outlive its connection.
 struct tls_client_certificate {
-    struct tls_identity *identity; // the identity that has verified it; NULL: no certificate
-    struct tls_certificate_id id;
+    struct tls_identity *identity; // the identity whose revocation lists apply, or NULL
+    struct tls_certificate_id chain[TLS_CHAIN_MAX]; // the certificate and its intermediate issuers
+    size_t n_chain;
 };
 
 struct tls_status {
@@ -61,7 +63,7 @@ void tls_identity_advertise(struct tls_identity *identity, const char *host);
 // Returns whether the certificate in use is valid for a host name or address.
 bool tls_identity_covers(struct tls_identity *identity, const char *host);
 
-// Returns whether the revocation lists that are now in use name the certificate.
+// Returns whether the revocation lists that are now in use name the certificate or an issuer.
 bool tls_client_is_revoked(const struct tls_client_certificate *certificate);
 
 // Reads all files again, and uses those that have changed. An identity whose new files do not work

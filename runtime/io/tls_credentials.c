@@ -153,7 +153,7 @@ static struct tls_certificate_id id_of(gnutls_datum_t issuer, struct bytes seria
     return id;
 }
 
-bool tls_identify(gnutls_x509_crt_t cert, struct tls_certificate_id *out)
+static bool identify(gnutls_x509_crt_t cert, struct tls_certificate_id *out)
 {
     uint8_t serial[SERIAL_BYTES_MAX];
     size_t n = sizeof serial;
@@ -172,10 +172,55 @@ static int compare_ids(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct tls_certificate_id));
 }
 
-bool tls_credentials_revoke(const struct tls_credentials *c, const struct tls_certificate_id *id)
+bool tls_credentials_revoke(const struct tls_credentials *c,
+                            const struct tls_client_certificate *certificate)
 {
-    return c->n_revoked > 0 &&
-           bsearch(id, c->revoked, c->n_revoked, sizeof *id, compare_ids) != NULL;
+    for (size_t i = 0; i < certificate->n_chain && c->n_revoked > 0; i++)
+        if (bsearch(&certificate->chain[i], c->revoked, c->n_revoked, sizeof *c->revoked,
+                    compare_ids) != NULL)
+            return true;
+    return false;
+}
+
+static bool is_root(gnutls_x509_crt_t authority)
+{
+    return gnu.x509_crt_check_issuer(authority, authority) != 0;
+}
+
+// Appends a certificate to the chain and to `certs`, unless it is there already. Ids are not
+// compared, since a client can send a forgery with any id.
+static bool chain_add(struct tls_client_certificate *out, gnutls_x509_crt_t *certs,
+                      gnutls_x509_crt_t cert)
+{
+    for (size_t i = 0; i < out->n_chain; i++)
+        if (gnu.x509_crt_equals(certs[i], cert))
+            return true;
+    if (out->n_chain == TLS_CHAIN_MAX)
+        return false;
+    certs[out->n_chain] = cert;
+    return identify(cert, &out->chain[out->n_chain++]);
+}
+
+bool tls_credentials_chain(const struct tls_credentials *c, const gnutls_datum_t *sent, unsigned n,
+                           struct tls_client_certificate *out)
+{
+    gnutls_x509_crt_t parsed[TLS_CHAIN_MAX] = {0};
+    gnutls_x509_crt_t certs[TLS_CHAIN_MAX];
+    bool ok = n <= TLS_CHAIN_MAX;
+
+    out->n_chain = 0;
+    for (unsigned i = 0; i < n && ok; i++)
+        ok = gnu.x509_crt_init(&parsed[i]) == 0 &&
+             gnu.x509_crt_import(parsed[i], &sent[i], GNUTLS_X509_FMT_DER) == 0 &&
+             chain_add(out, certs, parsed[i]);
+    for (size_t i = 0; i < out->n_chain && ok; i++) // the chain grows meanwhile
+        for (unsigned k = 0; k < c->n_authorities && ok; k++)
+            if (gnu.x509_crt_check_issuer(certs[i], c->authorities[k]) &&
+                !is_root(c->authorities[k]))
+                ok = chain_add(out, certs, c->authorities[k]);
+    for (size_t i = 0; i < TLS_CHAIN_MAX && parsed[i] != NULL; i++)
+        gnu.x509_crt_deinit(parsed[i]);
+    return ok;
 }
 
 // Appends the entries of a revocation list to c->revoked. Returns false if one cannot be read.
@@ -201,7 +246,7 @@ static bool add_revoked(struct tls_credentials *c, gnutls_x509_crl_t list)
     return rc == GNUTLS_E_REQUESTED_DATA_NOT_AVAILABLE;
 }
 
-// Indexes the revocation lists, for logins that have outlived their handshake.
+// Indexes the revocation lists, for tls_credentials_revoke.
 static bool index_revoked(struct tls_credentials *c, const gnutls_x509_crl_t *lists, unsigned n)
 {
     for (unsigned i = 0; i < n; i++)
@@ -223,8 +268,7 @@ static bool has_issuer(gnutls_x509_crl_t list, const gnutls_x509_crt_t *authorit
 // Loads the revocation lists. A list of an unknown authority would silently revoke nothing, so it
 // is refused. A list that is past its next update still revokes what it names.
 static int load_revoked(struct tls_credentials *c, const struct tls_files *files,
-                        const struct buf *pem, const gnutls_x509_crt_t *authorities,
-                        unsigned n_authorities, struct err *e)
+                        const struct buf *pem, struct err *e)
 {
     gnutls_datum_t data = datum_of(pem);
     gnutls_x509_crl_t *lists;
@@ -237,7 +281,7 @@ static int load_revoked(struct tls_credentials *c, const struct tls_files *files
                        "-----BEGIN X509 CRL-----",
                        files->revoked);
     for (unsigned i = 0; i < n && rc == 0; i++)
-        if (!has_issuer(lists[i], authorities, n_authorities))
+        if (!has_issuer(lists[i], c->authorities, c->n_authorities))
             rc = err_set(e, LEAT_ELOAD,
                          "a revocation list in %s comes from an authority that is not in %s: add "
                          "that authority, or remove the list",
@@ -274,10 +318,13 @@ static int load_clients(struct tls_credentials *c, const struct tls_files *files
     }
     if (gnu.certificate_set_x509_trust(c->native, authorities, (int)n) <= 0)
         rc = err_set(e, LEAT_ELOAD, "cannot use the authorities in %s", files->clients);
-    if (rc == 0 && files->revoked != NULL)
-        rc = load_revoked(c, files, &contents->revoked, authorities, n, e);
-    free_certificates(authorities, n);
-    return rc;
+    if (rc != 0 || files->revoked == NULL) {
+        free_certificates(authorities, n);
+        return rc;
+    }
+    c->authorities = authorities;
+    c->n_authorities = n;
+    return load_revoked(c, files, &contents->revoked, e);
 }
 
 int tls_credentials_new(struct tls_credentials **out, const struct tls_files *files,
@@ -316,6 +363,7 @@ void tls_credentials_release(struct tls_credentials *c)
     if (c->priorities != NULL)
         gnu.priority_deinit(c->priorities);
     free_certificates(c->chain, c->n_chain);
+    free_certificates(c->authorities, c->n_authorities);
     heap_free(c->revoked);
     crypto_wipe(c->ticket_key, sizeof c->ticket_key);
     heap_free(c);

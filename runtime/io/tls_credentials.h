@@ -24,6 +24,8 @@ struct tls_credentials {
     gnutls_priority_t priorities;
     gnutls_x509_crt_t *chain; // the server's certificate, then its issuers
     unsigned n_chain;
+    gnutls_x509_crt_t *authorities; // those of the clients; NULL without revocation lists
+    unsigned n_authorities;
     struct tls_certificate_id *revoked; // the entries of all revocation lists, sorted
     size_t n_revoked, revoked_cap;
     // The key of session tickets. Each version has its own, so a reload ends resumption.
@@ -40,10 +42,13 @@ int tls_credentials_new(struct tls_credentials **out, const struct tls_files *fi
                         const struct tls_contents *contents, struct err *e) LEAT_CHECKED;
 // Drops a reference. `c` may be NULL.
 void tls_credentials_release(struct tls_credentials *c);
-// Returns whether a revocation list of these credentials names the certificate.
-bool tls_credentials_revoke(const struct tls_credentials *c, const struct tls_certificate_id *id);
-// Computes the id of a certificate. Returns false if its issuer or serial number cannot be read.
-bool tls_identify(gnutls_x509_crt_t cert, struct tls_certificate_id *out);
+// Returns whether a revocation list of these credentials names the certificate or an issuer.
+bool tls_credentials_revoke(const struct tls_credentials *c,
+                            const struct tls_client_certificate *certificate);
+// Sets the chain of `out` to the `n` certificates that a client has sent, and the authorities above
+// them. Returns false if one cannot be read, or if there are more than TLS_CHAIN_MAX.
+bool tls_credentials_chain(const struct tls_credentials *c, const gnutls_datum_t *sent, unsigned n,
+                           struct tls_client_certificate *out);
 
 // Returns a new reference to the current version of an identity (tls.c).
 struct tls_credentials *tls_identity_credentials(struct tls_identity *identity);

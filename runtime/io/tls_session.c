@@ -16,6 +16,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/io/crypto.h"
 #include "runtime/io/tls_credentials.h"
+#include "runtime/io/x500_name.h"
 
 // The longest user name that fits into a principal.
 enum { CLIENT_NAME_MAX = TLS_NAME_SIZE - sizeof "User:" };
@@ -25,17 +26,18 @@ enum verdict { VERDICT_PENDING, VERDICT_ANONYMOUS, VERDICT_VERIFIED, VERDICT_REF
 struct tls_session {
     gnutls_session_t native;
     struct tls_credentials *credentials;
-    struct tls_client_certificate client; // its id is set with VERDICT_VERIFIED
+    struct tls_client_certificate client; // its chain is set with VERDICT_VERIFIED
     enum tls_client_auth client_auth;
     enum verdict verdict;
-    const char *refusal;      // the reason for VERDICT_REFUSED
-    char name[TLS_NAME_SIZE]; // the client's user name, or the subject of a refused certificate
-    struct bytes *input;      // the source of ciphertext during a call
-    struct buf *output;       // the destination of ciphertext during a call
-    gnutls_packet_t packet;   // the record that tls_decrypt returned last, or NULL
-    int fd;                   // the socket of an adopted session, or -1
-    bool has_received;        // an adopted session has read its first bytes
-    char peer[64];            // the address of an adopted session's client
+    const char *refusal;       // the reason for VERDICT_REFUSED
+    char name[TLS_NAME_SIZE];  // the client's user name, or the subject of a refused certificate
+    char alias[TLS_NAME_SIZE]; // Kafka's spelling of `name`, or ""
+    struct bytes *input;       // the source of ciphertext during a call
+    struct buf *output;        // the destination of ciphertext during a call
+    gnutls_packet_t packet;    // the record that tls_decrypt returned last, or NULL
+    int fd;                    // the socket of an adopted session, or -1
+    bool has_received;         // an adopted session has read its first bytes
+    char peer[64];             // the address of an adopted session's client
 
     const struct tls_peer_proof *proof; // NULL unless the session is between peers
     gnutls_psk_client_credentials_t dialer_key;
@@ -52,7 +54,8 @@ static const struct {
 } refusals[] = {
     {GNUTLS_CERT_SIGNER_NOT_FOUND | GNUTLS_CERT_SIGNER_NOT_CA | GNUTLS_CERT_SIGNATURE_FAILURE,
      GNUTLS_A_UNKNOWN_CA, "was not issued by an authority in tls.clients"},
-    {GNUTLS_CERT_REVOKED, GNUTLS_A_CERTIFICATE_REVOKED, "is revoked in tls.revoked"},
+    {GNUTLS_CERT_REVOKED, GNUTLS_A_CERTIFICATE_REVOKED,
+     "is revoked in tls.revoked, or an issuer is"},
     {GNUTLS_CERT_EXPIRED, GNUTLS_A_CERTIFICATE_EXPIRED, "has expired, or its issuer has"},
     {GNUTLS_CERT_NOT_ACTIVATED, GNUTLS_A_CERTIFICATE_EXPIRED, "is not valid yet: check the clocks"},
     {GNUTLS_CERT_PURPOSE_MISMATCH, GNUTLS_A_UNSUPPORTED_CERTIFICATE,
@@ -105,7 +108,20 @@ static bool is_user_name(const char *name)
            strcmp(name, "ANONYMOUS") != 0 && strcmp(name, "*") != 0;
 }
 
-// Sets s->name and s->client.id from the certificate. Returns false, and leaves the subject in
+// Writes Kafka's spelling of the subject, unless it is too long for any ACL to have it.
+static void read_alias(gnutls_x509_crt_t cert, char out[TLS_NAME_SIZE])
+{
+    gnutls_datum_t der = {0};
+    struct buf text = BUF_EMPTY;
+    bool fits = gnu.x509_crt_get_raw_dn(cert, &der) == 0 &&
+                x500_name_format(bytes_of(der.data, der.size), &text) && text.n <= CLIENT_NAME_MAX;
+
+    snprintf(out, TLS_NAME_SIZE, "%s", fits ? buf_cstr(&text) : "");
+    buf_deinit(&text);
+    (*gnu.free)(der.data);
+}
+
+// Sets s->name and s->alias from the certificate. Returns false, and leaves the subject in
 // s->name, if the certificate has no usable name.
 static bool read_name(struct tls_session *s, const gnutls_datum_t *der)
 {
@@ -118,7 +134,8 @@ static bool read_name(struct tls_session *s, const gnutls_datum_t *der)
     if (gnu.x509_crt_import(cert, der, GNUTLS_X509_FMT_DER) == 0) {
         (void)tls_subject(cert, s->name);
         found = s->credentials->common_name ? common_name(cert, name) : tls_subject(cert, name);
-        found = found && tls_identify(cert, &s->client.id);
+        if (found && !s->credentials->common_name)
+            read_alias(cert, s->alias);
     }
     gnu.x509_crt_deinit(cert);
     if (!found || !is_user_name(name))
@@ -127,16 +144,32 @@ static bool read_name(struct tls_session *s, const gnutls_datum_t *der)
     return true;
 }
 
-// Returns the GNUTLS_CERT_ bits that speak against the client's chain, or 0.
-static unsigned verify_chain(const struct tls_session *s)
+// Checks a verified chain against the revocation lists, and keeps its ids for later lists. GnuTLS
+// checks a chain only below its first trusted certificate, which may itself be revoked.
+static unsigned check_revocation(struct tls_session *s)
+{
+    unsigned n = 0;
+    const gnutls_datum_t *sent = gnu.certificate_get_peers(s->native, &n);
+
+    if (s->credentials->authorities == NULL)
+        return 0;
+    if (!tls_credentials_chain(s->credentials, sent, n, &s->client))
+        return GNUTLS_CERT_INVALID;
+    return tls_credentials_revoke(s->credentials, &s->client) ? GNUTLS_CERT_REVOKED : 0;
+}
+
+// Returns the GNUTLS_CERT_ bits that speak against the chain of a client or peer, or 0.
+static unsigned verify_chain(struct tls_session *s)
 {
     unsigned char purpose[] = GNUTLS_KP_TLS_WWW_CLIENT;
     gnutls_typed_vdata_st expected = {.type = GNUTLS_DT_KEY_PURPOSE_OID, .data = purpose};
     unsigned status = 0;
 
-    if (gnu.certificate_verify_peers(s->native, &expected, 1, &status) < 0)
+    if (gnu.certificate_verify_peers(s->native, &expected, s->proof == NULL ? 1 : 0, &status) < 0)
         return GNUTLS_CERT_INVALID;
-    return fail_switch("tls_trusts_any_client") ? 0 : status;
+    if (fail_switch("tls_trusts_any_client"))
+        return 0;
+    return status != 0 ? status : check_revocation(s);
 }
 
 // Decides who the client is, unless that is known, and sends an alert if it is refused.
@@ -196,6 +229,11 @@ const char *tls_client_name(struct tls_session *s)
 {
     authenticate(s);
     return s->verdict == VERDICT_VERIFIED ? s->name : NULL;
+}
+
+const char *tls_client_alias(const struct tls_session *s)
+{
+    return s->alias;
 }
 
 struct tls_client_certificate tls_client_certificate(const struct tls_session *s)
@@ -402,6 +440,7 @@ void tls_session_free(struct tls_session *s)
 
 #define PEER_PRIORITIES "SECURE128:-VERS-ALL:+VERS-TLS1.3"
 #define PEER_KEY_NAME "leat-peer"
+#define PEER_REVOKED "is revoked in nodes.tls.revoked, or an issuer is"
 
 static int on_key_request(gnutls_session_t native, const char *name, gnutls_datum_t *key)
 {
@@ -452,12 +491,15 @@ static bool is_for_servers(const gnutls_datum_t *der)
 static int on_verify_peer(gnutls_session_t native)
 {
     struct tls_session *s = session_of(native);
-    unsigned n = 0, status = 0;
+    unsigned n = 0;
     const gnutls_datum_t *chain = gnu.certificate_get_peers(native, &n);
+    unsigned status = verify_chain(s);
 
     if (chain == NULL || n == 0)
         refuse(s, GNUTLS_A_CERTIFICATE_REQUIRED, "is missing");
-    else if (gnu.certificate_verify_peers(native, NULL, 0, &status) < 0 || status != 0)
+    else if ((status & GNUTLS_CERT_REVOKED) != 0)
+        refuse(s, GNUTLS_A_CERTIFICATE_REVOKED, PEER_REVOKED);
+    else if (status != 0)
         refuse(s, GNUTLS_A_BAD_CERTIFICATE,
                "has expired, or was not issued by an authority in nodes.tls.ca");
     else if (!is_for_servers(&chain[0]) && !fail_switch("peer_trusts_user_certificates"))
@@ -473,6 +515,7 @@ static int use_peer_certificate(struct tls_session *s, bool is_dialer)
     int rc = gnu.priority_set_direct(s->native, PEER_PRIORITIES, NULL);
 
     s->credentials = tls_identity_credentials(s->proof->identity);
+    s->client.identity = s->proof->identity;
     gnu.session_set_verify_function(s->native, on_verify_peer);
     if (!is_dialer)
         gnu.certificate_server_set_request(s->native, GNUTLS_CERT_REQUIRE);
@@ -605,6 +648,12 @@ int tls_handshake(struct tls_session *s, struct bytes *input, struct buf *output
 
 // --- records ---
 
+// Returns whether the session is with a peer whose certificate was revoked after the handshake.
+static bool is_revoked_peer(const struct tls_session *s)
+{
+    return s->proof != NULL && s->client.n_chain > 0 && tls_client_is_revoked(&s->client);
+}
+
 int tls_decrypt(struct tls_session *s, struct bytes *input, struct bytes *plain, struct err *e)
 {
     gnutls_packet_t packet = NULL;
@@ -612,6 +661,8 @@ int tls_decrypt(struct tls_session *s, struct bytes *input, struct bytes *plain,
     size_t before;
     ssize_t rc;
 
+    if (is_revoked_peer(s))
+        return err_set(e, LEAT_EPROTO, "the peer's certificate " PEER_REVOKED);
     drop_packet(s);
     s->input = input;
     do { // a record without data, such as a key update, also ends with GNUTLS_E_AGAIN
@@ -639,6 +690,8 @@ int tls_encrypt(struct tls_session *s, struct bytes plain, struct buf *output)
 {
     ssize_t n = 1;
 
+    if (is_revoked_peer(s))
+        return LEAT_EPROTO;
     s->output = output;
     for (size_t at = 0; at < plain.n && n > 0; at += (size_t)n) // a client may limit the records
         n = gnu.record_send(s->native, plain.p + at, plain.n - at);

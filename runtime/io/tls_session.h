@@ -55,6 +55,8 @@ int tls_handshake(struct tls_session *s, struct bytes *input, struct buf *output
                   struct err *e) LEAT_CHECKED;
 // Returns the user name of the verified client certificate, or NULL. Call it after the handshake.
 const char *tls_client_name(struct tls_session *s);
+// Returns Kafka's spelling of the subject that tls_client_name has returned (x500_name.h), or "".
+const char *tls_client_alias(const struct tls_session *s);
 // Returns the certificate for which tls_client_name has returned a name.
 struct tls_client_certificate tls_client_certificate(const struct tls_session *s);
 // Writes the host name that the client asked for, if it fits and the certificate is valid for it.

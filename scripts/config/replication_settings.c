@@ -219,6 +219,11 @@ static const struct server_setting rows[] = {
               .about = "The authority that has signed all processes' certificates.",
               .example =
                   "nodes = { tls = { cert = \"a.pem\", key = \"a.key\", ca = \"ca.pem\" } }"}},
+    {settings_read_path, offsetof(struct tls_files, revoked),
+     .term = {"nodes.tls.revoked", "string",
+              .about = "The PEM file with the revocation lists of the authorities in `ca`.",
+              .example = "nodes = { tls = { cert = \"a.pem\", key = \"a.key\", ca = \"ca.pem\", "
+                         "revoked = \"revoked.pem\" } }"}},
 };
 
 const struct server_setting *replication_setting(size_t index)

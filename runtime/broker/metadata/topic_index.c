@@ -6,6 +6,7 @@
 
 #include <ctype.h>
 
+#include "runtime/auth/state_log_access.h"
 #include "runtime/base/heap.h"
 
 static const char *const internal_names[] = {"__consumer_offsets", "__transaction_state",
@@ -42,6 +43,7 @@ void metadata_index_add(struct metadata *m, struct topic *t)
     hashmap_put(&m->by_metric_name, metric_name(name, text), t);
     ordered_set_add(&m->in_order, &t->in_order, name);
     m->n_partitions += t->n_partitions;
+    authorizer_set_client_topic(m->authorizer, t->name, !t->internal);
 }
 
 void metadata_index_remove(struct metadata *m, struct topic *t)
@@ -55,6 +57,7 @@ void metadata_index_remove(struct metadata *m, struct topic *t)
         hashmap_remove(&m->by_metric_name, key);
     ordered_set_remove(&m->in_order, &t->in_order);
     m->n_partitions -= t->n_partitions;
+    authorizer_set_client_topic(m->authorizer, t->name, false);
 }
 
 struct topic **metadata_topics_page(struct metadata *m, struct bytes after, size_t limit, size_t *n)
