@@ -219,7 +219,6 @@ struct jobfile {
     struct write_back *write_back; // NULL: no step has been optimistic (write_back.c)
     atomic_size_t buffered_bytes;  // the memory of that buffer
     struct hook_table *hooked;    // one for each table (hook.c); NULL: no table is watched
-    const void *not_there;        // what SQLite gives the hook for a missing column (hook.c)
     struct changes *changes;      // the queue of changes (changes.c); NULL: nothing is watched
     struct computed *computed; // NULL: no watched table has computed columns (computed_columns.c)
     struct expiry *expiry;        // NULL: no table has a ttl or a history (expire.c)

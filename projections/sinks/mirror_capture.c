@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "projections/sinks/mirror_capture.h"
 
-#define SQLITE_ENABLE_PREUPDATE_HOOK
 #include <math.h>
 #include <sqlite3.h>
 #include <strings.h>
 
 #include "projections/sinks/sink_timelines.h"
-#include "projections/tables/computed_columns.h"
 #include "projections/tables/hook.h"
 #include "projections/upgrade/view_upgrade.h"
 #include "runtime/base/heap.h"
@@ -102,7 +100,7 @@ int mirror_key_read(struct bytes key, struct value *parts, int n, struct arena *
 
 // --- the hook ---
 
-static void note_key(struct jobfile *jf, sqlite3 *h, int op, int table, bool old)
+static void note_key(struct jobfile *jf, struct preupdate_row *w, int table, enum row_side side)
 {
     struct mirror_capture *c = jf->mirrors;
     struct captured_table *captured = &c->tables[table];
@@ -112,16 +110,13 @@ static void note_key(struct jobfile *jf, sqlite3 *h, int op, int table, bool old
     arena_reset(&c->parts);
     json_put_open(&c->key, NULL, '[');
     for (int i = 0; i < t->n_pk; i++) {
-        int place = computed_hook_index(jf, t, t->pk[i], !old && op == SQLITE_UPDATE);
-        sqlite3_value *v = NULL;
+        struct view_cell cell;
 
-        if ((old ? sqlite3_preupdate_old : sqlite3_preupdate_new)(h, place, &v) != SQLITE_OK) {
+        if (preupdate_row_read(w, side, t->pk[i], &cell) < 0) {
             captured->overflowed = true;
             return;
         }
-        struct value part = hook_value(v, &c->parts);
-        if (part.type == VALUE_INT && t->columns[t->pk[i]].type == LOGICAL_REAL)
-            part = value_float((double)part.i);
+        struct value part = preupdate_row_value(cell, &c->parts);
         mirror_key_put(&c->key, &part);
     }
     json_put_close(&c->key, ']');
@@ -130,17 +125,17 @@ static void note_key(struct jobfile *jf, sqlite3 *h, int op, int table, bool old
     captured->overflowed = captured->overflowed || c->bytes > KEYS_BYTES_MAX;
 }
 
-static void note_row(struct jobfile *jf, sqlite3 *h, int op, int table)
+static void note_row(struct jobfile *jf, struct preupdate_row *w, int table)
 {
     struct captured_table *t = &jf->mirrors->tables[table];
 
     t->changed = jf->mirrors->changed = true;
     if (t->keyed_mirrors == 0 || t->overflowed)
         return;
-    if (op != SQLITE_INSERT)
-        note_key(jf, h, op, table, true);
-    if (op != SQLITE_DELETE)
-        note_key(jf, h, op, table, false);
+    if (w->op != SQLITE_INSERT)
+        note_key(jf, w, table, OLD_ROW);
+    if (w->op != SQLITE_DELETE)
+        note_key(jf, w, table, NEW_ROW);
 }
 
 void mirror_capture_forget(struct jobfile *jf)
@@ -307,9 +302,7 @@ static int load_mirror(struct jobfile *jf, int i, struct err *e)
     for (int t = 0; t < jf->ddl.n_tables; t++)
         if (m->reads[t])
             hook_watch(jf, t, HOOK_MIRROR, note_row);
-    int rc = m->table >= 0 ? computed_open(jf, m->table, e) : 0;
-    if (rc == 0)
-        rc = db_query_exists(jf->db, "SELECT 1 FROM _leat_mirrors WHERE id = ?1",
+    int rc = db_query_exists(jf->db, "SELECT 1 FROM _leat_mirrors WHERE id = ?1",
                              DB_ARGS(db_int(m->id)), e);
     if (rc == 1)
         activate(jf, m);

@@ -13,7 +13,6 @@
 // queue (computed_columns.c).
 #include "projections/tables/changes.h"
 
-#define SQLITE_ENABLE_PREUPDATE_HOOK
 #include <sqlite3.h>
 #include <string.h>
 
@@ -28,6 +27,12 @@ struct change {
     struct value old, row;
     bool stamped; // tables.stamps when the change was made
     int64_t time; // tables.time when the change was made
+    // A value of the new row that can only be read after the write (preupdate_row.h).
+    struct {
+        struct preupdate_row *from; // NULL: there is none
+        int64_t rowid;
+        int column;
+    } unread;
 };
 
 struct changes {
@@ -47,7 +52,7 @@ static bool changes_are_sound(const struct changes *ch)
             ch->queue[ch->n - 1].row.type == VALUE_OBJECT);
 }
 
-// A whole number may be stored as an integer in a column of reals.
+// A materialized view may store a column of reals as ANY.
 struct value changes_cell_value(struct value stored, const struct column *c, struct arena *a)
 {
     struct value decoded;
@@ -65,12 +70,15 @@ struct value changes_cell_value(struct value stored, const struct column *c, str
     return stored;
 }
 
-enum side { OLD_ROW, NEW_ROW, UPDATED_ROW };
-
-static int read_row(const struct jobfile *jf, int table, sqlite3 *h, enum side side,
-                    struct value *out)
+static struct value column_value(struct changes *ch, const struct column *c, struct view_cell cell)
 {
-    const struct jobtable *t = &jf->ddl.tables[table];
+    return changes_cell_value(preupdate_row_value(cell, &ch->arena), c, &ch->arena);
+}
+
+static int read_row(const struct jobfile *jf, struct preupdate_row *w, enum row_side side,
+                    struct change *c)
+{
+    const struct jobtable *t = &jf->ddl.tables[c->table];
     struct changes *ch = jf->changes;
     struct value_object *o = arena_alloc(&ch->arena, sizeof *o);
     size_t n = (size_t)t->n_columns;
@@ -79,22 +87,42 @@ static int read_row(const struct jobfile *jf, int table, sqlite3 *h, enum side s
                                .names = arena_alloc(&ch->arena, n * sizeof *o->names),
                                .values = arena_alloc(&ch->arena, n * sizeof *o->values)};
     for (int i = 0; i < t->n_columns; i++) {
-        sqlite3_value *v;
-        int rc, place;
+        struct view_cell cell;
+        int rc;
 
         o->names[i] = bytes_str(t->columns[i].name);
         o->values[i] = VALUE_OF_NULL;
         if (t->columns[i].generated)
             continue;
-        place = computed_hook_index(jf, t, i, side == UPDATED_ROW);
-        rc = side == OLD_ROW ? hook_old(jf, h, table, i, place, &v)
-                             : sqlite3_preupdate_new(h, place, &v);
-        if (rc != SQLITE_OK)
-            return rc == SQLITE_NOMEM ? LEAT_ENOMEM : LEAT_EIO;
-        o->values[i] = changes_cell_value(hook_value(v, &ch->arena), &t->columns[i], &ch->arena);
+        rc = preupdate_row_read(w, side, i, &cell);
+        if (rc < 0 && rc != LEAT_EAGAIN)
+            return rc;
+        o->values[i] = rc == 0 ? column_value(ch, &t->columns[i], cell) : VALUE_OF_MISSING;
+        if (rc == LEAT_EAGAIN) {
+            c->unread.from = w;
+            c->unread.rowid = w->rowids[NEW_ROW];
+            c->unread.column = i;
+        }
     }
-    *out = (struct value){.type = VALUE_OBJECT, .object = o};
+    *(side == OLD_ROW ? &c->old : &c->row) = (struct value){.type = VALUE_OBJECT, .object = o};
     return 0;
+}
+
+// Reads the value that the newest change still lacks, if any.
+static void complete_last(struct changes *ch)
+{
+    struct change *c = ch->n > 0 ? &ch->queue[ch->n - 1] : NULL;
+    struct view_cell cell;
+
+    if (c == NULL || c->unread.from == NULL)
+        return;
+    int i = c->unread.column;
+    int rc = preupdate_row_read_written(c->unread.from, c->unread.rowid, i, &cell);
+    if (rc < 0)
+        ch->failed = rc;
+    else
+        c->row.object->values[i] = column_value(ch, &c->unread.from->table->columns[i], cell);
+    c->unread.from = NULL;
 }
 
 static bool same_column(struct changes *ch, const struct change *c, int i)
@@ -106,6 +134,8 @@ static bool same_column(struct changes *ch, const struct change *c, int i)
 
 static bool same_row(struct changes *ch, const struct jobtable *t, const struct change *c)
 {
+    if (c->old.type != VALUE_OBJECT || c->row.type != VALUE_OBJECT)
+        return false;
     for (int i = 0; i < t->n_columns; i++)
         if (!same_column(ch, c, i))
             return false;
@@ -139,30 +169,32 @@ static void note_update(struct changes *ch, const struct jobtable *t, const stru
         struct change gone = *c, made = *c;
 
         gone.row = made.old = VALUE_OF_MISSING;
+        gone.unread.from = NULL;
         *queue_push(ch) = gone;
         *queue_push(ch) = made;
     }
 }
 
-static int read_change(const struct jobfile *jf, sqlite3 *h, int op, struct change *c)
+static int read_change(const struct jobfile *jf, struct preupdate_row *w, struct change *c)
 {
-    int rc = op != SQLITE_INSERT ? read_row(jf, c->table, h, OLD_ROW, &c->old) : 0;
+    int rc = w->op != SQLITE_INSERT ? read_row(jf, w, OLD_ROW, c) : 0;
 
-    if (rc == 0 && op != SQLITE_DELETE)
-        rc = read_row(jf, c->table, h, op == SQLITE_UPDATE ? UPDATED_ROW : NEW_ROW, &c->row);
+    if (rc == 0 && w->op != SQLITE_DELETE)
+        rc = read_row(jf, w, NEW_ROW, c);
     return rc;
 }
 
-static void changes_note(struct jobfile *jf, sqlite3 *h, int op, int table)
+static void changes_note(struct jobfile *jf, struct preupdate_row *w, int table)
 {
     struct changes *ch = jf->changes;
     const struct jobtable *t = &jf->ddl.tables[table];
     struct change c = {.table = table, .stamped = jf->tables.stamps, .time = jf->tables.time};
-    int rc = read_change(jf, h, op, &c);
 
+    complete_last(ch);
+    int rc = read_change(jf, w, &c);
     if (rc < 0)
         ch->failed = rc;
-    else if (op == SQLITE_UPDATE)
+    else if (w->op == SQLITE_UPDATE)
         note_update(ch, t, &c);
     else
         *queue_push(ch) = c;
@@ -215,8 +247,18 @@ int changes_next(struct tables *tables, struct arena *a, struct table_change *ou
 
     if (ch == NULL)
         return 0;
+    complete_last(ch);
+    if (ch->failed == LEAT_EUNSUPPORTED)
+        return err_set(e, ch->failed,
+                       "SQLite %s cannot report the exact key of a changed row: declare the "
+                       "columns of the primary key first, in its order",
+                       sqlite3_libversion());
     if (ch->failed != 0)
         return err_set(e, ch->failed, "a row change could not be recorded");
+    // An update that was completed later may have changed nothing.
+    while (ch->first < ch->n &&
+           same_row(ch, &jf->ddl.tables[ch->queue[ch->first].table], &ch->queue[ch->first]))
+        ch->first++;
     if (ch->first == ch->n) {
         changes_forget(jf);
         return 0;
@@ -246,16 +288,16 @@ static void show_row(const struct jobtable *t, const struct value *row, struct a
     }
 }
 
-static void tap_note(struct jobfile *jf, sqlite3 *h, int op, int table)
+static void tap_note(struct jobfile *jf, struct preupdate_row *w, int table)
 {
     const struct jobtable *t = &jf->ddl.tables[table];
     struct arena *a = &jf->changes->arena;
     struct change c = {.table = table};
     int64_t due = INT64_MAX;
 
-    if (read_change(jf, h, op, &c) != 0)
+    if (read_change(jf, w, &c) != 0)
         return;
-    if (t->ttl_column != NULL && op != SQLITE_DELETE) {
+    if (t->ttl_column != NULL && w->op != SQLITE_DELETE) {
         const struct value *at = &c.row.object->values[t->ttl_column - t->columns];
         if (at->type != VALUE_INT || __builtin_add_overflow(at->i, t->ttl_ms, &due))
             due = INT64_MAX;
@@ -265,7 +307,7 @@ static void tap_note(struct jobfile *jf, sqlite3 *h, int op, int table)
     struct table_change told = {.table = table,
                                 .old = c.old,
                                 .row = c.row,
-                                .key = key_of(t, op == SQLITE_DELETE ? &c.old : &c.row, a)};
+                                .key = key_of(t, w->op == SQLITE_DELETE ? &c.old : &c.row, a)};
     jf->tables.tap->row(jf->tables.tap, &told, due);
 }
 

@@ -1,56 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "projections/tables/computed_columns.h"
 
-#define SQLITE_ENABLE_PREUPDATE_HOOK
-#include <sqlite3.h>
-
 #include "runtime/base/sql_text.h"
 #include "runtime/base/heap.h"
 #include "runtime/db/db_query.h"
 
 struct computed {
     struct db *db;
-    bool by_table; // SQLite's preupdate hook numbers columns in declaration order
     // Statements on the in-memory copy of each table; NULL for a table without computed columns.
     struct db_stmt **insert, **select, **empty;
 };
-
-static void probe_hook(void *arg, sqlite3 *h, int op, const char *db, const char *name,
-                       sqlite3_int64 from, sqlite3_int64 to)
-{
-    sqlite3_value *v = NULL;
-
-    (void)op, (void)db, (void)name, (void)from, (void)to;
-    if (sqlite3_preupdate_new(h, 2, &v) == SQLITE_OK && v != NULL && sqlite3_value_int(v) == 7)
-        *(bool *)arg = true;
-}
-
-static int detect_numbering(struct computed *c, struct err *e)
-{
-    struct db_options o = {.mode = DB_MEMORY};
-    struct db *db;
-    int rc = db_open(&db, NULL, &o, e);
-
-    if (rc < 0)
-        return rc;
-    rc = db_exec(db, "CREATE TABLE t (a INTEGER, v INTEGER AS (a) VIRTUAL, b INTEGER)", e);
-    (void)sqlite3_preupdate_hook(db_handle(db), probe_hook, &c->by_table);
-    if (rc == 0)
-        rc = db_exec(db, "INSERT INTO t (a, b) VALUES (1, 7)", e);
-    db_close(db);
-    return rc;
-}
-
-int computed_hook_index(const struct jobfile *jf, const struct jobtable *t, int i, bool updated)
-{
-    int position = i;
-
-    if (jf->computed == NULL || jf->computed->by_table || (t->bare && !updated))
-        return i;
-    for (int k = 0; k < i; k++)
-        position -= t->columns[k].is_virtual;
-    return position;
-}
 
 static int open_scratch(struct jobfile *jf, struct err *e)
 {
@@ -62,9 +21,7 @@ static int open_scratch(struct jobfile *jf, struct err *e)
     c->insert = heap_zalloc(n * sizeof(struct db_stmt *));
     c->select = heap_zalloc(n * sizeof(struct db_stmt *));
     c->empty = heap_zalloc(n * sizeof(struct db_stmt *));
-    int rc = detect_numbering(c, e);
-    if (rc == 0)
-        rc = jf_scratch(jf->plan, &jf->arena, &tables, &c->db, e);
+    int rc = jf_scratch(jf->plan, &jf->arena, &tables, &c->db, e);
     return rc == 0 ? db_exec(c->db, "PRAGMA foreign_keys = OFF", e) : rc;
 }
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Gets the values of generated (computed) columns for change capture. SQLite's preupdate hook
-// reports only stored columns, and SQLite versions number them differently. So the changed row is
-// written into an empty in-memory copy of its table and read back.
+// reports only stored columns. So the changed row is written into an empty in-memory copy of its
+// table and read back.
 #ifndef LEAT_PROJECTIONS_TABLES_COMPUTED_COLUMNS_H
 #define LEAT_PROJECTIONS_TABLES_COMPUTED_COLUMNS_H
 
@@ -12,9 +12,6 @@
 int computed_open(struct jobfile *jf, int table, struct err *e) LEAT_CHECKED;
 void computed_unload(struct jobfile *jf);
 
-// Returns the index under which SQLite's preupdate hook reports the stored column `i`. `updated`
-// means the new row of an UPDATE, in which older SQLite versions do not count virtual columns.
-int computed_hook_index(const struct jobfile *jf, const struct jobtable *t, int i, bool updated);
 // Fills in a row's computed columns from its other columns. Strings are allocated in `a`.
 int computed_fill(struct jobfile *jf, int table, struct value *row, struct arena *a,
                   struct err *e) LEAT_CHECKED;

@@ -18,7 +18,6 @@
 // it. So a record that finds nothing due costs one comparison.
 #include "projections/tables/expire.h"
 
-#define SQLITE_ENABLE_PREUPDATE_HOOK
 #include <inttypes.h>
 #include <sqlite3.h>
 
@@ -62,7 +61,7 @@ static void keep_time(struct jobfile *jf, struct expiry_rows *x, const struct jo
         x->after = INT64_MAX;
 }
 
-static void expire_note(struct jobfile *jf, sqlite3 *h, int op, int table);
+static void expire_note(struct jobfile *jf, struct preupdate_row *w, int table);
 
 void expire_load(struct jobfile *jf)
 {
@@ -120,32 +119,20 @@ static int64_t millis_of(const struct expiry_rows *x, int64_t stored)
     return column_has_micros(x->column) ? timestamp_of_micros(stored).ms : stored;
 }
 
-// The hook counts columns as they are stored: after a computed one the number is another.
-static bool is_behind_computed(const struct expiry_rows *x)
-{
-    for (const struct column *c = x->t->columns; c < x->column; c++)
-        if (c->generated)
-            return true;
-    return false;
-}
-
-static void expire_note(struct jobfile *jf, sqlite3 *h, int op, int table)
+static void expire_note(struct jobfile *jf, struct preupdate_row *w, int table)
 {
     struct expiry_rows *x = &jf->expiry->rows[table];
-    sqlite3_value *v;
-    int64_t at;
+    struct view_cell cell;
 
     x->exact = false;
-    if (op == SQLITE_DELETE || !x->known)
+    if (w->op == SQLITE_DELETE || !x->known)
         return;
-    if (is_behind_computed(x) ||
-        sqlite3_preupdate_new(h, (int)(x->column - x->t->columns), &v) != SQLITE_OK) {
+    if (preupdate_row_read(w, NEW_ROW, (int)(x->column - x->t->columns), &cell) < 0) {
         x->known = false;
         return;
     }
-    at = millis_of(x, sqlite3_value_int64(v));
-    if (sqlite3_value_type(v) == SQLITE_INTEGER && at < x->first)
-        x->first = at;
+    if (cell.type == SQLITE_INTEGER && millis_of(x, cell.i) < x->first)
+        x->first = millis_of(x, cell.i);
     DEBUG_ASSERT(expiry_is_sound(jf->expiry, x));
 }
 

@@ -19,7 +19,6 @@
 // not "there was no row", whether or not the versions of that time are still in the file.
 #include "projections/tables/history.h"
 
-#define SQLITE_ENABLE_PREUPDATE_HOOK
 #include <inttypes.h>
 #include <sqlite3.h>
 #include <string.h>
@@ -52,7 +51,7 @@ static int read_since(struct jobfile *jf, struct history_table *h, struct err *e
     return rc < 0 ? rc : 0;
 }
 
-static void history_note(struct jobfile *jf, sqlite3 *h, int op, int table);
+static void history_note(struct jobfile *jf, struct preupdate_row *w, int table);
 
 // Notes are taken only of tables that have a history.
 static bool history_is_sound(const struct history *hs)
@@ -111,83 +110,65 @@ void history_unload(struct jobfile *jf)
 
 // --- notes ---
 
-typedef int preupdate_get(sqlite3 *, int, sqlite3_value **);
-
-static int note_key(struct history *hs, int table, sqlite3 *h, preupdate_get *get)
+static int note_key(struct history *hs, int table, struct preupdate_row *w, enum row_side side)
 {
     const struct jobtable *t = hs->tables[table].t;
     struct history_change note = {.table = table, .at = INT64_MIN};
 
     note.key = arena_alloc(&hs->arena, (size_t)t->n_pk * sizeof *note.key);
     for (int i = 0; i < t->n_pk; i++) {
-        sqlite3_value *v;
-        int rc = get(h, t->pk[i], &v);
+        struct view_cell cell;
+        int rc = preupdate_row_read(w, side, t->pk[i], &cell);
 
-        if (rc != SQLITE_OK)
+        if (rc != 0)
             return rc;
-        note.key[i] = hook_value(v, &hs->arena);
+        note.key[i] = preupdate_row_value(cell, &hs->arena);
     }
     if (hs->n_changes == hs->cap_changes) {
         hs->cap_changes = hs->cap_changes ? hs->cap_changes * 2 : 16;
         hs->changes = heap_realloc(hs->changes, hs->cap_changes * sizeof *hs->changes);
     }
     hs->changes[hs->n_changes++] = note;
-    return SQLITE_OK;
-}
-
-static bool same_cell(sqlite3_value *a, sqlite3_value *b)
-{
-    int type = sqlite3_value_type(a), n;
-
-    if (type != sqlite3_value_type(b))
-        return false;
-    if (type == SQLITE_INTEGER)
-        return sqlite3_value_int64(a) == sqlite3_value_int64(b);
-    if (type == SQLITE_FLOAT)
-        return sqlite3_value_double(a) == sqlite3_value_double(b);
-    if (type == SQLITE_NULL)
-        return true;
-    n = sqlite3_value_bytes(a);
-    return n == sqlite3_value_bytes(b) &&
-           (n == 0 || memcmp(sqlite3_value_blob(a), sqlite3_value_blob(b), (size_t)n) == 0);
+    return 0;
 }
 
 // Which of the columns an update gives another value; the key counts by itself.
-static int compare_rows(struct jobfile *jf, int table, sqlite3 *h, bool *row, bool *key)
+static int compare_rows(struct jobfile *jf, int table, struct preupdate_row *w, bool *row,
+                        bool *key)
 {
     const struct history_table *x = &jf->history->tables[table];
 
     *row = *key = false;
     for (int i = 0; i < x->n_stored; i++) {
-        sqlite3_value *was, *is;
-        int rc = hook_old(jf, h, table, i, i, &was);
+        struct view_cell was, is;
+        int rc = preupdate_row_read(w, OLD_ROW, i, &was);
 
-        if (rc == SQLITE_OK)
-            rc = sqlite3_preupdate_new(h, i, &is);
-        if (rc != SQLITE_OK)
+        if (rc == 0)
+            rc = preupdate_row_read(w, NEW_ROW, i, &is);
+        if (rc != 0)
             return rc;
-        if (same_cell(was, is))
+        if (was.type == is.type && view_cell_compare(&was, &is) == 0)
             continue;
         *row = true;
         *key = *key || x->t->columns[i].pk > 0;
     }
-    return SQLITE_OK;
+    return 0;
 }
 
-static void history_note(struct jobfile *jf, sqlite3 *h, int op, int table)
+static void history_note(struct jobfile *jf, struct preupdate_row *w, int table)
 {
     struct history *hs = jf->history;
     bool changed = true, moved = false;
-    int rc = SQLITE_OK;
+    int rc = 0;
 
-    if (op == SQLITE_UPDATE)
-        rc = compare_rows(jf, table, h, &changed, &moved);
-    if (rc == SQLITE_OK && changed && (op == SQLITE_DELETE || moved))
-        rc = note_key(hs, table, h, sqlite3_preupdate_old);
-    if (rc == SQLITE_OK && changed && op != SQLITE_DELETE)
-        rc = note_key(hs, table, h, sqlite3_preupdate_new);
-    if (rc != SQLITE_OK)
-        hs->failed = rc == SQLITE_NOMEM ? LEAT_ENOMEM : LEAT_EIO;
+    if (w->op == SQLITE_UPDATE)
+        rc = compare_rows(jf, table, w, &changed, &moved);
+    if (rc == 0 && changed && (w->op == SQLITE_DELETE || moved))
+        rc = note_key(hs, table, w, OLD_ROW);
+    if (rc == 0 && changed && w->op != SQLITE_DELETE)
+        rc = note_key(hs, table, w, NEW_ROW);
+    if (rc != 0)
+        hs->failed = rc;
     DEBUG_ASSERT(history_is_sound(hs));
 }
 

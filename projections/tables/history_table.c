@@ -38,7 +38,7 @@ static int check_columns(const struct jobtable *t, struct err *e)
                                "history: the column name %s is reserved for the history table; "
                                "rename the column",
                                c->name);
-        // SQLite numbers the columns after it differently where changes are told.
+        // The hook cannot report all new values after such a column (preupdate_row.h).
         if (computed && !c->generated)
             return err_set(
                 e, LEAT_ELOAD,

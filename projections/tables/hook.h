@@ -7,9 +7,7 @@
 #define LEAT_PROJECTIONS_TABLES_HOOK_H
 
 #include "projections/jobfile_internal.h"
-
-struct sqlite3;
-struct sqlite3_value;
+#include "projections/tables/preupdate_row.h"
 
 // The readers of a table are called in this order.
 enum hook_reader {
@@ -24,9 +22,8 @@ enum hook_reader {
     HOOK_READERS
 };
 
-// Called before a row is written, with SQLITE_INSERT, SQLITE_UPDATE or SQLITE_DELETE as `op`. It
-// must not run a statement on the connection, other than a read by primary key.
-typedef void (*hook_note_cb)(struct jobfile *jf, struct sqlite3 *h, int op, int table);
+// Called before a row is written. It must not run a statement on the connection.
+typedef void (*hook_note_cb)(struct jobfile *jf, struct preupdate_row *w, int table);
 
 void hook_watch(struct jobfile *jf, int table, enum hook_reader reader, hook_note_cb note);
 // Ends a reader's watch of all tables, and removes the hook if no reader is left.
@@ -34,17 +31,5 @@ void hook_unwatch(struct jobfile *jf, enum hook_reader reader);
 // Tests whether a reader needs the table's writes one by one. Mirrors and views do not.
 bool hook_is_watched(const struct jobfile *jf, int table);
 void hook_unload(struct jobfile *jf);
-
-// Inside the hook: gets the old value of column i, whose number for the hook is `place`, and
-// returns an SQLite code. For a column that was added after the row was written it gives the
-// default, where older versions of sqlite3_preupdate_old give NULL.
-int hook_old(const struct jobfile *jf, struct sqlite3 *h, int table, int i, int place,
-             struct sqlite3_value **out);
-
-// Inside the hook: returns the rowid of the old or the new row, if the table has rowids.
-int64_t hook_rowid(const struct jobfile *jf, int table, bool is_new);
-
-// Converts an SQLite value as it is stored. Texts and blobs are copied into the arena.
-struct value hook_value(struct sqlite3_value *v, struct arena *a);
 
 #endif

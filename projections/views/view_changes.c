@@ -11,7 +11,6 @@
 // valid when the job changes.
 #include "projections/views/view_changes.h"
 
-#define SQLITE_ENABLE_PREUPDATE_HOOK
 #include <libgen.h>
 #include <sqlite3.h>
 #include <stdlib.h>
@@ -45,25 +44,25 @@ struct view_changes {
 // --- the log ---
 
 // Appends a part of a key. NULL sorts first, then integers, other numbers, strings and blobs.
-static void append_key_part(struct buf *out, sqlite3_value *v)
+static void append_key_part(struct buf *out, const struct view_cell *v)
 {
     const uint64_t sign = UINT64_C(1) << 63;
-    int type = sqlite3_value_type(v);
-    double f = type == SQLITE_FLOAT ? sqlite3_value_double(v) : 0;
+    int type = (int)v->type;
+    double f = type == SQLITE_FLOAT ? v->f : 0;
     uint64_t bits;
 
     if (type == SQLITE_FLOAT && f > -0x1p63 && f < 0x1p63 && f == (double)(int64_t)f)
         type = SQLITE_INTEGER; // 1 and 1.0 are the same key
     buf_append_byte(out, type == SQLITE_NULL ? 0 : (uint8_t)type);
     if (type == SQLITE_INTEGER) {
-        buf_append_be64(out, (uint64_t)sqlite3_value_int64(v) ^ sign);
+        buf_append_be64(out, (uint64_t)(v->type == SQLITE_FLOAT ? (int64_t)f : v->i) ^ sign);
     } else if (type == SQLITE_FLOAT) {
         memcpy(&bits, &f, sizeof bits);
         buf_append_be64(out, f < 0 ? ~bits : bits | sign);
     } else if (type != SQLITE_NULL) {
-        const uint8_t *p = sqlite3_value_blob(v);
+        const uint8_t *p = v->p;
 
-        for (int i = 0, n = sqlite3_value_bytes(v); i < n; i++) {
+        for (uint32_t i = 0; i < v->n; i++) {
             buf_append_byte(out, p[i]);
             if (p[i] == 0)
                 buf_append_byte(out, 1);
@@ -73,18 +72,18 @@ static void append_key_part(struct buf *out, sqlite3_value *v)
 }
 
 // Appends an SQLite type, and 8 bytes of a number or the length and the bytes of a string.
-static void append_cell(struct buf *out, sqlite3_value *v)
+static void append_cell(struct buf *out, const struct view_cell *v)
 {
-    int type = sqlite3_value_type(v);
+    int type = (int)v->type;
 
     buf_append_byte(out, (uint8_t)type);
     if (type == SQLITE_INTEGER) {
-        buf_append(out, &(int64_t){sqlite3_value_int64(v)}, sizeof(int64_t));
+        buf_append(out, &v->i, sizeof(int64_t));
     } else if (type == SQLITE_FLOAT) {
-        buf_append(out, &(double){sqlite3_value_double(v)}, sizeof(double));
+        buf_append(out, &v->f, sizeof(double));
     } else if (type != SQLITE_NULL) {
-        const void *p = sqlite3_value_blob(v);
-        uint32_t n = (uint32_t)sqlite3_value_bytes(v);
+        const void *p = v->p;
+        uint32_t n = v->n;
 
         buf_append(out, &n, sizeof n);
         if (n > 0)
@@ -113,39 +112,37 @@ static struct value read_cell(const uint8_t **at)
                           .s = bytes_of(*at - n, n)};
 }
 
-static void log_row(struct view_changes *ch, sqlite3 *h, const struct jobtable *t, int table,
-                    bool is_new)
+static void log_row(struct view_changes *ch, struct preupdate_row *w, const struct jobtable *t,
+                    int table, enum row_side side)
 {
-    int (*get)(sqlite3 *, int, sqlite3_value **) =
-        is_new ? sqlite3_preupdate_new : sqlite3_preupdate_old;
     struct buf *b = &ch->version;
-    sqlite3_value *v;
-    int rc = SQLITE_OK;
+    struct view_cell v;
+    int rc = 0;
 
     if (ch->failed.code != 0)
         return;
     buf_clear(b);
-    for (int i = 0; i < t->n_pk && (rc = get(h, t->pk[i], &v)) == SQLITE_OK; i++)
-        append_key_part(b, v);
+    for (int i = 0; i < t->n_pk && (rc = preupdate_row_read(w, side, t->pk[i], &v)) == 0; i++)
+        append_key_part(b, &v);
     size_t key_size = b->n;
-    for (int i = 0; i < t->n_columns && rc == SQLITE_OK && (rc = get(h, i, &v)) == SQLITE_OK; i++)
-        append_cell(b, v);
-    if (rc != SQLITE_OK) {
-        (void)err_set(&ch->failed, rc == SQLITE_NOMEM ? LEAT_ENOMEM : LEAT_EIO,
-                      "a change of view %s could not be recorded", t->name);
+    for (int i = 0; i < t->n_columns && rc == 0 && (rc = preupdate_row_read(w, side, i, &v)) == 0;
+         i++)
+        append_cell(b, &v);
+    if (rc != 0) {
+        (void)err_set(&ch->failed, rc, "a change of view %s could not be recorded", t->name);
         return;
     }
-    struct row_version version = {table, is_new, bytes_of(b->p, key_size),
+    struct row_version version = {table, side == NEW_ROW, bytes_of(b->p, key_size),
                                   bytes_of(b->p + key_size, b->n - key_size)};
     ch->failed.code = version_sorter_add(ch->log, &version, &ch->failed);
 }
 
-static void note_write(struct jobfile *jf, sqlite3 *h, int op, int table)
+static void note_write(struct jobfile *jf, struct preupdate_row *w, int table)
 {
-    if (op != SQLITE_INSERT)
-        log_row(jf->view_changes, h, &jf->ddl.tables[table], table, false);
-    if (op != SQLITE_DELETE)
-        log_row(jf->view_changes, h, &jf->ddl.tables[table], table, true);
+    if (w->op != SQLITE_INSERT)
+        log_row(jf->view_changes, w, &jf->ddl.tables[table], table, OLD_ROW);
+    if (w->op != SQLITE_DELETE)
+        log_row(jf->view_changes, w, &jf->ddl.tables[table], table, NEW_ROW);
 }
 
 void view_changes_watch(struct jobfile *jf, int table)

@@ -146,12 +146,12 @@ int view_refresh_prepare_db(struct db *db, const struct view_stages *stages, str
 
 // --- opening and closing ---
 
-static void log_write(struct jobfile *jf, sqlite3 *h, int op, int table)
+static void log_write(struct jobfile *jf, struct preupdate_row *w, int table)
 {
     struct view_refresh *r = jf->refresh;
 
     r->is_due = r->has_log = true;
-    view_source_log(r->by_table[table], h, op, r->epoch);
+    view_source_log(r->by_table[table], w, r->epoch);
 }
 
 static int open_source(struct view_refresh *r, struct view_source *source, struct err *e)

@@ -1,11 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-#define SQLITE_ENABLE_PREUPDATE_HOOK
 #include "projections/views/view_source.h"
 
-#include <math.h>
 #include <strings.h>
 
-#include "projections/tables/computed_columns.h"
 #include "projections/tables/hook.h"
 #include "runtime/base/array.h"
 #include "runtime/base/failpoint.h"
@@ -49,11 +46,7 @@ static void add_column(struct view_source *s, struct db *db, struct db_stmt *row
                                         NULL, NULL, NULL);
     if (view_collation_named(collation) != VIEW_BINARY)
         c->collation = arena_strdup(a, collation);
-    s->from[s->n_cells++] = (struct view_source_column){
-        .origin = (int)db_column_int(row, 2),
-        .storage = strcasecmp(c->storage, "REAL") == 0      ? SQLITE_FLOAT
-                   : strncasecmp(c->storage, "INT", 3) == 0 ? SQLITE_INTEGER
-                                                            : 0};
+    s->origins[s->n_cells++] = (int)db_column_int(row, 2);
 }
 
 // Adds the primary key and the used columns.
@@ -77,7 +70,7 @@ static int add_columns(struct view_source *s, struct db *db, const struct view_s
             size_t n = (size_t)db_column_int(row, 4) + 1;
 
             s->columns = arena_zalloc(a, n * sizeof *s->columns);
-            s->from = arena_zalloc(a, n * sizeof *s->from);
+            s->origins = arena_zalloc(a, n * sizeof *s->origins);
             s->columns[s->n_cells++] =
                 (struct view_column){.name = VIEW_SIGN, .storage = "INTEGER"};
         }
@@ -120,52 +113,11 @@ uint64_t view_source_mask(const struct view_source *s, const struct view_input *
     return mask;
 }
 
-// Returns the position of a column in the records of a WITHOUT ROWID table.
-static int record_position(const struct jobtable *t, int column)
-{
-    int position = t->n_pk;
-
-    if (t->columns[column].pk > 0)
-        return t->columns[column].pk - 1;
-    for (int i = 0; i < column; i++)
-        position += t->columns[i].pk == 0 && !t->columns[i].is_virtual;
-    return position;
-}
-
-// SQLite 3.40 confuses a column's position in the record with its position in the table. It gives
-// the old value REAL affinity if the table's column at that position has it, and replaces the value
-// with the rowid if that column is the INTEGER PRIMARY KEY. No version reports virtual columns.
-static void find_places(struct view_source *s)
-{
-    const struct jobtable *t = &s->jf->ddl.tables[s->job_table];
-
-    s->has_rowid = !t->bare;
-    for (int i = 1 + s->has_rowid; i < s->n_cells; i++) {
-        struct view_source_column *c = &s->from[i];
-
-        c->place = computed_hook_index(s->jf, t, c->origin, false);
-        c->updated = computed_hook_index(s->jf, t, c->origin, true);
-        if (t->columns[c->origin].generated || (s->has_rowid && c->place == s->from[1].origin)) {
-            s->rereads = true;
-            continue;
-        }
-        int position = t->bare ? record_position(t, c->origin) : c->place;
-        c->realified = c->storage != SQLITE_FLOAT && t->columns[position].type == LOGICAL_REAL;
-    }
-}
-
-// The statement must read the table itself, because inside the hook the indexes lack the old row.
-// With `near`, a key column that the hook may round matches all integers that round to the value.
-static int prepare_get(struct view_source *s, bool near, sqlite3_stmt **out, struct err *e)
+static int prepare_get(struct view_source *s, struct err *e)
 {
     struct view_db d = {.db = s->jf->db};
-    struct db_stmt *index;
     struct buf sql = BUF_EMPTY;
-    int rc =
-        db_prepare(d.db, "SELECT name FROM pragma_index_list(?1) WHERE origin = 'pk'", &index, e);
 
-    if (rc < 0)
-        return rc;
     buf_append_str(&sql, "SELECT 1");
     for (int i = 1; i < s->n_cells; i++) {
         buf_append_str(&sql, ", ");
@@ -173,22 +125,12 @@ static int prepare_get(struct view_source *s, bool near, sqlite3_stmt **out, str
     }
     buf_append_str(&sql, " FROM ");
     view_append_name(&sql, s->table);
-    db_bind_str(index, 1, s->table);
-    rc = db_next(index, e);
-    buf_append_str(&sql, rc > 0 ? " INDEXED BY " : " NOT INDEXED");
-    if (rc > 0)
-        view_append_name(&sql, (const char *)db_column_text(index, 0).p);
-    db_stmt_free(index);
     for (int i = 1; i <= s->n_pk; i++) {
         buf_append_str(&sql, i > 1 ? " AND " : " WHERE ");
         view_append_name(&sql, s->columns[i].name);
-        if (near && s->from[i].realified)
-            buf_printf(&sql, " BETWEEN ?%d AND ?%d", i, i + s->n_pk);
-        else
-            buf_printf(&sql, " = ?%d", i);
+        buf_printf(&sql, " = ?%d", i);
     }
-    if (rc >= 0)
-        rc = view_sql_prepare(&d, buf_cstr(&sql), out, e);
+    int rc = view_sql_prepare(&d, buf_cstr(&sql), &s->get, e);
     buf_deinit(&sql);
     return rc;
 }
@@ -210,15 +152,15 @@ int view_source_open(struct view_source *s, struct jobfile *jf, int job_table, s
     s->pending.key = (struct view_key){.parts = parts, .n = s->n_pk};
     if (job_table < 0)
         return 0;
-    int rc = computed_open(jf, job_table, e);
-    if (rc < 0)
-        return rc;
-    find_places(s);
-    bool rounds_key = false;
-    for (int i = 1; i <= s->n_pk; i++)
-        rounds_key = rounds_key || s->from[i].realified;
-    rc = rounds_key ? prepare_get(s, true, &s->get_near, e) : 0;
-    return rc < 0 ? rc : prepare_get(s, false, &s->get, e);
+    // The file may have an aggregate's hidden column among the declared ones.
+    const struct jobtable *t = &jf->ddl.tables[job_table];
+    for (int i = 0; i < t->n_columns; i++) {
+        int cell = cell_named(s, t->columns[i].name);
+
+        if (cell > 0)
+            s->origins[cell] = i;
+    }
+    return prepare_get(s, e);
 }
 
 void view_source_close(struct view_source *s)
@@ -227,7 +169,6 @@ void view_source_close(struct view_source *s)
         return;
     s->images->n = 0;
     sqlite3_finalize(s->get);
-    sqlite3_finalize(s->get_near);
     view_row_set_deinit(&s->pending);
     arena_deinit(&s->arena);
     heap_free(s->log);
@@ -237,43 +178,14 @@ void view_source_close(struct view_source *s)
 
 // --- the log ---
 
-// What the hook has reported of an old row, from best to worst.
-enum reported { REPORTED_EXACTLY, REPORTED_WITHOUT_TYPE, REPORTED_ROUNDED, NOT_REPORTED };
-
-static bool may_be_rounded(const struct view_source_column *c, const struct view_cell *cell)
+// Reads cells [first, end) of a row into `scratch`. Returns false if one cannot be read.
+static bool read_cells(struct view_source *s, struct preupdate_row *w, enum row_side side,
+                       int first, int end)
 {
-    return c->realified && cell->type == SQLITE_FLOAT && fabs(cell->f) >= 0x1p53;
-}
-
-// Reads cells [first, end) of the old row into `scratch`.
-static enum reported read_old(struct view_source *s, sqlite3 *h, int first, int end)
-{
-    enum reported result = REPORTED_EXACTLY;
-
-    for (int i = first; i < end; i++) {
-        const struct view_source_column *c = &s->from[i];
-        struct view_cell *cell = &s->scratch[i];
-        sqlite3_value *v;
-
-        if (s->has_rowid && i == 1) {
-            *cell = VIEW_CELL_INT(hook_rowid(s->jf, s->job_table, false));
-            continue;
-        }
-        if (hook_old(s->jf, h, s->job_table, c->origin, c->place, &v) != SQLITE_OK)
-            return NOT_REPORTED;
-        *cell = view_cell_of(v);
-        if (c->storage == SQLITE_FLOAT && cell->type == SQLITE_INTEGER)
-            *cell = VIEW_CELL_FLOAT((double)cell->i);
-        if (!c->realified || cell->type != SQLITE_FLOAT || cell->f != trunc(cell->f))
-            continue;
-        if (may_be_rounded(c, cell))
-            result = REPORTED_ROUNDED;
-        else if (c->storage == SQLITE_INTEGER)
-            *cell = VIEW_CELL_INT((int64_t)cell->f);
-        else if (result == REPORTED_EXACTLY)
-            result = REPORTED_WITHOUT_TYPE;
-    }
-    return result;
+    for (int i = first; i < end; i++)
+        if (preupdate_row_read(w, side, s->origins[i], &s->scratch[i]) < 0)
+            return false;
+    return true;
 }
 
 static void log_scratch(struct view_source *s, int sign, uint32_t epoch)
@@ -284,54 +196,16 @@ static void log_scratch(struct view_source *s, int sign, uint32_t epoch)
     ARRAY_PUSH(s->log, s->n_log, s->cap_log, image);
 }
 
-// Logs the rows that a bound statement reads. A row that is not being written does no harm.
-static bool log_rows(struct view_source *s, sqlite3_stmt *rows, uint32_t epoch)
-{
-    struct view_db d = {.db = s->jf->db};
-    int rc;
-
-    while ((rc = view_sql_next(&d, rows, NULL)) > 0) {
-        view_row_read(rows, s->n_cells, s->scratch);
-        if (view_row_set_find(&s->pending, s->scratch) != VIEW_NOT_FOUND)
-            continue;
-        log_scratch(s, -1, epoch);
-        view_row_set_add(&s->pending, s->log[s->n_log - 1]);
-    }
-    return rc == 0;
-}
-
-static bool log_near_key(struct view_source *s, uint32_t epoch)
-{
-    for (int i = 1; i <= s->n_pk; i++) {
-        struct view_cell low = s->scratch[i], high = low;
-
-        if (may_be_rounded(&s->from[i], &low)) {
-            low.f = nextafter(low.f, -HUGE_VAL);
-            high.f = nextafter(high.f, HUGE_VAL);
-        }
-        view_cell_bind(s->get_near, i, &low);
-        if (s->from[i].realified)
-            view_cell_bind(s->get_near, i + s->n_pk, &high);
-    }
-    return log_rows(s, s->get_near, epoch);
-}
-
 // Logs the old row, unless the log has an earlier image. Returns false if it cannot be read.
-static bool log_old(struct view_source *s, sqlite3 *h, uint32_t epoch)
+static bool log_old(struct view_source *s, struct preupdate_row *w, uint32_t epoch)
 {
-    enum reported key = read_old(s, h, 1, 1 + s->n_pk);
-
-    if (key >= REPORTED_ROUNDED)
-        return key == REPORTED_ROUNDED && log_near_key(s, epoch);
+    if (!read_cells(s, w, OLD_ROW, 1, 1 + s->n_pk))
+        return false;
     size_t known = view_row_set_find(&s->pending, s->scratch);
     if (known != VIEW_NOT_FOUND && !s->controls.last_image)
         return true;
-    if (s->rereads || key != REPORTED_EXACTLY ||
-        read_old(s, h, 1 + s->n_pk, s->n_cells) != REPORTED_EXACTLY) {
-        for (int i = 1; i <= s->n_pk; i++)
-            view_cell_bind(s->get, i, &s->scratch[i]);
-        return log_rows(s, s->get, epoch);
-    }
+    if (!read_cells(s, w, OLD_ROW, 1 + s->n_pk, s->n_cells))
+        return false;
     log_scratch(s, s->controls.no_before_images ? 0 : -1, epoch);
     if (known == VIEW_NOT_FOUND)
         view_row_set_add(&s->pending, s->log[s->n_log - 1]);
@@ -341,18 +215,10 @@ static bool log_old(struct view_source *s, sqlite3 *h, uint32_t epoch)
 }
 
 // Logs that the new row's key was absent, unless the log has an earlier image.
-static bool log_new(struct view_source *s, sqlite3 *h, int op, uint32_t epoch)
+static bool log_new(struct view_source *s, struct preupdate_row *w, uint32_t epoch)
 {
-    if (s->has_rowid)
-        s->scratch[1] = VIEW_CELL_INT(hook_rowid(s->jf, s->job_table, true));
-    for (int i = 1 + s->has_rowid; i <= s->n_pk; i++) {
-        sqlite3_value *v;
-
-        if (sqlite3_preupdate_new(h, op == SQLITE_UPDATE ? s->from[i].updated : s->from[i].place,
-                                  &v) != SQLITE_OK)
-            return false;
-        s->scratch[i] = view_cell_of(v);
-    }
+    if (!read_cells(s, w, NEW_ROW, 1, 1 + s->n_pk))
+        return false;
     if (view_row_set_find(&s->pending, s->scratch) == VIEW_NOT_FOUND) {
         log_scratch(s, 0, epoch);
         view_row_set_add(&s->pending, s->log[s->n_log - 1]);
@@ -360,12 +226,12 @@ static bool log_new(struct view_source *s, sqlite3 *h, int op, uint32_t epoch)
     return true;
 }
 
-void view_source_log(struct view_source *s, sqlite3 *h, int op, uint32_t epoch)
+void view_source_log(struct view_source *s, struct preupdate_row *w, uint32_t epoch)
 {
-    if (op == SQLITE_DELETE && s->controls.miss_deletes)
+    if (w->op == SQLITE_DELETE && s->controls.miss_deletes)
         return;
-    if ((op != SQLITE_INSERT && !log_old(s, h, epoch)) ||
-        (op != SQLITE_DELETE && !log_new(s, h, op, epoch))) {
+    if ((w->op != SQLITE_INSERT && !log_old(s, w, epoch)) ||
+        (w->op != SQLITE_DELETE && !log_new(s, w, epoch))) {
         s->lost = true;
         s->lost_in = epoch;
     }
@@ -375,7 +241,7 @@ static void project(struct view_source *s, const struct view_cell *row, int sign
 {
     s->scratch[0] = VIEW_CELL_INT(sign);
     for (int i = 1; i < s->n_cells; i++)
-        s->scratch[i] = row[s->from[i].origin];
+        s->scratch[i] = row[s->origins[i]];
 }
 
 // For a stage's table, changes[i] belongs to pending.rows[i].

@@ -15,14 +15,7 @@
 #include "projections/views/view_memory_table.h"
 
 struct jobfile;
-
-// How the values of an image's column are read in the hook.
-struct view_source_column {
-    int origin;         // the column's index in the table
-    int place, updated; // its number for the hook, and the same for the new row of an UPDATE
-    int storage;        // SQLITE_INTEGER or SQLITE_FLOAT if it holds only those; otherwise 0
-    bool realified;     // the hook may turn its integers into floats
-};
+struct preupdate_row;
 
 struct view_change {
     struct view_cell *before, *after; // NULL: there is no row
@@ -38,12 +31,9 @@ struct view_source {
     struct view_memory_table *images;
 
     struct jobfile *jf;
-    int job_table; // the index in ddl.tables; -1 for a stage's table
-    struct view_source_column *from;
-    bool has_rowid;
-    bool rereads;           // the hook cannot report a used column, so old rows are read with `get`
-    sqlite3_stmt *get;      // reads the row with a key
-    sqlite3_stmt *get_near; // reads the rows whose key the hook may have rounded to a key
+    int job_table;     // the index in ddl.tables; -1 for a stage's table
+    int *origins;      // for each cell, the index of its column in the table
+    sqlite3_stmt *get; // reads the row with a key
     struct view_cell *scratch;
     struct {
         bool no_before_images, miss_deletes, last_image;
@@ -75,7 +65,7 @@ void view_source_close(struct view_source *s);
 uint64_t view_source_mask(const struct view_source *s, const struct view_input *input);
 
 // Logs the write that the preupdate hook is reporting.
-void view_source_log(struct view_source *s, sqlite3 *h, int op, uint32_t epoch);
+void view_source_log(struct view_source *s, struct preupdate_row *w, uint32_t epoch);
 // Records a write to a stage's table. The rows have all of its columns, and one may be NULL.
 void view_source_note(struct view_source *s, const struct view_cell *old,
                       const struct view_cell *row);

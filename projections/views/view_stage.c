@@ -86,9 +86,9 @@ static const struct view_column *column_of_record(const struct view_stage *s, in
     }
 }
 
-// Tests whether column i must not be declared REAL. If it is, the preupdate hook of SQLite 3.40
-// converts the old value at position i of the record to a float, and a large integer loses digits.
-static bool corrupts_old_values(const struct view_stage *s, int i)
+// Tests whether column i is stored as ANY instead of REAL, because position i of the record may
+// hold an integer (see preupdate_row.c). This is a part of the stored format.
+static bool is_real_stored_as_any(const struct view_stage *s, int i)
 {
     const char *own = s->columns[i].storage, *other = column_of_record(s, i)->storage;
 
@@ -104,7 +104,7 @@ void view_stage_append_create(const struct view_stage *s, struct buf *sql)
     for (int i = 0; i < s->n_columns; i++) {
         struct view_column c = s->columns[i];
 
-        c.storage = corrupts_old_values(s, i) ? NULL : c.storage;
+        c.storage = is_real_stored_as_any(s, i) ? NULL : c.storage;
         view_append_column(sql, &c);
         buf_append_str(sql, ", ");
     }

@@ -9,6 +9,7 @@ from random_job_builder import SQL_TYPES, Copy, Output, Record, function, need, 
 from random_record_value_forms import Lua, to_lua
 
 TYPES = {"key": "text", "int": "integer", "int?": "integer", "json": "json", "time": "time"}
+SPARE = "spare"
 
 
 class Table(NamedTuple):
@@ -34,7 +35,13 @@ def declare(job, s, r, key, names, settings):
     types = {name: TYPES[kind] for name, kind in fields.items()}
     types |= {"t": "time"} if settings.get("ttl") else {}
     fields |= {"t": "time"} if settings.get("ttl") else {}
-    columns = ", ".join(f"{n} {t}{' primary key' * (n == key)}" for n, t in types.items())
+    layout = random.Random(f"{job.recipe.seed} layout of {var}")
+    if not job.codec:  # it stays null, but SQLite may give its affinity to another column
+        types[SPARE], fields[SPARE] = "real", "real?"
+    shuffled = layout.sample(list(types.items()), len(types))
+    if layout.random() < 0.5:  # with the key last, no column is stored at its declared position
+        shuffled.sort(key=lambda column: column[0] == key)
+    columns = ", ".join(f"{n} {t}{' primary key' * (n == key)}" for n, t in shuffled)
     settings |= r.choice(({}, {}, {"without_rowid": True}, {"index": [names[0]]}))
     job.use("table")
     settings = job.settings("table", settings)
@@ -49,6 +56,19 @@ def _observe(job, table, rows, modelled):
     job.outputs.append(Output(table.var, "table", expected, table.fields, key_column=own))
     _mirror(job, table, random.Random(f"{job.recipe.seed} {table.var}"))
     _materialize(job, table, expected, random.Random(f"{job.recipe.seed} view of {table.var}"))
+    _check_old_rows(job, table, random.Random(f"{job.recipe.seed} old rows of {table.var}"))
+
+
+def _check_old_rows(job, table, r):
+    """Sometimes publishes the changes whose old row has a float in an integer column. There must
+    be none."""
+    olds = [f"$old.{name}" for name, kind in table.fields.items() if kind in ("int", "int?")]
+    if SPARE not in table.fields or not olds or r.random() >= 0.5:
+        return
+    wrong = " or ".join(f"({x} ~= nil and {x} .. '' ~= floor({x}) .. '')" for x in olds)
+    topic = f"{table.var}.mistyped"
+    job.lines.append(f'local _ = {table.var}:changes():where "{wrong}" :to "{topic}"')
+    job.outputs.append(Output(topic, "json", [], table.fields))
 
 
 def _materialize(job, table, rows, r):
@@ -143,7 +163,7 @@ def into(job, s, r):
     job.mixes_keys |= key not in ("k", "key")
     need(key == "k" or not s.timed_apart)
     table = declare(job, s, r, key, names, {})
-    columns = {name: name for name in table.fields} if r.random() < 0.25 else None
+    columns = {name: name for name in table.fields if name != SPARE} if r.random() < 0.25 else None
     # Omit `columns` for a stream of updates: with that option, `:into` would treat a delete as an
     # ordinary record.
     columns = None if s.coalesced else columns

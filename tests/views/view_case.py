@@ -36,6 +36,8 @@ class Case(NamedTuple):
     steps: Steps
     # The number of steps that run before an upgrade adds the views.
     filled: int = 0
+    # Tables whose changes are folded and compared like those of the views.
+    followed: Sequence[View] = ()
 
     def size(self) -> int:
         return sum(len(view.sql) for view in self.views)
@@ -234,14 +236,16 @@ class JobText:
     def __init__(self, case: Case, folds: bool = True, reads: bool = True):
         self.case, self.folds, self.reads = case, folds, reads
         model = Model(case)
-        self.columns = {view.name: model.columns(view) for view in case.checked()}
+        # An upgrade publishes the existing rows of a new view, but not those of a table.
+        self.folded = [*case.checked(), *(() if case.filled else case.followed)]
+        self.columns = {view.name: model.columns(view) for view in self.folded}
 
     def differences(self) -> list[str]:
         return [plain_difference(v, self.columns[v.name]) for v in self.case.checked()]
 
     def checks(self) -> list[str]:
         """Returns the queries that must have no rows after a commit."""
-        folded = self.case.checked() if self.folds else []
+        folded = self.folded if self.folds else []
         folds = [fold_difference(view, self.columns[view.name]) for view in folded]
         errors = [
             f"select count(*) as errors from _leat_view_errors where view = '{view.name}' "
@@ -253,7 +257,7 @@ class JobText:
 
     def job(self, views: bool = True, settings: str = "version = 1") -> str:
         text = f'job "views" {{ {settings}, errors = {{ park = "record", retry = {{}} }} }}\n'
-        text += "".join(f'table "{t}" [[ {c} ]]\n' for t, c in self.case.tables.items())
+        text += "".join(f'local {t} = table "{t}" [[ {c} ]]\n' for t, c in self.case.tables.items())
         reads = self.differences() if views and self.reads else []
         by_id = [v.name for v in self.case.checked() if reads and v.key == ("id",)]
         text += f"local by_id = {lua(by_id)}\n"
@@ -261,7 +265,7 @@ class JobText:
         # New locals above the writer would change its bytecode, and so its fingerprint.
         text += "".join(map(_declaration, self.case.views)) if views else ""
         if views and self.folds:
-            text += FOLD + "".join(_fold(v, self.columns[v.name]) for v in self.case.checked())
+            text += FOLD + "".join(_fold(v, self.columns[v.name]) for v in self.folded)
         return text
 
     def test(self, ending: str = "") -> str:

@@ -15,7 +15,7 @@ from tests.support.server import binary
 from tests.views.view_case import Case, JobText, Model
 from tests.views.view_generator import generate
 from tests.views.view_shapes import SHAPES
-from tests.views.view_writes import with_writes
+from tests.views.view_writes import with_shuffled_columns, with_writes
 
 BATCH = 25
 MIN_CHANGING_STEPS = 3
@@ -43,6 +43,7 @@ def generated_case(seed: int, steps: int) -> Case:
     r = random.Random(seed)
     while True:
         case = with_writes(f"seed-{seed}", generate(r), r, steps)
+        case = with_shuffled_columns(case, random.Random(f"columns {seed}"))
         if Model(case).changing_steps() >= MIN_CHANGING_STEPS:
             return case
 

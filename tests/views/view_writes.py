@@ -131,3 +131,14 @@ def with_writes(name: str, views: Sequence[View], r: random.Random, steps: int) 
     if any(view.failing for view in views):  # a test must not end with view errors
         writes.append([{"sql": f"delete from {table}"} for table in tables])
     return Case(name, tables, views, writes)
+
+
+def with_shuffled_columns(case: Case, r: random.Random) -> Case:
+    """Gives each table a further `real` column and a random order, and follows its changes."""
+    tables = {}
+    for name, body in case.tables.items():
+        columns, *key = re.split(r", (?=primary key)", body)
+        parts = [*columns.split(", "), "spare real"]
+        tables[name] = ", ".join(r.sample(parts, len(parts)) + key)
+    followed = [View(name, "", KEYS.get(name, ("id",))) for name in tables]
+    return case._replace(tables=tables, followed=followed)

@@ -1,13 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "projections/views/live/view_deltas.h"
 
-#define SQLITE_ENABLE_PREUPDATE_HOOK
-#include <math.h>
 #include <pthread.h>
 #include <sqlite3.h>
 #include <string.h>
 
-#include "projections/tables/computed_columns.h"
 #include "projections/tables/hook.h"
 #include "projections/views/compile/view_compile.h"
 #include "projections/views/live/view_key_list.h"
@@ -63,28 +60,24 @@ static int64_t now_s(void)
 
 // --- the writer ---
 
-static void note_key(struct jobfile *jf, sqlite3 *h, int op, int table, bool old)
+static void note_key(struct jobfile *jf, struct preupdate_row *w, int table, enum row_side side)
 {
     struct view_log *log = &jf->view_deltas->tables[table];
     const struct jobtable *t = jf->ddl.tables[table].view->table;
     size_t start = view_key_begin(&log->pending);
 
     for (int i = 0; i < t->n_pk; i++) {
-        int place = computed_hook_index(jf, t, t->pk[i], !old && op == SQLITE_UPDATE);
-        sqlite3_value *v = NULL;
-        int rc = (old ? sqlite3_preupdate_old : sqlite3_preupdate_new)(h, place, &v);
+        struct view_cell cell;
 
-        // SQLite 3.40 may return an old integer as a float, which rounds a large one.
-        if (rc == SQLITE_OK &&
-            (sqlite3_value_type(v) != SQLITE_FLOAT || fabs(sqlite3_value_double(v)) < 0x1p53))
-            view_key_put(&log->pending, v);
+        if (preupdate_row_read(w, side, t->pk[i], &cell) == 0)
+            view_key_put(&log->pending, &cell);
         else
             log->incomplete = true;
     }
     view_key_end(&log->pending, start);
 }
 
-static void note_row(struct jobfile *jf, sqlite3 *h, int op, int table)
+static void note_row(struct jobfile *jf, struct preupdate_row *w, int table)
 {
     struct view_log *log = &jf->view_deltas->tables[table];
     size_t first = log->pending.n;
@@ -93,13 +86,13 @@ static void note_row(struct jobfile *jf, sqlite3 *h, int op, int table)
         log->incomplete = true;
         return;
     }
-    if (op == SQLITE_UPDATE && fail_switch("live_misses_updates")) // negative control
+    if (w->op == SQLITE_UPDATE && fail_switch("live_misses_updates")) // negative control
         return;
-    if (op != SQLITE_INSERT)
-        note_key(jf, h, op, table, true);
+    if (w->op != SQLITE_INSERT)
+        note_key(jf, w, table, OLD_ROW);
     size_t second = log->pending.n;
-    if (op != SQLITE_DELETE)
-        note_key(jf, h, op, table, false);
+    if (w->op != SQLITE_DELETE)
+        note_key(jf, w, table, NEW_ROW);
     if (bytes_eq(bytes_of(log->pending.p + first, second - first),
                  bytes_of(log->pending.p + second, log->pending.n - second)))
         log->pending.n = second; // an update that keeps the key

@@ -4,10 +4,10 @@
 // of columns, each a byte with SQLite's type and then a frame with the value.
 #include "projections/views/live/view_key_list.h"
 
-#include <math.h>
 #include <sqlite3.h>
 #include <string.h>
 
+#include "projections/views/view_rows.h"
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
 #include "runtime/db/db_stmt_handle.h"
@@ -53,32 +53,30 @@ static void put_integer(struct buf *list, int64_t i)
     put_column(list, SQLITE_INTEGER, &i, sizeof i);
 }
 
-void view_key_put(struct buf *list, sqlite3_value *column)
+void view_key_put(struct buf *list, const struct view_cell *column)
 {
-    int type = sqlite3_value_type(column);
+    int type = (int)column->type;
+    int64_t whole;
 
-    if (type == SQLITE_INTEGER) {
-        put_integer(list, sqlite3_value_int64(column));
-    } else if (type == SQLITE_FLOAT) {
-        double f = sqlite3_value_double(column);
-
-        if (f >= -0x1p63 && f < 0x1p63 && f == trunc(f))
-            put_integer(list, (int64_t)f);
-        else
-            put_column(list, type, &f, sizeof f);
-    } else {
-        const void *p = sqlite3_value_blob(column);
-
-        put_column(list, type, p, (size_t)sqlite3_value_bytes(column));
-    }
+    if (type == SQLITE_INTEGER)
+        put_integer(list, column->i);
+    else if (type == SQLITE_FLOAT && view_float_to_int(column->f, &whole))
+        put_integer(list, whole);
+    else if (type == SQLITE_FLOAT)
+        put_column(list, type, &column->f, sizeof column->f);
+    else
+        put_column(list, type, column->p, column->n);
 }
 
 void view_key_put_row(struct buf *list, struct db_stmt *s, int first)
 {
     size_t start = view_key_begin(list);
 
-    for (int i = first; i < db_column_count(s); i++)
-        view_key_put(list, sqlite3_column_value(db_stmt_handle(s), i));
+    for (int i = first; i < db_column_count(s); i++) {
+        struct view_cell cell = view_cell_of(sqlite3_column_value(db_stmt_handle(s), i));
+
+        view_key_put(list, &cell);
+    }
     view_key_end(list, start);
 }
 

@@ -10,7 +10,7 @@
 #include "runtime/base/hashmap.h"
 #include "runtime/db/db.h"
 
-struct sqlite3_value;
+struct view_cell;
 
 // The SQL function (i, k), which returns column k of key i of a set, or NULL past the end.
 #define VIEW_KEY_FUNCTION "_leat_view_key"
@@ -18,7 +18,7 @@ struct sqlite3_value;
 // A list of keys is a buffer. A key is started, gets its columns, and is ended with the result of
 // view_key_begin.
 size_t view_key_begin(struct buf *list);
-void view_key_put(struct buf *list, struct sqlite3_value *column);
+void view_key_put(struct buf *list, const struct view_cell *column);
 void view_key_end(struct buf *list, size_t start);
 // Appends the key that is in the columns of the current row from `first` on.
 void view_key_put_row(struct buf *list, struct db_stmt *s, int first);
