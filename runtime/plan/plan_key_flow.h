@@ -48,4 +48,7 @@ void key_flow_intersect(struct key_flow *f, const struct key_flow *other);
 // Returns whether a field's name can be written in an expression as it is.
 bool key_flow_is_identifier(struct bytes name);
 
+// Returns whether the node gets the same records in every shard, from broadcast sources.
+bool plan_is_broadcast_node(const struct plan *p, const struct plan_node *n);
+
 #endif

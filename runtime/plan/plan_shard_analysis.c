@@ -3,7 +3,8 @@
 // Co-partitioning analysis: decides whether a plan gives the same results when each shard
 // reads only its own partitions. It runs only for a job with shards, in three passes:
 //
-//   sources    a changelog that only fills tables is broadcast: every shard reads all of it
+//   sources    a changelog that only fills tables and sinks is broadcast: every shard reads all of
+//              it, and the first shard delivers to the sinks
 //   operators  state must be grouped by the partition key (plan_key_flow.h)
 //   tables     a table that partitioned records use needs the job's promise, shards = "by key"
 #include "runtime/plan/plan_passes.h"
@@ -11,6 +12,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/plan/plan_key_flow.h"
 #include "runtime/plan/plan_names.h"
+#include "runtime/plan/plan_shard.h"
 
 #define REPUBLISH                                                                                  \
     "republish the records under that key with a job that has no shards, and shard a job that "    \
@@ -139,6 +141,28 @@ static void find_broadcast(const struct analysis *a)
     }
     for (int t = 0; t < p->n_tables; t++)
         p->tables[t].broadcast = is_broadcast_table(a, t);
+}
+
+// Returns any source whose records reach the node other than through ctx.db, or NULL.
+static const struct plan_node *any_source(const struct plan *p, const struct plan_node *n)
+{
+    const struct plan_node *found = is_source(n) ? n : NULL;
+
+    for (int k = 0; k < n->n_inputs && found == NULL; k++) {
+        const struct plan_node *from = &p->nodes[n->inputs[k].node];
+
+        if (!is_table_changes(n) || plan_node_writes(from, n->changes.table))
+            found = any_source(p, from);
+    }
+    return found;
+}
+
+// One source decides, because broadcast records never meet partitioned ones.
+bool plan_is_broadcast_node(const struct plan *p, const struct plan_node *n)
+{
+    const struct plan_node *source = any_source(p, n);
+
+    return source != NULL && source->source.broadcast;
 }
 
 // Marks the sources of a node that is only right if related records have the same key.
@@ -411,7 +435,7 @@ int plan_pass_shards(struct plan *p, struct err *e)
     if (rc == 0 && !splits)
         plan_warn(p, p->nodes[0].line,
                   "in from: every shard reads all inputs, since they are changelogs that only fill "
-                  "tables, so shards do not make this job faster or smaller");
+                  "tables or sinks, so shards do not make this job faster or smaller");
     p->n_shard_warnings = p->n_warnings - p->first_shard_warning;
     return rc;
 }

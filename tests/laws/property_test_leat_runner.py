@@ -40,10 +40,11 @@ end
 local function capture(topic, base)
   from(topic, { format = "bytes", ahead = "999d" }):map(function(v, ctx)
     local text = escaped(ctx.key) .. " " .. escaped(ctx.headers.h) .. " " .. escaped(v and v.bytes)
-    ctx.db.captured:put { n = base + 1000 * ctx.partition + ctx.offset,
-                          topic = topic, record = text }
-  end)
+    return { n = base + 1000 * ctx.partition + ctx.offset, topic = topic, record = text }
+  end):to("captured", { key = "topic", format = "json" })
 end
+-- With shards, only records with a key may write a table, and an output need not have one.
+from("captured", { ahead = "999d" }):into(captured)
 """
 
 PROBE = """job "probe" { version = 1 }

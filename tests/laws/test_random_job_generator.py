@@ -26,6 +26,14 @@ def setUpModule():
     PAIRS = {form: LANGUAGE.pairs(form) for form in generate_random_jobs.FORMATS}
 
 
+class Regressions(unittest.TestCase):
+    def test_sinks_with_shards(self):
+        seeds = (7310082, 7310737, 7311214)
+        jobs = [generate_random_jobs.draw(LANGUAGE, seed, PAIRS) for seed in seeds]
+        for verdict in run_check_random_jobs.judge(Engine(LEAT, DIRECTORY), jobs):
+            self.assertEqual((verdict.notes["shards"], verdict.failures), ("compared", []))
+
+
 class Coverage(unittest.TestCase):
     def test_every_operator_setting_and_pair_is_generated(self):
         used, covered = set(), {form: set() for form in PAIRS}

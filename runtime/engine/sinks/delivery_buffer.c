@@ -10,6 +10,7 @@
 #include "runtime/engine/input/input.h"
 #include "runtime/engine/run/run.h"
 #include "runtime/engine/sinks/delivery_id.h"
+#include "runtime/plan/plan_key_flow.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 
 struct delivery_buffer *delivery_buffer_new(const struct plan *p, const struct inputs *in)
@@ -222,6 +223,8 @@ int run_deliver(struct run *r, const struct plan_node *n, struct event *ev,
               .time = ev->time}};
 
     ASSERT(b != NULL);
+    if (r->plan->shard.index > 0 && plan_is_broadcast_node(r->plan, n))
+        return 0; // shard 0 delivers the same record
     write_cause(b, ev);
     x.cause = bytes_hash(buf_bytes(&b->input), 0);
     if (b->n > 0 && b->items[b->n - 1].cause == x.cause)

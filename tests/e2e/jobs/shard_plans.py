@@ -189,6 +189,28 @@ class Tests(Files):
               t:expect("out", { { n = 1, at = 0 }, { n = 2, at = 1 }, { n = 3 }, { at = 3 } })
             end)""")
 
+    def test_a_changelog_that_is_read_whole_reaches_each_sink_once(self):
+        self.leat("test", PLAIN + ROWS + """local t = from "t" { changelog = true }
+            t:into(rows) t:http "direct" rows:changes():http "changed"
+            t:postgres("pg", { table = "log", columns = "n integer" })
+            from "u" :join(rows, { on = "k", as = "row" }) :http "joined"
+            test("x", function(t)
+              for n, k in ipairs { "a", "d" } do t:send("t", { k = k, n = n }, { key = k }) end
+              for n, k in ipairs { "a", "d" } do t:send("u", { k = "a", n = n }, { key = k }) end
+              t:written("pg", "log", { { n = 1 }, { n = 2 } })
+              for _, sink in ipairs { "direct", "changed", "joined" } do
+                t:requests(sink, { { body = { n = 1 } }, { body = { n = 2 } } })
+              end
+            end)""")
+
+    def test_equal_outputs_of_two_shards_match_in_every_interleaving(self):
+        job = PLAIN + KEYED + ' :select { "n" } :to "out"\n' + SEND + """test("x", function(t)
+              send(t, "a", 0) send(t, "a", 1) send(t, "d", 0) send(t, "d", 2)
+              t:expect("out", { { n = %d }, { n = %d }, { n = %d }, { n = %d } })
+            end)"""
+        self.leat("test", job % (0, 1, 0, 2), job % (0, 2, 0, 1), job % (0, 0, 2, 1))
+        self.leat("test", job % (0, 1, 2, 0), code=1)
+
     def test_queries_are_routed_and_merged_as_by_a_server(self):
         job = PLAIN + KEYED + """ :by "k" :aggregate({ n = sum "n" }, { ttl = "1d" }) :into "sums"
             query "of" { params = { k = "text" }, shard = "k",
