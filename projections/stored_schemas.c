@@ -125,7 +125,6 @@ int stored_schemas_find(const char *path, const struct store_schema *like, struc
 
     if (file_open_made(path, &db, NULL) != 0)
         return LEAT_ENOTFOUND;
-    db_set_length_max(db, BATCH_BYTES_MAX_HARD);
     if (db_prepare(db, sql, &s, NULL) == 0) {
         bind_schema(s, like);
         found = db_next(s, NULL) == 1 && read_row(s, a, out);

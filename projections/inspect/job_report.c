@@ -14,10 +14,8 @@ void report_open(struct report *r, const char *path, struct arena *a)
     *r = (struct report){.arena = a};
     int rc = path != NULL ? file_open_made(path, &db, &r->error) : LEAT_ENOTFOUND;
     r->error.code = rc == LEAT_ENOTFOUND ? 0 : rc;
-    if (rc == 0) {
+    if (rc == 0)
         r->db = db;
-        db_set_length_max(db, BATCH_BYTES_MAX_HARD);
-    }
 }
 
 int report_close(struct report *r, struct err *e)

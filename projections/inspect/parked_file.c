@@ -22,7 +22,6 @@ int parked_file_open(struct parked_file **out, const char *path, struct err *e)
         (void)err_wrap(e, rc, "%s", path);
         return rc;
     }
-    db_set_length_max(db, BATCH_BYTES_MAX_HARD); // whatever a topic has let in
     *out = heap_zalloc(sizeof **out);
     (*out)->db = db;
     return 0;

@@ -18,6 +18,7 @@
 #include <strings.h>
 
 #include "projections/sql/inferred_types.h"
+#include "projections/query/ad_hoc_limits.h"
 #include "projections/query/query_error_hints.h"
 #include "projections/query/query_internal.h"
 #include "projections/query/query_merge.h"
@@ -265,6 +266,8 @@ static int collect(struct reader *r, const struct question *q, struct collector 
 
     describe(r, q, c);
     while ((rc = db_next(s, e)) == 1) {
+        if (c->is_ad_hoc && (rc = ad_hoc_limits_check_row(s, e)) < 0)
+            break;
         if (c->cells != NULL) {
             query_part_put_row(s, c->cells);
             c->out->truncated = c->cells->n > c->bytes_max;
@@ -354,7 +357,8 @@ int reader_find_question(struct reader *r, const struct query_request *q, struct
         *kept = true;
         return rc;
     }
-    return understand(r, q->named, sql, a, out, e);
+    int rc = r->borrowed ? 0 : ad_hoc_limits_begin(r->db, r->ddl, q, e);
+    return rc == 0 ? understand(r, q->named, sql, a, out, e) : rc;
 }
 
 static int tell_timeout(struct reader *r, const struct query_request *q, int64_t ms,
@@ -383,6 +387,7 @@ int reader_collect(struct reader *r, const struct query_request *q, const struct
     if (rc < 0)
         return rc;
     db_set_deadline(r->db, clock_mono_ns(clock_system()) + ms * 1000000);
+    c->is_ad_hoc = q->named == NULL;
     rc = collect(r, asked, c, e);
     db_set_deadline(r->db, 0);
     if (rc == LEAT_ETIMEDOUT)
@@ -458,11 +463,7 @@ static int run_sql(struct reader *r, const struct query_request *q, struct arena
     if (rc == 0 && part != NULL)
         rc = put_part(r, q, &asked, &c, part, e);
     buf_deinit(&cells);
-    if (!kept)
-        db_stmt_free(asked.s);
-    else if (asked.s != NULL)
-        db_reset(asked.s);
-    return rc;
+    return reader_end_question(r, q, &asked, kept, rc, e);
 }
 
 static int reader_run_part(struct query_reader *base, const struct query_request *q,

@@ -268,9 +268,5 @@ int reader_run_again(struct query_reader *base, const struct query_request *q,
     if (rc != 0)
         query_cursor_reset(cursor);
     buf_deinit(&v.keys);
-    if (!kept)
-        db_stmt_free(v.question.s);
-    else if (v.question.s != NULL)
-        db_reset(v.question.s);
-    return rc;
+    return reader_end_question(r, q, &v.question, kept, rc, e);
 }

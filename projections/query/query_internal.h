@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The reader of a job database, shared by query.c and query_incremental.c.
+// The reader of a job database, shared by the files that run queries.
 #ifndef LEAT_PROJECTIONS_QUERY_QUERY_INTERNAL_H
 #define LEAT_PROJECTIONS_QUERY_QUERY_INTERNAL_H
 
@@ -55,6 +55,7 @@ struct collector {
     int *shown; // result column of each answer column
     size_t cap, bytes, rows_max, bytes_max;
     bool unformatted;
+    bool is_ad_hoc;
     struct buf *cells;   // receives the rows of a part for a merge, instead of `out`; or NULL
     struct bytes commit; // with `cells`: the short form of the position
     struct db_stmt
@@ -65,9 +66,13 @@ struct collector {
 // Prepares a read-only statement under the authorizer for queries.
 int reader_prepare(struct reader *r, struct bytes sql, struct db_stmt **out,
                    struct err *e) LEAT_CHECKED;
-// Prepares the request, or finds its cached statement. Unless *kept, the caller frees out->s.
+// Prepares the request, or finds its cached statement, and imposes the limits of ad hoc SQL. Call
+// reader_end_question even if it fails.
 int reader_find_question(struct reader *r, const struct query_request *q, struct arena *a,
                          struct question *out, bool *kept, struct err *e) LEAT_CHECKED;
+// Releases the statement and lifts the limits (ad_hoc_limits.c). Returns `rc`, or another error.
+int reader_end_question(struct reader *r, const struct query_request *q, struct question *asked,
+                        bool kept, int rc, struct err *e) LEAT_CHECKED;
 // Runs a bound statement under the request's deadline, and collects its rows and position.
 int reader_collect(struct reader *r, const struct query_request *q, const struct question *asked,
                    struct collector *c, struct err *e) LEAT_CHECKED;

@@ -3,6 +3,7 @@
 
 #include <strings.h>
 
+#include "projections/query/ad_hoc_limits.h"
 #include "projections/query/position_union.h"
 #include "projections/query/query_params.h"
 #include "projections/sql/sql_types.h"
@@ -252,10 +253,15 @@ int query_merge(struct merge *m, const struct query_request *q, struct arena *a,
     struct jobtable table = {.name = "rows", .columns = s.columns, .n_columns = s.n_columns};
     struct query_request request = merge_request(q, &s, a);
     rc = open_rows(&db, &s, parts, n, e);
-    if (rc == 0)
-        rc = query_run_scratch(&(struct query_scratch){db, &(struct ddl){&table, .n_tables = 1},
-                                                       &(struct plan){.job = "rows"}},
-                               &request, a, out, e);
+    if (rc == 0) {
+        struct query_scratch rows = {db, &(struct ddl){&table, .n_tables = 1},
+                                     &(struct plan){.job = "rows"}};
+
+        rc = ad_hoc_limits_begin(db, rows.ddl, &request, e);
+        if (rc == 0)
+            rc = query_run_scratch(&rows, &request, a, out, e);
+        rc = ad_hoc_limits_end(db, &request, rc, e);
+    }
     db_close(db);
     if (rc != 0)
         return err_wrap(e, rc, "merge");

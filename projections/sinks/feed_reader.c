@@ -361,16 +361,12 @@ static const struct sink_feed_ops feed_ops = {.begin = reader_begin,
 // Opens a reader that can read whatever the job can write, unlike one for strangers' queries.
 static int open_reader(struct job_feed *f, struct err *e)
 {
-    static const int limits[] = {SQLITE_LIMIT_LENGTH, SQLITE_LIMIT_COLUMN,
-                                 SQLITE_LIMIT_VARIABLE_NUMBER};
     int rc = db_open(&f->reader.db, f->jf->path, &(struct db_options){.mode = DB_READER}, e);
 
     if (rc != 0)
         return rc;
     sqlite3 *h = db_handle(f->reader.db);
     db_set_policy(f->reader.db, NULL);
-    for (size_t i = 0; i < ARRAY_LEN(limits); i++)
-        (void)sqlite3_limit(h, limits[i], INT32_MAX);
     sqlite3_progress_handler(h, CANCEL_CHECK_OPERATIONS, is_canceled, f);
     return 0;
 }

@@ -384,17 +384,6 @@ int table_diff_run(struct table_diff *d, struct buf *json, struct buf *unexplain
 
 // --- opening and closing ---
 
-static void open_pair(struct pair *p, const char *new_path, const char *old_path, struct arena *a)
-{
-    // Lift the limits that a reader connection sets for untrusted SQL: wide tables exceed them.
-    static const int limits[] = {SQLITE_LIMIT_LENGTH, SQLITE_LIMIT_SQL_LENGTH, SQLITE_LIMIT_COLUMN,
-                                 SQLITE_LIMIT_EXPR_DEPTH, SQLITE_LIMIT_VDBE_OP};
-
-    pair_open(p, new_path, old_path, DB_READER, a);
-    for (size_t i = 0; p->err.code == 0 && i < ARRAY_LEN(limits); i++)
-        (void)sqlite3_limit(db_handle(p->db), limits[i], INT32_MAX);
-}
-
 static int is_cancelled(void *arg)
 {
     return atomic_load(&((struct table_diff *)arg)->cancelled);
@@ -406,7 +395,7 @@ struct table_diff *table_diff_open(const struct plan *p, const char *new_path, c
     struct err *e = &d->pair.err;
 
     arena_init(&d->arena);
-    open_pair(&d->pair, new_path, old_path, &d->arena);
+    pair_open(&d->pair, new_path, old_path, DB_READER, &d->arena);
     // This first read of both databases also starts their snapshots.
     d->parked =
         pair_int(&d->pair, "SELECT count(*) FROM (%s EXCEPT %s)", PARKED("old"), PARKED("main")) +
@@ -464,7 +453,7 @@ static int trace_changes(struct lineage *l, const struct plan *p, const char *ol
 
     if (rc != 0)
         return rc;
-    open_pair(&pair, old_path, old_path, a);
+    pair_open(&pair, old_path, old_path, DB_READER, a);
     *reasons = find_changes(&pair, l);
     return pair_close(&pair, e);
 }

@@ -18,6 +18,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/db/db_internal.h"
 #include "runtime/db/db_library_probe.h"
+#include "runtime/db/db_limits.h"
 #include "runtime/db/db_query.h"
 #include "runtime/db/db_reader_admission.h"
 
@@ -31,6 +32,7 @@ static void sqlite_configure(void)
 {
     (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
     (void)sqlite3_config(SQLITE_CONFIG_MULTITHREAD);
+    db_limits_configure();
     (void)sqlite3_initialize();
 }
 
@@ -433,9 +435,4 @@ void db_close(struct db *db)
 struct sqlite3 *db_handle(struct db *db)
 {
     return db->h;
-}
-
-void db_set_length_max(struct db *db, int n)
-{
-    (void)sqlite3_limit(db->h, SQLITE_LIMIT_LENGTH, n);
 }

@@ -229,15 +229,13 @@ struct db_policy {
 // Sets the policy; NULL lifts it for leat's own SQL. A reader starts with a policy that refuses
 // every table. Statements that are already prepared are not checked again.
 void db_set_policy(struct db *db, const struct db_policy *p);
-// Gives a connection the limits of a reader, and a policy that refuses everything.
+// Makes a connection read-only, and gives it a policy that refuses everything.
 int db_guard_reader(struct db *db, struct err *e) LEAT_CHECKED;
 // Statements stop with LEAT_ETIMEDOUT past this moment of the clock's mono_ns; 0 = none.
 void db_set_deadline(struct db *db, int64_t mono_ns);
 // Sets a deadline that counts only the CPU time of the calling thread, so that a busy machine or a
 // slow disk fails no statement. db_set_deadline(db, 0) lifts it.
 void db_set_cpu_limit(struct db *db, int64_t ms);
-// Texts and blobs of more than `n` bytes are refused with LEAT_ETOOBIG.
-void db_set_length_max(struct db *db, int n);
 
 // --- errors ---
 // SQLite's (extended) result code as a LEAT code: constraint, missing (foreign key), type (STRICT),

@@ -7,7 +7,7 @@
 //   authorizer   what a statement names: tables and columns by policy, functions by list; all
 //                else is refused
 //   query_only   what slips through cannot write
-//   limits       lengths, depths and counts, so that a small statement stays small
+//   limits       lengths and memory, while an ad hoc statement runs (db_limits.h)
 //   deadline     a progress handler every hundred or thousand operations
 //   one          one statement, nothing after it (db_stmt.c)
 //
@@ -19,7 +19,6 @@
 #include <string.h>
 #include <time.h>
 
-#include "runtime/base/limits.h"
 #include "runtime/db/db_internal.h"
 
 // Sorted: looked up by bsearch.
@@ -253,22 +252,6 @@ static bool may_nothing(void *ctx, const struct db_access *a)
 
 int db_guard_reader(struct db *db, struct err *e)
 {
-    static const struct {
-        int id, value;
-    } limits[] = {
-        {SQLITE_LIMIT_LENGTH, 2 * STATE_BYTES_MAX},
-        {SQLITE_LIMIT_SQL_LENGTH, 100000},
-        {SQLITE_LIMIT_COLUMN, 100},
-        {SQLITE_LIMIT_EXPR_DEPTH, 50},
-        {SQLITE_LIMIT_COMPOUND_SELECT, 10},
-        {SQLITE_LIMIT_VDBE_OP, 25000},
-        {SQLITE_LIMIT_FUNCTION_ARG, 8},
-        {SQLITE_LIMIT_ATTACHED, 0},
-        {SQLITE_LIMIT_LIKE_PATTERN_LENGTH, 50},
-        {SQLITE_LIMIT_VARIABLE_NUMBER, 50},
-        {SQLITE_LIMIT_TRIGGER_DEPTH, 10},
-        {SQLITE_LIMIT_WORKER_THREADS, 0},
-    };
     struct db_policy nothing = {.may = may_nothing};
     // The first use of these declares a table inside SQLite, which the policy would refuse.
     int rc = db_exec(db,
@@ -278,8 +261,8 @@ int db_guard_reader(struct db *db, struct err *e)
 
     if (rc < 0)
         return rc;
-    for (size_t i = 0; i < ARRAY_LEN(limits); i++)
-        (void)sqlite3_limit(db->h, limits[i].id, limits[i].value);
+    (void)sqlite3_limit(db->h, SQLITE_LIMIT_ATTACHED, 0);
+    (void)sqlite3_limit(db->h, SQLITE_LIMIT_WORKER_THREADS, 0);
     db_set_policy(db, &nothing);
     return 0;
 }

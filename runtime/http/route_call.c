@@ -323,8 +323,13 @@ static enum MHD_Result collect_arg(void *cls, enum MHD_ValueKind kind, const cha
         c->min_position = text;
         return MHD_YES;
     }
-    if (c->n_args == HTTP_ARGS_MAX)
+    if (c->n_args == HTTP_ARGS_MAX) {
+        http_answer_problem(
+            &c->answer, 400, in_query.code,
+            "a request may have at most %d parameters: pass a list as one JSON value",
+            HTTP_ARGS_MAX);
         return MHD_NO;
+    }
     c->names[c->n_args] = bytes_str(name);
     if (c->route != NULL && c->route->list && strcmp(name, "after") == 0)
         text = http_cursor_read(text, &c->arena);

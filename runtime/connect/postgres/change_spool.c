@@ -173,7 +173,6 @@ int spool_open(struct spool **out, const char *path, bool writer, struct err *e)
     batch_builder_init(&s->batch);
     if (rc == 0) {
         db_set_policy(s->db, NULL);
-        db_set_length_max(s->db, INT32_MAX);
         rc = writer ? check_format(s, e) : 0;
     }
     for (int i = 0; i < (writer ? STATEMENTS : STREAM_ADD) && rc == 0; i++)
