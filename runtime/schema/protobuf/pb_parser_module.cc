@@ -100,7 +100,7 @@ struct Input : io::ZeroCopyInputStream {
     io::ArrayInputStream array;
     const Errors &errors;
 
-    Input(const pb_module_file &in, const Errors &e) : array(in.p, (int)in.n, 256), errors(e) {}
+    Input(const string &s, const Errors &e) : array(s.data(), (int)s.size(), 256), errors(e) {}
 
     bool Next(const void **data, int *size) override
     {
@@ -128,27 +128,6 @@ void move_implied_last(DescriptorProto &m)
         move_implied_last(n);
 }
 
-bool parse(const pb_module_file &in, FileDescriptorProto &file, Errors &errors)
-{
-    if (in.binary && !file.ParseFromArray(in.p, (int)in.n))
-        return errors.fail("neither .proto text nor a FileDescriptorProto in base64");
-    if (in.binary)
-        return file.syntax() != "editions" || errors.fail(EDITIONS);
-    if (!check_tokens(in, errors))
-        return false;
-
-    Input stream(in, errors);
-    io::Tokenizer tokens(&stream, &errors);
-    compiler::Parser parser;
-    parser.RecordErrorsTo(&errors);
-    parser.RecordSourceLocationsTo(&errors.places);
-    if (!parser.Parse(&tokens, &file) || !errors.first.empty())
-        return errors.fail("invalid .proto text");
-    for (auto &m : *file.mutable_message_type())
-        move_implied_last(m);
-    return true;
-}
-
 // Calls `visit` for a file and for each declaration in it.
 template <typename F> void walk(Message &m, const F &visit)
 {
@@ -162,6 +141,15 @@ template <typename F> void walk(Message &m, const F &visit)
                 walk(*m.GetReflection()->MutableRepeatedMessage(&m, f, i), visit);
 }
 
+using OptionList = MutableRepeatedFieldRef<UninterpretedOption>;
+
+// Returns the uninterpreted options. In newer versions, clearing the message invalidates the list.
+OptionList list_of(Message &options)
+{
+    return options.GetReflection()->GetMutableRepeatedFieldRef<UninterpretedOption>(
+        &options, options.GetDescriptor()->FindFieldByName("uninterpreted_option"));
+}
+
 // Calls `visit` with each options message and its list of uninterpreted options.
 template <typename F> void walk_options(FileDescriptorProto &file, const F &visit)
 {
@@ -171,12 +159,66 @@ template <typename F> void walk_options(FileDescriptorProto &file, const F &visi
         if (f == nullptr || !m.GetReflection()->HasField(m, f))
             return;
         Message &options = *m.GetReflection()->MutableMessage(&m, f);
-        visit(options, options.GetReflection()->GetMutableRepeatedFieldRef<UninterpretedOption>(
-                           &options, f->message_type()->FindFieldByName("uninterpreted_option")));
+        visit(options, list_of(options));
     });
 }
 
-using OptionList = MutableRepeatedFieldRef<UninterpretedOption>;
+// Confluent's registry writes a map as a message with `option map_entry = true`, which newer parsers
+// refuse. So the parser sees that option under another name of the same length.
+const char MAP_ENTRY[] = "map_entry", HIDDEN_MAP_ENTRY[] = "_leat_map";
+
+string hide_map_entries(const pb_module_file &in, Errors &errors)
+{
+    string text((const char *)in.p, in.n);
+
+    if (text.find(MAP_ENTRY) == string::npos)
+        return text;
+
+    io::ArrayInputStream stream(in.p, (int)in.n, 1); // so it is read to one byte after the token
+    io::Tokenizer tokens(&stream, &errors);
+    for (bool in_option = false; tokens.Next();) {
+        const string &token = tokens.current().text, &before = tokens.previous().text;
+
+        if (in_option && token == MAP_ENTRY)
+            text.replace(text.rfind(token, stream.ByteCount() - token.size()), token.size(),
+                         HIDDEN_MAP_ENTRY);
+        in_option = token == "option" && (before == "{" || before == "}" || before == ";");
+    }
+    return text;
+}
+
+void restore_map_entry(Message &options, const OptionList &)
+{
+    walk(options, [](Message &m) {
+        auto *name = dynamic_cast<UninterpretedOption::NamePart *>(&m);
+
+        if (name != nullptr && !name->is_extension() && name->name_part() == HIDDEN_MAP_ENTRY)
+            name->set_name_part(MAP_ENTRY);
+    });
+}
+
+bool parse(const pb_module_file &in, FileDescriptorProto &file, Errors &errors)
+{
+    if (in.binary && !file.ParseFromArray(in.p, (int)in.n))
+        return errors.fail("neither .proto text nor a FileDescriptorProto in base64");
+    if (in.binary)
+        return file.syntax() != "editions" || errors.fail(EDITIONS);
+    if (!check_tokens(in, errors))
+        return false;
+
+    string text = hide_map_entries(in, errors);
+    Input stream(text, errors);
+    io::Tokenizer tokens(&stream, &errors);
+    compiler::Parser parser;
+    parser.RecordErrorsTo(&errors);
+    parser.RecordSourceLocationsTo(&errors.places);
+    if (!parser.Parse(&tokens, &file) || !errors.first.empty())
+        return errors.fail("invalid .proto text");
+    walk_options(file, restore_map_entry);
+    for (auto &m : *file.mutable_message_type())
+        move_implied_last(m);
+    return true;
+}
 
 // Serializes an option such as confluent.field_meta, whether or not the file imports its type.
 bool add_meta(const UninterpretedOption &o, string &out)
@@ -270,7 +312,7 @@ bool count_values(const Descriptor &type, const UnknownFieldSet &set, int depth,
 
 // Rewrites the options of a compiled file as uninterpreted ones, whose identifier is their text.
 // `prototype` knows the file's custom options.
-void spell_options(const Message &prototype, Message &options, const OptionList &list)
+void spell_options(const Message &prototype, Message &options)
 {
     std::unique_ptr<Message> all(prototype.New());
     std::vector<const FieldDescriptor *> fields;
@@ -292,7 +334,7 @@ void spell_options(const Message &prototype, Message &options, const OptionList 
             o.add_name()->set_name_part(f->is_extension() ? f->full_name() : f->name());
             o.mutable_name(0)->set_is_extension(f->is_extension());
             o.set_identifier_value(f->message_type() != nullptr ? "{ " + text + "}" : text);
-            list.Add(o);
+            list_of(options).Add(o);
         }
     }
 }
@@ -419,7 +461,7 @@ struct Compiler {
     {
         DynamicMessageFactory factory;
 
-        walk_options(file, [&](Message &options, const OptionList &list) {
+        walk_options(file, [&](Message &options, const OptionList &) {
             const Descriptor *type = pool.FindMessageTypeByName(options.GetTypeName());
             UnknownFieldSet set;
 
@@ -427,7 +469,7 @@ struct Compiler {
                 !count_values(type != nullptr ? *type : *options.GetDescriptor(), set, 0, n_options))
                 errors.fail("the value of an option is invalid");
             if (errors.first.empty() && check_option_count(errors))
-                spell_options(type != nullptr ? *factory.GetPrototype(type) : options, options, list);
+                spell_options(type != nullptr ? *factory.GetPrototype(type) : options, options);
         });
         return errors.first.empty();
     }
