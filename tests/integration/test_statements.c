@@ -160,8 +160,12 @@ static void test_nothing_is_scanned(void **state)
     struct driven d = {0};
     int n = 0, explained = 0;
     sqlite3 *db;
+    struct db *first;
 
     (void)state;
+    // Opening the first database also tests the library, with statements that are not the job's.
+    assert_int_equal(db_open(&first, NULL, &(struct db_options){.mode = DB_MEMORY}, NULL), 0);
+    db_close(first);
     assert_int_equal(sqlite3_auto_extension((void (*)(void))on_open), SQLITE_OK);
     given_job(&d);
     when_run(&d);

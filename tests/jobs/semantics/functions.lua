@@ -49,7 +49,7 @@ for _, c in ipairs(cases) do run[c[1]] = c[2] end
 
 from "calls" :map(function(v)
   local ok, result = pcall(run[v.case])
-  if not ok then result = result:gsub("^%S+:%d+: ", "") end
+  if not ok then result = result:gsub("^.-%.lua:%d+: ", "") end
   return { result = result }
 end) :to "results"
 from "lists" :map(function(v) return { 1, nil, 3 } end) :to "lists.out"

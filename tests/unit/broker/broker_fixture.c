@@ -187,7 +187,7 @@ void when_sent(struct fixture *f, const struct wire_request *q, const void *body
 static bool read_all(int fd, uint8_t *p, size_t n)
 {
     while (n > 0) {
-        ssize_t k = recv(fd, p, n, 0);
+        ssize_t k = TEMP_FAILURE_RETRY(recv(fd, p, n, 0));
         if (k <= 0) {
             assert_true(k == 0 || errno == ECONNRESET);
             return false;

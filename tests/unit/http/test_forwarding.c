@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <errno.h>
 #include <unistd.h>
 
 #include "runtime/auth/authorizer.h"
@@ -270,7 +271,7 @@ static const char *receive(struct fixture *fx, int fd, const char *until)
 
     buf_clear(&fx->got);
     while (n > 0 && (until == NULL || strstr(buf_cstr(&fx->got), until) == NULL))
-        if ((n = recv(fd, piece, sizeof piece, 0)) > 0)
+        if ((n = TEMP_FAILURE_RETRY(recv(fd, piece, sizeof piece, 0))) > 0)
             buf_append(&fx->got, piece, (size_t)n);
     if (until == NULL)
         close(fd);
@@ -532,7 +533,7 @@ static void a_download_applies_backpressure_to_the_owner(void **state)
 
     assert_in_range(fill_download(fx, &fd), PIECE, UNREAD_BYTES_MAX);
     while (fx->n_pieces * PIECE <= 2 * UNREAD_BYTES_MAX)
-        assert_true(recv(fd, piece, sizeof piece, 0) > 0);
+        assert_true(TEMP_FAILURE_RETRY(recv(fd, piece, sizeof piece, 0)) > 0);
     close(fd);
     AWAIT(fx->n_feeds_done == 1);
 }
@@ -706,7 +707,7 @@ static void other_clusters_and_protocol_versions_are_refused(void **state)
     char reply[14];
     fd = connect_to(address_of(a));
     assert_int_equal(tcp_send(fd, BYTES_LIT("\0\0\0\14\1leat\0\1\0\3\1xy")), 0);
-    assert_int_equal(recv(fd, reply, sizeof reply, MSG_WAITALL), hello.n);
+    assert_int_equal(TEMP_FAILURE_RETRY(recv(fd, reply, sizeof reply, MSG_WAITALL)), hello.n);
     assert_memory_equal(reply, hello.p, hello.n);
     close(fd);
 }

@@ -4,6 +4,7 @@
 // their token or session expires, and logins do not keep a stopping server waiting.
 #include <stdio.h>
 #include <sys/socket.h>
+#include <errno.h>
 #include <unistd.h>
 
 #include "runtime/auth/authorizer.h"
@@ -173,7 +174,7 @@ static void expect_text(struct fixture *fx, int fd, const char *text)
     buf_clear(&fx->got);
     while (strstr(buf_cstr(&fx->got), text) == NULL) {
         buf_reserve(&fx->got, 4096);
-        ssize_t n = recv(fd, fx->got.p + fx->got.n, 4096, 0);
+        ssize_t n = TEMP_FAILURE_RETRY(recv(fd, fx->got.p + fx->got.n, 4096, 0));
         if (n <= 0)
             fail_msg("no %s in %.900s", text, buf_cstr(&fx->got));
         fx->got.n += (size_t)n;

@@ -4,6 +4,7 @@
 // are real; the routes, job and clock are fakes, so nothing times out unless the test wants it to.
 #include <poll.h>
 #include <sys/socket.h>
+#include <errno.h>
 #include <unistd.h>
 
 #include "runtime/client/http_get.h"
@@ -237,7 +238,7 @@ static void expect_text(struct fixture *fx, int fd, const char *text)
     buf_clear(&fx->got);
     while (strstr(buf_cstr(&fx->got), text) == NULL) {
         buf_reserve(&fx->got, PIECE);
-        ssize_t n = recv(fd, fx->got.p + fx->got.n, PIECE, 0);
+        ssize_t n = TEMP_FAILURE_RETRY(recv(fd, fx->got.p + fx->got.n, PIECE, 0));
         if (n <= 0)
             fail_msg("no %s in %.900s", text, buf_cstr(&fx->got));
         fx->got.n += (size_t)n;
@@ -465,7 +466,7 @@ static void a_download_applies_backpressure(void **state)
 
     buf_reserve(&fx->got, PIECE);
     for (int i = 0; i < 100; i++)
-        assert_int_equal(recv(fd, fx->got.p, PIECE, MSG_WAITALL), PIECE);
+        assert_int_equal(TEMP_FAILURE_RETRY(recv(fd, fx->got.p, PIECE, MSG_WAITALL)), PIECE);
     fx->ms_per_reading = 100;
     http_stop(fx->server); // drops the client, which has stopped reading
     assert_in_range(fx->steps, 100, 132);
