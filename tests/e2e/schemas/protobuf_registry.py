@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests `leat schema` with .proto files and their imports, and leat without libprotobuf."""
 import json
+import os
 import re
 import sys
 import tempfile
@@ -66,7 +67,9 @@ class Files(unittest.TestCase):
     def test_a_missing_library_is_named(self) -> None:
         diff = ("schema", "diff", FILE[0], FILE[0])
         self.assertIn("no field differs", leat(*diff, cwd=self.folder).out)
-        for library in Path("/usr/lib").glob("*/libprotobuf.so.*"):
+        prefix = Path(os.environ.get("PROTOBUF_PREFIX", "/usr"))
+        name = "libprotobuf.so.*"
+        for library in (*prefix.glob(f"lib/{name}"), *prefix.glob(f"lib/*/{name}")):
             (self.folder / library.name).touch()
         done = leat(*diff, cwd=self.folder, code=1, env={"LD_LIBRARY_PATH": str(self.folder)})
         self.assertIn("install the package libprotobuf", done.err)
