@@ -24,7 +24,8 @@ const char *token_commands_job(struct broker_call *d)
 {
     const char *suffix = strrchr(d->topic.name, '.');
 
-    if (d->call->caller->kind != CALLER_TOKEN || suffix == NULL || strcmp(suffix, ".commands") != 0)
+    if (d->call->caller->kind != CALLER_TOKEN || suffix == NULL ||
+        strcmp(suffix, ".commands") != 0 || token_allows_all(&d->call->caller->token, TOKEN_ADMIN))
         return NULL;
     const char *job = arena_printf(d->arena, "%.*s", (int)(suffix - d->topic.name), d->topic.name);
 

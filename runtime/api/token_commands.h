@@ -7,7 +7,8 @@
 
 #include "runtime/api/broker_call.h"
 
-// Returns the job whose command topic the request names, if the caller is a token. Otherwise NULL.
+// Returns the job whose command topic the request names, if the caller is a token without the
+// scope `admin`. Otherwise NULL.
 const char *token_commands_job(struct broker_call *d);
 // Returns false, and sets the response, unless the token may append commands of `job`.
 bool token_commands_require(struct broker_call *d, const char *job);

@@ -84,6 +84,9 @@ class CommandTopics(unittest.TestCase):
         self.server.add_user("gateway", "--write", "site.*")
         self.assertEqual(self.append(basic("gateway"), "e", user="ann"), 200)
         self.assertEqual(self.opener("e"), "ann")
+        admin = bearer(self.server.add_token("root", "--admin"))
+        self.assertEqual((self.append(admin, "f", user="ann"), self.append(admin, "g")), (200, 200))
+        self.assertEqual((self.opener("f"), self.opener("g")), ("ann", "nobody"))
 
 
 class HiddenJobs(unittest.TestCase):
