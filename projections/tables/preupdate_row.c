@@ -272,7 +272,8 @@ static bool read_reported(const struct preupdate_row *w, int i, struct view_cell
     return true;
 }
 
-// Reads a key column of a WITHOUT ROWID table's old row.
+// Reads a key column of a WITHOUT ROWID table's old row. Returns 1 for a whole float that may be
+// stored as the equal integer, which is enough to select the row.
 static int read_old_key(const struct preupdate_row *w, int i, struct view_cell *out)
 {
     const struct row_layout *l = w->layout;
@@ -287,7 +288,11 @@ static int read_old_key(const struct preupdate_row *w, int i, struct view_cell *
         *out = view_cell_of(value_at(v, distance * library.value_size));
         return 0;
     }
-    return read_reported(w, i, out) ? 0 : LEAT_EUNSUPPORTED;
+    out->type = SQLITE_NULL;
+    if (read_reported(w, i, out))
+        return 0;
+    bool is_equal = out->type == SQLITE_FLOAT && (fabs(out->f) < 0x1p53 || fabs(out->f) > 0x1p63);
+    return is_equal ? 1 : LEAT_EUNSUPPORTED;
 }
 
 // Selects a column of the row with that rowid or, in a WITHOUT ROWID table, with the old key.
@@ -305,8 +310,8 @@ static int select_column(struct preupdate_row *w, int64_t rowid, struct stored_c
     }
     if (rc == 0 && !w->table->bare)
         view_cell_bind(c->select, 1, &VIEW_CELL_INT(rowid));
-    for (int i = 0; rc == 0 && w->table->bare && i < (int)l->n; i++)
-        if (l->columns[i].in_key && (rc = read_old_key(w, i, out)) == 0)
+    for (int i = 0; rc >= 0 && w->table->bare && i < (int)l->n; i++)
+        if (l->columns[i].in_key && (rc = read_old_key(w, i, out)) >= 0)
             view_cell_bind(c->select, i + 1, out);
     if (rc < 0)
         return rc;
@@ -325,10 +330,14 @@ static int read_old(struct preupdate_row *w, int i, struct view_cell *out)
     struct stored_column *c = &w->layout->columns[i];
     bool misplaced = c->ordinal != i && (library.realifies || !library.counts_virtual);
 
-    if (c->in_key)
-        return read_old_key(w, i, out);
-    if (!c->is_virtual && !misplaced && read_reported(w, i, out))
+    if (c->in_key) {
+        int rc = read_old_key(w, i, out);
+
+        if (rc <= 0)
+            return rc;
+    } else if (!c->is_virtual && !misplaced && read_reported(w, i, out)) {
         return 0;
+    }
     return select_column(w, w->rowids[OLD_ROW], c, out);
 }
 
