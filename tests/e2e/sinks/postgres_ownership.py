@@ -245,6 +245,18 @@ class Ownership(SinkCase):
         self.mirror({"b": {1: (1, None)}}, {"b": {}})
         self.warns("b_up_fkey (ON DELETE CASCADE) lets the writers of a change the mirror b")
 
+    def test_row_level_security_hides_no_row_from_a_guard(self):
+        self.start(CHAIN + """create role tenant login; grant all on b, c to tenant;
+            grant create on schema public to tenant;
+            alter table c enable row level security""", "b", user="tenant")
+        self.mirror({"b": {1: (1, None)}})
+        self.db.sql("insert into c values (1, 1, 1)")
+        self.write({"b": {}})
+        until("the advice", lambda: "bypassrls" in (self.server.sink("j").get("why") or ""))
+        self.db.sql("alter role tenant bypassrls")
+        self.parks("c_up_fkey")
+        self.expect("select id from c", 1)
+
     def capture(self, schema, source, then, sink=None, fail=""):
         """Runs a job whose source has another URL and search path than its sink."""
         self.doCleanups()
