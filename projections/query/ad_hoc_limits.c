@@ -13,6 +13,7 @@ enum {
     SQL_BYTES_MAX = 100000,
     VALUE_BYTES_MAX = 2 << 20,
     PATTERN_BYTES_MAX = 200, // like and glob may take this many steps for each byte of a string
+    PARAMETER_PATTERN_BYTES_MAX = 1024,
     OPERATIONS_MAX = 25000,
     MEMORY_BYTES_MAX = 256 << 20,
 };
@@ -89,6 +90,14 @@ int ad_hoc_limits_check_row(struct db_stmt *s, struct err *e)
         if (db_column_type(s, i) == DB_TEXT || db_column_type(s, i) == DB_BLOB)
             bytes += db_column_blob(s, i).n;
     return bytes > MEMORY_BYTES_MAX ? too_large(e) : 0;
+}
+
+int ad_hoc_limits_named_pattern(const struct query_request *q)
+{
+    for (size_t i = 0; q->named != NULL && i < q->n_params; i++)
+        if (q->texts[i].n > PARAMETER_PATTERN_BYTES_MAX)
+            return PARAMETER_PATTERN_BYTES_MAX;
+    return -1;
 }
 
 int reader_end_question(struct reader *r, const struct query_request *q, struct question *asked,

@@ -19,5 +19,8 @@ int ad_hoc_limits_end(struct db *db, const struct query_request *q, int rc,
                       struct err *e) LEAT_CHECKED;
 // Fails if a copy of the current row would exceed the budget. Its columns may share one string.
 int ad_hoc_limits_check_row(struct db_stmt *s, struct err *e) LEAT_CHECKED;
+// Returns the limit of patterns for a named query with a long parameter, from which a caller could
+// get a slow pattern. Returns -1 for any other request.
+int ad_hoc_limits_named_pattern(const struct query_request *q);
 
 #endif

@@ -39,6 +39,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
 #include "runtime/base/time_limit.h"
+#include "runtime/db/db_limits.h"
 #include "runtime/db/db_query.h"
 #include "runtime/plan/plan_query_routing.h"
 
@@ -388,7 +389,9 @@ int reader_collect(struct reader *r, const struct query_request *q, const struct
         return rc;
     db_set_deadline(r->db, clock_mono_ns(clock_system()) + ms * 1000000);
     c->is_ad_hoc = q->named == NULL;
+    int pattern_bytes = db_limits_set_pattern(r->db, ad_hoc_limits_named_pattern(q));
     rc = collect(r, asked, c, e);
+    (void)db_limits_set_pattern(r->db, pattern_bytes);
     db_set_deadline(r->db, 0);
     if (rc == LEAT_ETIMEDOUT)
         rc = tell_timeout(r, q, ms, c->arena, e);

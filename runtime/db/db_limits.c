@@ -53,7 +53,7 @@ void db_limits_configure(void)
 void db_limits_impose(struct db *db, const struct db_limits *l)
 {
     (void)sqlite3_limit(db_handle(db), SQLITE_LIMIT_LENGTH, l->value_bytes);
-    (void)sqlite3_limit(db_handle(db), SQLITE_LIMIT_LIKE_PATTERN_LENGTH, l->pattern_bytes);
+    (void)db_limits_set_pattern(db, l->pattern_bytes);
     (void)sqlite3_limit(db_handle(db), SQLITE_LIMIT_VDBE_OP, l->operations);
     bytes_left = l->memory_bytes;
     is_limited = bytes_left > 0;
@@ -62,4 +62,9 @@ void db_limits_impose(struct db *db, const struct db_limits *l)
 void db_limits_lift(struct db *db)
 {
     db_limits_impose(db, &(struct db_limits){INT32_MAX, INT32_MAX, INT32_MAX, 0});
+}
+
+int db_limits_set_pattern(struct db *db, int bytes)
+{
+    return sqlite3_limit(db_handle(db), SQLITE_LIMIT_LIKE_PATTERN_LENGTH, bytes);
 }

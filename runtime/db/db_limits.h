@@ -20,5 +20,7 @@ void db_limits_configure(void);
 // Exceeding `operations` or `memory_bytes` gives LEAT_ENOMEM, and may end the open transaction.
 void db_limits_impose(struct db *db, const struct db_limits *l);
 void db_limits_lift(struct db *db);
+// Sets only the limit of patterns, and returns the previous one. A negative number changes nothing.
+int db_limits_set_pattern(struct db *db, int bytes);
 
 #endif

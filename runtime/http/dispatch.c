@@ -218,6 +218,17 @@ static void run_query(struct request *r)
     http_job_release(p.job);
 }
 
+enum { INLINE_PARAMETER_BYTES_MAX = 128 };
+
+// Tests whether a parameter could make a slow pattern. The deadline cannot interrupt like or glob.
+static bool has_long_parameter(const struct http_call *c)
+{
+    for (size_t i = 0; i < c->n_args; i++)
+        if (c->texts[i].n > INLINE_PARAMETER_BYTES_MAX)
+            return true;
+    return false;
+}
+
 bool dispatch_inline(struct request *r)
 {
     struct http_call *c = &r->call;
@@ -230,7 +241,8 @@ bool dispatch_inline(struct request *r)
         return false;
     if (*http_stats_credit(p.stats) >= CREDIT_NEEDED &&
         caller_may(c->caller, PERMIT_QUERY_JOB, bytes_str(p.job->name)) && call_prepare(c, &m) &&
-        c->min_position.n == 0 && resolve_shard(c, &p) && c->shard != HTTP_ALL_SHARDS &&
+        c->min_position.n == 0 && !has_long_parameter(c) && resolve_shard(c, &p) &&
+        c->shard != HTTP_ALL_SHARDS &&
         http_locate(c->server, p.job->name, c->shard, owner) == HTTP_PLACE_HERE && !c->confirmed &&
         move_to_shard(c, &p) && query_route_reached(c, p.job)) {
         struct query_request q = query_of(c, &p);

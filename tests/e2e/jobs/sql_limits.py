@@ -29,7 +29,7 @@ LARGE = {
     "columns": f"select c299 as n from (select {repeated('1 as c{}', 300)})",
     "depth": f"select {repeated('1', 300, ' * ')} as n",
     "terms": f"select max(n) as n from ({repeated('select 1 as n', 100, ' union all ')})",
-    "pattern": f"select count(*) as n where '{'я' * 500}' like '%{'я' * 499}'",
+    "pattern": f"select count(*) as n where '{'я' * 900}' like '%{'я' * 899}'",
     "length": f"select length(s) >> 22 as n from {long_string(22)}",
     "statement": f"select length('{'x' * 120000}') / 120000 as n",
     "instructions": f"select random() & 0 in ({repeated('0', 15000)}) as n",
@@ -39,6 +39,7 @@ ONE = [{"n": 1}]
 SUM = repeated(":p{}", 60, " + ")
 JOB = f"""job "j" {{ shards = "by key" }}
 from "in" :into(table "wide" [[ k text primary key, {repeated("c{} integer", 120)} ]])
+query "search" {{ params = {{ p = "text", s = "text" }}, sql = "select 1 as n where :s like :p" }}
 query "parameters" {{ params = {{ {repeated('p{} = "integer"', 60)} }}, sql = "select {SUM} as n" }}
 """ + "".join(f"""
 local sql = [[ {sql} ]]
@@ -87,6 +88,15 @@ class Limits(unittest.TestCase):
         path = "/q/j/parameters?shard=0&"
         self.assertEqual(self.server.get(path + repeated("p{}=1", 60, "&")).json, [{"n": 60}])
         self.assertIn("at most 64", str(self.server.get(path + repeated("p{}=1", 70, "&")).json))
+
+    def test_a_caller_s_pattern_is_bounded(self) -> None:
+        def search(pattern: str, length: int) -> Any:
+            return self.server.get(f"/q/j/search?shard=0&p={pattern}&s={'x' * length}").json
+
+        self.assertIn("pattern too complex", str(search("_" * 1025, 1)))
+        self.assertEqual(search("_" * 1024, 1024), ONE)
+        self.assertEqual(search("x%25", 5000), ONE)
+        self.assertEqual(self.server.get("/q/j/pattern?shard=0").json, ONE)
 
     def test_ad_hoc_sql_reads_all_tables_and_views(self) -> None:
         for name in ["wide", *(f"v_{name}" for name in LARGE)]:
