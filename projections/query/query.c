@@ -114,13 +114,16 @@ static int understand(struct reader *r, const struct plan_query *named, struct b
     out->reads = r->reads;
     out->sql = sql;
     out->remark = typed.unparsed;
-    if (typed.sql.p != sql.p && reader_prepare(r, typed.sql, &converted, &why) < 0)
+    if (typed.sql.p != sql.p && reader_prepare(r, typed.sql, &converted, &why) < 0) {
+        if (typed.converts || !sql_align_types(&typed, out->s, a))
+            return sql_explain_rewrite_error(err_forward(e, why.code, &why), e);
         out->remark = arena_strdup(a, why.text);
+    }
     if (converted != NULL && db_column_count(converted) < n) {
         n = query_tables_drop_hidden(out->names, n, converted);
         out->key = query_tables_key(r->ddl, converted, a);
     }
-    if (out->remark == NULL && typed.n == n) {
+    if (typed.unparsed == NULL && typed.n == n) {
         out->columns = typed.columns;
         out->as_table = typed.as_table;
     } else {

@@ -107,7 +107,7 @@ static int read_generation(struct job_feed *f, struct feed_source *source, struc
                        source->target.table);
     if (rc < 0)
         return rc;
-    source->target.generation = (uint64_t)db_column_int(s, 0);
+    source->target.generation = (uint64_t)db_column_int(s, 0) + source->revision;
     db_reset(s);
     return 0;
 }

@@ -111,6 +111,23 @@ static int describe_append(struct builder *b, const struct postgres_target *t, s
     return rc;
 }
 
+// Tests whether earlier releases could capture wrong keys for this order of columns, and so leave
+// deleted rows in the mirror (see preupdate_row.c). They may have run with any version of SQLite.
+static bool had_wrong_keys(const struct jobtable *t)
+{
+    for (int i = 0; i < t->n_pk && t->view == NULL; i++) {
+        enum logical key = t->columns[t->pk[i]].type;
+
+        if (t->bare && t->columns[i].type == LOGICAL_REAL && key != LOGICAL_REAL &&
+            key != LOGICAL_TEXT && key != LOGICAL_BLOB)
+            return true;
+        for (int k = 0; k < t->pk[i]; k++)
+            if (t->columns[k].is_virtual)
+                return true;
+    }
+    return false;
+}
+
 static int describe_table(struct builder *b, const struct jobtable *t, struct err *e)
 {
     struct feed_source *s = b->source;
@@ -126,6 +143,7 @@ static int describe_table(struct builder *b, const struct jobtable *t, struct er
                            "the key %s of view %s may be NULL, which PostgreSQL does not allow: "
                            "declare its source column as not null",
                            t->pk_names[i], t->name);
+    s->revision = had_wrong_keys(t);
     make_room(b, t->n_columns);
     for (int i = 0; i < t->n_columns && rc == 0; i++) {
         if (strcmp(t->columns[i].name, HIDDEN_COLUMN) == 0)
@@ -155,6 +173,8 @@ static int describe_view(struct builder *b, const struct postgres_target *t,
 
     if (rc == 0)
         rc = sql_types(q, b->arena, &typed, e);
+    if (rc == 0)
+        rc = err_wrap(e, sql_check_rewrite(q->db, typed.sql, e), "view %s", t->source);
     // The typed SQL lacks the hidden columns of materialized views, and keeps the others' names.
     if (rc == 0 && typed.unparsed == NULL && typed.n < db_column_count(s)) {
         db_stmt_free(s);

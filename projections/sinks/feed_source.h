@@ -17,7 +17,9 @@ struct feed_source {
     int *results;                        // the result column of each of the target's columns
     int *key, n_key;                     // the target's columns that form the key, in its order
     int64_t id;                          // the mirror's id in _leat_mirrors
-    struct db_stmt *all, *one;           // those statements, once they are prepared
+    // A number that is added to the stored generation. Raising it resyncs the mirror once.
+    uint64_t revision;
+    struct db_stmt *all, *one; // those statements, once they are prepared
 };
 
 // Describes a target. `db` must have the tables of `ddl`. All memory is in the arena.

@@ -147,9 +147,10 @@ static void read_view(struct typer *t, const struct jobview *v, size_t at, struc
     out->fields = as_fields(t, &r);
     out->n = r.n;
     tree_from(t, out, FROM_SELECT, 0);
-    if (!inner.edited || t->tree != NULL)
+    if (!(inner.edited || inner.expanded) || t->tree != NULL)
         return;
-    t->edited = true;
+    t->expanded = true;
+    t->edited = t->edited || inner.needs_leat;
     t->needs_leat = t->needs_leat || inner.needs_leat;
     t->tokens[at].replacement = arena_printf(t->arena, "(%.*s)", BYTES_FMT(typer_close(&inner)));
     if (at >= 2 && sql_is_punct(t->tokens[at - 1].t, '.'))
@@ -472,7 +473,7 @@ static void add_all(struct typer *t, struct columns *c, const char *table)
         t->tokens[t->at - 1].star = table != NULL ? 3 : 1;
         if (table != NULL)
             t->tokens[t->at - 2].replacement = t->tokens[t->at - 3].replacement = "";
-        t->edited = true;
+        t->expanded = true;
     }
     buf_deinit(&list);
 }

@@ -49,6 +49,7 @@
 #include <string.h>
 
 #include "projections/sql/sql_types_internal.h"
+#include "projections/tables/rows.h"
 
 // Returns whether an index uses lower() or upper(). Only SQLite's built-ins can use such an index.
 static bool has_case_index(const struct ddl *d)
@@ -101,9 +102,10 @@ int sql_types(const struct sql_request *q, struct arena *a, struct sql_typed *ou
         return 0;
     if (q->names)
         sql_keep_names(&t, &r);
-    if (t.edited)
+    if (t.edited || t.expanded)
         out->sql = typer_close(&t);
-    out->portable = t.edited && !t.needs_leat;
+    out->portable = (t.edited || t.expanded) && !t.needs_leat;
+    out->converts = t.edited;
     out->n = r.n;
     out->columns = arena_zalloc(a, (size_t)(r.n + 1) * sizeof *out->columns);
     out->as_table = arena_zalloc(a, (size_t)(r.n + 1) * sizeof *out->as_table);
@@ -112,6 +114,48 @@ int sql_types(const struct sql_request *q, struct arena *a, struct sql_typed *ou
         out->as_table[i] = out->columns[i] ? out->columns[i] : plain_column(&r.fields[i], a);
     }
     return 0;
+}
+
+int sql_explain_rewrite_error(int rc, struct err *e)
+{
+    if (e == NULL || (rc != LEAT_ESQL && rc != LEAT_ETOOBIG))
+        return rc;
+    struct err cause = *e;
+    return err_set(e, rc,
+                   "SQLite rejects the SQL after leat has rewritten it for the columns' types "
+                   "(%.160s): simplify it, for example by nesting fewer views or by grouping a "
+                   "long sum as (a + b) + (c + d)",
+                   cause.text);
+}
+
+int sql_check_rewrite(struct db *db, struct bytes sql, struct err *e)
+{
+    struct db_stmt *s;
+    int rc = db_prepare_bytes(db, sql, &s, e);
+
+    db_stmt_free(s);
+    return sql_explain_rewrite_error(rc, e);
+}
+
+bool sql_align_types(struct sql_typed *typed, struct db_stmt *s, struct arena *a)
+{
+    const struct sql_typed shown = *typed;
+    int k = 0;
+
+    typed->n = db_column_count(s);
+    if (typed->n == shown.n)
+        return true;
+    typed->columns = arena_zalloc(a, (size_t)(typed->n + 1) * sizeof *typed->columns);
+    typed->as_table = arena_zalloc(a, (size_t)(typed->n + 1) * sizeof *typed->as_table);
+    for (int i = 0; i < typed->n; i++) {
+        if (rows_hidden(s, i))
+            continue;
+        if (k == shown.n)
+            return false;
+        typed->columns[i] = shown.columns[k];
+        typed->as_table[i] = shown.as_table[k++];
+    }
+    return k == shown.n;
 }
 
 bool sql_expand_stars(struct sql_request *q, const struct err *why, struct arena *a)

@@ -135,12 +135,13 @@ struct typer {
     size_t n, at;
     struct sql_scope *scope;
     struct sql_cte *ctes;
-    int depth;  // the current nesting depth of expressions, SELECTs and views
-    bool ascii; // use SQLite's built-in, ASCII-only lower, upper and like
-    bool file;  // the SQL is a view stored in the job database, which other programs read too
-    bool json;  // see sql_request
-    bool edited;
-    bool needs_leat;      // the rewritten SQL calls functions that only leat registers
+    int depth;       // the current nesting depth of expressions, SELECTs and views
+    bool ascii;      // use SQLite's built-in, ASCII-only lower, upper and like
+    bool file;       // the SQL is a view stored in the job database, which other programs read too
+    bool json;       // see sql_request
+    bool edited;     // the SQL as written would compute other values
+    bool expanded;   // a `*`, or a view that is stored with its conversions, was written out
+    bool needs_leat; // the rewritten SQL calls functions that only leat registers
     const char *unparsed; // why the SQL could not be analyzed, or NULL
     int rc;               // negative once the SQL has been rejected
     struct err *e;

@@ -87,6 +87,21 @@ static int warn_scans(struct db *db, const struct ddl *d, const struct plan *p,
     return rc;
 }
 
+// Checks that SQLite accepts the conversions that a query needs. Type errors are only warnings.
+static int check_conversions(struct db *db, const struct ddl *d, const struct plan_query *q,
+                             struct err *e)
+{
+    struct sql_request asked = {.db = db, .ddl = d, .named = q, .sql = bytes_str(q->sql)};
+    struct sql_typed typed;
+    struct arena a = {0};
+    int rc = 0;
+
+    if (sql_types(&asked, &a, &typed, NULL) == 0 && typed.converts)
+        rc = sql_check_rewrite(db, typed.sql, e);
+    arena_deinit(&a);
+    return rc;
+}
+
 // What would be refused, or shown as it is stored, when it is asked. `kind` is "query" or "view".
 static void warn_types(struct db *db, const struct ddl *d, const struct plan *p,
                        const struct plan_query *q, const char *kind, struct buf *warnings)
@@ -97,7 +112,8 @@ static void warn_types(struct db *db, const struct ddl *d, const struct plan *p,
     struct arena a;
 
     arena_init(&a);
-    if (sql_types(&asked, &a, &typed, &why) < 0)
+    if (sql_types(&asked, &a, &typed, &why) < 0 ||
+        (typed.converts && sql_check_rewrite(db, typed.sql, &why) < 0))
         buf_printf(warnings, "%s:%d: %s %s will be rejected: %s\n", p->file, q->line, kind, q->name,
                    why.text);
     else if (typed.unparsed != NULL)
@@ -130,9 +146,7 @@ static int check_over_shards(struct db *db, const struct ddl *d, const struct pl
 
     if (q->merge == NULL && (warnings == NULL || !plan_is_sharded(p) || q->shard != NULL))
         return 0;
-    int rc = sql_functions_install(db, &why);
-    if (rc == 0)
-        rc = query_run_scratch(&(struct query_scratch){db, d, p}, &r, &a, &columns, &why);
+    int rc = query_run_scratch(&(struct query_scratch){db, d, p}, &r, &a, &columns, &why);
     arena_deinit(&a);
     if (rc < 0 && why.tag == ERR_TAG_NEEDS_SHARD)
         buf_printf(warnings,
@@ -152,9 +166,7 @@ static int check_result_options(struct db *db, const struct ddl *d, const struct
 
     if (q->n_json == 0 && q->etag == NULL)
         return 0;
-    int rc = sql_functions_install(db, e);
-    if (rc == 0)
-        rc = query_run_scratch(&(struct query_scratch){db, d, p}, &r, &a, &columns, e);
+    int rc = query_run_scratch(&(struct query_scratch){db, d, p}, &r, &a, &columns, e);
     arena_deinit(&a);
     return rc;
 }
@@ -184,6 +196,8 @@ static int check_query(struct db *db, const struct ddl *d, const struct plan *p,
     rc = db_stmt_readonly(s) ? check_params(q, s, e)
                              : err_set(e, LEAT_ELOAD, "a query may only read");
     db_stmt_free(s);
+    if (rc == 0)
+        rc = check_conversions(db, d, q, e);
     if (rc == 0)
         rc = plan_query_check_routing(p, q, e);
     if (rc == 0)
@@ -328,6 +342,8 @@ int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct buf *w
     struct db *db = NULL;
     int rc = jf_scratch(p, a, d, &db, e);
 
+    if (rc == 0)
+        rc = sql_functions_install(db, e);
     for (int i = 0; i < p->n_queries && rc == 0; i++) {
         const struct plan_query *q = &p->queries[i];
         rc = check_query(db, d, p, q, warnings, e);

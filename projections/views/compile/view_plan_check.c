@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "projections/views/view_refresh.h"
+#include "projections/sql/sql_types.h"
 #include "runtime/base/sql_text.h"
 
 struct plan_checker {
@@ -85,7 +86,7 @@ static int examine(struct plan_checker *c, const char *sql, const char **scanned
         return 0;
     int rc = db_prepare(c->db, arena_printf(&c->arena, "EXPLAIN QUERY PLAN %s", sql), &plan, c->e);
     if (rc < 0)
-        return err_wrap(c->e, LEAT_ELOAD, "SQLite rejects the SQL that would maintain it");
+        return err_wrap(c->e, sql_explain_rewrite_error(rc, c->e), "it cannot be maintained");
     while (scanned != NULL && *scanned == NULL && (rc = db_next(plan, c->e)) > 0) {
         const char *line = arena_printf(&c->arena, "%.*s", BYTES_FMT(db_column_text(plan, 3)));
         const char *alias = scanned_alias(c, line);

@@ -3,6 +3,8 @@
 // Questions to the read model: parameters, types, positions, limits; and what is found at load.
 #include <string.h>
 
+#include "projections/jobfile_internal.h"
+#include "projections/sinks/feed_source.h"
 #include "tests/unit/projections/fixture.h"
 
 static struct plan_param params[] = {
@@ -352,9 +354,42 @@ static void lost_types_are_told(void **state)
     fx->plan.n_queries = 0;
 }
 
+static void doubtful_mirrors_resync(void **state)
+{
+    static const struct {
+        const char *body;
+        uint64_t revision;
+    } cases[] = {
+        {"r real, k integer, s text, primary key (k, s)", 1},
+        {"k integer, r real, primary key (r, k)", 1},
+        {"r real, k decimal(10,2), s text, primary key (k, s)", 1},
+        {"r real, k any primary key", 1},
+        {"v integer as (k + 1), k integer primary key", 1},
+        {"r real, k integer primary key", 0},
+        {"r real, k text primary key", 0},
+        {"k integer, s text, r real, v real as (r * 2), primary key (k, s)", 0},
+    };
+    const struct postgres_target target = {.table = "t", .source = "t"};
+    struct fixture *fx = *state;
+    struct arena a = {0};
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct plan_table table = {.name = "t", .body = cases[i].body, .aggregate = -1};
+        struct plan p = {.file = "j.lua", .tables = &table, .n_tables = 1};
+        struct feed_source source;
+        struct ddl d;
+
+        ok(fx, jf_scratch(&p, &a, &d, NULL, &fx->e));
+        ok(fx, feed_source_describe(&source, &target, NULL, &d, &a, &fx->e));
+        assert_int_equal(source.revision, cases[i].revision);
+    }
+    arena_deinit(&a);
+}
+
 const struct CMUnitTest query_tests[] = {
     T(answers_are_typed_and_placed), T(parameters_are_checked), T(free_sql_is_fenced),
     T(positions_are_waited_for),     T(a_position_stays_short), T(file_describes_itself),
     T(memory_is_asked_too),          T(checked_at_load),        T(lost_types_are_told),
+    T(doubtful_mirrors_resync),
 };
 const size_t n_query_tests = sizeof query_tests / sizeof query_tests[0];
