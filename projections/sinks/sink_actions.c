@@ -4,6 +4,7 @@
 #include "projections/jobfile_internal.h"
 #include "runtime/base/plural.h"
 #include "runtime/db/db_query.h"
+#include "runtime/engine/sink_feed.h"
 
 struct action {
     struct jobfile *jf;
@@ -46,10 +47,16 @@ static int accept(struct action *a, const char *kind, struct err *e)
         return err_set(e, LEAT_EINVAL,
                        "accept is for PostgreSQL sinks, and %.*s is an HTTP sink: use resume",
                        BYTES_FMT(a->ruling->topic));
+    const char *error;
+    int rc = db_query_text(a->jf->db, "SELECT last_error FROM _leat_sinks WHERE name = ?1",
+                           DB_ARGS(db_text(a->ruling->topic)), &a->arena, &error, e);
+    if (rc < 0)
+        return rc;
+    uint32_t scope = sink_accept_scope(error != NULL ? error : "");
     a->result = "accepted";
-    return db_query_run(a->jf->db,
-                        "UPDATE _leat_sink_progress SET accepts = random() | 1 WHERE sink = ?1",
-                        DB_ARGS(db_text(a->ruling->topic)), e);
+    return db_query_run(
+        a->jf->db, "UPDATE _leat_sink_progress SET accepts = (random() << 32) | ?2 WHERE sink = ?1",
+        DB_ARGS(db_text(a->ruling->topic), db_int(scope)), e);
 }
 
 static int carry_out(struct action *a, struct err *e)

@@ -30,6 +30,18 @@ struct feed_history {
     int64_t accepts;              // the number of an unused `leat outbox accept`; 0: none
 };
 
+// The report of a conflict begins with a label, which has a fingerprint of all that an accept would
+// override. The low half of an accept's id is a hash of that part of the sink's last error.
+#define SINK_CONFLICT_LABEL "conflict %08x"
+
+// Returns the low half of the id of an accept that answers this error. It is never 0.
+static inline uint32_t sink_accept_scope(const char *error)
+{
+    size_t n = strnlen(error, sizeof "conflict 12345678" - 1);
+
+    return (uint32_t)bytes_hash(bytes_of(error, n), 0) | 1U;
+}
+
 enum feed_type {
     FEED_ANY,
     FEED_TEXT,

@@ -385,7 +385,9 @@ static void sink_status(struct sink *base, struct sink_pull_status *out)
 
     pthread_mutex_lock(&s->lock);
     *out = s->status;
-    out->expects_more = s->registered && s->awaited == NULL && s->commits_done != s->commits;
+    // A conflict is stored at once, since an accept answers the stored one.
+    out->expects_more = s->registered && !s->status.needs_operator && s->awaited == NULL &&
+                        s->commits_done != s->commits;
     out->idle = s->commits_done == s->commits && !s->progress.written && s->awaited == NULL;
     pthread_mutex_unlock(&s->lock);
 }

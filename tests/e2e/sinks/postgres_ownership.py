@@ -175,7 +175,8 @@ class Ownership(SinkCase):
             self.db.sql(f"""create table notes (c int references c on delete {rule});
                 insert into notes values (1)""")
             self.write(FAMILY | {"b": {}})
-            self.parks("c_up_fkey")
+            self.parks("leads through c to foreign key notes_c_fkey")
+            self.parks("rows of notes, which this sink does not mirror. In the job, not in")
             self.mirror(FAMILY)
             self.write(FAMILY | {"c": {}})
             letter = self.parks(f"notes_c_fkey (ON DELETE {rule.upper()})")
@@ -256,6 +257,55 @@ class Ownership(SinkCase):
         self.db.sql("alter role tenant bypassrls")
         self.parks("c_up_fkey")
         self.expect("select id from c", 1)
+
+    def test_a_column_that_a_cascade_would_lose_is_named(self):
+        self.start(CHAIN + "alter table c add note text")
+        self.mirror(FAMILY)
+        self.write(FAMILY | {"a": {2: (2, None)}})
+        letter = self.parks("rows of c, whose column note leat does not write")
+        self.write(MOVED)
+        self.server.run("dlq", "retry", "j", letter)
+        self.equal()
+
+    def test_an_accept_applies_only_to_the_reported_conflict(self):
+        self.start(CHAIN + "insert into a values (7); insert into b values (7)", "ab")
+        self.server.waits("j", "rows in: b)")
+        self.server.terminate()
+        self.server.accept("j")
+        self.db.sql("delete from b")
+        self.server.start()
+        self.assertNotIn("rows in:", self.server.waits("j", "table a has rows"))
+        self.server.terminate()
+        self.server.accept("j")
+        self.server.start()
+        self.expect("table a")
+
+    def retarget(self):
+        code = Path(self.server.folder, "job0.lua").read_text()
+        self.server.file("job0.lua", code.replace('", { table = "people"', '", { table = "other"'))
+        self.server.run("reload", "j")
+
+    def test_an_accept_without_effect_does_not_apply_to_the_next_table(self):
+        self.mask(PEOPLE + "create table other (id int primary key); insert into other values (7)",
+                  'table { table = "people"', "people")
+        self.server.waits("j", "the job captures")
+        self.server.accept("j")
+        self.retarget()
+        self.server.waits("j", "table other has rows")
+        self.expect("select id from other", 7)
+        self.server.accept("j")
+        self.expect("table other")
+
+    def test_rows_that_were_queued_for_a_captured_table_are_parked(self):
+        self.capture(PEOPLE + "insert into people values (1)", 'table { table = "people"',
+                     """:set { id = "id + 1" }
+                     :postgres("bi", { table = "people", columns = "id integer, n integer" })""")
+        until("a queued row", lambda: self.server.sink("j").get("queued"))
+        self.retarget()
+        self.server.run("dlq", "skip", "j", self.parks("no longer appends"), "--reason", "a test")
+        self.db.sql("insert into people values (5)")
+        self.expect("select id from other", 6)
+        self.expect("table people order by id", (1, None), (5, None))
 
     def capture(self, schema, source, then, sink=None, fail=""):
         """Runs a job whose source has another URL and search path than its sink."""

@@ -106,6 +106,8 @@ static int next_row(struct writer *w, struct pass *p, struct feed_row *row, stru
 
         if (rc != 0)
             return rc;
+        if (w->session->tables[row->target].refusal != NULL)
+            row->invalid = w->session->tables[row->target].refusal;
         if (row->seq != 0 && !bytes_is_null(row->key) && w->blocked.n > 0 &&
             hashmap_get(&w->blocked, row->key) != NULL)
             continue;
@@ -586,6 +588,8 @@ int row_batch_write(struct row_batch *b, struct sink_session *s, enum pg_write_m
 {
     struct writer w = {.batch = b, .session = s, .conn = s->conn, .handler = h};
 
+    for (size_t i = 0; i < b->n_parts; i++)
+        b->has_invalid = b->has_invalid || (b->parts[i].puts > 0 && s->tables[i].refusal != NULL);
     if (mode == PG_WRITE_BULK && b->has_invalid)
         return err_set(e, LEAT_ECONSTRAINT, "a row is invalid");
     hashmap_init(&w.blocked, mode == PG_WRITE_BULK ? 0 : random_entropy_u64());

@@ -10,7 +10,7 @@
 //   is before other changes that were written             CLAIM_RESET
 //   otherwise                                             CLAIM_CONTINUE
 //
-// `leat outbox accept` turns every verdict into CLAIM_RESET.
+// A `leat outbox accept` that applies (engine/sink_feed.h) turns every verdict into CLAIM_RESET.
 #ifndef LEAT_CONNECT_POSTGRES_SINK_CLAIM_RULES_H
 #define LEAT_CONNECT_POSTGRES_SINK_CLAIM_RULES_H
 

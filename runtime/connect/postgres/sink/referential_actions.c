@@ -17,7 +17,7 @@ enum action_cell {
     SCAN,       // selects the rows that reference the row `o`
     CHANGED,    // tests whether the rows `t` and `s` differ in the referenced columns
     UPDATABLE,  // whether a referenced column is outside the mirror's key
-    UNWRITTEN,  // whether the child has stored columns that no mirror of this sink writes
+    UNWRITTEN,  // a stored column that the child's mirror does not write, or ""
     MIRRORED,   // whether any sink has mirrored into the child
     OID,        // the constraint, as "<oid>"
     DEPENDENTS, // the constraints with an ON UPDATE action that reference the referencing columns
@@ -38,8 +38,9 @@ enum action_cell {
     " case when referencing <@ c.written then c.i end,"                                            \
     " format('select from %%s %%s c where %%s', case relkind when 'r' then 'only' end,"            \
     "  conrelid::regclass, matches), changed, not referenced <@ p.keys,"                           \
-    " exists (select from pg_attribute where attrelid = conrelid and attnum > 0"                   \
-    "  and not attisdropped and attgenerated = '' and attname::text <> all (c.written)),"          \
+    " (select quote_ident(attname) from pg_attribute where attrelid = conrelid and attnum > 0"     \
+    "  and not attisdropped and attgenerated = '' and attname::text <> all (c.written)"            \
+    "  order by attname::text <> all (referencing), attnum limit 1),"                              \
     " c.i is null and exists (select from leat_progress"                                           \
     "  where mirrors ? (relnamespace::regnamespace || '.' || quote_ident(relname))),"              \
     " '<' || k.oid || '>', (select string_agg('<' || d.oid || '>', '') from pg_constraint d"       \
@@ -76,7 +77,9 @@ struct action {
     int parent, child; // as PARENT and CHILD; -1: none
     bool on_delete, cascades;
     bool can_start; // whether a statement of the sink can start the action, perhaps through others
-    bool repairable;
+    // The action, this one or one that it starts, whose changes a resync cannot undo. NULL: this
+    // action is repairable.
+    const struct action *obstacle;
 };
 
 struct action_list {
@@ -113,7 +116,6 @@ static int add_action(void *arg, const struct bytes *cells, int n, struct err *e
     x.on_delete = strcmp(c[EVENT], "DELETE") == 0;
     x.cascades = strcmp(c[RULE], "CASCADE") == 0;
     x.can_start = x.parent >= 0 && (x.on_delete || *c[UPDATABLE] == 't');
-    x.repairable = x.child >= 0 && !(x.on_delete && x.cascades && *c[UNWRITTEN] == 't');
     if (!is_harmless(&x))
         ARRAY_PUSH(l->items, l->n, l->cap, x);
     return 0;
@@ -152,8 +154,20 @@ static bool starts(const struct action *x, const struct action *next)
     return !next->on_delete && strstr(x->cells[DEPENDENTS], next->cells[OID]) != NULL;
 }
 
+// Ranks obstacles, so that a message names another table rather than a mirror's further column.
+static int severity(const struct action *obstacle)
+{
+    return obstacle == NULL ? 0 : obstacle->child >= 0 ? 1 : 2;
+}
+
 static void follow_chains(struct action_list *l)
 {
+    for (size_t i = 0; i < l->n; i++) {
+        struct action *x = &l->items[i];
+
+        if (x->child < 0 || (x->on_delete && x->cascades && *x->cells[UNWRITTEN] != 0))
+            x->obstacle = x;
+    }
     for (bool changed = true; changed;) {
         changed = false;
         for (size_t i = 0; i < l->n * l->n; i++) {
@@ -161,9 +175,10 @@ static void follow_chains(struct action_list *l)
 
             if (!x->can_start || !starts(x, next))
                 continue;
-            changed = changed || !next->can_start || (x->repairable && !next->repairable);
+            bool inherits = severity(next->obstacle) > severity(x->obstacle);
+            changed = changed || !next->can_start || inherits;
             next->can_start = true;
-            x->repairable = x->repairable && next->repairable;
+            x->obstacle = inherits ? next->obstacle : x->obstacle;
         }
     }
 }
@@ -198,22 +213,50 @@ static void sort_mirrors(struct sink_session *s, const struct action_list *l)
     }
 }
 
+static const char *describe_loss(const struct action *x, struct arena *a)
+{
+    const char *column = x->cells[UNWRITTEN];
+
+    return arena_printf(a, "%s rows of %s, %s", x->on_delete && x->cascades ? "delete" : "change",
+                        x->cells[CHILD_NAME],
+                        *column != 0
+                            ? arena_printf(a, "whose column %s leat does not write", column)
+                        : x->child < 0 ? "which this sink does not mirror"
+                                       : "which the job still has");
+}
+
+// Never advises a deletion in PostgreSQL, where no guard would stop the actions that it starts.
+static const char *guard_message(const struct action *x, struct arena *a)
+{
+    const struct action *end = x->obstacle != NULL ? x->obstacle : x;
+    const char *child = x->cells[CHILD_NAME];
+    const char *cause = end == x ? arena_printf(a, "%s would", x->shown)
+                                 : arena_printf(a, "%s leads through %s to %s, which could",
+                                                x->shown, child, end->shown);
+    const char *advice =
+        x->child >= 0
+            ? arena_printf(
+                  a, "In the job, not in PostgreSQL, move or delete the rows of %s that reference",
+                  child)
+            : arena_printf(a, "Have their writer update the rows of %s so that none references",
+                           child);
+
+    return arena_printf(a, "%s %s. %s the %s row of %s, or drop foreign key %s", cause,
+                        describe_loss(end, a), advice, x->on_delete ? "deleted" : "updated",
+                        x->cells[PARENT_NAME], x->cells[NAME]);
+}
+
 static const char *guard_body(const struct action *x, struct arena *a)
 {
-    const char *message = arena_printf(
-        a,
-        "%s would %s rows of %s, and leat could not restore them: remove their references to the "
-        "%s row of %s, or drop the foreign key",
-        x->shown, x->on_delete && x->cascades ? "delete" : "change", x->cells[CHILD_NAME],
-        x->on_delete ? "deleted" : "updated", x->cells[PARENT_NAME]);
+    const char *message = guard_message(x, a);
+    bool repairable = x->obstacle == NULL;
 
     return arena_printf(
         a,
         "begin if %s and exists (%s) then raise using errcode = '%s', message = %s; end if;"
         " return 1; end",
-        x->repairable ? "current_setting('" REPAIR_SETTING "', true) is distinct from 'on'"
-                      : "true",
-        x->cells[SCAN], x->repairable ? REPAIRABLE_SQLSTATE : "23503", pg_conn_literal(a, message));
+        repairable ? "current_setting('" REPAIR_SETTING "', true) is distinct from 'on'" : "true",
+        x->cells[SCAN], repairable ? REPAIRABLE_SQLSTATE : "23503", pg_conn_literal(a, message));
 }
 
 // The function takes a record, since the table's row type would keep it from being dropped.
@@ -223,7 +266,7 @@ static int add_guard(struct sink_session *s, const struct action *x, size_t id, 
     struct arena *a = &s->arena;
     const char *name = arena_printf(a, "pg_temp.leat_guard_%zu", id);
 
-    if (x->repairable)
+    if (x->obstacle == NULL)
         s->tables[x->child].guards.repaired_after = x->shown;
     if (!x->on_delete && *x->cells[UPDATABLE] != 't')
         return 0;

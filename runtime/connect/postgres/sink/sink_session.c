@@ -42,7 +42,12 @@ enum { EPOCH, TIMELINE, SEQ, CHANGES, MIRRORS, PROGRESS_CELLS };
 struct claim {
     const struct feed_history *history;
     const char *accept_command;
-    struct value mirrors; // the column of that name
+    struct value mirrors;       // the column of that name
+    enum claim_verdict verdict; // the verdict without an accept
+    // What only an accept overrides:
+    struct err conflict;  // the first such thing; its code is 0 if there is none
+    const char *further;  // the tables of the others, each after a space
+    uint64_t fingerprint; // a hash of them all
 };
 
 // --- the progress row ---
@@ -205,7 +210,7 @@ static int open_tables(struct sink_session *s, struct err *e)
         rc = target_table_open(t, s->feed->targets[s->n_tables], s->conn, &s->arena, e);
         if (rc == 0)
             rc = source_overlap_check(s, t, e);
-        if (rc == 0)
+        if (rc == 0 && t->refusal == NULL)
             rc = target_table_migrate(t, s->conn, &s->arena, e);
     }
     return rc;
@@ -220,6 +225,8 @@ static int commit_and_prepare(struct sink_session *s, struct err *e)
     for (; s->n_prepared < s->n_tables && rc == 0; s->n_prepared++) {
         struct target_table *t = &s->tables[s->n_prepared];
 
+        if (t->refusal != NULL)
+            continue;
         rc = target_table_prepare(t, s->conn, &s->arena, e);
         if (rc == 0)
             s->check_tables = arena_printf(&s->arena, "%s; %s", s->check_tables, t->sql.altered);
@@ -244,9 +251,24 @@ uint64_t sink_session_version(const struct sink_session *s, int mirror)
     return bytes_hash(bytes_of(generation, sizeof *generation), s->tables[mirror].identity) | 1U;
 }
 
-// Refuses a table that is already a mirror, since each resync would delete the other's rows. An
-// accept takes the table over, and fences its former writer.
-static int exclude_others(struct sink_session *s, const struct claim *c, int i, struct err *e)
+// Notes that the mirror would replace somebody else's rows. `identity` tells whose.
+static void add_conflict(struct sink_session *s, struct claim *c, int i, const char *identity,
+                         const char *problem)
+{
+    const char *table = s->feed->targets[i]->table;
+
+    c->fingerprint = bytes_hash(bytes_str(s->tables[i].full_name), c->fingerprint);
+    c->fingerprint = bytes_hash(bytes_str(identity), c->fingerprint);
+    if (c->conflict.code != 0)
+        c->further = arena_printf(&s->arena, "%s %s", c->further, table);
+    else
+        (void)err_set(&c->conflict, LEAT_EFORK, "table %s %s: %s", table, problem,
+                      c->accept_command);
+}
+
+// Returns 1 for a table that is already a mirror, since each resync would delete the other's rows.
+// If the claim commits, an accept takes the table over, and fences its former writer.
+static int exclude_others(struct sink_session *s, struct claim *c, int i, struct err *e)
 {
     struct arena *a = &s->arena;
     const char *table = s->feed->targets[i]->table, *owner[2];
@@ -258,46 +280,73 @@ static int exclude_others(struct sink_session *s, const struct claim *c, int i, 
             return err_set(e, LEAT_ESCHEMA,
                            "%s and %s are the same table: give each mirror its own",
                            s->feed->targets[k]->table, table);
-    if (c->history->accepts != 0)
-        return pg_conn_run(
-            s->conn,
-            arena_printf(a, "update leat_progress set epoch = epoch + 1, mirrors = mirrors - %s %s",
-                         name, others),
-            e);
     int rc = pg_conn_row(s->conn, arena_printf(a, "select job, sink from leat_progress %s", others),
                          a, owner, 2, e);
     if (rc <= 0)
         return rc;
-    return err_set(e, LEAT_EFORK,
-                   "table %s is a mirror of job %s (sink %s). Choose another table, or to take it "
-                   "over and replace its rows: %s",
-                   table, owner[0], owner[1], c->accept_command);
+    const char *problem =
+        arena_printf(a,
+                     "is a mirror of job %s (sink %s). Choose another table, or to take it "
+                     "over and replace its rows",
+                     owner[0], owner[1]);
+    add_conflict(s, c, i, problem, problem);
+    if (c->history->accepts != 0)
+        rc = pg_conn_run(
+            s->conn,
+            arena_printf(a, "update leat_progress set epoch = epoch + 1, mirrors = mirrors - %s %s",
+                         name, others),
+            e);
+    return rc < 0 ? rc : 1;
 }
 
-// Reads a mirror's version, and refuses to adopt a table that has somebody else's rows.
-static int adopt_mirror(struct sink_session *s, const struct claim *c, int i, struct err *e)
+// Reads a mirror's version, and notes a conflict if the table has somebody else's rows.
+static int adopt_mirror(struct sink_session *s, struct claim *c, int i, struct err *e)
 {
     const char *name = s->tables[i].full_name;
     const char *version = json_get_text(&c->mirrors, name, NULL, &s->arena);
 
     s->versions[i] = version != NULL ? strtoull(version, NULL, 16) : 0;
     int rc = exclude_others(s, c, i, e);
-    if (rc != 0 || version != NULL || c->history->accepts != 0)
-        return rc;
-    rc = pg_conn_row(s->conn, arena_printf(&s->arena, "select from %s limit 1", name), NULL, NULL,
-                     0, e);
-    if (rc <= 0)
-        return rc;
-    return err_set(e, LEAT_EFORK,
-                   "table %s has rows that this job has not written, and a mirror would replace "
-                   "them. Empty the table, or to replace them: %s",
-                   s->feed->targets[i]->table, c->accept_command);
+    if (rc != 0 || version != NULL)
+        return rc < 0 ? rc : 0;
+    const char *oid;
+    rc = pg_conn_row(
+        s->conn,
+        arena_printf(&s->arena, "select %s::oid from %s limit 1", s->tables[i].relation, name),
+        &s->arena, &oid, 1, e);
+    if (rc == 1)
+        add_conflict(s, c, i, oid,
+                     "has rows that this job has not written, and a mirror would replace "
+                     "them. Empty the table, or to replace them");
+    return rc < 0 ? rc : 0;
 }
 
 // --- the claim ---
 
-static int settle_row(struct sink_session *s, const struct claim *c, enum claim_verdict verdict,
-                      struct err *e)
+// Fails unless an accept was given for exactly these conflicts, in this database and epoch.
+static int require_accept(struct sink_session *s, const struct claim *c, struct err *e)
+{
+    struct arena *a = &s->arena;
+    const char *place;
+    int rc = pg_conn_row(s->conn,
+                         "select row(inet_server_addr(), inet_server_port(), current_database(),"
+                         " 'leat_progress'::regclass::oid)",
+                         a, &place, 1, e);
+
+    if (rc < 0)
+        return rc;
+    const char *state = arena_printf(a, "%s %" PRId64 " %d", place, s->epoch, (int)c->verdict);
+    const char *label = arena_printf(a, SINK_CONFLICT_LABEL,
+                                     (unsigned)bytes_hash(bytes_str(state), c->fingerprint));
+    if ((uint32_t)c->history->accepts == sink_accept_scope(label))
+        return 0;
+    if (*c->further == 0)
+        return err_set(e, LEAT_EFORK, "%s: %s", label, c->conflict.text);
+    return err_set(e, LEAT_EFORK, "%s: %s (which also replaces other writers' rows in:%s)", label,
+                   c->conflict.text, c->further);
+}
+
+static int settle_row(struct sink_session *s, struct claim *c, struct err *e)
 {
     const struct feed_history *h = c->history;
     struct feed_position to = s->at;
@@ -305,14 +354,13 @@ static int settle_row(struct sink_session *s, const struct claim *c, enum claim_
 
     for (int i = 0; i < s->feed->n_mirrors && rc == 0; i++)
         rc = adopt_mirror(s, c, i, e);
+    if (rc == 0 && c->conflict.code != 0)
+        rc = require_accept(s, c, e);
     if (rc != 0)
         return rc;
-    if (verdict == CLAIM_RESET) {
+    if (claim_decide(h, s->at) == CLAIM_RESET) {
         // An accept must not repeat appends if the row is part of this file's history.
-        struct feed_history unaccepted = *h;
-
-        unaccepted.accepts = 0;
-        if (claim_decide(&unaccepted, s->at) != CLAIM_CONTINUE)
+        if (c->verdict != CLAIM_CONTINUE)
             to = h->written;
         to.timeline = h->ends[h->n_ends - 1].timeline;
         memset(s->versions, 0, (size_t)s->feed->n_mirrors * sizeof *s->versions);
@@ -328,16 +376,18 @@ static int claim(struct sink_session *s, struct claim *c, struct err *e)
 
     if (rc != 0)
         return rc;
-    enum claim_verdict verdict = claim_decide(c->history, s->at);
-    rc = claim_explain(verdict, c->history, s->at, c->accept_command, e);
-    if (rc == 0)
-        rc = pg_conn_run(s->conn, "select pg_advisory_xact_lock(hashtext('leat schema'))", e);
+    struct feed_history unaccepted = *c->history;
+    unaccepted.accepts = 0;
+    c->verdict = claim_decide(&unaccepted, s->at);
+    c->conflict.code =
+        claim_explain(c->verdict, c->history, s->at, c->accept_command, &c->conflict);
+    rc = pg_conn_run(s->conn, "select pg_advisory_xact_lock(hashtext('leat schema'))", e);
     if (rc == 0)
         rc = open_tables(s, e);
     if (rc == 0)
         rc = referential_actions_read(s, e);
     if (rc == 0)
-        rc = settle_row(s, c, verdict, e);
+        rc = settle_row(s, c, e);
     return rc == 0 ? commit_and_prepare(s, e) : rc;
 }
 
@@ -352,6 +402,7 @@ int sink_session_open(struct sink_session *s, const struct sink_session_options 
         .for_sink = true,
         .stop_fd = o->stop_fd};
     struct claim c = {.history = h,
+                      .further = "",
                       .accept_command = arena_printf(&s->arena, "leat outbox accept %s %s",
                                                      o->plan->job, o->sink)};
     int rc = pg_conn_open(&s->conn, &connection, e);

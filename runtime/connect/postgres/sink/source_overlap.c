@@ -36,6 +36,22 @@ static bool passes_every_record(const struct plan_node *n)
     return false;
 }
 
+static bool appends_to(const struct sink_session *s, const struct plan_node *n, const char *table)
+{
+    const struct postgres_target *t = plan_postgres_append(n);
+
+    return t != NULL && strcmp(t->sink.name, s->options.sink) == 0 && strcmp(t->table, table) == 0;
+}
+
+// Tests whether the target is an append that only an earlier form of the job had.
+static bool is_former(const struct sink_session *s, const struct feed_target *t)
+{
+    for (int i = 0; i < s->options.plan->n_nodes; i++)
+        if (appends_to(s, &s->options.plan->nodes[i], t->table))
+            return false;
+    return t->kind == FEED_APPEND;
+}
+
 // Follows the records of a source to the appends into a table. Nodes come after their inputs.
 static enum flow flow_into(struct sink_session *s, int source, const char *table)
 {
@@ -46,15 +62,13 @@ static enum flow flow_into(struct sink_session *s, int source, const char *table
     flows[source] = FLOW_ALL;
     for (int i = source + 1; i < p->n_nodes; i++) {
         const struct plan_node *n = &p->nodes[i];
-        const struct postgres_target *t = plan_postgres_append(n);
 
         for (int k = 0; k < n->n_inputs; k++)
             if (flows[n->inputs[k].node] > flows[i])
                 flows[i] = flows[n->inputs[k].node];
         if (flows[i] == FLOW_ALL && !passes_every_record(n))
             flows[i] = FLOW_SOME;
-        if (t != NULL && strcmp(t->sink.name, s->options.sink) == 0 &&
-            strcmp(t->table, table) == 0 && flows[i] > most)
+        if (appends_to(s, n, table) && flows[i] > most)
             most = flows[i];
     }
     return most;
@@ -148,8 +162,8 @@ static int check_source(struct sink_session *s, struct target_table *t, int node
 {
     const struct plan_node *n = &s->options.plan->nodes[node];
     struct overlap x = {.session = s, .table = t, .source = &n->source.postgres, .candidates = ""};
-    bool appends = t->target->kind == FEED_APPEND;
-    enum flow flow = appends ? flow_into(s, node, t->target->table) : FLOW_ALL;
+    bool appends = t->target->kind == FEED_APPEND, former = is_former(s, t->target);
+    enum flow flow = appends && !former ? flow_into(s, node, t->target->table) : FLOW_ALL;
     int rc = flow == FLOW_NONE ? 0 : overlaps(&x, e);
 
     if (rc <= 0)
@@ -157,6 +171,14 @@ static int check_source(struct sink_session *s, struct target_table *t, int node
     const char *fact =
         arena_printf(&s->arena, "the job captures rows of table %s through its source %s (line %d)",
                      t->full_name, x.source->table, n->line);
+    if (former) {
+        t->refusal = arena_printf(
+            &s->arena,
+            "%s, and no longer appends to it. This row was queued before that change: copy it "
+            "from `leat dlq export` if you need it, and discard it with `leat dlq skip`",
+            fact);
+        return 0;
+    }
     // The rows of an append to a partitioned table may all go to other partitions.
     if (flow == FLOW_ALL && !(appends && x.reads_partition))
         return err_set(e, LEAT_ESCHEMA, "%s, so %s: name another table in :postgres, with `table`",

@@ -10,7 +10,8 @@
 #include "runtime/connect/postgres/sink/sink_session.h"
 
 // Fails with LEAT_ESCHEMA for a mirror into a table that the job reads, and for an append that
-// would never end. Warns of an append that may never end. A transaction must be open.
+// would never end. Warns of an append that may never end. Sets the `refusal` of such a table if
+// only queued rows still name it. A transaction must be open.
 int source_overlap_check(struct sink_session *s, struct target_table *t,
                          struct err *e) LEAT_CHECKED;
 

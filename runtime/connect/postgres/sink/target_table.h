@@ -52,6 +52,7 @@ struct target_table {
     const char *ancestors; // one for the array of the table and all tables that it is a part of
     const char *family;    // one for that array with the table's partitions and children
     const char *watched;   // the conditions of target_table_watch, each after OR
+    const char *refusal;   // why all rows of a former append are parked, or NULL
     struct target_guards guards;
     struct target_sql sql;
 };
