@@ -148,8 +148,8 @@ static enum fixed *nothing_fixed(struct row_compiler *c, int n)
 static const char *column_collation(const struct jobtable *t, int i)
 {
     const char *name = t->columns[i].name;
-    struct sql_from f = {.kind = FROM_TABLE, .name = t->name, .table = t, .columns = &name};
-    struct sql_expr x = {.kind = EXPR_COLUMN, .op = name, .from = &f};
+    struct sql_from f = {.kind = FROM_TABLE, .name = t->name, .table = t};
+    struct sql_expr x = {.kind = EXPR_COLUMN, .op = name, .from = &f, .column = i};
 
     return sql_expr_collation(&x);
 }
