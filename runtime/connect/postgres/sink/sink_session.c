@@ -47,7 +47,7 @@ struct claim {
     // What only an accept overrides:
     struct err conflict;  // the first such thing; its code is 0 if there is none
     const char *further;  // the tables of the others, each after a space
-    uint64_t fingerprint; // a hash of them all
+    uint64_t fingerprint; // a hash of those about tables; 0 if there are none
 };
 
 // --- the progress row ---
@@ -354,7 +354,8 @@ static int settle_row(struct sink_session *s, struct claim *c, struct err *e)
 
     for (int i = 0; i < s->feed->n_mirrors && rc == 0; i++)
         rc = adopt_mirror(s, c, i, e);
-    if (rc == 0 && c->conflict.code != 0)
+    // A position alone may be accepted in advance, as after a restore: nobody else loses rows.
+    if (rc == 0 && c->conflict.code != 0 && (h->accepts == 0 || c->fingerprint != 0))
         rc = require_accept(s, c, e);
     if (rc != 0)
         return rc;
