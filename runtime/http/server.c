@@ -34,6 +34,7 @@ enum {
     OPEN_BODY_BYTES_MAX = 2 * 1024 * 1024,    // for routes that need no token
     OPEN_BODIES_BYTES_MAX = 32 * 1024 * 1024, // all such bodies together
     FAREWELL_MS = 1000,                       // how long a stopping server writes its last answers
+    FAREWELL_EACH_MS = 2,                     // the additional time for each of them
 };
 
 enum {
@@ -521,7 +522,9 @@ void http_stop(struct http_server *s)
     if (s->has_ticker)
         pthread_join(s->ticker, NULL);
     streams_tick(s); // ends them all
-    for (int64_t until = http_now_ms(s) + FAREWELL_MS; s->n_requests > 0 && http_now_ms(s) < until;)
+    int64_t until = http_now_ms(s) + FAREWELL_MS + (int64_t)FAREWELL_EACH_MS * s->n_requests;
+
+    while (s->n_requests > 0 && http_now_ms(s) < until)
         (void)poll(NULL, 0, 1);
     listeners_stop(s);
     if (s->peers.port != NULL && s->config.registry == NULL)
