@@ -16,12 +16,13 @@ from confluent_kafka.schema_registry.avro import AvroSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 
 
-def delivered(error, _message):
+def delivered(error: object, _message: object) -> None:
     if error is not None:
         sys.exit(f"an order was not taken: {error}")
 
 
-def main(schema, brokers="127.0.0.1:9092", registry="http://127.0.0.1:8081"):
+def main(schema: str, brokers: str = "127.0.0.1:9092",
+         registry: str = "http://127.0.0.1:8081") -> None:
     serialize = AvroSerializer(SchemaRegistryClient({"url": registry}), Path(schema).read_text())
     producer = Producer({"bootstrap.servers": brokers, "enable.idempotence": True})
     for line in sys.stdin:

@@ -27,7 +27,10 @@ using Text = absl::string_view;
 
 // Nothing else in the process uses Abseil, so its log stays off.
 struct QuietLog {
-    QuietLog() { absl::SetMinLogLevel(absl::LogSeverityAtLeast::kFatal); }
+    QuietLog()
+    {
+        absl::SetMinLogLevel(absl::LogSeverityAtLeast::kFatal);
+    }
 };
 #else
 #define RECORD_ERROR AddError
@@ -35,12 +38,13 @@ using Text = const string &;
 using QuietLog = LogSilencer;
 #endif
 
-namespace {
+namespace
+{
 
 const int NESTING_MAX = 30, NAME_BYTES_MAX = 200, RANGES_MAX = 1000, META_EXTENSION = 1088;
 const size_t FULL_NAME_BYTES_MAX = 1000;
 const size_t OPTIONS_MAX = 20000, INPUT_MIB_MAX = 8; // of a file and all its imports
-const char ROOT_NAME[] = "default"; // as in Confluent's registry
+const char ROOT_NAME[] = "default";                  // as in Confluent's registry
 const char EDITIONS[] =
     "Protobuf Editions are not supported: use syntax = \"proto3\" or \"proto2\"";
 
@@ -100,16 +104,27 @@ struct Input : io::ZeroCopyInputStream {
     io::ArrayInputStream array;
     const Errors &errors;
 
-    Input(const string &s, const Errors &e) : array(s.data(), (int)s.size(), 256), errors(e) {}
+    Input(const string &s, const Errors &e) : array(s.data(), (int)s.size(), 256), errors(e)
+    {
+    }
 
     bool Next(const void **data, int *size) override
     {
         return errors.first.empty() && array.Next(data, size);
     }
 
-    void BackUp(int n) override { array.BackUp(n); }
-    bool Skip(int n) override { return array.Skip(n); }
-    int64_t ByteCount() const override { return array.ByteCount(); }
+    void BackUp(int n) override
+    {
+        array.BackUp(n);
+    }
+    bool Skip(int n) override
+    {
+        return array.Skip(n);
+    }
+    int64_t ByteCount() const override
+    {
+        return array.ByteCount();
+    }
 };
 
 // Moves the messages that maps and groups imply to the end. Message indexes do not count them.
@@ -244,8 +259,9 @@ bool add_meta(const UninterpretedOption &o, string &out)
 
     parser.SetRecursionLimit(NESTING_MAX);
     if (part == "doc" || part == "tags")
-        meta->GetReflection()->MutableUnknownFields(meta.get())->AddLengthDelimited(
-            part == "doc" ? 1 : 3, o.string_value());
+        meta->GetReflection()
+            ->MutableUnknownFields(meta.get())
+            ->AddLengthDelimited(part == "doc" ? 1 : 3, o.string_value());
     else if (!parser.ParseFromString(o.name_size() == 1 ? o.aggregate_value()
                                                         : part + "{" + o.aggregate_value() + "}",
                                      meta.get()))
@@ -385,7 +401,9 @@ struct Compiler {
     std::set<string> started;
     size_t names = 0, n_options = 0, input_bytes = 0;
 
-    explicit Compiler(pb_module_call &c) : call(c) {}
+    explicit Compiler(pb_module_call &c) : call(c)
+    {
+    }
 
     void emit(pb_module_output what, FileDescriptorProto &file)
     {
@@ -466,7 +484,8 @@ struct Compiler {
             UnknownFieldSet set;
 
             if (!set.ParseFromString(options.SerializePartialAsString()) ||
-                !count_values(type != nullptr ? *type : *options.GetDescriptor(), set, 0, n_options))
+                !count_values(type != nullptr ? *type : *options.GetDescriptor(), set, 0,
+                              n_options))
                 errors.fail("the value of an option is invalid");
             if (errors.first.empty() && check_option_count(errors))
                 spell_options(type != nullptr ? *factory.GetPrototype(type) : options, options);
