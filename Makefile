@@ -9,16 +9,26 @@
 #   make demo-cluster  three nodes on this machine, whose leader is killed under load
 #   make test        the fast tests, on one build with sanitizers; AREA=broker (jobs, connect, schemas,
 #                    api, cli, operate, ...) adds the slow tests of that area
-#   make test-all    the other tests that CI runs: linters, clients, browser, crashes, manual, TSan
+#   make test-all    the rest of CI: the linters, every functional test, a round of each campaign
 #   make docs        docs/reference, from the tables in the code
 #   make bench       benchmarks on this machine, beside baselines and (with Java) Kafka and Flink;
 #                    with BEFORE=LEAT the jobs run beside that build too
-#   make check-long  the long campaigns: all clients, power cuts, kills, models, fuzzing, Apache Kafka
-.PHONY: all install uninstall package release dev crash tsan demo docs test test-all bench
-.PHONY: demo-cluster check-long clean packages-build packages-test packages-test-all
+#   make check-long  the checks before a release; PART=clients (kafka, faults, sanitizers, release,
+#                    platforms) runs one part
+#   make soak        generators, simulators, campaigns and fuzzers with new seeds, for MINUTES (30)
+.PHONY: all install uninstall package release dev crash tsan fuzz demo docs test test-all bench
+.PHONY: demo-cluster check-long soak clean
+.PHONY: packages-build packages-test packages-test-all packages-fresh
 
 PREFIX ?= /usr/local
+MINUTES ?= 30
+PARTS = clients kafka faults sanitizers release platforms
+PART ?= $(PARTS)
+# Most tests of a server wait for longer than they compute.
+JOBS ?= $(shell echo $$((3 * $$(nproc))))
 CTEST = ctest --output-on-failure --no-tests=error
+# $(call tier,TIER,PRESET) runs a tier of cmake/tests.cmake.
+tier = $(CTEST) --test-dir build/$(2) -j $(JOBS) -L '^tier:$(1)$$'
 BESIDE = $(if $(BEFORE),--before $(BEFORE))
 
 all: release
@@ -46,6 +56,9 @@ packages-test:
 packages-test-all:
 	@cmake/install-packages build test test-all
 
+packages-fresh:
+	@cmake/install-packages fresh
+
 release: packages-build
 	@cmake/configure release
 	@cmake --build --preset release
@@ -56,12 +69,16 @@ dev: packages-test
 
 crash: packages-test-all
 	@cmake/configure crash
-	@cmake --build --preset crash --target leat test_model sim_groups sim_replication \
-	    sim_cluster sim_state_log_replay state_log_shell test_fault_history test_broker_history
+	@cmake --build --preset crash
 
 tsan: packages-test-all
 	@cmake/configure tsan
 	@cmake --build --preset tsan
+
+fuzz: packages-test
+	@cmake/install-packages fuzz
+	@cmake/configure fuzz
+	@cmake --build --preset fuzz
 
 docs: packages-test
 	@cmake/configure dev
@@ -73,7 +90,6 @@ demo: release
 demo-cluster: release
 	@examples/demo-cluster
 
-# cmake/leat.cmake describes the tiers.
 test: $(if $(AREA),packages-test-all) dev
 ifdef AREA
 	@ctest --test-dir build/dev --print-labels | grep -qxF '  area:$(AREA)' || { \
@@ -81,19 +97,12 @@ ifdef AREA
 	        $$(ctest --test-dir build/dev --print-labels | sed -n 's/^  area://p') >&2; exit 2; }
 endif
 	@$(CTEST) --test-dir build/dev -j $$(($$(nproc) + 1)) \
-	    -L '^(tier:fast$(if $(AREA),|area:$(AREA)))$$' -LE tier:crash
+	    -L '^(tier:fast$(if $(AREA),|area:$(AREA)))$$' -L '^tier:(fast|slow|sanitizers)$$'
 
-# Real clients under sanitizers, the campaigns on the optimised build, the threaded parts under
-# ThreadSanitizer, the demo and the manual on the release build. A test that cannot run here (power
-# cuts without root) says so. The other builds use the time in which the slow tests wait.
-test-all: packages-test-all dev
-	@nice -n 19 $(MAKE) release crash tsan >build/other-builds.log 2>&1 & builds=$$!; \
-	$(CTEST) --test-dir build/dev -L tier:slow -j 3; tests=$$?; \
-	wait $$builds || { cat build/other-builds.log; exit 1; }; exit $$tests
-	@$(CTEST) --test-dir build/crash -L tier:crash -j 2
-	@$(CTEST) --test-dir build/tsan -L tier:tsan -j 3
-	@LEAT=build/leat /usr/bin/python3 tests/e2e/operate/demo.py
-	@/usr/bin/python3 tests/e2e/operate/docs.py || [ $$? = 77 ]
+test-all: packages-test-all dev release crash tsan
+	@$(call tier,slow,dev)
+	@$(call tier,optimised,crash)
+	@$(call tier,tsan,tsan)
 
 bench: release
 	@tests/bench/run; broker=$$?; \
@@ -115,8 +124,26 @@ bench: release
 	tests/bench/flink/run $(BESIDE) || broker=1; \
 	tests/bench/peers $(BESIDE) && exit $$broker
 
-check-long: crash
-	@tests/long
+# A part continues after a failure, and so do the parts after it. A skipped test fails.
+check-long:
+	$(if $(filter-out $(PARTS),$(PART)),$(error unknown PART "$(PART)"; the parts are: $(PARTS)))
+	@LEAT_STRICT=1 $(MAKE) --no-print-directory -k -j 1 $(PART:%=part-%)
+
+part-%: crash
+	@$(call tier,$*,crash)
+
+part-release: release
+part-release part-platforms: packages-fresh
+
+part-sanitizers: packages-test-all dev
+	@$(call tier,sanitizers,dev)
+
+# Repeats both tiers in random order, side by side. A test that has started runs to its end.
+soak: crash fuzz
+	@export LEAT_SOAK_UNTIL=$$(($$(date +%s) + $(MINUTES) * 60)); \
+	repeat() { while [ $$(date +%s) -lt $$LEAT_SOAK_UNTIL ]; do "$$@" --schedule-random || return; done; }; \
+	repeat $(call tier,fuzz,fuzz) -j 1 & fuzzers=$$!; \
+	repeat $(call tier,soak,crash) -j $$(nproc); others=$$?; wait $$fuzzers && exit $$others
 
 clean:
 	rm -rf build

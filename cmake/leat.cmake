@@ -5,11 +5,8 @@
 #   leat_layer(name USES layer... LIBS pkg...)               a static library of all C files in and
 #       [GENERATED file...] [EXCEPT file...] [SOURCES ...]   below the directory, or of SOURCES
 #   leat_embed(name path)                                    a file as an array, in ${embedded_c}
-#   leat_add_test(name COMMAND ... [TIER tier]               a ctest test, labelled with its tier
-#       [AREA area] [ENV name=value...])                     and area
-#   leat_test(name SOURCES ... USES layer... [LIBS pkg...]   a cmocka program; SLICE gives the
-#       [TIER tier] [SLICE argument|name=value...])          settings of a short run for `make test`
-#   leat_fuzzer(name SOURCES ... USES layer...)              a libFuzzer target
+#
+# cmake/tests.cmake has those for tests.
 
 add_library(leat_flags INTERFACE)
 target_include_directories(leat_flags INTERFACE ${CMAKE_SOURCE_DIR})
@@ -71,60 +68,4 @@ function(leat_embed name path)
         WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR}
         VERBATIM)
     set(embedded_c ${embedded_c} ${out} PARENT_SCOPE)
-endfunction()
-
-# The tiers, of which `fast` is the default:
-#
-#   fast    `make test`                          on the dev build
-#   slow    `make test-all`, `make test AREA=`   on the dev build
-#   crash   `make test-all`                      on the optimised build, preset crash
-#   tsan    `make test-all`                      under ThreadSanitizer
-#
-# The area defaults to the name of the directory. The timeout only ends a test that hangs. Exit code
-# 77 means that the test cannot run on this machine and has printed the reason.
-function(leat_add_test name)
-    cmake_parse_arguments(PARSE_ARGV 1 A "" "TIER;AREA" "COMMAND;ENV")
-    if(NOT A_TIER)
-        set(A_TIER fast)
-    elseif(NOT A_TIER MATCHES "^(fast|slow|crash|tsan)$")
-        message(FATAL_ERROR "test ${name}: no target runs the tier ${A_TIER}")
-    endif()
-    if(NOT A_AREA)
-        get_filename_component(A_AREA ${CMAKE_CURRENT_SOURCE_DIR} NAME)
-    endif()
-    add_test(NAME ${name} COMMAND ${A_COMMAND} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-    set_tests_properties(${name} PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77
-                         LABELS "tier:${A_TIER};area:${A_AREA}" ENVIRONMENT "${A_ENV}")
-endfunction()
-
-function(leat_test name)
-    cmake_parse_arguments(A "" "TIER" "SOURCES;USES;LIBS;SLICE" ${ARGN})
-    add_executable(test_${name} ${A_SOURCES})
-    foreach(use IN LISTS A_USES)
-        target_link_libraries(test_${name} PRIVATE leat_${use})
-    endforeach()
-    target_link_libraries(test_${name} PRIVATE leat_flags PkgConfig::CMOCKA ${A_LIBS})
-    if(A_SLICE)
-        set(variables ${A_SLICE})
-        list(FILTER variables INCLUDE REGEX "=")
-        list(FILTER A_SLICE EXCLUDE REGEX "=")
-        leat_add_test(${name}_slice COMMAND test_${name} ${A_SLICE} ENV ${variables})
-        set(A_TIER slow)
-    endif()
-    leat_add_test(${name} COMMAND test_${name} TIER ${A_TIER})
-endfunction()
-
-# Without LEAT_FUZZ a fuzzer is only compiled, so that it keeps up with the code and is linted.
-function(leat_fuzzer name)
-    cmake_parse_arguments(A "" "" "SOURCES;USES;LIBS" ${ARGN})
-    if(LEAT_FUZZ)
-        add_executable(fuzz_${name} ${A_SOURCES})
-        target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
-    else()
-        add_library(fuzz_${name} OBJECT ${A_SOURCES})
-    endif()
-    foreach(use IN LISTS A_USES)
-        target_link_libraries(fuzz_${name} PRIVATE leat_${use})
-    endforeach()
-    target_link_libraries(fuzz_${name} PRIVATE leat_flags ${A_LIBS})
 endfunction()

@@ -1,15 +1,9 @@
-# leat_outside_test(name script argument... [TIER tier] [AREA area] [ENV name=value...]
-#                   [LAUNCHER program])
-# adds a Python program that tests the real binary (support/server.py). The tier defaults to `slow`.
-function(leat_outside_test name script)
-    cmake_parse_arguments(A "" "TIER;AREA;LAUNCHER" "ENV" ${ARGN})
-    if(NOT A_TIER)
-        set(A_TIER slow)
-    endif()
-    leat_add_test(${name} COMMAND ${A_LAUNCHER} /usr/bin/python3 ${script} ${A_UNPARSED_ARGUMENTS}
-                  TIER ${A_TIER} AREA ${A_AREA}
-                  ENV LEAT=$<TARGET_FILE:leat> PYTHONDONTWRITEBYTECODE=1 ${A_ENV})
-endfunction()
+include(tests)
+
+# The tests that take minutes, with their variants. ctest starts them before the others.
+set(longest_tests lint lint_analyzer e2e_monitoring e2e_docs e2e_cdc_transactions e2e_postgres_faults
+    external_troubleshooting external_exactly_once cluster_jobs cluster_campaign cluster_clients
+    clients_matrix debezium_compare checker_injected_bugs)
 
 add_subdirectory(unit)
 add_subdirectory(integration)
@@ -30,3 +24,7 @@ add_subdirectory(checker)
 add_subdirectory(external)
 add_subdirectory(cluster)
 add_subdirectory(tsan)
+add_subdirectory(debezium)
+add_subdirectory(install)
+
+require_registered_controls()

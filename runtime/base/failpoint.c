@@ -2,10 +2,15 @@
 //
 // Besides the forms in failpoint.h, "before_commit/writer=kill@3" counts only the passages on
 // threads that are named "writer". With the switch `report`, a failpoint that acts is printed.
+//
+// Two variables let tests/tools/run-test check the tests themselves. LEAT_TEST_LOG names a file
+// that records what is armed and what acts. LEAT_FAIL_IGNORE names a switch that stays off.
+// The action `trap` is a kill that the test expects not to happen, so it is not recorded.
 #include "runtime/base/failpoint.h"
 
 #if LEAT_TESTING
 
+#include <fcntl.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
@@ -20,25 +25,49 @@ enum { POINTS_MAX = 32, NAME_MAX_BYTES = 48 };
 struct point {
     char name[NAME_MAX_BYTES], action[32];
     long at, passed; // the passage that acts (0: every one), and the passages so far
+    bool has_acted;
 };
 
 static struct {
     pthread_mutex_t lock;
     bool armed;
     int n;
+    int log_fd; // LEAT_TEST_LOG, kept open because a server later restricts its access to files
     struct point points[POINTS_MAX];
-} fail = {.lock = PTHREAD_MUTEX_INITIALIZER};
+} fail = {.lock = PTHREAD_MUTEX_INITIALIZER, .log_fd = -1};
+
+static void log_locked(const char *event, const struct point *p)
+{
+    const char *path = getenv("LEAT_TEST_LOG");
+
+    if (fail.log_fd < 0 && path != NULL)
+        fail.log_fd = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
+    if (fail.log_fd >= 0)
+        (void)dprintf(fail.log_fd, "%s %s\n", event, p->name);
+}
+
+static void log_action_locked(struct point *p)
+{
+    if (!p->has_acted)
+        log_locked("acted", p);
+    p->has_acted = true;
+}
 
 static void parse_one(const char *s, size_t n)
 {
     struct point *p = &fail.points[fail.n];
+    const char *ignored = getenv("LEAT_FAIL_IGNORE");
     char text[96] = "";
 
     if (n == 0 || n >= sizeof text || fail.n == POINTS_MAX)
         return;
     memcpy(text, s, n);
     *p = (struct point){0};
-    if (sscanf(text, "%47[^=]=%31[^@]@%ld", p->name, p->action, &p->at) >= 1)
+    if (sscanf(text, "%47[^=]=%31[^@]@%ld", p->name, p->action, &p->at) < 1)
+        return;
+    if (strcmp(p->action, "trap") != 0)
+        log_locked(p->action[0] ? "armed" : "switch", p);
+    if (ignored == NULL || strcmp(ignored, p->name) != 0)
         fail.n++;
 }
 
@@ -81,7 +110,7 @@ static struct point *find_locked(const char *name)
 
 static int act(const char *action)
 {
-    if (strcmp(action, "kill") == 0)
+    if (strcmp(action, "kill") == 0 || strcmp(action, "trap") == 0)
         kill(getpid(), SIGKILL);
     if (strcmp(action, "sleep") == 0)
         for (;;)
@@ -101,6 +130,8 @@ int failpoint(const char *name)
     if (p != NULL && p->action[0] && strchr(p->action, '#') == NULL &&
         (++p->passed == p->at || p->at == 0))
         memcpy(action, p->action, sizeof action);
+    if (action[0])
+        log_action_locked(p);
     pthread_mutex_unlock(&fail.lock);
     if (action[0] && fail_switch("report"))
         (void)fprintf(stderr, "failpoint %s acts\n", name);
@@ -118,6 +149,8 @@ void failpoint_value(const char *name, struct bytes value)
     text = p != NULL ? strchr(p->action, '#') : NULL;
     if (text != NULL && value.n > 0 && memmem(value.p, value.n, text + 1, strlen(text + 1)) != NULL)
         memcpy(action, p->action, (size_t)(text - p->action));
+    if (action[0])
+        log_action_locked(p);
     pthread_mutex_unlock(&fail.lock);
     if (action[0])
         (void)act(action);

@@ -7,6 +7,7 @@ codes: 0 all were caught, 1 one was missed, 2 usage error.
 """
 import argparse
 import json
+import os
 import shlex
 import subprocess
 import sys
@@ -20,8 +21,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.checker import run_on_fresh_broker
 from tests.support.disk import Disk, no_disk_here
+from tests.support.runner import log
 
-HISTORIES_MAX = 5
+# With its switch ignored, every bug is the same correct server, so each adds just one history.
+HISTORIES_MAX = 1 if os.environ.get("LEAT_FAIL_IGNORE") else 5
 
 
 class Bug(NamedTuple):
@@ -90,6 +93,7 @@ def main() -> int:
             parser.error(f"there is no bug {switch}")
         if BUGS[switch].faults == "power" and (why := no_disk_here()):
             print(f"skipped {switch}: {why}")
+            log("skipped", switch)
         else:
             caught.append(is_caught(switch))
     print(f"{sum(caught)} of {len(caught)} planted bugs were caught with the anomalies expected")

@@ -2,10 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests the shop example with its real till programs, changing the schema while they run.
 
-Run by with_newest_clients.py. LEAT_LONG=1 adds the till in JavaScript, which needs npm.
+Run by with_newest_clients.py. --node adds the till in JavaScript, which needs npm.
 """
 import json
-import os
 import subprocess
 import sys
 import unittest
@@ -23,7 +22,8 @@ from tests.support.server import ROOT, Server, main, until
 
 SHOP = ROOT / "examples/shop"
 PROGRAMS = [[sys.executable, SHOP / "till.py"]]
-if os.environ.get("LEAT_LONG"):
+if "--node" in sys.argv:
+    sys.argv.remove("--node")
     PROGRAMS.append([*install_client_libraries.node("node/serializers")[:-1], SHOP / "till.js"])
 
 

@@ -1,8 +1,15 @@
-# Tests of several nodes on loopback. What needs LEAT_LONG=1 is run by `long`.
-leat_outside_test(cluster_membership tests/cluster/membership.py AREA cluster)
-leat_outside_test(cluster_elections tests/cluster/elections.py AREA cluster)
-leat_outside_test(cluster_metadata tests/cluster/metadata.py AREA cluster)
-leat_outside_test(cluster_jobs tests/cluster/jobs.py AREA cluster)
-leat_outside_test(cluster_records tests/cluster/records.py AREA cluster)
-leat_outside_test(cluster_coordinators tests/cluster/coordinators.py AREA cluster)
-leat_outside_test(cluster_golden tests/cluster/golden.py AREA cluster)
+# SPDX-License-Identifier: Apache-2.0
+# Tests of several nodes.
+leat_outside_tests(cluster membership.py elections.py metadata.py jobs.py records.py coordinators.py
+                   golden.py degraded.py console.py permissions.py)
+leat_outside_tests(cluster elections.py jobs.py VARIANT long WITH ENV LEAT_LONG=1 TIER soak)
+leat_outside_test(cluster_membership@upgrade membership.py Upgrade TIER platforms
+                  LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-previous-release)
+leat_outside_test(cluster_clients clients.py --failovers 4 TIER clients)
+
+leat_campaign(cluster_sinks sinks.py SHORT 3 LONG 12)
+leat_campaign(cluster_campaign campaign.py --clusters 1 --only
+              SHORT kill=1,pause=1,cut=1,power=1,blackout=1
+              LONG kill=8,pause=4,cut=12,power=4,blackout=2,stop=2,outage=2,full=2,empty=2,stale=2)
+leat_outside_test(cluster_campaign_control campaign.py --clusters 1 --only outage=3,stop=1
+                  --workloads keys --control skip_reset TIER faults)

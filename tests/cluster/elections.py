@@ -3,7 +3,7 @@
 write raft.db or has lost its end, nodes that have all moved, and the peer port with a secret and
 with certificates.
 
-With LEAT_LONG=1, `Failover` also prints how long a new leader takes to acknowledge a record."""
+`Failover` also prints how long a new leader takes to acknowledge a record."""
 
 import json
 import os
@@ -19,9 +19,9 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.cluster import Cluster
 from tests.support.raw_kafka import Closed, batch
+from tests.support.runner import size
 from tests.support.server import free_port, leat, main
 
-LONG = "LEAT_LONG" in os.environ
 # No timeout passes within a test, so every change of leader has another cause.
 NO_TIMEOUT = ("--node-timeout", "60s", "--lag-timeout", "10s")
 WITHIN_S = 30
@@ -64,7 +64,6 @@ class Elections(unittest.TestCase):
         with Cluster(*NO_TIMEOUT, "--secret", str(secret)) as cluster:
             self.replace_leaders(cluster)
 
-    @unittest.skipUnless(LONG, "LEAT_LONG")
     def test_nodes_prove_themselves_with_certificates(self):
         files = self.enterContext(tempfile.TemporaryDirectory())
         leat("tls", "init", "--dir", files)
@@ -72,7 +71,6 @@ class Elections(unittest.TestCase):
         with Cluster(*NO_TIMEOUT, settings=f"return {{ nodes = {{ tls = {{ {tls} }} }} }}") as c:
             self.replace_leaders(c)
 
-    @unittest.skipUnless(LONG, "LEAT_LONG")
     def test_a_paused_leader_follows_its_successor(self):
         with Cluster() as cluster:
             old = cluster.leader()
@@ -82,7 +80,6 @@ class Elections(unittest.TestCase):
             cluster.in_sync()
             self.assertTrue(has_topic(old, "meanwhile"))
 
-    @unittest.skipUnless(LONG, "LEAT_LONG")
     def test_a_node_that_cannot_write_its_log_says_so_and_is_left_behind(self):
         with Cluster() as cluster:
             node = cluster.followers()[0]
@@ -105,7 +102,6 @@ class Elections(unittest.TestCase):
             cluster.in_sync()
             self.assertTrue(has_topic(node, "two"))
 
-    @unittest.skipUnless(LONG, "LEAT_LONG")
     def test_a_copy_from_the_latest_run_is_refused_by_its_shorter_log(self):
         with Cluster("--node-timeout", "5s") as cluster:
             node = cluster.followers()[0]
@@ -123,7 +119,6 @@ class Elections(unittest.TestCase):
             node.process = None
             create(cluster, "after")
 
-    @unittest.skipUnless(LONG, "LEAT_LONG")
     def test_nodes_that_have_all_moved_elect_a_leader(self):
         with Cluster() as cluster:
             create(cluster, "before")
@@ -145,7 +140,6 @@ class Elections(unittest.TestCase):
             self.assertTrue(all(has_topic(node, "before") for node in cluster.nodes))
 
 
-@unittest.skipUnless(LONG, "LEAT_LONG")
 class Failover(unittest.TestCase):
     def acknowledges(self, node, value):
         try:
@@ -171,7 +165,7 @@ class Failover(unittest.TestCase):
         print(f"{fault}: median {statistics.median(pauses):.3f} s, longest {max(pauses):.3f} s")
 
     def test_acknowledgements_resume(self):
-        rounds = int(os.environ.get("LEAT_ROUNDS", "10"))
+        rounds = int(os.environ.get("LEAT_ROUNDS", size(2, 10)))
         with Cluster("--topic", "orders=1") as cluster:
             self.measure(cluster, "kill", "start", rounds)
             self.measure(cluster, "pause", "resume", rounds)

@@ -8,7 +8,6 @@ import shutil
 import signal
 import sys
 import threading
-import unittest
 import urllib.error
 import urllib.request
 from pathlib import Path
@@ -20,9 +19,9 @@ from tests.support.cluster_job_case import ClusterJobCase, job_code
 from tests.support.postgres_outbox_fixture import JOB as OUTBOX_JOB
 from tests.support.postgres_outbox_fixture import TABLE as OUTBOX_TABLE
 from tests.support.postgres_test_server import Postgres
+from tests.support.runner import size
 from tests.support.server import Answer, Server, leat, main
 
-long = unittest.skipUnless(os.environ.get("LEAT_LONG"), "set LEAT_LONG=1")
 COUNT = 'query "count" { path = "/count", sql = "select count(*) as n from sums" }'
 SCHEMA = {"type": "record", "name": "Move", "fields": [{"name": "n", "type": "long"}]}
 
@@ -61,7 +60,6 @@ class Quick(ClusterJobCase):
                        lambda n=node: registry(n, "GET", f"/schemas/ids/{schema_id}").status == 200)
 
 
-@long
 class Takeovers(ClusterJobCase):
     def test_an_orderly_stop_a_pause_and_a_restart_of_all_nodes(self):
         leader = self.create().start().leader()
@@ -120,7 +118,7 @@ class Takeovers(ClusterJobCase):
         producer = threading.Thread(target=produce)
         producer.start()
         try:
-            for _ in range(int(os.environ.get("LEAT_TAKEOVERS", "10"))):
+            for _ in range(int(os.environ.get("LEAT_TAKEOVERS", size(3, 10)))):
                 leader = self.cluster.in_sync()
                 self.until("the job has worked",
                            lambda n=leader: failures or n.job("sums")["records_out"])
@@ -286,7 +284,6 @@ class Takeovers(ClusterJobCase):
         self.expect(follower)
 
 
-@long
 class Requests(ClusterJobCase):
     def test_routes_go_to_the_leader_except_those_about_the_node(self):
         leader = self.create().start().leader()
@@ -339,7 +336,6 @@ class Requests(ClusterJobCase):
             events.until("end")
 
 
-@long
 class Deploying(ClusterJobCase):
     def test_a_follower_deploys_and_a_stale_file_reverts_nothing(self):
         leader = self.create().start().leader()
@@ -419,7 +415,6 @@ class Deploying(ClusterJobCase):
         self.until("the output is published again", lambda: len(leader.consume("out")) == 2)
 
 
-@long
 class Seeds(ClusterJobCase):
     def run_alone(self, env=None):
         """Runs the job on a single node, and returns that node, stopped and with its peers."""
@@ -471,8 +466,9 @@ class Seeds(ClusterJobCase):
 
     def test_no_failure_is_tolerated_during_the_first_snapshot(self):
         first = self.run_alone()
-        first.env = {**first.env, "LEAT_FAIL": "shipment_begun=sleep"}
+        first.env = {**first.env, "LEAT_FAIL": "shipment_begun=sleep,report"}
         self.cluster.start()
+        first.await_failpoint("shipment_begun")
         self.expect_no_failure_tolerated(f"only node {first.number} has the state of job sums")
         self.assertIn("cannot be removed yet",
                       self.command(first, "nodes", "remove", str(first.number), code=1).err)
@@ -482,7 +478,6 @@ class Seeds(ClusterJobCase):
         self.until("outputs are doubled", lambda: len(other.consume("out")) == 4)
 
 
-@long
 class Backups(ClusterJobCase):
     def test_a_leader_without_the_job_file_is_reported_and_takes_no_backup(self):
         leader = self.create().start().leader()

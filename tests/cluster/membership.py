@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Operating a cluster: forming it, replacing, adding and removing nodes, upgrading, recovering.
 
-All but the first two classes need LEAT_LONG=1. LEAT_BEFORE names the build to upgrade from.
+LEAT_BEFORE names the build to upgrade from.
 """
 import json
 import os
@@ -21,7 +21,6 @@ from tests.support.cluster import Cluster
 from tests.support.raw_kafka import Closed, batch
 from tests.support.server import ROOT, Server, leat, main, until
 
-long = unittest.skipUnless(os.environ.get("LEAT_LONG"), "needs LEAT_LONG=1")
 COUNT = """job "count" { version = 1 }
 from "events" :by "k" :aggregate { n = count() } :into "totals"
 query "total" { sql = "select coalesce(sum(n), 0) as n from totals" }
@@ -196,7 +195,6 @@ class Lifecycle(ClusterTest):
         self.assertEqual(sorted(roles(second)), [1, 2, 4])
 
 
-@long
 class Forming(ClusterTest):
     def logs(self, node, text):
         until(lambda: f"{text}:\n{node.trace()}", lambda: text in node.trace() or node.ended())
@@ -262,7 +260,6 @@ class Forming(ClusterTest):
             self.assertIn("is an older copy of node", refused(node))
 
 
-@long
 class Resizing(ClusterTest):
     def test_nodes_are_added_and_removed(self):
         with create() as cluster:
@@ -312,7 +309,6 @@ class Resizing(ClusterTest):
             self.assert_holds(cluster, moved, 3)
 
 
-@long
 class Recovery(ClusterTest):
     def test_one_follower_becomes_the_cluster(self):
         with create() as cluster:
@@ -385,7 +381,6 @@ class Load(threading.Thread):
         self.cluster.until("the load continues", lambda: self.acknowledged >= wanted)
 
 
-@long
 class Upgrade(ClusterTest):
     def test_a_rolling_upgrade_under_load_raises_the_level_last(self):
         new = os.environ["LEAT"]
@@ -412,7 +407,6 @@ class Upgrade(ClusterTest):
             self.assertIn("install leat", refused(node))
 
 
-@long
 class Commands(ClusterTest):
     def test_commands_work_beside_a_follower_or_say_where_they_do(self):
         with Cluster("--topic", "events=1", "--node-timeout", "5s", jobs={"count.lua": COUNT},
@@ -468,7 +462,6 @@ class Commands(ClusterTest):
             self.assertIn("alice", leat("user", "list", "--data", leader.data).out)
 
 
-@long
 class Demo(unittest.TestCase):
     def test_the_demo_loses_nothing(self):
         with tempfile.TemporaryDirectory() as directory:

@@ -19,7 +19,6 @@ from tests.support.sasl_client import LoginError
 from tests.support.schema_registry_client import numbered, send
 from tests.support.server import ROOT, leat, main
 
-LONG = "LEAT_LONG" in os.environ
 PATIENT = ("--node-timeout", "3s", "--lag-timeout", "3s")
 BROKER = 4
 INVALID_RECORD = 87
@@ -146,7 +145,6 @@ class OneCluster(unittest.TestCase):
         on_all(cluster, "0 may fail", lambda n: n.status()["nodes"]["tolerated_failures"] == 0)
 
 
-@unittest.skipUnless(LONG, "LEAT_LONG=1")
 class Long(unittest.TestCase):
     def test_a_registry_that_is_not_replayed_gives_an_id_twice(self):
         with secured_cluster(env={"LEAT_FAIL": "registry_not_replayed"}) as cluster:
@@ -282,7 +280,7 @@ class Long(unittest.TestCase):
             self.assertEqual(node.declared(), ("1000000", "12"))  # the sample has retention.ms=5000
 
     def test_a_node_that_missed_a_snapshots_worth_of_changes_catches_up(self):
-        with secured_cluster() as cluster:
+        with secured_cluster(env={"LEAT_FAIL": "raft_snapshot_often"}) as cluster:
             leader, absent = cluster.leader(), cluster.followers()[0]
             with leader.connect() as c:
                 c.add_topics(["deleted"])
@@ -291,7 +289,7 @@ class Long(unittest.TestCase):
                 self.assertEqual(c.delete_topics(["deleted"]), {"deleted": 0})
                 c.add_users(["ann"])
                 c.create_acls([acl("ann", DESCRIBE, TOPIC, "t7")])
-                c.add_topics([f"t{i}" for i in range(1300)])
+                c.add_topics([f"t{i}" for i in range(40)])
             cluster.start()
             cluster.until("it has caught up", lambda: absent.topics() == leader.topics())
             self.assertEqual(absent.topics("ann"), {"t7"})

@@ -2,10 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that records reach the disks of all nodes, and that copies which differ are repaired.
 
-The tests compare the nodes' segment files. Those with slow faults or many partitions run only with
-LEAT_LONG=1, and the ones with a full disk also need root.
+The tests compare the nodes' segment files. Those with a full disk need root.
 """
-import os
 import shutil
 import sys
 import unittest
@@ -31,7 +29,6 @@ from tests.support.raw_kafka import (
 from tests.support.server import main
 
 UNKNOWN_TOPIC, REQUEST_TIMED_OUT, TOPIC_EXISTS = 3, 7, 36
-long = unittest.skipUnless(os.environ.get("LEAT_LONG"), "runs with LEAT_LONG=1")
 
 
 def directory(node, topic, partition=0):
@@ -189,7 +186,6 @@ class Copies(Case):
         aside = [p.read_bytes() for p in Path(follower.data).glob("damaged/*/*.log")]
         self.assertEqual(sum(b"second" in copy for copy in aside), 2)
 
-    @long
     def test_a_paused_follower_leaves_the_set_and_returns(self):
         topic = self.create()
         follower = self.cluster.followers()[0]
@@ -201,7 +197,6 @@ class Copies(Case):
         self.await_equal_copies(topic)
         self.cluster.in_sync()
 
-    @long
     def test_a_leader_that_finds_damage_while_it_copies_hands_over(self):
         topic = self.create(segment_bytes=1 << 20)
         follower = self.stop_a_follower()
@@ -216,13 +211,11 @@ class Copies(Case):
                            lambda: all(stored(n, topic) == good for n in self.cluster.nodes))
         self.assertTrue(list(Path(leader.data).glob("damaged/*/*.log")))
 
-    @long
     def test_a_batch_that_is_larger_than_the_window_of_unsynced_bytes(self):
         topic = self.create(max_message_bytes=16 << 20)
         self.produce(topic, bytes(9 << 20))
         self.await_equal_copies(topic)
 
-    @long
     def test_topics_are_deleted_while_their_records_are_copied(self):
         kept, records = self.create(), batch([(None, bytes(10_000))])
         for _ in range(20):
@@ -234,7 +227,6 @@ class Copies(Case):
             self.produce(kept, b"kept")
         self.await_equal_copies(kept)
 
-    @long
     def test_a_thousand_used_partitions_of_ten_thousand_survive_a_failover(self):
         topic = self.create(10_000)
         used, records = list(range(0, 10_000, 10)), data32(batch([(None, b"value")]))
@@ -255,7 +247,6 @@ class Copies(Case):
         self.delete(topic)
 
 
-@long
 class FailingDisks(Case):
     def test_a_follower_whose_sync_hangs_leaves_the_set(self):
         with Cluster() as self.cluster:
@@ -271,13 +262,14 @@ class FailingDisks(Case):
         with Cluster(settings='return { nodes = { timeout = "5s" } }') as self.cluster:
             topic = self.create()
             slow = self.stop_a_follower()
-            slow.env = {"LEAT_FAIL": ",".join(["before_log_fsync=sleep", *switches])}
+            slow.env = {"LEAT_FAIL": ",".join(["before_log_fsync=sleep,report", *switches])}
             leader = self.cluster.start().leader()
             next(node for node in self.cluster.followers() if node is not slow).kill()
             body = produce_body(topic, 0, batch([(None, b"record")]), timeout_ms=timeout_ms)
             with leader.connect() as c:
                 error, _ = c.produced(c.call(PRODUCE, 7, body))
             self.cluster.until("the follower has written", lambda: b"record" in stored(slow, topic))
+            slow.await_failpoint("before_log_fsync")
             return error
 
     def test_a_record_that_no_follower_has_synced_is_not_acknowledged(self):

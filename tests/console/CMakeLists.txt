@@ -1,15 +1,9 @@
-# Browser tests of the web console. Each file starts its own browser.
-foreach(area
-        sql_data_page
-        assets
-        layout_and_overview
-        empty_error_states
-        job_pages
-        topic_group_pages
-        dlq_outbox_pages
-        schemas_page
-        login_and_origins
-        replicated_shards
-    )
-    leat_outside_test(console_${area} ${CMAKE_CURRENT_SOURCE_DIR}/${area}.py)
-endforeach()
+# SPDX-License-Identifier: Apache-2.0
+# Browser tests of the web console. Each script starts its own browser.
+leat_outside_tests(console sql_data_page.py assets.py layout_and_overview.py empty_error_states.py
+                   job_pages.py topic_group_pages.py dlq_outbox_pages.py schemas_page.py
+                   login_and_origins.py replicated_shards.py topology_and_entities.py)
+leat_outside_test(console_sql_data_page@long sql_data_page.py -k no_gap ENV LEAT_COMMITS=10000
+                  TIER soak)
+leat_outside_test(console_dlq_outbox_pages@long dlq_outbox_pages.py -k many ENV LEAT_PARKED=10000
+                  TIER faults)

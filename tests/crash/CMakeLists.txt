@@ -1,51 +1,84 @@
-# Short slices of the campaigns. `make test-all` runs them on the optimised build, and
-# tests/crash/long runs them at full length.
+# SPDX-License-Identifier: Apache-2.0
+# The crash campaigns, and their negative controls.
 
-# leat_campaign(name script argument...)
-function(leat_campaign name script)
-    leat_outside_test(crash_${name} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN} TIER crash)
+# crash_test(name script argument...) adds a test that CI runs on the optimised build.
+function(crash_test name)
+    leat_outside_test(crash_${name} ${ARGN} TIER optimised RANDOM_FAULTS)
 endfunction()
 
-leat_campaign(exactly_once exactly_once.py 10000 --seed 7)
-leat_campaign(exactly_once_scouted exactly_once.py 3000 --seed 8 ENV LEAT_SCOUT=always)
-leat_campaign(exactly_once_control exactly_once.py 3000 --seed 7 --control)
-# The examples with the most operator state, and one with a clock; tests/crash/long takes them all.
-leat_campaign(determinism determinism.py --brief charts greenhouse lostproperty parcels shop)
-leat_campaign(determinism_control determinism.py --control)
-leat_campaign(time_travel_examples time_travel_examples.py bakery library rides shop)
-leat_campaign(torture_examples fault_inject_example_jobs.py)
+# crash_test_long(name script argument...) adds a test to `make check-long PART=faults`.
+function(crash_test_long name)
+    leat_outside_test(crash_${name} ${ARGN} TIER faults RANDOM_FAULTS)
+endfunction()
 
-leat_campaign(backups backups_under_load.py 20000 2)
-leat_campaign(registry schema_registry_kills.py)
-leat_campaign(rebuild job_rebuild_kills.py 40000)
-leat_campaign(rebuild_control job_rebuild_kills.py 20000 --control)
+leat_campaign(crash_exactly_once exactly_once.py SHORT 10000 LONG 30000 --rounds 2)
+crash_test(exactly_once@decode_ahead exactly_once.py 3000 --seed 8 ENV LEAT_SCOUT=always)
+crash_test_long(exactly_once@no_decode_ahead exactly_once.py 3000 --seed 9 ENV LEAT_SCOUT=never)
+crash_test(exactly_once_control exactly_once.py 3000 --seed 7 --control)
 
-leat_campaign(kill campaign.py kill 10 --seed 7)
-leat_campaign(kill_control campaign.py kill 1 --control --seed 7)
-leat_campaign(power campaign.py power 3 --seed 7)
-leat_campaign(power_control campaign.py power 3 --control --seed 7)
+# CI takes the examples with the most operator state, and one with a clock.
+crash_test(determinism determinism.py --brief charts greenhouse lostproperty parcels shop)
+crash_test_long(determinism@long determinism.py)
+crash_test_long(determinism@decode_ahead determinism.py --brief ENV LEAT_SCOUT=always)
+crash_test(determinism_control determinism.py --control)
+crash_test(time_travel_examples time_travel_examples.py bakery library rides shop)
+crash_test_long(time_travel_examples@long time_travel_examples.py)
+crash_test(torture_examples fault_inject_example_jobs.py)
+crash_test_long(torture_examples@long fault_inject_example_jobs.py --seeds 200)
 
-# State that is larger than memory, at a small scale; state.py has the limits for a release.
-leat_campaign(state_keys state.py keys 300000 --limit 64)
-# The time of a restart depends on the disk, so only tests/crash/long limits it.
-leat_campaign(state_restart state.py restart 0.2 --within inf)
+crash_test(backups backups_under_load.py 20000 2)
+crash_test_long(backups@long backups_under_load.py 200000 4)
+leat_campaign(crash_registry schema_registry_kills.py --kills SHORT 6 LONG 100)
+crash_test(rebuild job_rebuild_kills.py 40000)
+crash_test_long(rebuild@long job_rebuild_kills.py 1000000)
+crash_test(rebuild_control job_rebuild_kills.py 20000 --control)
 
-leat_campaign(invoices_kill_8 gapless_invoice_numbers.py kill 8 --seed 7)
-leat_campaign(invoices_power_2 gapless_invoice_numbers.py power 2 --seed 7)
-leat_campaign(invoices_control_dedupe gapless_invoice_numbers.py control dedupe --seed 7)
+leat_campaign(crash_kill campaign.py kill SHORT 10 LONG 50)
+crash_test(kill_control campaign.py kill 1 --control --seed 7)
+leat_campaign(crash_power campaign.py power SHORT 3 LONG 30)
+crash_test(power_control campaign.py power 3 --control --seed 7)
+leat_campaign(crash_power_xfs campaign.py --fs xfs power SHORT 1 LONG 15)
+crash_test_long(power_xfs_control campaign.py --fs xfs power 10 --control --seed 7)
 
-leat_campaign(commands_kill commands.py kill 4 --seed 7)
-leat_campaign(commands_control_lookup commands.py control result-lookup --seed 7)
+# State that is larger than memory. The time of a restart depends on the disk, so it has no limit.
+crash_test(state_keys state.py keys 300000 --limit 64)
+crash_test_long(state_keys@long state.py --seconds 1800 keys 2000000 --limit 96)
+crash_test(state_restart state.py restart 0.2 --within inf)
 
-leat_campaign(pipeline_kill pipelined_commit.py kill 9 --seed 7)
-leat_campaign(pipeline_power pipelined_commit.py power 6 --seed 8)
-leat_campaign(pipeline_errors pipelined_commit.py errors 4 --seed 7)
-foreach(switch announce_early keep_failed_seal)
-    leat_campaign(pipeline_control_${switch} pipelined_commit.py control ${switch} --seed 7)
+leat_campaign(crash_invoices_kill gapless_invoice_numbers.py kill SHORT 8 LONG 100)
+leat_campaign(crash_invoices_power gapless_invoice_numbers.py power SHORT 2 LONG 30)
+foreach(control dedupe durable-commit mark-after-ack)
+    crash_test(invoices_control_${control} gapless_invoice_numbers.py control ${control} --seed 7)
 endforeach()
 
-leat_campaign(sinks_kill sink_faults.py kill 3 --seed 7)
-
-foreach(way replication polling capture)
-    leat_campaign(postgres_${way} postgres.py ${way} 1000 1 --seed 7)
+foreach(fault kill power)
+    leat_campaign(crash_commands_${fault} commands.py ${fault} SHORT 4 LONG 40)
+    leat_campaign(crash_sinks_${fault} sink_faults.py ${fault} SHORT 3 LONG 40)
 endforeach()
+foreach(fault failover deploy external takeover)
+    leat_campaign(crash_commands_${fault} commands.py ${fault} SHORT 3 LONG 10)
+endforeach()
+foreach(fault external takeover)
+    leat_outside_test(crash_commands_${fault}@kafka commands.py ${fault} 6 --cluster kafka
+                      TIER kafka RANDOM_FAULTS)
+endforeach()
+foreach(control result-lookup version-check durable-reply)
+    crash_test(commands_control_${control} commands.py control ${control} --seed 7)
+endforeach()
+foreach(control remove_at_submit unordered)
+    crash_test(sinks_control_${control} sink_faults.py kill 5 --control sink_${control} --seed 7)
+endforeach()
+
+leat_campaign(crash_pipeline_kill pipelined_commit.py kill SHORT 9 LONG 60)
+leat_campaign(crash_pipeline_power pipelined_commit.py power SHORT 6 LONG 24)
+leat_campaign(crash_pipeline_errors pipelined_commit.py errors SHORT 4 LONG 36)
+foreach(control announce_early keep_failed_seal db_nosync)
+    crash_test(pipeline_control_${control} pipelined_commit.py control ${control} --seed 7)
+endforeach()
+
+foreach(method replication polling capture)
+    leat_campaign(crash_postgres_${method} postgres.py ${method} SHORT 1000 1 LONG 15000 8)
+endforeach()
+crash_test_long(postgres_control_confirm postgres.py replication 30000 30 --control pg_confirm_early)
+crash_test_long(postgres_control_polling postgres.py polling 20000 1 --control pg_poll_by_seq)
+crash_test(postgres_control_capture postgres.py capture 1000 1 --control pg_forget_unsent --seed 7)

@@ -48,7 +48,7 @@ CRASHES_PER_DIRECTORY = 25
 # For each safeguard: the switch that disables it, and the kind of crash that exposes that.
 CONTROLS = {"dedupe": ("dedupe_off", "kill"), "durable-commit": ("db_nosync", "power"),
             "mark-after-ack": ("mark_early", "power")}
-CONTROL_CRASHES = 300  # with a safeguard disabled, a violation must occur within this many crashes
+CONTROL_CRASHES = 100  # with a safeguard disabled, a violation must occur within this many crashes
 
 
 class Orders(Load):
@@ -159,16 +159,16 @@ class Office:
         orders = read_topic(self.server.address, ORDERS)
         if not self.switch:  # with a safeguard disabled, only the job's results are checked
             check_input(orders, self.orders.acked)
-        seen, failed, totals = set(), [], {}
+        failed, totals = [], {}
         for p, lane in orders.items():
             numbers = []
             for offset, order in enumerate(lane):
-                if order["total"] is None or order["order_id"] in seen:
+                # A parked order blocks nothing, so a later one with its id gets the invoice.
+                if order["total"] is None or order["order_id"] in totals:
                     failed.append((p, offset))
                 else:
                     totals[order["order_id"]] = order["total"]
                     numbers += invoices.get(order["order_id"], ())[:1]
-                seen.add(order["order_id"])
             check_ascending(f"{ORDERS}/{p}", numbers)
         if totals != {order: total for order, (_, total) in invoices.items()}:
             raise Violation(f"once: {len(invoices)} invoices for {len(totals)} sound orders")

@@ -1,28 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
 # Tests of the real binary from outside. Each script is one test, and its directory is its area.
-leat_outside_test(e2e_smoke tests/e2e/smoke.py TIER fast)
+leat_outside_test(e2e_smoke smoke.py TIER fast release)
 
-# Scripts that are run by hand, by tests/long or by the scripts it calls, or that are added below.
-set(elsewhere docs outbox_cleanup postgres_memory postgres_troubleshooting old_release_datadirs)
-# Scripts that are too slow under the sanitizers.
-set(optimised state_migration dead_letter_scenario docs_command example_readmes secured_commands
-    view_operations live_views)
+# The scripts that CI runs under the sanitizers, one of each area.
+foreach(name http_api transactions commands entities cdc dlq lifecycle protobuf_jobs
+             kafka_login postgres_writes)
+    set(options_${name} TIER slow release)
+endforeach()
+# Scripts that measure memory, or are too slow under the sanitizers.
+foreach(name state_migration dead_letter_scenario docs_command example_readmes secured_commands
+             view_operations live_views postgres_memory)
+    set(options_${name} TIER optimised release)
+endforeach()
+set(options_docs TIER optimised ENV ${on_release} LEAT_BUILD=${CMAKE_SOURCE_DIR}/build/release)
+set(options_demo TIER optimised ENV ${on_release})
+set(options_http_requests PIP webhooks.txt)
+set(options_outbox_cleanup TIER faults)
+
 file(GLOB scripts CONFIGURE_DEPENDS */*.py)
 foreach(script IN LISTS scripts)
     cmake_path(GET script STEM name)
     cmake_path(GET script PARENT_PATH directory)
     cmake_path(GET directory FILENAME area)
-    if(name IN_LIST optimised)
-        leat_outside_test(e2e_${name} ${script} AREA ${area} TIER crash)
-    elseif(NOT name IN_LIST elsewhere)
-        leat_outside_test(e2e_${name} ${script} AREA ${area})
-    endif()
+    leat_outside_test(e2e_${name} ${script} AREA ${area} ${options_${name}})
 endforeach()
-set_property(TEST e2e_language_reference APPEND PROPERTY ENVIRONMENT LEAT_BUILD=${CMAKE_BINARY_DIR})
+set_tests_properties(e2e_outbox_cleanup PROPERTIES RUN_SERIAL ON) # it depends on real time
+leat_outside_test(e2e_search_speed ../bench/topic_record_search.py AREA api)
 
-leat_outside_test(e2e_golden tests/e2e/operate/old_release_datadirs.py Golden AREA operate TIER fast)
-leat_outside_test(e2e_golden_postgres tests/e2e/operate/old_release_datadirs.py WithPostgres AREA operate)
-leat_outside_test(e2e_golden_explain tests/e2e/cli/explain.py Trees AREA cli TIER fast)
-# Under the sanitizers, only the case that goes through the most code.
-leat_outside_test(e2e_state_migration_parked tests/e2e/jobs/state_migration.py -k records_count_once
-                  AREA jobs)
-leat_outside_test(e2e_search_speed tests/bench/topic_record_search.py AREA api)
+# Parts of those scripts, under the sanitizers.
+leat_outside_test(e2e_old_release_datadirs@fast operate/old_release_datadirs.py Golden
+                  AREA operate TIER fast)
+leat_outside_test(e2e_explain@fast cli/explain.py Trees AREA cli TIER fast)
+leat_outside_test(e2e_state_migration@sanitized jobs/state_migration.py -k records_count_once
+                  AREA jobs TIER sanitizers)
+
+# Larger sizes, other peers and new seeds.
+leat_outside_tests(e2e api/live_views.py commands/positions_across_jobs.py sinks/routed_topics.py
+                   schemas/debezium_topics.py VARIANT long WITH ENV LEAT_LONG=1 TIER faults)
+leat_outside_test(e2e_tls@long security/tls.py -k HalfOpen ENV LEAT_LONG=1 TIER faults)
+leat_outside_test(e2e_dead_letter_scenario@long jobs/dead_letter_scenario.py ENV LEAT_BAD=12
+                  TIER faults)
+leat_outside_test(e2e_dlq_outbox_routes@long api/dlq_outbox_routes.py Many ENV LEAT_PARKED=10000
+                  TIER faults)
+leat_outside_test(e2e_live_many_subscribers@long api/live_many_subscribers.py --subscribers 1000
+                  --waves 20 TIER faults)
+leat_outside_test(e2e_event_stream_memory ../bench/monitoring_cost.py streams TIER release)
+leat_outside_test(e2e_owned_topics@kafka commands/owned_topics.py --cluster kafka TIER kafka)
+leat_outside_test(e2e_time_travel_model@soak jobs/time_travel_model.py --seed {seed} --seeds 2
+                  --acts 60 TIER soak)
+leat_outside_tests(e2e jobs/decimal_differential.py jobs/decode_ahead_thread.py
+                   jobs/sql_differential.py VARIANT soak WITH ENV LEAT_SEED={seed} TIER soak)
+leat_outside_tests(e2e connect/cdc.py connect/cdc_options.py connect/postgres_troubleshooting.py
+                   sinks/postgres_ownership.py VARIANT newest_postgres WITH TIER platforms
+                   LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-newest-postgres)

@@ -1,37 +1,40 @@
-# Jobs on an external cluster. Here the cluster is a second leat; tests/external/long runs the same
-# scripts against Apache Kafka and with the newest librdkafka.
-
-# leat_external_test(name script argument...)
-function(leat_external_test name script)
-    leat_outside_test(external_${name} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
-endfunction()
-leat_external_test(publishing job_publishing.py)
-leat_external_test(reading job_consuming.py)
-leat_external_test(restores backup_restore.py)
-leat_external_test(examples examples_match_embedded.py)
-leat_external_test(manual_page doc_commands.py)
-leat_external_test(serving server_lifecycle.py)
-leat_external_test(shards sharded_jobs.py -k across_a_crash)
-leat_external_test(client_config client_config.py)
-leat_external_test(forwarding failover_forwarding.py)
-leat_external_test(failover failover.py Quick)
-leat_external_test(shard_queries shard_queries.py -k each_process)
-leat_external_test(failover_refusals failover_refusals.py Quick)
-leat_external_test(troubleshooting troubleshooting.py Quick)
-
-# The campaign runs on the optimised build. How soon the lag is 0 depends on the machine, so only
-# tests/external/long holds it to a time.
-leat_external_test(exactly_once exactly_once.py --seed 7 --within inf TIER crash)
-foreach(switch progress_apart read_uncommitted new_txn_id keep_producer)
-    leat_external_test(control_${switch} exactly_once.py 100 --seed 7 --control ext_${switch}
-                       TIER crash)
-endforeach()
-
+# SPDX-License-Identifier: Apache-2.0
+# Jobs on an external cluster. In CI, that is a second leat, reached with the system's librdkafka.
+# `make check-long PART=kafka` uses Apache Kafka and the newest librdkafka.
 add_executable(state_log_shell state_log_shell.c)
 target_link_libraries(state_log_shell PRIVATE leat_connect)
-leat_external_test(state_log state_log.py Records Election)
-leat_external_test(replication_status replication_status.py)
-leat_external_test(state_log_examples state_log_examples.py weather --stride 3
-                   --replay $<TARGET_FILE:sim_state_log_replay> TIER crash)
-leat_external_test(confirmed_effects confirmed_effects.py)
-leat_external_test(takeovers takeovers.py 10 --seed 7 TIER crash)
+
+set(on_kafka --cluster kafka --library newest TIER kafka)
+set(scripts job_publishing.py backup_restore.py examples_match_embedded.py doc_commands.py
+    server_lifecycle.py sharded_jobs.py client_config.py failover_forwarding.py failover.py
+    shard_queries.py failover_refusals.py troubleshooting.py replication_status.py
+    replicated_outputs.py confirmed_effects.py)
+set(need_test_build job_consuming.py state_log.py)
+leat_outside_tests(external ${scripts} failover_guide.py)
+leat_outside_tests(external ${need_test_build} WITH TIER optimised sanitizers)
+leat_outside_tests(external ${scripts} ${need_test_build} VARIANT kafka WITH ${on_kafka})
+leat_outside_tests(external tls_sasl_acls.py replication_acls.py WITH --cluster kafka TIER kafka)
+
+# How soon the lag is 0 depends on the machine. --fan 4 keeps one job from dominating the outputs.
+set(exactly_once exactly_once.py --within inf)
+leat_campaign(external_exactly_once ${exactly_once}
+              SHORT 20000 LONG 50000 --faults 60 --fan 4 --library newest)
+leat_outside_test(external_exactly_once@kafka ${exactly_once} --fan 4 --nodes 3 --cluster kafka
+                  TIER kafka RANDOM_FAULTS)
+foreach(control progress_apart read_uncommitted new_txn_id keep_producer)
+    leat_outside_test(external_control_${control} ${exactly_once} 100 --seed 7
+                      --control ext_${control} TIER optimised RANDOM_FAULTS)
+endforeach()
+
+leat_campaign(external_takeovers takeovers.py SHORT 10 LONG 30)
+leat_outside_test(external_takeovers@kafka takeovers.py 25 ${on_kafka} RANDOM_FAULTS)
+leat_outside_test(external_takeovers@long_pause takeovers.py 5 --only pause --pause 30
+                  --cluster kafka TIER kafka)
+foreach(control publish_unconfirmed pg_confirm_unreplicated)
+    leat_outside_test(external_control_${control} takeovers.py 2 --seed 7 --control ${control}
+                      TIER optimised RANDOM_FAULTS)
+endforeach()
+
+set(replay state_log_examples.py --replay $<TARGET_FILE:sim_state_log_replay>)
+leat_outside_test(external_state_log_examples ${replay} weather --stride 3 TIER optimised)
+leat_outside_test(external_state_log_examples@long ${replay} --stride 7 TIER faults)

@@ -234,7 +234,7 @@ class Deploying(FailoverCase):
         self.assertNotIn("is deployed", late.trace())
         self.expect(owner)
 
-    def test_a_lower_version_needs_a_command(self):
+    def take_over_with_a_lower_version(self, switch=""):
         owner, standby = self.pair()
         self.until("the file is recorded", (self.directory(standby) / "submitted").exists)
         standby.terminate()
@@ -242,7 +242,15 @@ class Deploying(FailoverCase):
         self.command(owner, "switch", "sums", "--accept")
         owner.terminate()
         standby.file("sums.lua", self.code(more="-- a comment"))
-        standby.start()
+        standby.env = {"LEAT_FAIL": switch}
+        return standby.start()
+
+    def test_control_a_lower_version_reverts_the_job(self):
+        standby = self.take_over_with_a_lower_version("submit_any_version")
+        self.until("version 1 runs", lambda: self.query(standby) == [{"total": 3}])
+
+    def test_a_lower_version_needs_a_command(self):
+        standby = self.take_over_with_a_lower_version()
         self.until("the takeover and the submission have both refused the file",
                    lambda: standby.trace().count("lower than the deployed version 2") >= 2)
         self.expect(standby, factor=2)
@@ -332,14 +340,18 @@ class Deploying(FailoverCase):
 
 
 class Versions(FailoverCase):
+    def kill_at(self, process, failpoint):
+        process.await_failpoint(failpoint)
+        process.kill()
+
     def test_a_state_migration_starts_again_after_a_takeover(self):
-        doomed = self.group.start(env={"LEAT_FAIL": "carry_stage=sleep"})
+        doomed = self.group.start(env={"LEAT_FAIL": "carry_stage=sleep,report"})
         self.send(1, 2)
         self.expect(doomed)
         more = 'moves:by "$key":aggregate { n = count() }:into "counts"\n' + COUNT
         doomed.file("sums.lua", self.code(2, settings="rebuild = { carry = true }", more=more))
         self.command(doomed, "reload", "sums")
-        doomed.kill()
+        self.kill_at(doomed, "carry_stage")
         second = self.group.start()
         self.assertEqual(self.query(second, "/count"), [{"n": 1}])
         second.kill()
@@ -350,7 +362,8 @@ class Versions(FailoverCase):
 
     def test_the_switch_command_waits_for_the_next_owner(self):
         # The session outlasts the time that a request waits for an owner.
-        doomed = self.group.start("--session-timeout", "9s", env={"LEAT_FAIL": "carry_stage=sleep"})
+        doomed = self.group.start("--session-timeout", "9s",
+                                  env={"LEAT_FAIL": "carry_stage=sleep,report"})
         self.send(1, 2)
         self.expect(doomed)
         other = self.group.start()
@@ -363,7 +376,7 @@ class Versions(FailoverCase):
                 submitted = self.directory(other) / "submitted"
                 self.until("the build has begun",
                            lambda: submitted.exists() and b"/count" in submitted.read_bytes())
-                doomed.kill()
+                self.kill_at(doomed, "carry_stage")
                 errors = switch.communicate(timeout=60)[1]
             finally:
                 switch.kill()
@@ -379,10 +392,10 @@ class Versions(FailoverCase):
         self.command(first, "switch", "sums", "--accept")
         self.expect(first, factor=2)
         first.terminate()
-        first.env = {"LEAT_FAIL": "switch_level=eio"}  # the rollback cannot finish here
+        first.env = {"LEAT_FAIL": "switch_level=eio,report"}  # the rollback cannot finish here
         self.query(first.start())
         self.assertEqual(first.request("POST", "/v1/jobs/sums/rollback", {}).status, 200)
-        first.kill()
+        self.kill_at(first, "switch_level")
         second = self.group.start()
         self.until("version 1 runs", lambda: self.query(second) == [{"total": 3}])
         second.terminate()
@@ -420,7 +433,8 @@ class Versions(FailoverCase):
         owner.terminate()
         owner.env = {"LEAT_FAIL": "replace_without_drain"}
         owner.start()
-        self.until("the control drops the record", lambda: owner.job("sums")["version"] == 2)
+        # The control drops the record. A standby's status has the version of its file, too.
+        owner.wait_job("sums", lambda job: (job["version"], job["state"]) == (2, "running"))
 
     def test_a_pruned_version_disappears_from_the_standby(self):
         owner, standby = self.pair()

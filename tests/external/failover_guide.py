@@ -1,9 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the three terminals of docs/operate/failover.md verbatim, in a network namespace.
-
-It waits for the default session timeout, so it belongs to the long tests.
-"""
+"""Runs the three terminals of docs/operate/failover.md verbatim, in a network namespace."""
 import json
 import os
 import re

@@ -28,10 +28,14 @@ class FirstReplicatedStart(unittest.TestCase):
         until("the first record is published", lambda: plain.consume("out"))
         plain.terminate()
         shutil.copytree(plain.data, seed.data)
-        plain.start()
-        plain.wait_job("copy", lambda job: job["state"] == "running")
-        seed.start()
-        seed.wait_job("copy", lambda job: job["state"] == "running")
+
+        def progress():
+            return plain.leat("consume", f"_{group.prefix}.copy.1").out
+
+        for process in (plain, seed):  # a job runs before it has fenced the previous producer
+            before = progress()
+            process.start()
+            until("it has claimed the outputs", lambda: progress() != before)
         seed.produce("in", {"n": 2})
         plain.wait_job("copy", lambda job: job["state"] == "stopped")
         self.assertIn("from a copy of this data directory", plain.job("copy")["why"])

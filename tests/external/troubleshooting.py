@@ -69,10 +69,11 @@ def with_attributes(batch: bytes, attributes: int) -> bytes:
 
 
 def remarks(server: Server) -> list[str]:
-    """Returns the server's log without the periodic statistics of a healthy job. The line about the
-    cluster is also dropped, since it can appear after the job has started."""
+    """Returns the server's log without the periodic statistics of a healthy job. The lines about
+    the cluster are also dropped, since they can appear after the job has started."""
     return [line for line in server.trace().splitlines()
-            if not re.fullmatch(r"weather running: [^:]*|cluster \S+  \d+ broker.*", line)]
+            if not re.fullmatch(r"weather running: [^:]*|cluster \S+  \d+ broker.*|"
+                                r"cluster: librdkafka .* supports neither .*", line)]
 
 
 class Case(unittest.TestCase):

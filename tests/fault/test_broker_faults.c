@@ -6,7 +6,7 @@
 // none, in agreement with the response that the client received.
 //
 // Runs are not deterministic, because the broker's threads decide the order of calls. meta.db is a
-// real file and gets no faults. Too slow for `make test`: tests/crash/long runs it.
+// real file and gets no faults.
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -306,11 +306,13 @@ static void test_controls(void **state)
     }
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_faults),
                                        cmocka_unit_test(test_controls)};
 
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
     trace_level_set(TRACE_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
 # libFuzzer targets (preset `fuzz`): one per decoder of bytes from outside.
+add_custom_target(fuzzers)
 leat_fuzzer(wire SOURCES wire_fuzz.c USES wire)
 leat_fuzzer(batch SOURCES batch_fuzz.c USES record)
 leat_fuzzer(json SOURCES json_fuzz.c USES record)
@@ -21,3 +22,4 @@ leat_fuzzer(metadata_entry SOURCES metadata_entry_fuzz.c USES broker)
 leat_fuzzer(membership SOURCES membership_fuzz.c USES cluster)
 leat_fuzzer(replica_frames SOURCES replica_frames_fuzz.c USES cluster)
 leat_fuzzer(protobuf_value SOURCES protobuf_value_fuzz.c USES schema)
+leat_fuzzer(x500_name SOURCES x500_name_fuzz.c USES io)

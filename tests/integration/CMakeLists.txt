@@ -1,27 +1,28 @@
 leat_test(pipeline SOURCES test_pipeline.c ${CMAKE_SOURCE_DIR}/tests/support/plan_build.c
           USES operators projections testkit engine)
 
-# Whole jobs with their own tests, as users write them.
-file(GLOB errors CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/jobs/errors*.lua)
-leat_add_test(pipeline_errors COMMAND leat test tests/jobs/outbox_in.lua ${errors})
-leat_add_test(pipeline_routing
-              COMMAND leat test tests/jobs/routed.lua tests/jobs/routed_rows.lua
-                      tests/jobs/outbox_payloads.lua examples/bookshop/orders.lua)
-leat_add_test(pipeline_jobs
-              COMMAND leat test tests/jobs/changes.lua tests/jobs/changes_computed.lua
-                      tests/jobs/dedupe.lua tests/jobs/streams.lua
-                      tests/jobs/deletions.lua tests/jobs/upgrade_defaults.lua
-                      tests/jobs/ttl.lua tests/jobs/history.lua tests/jobs/forget.lua
-                      tests/jobs/random/forget.lua tests/jobs/random/history.lua)
-leat_add_test(pipeline_moved_fields
-              COMMAND leat test tests/jobs/moved_fields.lua tests/jobs/moved_in_lua.lua
-                      tests/jobs/cleared_columns.lua tests/jobs/headers.lua tests/jobs/process_state.lua
-                      tests/jobs/moved_null_default.lua)
-file(GLOB changelogs CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/jobs/changelog*.lua)
-leat_add_test(pipeline_changelogs
-              COMMAND leat test ${changelogs} tests/jobs/random/changelog.lua)
+# Whole jobs with their own tests, as users write them. hostile.lua has its own tests below.
+file(GLOB_RECURSE jobs CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/jobs/*.lua)
+list(FILTER jobs EXCLUDE REGEX "/hostile.lua$")
+# These are modules, or versions to which a test upgrades.
+list(FILTER jobs EXCLUDE REGEX
+     "tests/jobs/(upgrade/|semantics/changed/|entities/(lib/|fixed|never_decides|other_evolve|projects))")
+foreach(job IN LISTS jobs)
+    file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${job})
+    string(REGEX REPLACE "^tests/(.*).lua$" "\\1" name ${path})
+    string(REPLACE / _ name ${name})
+    leat_add_test(${name} COMMAND leat test ${path})
+    # view_changes, view_pacing and `latest` observe where commits fall, and view_images stores an
+    # infinite float, which --chaos cannot compare. In debezium_order, the order of partitions
+    # decides which of two records is parked. The random jobs vary their input themselves.
+    if(name MATCHES "functions_text|semantics_(temporal_lag|values|old_rows)") # these take minutes
+        leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER soak)
+    elseif(NOT name MATCHES "debezium_order|view_(changes|pacing|images)|semantics_.*latest|_random_")
+        leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER faults)
+    endif()
+endforeach()
 leat_add_test(chaos_changelogs
-              COMMAND leat test --chaos tests/jobs/random/changelog.lua -k short TIER slow)
+              COMMAND leat test --chaos tests/jobs/random/changelog.lua -k short TIER optimised)
 # The changes of materialized views, sorted on disk.
 leat_add_test(pipeline_view_spills
               COMMAND leat test tests/jobs/view_changes.lua tests/jobs/view_reads.lua
@@ -30,30 +31,15 @@ leat_add_test(pipeline_view_spills
 set(entities tests/jobs/entities/bank.lua tests/jobs/entities/time.lua
     tests/jobs/entities/deadline.lua tests/jobs/entities/saga.lua examples/nursery/nursery.lua)
 leat_add_test(entities COMMAND leat test --strict ${entities})
+leat_add_test(entities@chaos COMMAND leat test --chaos ${entities} TIER optimised)
 leat_add_test(entities_read_back
               COMMAND env LEAT_FAIL=plain_event_offsets $<TARGET_FILE:leat> test ${entities}
-              TIER crash)
-leat_add_test(chaos_entities COMMAND leat test --chaos ${entities} TIER crash)
-leat_add_test(deadlines
-              COMMAND leat test tests/jobs/deadlines.lua tests/jobs/deadlines_and_timers.lua)
-leat_add_test(view_jobs
-              COMMAND leat test tests/jobs/view_of_changelogs.lua tests/jobs/view_open_order.lua
-                      tests/jobs/view_errors.lua tests/jobs/view_images.lua
-                      tests/jobs/view_upgrade.lua tests/jobs/view_lookup_backlog.lua)
-leat_add_test(text_functions COMMAND leat test tests/jobs/functions/text.lua)
-leat_add_test(pipeline_http
-              COMMAND leat test tests/jobs/http_requests.lua tests/jobs/http_responses.lua
-                      tests/jobs/http_ids.lua tests/jobs/sinks/http_ids_of_timers.lua
-                      tests/jobs/sinks/http_ids_of_joins.lua)
+              TIER optimised)
 # The negative control: without occurrences, `leat test` reports a shared id in each file.
-leat_add_test(pipeline_http_shared_ids
-              COMMAND env LEAT_FAIL=sink_no_occurrence $<TARGET_FILE:leat> test
-                      tests/jobs/sinks/http_ids_of_timers.lua tests/jobs/sinks/http_ids_of_joins.lua)
-set_tests_properties(pipeline_http_shared_ids PROPERTIES PASS_REGULAR_EXPRESSION
-                     "sink flushes have the same id.*sink unmatched have the same id")
-# The rules of the job language, by subject.
-file(GLOB semantics CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/jobs/semantics/*.lua)
-leat_add_test(semantics COMMAND leat test ${semantics})
+foreach(job timers joins)
+    leat_add_test(shared_ids_of_${job} ENV LEAT_FAIL=sink_no_occurrence COMMAND sh -c
+        "'$<TARGET_FILE:leat>' test tests/jobs/sinks/http_ids_of_${job}.lua 2>&1 | grep 'the same id'")
+endforeach()
 # The queries of NEXMark, which tests/bench measures.
 file(GLOB nexmark CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/tests/bench/nexmark/*.lua)
 leat_add_test(nexmark COMMAND leat test ${nexmark})
@@ -80,13 +66,12 @@ leat_test(pipeline_keyed SOURCES test_keyed.c ${CMAKE_SOURCE_DIR}/tests/support/
           USES operators projections testkit engine SLICE LEAT_SLICE=1)
 leat_test(upgrades SOURCES test_upgrades.c USES scripts operators projections testkit engine)
 leat_test(lineage SOURCES test_version_lineage_changes.c USES scripts operators projections testkit engine)
-# The examples in all their variations. tests/crash/long does the same for the jobs above.
-leat_add_test(chaos_examples
-              COMMAND sh -c "exec $<TARGET_FILE:leat> test --chaos examples/*/job.lua"
-              TIER slow)
-leat_add_test(all_jobs
-              COMMAND sh -c "exec $<TARGET_FILE:leat> test `ls tests/jobs/*.lua | grep -v hostile`"
-              TIER crash)
+# The examples in all their variations.
+file(GLOB examples CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/examples/*/job.lua)
+list(APPEND examples examples/bookshop/orders.lua examples/helpdesk/helpdesk.lua
+     examples/nursery/nursery.lua)
+leat_add_test(examples COMMAND leat test ${examples})
+leat_add_test(examples@chaos COMMAND leat test --chaos ${examples} TIER optimised sanitizers)
 leat_test(plan_lint SOURCES test_lint.c USES scripts operators projections testkit engine)
 
 # No test of this directory can reach the time limit of a call, except those that are about it.

@@ -23,7 +23,7 @@ enum {
     RECOVERY_MS = 8000,
     CONVERGENCE_MS = 20000,
     INSPECT_MS = 50,
-    CONTROL_SEEDS = 20000,
+    CONTROL_SEEDS = 1000,
 };
 
 // --- the event queue, a binary heap ---

@@ -3,4 +3,4 @@ leat_layer(state_log_memory SOURCES state_log_memory.c USES replication)
 leat_layer(tls_rig SOURCES tls_rig.c USES io)
 target_link_libraries(leat_tls_rig PUBLIC ${GNUTLS_LINK_LIBRARIES})
 
-leat_outside_test(raw_kafka tests/support/raw_kafka_test.py)
+leat_outside_test(raw_kafka raw_kafka_test.py TIER optimised)

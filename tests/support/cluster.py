@@ -17,7 +17,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple, Self, TypeVar
 
 from tests.support.raw_kafka import METADATA, Closed, i32, string
-from tests.support.server import Server, free_port, until
+from tests.support.server import Server, await_stop, free_port, until
 
 T = TypeVar("T")
 
@@ -51,6 +51,7 @@ class Node(Server):
 
     def pause(self) -> None:
         self.process.send_signal(signal.SIGSTOP)
+        await_stop(self.process)
         self.is_paused = True
 
     def resume(self) -> None:

@@ -2,15 +2,13 @@
 """A base class for end-to-end tests of replicated jobs, and a runner that overlaps their waits."""
 
 import json
-import sys
 import unittest
 import uuid
-from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from tests.support import kafka_test_cluster
+from tests.support import kafka_test_cluster, runner
 from tests.support.failover_cluster import BROKER_SETTINGS, FailoverCluster, Process
 from tests.support.raw_kafka import batch
 from tests.support.server import Answer, Result, leat, until
@@ -106,25 +104,7 @@ class FailoverCase(unittest.TestCase):
         return done
 
 
-def flatten(suite: unittest.TestSuite) -> Iterator[unittest.TestCase]:
-    for test in suite:
-        if isinstance(test, unittest.TestSuite):
-            yield from flatten(test)
-        else:
-            yield test
-
-
-class OverlappingRunner(unittest.TextTestRunner):
-    """Runs tests on several threads, since they mostly wait for elections and timeouts."""
-
-    def run(self, test: Any) -> Any:
-        with ThreadPoolExecutor(6) as pool:
-            return super().run(lambda result: list(  # type: ignore[arg-type]
-                pool.map(lambda case: case(result), flatten(test))))
-
-
 def main() -> None:
     with kafka_test_cluster.cluster(kafka_test_cluster.options(),
                                     settings=BROKER_SETTINGS) as FailoverCase.kafka:
-        unittest.main(module="__main__",
-                      testRunner=OverlappingRunner(stream=sys.stdout, warnings="ignore"))
+        runner.main(runner.OverlappingRunner)

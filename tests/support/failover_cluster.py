@@ -16,7 +16,7 @@ import uuid
 from collections.abc import Mapping, Sequence
 from typing import Self
 
-from tests.support.server import Server, free_port, until
+from tests.support.server import Server, await_stop, free_port, until
 
 # Lets consumer groups form at once, and accepts a short session timeout.
 BROKER_SETTINGS = {"group.min.session.timeout.ms": 100, "group.initial.rebalance.delay.ms": 0}
@@ -38,6 +38,7 @@ class Process(Server):
 
     def pause(self) -> None:
         self.signal(signal.SIGSTOP)
+        await_stop(self.process)
         self.is_paused = True
 
     def resume(self) -> None:

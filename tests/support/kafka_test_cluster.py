@@ -36,7 +36,7 @@ from tests.clients import with_newest_clients
 from tests.support import kafka_jars
 from tests.support.kafka_fault_proxy import Fields, codec, port_of
 from tests.support.raw_kafka import Closed, Connection
-from tests.support.server import binary, free_port, until
+from tests.support.server import await_stop, binary, free_port, until
 
 Settings = Mapping[str, object]
 
@@ -132,6 +132,7 @@ class Node:
 
     def pause(self) -> None:
         self.send(signal.SIGSTOP)
+        await_stop(self.process)
 
     def resume(self) -> None:
         self.send(signal.SIGCONT)

@@ -32,6 +32,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.sse_reader import Events
 from tests.support.raw_kafka import Connection
+from tests.support.runner import main, require_failpoints  # the scripts import main from here
 
 ROOT = Path(__file__).resolve().parents[2]
 READY_S = 60
@@ -84,6 +85,12 @@ def until(what, condition, seconds=60):
         time.sleep(0.02)
 
 
+def await_stop(process):
+    """Waits until SIGSTOP has taken effect. On a busy machine, some threads run on for a while."""
+    if process is not None and process.poll() is None:
+        os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
+
 class Result:
     """What a command did."""
 
@@ -97,6 +104,7 @@ class Result:
 
 def leat(*args, stdin="", code=0, cwd=None, timeout=120, env=None):
     """Runs one command; any other exit code than `code` is a failure (None: any will do)."""
+    require_failpoints(env or {})
     command = [binary(), *map(str, args)]
     done = subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=timeout,
                           cwd=cwd, env={**os.environ, **(env or {})})
@@ -192,6 +200,7 @@ class Server:
 
     def launch(self):
         """Starts it and does not wait until it is ready."""
+        require_failpoints(self.env)
         ready = os.path.join(self.folder, "ready")
         if os.path.exists(ready):
             os.unlink(ready)
@@ -220,6 +229,10 @@ class Server:
     def trace(self):
         """What the server wrote, the end of it."""
         return Path(self.trace_path).read_text(errors="replace")[-10000:]
+
+    def await_failpoint(self, name):
+        """Waits until the failpoint has acted. LEAT_FAIL must have the switch `report`."""
+        until(f"{name} acts", lambda: f"failpoint {name} acts" in self.trace())
 
     def is_running(self):
         return self.process is not None and self.process.poll() is None
@@ -343,10 +356,3 @@ class ServerTest(unittest.TestCase):
     @classmethod
     def tearDownClass(cls):
         cls.server.close()
-
-
-def main():
-    """One line per test."""
-    runner = unittest.TextTestRunner(stream=sys.stdout, descriptions=False, verbosity=2,
-                                     warnings="ignore")
-    unittest.main(module="__main__", testRunner=runner)

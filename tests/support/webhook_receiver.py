@@ -14,8 +14,6 @@ A request is recorded before `respond` sees it, and only if its body has arrived
 
 import base64
 import contextlib
-import hashlib
-import hmac
 import json
 import os
 import socket
@@ -59,12 +57,6 @@ class Request:
     @property
     def json(self) -> Any:
         return json.loads(self.body)
-
-    def is_signed_with(self, secret: str) -> bool:
-        key = base64.b64decode(secret.removeprefix("whsec_"))
-        content = f"{self.id}.{self.headers.get('webhook-timestamp')}.".encode() + self.body
-        expected = base64.b64encode(hmac.digest(key, content, hashlib.sha256)).decode()
-        return f"v1,{expected}" in self.headers.get("webhook-signature", "").split()
 
 
 class Handler(BaseHTTPRequestHandler):

@@ -169,6 +169,21 @@ CASES = {
          None),
     "a file that is only in a comment of CMake":
         ({"runtime/log/b.c": "", "runtime/log/CMakeLists.txt": "# b.c\n"}, "is in no CMake target"),
+    "a test script in no target": ({"tests/x/a.py": "#!/bin/x\n"}, "no target runs this test"),
+    "a job's test in no target": ({"tests/x/a.lua": 'test("a", f)\n'}, "no target runs this test"),
+    "a module of the tests": ({"tests/x/a.py": "def f(): pass\n"}, None),
+    "a test script in a target":
+        ({"tests/x/a.py": "#!/bin/x\n", "tests/x/CMakeLists.txt": "leat_outside_test(a a.py)"},
+         None),
+    "a test script below the reach of a glob":
+        ({"tests/x/y/a.py": "#!/bin/x\n", "tests/x/y/z/b.py": "#!/bin/x\n",
+          "tests/x/CMakeLists.txt": "file(GLOB all */*.py)"}, "b.py:1: no target runs this test"),
+    "a test that only long runs have":
+        ({"tests/x/a.py": 'os.environ.get("LEAT_' + 'LONG")'}, "only a size may depend"),
+    "a switch without a control":
+        ({LOG: 'int x = fail_switch("nosync");'}, "no test uses the switch nosync"),
+    "a switch with a control":
+        ({LOG: 'int x = fail_switch("nosync");', "tests/controls.txt": "nosync log\n"}, None),
     "a header that nobody includes": ({"runtime/log/b.h": ""}, "is included by nobody"),
     "a function that only its own file uses":
         ({HEADER: "int f(void);\n", LOG: function(4) + "int x = f();\n"},

@@ -22,17 +22,20 @@ add_custom_target(tsan_programs DEPENDS leat leat_with_race)
 function(tsan_unit area)
     foreach(name IN LISTS ARGN)
         add_dependencies(tsan_programs test_${name})
-        leat_add_test(tsan_${name} COMMAND ${run} $<TARGET_FILE:test_${name}> TIER tsan AREA ${area}
+        leat_add_test(${name}@tsan COMMAND ${run} $<TARGET_FILE:test_${name}> TIER tsan AREA ${area}
                       ENV LEAT_SEEDS=2)
     endforeach()
 endfunction()
 
-# tsan_outside(area name script argument... [ENV name=value...]) runs a script under tests/.
-function(tsan_outside area name script)
-    leat_outside_test(tsan_${name} tests/${script} ${ARGN} LAUNCHER ${run} TIER tsan AREA ${area})
+# tsan_outside(script argument... [OPTION...]) runs a script under tests/.
+function(tsan_outside script)
+    string(REGEX MATCH "^[^/]+" directory ${script})
+    cmake_path(GET script STEM stem)
+    leat_outside_test(${directory}_${stem}@tsan ../${script} ${ARGN} LAUNCHER ${run} TIER tsan)
 endfunction()
 
-tsan_outside(tsan control e2e/smoke.py ENV LEAT=$<TARGET_FILE:leat_with_race>)
+leat_outside_test(tsan_control ../e2e/smoke.py ENV LEAT=$<TARGET_FILE:leat_with_race>
+                  LAUNCHER ${run} TIER tsan)
 set_tests_properties(tsan_control PROPERTIES PASS_REGULAR_EXPRESSION
                      "data race [^\n]*tests/tsan/deliberate_data_race.c.*failed: ThreadSanitizer wrote a report")
 
@@ -45,18 +48,30 @@ tsan_unit(engine engine_write_queue)
 tsan_unit(replication shipper replica)
 tsan_unit(cluster peer_channel raft_thread)
 
-tsan_outside(e2e smoke e2e/smoke.py ENV LEAT_SCOUT=always)
-tsan_outside(broker compaction e2e/broker/compaction.py -k a_table_is_rebuilt -k of_each_codec)
-tsan_outside(jobs decode_ahead e2e/jobs/decode_ahead_thread.py Json Avro)
-tsan_outside(jobs rebuild e2e/jobs/rebuild_switchover.py -k differing_outputs -k a_hold_lasts)
-tsan_outside(jobs rebuild_tables e2e/jobs/rebuild_table_differences.py -k an_unexplained_difference)
-tsan_outside(jobs state_migration e2e/jobs/state_migration.py -k parked_records_count_once)
-tsan_outside(jobs pipelined_commit crash/pipelined_commit.py errors 9 --seed 7)
-tsan_outside(api produce e2e/api/produce_paths.py)
-tsan_outside(api http e2e/api/http_api.py Disconnects)
-tsan_outside(api live_queries e2e/api/live_queries.py -k a_snapshot -k reconnecting -k reloads)
-tsan_outside(api bulk_actions e2e/api/dlq_outbox_routes.py -k many_are_edited -k finish_a_task)
-tsan_outside(operate monitor e2e/operate/monitoring.py -k a_parked_record -k test_history)
-tsan_outside(operate backup e2e/operate/backup.py -k the_manifest -k removes_meanwhile)
-tsan_outside(connect postgres e2e/connect/postgres_outbox.py -k old_rows -k polling_passes)
-tsan_outside(external external external/server_lifecycle.py -k reloading -k a_shadow_version -k until_end)
+tsan_outside(e2e/smoke.py ENV LEAT_SCOUT=always)
+tsan_outside(e2e/broker/compaction.py -k a_table_is_rebuilt -k of_each_codec)
+tsan_outside(e2e/jobs/decode_ahead_thread.py Json Avro)
+tsan_outside(e2e/jobs/rebuild_switchover.py -k differing_outputs -k a_hold_lasts)
+tsan_outside(e2e/jobs/rebuild_table_differences.py -k an_unexplained_difference)
+tsan_outside(e2e/jobs/state_migration.py -k parked_records_count_once)
+tsan_outside(crash/pipelined_commit.py errors 9 --seed 7 RANDOM_FAULTS)
+tsan_outside(e2e/api/produce_paths.py)
+tsan_outside(e2e/api/http_api.py Disconnects)
+tsan_outside(e2e/api/live_queries.py -k a_snapshot -k reconnecting -k reloads)
+tsan_outside(e2e/api/dlq_outbox_routes.py -k many_are_edited -k finish_a_task)
+tsan_outside(e2e/operate/monitoring.py -k a_parked_record -k test_history)
+tsan_outside(e2e/operate/backup.py -k the_manifest -k removes_meanwhile)
+tsan_outside(e2e/connect/postgres_outbox.py -k old_rows -k polling_passes)
+tsan_outside(external/server_lifecycle.py -k reloading -k a_shadow_version -k until_end)
+
+# Sinks, commands, logins and TLS listeners.
+tsan_outside(crash/sink_faults.py kill 2 --seed 7 RANDOM_FAULTS)
+tsan_outside(crash/commands.py deploy 3 --seed 7 RANDOM_FAULTS)
+tsan_outside(e2e/commands/command_routes.py)
+tsan_outside(e2e/security/kafka_login.py)
+tsan_outside(e2e/security/http_open_streams.py)
+
+# Whole replicated servers, and whole nodes with jobs and sinks through failovers.
+tsan_outside(external/failover.py Quick)
+tsan_outside(cluster/sinks.py 3 --seed 7)
+tsan_outside(cluster/coordinators.py)

@@ -1,10 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
-# Slices of the tests of materialized views. `long` runs them at full length.
-set(differential tests/views/differential.py --out ${CMAKE_CURRENT_BINARY_DIR}/failures)
-leat_outside_test(views_slice ${differential} --seed 1001 --views 12 --steps 12 TIER fast)
-leat_outside_test(views_differential ${differential} --shapes --tpch --views 50 TIER crash)
-leat_outside_test(views_controls tests/views/controls.py TIER crash)
-leat_outside_test(views_server_faults tests/views/server_faults.py TIER crash)
-leat_outside_test(views_small_chunks ${differential} --seed 201 --views 50 --small-chunks
-                  TIER crash)
-leat_outside_test(views_refusals tests/views/refusals.py TIER crash)
+# Tests of materialized views.
+
+# differential(name argument...) compares views with their plain SQL.
+function(differential name)
+    leat_outside_test(${name} differential.py --out ${CMAKE_CURRENT_BINARY_DIR}/failures ${ARGN})
+endfunction()
+
+differential(views@fast --seed 1001 --views 12 --steps 12 TIER fast)
+differential(views --shapes --tpch --views 50 TIER optimised release)
+differential(views@empty --shapes --tpch --steps 100 --start empty TIER faults)
+differential(views@filled --shapes --tpch --steps 40 --start filled TIER faults)
+differential(views@soak --seed {seed} --views 500 TIER soak)
+
+set(small_chunks --small-chunks)
+set(doubtful --doubtful --start empty)
+set(rebuild --rebuild)
+foreach(mode small_chunks doubtful rebuild)
+    differential(views_${mode} ${${mode}} --seed 201 --views 50 TIER optimised)
+    differential(views_${mode}@long ${${mode}} --shapes --seed {seed} --views 200 TIER faults soak)
+endforeach()
+# Which changes with a NULL key are parked depends on the commits, which --chaos varies.
+set(chaos --steps 6 --chaos --no-changes)
+differential(views_chaos ${chaos} --seed 201 --views 6 TIER optimised)
+differential(views_chaos@soak ${chaos} --shapes --seed {seed} --views 20 TIER soak)
+
+leat_outside_tests(views controls.py server_faults.py refusals.py WITH TIER optimised)
+leat_outside_test(views_server_faults@long server_faults.py ENV LEAT_LONG=1 LEAT_SEED={seed}
+                  TIER faults soak)

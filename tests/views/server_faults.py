@@ -28,15 +28,15 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.cluster import Cluster
 from tests.support.cluster_job_case import ClusterJobCase
+from tests.support.runner import size
 from tests.support.server import Server, leat, main, until
 from tests.views.view_case import JobText, Model, View
 from tests.views.view_runner import generated_case
 from tests.views.view_shapes import SHAPES
 from tests.views.view_writes import with_writes
 
-LONG = bool(os.environ.get("LEAT_LONG"))
 SEED = int(os.environ.get("LEAT_SEED", "1"))
-GENERATED, ROUNDS = (20, 3) if LONG else (0, 1)
+GENERATED, ROUNDS = size((0, 1), (20, 3))
 FIXED = ["left_many", "exists_nested", "group_join", "min_max", "top_n_of_groups", "cascade"]
 # With so few bytes, some changes are stored and then published by later steps.
 COMMIT = "commit = { records = 6, bytes = 1024 }"
@@ -191,7 +191,7 @@ class OneServer(unittest.TestCase):
         load.send(server, 80)
         load.query(server, "select 1")
         self.install(load.job())
-        for stage in range(1, 8) if LONG else (5, 7):
+        for stage in size((5, 7), range(1, 8)):
             self.kill_at("upgrade_stage", stage)
         self.kill_at("after_publish", 2)
         self.restart()
@@ -200,7 +200,7 @@ class OneServer(unittest.TestCase):
 
     def test_rebuilds_with_kills_and_a_rollback(self) -> None:
         load, server = self.begin()
-        points = [*SWITCH_POINTS, "carry_stage"] if LONG else ["switch_at_rest"]
+        points = size(["switch_at_rest"], [*SWITCH_POINTS, "carry_stage"])
         load.send(server, 60)
         for version, point in enumerate(points, 2):
             self.install(load.job(version - 1, carry=False))
@@ -229,7 +229,6 @@ class Failover(ClusterJobCase):
 
         self.until("the job runs", runs)
 
-    @unittest.skipUnless(LONG, "set LEAT_LONG=1")
     def test_the_leader_is_killed_while_it_reads(self) -> None:
         load = Workload()
         self.cluster = self.enterContext(Cluster(*load.topics, jobs={"views.lua": load.job()}))

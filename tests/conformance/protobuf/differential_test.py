@@ -20,7 +20,6 @@ import base64
 import datetime
 import json
 import math
-import os
 import random
 import struct
 import subprocess
@@ -177,8 +176,7 @@ def run(program: str, s: generator.Schema, name: str, checks: list[Check]) -> li
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program")
-    parser.add_argument("--messages", type=int,
-                        default=10_000 if os.environ.get("LEAT_LONG") else 150)
+    parser.add_argument("--messages", type=int, default=150)
     parser.add_argument("--seed", type=int, default=1)
     args = parser.parse_args()
     each = 25 if args.messages < 1000 else 50

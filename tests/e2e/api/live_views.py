@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that live queries over materialized views use the views' changes, and stay exact."""
-import os
 import random
 import sys
 import unittest
@@ -11,6 +10,7 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.live_query_client import Subscriber
+from tests.support.runner import size
 from tests.support.server import Server, main
 
 JOB = """
@@ -31,7 +31,7 @@ query "best" { params = { n = "integer = 5" },
 query "first" { one = true, sql = "select id from board where score < 5 order by score, id" }
 """
 SQL, PLAYERS = "/v1/jobs/game/sql", 1500
-ROUNDS = 100 if os.environ.get("LEAT_LONG") else 8
+ROUNDS = size(8, 100)
 # Each has a total order, so that its rows can be compared with those of an ordinary query.
 QUERIES = [
     "/q/game/best",

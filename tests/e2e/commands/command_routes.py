@@ -14,11 +14,10 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.command_client import BANK, replace_settings, send
+from tests.support.runner import needs_optimised_build
 from tests.support.secured_server import SecuredServer, basic, bearer
 from tests.support.server import ROOT, Server, leat, main, until
 from tests.support.two_teams_server import acl
-
-LONG = unittest.skipUnless(os.environ.get("LEAT_LONG"), "needs LEAT_LONG=1")
 
 
 def bank(fail="", kind=Server):
@@ -212,10 +211,11 @@ class Routes(unittest.TestCase):
 class Faults(unittest.TestCase):
     def stall_events(self, switch):
         """Sends a command while the second sync of the log, that of its event, never returns."""
-        server = self.enterContext(bank(f"before_log_fsync=sleep@2,{switch}"))
+        server = self.enterContext(bank(f"before_log_fsync=sleep@2,report,{switch}"))
         self.addCleanup(server.kill)
         send(server, "/accounts?wait=0", {"id": "a"}, key="k")
         until("the job has committed", lambda: server.get("/accounts/a").status == 200)
+        server.await_failpoint("before_log_fsync")
         return server, server.request("GET", "/v1/jobs/bank/results?key=k&offset=0&wait=0")
 
     def test_the_reply_waits_for_the_events_and_a_location_survives_a_crash(self):
@@ -258,7 +258,6 @@ class Faults(unittest.TestCase):
                                                       f'true, path = "{path}"'))
             self.assertIn(text, (r := leat("check", job, code=1)).out + r.err)
 
-    @LONG
     def test_a_job_cannot_take_the_path_of_another(self):
         server = bank()
         other = BANK.replace('"bank"', '"bank2"').split("query")[0]
@@ -266,7 +265,7 @@ class Faults(unittest.TestCase):
         with server:
             self.assertIn('of command "open" in job bank', server.job("bank2")["why"])
 
-    @LONG
+    @needs_optimised_build
     def test_waiting_requests_are_limited_take_no_thread_and_end_with_the_server(self):
         hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
@@ -277,14 +276,13 @@ class Faults(unittest.TestCase):
                    for _ in range(4096)]
         for s in sockets:
             s.sendall(request)
-        until("the limit is reached", lambda: server.request(
-            "GET", "/v1/jobs/bank/results?key=k").status == 503)
+        until("the limit is reached", lambda: "4096 commands are already waiting" in server.request(
+            "GET", "/v1/jobs/bank/results?key=k").body)
         self.assertLess(len(os.listdir(f"/proc/{server.process.pid}/task")), 40)
         server.terminate()
         statuses = Counter(s.recv(12)[9:] for s in sockets)
         self.assertGreaterEqual(statuses[b"202"], 4095, statuses)  # a probe may have had a place
 
-    @LONG
     def test_a_user_needs_write_on_the_commands_and_only_an_administrator_clears_the_owner(self):
         with bank(kind=SecuredServer) as server:
             server.add_user("ann", "--write", "bank.commands")

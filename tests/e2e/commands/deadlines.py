@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests deadlines on the real clock, through restarts, rebuilds, rollbacks and replays.
-LEAT_LONG=1 adds the other kinds of rebuild, kills, an external cluster and negative controls."""
+"""Tests deadlines on the real clock, through restarts, rebuilds, rollbacks and replays."""
 
 import json
 import os
@@ -18,7 +17,6 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.support.raw_kafka import batch
 from tests.support.server import ROOT, Server, leat, main, until
 
-LONG = bool(os.environ.get("LEAT_LONG"))
 HOUR_MS = 3600 * 1000
 JOB = """job "pay" { version = %(version)d, %(options)s }
 local results = table "results" "id text primary key, outcome text, version integer default 0"
@@ -184,7 +182,6 @@ class Deadlines(Case):
         self.assertEqual(self.results()["a"], "paid")
 
 
-@unittest.skipUnless(LONG, "LEAT_LONG=1")
 class Long(Case):
     def test_a_third_version_inherits_the_rounds(self):
         self.start()
@@ -257,12 +254,10 @@ class Long(Case):
         self.assertEqual(self.results(), results)
 
 
-@unittest.skipUnless(LONG, "LEAT_LONG=1")
 class External(Deadlines):
     external = True
 
 
-@unittest.skipUnless(LONG, "LEAT_LONG=1")
 class NegativeControls(Case):
     def test_firing_by_the_clock_alone(self):
         self.start("deadline_by_clock_alone", options="commit = { records = 5 }")

@@ -1,9 +1,8 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that the events of entities stay facts through rebuilds, rollbacks, replays, kills and the
-loss of the job database. LEAT_LONG=1 adds the negative controls and an external cluster."""
+loss of the job database."""
 import json
-import os
 import shutil
 import sqlite3
 import sys
@@ -18,7 +17,6 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.support.raw_kafka import batch
 from tests.support.server import ROOT, Server, leat, main, until
 
-LONG = bool(os.environ.get("LEAT_LONG"))
 BANK = ROOT / "tests/jobs/entities"
 LEDGER = "select id, version, type, at, seq from ledger order by seq"
 TWO_EVENTS = {"type": "Moved", "n": 2, "data": {"amount": 5}}
@@ -175,14 +173,14 @@ class Versions(Case):
         self.server.start()
         until("the edited command is decided", lambda: len(self.events()) == 2)
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_a_switch_that_is_given_up_after_the_copy(self):
         self.start("switch_copied=eio@1")
         self.command("open", "k1")
         self.assertIsNone(self.command("try", "k2", what="raise"))
         self.assertIsNone(self.command("try", "k3", what="later"))
         self.save("version = 2, fixed = true")
-        self.leat("switch", "bank", code=None)
+        first = self.leat("switch", "bank", code=None)
+        self.assertIn("failpoint switch_copied", first + self.server.trace())
         self.leat("switch", "bank", code=None)
         self.server.wait_job("bank", lambda j: j["version"] == 2)
         self.version = 2
@@ -191,7 +189,6 @@ class Versions(Case):
         until("both are decided", lambda: not self.rows("select * from _leat_parked"))
         self.assertEqual(self.command("move", "k5", amount=1), (200, 5))
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_a_parked_event_is_neither_skipped_nor_edited(self):
         self.start()
         self.switch("projects = true", 2)
@@ -212,7 +209,6 @@ class Versions(Case):
         self.switch("projects = true", 3)
         until("the blocked command is decided", lambda: len(self.events()) == 3)
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_a_build_stops_at_an_event_that_evolve_refuses(self):
         self.start()
         self.history()
@@ -221,7 +217,6 @@ class Versions(Case):
                          r'bank.events/0@\d+ .*event Moved of account "a", version 3: .*too new')
         self.assertEqual(self.command("move", "k6", amount=1), (200, 5))
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_commands_arrive_during_a_switch(self):
         self.start()
         self.command("open", "open")
@@ -268,10 +263,7 @@ class Recovery(Case):
         self.assertEqual(self.rows(LEDGER), ledger)
         self.assertEqual(len(self.events()), 6)
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_a_restored_database_that_only_lacks_events_needs_no_action(self):
-        if self.external:
-            self.skipTest("an external cluster needs `leat outbox match`")
         self.start()
         self.command("open", "k1")
         copy = self.copy_database()
@@ -279,7 +271,6 @@ class Recovery(Case):
         self.lose(copy)
         self.assertEqual(self.command("move", "k3", amount=-5), (200, 3))
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_a_kill_between_the_commit_and_the_publishing(self):
         self.start()
         self.command("open", "k1")
@@ -315,19 +306,18 @@ class Sagas(Case):
         self.assertEqual(self.charges_after_a_loss(), [list("aabb")] * 2)
         self.assertEqual(len(self.events()), 6)
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_the_negative_control_charges_twice(self):
         self.assertEqual(self.charges_after_a_loss("loss_repeats_commands"), [list("aaaabb")] * 2)
 
 
-@unittest.skipUnless(LONG, "LEAT_LONG=1")
 class ExternalVersions(Versions):
     external = True
 
 
-@unittest.skipUnless(LONG, "LEAT_LONG=1")
 class ExternalRecovery(Recovery):
     external = True
+    # An external cluster needs `leat outbox match`.
+    test_a_restored_database_that_only_lacks_events_needs_no_action = None
 
     def test_a_foreign_event_stops_the_job(self):
         self.start()
@@ -351,19 +341,18 @@ class NegativeControls(Case):
                 done = leat("test", BANK / "bank.lua", "-k", test, env=env, code=1)
                 self.assertIn(test, done.out)
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_a_switch_without_results_decides_again(self):
         self.start("switch_without_results")
         self.history()
         self.switch("", 2)
         self.assertEqual(self.command("move", "k2", amount=-5), (200, 5))
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_a_restore_that_forgets_the_position_decides_again(self):
         self.start("restore_decides_again")
         self.history()
         self.lose()
-        self.assertEqual(self.command("move", "k2", amount=-5), (200, 5))
+        # The rejected k2 is accepted now and takes version 5, although nobody has sent it again.
+        self.assertEqual(self.command("move", "k9", amount=1), (200, 6))
 
 
 class Loading(unittest.TestCase):

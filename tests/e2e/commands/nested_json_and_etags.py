@@ -3,7 +3,6 @@
 """Tests the query options `json` and `etag`, in a job with two shards."""
 
 import json
-import os
 import sys
 import unittest
 from pathlib import Path
@@ -126,7 +125,6 @@ class Queries(unittest.TestCase):
             done = leat("check", path, code=1)
             self.assertRegex(done.out + done.err, f"bad.lua:4: .*{why}")
 
-    @unittest.skipUnless(os.environ.get("LEAT_LONG"), "LEAT_LONG=1")
     def test_negative_control_nests_by_default(self):
         server = start("json_by_default")
         self.addCleanup(server.close)

@@ -5,7 +5,6 @@ external cluster.
 
     owned_topics.py [--cluster leat|kafka]
 """
-import os
 import sys
 import unittest
 from pathlib import Path
@@ -84,7 +83,6 @@ class Embedded(unittest.TestCase):
         self.assertEqual(len(allowed), n, allowed)
 
 
-@unittest.skipUnless(os.environ.get("LEAT_LONG"), "needs LEAT_LONG=1")
 class External(unittest.TestCase):
     def test_the_job_creates_its_topics_and_waits_while_events_could_expire(self):
         cluster = self.enterContext(kafka_test_cluster.cluster(OPTIONS))

@@ -6,8 +6,7 @@ one job on them is part of a cycle:
     a -> first -> b -> left --------------> l -> view
            ^       `-> right -> m -> far -> r ----^
            `-- back ----'
-
-LEAT_LONG=1 makes 10,000 reads, and adds shards, an external cluster and the negative control."""
+"""
 
 import json
 import os
@@ -20,10 +19,10 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.raw_kafka import batch
+from tests.support.runner import size
 from tests.support.server import Server, binary, main, until
 
-LONG = bool(os.environ.get("LEAT_LONG"))
-READS = int(os.environ.get("LEAT_READS", "10000" if LONG else "24"))
+READS = int(os.environ.get("LEAT_READS", size(24, 10000)))
 CLIENTS = 8
 JOBS = {
     "first": 'from "a" :merge(from "back") :where "n >= 0" :to "b"',
@@ -94,7 +93,6 @@ class Positions(Case):
     def test_no_read_is_stale(self):
         self.assertEqual(self.stale_reads(READS), 0)
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_no_read_is_stale_during_a_switch(self):
         for name in ("right", "view"):
             self.save(name, 2)
@@ -120,7 +118,6 @@ class Positions(Case):
             self.assertIn(why, answer.json["error"])
 
 
-@unittest.skipUnless(LONG, "LEAT_LONG=1")
 class Interruptions(Case):
     def test_a_position_from_before_a_restart(self):
         with self.server.connect() as c:
@@ -147,7 +144,6 @@ class Interruptions(Case):
         self.assertEqual(len(self.read("stop", earlier)), 2)
 
 
-@unittest.skipUnless(LONG, "LEAT_LONG=1")
 class Shards(Case):
     shards = 2
 
@@ -155,12 +151,10 @@ class Shards(Case):
         self.assertEqual(self.stale_reads(READS // 10), 0)
 
 
-@unittest.skipUnless(LONG, "LEAT_LONG=1")
 class External(Shards):
     external, shards = True, 1
 
 
-@unittest.skipUnless(LONG, "LEAT_LONG=1")
 class NegativeControl(Case):
     external, fail = True, "positions_skip_publishing"
 

@@ -1,12 +1,9 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests which columns, rows and relations from.table reads, and by which key.
-
-LEAT_LONG=1 adds the rarer transitions, restores and the negative controls."""
+"""Tests which columns, rows and relations from.table reads, and by which key."""
 import os
 import shutil
 import sys
-import unittest
 from pathlib import Path
 from typing import Any
 
@@ -16,7 +13,6 @@ from tests.support.capture_case import LARGE, CaptureCase
 from tests.support.postgres_test_server import Postgres
 from tests.support.server import leat, main, until
 
-LONG = unittest.skipUnless(os.environ.get("LEAT_LONG"), "needs LEAT_LONG=1")
 LOGINS = """create table t (id int primary key, secret text, name text);
             insert into t values (1, 'hunter2', 'ida')"""
 OUTBOX = """create table outbox (seq bigserial primary key, id int, aggregatetype text default 'a',
@@ -93,12 +89,10 @@ class Options(CaptureCase):
         self.assertEqual(self.narrow(), [])
         self.assertEqual(self.sent_columns(), "{id,name}")
 
-    @LONG
     def test_control_without_scrubbing_the_values_stay_in_free_pages(self) -> None:
         self.server.env["LEAT_FAIL"] = "pg_keep_free_pages"
         self.assertNotEqual(self.narrow(), [])
 
-    @LONG
     def test_a_job_without_its_list_gets_all_columns_again(self) -> None:
         self.app.sql(LOGINS)
         body = """rows("t", %s) :into(table "t" "id integer primary key, secret text")"""
@@ -111,7 +105,6 @@ class Options(CaptureCase):
         self.assertEqual(self.sent_columns(), "{id,secret,name}")
         self.assertTrue(self.files_with(b"hunter2", "postgres.db*"))
 
-    @LONG
     def test_the_list_of_an_administrator_is_followed_and_never_widened(self) -> None:
         self.app.sql(f"{LOGINS}; create publication {self.slot} for table t (name)")
         self.start('copy "t"')
@@ -124,7 +117,6 @@ class Options(CaptureCase):
         self.app.sql(f"alter publication {self.slot} drop table t")
         self.expect_reason("no longer has the table")
 
-    @LONG
     def test_a_role_needs_only_the_columns_that_it_reads(self) -> None:
         self.app.sql(f"""{LOGINS}; create role reader login replication;
             grant select (id) on t to reader; alter table t replica identity full;
@@ -139,7 +131,6 @@ class Options(CaptureCase):
         self.expect_log("discarded on arrival")
         self.assertEqual(self.files_with(b"hunter2"), [])
 
-    @LONG
     def test_a_wrong_list_is_not_published(self) -> None:
         self.app.sql(LOGINS)
         for version, (body, reason) in enumerate([
@@ -186,7 +177,6 @@ class Options(CaptureCase):
         self.expect_records(("2", {"id": 2, "m": 2, "tags": None, "note": "", "more": None}),
                             ("3", {"id": 3, "m": 3, "tags": [5], "note": "", "more": 1}))
 
-    @LONG
     def test_latest_does_not_take_a_wider_list_for_a_change(self) -> None:
         self.app.sql(LOGINS)
         self.start('rows("t", { from = "latest", columns = { "id" } }) :to "out"')
@@ -198,7 +188,6 @@ class Options(CaptureCase):
         self.app.sql("insert into t values (2)")
         self.expect_records(("2", {"id": 2, "secret": None, "name": None}))
 
-    @LONG
     def test_latest_survives_a_new_version_and_can_be_given_up(self) -> None:
         self.app.sql("create table t (id int primary key, n int); insert into t values (1), (2)")
         body = """local t = rows("t", { from = "%s" })
@@ -238,11 +227,9 @@ class Options(CaptureCase):
         until(self.server.trace, lambda: {"id": 2, "n": 2} in self.server.consume("out"))
         return [row["id"] for row in self.server.consume("out")[1:]]
 
-    @LONG
     def test_a_snapshot_after_a_restore_publishes_every_row(self) -> None:
         self.assertEqual(self.restore(), [1, 2])
 
-    @LONG
     def test_control_a_restored_spool_does_not_know_the_last_records(self) -> None:
         self.server.env["LEAT_FAIL"] = "pg_trust_restored"
         self.assertEqual(self.restore(), [2])
@@ -268,7 +255,6 @@ class Options(CaptureCase):
         self.expect_copies("pairs", "whole", "mails")
         self.assertNotIn("is read again", self.server.trace())
 
-    @LONG
     def test_the_key_does_not_change_with_the_replica_identity(self) -> None:
         self.app.sql("""create table t (id int primary key, mail text not null unique);
                         insert into t values (1, 'a')""")
@@ -279,7 +265,6 @@ class Options(CaptureCase):
         self.app.sql("update t set mail = 'b'; alter table t replica identity default")
         self.expect_copies("t")
 
-    @LONG
     def test_a_new_key_does_not_empty_the_copy(self) -> None:
         self.app.sql("""create table t (id int primary key, mail text not null unique);
             alter table t replica identity using index t_mail_key; insert into t values (1, 'a')""")
@@ -313,7 +298,6 @@ class Options(CaptureCase):
         self.expect_records(("3", None), ("4", None))
         self.expect_copies("high")
 
-    @LONG
     def test_a_partitioned_table_with_some_columns(self) -> None:
         self.app.sql(f"""create table t (id int primary key, secret text) partition by list (id);
             create table part (secret text, id int primary key); create publication {self.slot};
@@ -327,7 +311,6 @@ class Options(CaptureCase):
         self.app.sql("update t set id = 3")
         self.assertEqual(self.files_with(b"hunter2"), [])
 
-    @LONG
     def test_children_are_part_of_a_captured_table(self) -> None:
         self.app.sql("""create table t (id int primary key, n int); insert into t values (1);
             create table a (more int, n int, id int primary key); alter table a inherit t;
@@ -383,7 +366,6 @@ class Options(CaptureCase):
         self.expect_events(2, 3)
         until("the rows are deleted", lambda: not self.app.sql("select from outbox"))
 
-    @LONG
     def test_an_outbox_reads_a_dropped_child_and_stops_for_an_unpublished_one(self) -> None:
         self.app.sql(f"{OUTBOX}; create table a () inherits (outbox)")
         self.start_outbox('children = "include"')
@@ -398,7 +380,6 @@ class Options(CaptureCase):
         leat("inputs", "resume", "copy", "shop", "--reason", "new", "--data", self.server.data)
         self.expect_events(5)
 
-    @LONG
     def test_a_polled_outbox_reads_new_children_but_stops_for_earlier_ones(self) -> None:
         self.app.sql(f"""{OUTBOX}; create table a () inherits (outbox);
                          insert into a (id) values (1); insert into outbox (id) values (2)""")

@@ -3,8 +3,7 @@
 """Tests that readers see each PostgreSQL transaction whole or not at all.
 
 Every transaction keeps the sums of two tables equal. A materialized view has their difference, and
-its changelog shows that difference after every commit of the job. LEAT_LONG=1 adds random kills,
-and a measurement of memory that needs a build without sanitizers.
+its changelog shows that difference after every commit of the job.
 """
 import contextlib
 import os
@@ -19,9 +18,9 @@ from typing import Any
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.postgres_test_server import Postgres
+from tests.support.runner import needs_optimised_build
 from tests.support.server import Server, main, until
 
-LONG = os.environ.get("LEAT_LONG") == "1"
 JOB = """job "books" { version = %(version)d, %(job)s }
 local function rows(name)
   return from.table { postgres = "env:APP", table = name, slot = "%(slot)s", %(source)s }
@@ -113,7 +112,6 @@ class Books(unittest.TestCase):
         self.await_sums(20)
         self.assertIn(7, self.imbalances())
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_control_a_snapshot_ahead_of_the_stream_is_seen(self) -> None:
         self.assertEqual(self.run_history(fail="pg_snapshot_alone"), [20])
 
@@ -131,7 +129,6 @@ class Books(unittest.TestCase):
     def test_a_migration_is_seen_whole(self) -> None:
         self.assertEqual(self.migrate(), [])
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_control_without_a_catalog_check_half_a_migration_is_seen(self) -> None:
         self.assertEqual(self.migrate(fail="pg_trust_catalog"), [-20])
 
@@ -147,14 +144,12 @@ class Books(unittest.TestCase):
         self.assertEqual(self.read("select off, (select sum(x) from by_id) from balance"), (0, 50))
         self.assertEqual(self.read("select max(records) from _leat_commits"), (100,))
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_control_a_commit_instead_of_a_spill_is_seen(self) -> None:
         self.book(1, 50)
         self.start(SPILLS, "commit = { bytes = 100 }", fail="commit_instead_of_spill")
         self.await_sums(50)
         self.assertLess(self.read("select max(records) from _leat_commits"), (100,))
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_a_compacted_spool_is_read_in_one_commit(self) -> None:
         """The debits of the first transaction are compacted away, and its credits remain."""
         self.book(1, 20)
@@ -172,7 +167,6 @@ class Books(unittest.TestCase):
         self.assertEqual(self.imbalances(), [])
         self.assertEqual(self.read("select max(records) from _leat_commits"), (40,))
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_a_backlog_of_view_changes_is_emitted_within_the_transaction(self) -> None:
         self.book(1, 300)
         self.start("""local pairs = view "pairs" [[ select d.id, d.n + c.n as n from debits d
@@ -187,7 +181,6 @@ class Books(unittest.TestCase):
         } == dict.fromkeys(range(1, 301), 4))
         self.assertEqual(self.read("select count(*) from _leat_commits where records > 0"), (2,))
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_view_changes_of_a_killed_transaction_are_published_once(self) -> None:
         job = """view "pairs" [[ select d.id, d.n + c.n as n from debits d
                    join credits c on c.id = d.id ]] { materialized = true, key = "id" }
@@ -222,7 +215,6 @@ class Books(unittest.TestCase):
         self.assertGreater(deliveries, 4)
         self.assertEqual(ids, deliveries)
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_deliveries_are_spilled_and_sent_once(self) -> None:
         self.book(1, 120, pad=100_000)
         self.server.args.insert(0, self.server.file(
@@ -234,7 +226,6 @@ class Books(unittest.TestCase):
               and self.app.sql("select count(*), sum(id) from log") == [("120", "7260")])
         self.assertEqual(self.read("select max(records) from _leat_commits"), (240,))
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_windows_that_close_in_a_transaction_do_not_split_it(self) -> None:
         """Row 150 closes a window with more results than fit into the buffers."""
         self.book(1, 200)
@@ -248,7 +239,6 @@ class Books(unittest.TestCase):
         self.assertEqual(sorted(r["id"] for r in self.server.consume("out")), list(range(1, 150)))
         self.assertEqual(self.read("select max(records) from _leat_commits"), (400,))
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_a_stop_rolls_a_long_transaction_back(self) -> None:
         self.book(1, 5000)
         self.start("debits:map(function(r) for _ = 1, 2e6 do end return r end) :to 'out'")
@@ -256,7 +246,6 @@ class Books(unittest.TestCase):
         self.server.terminate(20)
         self.assertEqual(self.read(SUMS), (0, 0))
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_a_change_that_stops_the_job_takes_its_transaction_along(self) -> None:
         self.book(1, 3)
         self.start("", 'errors = { park = "stop" }')
@@ -310,15 +299,13 @@ class Books(unittest.TestCase):
                          (0, self.read(SUMS)[0]))
         return {sums for sums in seen if sums[0] != sums[1]}
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_random_kills(self) -> None:
         self.assertEqual(self.run_with_kills(""), set())
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
     def test_control_random_kills_with_split_transactions(self) -> None:
         self.assertNotEqual(self.run_with_kills('transactions = "split"'), set())
 
-    @unittest.skipUnless(LONG, "LEAT_LONG=1")
+    @needs_optimised_build
     def test_memory_does_not_grow_with_a_transaction(self) -> None:
         rows, peaks = int(os.environ.get("LEAT_ROWS", "200000")), []
         self.start(SPILLS, "")

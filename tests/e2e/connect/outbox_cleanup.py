@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests outbox cleanup in rollback-journal mode, beside a writer that has no busy timeout.
 
-Cleanup must fit between the writer's transactions, which depends on real time, so tests/crash/long
-runs this test and `make test` does not. tests/unit/connect/test_writer_idle_predictor.c checks the
+Cleanup must fit between the writer's transactions, which depends on real time, so only
+`make check-long` runs this test, alone. tests/unit/connect/test_writer_idle_predictor.c checks the
 timing of cleanup with a simulated clock.
 """
 import sqlite3

@@ -1,14 +1,9 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests changes that the stream cannot get past, and commit times in the future.
-
-LEAT_LONG=1 adds a captured table, missing WAL, a renamed publication and an oversized row.
-"""
+"""Tests changes that the stream cannot get past, and commit times in the future."""
 import contextlib
-import os
 import sqlite3
 import sys
-import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
@@ -17,7 +12,6 @@ from tests.support.postgres_outbox_fixture import TABLE, RelayTest
 from tests.support.postgres_test_server import Postgres
 from tests.support.server import leat, main, until
 
-long_only = unittest.skipUnless(os.environ.get("LEAT_LONG") == "1", "LEAT_LONG=1")
 COPY = """job "relay" { version = 1 }
 from.table { postgres = "env:SHOP", table = "t" }
   :into(table "copy" [[ id integer primary key, name text ]])
@@ -46,7 +40,6 @@ class Stuck(RelayTest):
                   lambda: db.execute("select * from copy order by id").fetchall() == want)
         self.server.wait_job("relay", lambda j: j["parked"] == 0)
 
-    @long_only
     def test_a_captured_table_recovers_once_its_row_is_corrected(self) -> None:
         self.start_copy()
         self.app.sql(f"insert into t values (2, {LATIN1})")
@@ -70,7 +63,6 @@ class Stuck(RelayTest):
         self.insert(5)
         self.expect(1, 2, 3, 4, 5)
 
-    @long_only
     def test_a_publication_that_was_renamed_for_a_while(self) -> None:
         self.start_copy()
         self.stop()
@@ -82,7 +74,6 @@ class Stuck(RelayTest):
         self.app.sql("insert into t values (3)")
         self.await_copy()
 
-    @long_only
     def test_a_publication_that_was_created_again(self) -> None:
         self.relay_one()
         self.stop()
@@ -106,7 +97,6 @@ class Stuck(RelayTest):
         self.says("stopped", "has already been removed")
         return segment
 
-    @long_only
     def test_missing_wal_is_given_up_also_after_a_restart(self) -> None:
         self.lose_wal()
         self.stop()
@@ -114,7 +104,6 @@ class Stuck(RelayTest):
         self.server.start()
         self.expect(1, 2)
 
-    @long_only
     def test_a_restart_tries_the_slot_again(self) -> None:
         segment = self.lose_wal()
         self.stop()
@@ -123,7 +112,6 @@ class Stuck(RelayTest):
         self.expect(1, 2)
         self.assertNotIn("is read again", self.server.trace())
 
-    @long_only
     def test_an_oversized_row_is_parked_until_it_is_shortened(self) -> None:
         self.start_copy()
         self.app.sql("insert into t values (2, repeat('x', 70000000)), (3, 'Bob')")

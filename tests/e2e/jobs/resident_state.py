@@ -129,13 +129,13 @@ class ResidentState(unittest.TestCase):
                 self.assertEqual(outcome(seed, "before_sealed_commit=drop@2"), plain)
 
     def test_negative_control(self):
-        self.assertNotEqual(outcome(2, "keyed_skips_index,sessions_skip_indexing"),
-                            outcome(2, "plain"))
+        """tests/integration/test_keyed.c has the control for the timers' index."""
+        self.assertNotEqual(outcome(2, "sessions_skip_indexing"), outcome(2, "plain"))
 
     def test_a_job_with_much_state_rarely_repeats_a_step(self):
         """Each abort reads all state again. The failpoint allows one step to run twice."""
         keys, steps, size = 150, 12, 10
-        with server_of(CATCHES, f"after_lua=kill@{keys + (steps + 1) * size + 1}") as server:
+        with server_of(CATCHES, f"after_lua=trap@{keys + (steps + 1) * size + 1}") as server:
             send(server, [{"k": k} for k in range(keys)])
             for _ in range(steps):
                 send(server, [{"k": k, "n": k} for k in range(size)])

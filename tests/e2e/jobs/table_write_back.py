@@ -131,7 +131,7 @@ class DeferredIndexes(unittest.TestCase):
         self.assertEqual(rows(server, 1, "select count(*) from items where sku > ''"), [(20,)])
 
     def test_the_inputs_of_a_materialized_view_keep_their_indexes(self):
-        server = self.begin("deferred_indexes=kill")
+        server = self.begin("deferred_indexes=trap")
         view = """view "skus" [[ select sku, count(*) as n from items group by sku ]]
             { materialized = true, key = "sku" }"""
         server.file("job.lua", INDEXED.format(version=2, sku="sku") + view)

@@ -290,8 +290,8 @@ class Starts(Lifecycle):
         self.server.terminate()
         with Server("--topic", "in=1", data=self.server.data) as other:
             other.produce("in", *({"id": f"s{i}", "n": i} for i in range(10)))
-        self.server.env = {"LEAT_FAIL": "before_begin=sleep"}
-        self.server.start()
+        self.server.env = {"LEAT_FAIL": "before_begin=sleep,report"}
+        self.server.start().await_failpoint("before_begin")
         self.assertIsNone(self.server.job("shop")["lag"])
         metrics = self.server.get("/metrics").body
         self.assertNotIn("leat_job_lag_records{", metrics)
@@ -306,12 +306,13 @@ class Starts(Lifecycle):
     def test_lag_counts_what_arrives_during_a_step(self):
         self.fill()
         self.server.terminate()
-        self.server.env = {"LEAT_FAIL": "after_lua=sleep"}
+        self.server.env = {"LEAT_FAIL": "after_lua=sleep,report"}
         self.server.start()
         self.server.wait_job("shop", lambda j: j["lag"] == 0)
         lags = []
         for n in range(3):
             self.server.produce("in", {"id": f"s{n}", "n": n})
+            self.server.await_failpoint("after_lua")
             lags.append(self.server.job("shop")["lag"])
         self.server.kill()
         self.assertEqual(lags, [1, 2, 3])

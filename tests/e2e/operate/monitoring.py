@@ -2,14 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that status, events, metrics and alerts report the same problems, and correct values.
 
-With LEAT_LONG=1 it also provokes the problems that take minutes, in its own network namespace.
-Tests that need promtool find it in $PROMTOOL or on the PATH.
+It runs in its own network namespace, since one server listens on all addresses.
 """
 import json
 import os
 import re
 import shlex
-import shutil
 import signal
 import subprocess
 import sys
@@ -26,8 +24,7 @@ from tests.support.server import ROOT, Server, free_port, leat, main, until
 
 EXAMPLE = ROOT / "examples/monitoring"
 ALERTS = (EXAMPLE / "alerts.yml").read_text()
-PROMTOOL = os.environ.get("PROMTOOL") or shutil.which("promtool") or ""
-LONG = "LEAT_LONG" in os.environ
+PROMTOOL = ROOT / "tests/tools/promtool"
 DELETE_RECORDS = 21
 JOB = """job "shop" { version = 1 }
 local orders = table "orders" [[ id text primary key, n integer check (n > 0), at time ]] {
@@ -191,7 +188,6 @@ class Traces(unittest.TestCase):
             self.assertEqual([r.headers for r in c.records("hours", 0)], [[]])
 
 
-@unittest.skipUnless(LONG, "they take minutes")
 class SlowProblems(unittest.TestCase):
     def test_a_listener_beyond_loopback(self) -> None:
         class Open(Server):
@@ -312,7 +308,6 @@ class Statistics(unittest.TestCase):
                          codes)
         self.assertCountEqual([p.stem for p in ROOT.glob("docs/problems/*.md")], codes)
 
-    @unittest.skipUnless(PROMTOOL, "promtool is not installed")
     def test_promtool(self) -> None:
         def promtool(*args: str, text: str = "", code: int = 0) -> str:
             done = subprocess.run([PROMTOOL, *args], input=text, capture_output=True, text=True)
@@ -334,6 +329,6 @@ class Statistics(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    if LONG:
-        netns.enter()
+    subprocess.run([PROMTOOL, "--version"], check=True)  # its download needs the network
+    netns.enter()
     main()

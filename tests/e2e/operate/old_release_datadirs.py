@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that data directories from earlier releases open intact and continue with equal results."""
-import os
 import sys
 import tarfile
 import tempfile
@@ -142,7 +141,6 @@ class WithPostgres(unittest.TestCase):
             with self.subTest(path.name):
                 pipelines.check_capture(path)
 
-    @unittest.skipUnless(os.environ.get("LEAT_LONG"), "needs LEAT_LONG=1")
     def test_control_bytes_in_an_old_version_give_a_key_two_rows(self) -> None:
         with self.assertRaisesRegex(AssertionError, "01 FFFE.*41513D3D"):
             pipelines.check_capture(folders.HERE / "capture-1.tar.gz",

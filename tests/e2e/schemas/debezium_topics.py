@@ -4,7 +4,6 @@
 that are refused. tests/jobs/debezium.lua covers how events are applied."""
 import contextlib
 import json
-import os
 import random
 import sqlite3
 import sys
@@ -17,6 +16,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.avro_records import Registry, Schema, encode, framed, record
 from tests.support.raw_kafka import batch, parse_batches
+from tests.support.runner import size
 from tests.support.server import ROOT, Result, Server, leat, main, until
 
 SAME = "__debezium_unavailable_value"
@@ -170,7 +170,7 @@ def history(r: random.Random, steps: int) -> tuple[list[list[Record]], list[Any]
 
 class Model(unittest.TestCase):
     def test_any_interleaving_of_partitions_gives_the_table(self) -> None:
-        seeds = range(40 if os.environ.get("LEAT_LONG") else 3)
+        seeds = range(size(3, 40))
         job = 'job "model" { version = 1, errors = { retry = { "10ms", "100ms", "1s", "10s" } } }\n'
         server = Server(command="run")
         for seed in seeds:

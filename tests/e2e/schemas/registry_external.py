@@ -1,14 +1,11 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests servers and commands with an external schema registry: a second leat or a faulty mock.
-
-With LEAT_LONG=1 it also runs the cases that wait for retries and timeouts.
 """
 
 import base64
 import functools
 import json
-import os
 import ssl
 import sys
 import tempfile
@@ -44,7 +41,6 @@ from "free" { schema = "free-value" }
   :to ("orders", { schema = schema "out" { n = "integer" }, format = "avro" })
 """
 OnOther = functools.partial(Server, own_registry=False)
-long = unittest.skipUnless(os.environ.get("LEAT_LONG"), "it takes seconds")
 
 
 def settings(registry: str, schema: str = "required") -> str:
@@ -81,7 +77,6 @@ class AnotherLeat(unittest.TestCase):
                              cwd=server.folder, code=3)
             self.assertIn("--registry", elsewhere.err)
 
-    @long
     def test_a_job_waits_for_new_ids_while_the_registry_is_down(self) -> None:
         def register(subject: str, name: str, **more: str) -> int:
             schema = json.dumps(json.loads(record_schema(name)) | more)
@@ -212,7 +207,6 @@ class Broker(unittest.TestCase):
                       for n, record in enumerate(((None, framed(40)), (b"k", None)))]
         self.assertEqual(errors, [NOT_ENOUGH_REPLICAS, OUT_OF_ORDER])
 
-    @long
     def test_a_batch_waits_for_a_bounded_time(self) -> None:
         self.hold("/schemas/ids/50/versions", IN_ORDERS)
         with self.server.connect() as c:
@@ -287,7 +281,6 @@ class Client(unittest.TestCase):
                           listed(mock.url, 1, env={"LEAT_LIBCURL": "libnone.so"}).err)
             self.assertEqual(mock.asked, [])
 
-    @long
     def test_a_registry_that_never_responds(self) -> None:
         go = threading.Event()
         with MockRegistry() as mock:

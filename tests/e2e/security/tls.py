@@ -21,6 +21,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.raw_kafka import Connection, batch
+from tests.support.runner import size
 from tests.support.secured_server import SecuredServer, bearer
 from tests.support.server import binary, leat, main, until
 
@@ -258,7 +259,7 @@ class HalfOpen(unittest.TestCase):
             self.assertEqual(self.server.get("/healthz").status, 200)
 
         # A whole ClientHello would make the server sign 5,000 times, which takes seconds.
-        hello = client_hello() if os.environ.get("LEAT_LONG") else client_hello()[:-1]
+        hello = size(client_hello()[:-1], client_hello())
         self.stall_5000(self.server.http_port, hello, be_served)
         self.check_memory()
 

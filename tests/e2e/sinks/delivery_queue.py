@@ -1,11 +1,7 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""The queue of a sink in a real server: dead letters, replies, replays, kills and memory.
-
-LEAT_LONG=1 adds a million queued deliveries, which needs a build without sanitizers.
-"""
+"""The queue of a sink in a real server: dead letters, replies, replays, kills and memory."""
 import json
-import os
 import re
 import sys
 import threading
@@ -16,6 +12,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.backup_repository_helper import Vault
 from tests.support.raw_kafka import batch
+from tests.support.runner import needs_optimised_build
 from tests.support.server import Server, leat, main, until
 from tests.support.webhook_receiver import Receiver, Response
 
@@ -146,7 +143,7 @@ class Queue(Case):
         self.assertEqual(self.replies(), [1, 2, 3])
 
 
-@unittest.skipUnless(os.environ.get("LEAT_LONG"), "needs LEAT_LONG=1")
+@needs_optimised_build
 class Memory(Case):
     def check_a_million(self, job, keys):
         self.receiver.stop()

@@ -2,12 +2,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """HTTP sinks on the wire: requests, signatures, guards, TLS and proxies, with negative controls.
 
-With LEAT_LONG=1 the reference library of Standard Webhooks verifies the signatures:
+The reference library of Standard Webhooks verifies the signatures:
 
-    LEAT_LONG=1 tests/clients/with_newest_clients.py --from webhooks.txt THIS_FILE
+    tests/clients/with_newest_clients.py --from webhooks.txt THIS_FILE
 """
 import json
-import os
 import re
 import sqlite3
 import ssl
@@ -19,13 +18,14 @@ from contextlib import closing
 from email.utils import formatdate
 from pathlib import Path
 
+from standardwebhooks import Webhook, WebhookVerificationError
+
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.raw_kafka import batch
 from tests.support.server import Server, leat, main, until
 from tests.support.webhook_receiver import DROP, Receiver, Response, new_secret
 
-LONG = os.environ.get("LEAT_LONG") == "1"
 TOKEN = "Bearer canary-7d41"
 JOB = """job "hooks"
 from "plain"   :http "plain"
@@ -62,9 +62,6 @@ return { landlock = true, sinks = {
 
 
 def verifies(request, secret):
-    if not LONG:
-        return request.is_signed_with(secret)
-    from standardwebhooks import Webhook, WebhookVerificationError
     try:
         Webhook(secret).verify(request.body, request.headers)
     except WebhookVerificationError:
@@ -289,7 +286,6 @@ class NegativeControls(Rig):
         self.secure.wait(1, "/unknown")
 
 
-@unittest.skipUnless(LONG, "set LEAT_LONG=1")
 class ProxyControl(Rig):
     FAIL = "http_uses_proxy_variables"
 

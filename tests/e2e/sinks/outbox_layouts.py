@@ -3,7 +3,6 @@
 """Tests outboxes as applications have them: any payload, their own mark, and logical messages."""
 import contextlib
 import json
-import os
 import sqlite3
 import sys
 import unittest
@@ -20,7 +19,6 @@ MESSAGES = """job "relay" { version = 1, errors = { park = "record" } }
 from.outbox { name = "shop", postgres = "env:SHOP", messages = "outbox" }
   :select { n = "payload.n", key = "$key" } :to "out"
 """
-long_only = unittest.skipUnless(os.environ.get("LEAT_LONG"), "set LEAT_LONG=1")
 
 
 def records(server, topic, count):
@@ -81,7 +79,6 @@ class Postgres(RelayTest):
         self.assertIn("this message is not transactional", reasons)
         self.assertIn("this message is not a JSON object", reasons)
 
-    @long_only
     def test_a_numeric_mark_of_0_is_no_mark(self):
         self.app.sql("alter table outbox add sent bigint not null default 5")
         self.insert(1)
@@ -90,14 +87,12 @@ class Postgres(RelayTest):
         self.define('after = "mark", columns = { published_at = "sent" }').start()
         self.expect(2)
 
-    @long_only
     def test_a_mark_of_the_type_text_is_refused(self):
         self.app.sql("alter table outbox add sent text default 'PENDING'")
         self.insert(1)
         self.define('after = "mark", columns = { published_at = "sent" }').start()
         until(self.server.trace, lambda: "and sent is none" in self.server.trace())
 
-    @long_only
     def test_messages_beside_a_table_and_after_a_lost_slot(self):
         self.relay_one()
         self.stop()
@@ -114,7 +109,6 @@ class Postgres(RelayTest):
         self.app.sql(self.emit(3))
         self.expect(1, 2, 3)
 
-    @long_only
     def test_a_spooled_row_or_a_placeholder_does_not_pass_for_a_payload(self):
         self.insert(1, 2)
         self.server.file("job.lua", """job "relay" { version = 1, errors = { park = "stop" } }

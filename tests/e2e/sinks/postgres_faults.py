@@ -2,13 +2,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The PostgreSQL sink under cut connections, crashes, restores and second writers.
 
-Each guarantee is also run with the switch that breaks it. Most cases need LEAT_LONG=1.
+Each guarantee is also run with the switch that breaks it.
 """
 import os
 import shutil
 import signal
 import sys
-import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
@@ -16,8 +15,6 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.support.postgres_sink_fixture import CuttingProxy, SinkCase, SinkServer
 from tests.support.postgres_test_server import Postgres
 from tests.support.server import Server, free_port, leat, main, until
-
-long = unittest.skipUnless(os.environ.get("LEAT_LONG") == "1", "needs LEAT_LONG=1")
 
 LOG = """job "j" { version = 1 }
 local s = from "in"
@@ -98,11 +95,9 @@ class Faults(SinkCase):
     def test_control_a_claim_by_select_repeats_rows(self):
         self.assertEqual(self.cut_commit("late", "postgres_claim_by_select"), 3)
 
-    @long
     def test_control_a_separate_progress_commit_repeats_rows(self):
         self.assertEqual(self.cut_commit("after", "postgres_separate_progress"), 3)
 
-    @long
     def test_cuts_around_every_statement(self):
         self.start(BOTH)
         cuts = 0
@@ -126,7 +121,6 @@ class Faults(SinkCase):
         self.assertEqual(self.repeats(), 0)
         self.expect("select count(*) from seen", self.sent)
 
-    @long
     def test_two_writers_with_one_backlog_append_it_once(self):
         for how in "before", "after", "late":
             self.start(LOG)
@@ -151,7 +145,6 @@ class Faults(SinkCase):
             for server in servers:
                 server.terminate()
 
-    @long
     def test_a_restored_job_waits_and_then_resyncs(self):
         self.start(BOTH)
         self.send(2)
@@ -182,12 +175,10 @@ class Faults(SinkCase):
         self.server.drained("j")
         self.db.sql("".join(f"delete from {t}; insert into {t} table old_{t};" for t in tables))
 
-    @long
     def test_an_idle_mirror_is_resynced_after_lost_commits(self):
         self.lose_commits(MIRROR, "seen")
         self.expect("select count(*) from seen", 5)
 
-    @long
     def test_lost_appends_are_reported(self):
         self.lose_commits(BOTH, "seen", "log")
         self.send()
@@ -196,7 +187,6 @@ class Faults(SinkCase):
         self.expect("select n from log order by 1", 1, 2, 6)
         self.expect("select count(*) from seen", 6)
 
-    @long
     def test_an_unavailable_server_parks_nothing(self):
         self.pg.admin.sql("create role writer login")
         self.start(BOTH, schema="grant all on schema public to writer", user="writer")
@@ -221,7 +211,6 @@ class Faults(SinkCase):
         self.repeats_and_mirror()
         self.server.letters("j", 0)
 
-    @long
     def test_a_deadlock_is_retried(self):
         self.start(LOG)
         self.send()
@@ -253,12 +242,10 @@ class Faults(SinkCase):
               lambda: len(self.server.rows("j", "select 1 from _leat_deliveries")) < 2)
         return self.server.rows("j", "select count(*) from _leat_parked")[0][0]
 
-    @long
     def test_a_rejected_row_survives_a_crash(self):
         self.assertEqual(self.crash_before_parking(""), 1)
         self.assertEqual(self.crash_before_parking(",postgres_park_after_commit"), 0)
 
-    @long
     def test_a_crash_after_the_commit_repeats_nothing(self):
         self.start(LOG, "postgres_committed=kill")
         self.send(3)
@@ -267,7 +254,6 @@ class Faults(SinkCase):
         self.server.start()
         self.assertEqual(self.repeats(), 0)
 
-    @long
     def test_a_backlog_is_spooled_and_survives_a_full_disk(self):
         self.start(BOTH, "postgres_spill=enospc@2")
         self.send(5000)  # more keys than a test build captures in one step
@@ -292,12 +278,10 @@ class Faults(SinkCase):
         send_and_expect(1)
         return self.db.sql("select distinct total from sums")
 
-    @long
     def test_transfers_keep_their_sum_across_a_switch_and_a_rollback(self):
         self.assertEqual(self.transfers(), [("0",)])
         self.assertNotEqual(self.transfers("postgres_commit_per_table"), [("0",)])
 
-    @long
     def test_a_new_column_is_added_and_old_appends_keep_theirs(self):
         self.start(BOTH)
         self.send()
@@ -314,7 +298,6 @@ class Faults(SinkCase):
         self.expect("select n, more from seen order by 1", (1, "new"), (2, "new"), (3, "new"))
         self.expect("select n, m from log order by 1", (1, None), (2, None), (None, 30))
 
-    @long
     def test_ddl_widening_a_column_lets_a_retry_succeed(self):
         self.start(LOG, schema="create table log (n smallint)")
         self.server.send("in", {"n": 100000})
@@ -323,7 +306,6 @@ class Faults(SinkCase):
         self.server.run("dlq", "retry", "j", str(letter))
         self.expect("select n from log", 100000)
 
-    @long
     def test_ddl_recreating_a_mirror_resyncs_it(self):
         self.start(MIRROR)
         self.send(2)
@@ -332,7 +314,6 @@ class Faults(SinkCase):
         self.send()
         self.expect("select count(*) from seen", 3)
 
-    @long
     def test_ddl_that_would_round_or_reject_stops_the_sink(self):
         self.start(MIRROR)
         self.send()
@@ -346,7 +327,6 @@ class Faults(SinkCase):
             self.expect(f"select length(note) from seen where n = {len(change)}", 100)
         self.server.letters("j", 0)
 
-    @long
     def test_a_new_column_waits_for_a_long_transaction(self):
         self.start(LOG.replace("n integer", "n integer, m text"),
                    schema="create table log (n bigint, m text)")
@@ -362,7 +342,6 @@ class Faults(SinkCase):
         reader.sql("commit")
         self.assertEqual(self.repeats(), 0)
 
-    @long
     def test_two_jobs_cannot_mirror_into_one_empty_table(self):
         self.start(MIRROR)
         self.expect("select count(*) from seen", 0)
@@ -378,14 +357,12 @@ class Faults(SinkCase):
         self.server.waits("j", "is a mirror of job k")
         self.expect("select n from seen", 7)
 
-    @long
     def test_a_value_with_a_syntax_error_is_parked(self):
         self.start(LOG.replace("n integer", "n text"), schema="create table log (n tsquery)")
         self.server.send("in", {"n": "a & & b"}, {"n": "a"})
         self.expect("select n from log", "'a'")
         self.assertIn("42601", self.server.letters("j", 1)[0][1])
 
-    @long
     def test_a_key_with_a_nul_is_not_taken_for_its_prefix(self):
         self.start(MIRROR + 'view "v" "select * from seen"'
                             ':postgres("bi", {key = "note", every = 1})')
@@ -393,7 +370,6 @@ class Faults(SinkCase):
         self.expect("select n from v", 1)
         self.server.letters("j", 2)
 
-    @long
     def test_an_append_is_not_both_parked_and_written(self):
         # More rows are rejected than are kept in memory. Then a deferred constraint rejects the
         # row that they conflicted with.
@@ -415,7 +391,6 @@ class Faults(SinkCase):
         self.assertGreater(parked, 1)
         self.expect("select count(*) from log", 3001 - parked)
 
-    @long
     def test_a_mirror_refuses_inheritance_but_not_partitions(self):
         self.start(MIRROR, schema="create table seen (n bigint primary key, note text);"
                                   "create table child () inherits (seen)")
@@ -426,7 +401,6 @@ class Faults(SinkCase):
                     "create table child partition of seen default")
         self.expect("select n from child", 1)
 
-    @long
     def test_the_order_of_a_mirror_s_rows_violates_no_constraint(self):
         self.start(MIRROR, schema="create table seen (n bigint primary key, note text unique)")
         self.server.send("in", *({"n": n, "note": str(n)} for n in range(6)))
@@ -438,7 +412,6 @@ class Faults(SinkCase):
         self.server.send("in", {"n": 6, "note": "0"})
         self.assertIn("23505", self.server.letters("j", 1)[0][1])
 
-    @long
     def test_a_view_with_a_repeated_key_waits(self):
         self.start(MIRROR + 'view "v" "select * from seen"'
                             ':postgres("bi", {key = "note", every = 1})')
@@ -447,7 +420,6 @@ class Faults(SinkCase):
         self.server.send("in", {"n": 2, "note": "other"})
         self.expect("select note from v order by n", "same", "other")
 
-    @long
     def test_until_end_waits_for_the_sink_but_not_for_a_view_s_interval(self):
         self.start(BOTH + '\nview "v" "select 1 as one, count(*) as n from seen"'
                           ':postgres("bi", { key = "one", every = "1h" })')
@@ -497,12 +469,10 @@ class Faults(SinkCase):
         until("the sink continues", lambda: written() > before + 20)
         return unconfirmed
 
-    @long
     def test_a_replicated_job_writes_only_confirmed_commits(self):
         self.assertEqual(self.written_unconfirmed(), 0)
         self.assertGreater(self.written_unconfirmed("postgres_ignores_gate"), 0)
 
-    @long
     def test_each_shard_appends_with_its_own_progress_row(self):
         self.start(LOG, settings="shards = { j = 2 },", partitions=2)
         self.server.produce("in", *({"n": n} for n in range(50)), key="n")

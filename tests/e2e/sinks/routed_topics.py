@@ -1,11 +1,8 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests computed topics on a server: exactly once under kills, after a restore and across versions.
-
-LEAT_LONG=1 adds the negative controls, more kills, an external cluster and three nodes.
 """
 import json
-import os
 import random
 import signal
 import sys
@@ -17,13 +14,12 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 from tests.support.cluster import Cluster
 from tests.support.cluster_job_case import TOPICS, ClusterJobCase
 from tests.support.raw_kafka import batch
+from tests.support.runner import size
 from tests.support.server import Server, leat, main, until
 
 JOB = """job "router" { version = %d }
 from "in" %s :to("out.*", { route = "kind" })
 """
-LONG = bool(os.environ.get("LEAT_LONG"))
-long_only = unittest.skipUnless(LONG, "set LEAT_LONG=1")
 
 
 class Routing(unittest.TestCase):
@@ -91,15 +87,13 @@ class Routing(unittest.TestCase):
 
     def test_a_hundred_topics_get_each_record_once_under_kills(self):
         self.start()
-        self.route_under_kills(100, 25 if LONG else 2)
+        self.route_under_kills(100, size(2, 25))
 
-    @long_only
     def test_control_forgetting_the_sequences_at_a_restart_is_caught(self):
         self.start(env={"LEAT_FAIL": "forget_sequences"})
         with self.assertRaisesRegex(AssertionError, "older than its published output"):
             self.route_under_kills(100, 5)
 
-    @long_only
     def test_on_an_external_cluster(self):
         broker = self.enterContext(Server("--topic", "in=1"))
         self.start("--kafka", broker.address, broker=broker)
@@ -109,7 +103,6 @@ class Routing(unittest.TestCase):
         self.send(0, "late")
         self.assert_each_once()
 
-    @long_only
     def test_the_job_waits_for_a_topic_that_it_may_not_create(self):
         broker = self.enterContext(Server("--topic", "in=1"))
         self.start(broker=broker, cluster=broker.address,
@@ -134,7 +127,6 @@ class Routing(unittest.TestCase):
         self.send("new")
         self.assert_each_once()
 
-    @long_only
     def test_control_a_restored_job_that_forgets_its_topics_stops(self):
         with self.assertRaisesRegex(AssertionError, "stopped"):
             self.test_a_restored_job_knows_the_topics_that_came_after_its_backup(
@@ -172,7 +164,6 @@ class Routing(unittest.TestCase):
         self.send("d", "e")
         self.assert_each_once()
 
-    @long_only
     def test_a_record_that_the_old_version_parked_opens_its_topic_after_the_switch(self):
         self.start()
         self.send("a", "b c")
@@ -185,7 +176,6 @@ class Routing(unittest.TestCase):
         self.assert_each_once()
 
 
-@long_only
 class InACluster(ClusterJobCase):
     def test_the_next_leader_continues_the_topics_and_creates_more(self):
         job = 'job "sums" { version = 1 }\nfrom "in" :to("out.*", { route = "n % 4" })'

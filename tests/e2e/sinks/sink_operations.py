@@ -1,9 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests sinks through operator actions, new versions, rollbacks and restores.
-
-LEAT_LONG=1 adds the cases that need PostgreSQL, an external broker or a cluster, and the controls.
-"""
+"""Tests sinks through operator actions, new versions, rollbacks and restores."""
 import json
 import os
 import shutil
@@ -21,7 +18,6 @@ from tests.support.postgres_test_server import Postgres
 from tests.support.server import Server, leat, main, until
 from tests.support.webhook_receiver import Receiver
 
-long = unittest.skipUnless(os.environ.get("LEAT_LONG"), "needs LEAT_LONG=1")
 HOOK = 'from "in" :http("crm", { reply = "replies" })'
 TOPICS = ("--topic", "in=2", "--topic", "replies=1")
 
@@ -125,7 +121,6 @@ class Actions(Case):
         self.assertEqual(self.problems(), {})
         self.assertEqual(self.leat("outbox"), "no pending records")
 
-    @long
     def test_a_drop_unblocks_a_key_while_the_job_runs(self):
         self.rejected = {1}
         self.start()
@@ -137,7 +132,6 @@ class Actions(Case):
         self.assertEqual(self.accepted(), [3])
         self.assertEqual(self.server.job("j")["parked"], 0)
 
-    @long
     def test_an_action_covers_all_shards(self):
         self.start(args=(*TOPICS, "--shards", "j=2"))
         self.send(1)
@@ -154,7 +148,6 @@ class Actions(Case):
         self.await_sink(queued=0)
         self.assertCountEqual(self.accepted(), range(1, 10))
 
-    @long
     def test_a_sink_is_paused_before_its_first_delivery_on_an_external_cluster(self):
         broker = self.enterContext(Server(*TOPICS))
         self.start(args=("--kafka", broker.address))
@@ -169,7 +162,6 @@ class Actions(Case):
         self.await_sink(queued=0, delivered=1)
         self.assertEqual(self.accepted(), [2])
 
-    @long
     def test_a_follower_forwards_the_list_and_the_actions(self):
         cluster = self.enterContext(
             Cluster(*TOPICS, jobs={"j.lua": code(1)}, settings=self.settings()))
@@ -219,17 +211,14 @@ class Versions(Case):
         self.assertCountEqual([r["id"] for r in self.server.consume("replies")],
                               {r.id for r in self.receiver.requests})
 
-    @long
     def test_without_the_copy_of_the_queue_a_delivery_is_lost(self):
         found = self.switch_and_roll_back_with_a_backlog("sink_no_handover")
         self.assertNotIn(6, [n for _, _, n, _ in found])
 
-    @long
     def test_without_muting_history_is_delivered_again(self):
         self.switch_and_roll_back_with_a_backlog("sink_no_muting")
         self.assertGreater(len({r.id for r in self.receiver.requests}), 7)
 
-    @long
     def test_a_sink_with_a_queue_cannot_be_removed(self):
         other = 'from "in" :to "replies"'
         self.start(HOOK)
@@ -262,7 +251,6 @@ class Versions(Case):
         file = server.file("j.lua", code(2, options='rebuild = { outputs = "publish" }'))
         self.assertIn("a job with sinks cannot set", leat("check", file, code=1).err)
 
-    @long
     def test_a_version_that_adds_a_sink_delivers_no_history(self):
         self.start('from "in" :into(table "t" "n integer primary key")')
         self.send(1)
@@ -273,7 +261,6 @@ class Versions(Case):
         self.await_sink(queued=0, delivered=1)
         self.assertEqual(self.accepted(), [2])
 
-    @long
     def test_a_record_that_only_the_old_version_has_parked_is_delivered_at_the_switch(self):
         self.start('from "in" :map(function(v) assert(v.n ~= 2) return v end) :http "crm"')
         self.send(1, 2, 3)
@@ -283,7 +270,6 @@ class Versions(Case):
         self.await_sink(queued=0, delivered=1)
         self.assertCountEqual(self.accepted(), [1, 2, 3])
 
-    @long
     def test_a_crash_at_each_stage_of_a_switch_loses_and_repeats_nothing(self):
         for point in ("switch_at_rest", "switch_copied", "switch_stored", "switch_started"):
             with self.subTest(point):
@@ -303,7 +289,6 @@ class Versions(Case):
                 self.assertEqual(self.accepted(), [1, 2, 3])
                 self.assertEqual(len(self.server.consume("replies")), 3)
 
-    @long
     def test_a_large_backlog_is_copied_and_a_migration_keeps_a_dead_letter(self):
         n = int(os.environ.get("LEAT_BACKLOG", "20000"))
         self.rejected = {0}
@@ -321,7 +306,6 @@ class Versions(Case):
         self.await_sink(queued=n, bytes=before["bytes"], parked=1, since=before["since"])
         self.assertEqual(self.server.job("j")["parked"], 1)
 
-    @long
     def test_a_full_queue_does_not_block_a_switch(self):
         self.is_down = True
         self.start(fail="small_sink_queue")
@@ -334,7 +318,6 @@ class Versions(Case):
         self.receiver.wait_accepted(11)
         self.assertEqual(self.accepted(), list(range(11)))
 
-    @long
     def test_a_full_queue_of_postgresql_drains_after_a_switch(self):
         body = 'from "in" :postgres("bi", { table = "log", columns = "n integer" })'
         app = self.enterContext(Postgres(wal_level="replica")).database()
@@ -347,7 +330,6 @@ class Versions(Case):
         self.await_sink("bi", queued=0)
         self.assertEqual(app.one("select count(*) from log"), "10")
 
-    @long
     def test_a_deferred_delivery_survives_two_switches_with_a_full_queue(self):
         self.start('from "in" :map(function(v) assert(v.n ~= 0) return v end) :http "crm"',
                    fail="small_sink_queue")
@@ -361,7 +343,6 @@ class Versions(Case):
         self.await_sink(queued=0)
         self.assertCountEqual(self.accepted(), range(11))
 
-    @long
     def test_a_copied_queue_survives_a_failover(self):
         self.is_down = True
         cluster = self.enterContext(
@@ -380,7 +361,6 @@ class Versions(Case):
         self.assertEqual([r.json for r in self.receiver.accepted()],
                          [{"n": n, "k": "a"} for n in range(3)])
 
-    @long
     def test_a_lost_database_does_not_deliver_the_history_again(self):
         self.start()
         self.send(1)
@@ -391,7 +371,6 @@ class Versions(Case):
         self.assertIn("would deliver its history again",
                       self.leat("plan", f"{self.server.folder}/j.lua", "--json", code=2))
 
-    @long
     def test_postgresql_continues_through_switches_and_waits_after_a_restore(self):
         def body(factor):
             return f"""local rows = from "in"
@@ -479,11 +458,9 @@ class Restore(Case):
         requests = self.receiver.requests
         return len({(r.id, r.body) for r in requests}) - len({r.id for r in requests})
 
-    @long
     def test_no_id_has_two_bodies_after_a_restore_with_another_merge_order(self):
         self.assertEqual(self.ids_with_two_bodies(), 0)
 
-    @long
     def test_ids_from_a_counter_are_caught(self):
         self.assertGreater(self.ids_with_two_bodies("sink_counter_ids"), 0)
 

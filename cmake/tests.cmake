@@ -1,0 +1,185 @@
+# SPDX-License-Identifier: Apache-2.0
+#
+# Registers tests with ctest, which is the only list of them:
+#
+#   leat_add_test(name COMMAND ... [OPTION...])              any command
+#   leat_outside_test(name script argument... [OPTION...]    a Python program that tests the real
+#       [LAUNCHER program] [PIP list])                       binary (tests/support/server.py)
+#   leat_outside_tests(prefix script... [VARIANT variant]    the same for each script, named
+#       [WITH argument... OPTION...])                        PREFIX_SCRIPT
+#   leat_campaign(name script argument...                    a script that takes --seed: a short
+#       SHORT argument... LONG argument...)                  run in CI, and long ones with new seeds
+#   leat_test(name SOURCES ... USES layer... [LIBS pkg...]   a cmocka program; SLICE gives the
+#       [TIER tier] [SLICE argument|name=value...])          settings of a short run for `make test`
+#   leat_fuzzer(name SOURCES ... USES layer...)              a libFuzzer target
+#
+# The options:
+#
+#   TIER tier...         the tiers that run the test (see below)
+#   AREA area            the label for `make test AREA=`; by default, the name of the directory
+#   ENV name=value...    environment variables
+#   RANDOM_FAULTS        the test draws failpoints at random, so some may never act
+#
+# NAME@VARIANT is the test NAME with another size, build or peer. tests/tools/run-test runs each test.
+
+# Each tier, and the preset in whose build directory the Makefile runs it.
+set(tiers
+    fast=dev                                    # make test
+    slow=dev optimised=crash tsan=tsan          # make test-all
+    clients=crash kafka=crash faults=crash      # make check-long
+    sanitizers=dev release=crash platforms=crash
+    soak=crash fuzz=fuzz)                       # make soak
+
+set(controls_file ${CMAKE_SOURCE_DIR}/tests/controls.txt)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${controls_file})
+file(STRINGS ${controls_file} controls REGEX "^[a-z0-9_]+ +[a-z]")
+
+# Adds one ctest test with the options that the caller has parsed. The timeout only ends a hang.
+function(register_test name tiers_of_test runner_options)
+    set(timeout 900)
+    if(NOT tiers_of_test MATCHES "fast|slow|optimised|tsan")
+        set(timeout 3600)
+    endif()
+    if(A_RANDOM_FAULTS)
+        list(APPEND runner_options --random-faults)
+    endif()
+    add_test(NAME ${name} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}
+             COMMAND /usr/bin/python3 -S ${CMAKE_SOURCE_DIR}/tests/tools/run-test ${runner_options}
+                     --times ${CMAKE_BINARY_DIR}/test-times.txt ${name} ${A_COMMAND} ${ARGN})
+    list(TRANSFORM tiers_of_test PREPEND tier:)
+    set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout} SKIP_RETURN_CODE 77
+                         LABELS "${tiers_of_test};area:${A_AREA}" ENVIRONMENT "${A_ENV}")
+    string(REGEX REPLACE "@.*" "" base ${name})
+    if(base IN_LIST longest_tests)
+        set_tests_properties(${name} PROPERTIES COST 1000)
+    endif()
+endfunction()
+
+# Adds a test for the rows of tests/controls.txt that have this test and the same arguments.
+function(register_controls name)
+    list(FILTER controls INCLUDE REGEX "^[^ ]+ +${name}( |$)")
+    set_property(GLOBAL APPEND PROPERTY registered_controls ${controls})
+    foreach(row IN LISTS controls)
+        separate_arguments(row UNIX_COMMAND "${row}")
+        list(POP_FRONT row switch test)
+        string(JOIN . variant control ${row})
+        list(APPEND variants ${variant})
+        list(APPEND options_${variant} --control ${switch})
+        set(arguments_${variant} ${row})
+    endforeach()
+    list(REMOVE_DUPLICATES variants)
+    foreach(variant IN LISTS variants)
+        register_test(${name}@${variant} faults "${options_${variant}}" ${arguments_${variant}})
+    endforeach()
+endfunction()
+
+function(require_registered_controls)
+    get_property(registered GLOBAL PROPERTY registered_controls)
+    list(REMOVE_ITEM controls "" ${registered})
+    if(controls)
+        message(FATAL_ERROR "tests/controls.txt: these rows name no test: ${controls}")
+    endif()
+endfunction()
+
+function(leat_add_test name)
+    cmake_parse_arguments(PARSE_ARGV 1 A "RANDOM_FAULTS" "AREA" "COMMAND;ENV;TIER")
+    if(NOT A_TIER)
+        set(A_TIER fast)
+    endif()
+    foreach(tier IN LISTS A_TIER)
+        if(NOT ";${tiers}" MATCHES ";${tier}=")
+            message(FATAL_ERROR "test ${name}: no target runs the tier ${tier}")
+        endif()
+    endforeach()
+    if(NOT A_AREA)
+        get_filename_component(A_AREA ${CMAKE_CURRENT_SOURCE_DIR} NAME)
+    endif()
+    list(GET A_COMMAND 0 program)
+    if(TARGET ${program})
+        list(TRANSFORM A_COMMAND REPLACE ".+" $<TARGET_FILE:${program}> AT 0)
+    endif()
+    register_test(${name} "${A_TIER}" "")
+    register_controls(${name})
+endfunction()
+
+set(on_release LEAT=${CMAKE_SOURCE_DIR}/build/leat LEAT_BUILD_KIND=release)
+
+# The script's path is relative to the calling directory. PIP names a file in tests/clients with the
+# packages that it needs. By default, CI runs it on the optimised test build, and `make check-long`
+# under the sanitizers and on the release build.
+function(leat_outside_test name script)
+    cmake_parse_arguments(O "RANDOM_FAULTS" "AREA;LAUNCHER;PIP" "ENV;TIER" ${ARGN})
+    if(NOT O_TIER)
+        set(O_TIER optimised sanitizers release)
+    endif()
+    cmake_path(ABSOLUTE_PATH script NORMALIZE)
+    if(O_PIP)
+        list(PREPEND script ${CMAKE_SOURCE_DIR}/tests/clients/with_newest_clients.py --from ${O_PIP})
+    endif()
+    set(test COMMAND ${O_LAUNCHER} /usr/bin/python3 ${script} ${O_UNPARSED_ARGUMENTS} AREA ${O_AREA})
+    if(O_RANDOM_FAULTS)
+        list(APPEND test RANDOM_FAULTS)
+    endif()
+    list(APPEND test ENV PYTHONDONTWRITEBYTECODE=1 LEAT_BUILD=${CMAKE_BINARY_DIR})
+    if(release IN_LIST O_TIER)
+        leat_add_test(${name}@release ${test} ${on_release} ${O_ENV} TIER release)
+        list(REMOVE_ITEM O_TIER release)
+    endif()
+    if(O_TIER)
+        leat_add_test(${name} ${test} LEAT=$<TARGET_FILE:leat>
+                      LEAT_BUILD_KIND=$<IF:$<STREQUAL:$<CONFIG>,Debug>,sanitized,optimised>
+                      ${O_ENV} TIER ${O_TIER})
+    endif()
+endfunction()
+
+function(leat_outside_tests prefix)
+    cmake_parse_arguments(EACH "" "VARIANT" "WITH" ${ARGN})
+    foreach(script IN LISTS EACH_UNPARSED_ARGUMENTS)
+        cmake_path(GET script STEM stem)
+        string(JOIN @ name ${prefix}_${stem} ${EACH_VARIANT})
+        leat_outside_test(${name} ${script} ${EACH_WITH})
+    endforeach()
+endfunction()
+
+function(leat_campaign name)
+    cmake_parse_arguments(C "" "" "SHORT;LONG" ${ARGN})
+    leat_outside_test(${name} ${C_UNPARSED_ARGUMENTS} ${C_SHORT} --seed 7
+                      TIER optimised RANDOM_FAULTS)
+    leat_outside_test(${name}@long ${C_UNPARSED_ARGUMENTS} ${C_LONG} --seed {seed}
+                      TIER faults soak RANDOM_FAULTS)
+endfunction()
+
+function(leat_test name)
+    cmake_parse_arguments(A "" "TIER" "SOURCES;USES;LIBS;SLICE" ${ARGN})
+    add_executable(test_${name} ${A_SOURCES})
+    foreach(use IN LISTS A_USES)
+        target_link_libraries(test_${name} PRIVATE leat_${use})
+    endforeach()
+    target_link_libraries(test_${name} PRIVATE leat_flags PkgConfig::CMOCKA ${A_LIBS})
+    if(A_SLICE)
+        set(variables ${A_SLICE})
+        list(FILTER variables INCLUDE REGEX "=")
+        list(FILTER A_SLICE EXCLUDE REGEX "=")
+        leat_add_test(${name}@fast COMMAND test_${name} ${A_SLICE} ENV ${variables})
+        set(A_TIER slow)
+    endif()
+    leat_add_test(${name} COMMAND test_${name} TIER ${A_TIER})
+endfunction()
+
+# Without LEAT_FUZZ a fuzzer is only compiled, so that it keeps up with the code and is linted.
+function(leat_fuzzer name)
+    cmake_parse_arguments(A "" "" "SOURCES;USES;LIBS" ${ARGN})
+    if(LEAT_FUZZ)
+        add_executable(fuzz_${name} ${A_SOURCES})
+        target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
+        add_dependencies(fuzzers fuzz_${name})
+        leat_add_test(fuzz_${name} TIER fuzz
+                      COMMAND tests/fuzz/run $<TARGET_FILE:fuzz_${name}> {seed})
+    else()
+        add_library(fuzz_${name} OBJECT ${A_SOURCES})
+    endif()
+    foreach(use IN LISTS A_USES)
+        target_link_libraries(fuzz_${name} PRIVATE leat_${use})
+    endforeach()
+    target_link_libraries(fuzz_${name} PRIVATE leat_flags ${A_LIBS})
+endfunction()

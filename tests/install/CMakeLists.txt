@@ -1,0 +1,6 @@
+# SPDX-License-Identifier: Apache-2.0
+leat_add_test(install_debian_12 COMMAND tests/install/fresh 12 TIER release)
+leat_add_test(install_debian_13 COMMAND tests/install/fresh 13 TIER platforms)
+leat_add_test(install_newest_libraries COMMAND tests/install/newest-libraries TIER platforms)
+# Each builds leat on all cores.
+set_tests_properties(install_debian_12 install_debian_13 PROPERTIES RUN_SERIAL ON)
