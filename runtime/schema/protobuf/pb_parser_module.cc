@@ -195,7 +195,7 @@ string hide_map_entries(const pb_module_file &in, Errors &errors)
         const string &token = tokens.current().text, &before = tokens.previous().text;
 
         if (in_option && token == MAP_ENTRY)
-            text.replace(text.rfind(token, stream.ByteCount() - token.size()), token.size(),
+            text.replace(text.rfind(token, size_t(stream.ByteCount()) - token.size()), token.size(),
                          HIDDEN_MAP_ENTRY);
         in_option = token == "option" && (before == "{" || before == "}" || before == ";");
     }
@@ -302,7 +302,7 @@ bool count_values(const Descriptor &type, const UnknownFieldSet &set, int depth,
 {
     const int FIELDS_PER_VALUE = 64;
 
-    n += type.field_count() / FIELDS_PER_VALUE;
+    n += size_t(type.field_count()) / FIELDS_PER_VALUE;
     if (depth > NESTING_MAX || type.options().message_set_wire_format())
         return false;
     for (int i = 0; i < set.field_count() && n <= OPTIONS_MAX; i++) {
@@ -448,7 +448,8 @@ struct Compiler {
         if (file.package().size() + longest_full_name(file.message_type()) > FULL_NAME_BYTES_MAX)
             return errors.fail("the full name of a message has more than " +
                                std::to_string(FULL_NAME_BYTES_MAX) + " bytes");
-        walk_options(file, [&](Message &, const OptionList &list) { n_options += list.size(); });
+        walk_options(file,
+                     [&](Message &, const OptionList &list) { n_options += size_t(list.size()); });
         if (!check_option_count(errors))
             return false;
         if (ranges > RANGES_MAX)
@@ -569,7 +570,9 @@ struct Compiler {
 
 } // namespace
 
-extern "C" __attribute__((visibility("default"))) bool leat_pb_compile(pb_module_call *call)
+extern "C" __attribute__((visibility("default"))) bool leat_pb_compile(pb_module_call *call);
+
+bool leat_pb_compile(pb_module_call *call)
 {
     try {
         QuietLog quiet;
