@@ -334,7 +334,13 @@ class Deploying(FailoverCase):
                    lambda: self.group.owner("sums", 0) != self.group.owner("sums", 1))
         self.send(1, 2)
         both[0].file("sums.lua", self.code(more=MERGED))
-        self.command(both[0], "reload", "sums")
+
+        def reload():  # just after a handover, the request may still go to the former owner
+            done = self.command(both[0], "reload", "sums", code=None)
+            self.assertTrue(done.code == 0 or "status 421" in done.err, done)
+            return done.code == 0
+
+        self.until("the file reaches both owners", reload)
         for process in both:
             self.assertEqual(self.query(process, "/count"), [{"n": 1}])
 

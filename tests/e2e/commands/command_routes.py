@@ -4,6 +4,7 @@
 import json
 import os
 import resource
+import select
 import socket
 import sys
 import unittest
@@ -273,15 +274,16 @@ class Faults(unittest.TestCase):
         request = ("GET /v1/jobs/bank/results?key=k&offset=9&wait=60000 HTTP/1.0\r\n"
                    f"Authorization: Bearer {server.token}\r\n\r\n").encode()
         sockets = [self.enterContext(socket.create_connection(("127.0.0.1", server.http_port)))
-                   for _ in range(4096)]
+                   for _ in range(4097)]
+        responses = select.poll()
         for s in sockets:
             s.sendall(request)
-        until("the limit is reached", lambda: "4096 commands are already waiting" in server.request(
-            "GET", "/v1/jobs/bank/results?key=k").body)
+            responses.register(s, select.POLLIN)
+        until("one request is refused", lambda: responses.poll(0))
         self.assertLess(len(os.listdir(f"/proc/{server.process.pid}/task")), 40)
         server.terminate()
         statuses = Counter(s.recv(12)[9:] for s in sockets)
-        self.assertGreaterEqual(statuses[b"202"], 4095, statuses)  # a probe may have had a place
+        self.assertEqual(statuses, {b"202": 4096, b"503": 1})
 
     def test_a_user_needs_write_on_the_commands_and_only_an_administrator_clears_the_owner(self):
         with bank(kind=SecuredServer) as server:
