@@ -12,7 +12,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "projections/tables/history.h"
+#include "projections/tables/rows.h"
 #include "runtime/base/sql_text.h"
 #include "projections/state/state_rows.h"
 #include "runtime/base/endian.h"
@@ -463,7 +463,7 @@ static int state_del(struct state *st, const struct state_key *k, struct err *e)
     if (rc == 0)
         rc = db_run(st->del, e);
     if (rc == 0 && st->fused != NULL) // rows that reference it may go with it
-        rc = history_write(st->jf, e);
+        rc = rows_end_statement(st->jf, e);
     return fail(st, rc, e);
 }
 

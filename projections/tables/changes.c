@@ -39,6 +39,7 @@ struct changes {
     struct change *queue;
     size_t first, n, cap;
     struct arena arena; // holds the rows in the queue
+    struct change held; // the change for the tap that still lacks a value, if `unread` is set
     int failed;         // the error that kept the hook from noting a change, or 0
 };
 
@@ -108,13 +109,12 @@ static int read_row(const struct jobfile *jf, struct preupdate_row *w, enum row_
     return 0;
 }
 
-// Reads the value that the newest change still lacks, if any.
-static void complete_last(struct changes *ch)
+// Reads the value that a change still lacks, if any.
+static void complete(struct changes *ch, struct change *c)
 {
-    struct change *c = ch->n > 0 ? &ch->queue[ch->n - 1] : NULL;
     struct view_cell cell;
 
-    if (c == NULL || c->unread.from == NULL)
+    if (c->unread.from == NULL)
         return;
     int i = c->unread.column;
     int rc = preupdate_row_read_written(c->unread.from, c->unread.rowid, i, &cell);
@@ -123,6 +123,12 @@ static void complete_last(struct changes *ch)
     else
         c->row.object->values[i] = column_value(ch, &c->unread.from->table->columns[i], cell);
     c->unread.from = NULL;
+}
+
+static void complete_last(struct changes *ch)
+{
+    if (ch->n > 0)
+        complete(ch, &ch->queue[ch->n - 1]);
 }
 
 static bool same_column(struct changes *ch, const struct change *c, int i)
@@ -288,27 +294,48 @@ static void show_row(const struct jobtable *t, const struct value *row, struct a
     }
 }
 
-static void tap_note(struct jobfile *jf, struct preupdate_row *w, int table)
+static void report_to_tap(struct jobfile *jf, const struct change *c)
 {
-    const struct jobtable *t = &jf->ddl.tables[table];
+    const struct jobtable *t = &jf->ddl.tables[c->table];
     struct arena *a = &jf->changes->arena;
-    struct change c = {.table = table};
+    bool deleted = c->row.type != VALUE_OBJECT;
     int64_t due = INT64_MAX;
 
-    if (read_change(jf, w, &c) != 0)
-        return;
-    if (t->ttl_column != NULL && w->op != SQLITE_DELETE) {
-        const struct value *at = &c.row.object->values[t->ttl_column - t->columns];
+    if (t->ttl_column != NULL && !deleted) {
+        const struct value *at = &c->row.object->values[t->ttl_column - t->columns];
         if (at->type != VALUE_INT || __builtin_add_overflow(at->i, t->ttl_ms, &due))
             due = INT64_MAX;
     }
-    show_row(t, &c.old, a);
-    show_row(t, &c.row, a);
-    struct table_change told = {.table = table,
-                                .old = c.old,
-                                .row = c.row,
-                                .key = key_of(t, w->op == SQLITE_DELETE ? &c.old : &c.row, a)};
+    show_row(t, &c->old, a);
+    show_row(t, &c->row, a);
+    struct table_change told = {.table = c->table,
+                                .old = c->old,
+                                .row = c->row,
+                                .key = key_of(t, deleted ? &c->old : &c->row, a)};
     jf->tables.tap->row(jf->tables.tap, &told, due);
+}
+
+void changes_flush_tap(struct jobfile *jf)
+{
+    struct changes *ch = jf->changes;
+
+    if (ch == NULL || ch->held.unread.from == NULL)
+        return;
+    complete(ch, &ch->held);
+    report_to_tap(jf, &ch->held);
+}
+
+static void tap_note(struct jobfile *jf, struct preupdate_row *w, int table)
+{
+    struct change c = {.table = table};
+
+    changes_flush_tap(jf);
+    if (read_change(jf, w, &c) != 0)
+        return;
+    if (c.unread.from != NULL)
+        jf->changes->held = c;
+    else
+        report_to_tap(jf, &c);
 }
 
 int changes_tap(struct tables *tables, struct table_tap *tap, struct err *e)
@@ -317,6 +344,8 @@ int changes_tap(struct tables *tables, struct table_tap *tap, struct err *e)
     int rc = 0;
 
     tables->tap = tap;
+    if (jf->changes != NULL)
+        jf->changes->held.unread.from = NULL;
     if (tap == NULL)
         hook_unwatch(jf, HOOK_TAP);
     for (int i = 0; tap != NULL && i < jf->ddl.n_tables && rc == 0; i++)
@@ -331,8 +360,11 @@ size_t changes_mark(const struct jobfile *jf)
 
 void changes_undo(struct jobfile *jf, size_t mark)
 {
-    if (jf->changes != NULL && jf->changes->n > mark)
+    if (jf->changes == NULL)
+        return;
+    if (jf->changes->n > mark)
         jf->changes->n = mark;
+    jf->changes->held.unread.from = NULL;
     DEBUG_ASSERT(changes_are_sound(jf->changes));
 }
 
@@ -341,6 +373,7 @@ void changes_forget(struct jobfile *jf)
     if (jf->changes == NULL)
         return;
     jf->changes->first = jf->changes->n = 0;
+    jf->changes->held.unread.from = NULL;
     jf->changes->failed = 0;
     arena_reset(&jf->changes->arena);
 }

@@ -8,6 +8,8 @@
 
 int changes_watch(struct tables *tables, int table, struct err *e) LEAT_CHECKED;
 int changes_tap(struct tables *tables, struct table_tap *tap, struct err *e);
+// Reports the last written row to the tap, if it had a value that only the table could supply.
+void changes_flush_tap(struct jobfile *jf);
 int changes_next(struct tables *tables, struct arena *a, struct table_change *out,
                  struct err *e) LEAT_CHECKED;
 // changes_mark gives the end of the queue. changes_undo cuts the queue back to that mark when the

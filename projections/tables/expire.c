@@ -23,6 +23,7 @@
 
 #include "projections/tables/history.h"
 #include "projections/tables/hook.h"
+#include "projections/tables/rows.h"
 #include "runtime/base/sql_text.h"
 #include "runtime/base/heap.h"
 #include "runtime/record/timestamp.h"
@@ -303,7 +304,7 @@ static int drop(struct jobfile *jf, struct expiry_rows *x, int64_t at, int max, 
     if (jf->tables.expired != NULL && x - jf->expiry->rows < jf->plan->n_tables)
         jf->tables.expired[x - jf->expiry->rows] += db_changes(jf->db);
     DEBUG_ASSERT(expiry_is_sound(jf->expiry, x));
-    return jf_error(jf, history_write(jf, e), e);
+    return jf_error(jf, rows_end_statement(jf, e), e);
 }
 
 int expire_rows(struct tables *tables, int64_t at, int max, int *n, struct err *e)
@@ -380,7 +381,7 @@ int expire_row(struct jobfile *jf, int table, const struct value *key, int64_t a
     rc = db_run(x->drop_one, e);
     if (rc < 0)
         history_forget(jf);
-    rc = rc < 0 ? cannot_go(jf, x, rc, e) : jf_error(jf, history_write(jf, e), e);
+    rc = rc < 0 ? cannot_go(jf, x, rc, e) : jf_error(jf, rows_end_statement(jf, e), e);
     jf->tables.time = before.time;
     jf->tables.stamps = before.stamps;
     if (rc == 0 && jf->tables.expired != NULL && table < jf->plan->n_tables)

@@ -606,6 +606,12 @@ static int expire_target(struct table_action *a, const struct value *key, const 
     return at <= a->jf->tables.time ? expire_row(a->jf, table, pk, at, e) : 0;
 }
 
+int rows_end_statement(struct jobfile *jf, struct err *e)
+{
+    changes_flush_tap(jf);
+    return history_write(jf, e);
+}
+
 static int run_verb(struct table_action *a, const struct value *key, const struct value *cells,
                     bool *changed, struct err *e)
 {
@@ -628,7 +634,7 @@ static int run_verb(struct table_action *a, const struct value *key, const struc
         rc = run_in_time(&(struct running){a, v, key, cells, changed != NULL ? changed : &ignored},
                          e);
     if (rc == 0)
-        rc = history_write(a->jf, e);
+        rc = rows_end_statement(a->jf, e);
     if (rc == 0)
         return 0;
     changes_undo(a->jf, mark);

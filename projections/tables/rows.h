@@ -39,6 +39,8 @@ struct rows {
 };
 
 struct rows *rows_of(struct jobfile *jf);
+// Does what the preupdate hook has postponed, after a statement has written the job's tables.
+int rows_end_statement(struct jobfile *jf, struct err *e) LEAT_CHECKED;
 
 // Fails for a number that is implausible as a time, given the record's own time.
 int rows_check_moment(const struct table_action *a, const struct column *c, const struct value *v,

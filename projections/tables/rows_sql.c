@@ -336,7 +336,7 @@ int rows_sql(struct tables *tables, struct bytes sql, const struct value *params
     db_set_cpu_limit(jf->db, time_limit_call_ms());
     rc = read_rows(jf, s, a, rows, e);
     if (rc >= 0 && !reads)
-        rc = history_write(jf, e);
+        rc = rows_end_statement(jf, e);
     db_set_deadline(jf->db, 0);
     if (rc == LEAT_ETIMEDOUT) // an interrupted write has ended the step's transaction
         rc = err_set(e, reads ? LEAT_EBUDGET : LEAT_EOVERRUN, "the statement ran longer than %d ms",

@@ -8,6 +8,7 @@ import sqlite3
 import sys
 import unittest
 from contextlib import closing
+from itertools import permutations
 from pathlib import Path
 from typing import Any
 
@@ -200,6 +201,26 @@ class Changing(unittest.TestCase):
             for spared in (True, False):
                 until(f"the job is spared: {spared}", lambda spared=spared: spared == (
                     "catching up" in str(tried(server, "slow", "heat", {"id": "x"}))))
+
+    def test_a_traced_row_has_every_stored_column_in_each_layout(self) -> None:
+        columns = ["twice integer as (n * 2)", "id integer primary key", "n integer", "label text"]
+        layouts = list(permutations(columns))
+        tables = "".join(f"""
+            local t = table "t{i}" "{', '.join(layout)}"
+            source:into(t)
+            source:map(function(_, ctx) ctx.db:sql "update t{i} set n = n + 1, label = 'b'" end)
+            """ for i, layout in enumerate(layouts))
+        server = Server("--topic", "in=1")
+        server.args.append(server.file("j.lua", f'job "j" {{}} local source = from "in" {tables}'))
+        with server:
+            server.produce("in", {"id": 1, "n": 10, "label": "a"})
+            server.settled("j")
+            trace = server.request("POST", "/v1/jobs/j/try", {
+                "topic": "in", "value": json.dumps({"id": 2, "n": 20, "label": "a"})}).json
+        written = [[row["value"] for row in step["results"]] for step in trace["operators"][1:]]
+        inserted = [{"id": 2, "n": 20, "label": "a"}]
+        updated = [{"id": 1, "n": 12, "label": "b"}, {"id": 2, "n": 21, "label": "b"}]
+        self.assertEqual(written, [inserted, updated] * len(layouts))
 
     def test_overwritten_samples_leave_lateness_open(self) -> None:
         server = Server("--topic", "visits=1", "--auto-create")
