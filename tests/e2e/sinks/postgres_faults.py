@@ -145,7 +145,7 @@ class Faults(SinkCase):
             for server in servers:
                 server.terminate()
 
-    def test_a_restored_job_waits_and_then_resyncs(self):
+    def restore_an_older_backup(self):
         self.start(BOTH)
         self.send(2)
         self.repeats()
@@ -155,6 +155,18 @@ class Faults(SinkCase):
         self.server.terminate()
         shutil.rmtree(self.server.data)
         self.server.run("restore", Path(self.server.folder, "backup"))
+
+    def test_a_restored_job_may_be_accepted_before_it_starts(self):
+        self.restore_an_older_backup()
+        self.server.accept("j")
+        self.server.start()
+        self.expect("select n from seen order by 1", 1, 2)
+        self.server.send("in", {"n": 6})
+        self.expect("select n from seen order by 1", 1, 2, 6)
+        self.expect("select n from log order by 1", 1, 2, 3, 4, 5, 6)
+
+    def test_a_restored_job_waits_and_then_resyncs(self):
+        self.restore_an_older_backup()
         self.server.start()
         self.server.send("in", *({"n": n} for n in range(3, 13) if n != 4))
         self.server.waits("j", "is ahead of the job database")
