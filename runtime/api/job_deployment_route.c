@@ -3,6 +3,7 @@
 // The route by which a process submits the code of a replicated job to its owner. It is the only
 // route that accepts code, and it exists only on the peer port, for the servers themselves.
 #include "runtime/api/route_helpers.h"
+#include "runtime/peer/peer_client.h"
 #include "runtime/server/failover/code_submission.h"
 
 int api_submit_file(struct http_call *c, const struct hosted_job *j, const struct submission *how,
@@ -27,8 +28,14 @@ int api_submit_file(struct http_call *c, const struct hosted_job *j, const struc
 
 static void answer_submission(struct http_call *c)
 {
-    c->answer.type = "application/octet-stream";
-    server_answer_submission(api_server(c), http_text(c, "job"), c->shard, c->raw, &c->answer.body);
+    struct err e = {0};
+
+    if (server_answer_submission(api_server(c), http_text(c, "job"), c->shard, c->raw,
+                                 &c->answer.body, &e) != 0) {
+        http_answer_problem(&c->answer, PEER_STATUS_NOT_OWNER, "not-owner", "%s", e.text);
+    } else {
+        c->answer.type = "application/octet-stream";
+    }
 }
 
 const struct http_route route_job_deployment = {

@@ -12,6 +12,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.failover_case import FailoverCase, main
+from tests.support.failover_cluster import FailoverCluster
 from tests.support.server import Server, binary, leat
 
 COUNT = 'query "count" { path = "/count", sql = "select count(*) as n from sums" }'
@@ -328,19 +329,28 @@ class Deploying(FailoverCase):
         process.args.append(file)
         self.expect(process.start())
 
+    def test_a_command_is_repeated_if_it_reaches_a_former_owner(self):
+        """A shard's first passage is the check, and its second one applies the code."""
+        for passage in (1, 2):
+            with self.subTest(passage):
+                env = {"LEAT_FAIL": f"deploy_command=drop@{passage},report"}
+                with FailoverCluster(self.kafka.address, {"sums.lua": self.code()}) as self.group:
+                    both = [self.group.start("--shards", "sums=2", env=env) for _ in range(2)]
+                    self.until("each process has a shard",
+                               lambda: self.group.owner("sums", 0) != self.group.owner("sums", 1))
+                    both[0].file("sums.lua", self.code(more=MERGED))
+                    self.command(both[0], "reload", "sums")
+                    for process in both:
+                        process.await_failpoint("deploy_command")
+                        self.assertEqual(self.query(process, "/count"), [{"n": 0}])
+
     def test_all_shards_are_deployed_wherever_they_run(self):
         both = [self.group.start("--shards", "sums=2") for _ in range(2)]
         self.until("each process has a shard",
                    lambda: self.group.owner("sums", 0) != self.group.owner("sums", 1))
         self.send(1, 2)
         both[0].file("sums.lua", self.code(more=MERGED))
-
-        def reload():  # just after a handover, the request may still go to the former owner
-            done = self.command(both[0], "reload", "sums", code=None)
-            self.assertTrue(done.code == 0 or "status 421" in done.err, done)
-            return done.code == 0
-
-        self.until("the file reaches both owners", reload)
+        self.command(both[0], "reload", "sums")
         for process in both:
             self.assertEqual(self.query(process, "/count"), [{"n": 1}])
 

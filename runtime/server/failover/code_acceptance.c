@@ -153,8 +153,8 @@ static int apply_on_main(struct server *s, void *arg, struct err *e)
     struct replicated_shard *shard = a->shard;
     bool switches = a->how->action == SUBMISSION_SWITCH;
 
-    if (!shard->here) {
-        return err_set(e, LEAT_ECLOSED, "job %s has moved to another process", shard->instance);
+    if (!shard->here || (a->how->condition == DEPLOY_ALWAYS && failpoint("deploy_command") != 0)) {
+        return err_set(e, LEAT_EFENCED, "job %s has moved to another process", shard->instance);
     }
     int rc = submission_check_condition(shard, a->how, e);
     if (rc <= 0) {
@@ -282,27 +282,35 @@ static int decode_request(struct bytes request, struct submission *how, struct e
     return 0;
 }
 
-void server_answer_submission(struct server *s, const char *job, int shard, struct bytes request,
-                              struct buf *response)
+static void encode_response(int rc, const struct err *e, struct bytes result, struct buf *out)
+{
+    struct bytes message = bytes_str(rc != 0 ? e->text : "");
+    enum submission_outcome failure =
+        submission_may_retry(rc) ? SUBMISSION_RETRY : SUBMISSION_REFUSED;
+
+    buf_append_byte(out, (uint8_t)(rc == 0 ? SUBMISSION_DONE : failure));
+    buf_append_be32(out, (uint32_t)message.n);
+    buf_append_bytes(out, message);
+    buf_append_bytes(out, result);
+}
+
+int server_answer_submission(struct server *s, const char *job, int shard, struct bytes request,
+                             struct buf *response, struct err *e)
 {
     struct replicated_shard *found = failover_find(s, job, shard);
     struct submission how = {0};
     struct buf result = BUF_EMPTY;
-    struct err e = {0};
-    int rc = decode_request(request, &how, &e);
+    int rc = decode_request(request, &how, e);
 
     if (rc == 0 && found == NULL) {
-        rc = err_set(&e, LEAT_ECLOSED, "%s does not replicate shard %d of job %s",
+        rc = err_set(e, LEAT_ECLOSED, "%s does not replicate shard %d of job %s",
                      server_peer_address(s), shard, job);
     } else if (rc == 0) {
-        rc = submission_accept(found, &how, &result, &e);
+        rc = submission_accept(found, &how, &result, e);
     }
-    struct bytes message = bytes_str(rc != 0 ? e.text : "");
-    enum submission_outcome failure =
-        submission_may_retry(rc) ? SUBMISSION_RETRY : SUBMISSION_REFUSED;
-    buf_append_byte(response, (uint8_t)(rc == 0 ? SUBMISSION_DONE : failure));
-    buf_append_be32(response, (uint32_t)message.n);
-    buf_append_bytes(response, message);
-    buf_append_bytes(response, buf_bytes(&result));
+    if (rc != LEAT_EFENCED) {
+        encode_response(rc, e, buf_bytes(&result), response);
+    }
     buf_deinit(&result);
+    return rc == LEAT_EFENCED ? rc : 0;
 }

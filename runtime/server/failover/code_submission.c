@@ -255,9 +255,10 @@ static int explain_status(const char *address, int status, struct bytes body, st
     struct value problem = {0};
 
     (void)!value_decode(FORMAT_JSON, body, &arena, &problem, &(struct err){0});
-    bool final = status != PEER_STATUS_NOT_OWNER && status != 404 && status < 500;
-    int rc = err_set(e, final ? LEAT_EINVAL : LEAT_EBUSY, "%s has answered with status %d: %s",
-                     address, status, json_get_text(&problem, "detail", "", &arena));
+    int code = status != 404 && status < 500 ? LEAT_EINVAL : LEAT_EBUSY;
+    int rc = err_set(e, status == PEER_STATUS_NOT_OWNER ? LEAT_EFENCED : code,
+                     "%s has answered with status %d: %s", address, status,
+                     json_get_text(&problem, "detail", "", &arena));
 
     arena_deinit(&arena);
     return rc;
@@ -282,7 +283,7 @@ static int send_to_peer(struct replicated_shard *shard, const char *address,
                                 .timeout_ms = REQUEST_MS};
     int rc = peer_call_wait(server_peer_port(shard->server), &call, &status, &response, e);
     if (rc != 0) {
-        rc = e->code = LEAT_EBUSY; // repeating a submission is harmless
+        rc = e->code = rc == LEAT_ECONNECT ? LEAT_EFENCED : LEAT_EBUSY; // repeating is harmless
     } else if (status != 200) {
         rc = explain_status(address, status, buf_bytes(&response), e);
     } else {
@@ -305,7 +306,23 @@ int submission_send(struct replicated_shard *shard, const struct submission *how
     if (where.place == JOB_PLACE_PEER) {
         return send_to_peer(shard, where.peer.text, how, out, e);
     }
-    return err_set(e, LEAT_EBUSY, "job %s has no owner at the moment", shard->instance);
+    return err_set(e, LEAT_EFENCED, "job %s has no owner at the moment", shard->instance);
+}
+
+// Sends the request of a command. While the shard is changing hands, it waits for the next owner.
+static int send_to_next_owner(struct replicated_shard *shard, const struct submission *how,
+                              struct buf *out, struct err *e)
+{
+    int64_t deadline = clock_mono_ms(clock_system()) + OWNER_WAIT_MS;
+    int rc = submission_send(shard, how, out, e);
+
+    while (rc == LEAT_EFENCED && clock_mono_ms(clock_system()) < deadline &&
+           !wakeup_ended(&shard->server->failover->wakeup)) {
+        (void)poll(NULL, 0, OWNER_POLL_MS);
+        buf_clear(out);
+        rc = submission_send(shard, how, out, e);
+    }
+    return rc;
 }
 
 // --- submitting to all shards ---
@@ -331,7 +348,8 @@ static int send_in_batch(struct batch *b, int i, enum submission_action action, 
         how.condition =
             submission_file_has_changed(b->shards[i]) ? DEPLOY_UNLESS_LOWER : DEPLOY_IF_NEWEST;
     }
-    int rc = submission_send(b->shards[i], &how, &json, e);
+    int rc = b->automatic ? submission_send(b->shards[i], &how, &json, e)
+                          : send_to_next_owner(b->shards[i], &how, &json, e);
     if (rc != 0 || i == 0) {
         buf_clear(&b->json);
         buf_append_bytes(&b->json, buf_bytes(&json));
@@ -453,24 +471,11 @@ bool server_replicates(struct server *s, const struct hosted_job *j)
     return failover_find(s, hosted_job_name(j), j->shard) != NULL;
 }
 
-static void wait_for_owners(const struct batch *b)
-{
-    int64_t deadline = clock_mono_ms(clock_system()) + OWNER_WAIT_MS;
-
-    for (int i = 0; i < b->n_shards; i++) {
-        while (!may_submit(b->shards[i]) && clock_mono_ms(clock_system()) < deadline &&
-               !wakeup_ended(&b->shards[i]->server->failover->wakeup)) {
-            (void)poll(NULL, 0, OWNER_POLL_MS);
-        }
-    }
-}
-
 static int submit_loaded(struct batch *b, struct buf *json, struct err *e)
 {
     if (b->how.action == SUBMISSION_SWITCH && !submission_file_has_changed(b->shards[0])) {
         return 0;
     }
-    wait_for_owners(b);
     b->how.version = copy_file(b->shards[0], &b->code);
     int rc = run_batch(b, e);
     if (rc != 0 && !submission_may_retry(rc) && submission_file_has_changed(b->shards[0])) {
@@ -489,7 +494,7 @@ static int preview(struct replicated_shard *shard, const struct hosted_job *j, s
     int rc = 0;
 
     if (saved != NULL) {
-        rc = submission_send(
+        rc = send_to_next_owner(
             shard, &(struct submission){.action = SUBMISSION_PREVIEW, .code = saved->code}, json,
             e);
     } else {

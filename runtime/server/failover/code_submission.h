@@ -52,8 +52,9 @@ bool submission_may_retry(int rc);
 // also after a refusal. Returns 1, an error, or 0 for a switch if the file has not changed.
 int server_submit_file(struct server *s, const struct hosted_job *j, const struct submission *how,
                        struct buf *json, struct err *e) LEAT_CHECKED;
-// Handles another process's request to the owner of a shard.
-void server_answer_submission(struct server *s, const char *job, int shard, struct bytes request,
-                              struct buf *response);
+// Handles another process's request to the owner of a shard. Returns LEAT_EFENCED instead of a
+// response if this process has lost the shard.
+int server_answer_submission(struct server *s, const char *job, int shard, struct bytes request,
+                             struct buf *response, struct err *e) LEAT_CHECKED;
 
 #endif
