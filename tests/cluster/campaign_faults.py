@@ -165,7 +165,7 @@ class Faults:
         if len(victims) == 1:
             self.await_acknowledgement()
         for node in victims:
-            node.ballast.unlink()
+            node.free_disk()
 
     def empty(self):
         self.replace_disk(self.rng.choice(self.prepare(True)[:2]))

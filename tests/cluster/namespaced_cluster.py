@@ -127,6 +127,11 @@ class Machine(Node):
                     while True:
                         os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, size)
 
+    def free_disk(self):
+        """Removes the ballast durably, so that a power cut does not bring it back."""
+        self.ballast.unlink()
+        subprocess.run(["sync", self.disk.mount], check=True)
+
     def replica_sets(self, topic: str) -> tuple[set[int], set[int]] | None:
         """Returns the replicas and the in-sync replicas that this node reports."""
         try:

@@ -12,12 +12,14 @@ foreach(job IN LISTS jobs)
     string(REGEX REPLACE "^tests/(.*).lua$" "\\1" name ${path})
     string(REPLACE / _ name ${name})
     leat_add_test(${name} COMMAND leat test ${path})
-    # view_changes, view_pacing and `latest` observe where commits fall, and view_images stores an
-    # infinite float, which --chaos cannot compare. In debezium_order, the order of partitions
-    # decides which of two records is parked. The random jobs vary their input themselves.
+    # view_changes, view_pacing and `latest` observe where commits fall. view_images and
+    # library_versions store an infinite float, which --chaos cannot compare. In debezium_order, the
+    # order of partitions decides which of two records is parked. The random jobs vary their input
+    # themselves.
     if(name MATCHES "functions_text|semantics_(temporal_lag|values|old_rows)") # these take minutes
         leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER soak)
-    elseif(NOT name MATCHES "debezium_order|view_(changes|pacing|images)|semantics_.*latest|_random_")
+    elseif(NOT name MATCHES
+           "debezium_order|view_(changes|pacing|images)|library_versions|semantics_.*latest|_random_")
         leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER faults)
     endif()
 endforeach()

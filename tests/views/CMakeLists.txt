@@ -8,7 +8,9 @@ endfunction()
 
 differential(views@fast --seed 1001 --views 12 --steps 12 TIER fast)
 differential(views --shapes --tpch --views 50 TIER optimised release)
-differential(views@empty --shapes --tpch --steps 100 --start empty TIER faults)
+differential(views@empty --shapes --steps 100 --start empty TIER faults)
+# With more steps, the jobs for TPC-H would exceed the size limit of a job file.
+differential(views@empty_tpch --tpch --steps 40 --start empty TIER faults)
 differential(views@filled --shapes --tpch --steps 40 --start filled TIER faults)
 differential(views@soak --seed {seed} --views 500 TIER soak)
 
