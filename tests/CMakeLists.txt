@@ -3,7 +3,8 @@ include(tests)
 # The tests that take minutes, with their variants. ctest starts them before the others.
 set(longest_tests lint lint_analyzer e2e_monitoring e2e_docs e2e_cdc_transactions e2e_postgres_faults
     external_troubleshooting external_exactly_once cluster_jobs cluster_campaign cluster_clients
-    clients_matrix debezium_compare checker_injected_bugs)
+    clients_matrix debezium_compare checker cluster_campaign_control crash_determinism
+    crash_state_keys external_state_log_examples)
 
 add_subdirectory(unit)
 add_subdirectory(integration)

@@ -38,7 +38,11 @@ class Faults:
         return len(members - {without}) == 3 and all(s == (members, members) for s in sets)
 
     def await_whole(self, without: int = -1):
-        self.cluster.until("all nodes are in sync", lambda: self.is_whole(without), PATIENCE_S)
+        """Waits until all nodes are in sync. A node that never catches up is a violation."""
+        try:
+            self.cluster.until("all nodes are in sync", lambda: self.is_whole(without), PATIENCE_S)
+        except AssertionError as e:
+            raise Violation(str(e)) from e
 
     def acknowledges(self, node: Machine) -> bool:
         try:

@@ -30,7 +30,10 @@ DEMANDS = {
     "intersections": ["--invariant", "select * from speeds where cars < 1 or p90 > 91"],
     "invoices": ["--holds",
                  "select (select sum(net) from invoices) is (select sum(net) from customers)"],
-    "library": ["--same", "copies", "--invariant",
+    # A duplicate of an insert is parked and blocks its row, so no table is the same in every run.
+    "library": ["--invariant",
+                "select * from copies where (status = 'out') <> (id in (select copy from loans))",
+                "--invariant",
                 "select * from members where loans <> "
                 "(select count(*) from loans where member = members.id)"],
     "logs": ["--invariant", "select * from domains where mails > "
