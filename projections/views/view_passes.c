@@ -6,6 +6,10 @@
 // inputs and not on which of them changed last. The passes that repeat those run first. If one of
 // them fails, the stage is recomputed; if not, the failed units are retried, which removes the rows
 // that it has added to them.
+//
+// A stage's key is unique only on inputs that are up to date. In a drain, two units can claim one
+// key, and the row of one would be deleted with the other. Such a batch is deferred: its units are
+// computed again in the stage's own turn.
 #include "projections/views/view_stage_run.h"
 
 #include <stdlib.h>
@@ -18,11 +22,55 @@
 #define BATCH_GROUPS 65536
 // The memory of a batch's rows, beyond which it is split. The rows of one unit are never split.
 #define RESULT_BYTES (8 * 1024 * 1024)
-#define TOO_MANY_ROWS 1
+// The memory of a stage's deferred units, beyond which all of its units are computed instead.
+#define DEFERRED_BYTES (32 * 1024 * 1024)
+
+enum { TOO_MANY_ROWS = 1, KEY_IS_TAKEN };
 
 static size_t batch_size(const struct view_stage_run *s)
 {
     return VIEW_LIMIT(s->stage->group != NULL ? BATCH_GROUPS : BATCH_UNITS);
+}
+
+// --- deferred units ---
+
+static bool defers_conflicts(const struct view_stage_run *s)
+{
+    return s->is_drained && !fail_switch("view_defers_nothing"); // negative control
+}
+
+static void defer(struct view_stage_run *s, struct view_pass_run *p, struct view_cell *const *units,
+                  size_t n)
+{
+    size_t max_bytes = fail_switch("view_defers_little") ? 1 : DEFERRED_BYTES;
+
+    for (size_t i = 0; i < n && !s->is_built; i++)
+        (void)view_row_set_put(&p->deferred, units[i], p->pass->n_unit, &s->deferred_arena);
+    if (s->deferred_arena.used > max_bytes) {
+        atomic_fetch_add_explicit(&s->counts.recomputes, 1, memory_order_relaxed);
+        s->is_built = true;
+        view_passes_forget_deferred(s);
+    }
+}
+
+bool view_passes_resume(struct view_stage_run *s)
+{
+    bool any = false;
+
+    for (struct view_pass_run *p = s->passes; p < s->passes + s->stage->n_passes; p++) {
+        for (size_t i = 0; i < p->deferred.n; i++)
+            if (view_row_set_find(&p->dirty, p->deferred.rows[i]) == VIEW_NOT_FOUND)
+                view_row_set_add(&p->dirty, p->deferred.rows[i]);
+        any = any || p->deferred.n > 0;
+    }
+    return any;
+}
+
+void view_passes_forget_deferred(struct view_stage_run *s)
+{
+    for (int i = 0; i < s->stage->n_passes; i++)
+        view_row_set_clear(&s->passes[i].deferred);
+    arena_reset(&s->deferred_arena);
 }
 
 // --- one batch ---
@@ -40,7 +88,12 @@ static int read_result(struct view_stage_run *s, struct view_pass_run *p, struct
             view_sql_reset(&s->db, p->select);
             return rc;
         }
-        (void)view_row_set_put(&s->result, s->scratch, n, s->rows_arena);
+        size_t n_before = s->result.n;
+        if (view_row_set_put(&s->result, s->scratch, n, s->rows_arena) < n_before &&
+            defers_conflicts(s)) {
+            view_sql_reset(&s->db, p->select);
+            return KEY_IS_TAKEN;
+        }
     }
     return rc;
 }
@@ -69,10 +122,15 @@ static int write_difference(struct view_stage_run *s, struct err *e)
             rc = view_writer_delete(&s->writer, s->stored.rows[i], e);
     for (size_t i = 0; i < s->result.n && rc == 0; i++) {
         const struct view_cell *row = s->result.rows[i];
+        bool is_new = view_row_set_find(&s->stored, row) == VIEW_NOT_FOUND;
 
-        rc = view_writer_put(&s->writer, row, view_row_set_find(&s->stored, row) == VIEW_NOT_FOUND,
-                             e);
+        if (is_new && defers_conflicts(s))
+            rc = view_writer_replace(&s->writer, NULL, row, e);
+        else
+            rc = view_writer_put(&s->writer, row, is_new, e);
     }
+    if (rc == LEAT_ECONSTRAINT && defers_conflicts(s) && view_sql_failed_on_data(&s->db, rc))
+        return KEY_IS_TAKEN;
     return rc;
 }
 
@@ -110,6 +168,9 @@ static int compute_units(struct view_stage_run *s, struct view_pass_run *p,
     } else if (rc == TOO_MANY_ROWS) {
         p->batch_units = n / 2;
         rc = compute_batches(s, p, units, n, e);
+    } else if (rc == KEY_IS_TAKEN) {
+        defer(s, p, units, n);
+        rc = 0;
     } else if (!view_sql_failed_on_data(&s->db, rc)) {
         rc = err_set(e, rc, "%s", why.text);
     } else if (p->pass->repeats) {

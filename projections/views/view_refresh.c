@@ -89,6 +89,7 @@ static void init_stage(struct view_refresh *r, struct view_stage_run *s,
     s->errors = &r->errors;
     s->refresh = r;
     arena_init(&s->units_arena);
+    arena_init(&s->deferred_arena);
     s->rows_arena = &r->rows_arena;
     s->passes = arena_zalloc(a, (size_t)(stage->n_passes + 1) * sizeof *s->passes);
     for (int i = 0; i < stage->n_passes; i++) {
@@ -103,6 +104,7 @@ static void init_stage(struct view_refresh *r, struct view_stage_run *s,
         for (int k = 0; k < pass->n_unit; k++)
             p->dirty.key.parts[k] =
                 (struct view_key_part){k, view_collation_named(pass->unit[k].collation)};
+        p->deferred.key = p->dirty.key;
         width = pass->n_unit > width ? pass->n_unit : width;
     }
     s->scratch = arena_zalloc(a, (size_t)width * sizeof *s->scratch);
@@ -271,6 +273,7 @@ static void close_stage(struct view_stage_run *s)
         sqlite3_finalize(p->select);
         sqlite3_finalize(p->stored);
         view_row_set_deinit(&p->dirty);
+        view_row_set_deinit(&p->deferred);
     }
     for (int i = 0; s->stage->group != NULL && i < s->stage->group->n_totals; i++)
         sqlite3_finalize(s->lookups[i]);
@@ -279,6 +282,7 @@ static void close_stage(struct view_stage_run *s)
     view_row_set_deinit(&s->stored);
     view_writer_close(&s->writer);
     arena_deinit(&s->units_arena);
+    arena_deinit(&s->deferred_arena);
 }
 
 void view_refresh_close(struct view_refresh *r)
@@ -399,12 +403,15 @@ static bool has_pending_input(const struct view_stage_run *s)
 static int run_stage(struct view_refresh *r, struct view_stage_run *s,
                      const struct view_stage_run *drained, struct err *e)
 {
-    if (s->is_built ? drained != NULL : !has_pending_input(s))
+    bool resumes = drained == NULL && view_passes_resume(s);
+
+    if (s->is_built ? drained != NULL : !has_pending_input(s) && !resumes)
         return 0;
+    s->is_drained = drained != NULL;
     int64_t began = clock_mono_ns(clock_system()) - r->timed_ns;
     int rc = s->is_built ? 0 : find_changes(s, drained, e);
 
-    if (rc > 0 || (rc == 0 && s->is_built)) {
+    if (rc > 0 || (rc == 0 && (s->is_built || resumes))) {
         atomic_fetch_add_explicit(&s->counts.refreshes, 1, memory_order_relaxed);
         rc = update_stage(r, s, e);
     }
@@ -426,7 +433,8 @@ static int fatal(const struct view_refresh *r, int rc)
     return view_sql_failed_on_data(&(struct view_db){.db = r->db}, rc) ? LEAT_ESTOPPED : rc;
 }
 
-// A table that is partly refreshed is a valid input, since its primary key is unique at all times.
+// Of the keys of a table that is partly refreshed, only the primary key is unique; view_passes.c
+// defers the units that conflict for that reason.
 // The images of earlier tables stay pending, and the later stages see them in their own turn.
 int view_refresh_drain(struct view_stage_run *s, struct err *e)
 {
@@ -450,8 +458,10 @@ static int run_stages(struct view_refresh *r, struct err *e)
 
     for (int i = 0; i < r->n_stages && rc == 0; i++)
         rc = run_stage(r, &r->stages[i], NULL, e);
-    for (int i = 0; i < r->n_stages; i++)
+    for (int i = 0; i < r->n_stages; i++) {
         r->stages[i].is_built = false;
+        view_passes_forget_deferred(&r->stages[i]);
+    }
     for (int i = 0; i < r->n_sources; i++)
         view_source_consume(&r->sources[i]);
     arena_reset(&r->images_arena);

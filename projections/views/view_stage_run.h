@@ -36,6 +36,7 @@ struct view_pass_run {
     struct view_find_run *finds;
     sqlite3_stmt *select, *stored;
     struct view_row_set dirty;
+    struct view_row_set deferred; // the units that a drain has left for the stage's own turn
     size_t batch_units; // the most units in a batch; it shrinks if they have too many rows
 };
 
@@ -56,7 +57,9 @@ struct view_stage_run {
     bool was_empty;           // the table had no rows when that began
     bool has_errors;          // _leat_view_errors may list units of the stage
     bool unsure;              // a pass has failed without knowing which units are affected
+    bool is_drained;          // it runs ahead of its turn, on inputs that are partly refreshed
     struct arena units_arena; // the dirty units
+    struct arena deferred_arena;
     struct arena *rows_arena; // the rows of a batch; shared by all stages
     struct view_row_set result, stored;
     int64_t units;
@@ -80,6 +83,10 @@ int view_refresh_drain(struct view_stage_run *s, struct err *e) LEAT_CHECKED;
 // Recomputes the dirty units of a pass.
 int view_pass_compute(struct view_stage_run *s, struct view_pass_run *p,
                       struct err *e) LEAT_CHECKED;
+// Makes the deferred units dirty, and returns whether there are any.
+bool view_passes_resume(struct view_stage_run *s);
+// Frees the deferred units, none of which may be dirty.
+void view_passes_forget_deferred(struct view_stage_run *s);
 // Adds the units that have rows or errors.
 int view_pass_add_known(struct view_stage_run *s, struct view_pass_run *p,
                         struct err *e) LEAT_CHECKED;

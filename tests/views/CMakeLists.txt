@@ -26,6 +26,7 @@ set(chaos --steps 6 --chaos --no-changes)
 differential(views_chaos ${chaos} --seed 201 --views 6 TIER optimised)
 differential(views_chaos@soak ${chaos} --shapes --seed {seed} --views 20 TIER soak)
 
-leat_outside_tests(views controls.py server_faults.py refusals.py WITH TIER optimised)
+leat_outside_tests(views controls.py key_conflict.py server_faults.py refusals.py
+                   WITH TIER optimised)
 leat_outside_test(views_server_faults@long server_faults.py ENV LEAT_LONG=1 LEAT_SEED={seed}
                   TIER faults soak)
