@@ -63,6 +63,8 @@ struct sink_pull_status {
     bool expects_more;      // whether its results can wait for the job's next step
     bool needs_operator;    // whether it waits for `leat outbox accept` or for a schema change
     char why[ERR_TEXT_MAX]; // the reason why it cannot write at present, or ""
+    // The message of the last failed attempt, which stays after `why` is cleared.
+    char last_failure[ERR_TEXT_MAX];
 };
 
 struct sink;

@@ -206,6 +206,7 @@ static void close_session(struct pg_sink *s)
         s->status.failures++;
         s->status.needs_operator = s->error.code == LEAT_EFORK || s->error.code == LEAT_ESCHEMA;
         snprintf(s->status.why, sizeof s->status.why, "%s", s->error.text);
+        memcpy(s->status.last_failure, s->status.why, sizeof s->status.why);
     }
     pthread_mutex_unlock(&s->lock);
     s->host.wake(s->host.wake_arg);

@@ -488,7 +488,9 @@ static void serve_pull(struct job *j, struct sink_queue *q)
         q->notify_due = false;
     }
     q->sink->ops->status(q->sink, &status);
-    if (status.why[0] != 0 && (status.failures != q->failures || q->error[0] == 0))
+    if (status.failures != q->failures && status.last_failure[0] != 0)
+        note_error(j, q, bytes_str(status.last_failure));
+    else if (status.why[0] != 0 && q->error[0] == 0)
         note_error(j, q, bytes_str(status.why));
     q->failures = status.failures;
 }

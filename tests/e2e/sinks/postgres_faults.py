@@ -175,7 +175,7 @@ class Faults(SinkCase):
         self.expect("select count(*), count(distinct n) from log", (14, 12))
         self.expect("select count(*), count(*) filter (where n = 4) from seen", (11, 0))
 
-    def lose_commits(self, job, *tables):
+    def lose_commits(self, job, *tables, while_stopped=False):
         self.start(job)
         self.send(2)
         self.expect("select count(*) from seen", 2)
@@ -185,6 +185,8 @@ class Faults(SinkCase):
         self.send(3)
         self.expect("select count(*) from seen", 5)
         self.server.drained("j")
+        if while_stopped:
+            self.server.terminate()
         self.db.sql("".join(f"delete from {t}; insert into {t} table old_{t};" for t in tables))
 
     def test_an_idle_mirror_is_resynced_after_lost_commits(self):
@@ -198,6 +200,15 @@ class Faults(SinkCase):
         self.server.accept("j")
         self.expect("select n from log order by 1", 1, 2, 6)
         self.expect("select count(*) from seen", 6)
+
+    def test_lost_appends_are_logged_after_an_accept_in_advance(self):
+        self.lose_commits(BOTH, "seen", "log", while_stopped=True)
+        self.server.accept("j")
+        self.server.start()
+        self.send()
+        self.expect("select n from log order by 1", 1, 2, 6)
+        self.assertIn("lost the rows appended after delivery 2 up to delivery 5",
+                      self.server.trace())
 
     def test_an_unavailable_server_parks_nothing(self):
         self.pg.admin.sql("create role writer login")
@@ -270,8 +281,8 @@ class Faults(SinkCase):
         self.start(BOTH, "postgres_spill=enospc@2")
         self.send(5000)  # more keys than a test build captures in one step
         self.repeats_and_mirror()
-        self.assertEqual(self.server.rows("j", "select last_error like '%spool%' from _leat_sinks"),
-                         [(1,)])
+        stored = "select last_error like '%spool%' from _leat_sinks"
+        until("the error is stored", lambda: self.server.rows("j", stored) == [(1,)])
 
     def transfers(self, fail=""):
         """Returns the distinct sums that the commits have left."""

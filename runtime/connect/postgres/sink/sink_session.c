@@ -387,8 +387,16 @@ static int claim(struct sink_session *s, struct claim *c, struct err *e)
         rc = open_tables(s, e);
     if (rc == 0)
         rc = referential_actions_read(s, e);
+    int64_t found_seq = s->at.seq;
     if (rc == 0)
         rc = settle_row(s, c, e);
+    // After an accept in advance, nothing else has reported the gap.
+    if (rc == 0 && c->verdict == CLAIM_GAP)
+        sink_session_warn(s, arena_printf(&s->arena,
+                                          "PostgreSQL has lost the rows appended after delivery "
+                                          "%" PRId64 " up to delivery %" PRId64
+                                          "; as accepted, the sink continues without them",
+                                          found_seq, c->history->last_append));
     return rc == 0 ? commit_and_prepare(s, e) : rc;
 }
 
