@@ -344,6 +344,15 @@ class Deploying(FailoverCase):
                         process.await_failpoint("deploy_command")
                         self.assertEqual(self.query(process, "/count"), [{"n": 0}])
 
+    def test_a_command_that_may_have_had_effect_is_not_repeated(self):
+        owner = self.group.start(env={"LEAT_FAIL": "deploy_confirmation=drop@1"})
+        self.group.owner("sums")
+        owner.file("sums.lua", self.code(more=COUNT))
+        done = self.command(owner, "reload", "sums", code=1)
+        self.assertIn("may have had effect", done.err)
+        self.command(owner, "reload", "sums")
+        self.assertEqual(self.query(owner, "/count"), [{"n": 0}])
+
     def test_all_shards_are_deployed_wherever_they_run(self):
         both = [self.group.start("--shards", "sums=2") for _ in range(2)]
         self.until("each process has a shard",

@@ -22,6 +22,7 @@ struct acceptance {
     struct buf *out;
     struct commit_gate *gate; // a reference to the gate of the term that applied it, or NULL
     int64_t ticket;
+    bool may_have_effect; // the owner has begun to apply it
 };
 
 bool submission_may_retry(int rc)
@@ -163,6 +164,7 @@ static int apply_on_main(struct server *s, void *arg, struct err *e)
     if (a->how->action == SUBMISSION_CHECK) {
         return check(shard, a->how, e);
     }
+    a->may_have_effect = true;
     rc = switches ? switch_version(shard, a->how, e) : reload(shard, a->how, e);
     if (rc != 0) {
         return rc;
@@ -184,6 +186,9 @@ static int await_confirmation(struct acceptance *a, struct err *e)
     int rc = commit_gate_wait(a->gate, a->ticket, SUBMISSION_CONFIRM_MS, e);
 
     commit_gate_release(a->gate);
+    if (rc == 0 && a->how->condition == DEPLOY_ALWAYS && failpoint("deploy_confirmation") != 0) {
+        return err_set(e, LEAT_EFENCED, "another process has taken over");
+    }
     if (rc == LEAT_EAGAIN) {
         return err_set(e, LEAT_ETIMEDOUT,
                        "the owner of job %s has applied the code, but has not replicated it "
@@ -217,6 +222,14 @@ static int apply(struct replicated_shard *shard, const struct hosted_job *j,
     int rc = server_on_main(shard->server, apply_on_main, &a, e);
     if (rc == 0) {
         rc = await_confirmation(&a, e);
+    }
+    // LEAT_EFENCED would have the request repeated, and the response would omit what this one did.
+    if (rc == LEAT_EFENCED && a.may_have_effect) {
+        rc = e->code = LEAT_ECLOSED;
+        (void)err_wrap(e, rc,
+                       "job %s has changed owners during the command, which may have had effect; "
+                       "see `leat status`, and repeat it",
+                       shard->instance);
     }
     if (rc != 0) {
         buf_clear(out);

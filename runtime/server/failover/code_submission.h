@@ -53,7 +53,7 @@ bool submission_may_retry(int rc);
 int server_submit_file(struct server *s, const struct hosted_job *j, const struct submission *how,
                        struct buf *json, struct err *e) LEAT_CHECKED;
 // Handles another process's request to the owner of a shard. Returns LEAT_EFENCED instead of a
-// response if this process has lost the shard.
+// response if this process has lost the shard before the request could have any effect.
 int server_answer_submission(struct server *s, const char *job, int shard, struct bytes request,
                              struct buf *response, struct err *e) LEAT_CHECKED;
 
