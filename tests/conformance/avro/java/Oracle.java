@@ -40,6 +40,15 @@ public class Oracle {
             LOGICAL.addLogicalTypeConversion(c);
     }
 
+    // As JSON, a time that is passed through keeps its fractional milliseconds.
+    static JsonNode milliseconds(Instant t) {
+        int nanos = t.getNano() % 1_000_000;
+        var whole = java.math.BigDecimal.valueOf(t.toEpochMilli());
+
+        return nanos == 0 ? JSON.numberNode(t.toEpochMilli())
+                          : JSON.numberNode(whole.add(java.math.BigDecimal.valueOf(nanos, 6)));
+    }
+
     static JsonNode logical(Schema s, Object datum) {
         if (datum instanceof ByteBuffer b)
             datum = b.duplicate();
@@ -50,9 +59,9 @@ public class Oracle {
         if (x instanceof LocalDateTime t)
             x = t.toInstant(ZoneOffset.UTC);
         if (x instanceof Instant t)
-            return JSON.numberNode(t.toEpochMilli());
+            return milliseconds(t);
         if (x instanceof LocalTime t)
-            return JSON.numberNode(t.toNanoOfDay() / 1_000_000);
+            return milliseconds(Instant.EPOCH.plusNanos(t.toNanoOfDay()));
         if (x instanceof TimePeriod p)
             return JSON.objectNode()
                 .put("months", p.getMonths()).put("days", p.getDays()).put("millis", p.getMillis());
