@@ -12,6 +12,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "projections/tables/changes.h"
 #include "projections/tables/rows.h"
 #include "runtime/base/sql_text.h"
 #include "projections/state/state_rows.h"
@@ -489,12 +490,21 @@ static int bind_written(struct state *st, struct db_stmt *s, int param, const st
     return bind_key(st, s, param, &row->key, e);
 }
 
+static int run_write(struct state *st, struct db_stmt *s, struct err *e)
+{
+    int rc = db_run(s, e);
+
+    if (rc == 0 && st->fused != NULL)
+        changes_flush_tap(st->jf);
+    return rc;
+}
+
 static int run_written(struct state *st, struct db_stmt *s, const struct state_row *row,
                        struct err *e)
 {
     int rc = bind_written(st, s, 1, row, e);
 
-    return rc < 0 ? rc : db_run(s, e);
+    return rc < 0 ? rc : run_write(st, s, e);
 }
 
 static int touch(struct state *st, const struct state_key *k, struct bytes blob, struct err *e)
@@ -503,7 +513,7 @@ static int touch(struct state *st, const struct state_key *k, struct bytes blob,
 
     db_bind_blob(st->touch, 1, blob);
     rc = bind_key(st, st->touch, 2, k, e);
-    return rc < 0 ? rc : db_run(st->touch, e);
+    return rc < 0 ? rc : run_write(st, st->touch, e);
 }
 
 // A new row is one statement; the row that is there against expectation is found by its key.
@@ -544,7 +554,7 @@ static int write_together(struct state *st, const struct state_row *rows, struct
         rc = state_prepare_insert(st, ROWS_TOGETHER, &st->insert_many, e);
     for (int i = 0; i < ROWS_TOGETHER && rc == 0; i++)
         rc = bind_written(st, st->insert_many, 1 + i * state_n_inserted(st), &rows[i], e);
-    return rc < 0 ? rc : db_run(st->insert_many, e);
+    return rc < 0 ? rc : run_write(st, st->insert_many, e);
 }
 
 // Rows in one statement keep the place in the tree from one to the next, which halves their cost.
@@ -576,7 +586,7 @@ static int state_clear(struct state *st, int64_t window, struct err *e)
     if (rc < 0)
         return fail(st, rc, e);
     db_bind_int(st->clear, 1, window);
-    return fail(st, db_run(st->clear, e), e);
+    return fail(st, run_write(st, st->clear, e), e);
 }
 
 static int state_first(struct state *st, int64_t from, int64_t to, int64_t *window, struct err *e)

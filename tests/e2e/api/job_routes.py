@@ -222,6 +222,22 @@ class Changing(unittest.TestCase):
         updated = [{"id": 1, "n": 12, "label": "b"}, {"id": 2, "n": 21, "label": "b"}]
         self.assertEqual(written, [inserted, updated] * len(layouts))
 
+    def test_a_traced_aggregate_has_its_row_in_each_layout(self) -> None:
+        columns = ["twice integer as (n * 2)", "id integer primary key", "n integer"]
+        for layout in permutations(columns):
+            server = Server("--topic", "in=1")
+            server.args.append(server.file("j.lua", f"""
+                job "j" {{}} local t = table "t" "{', '.join(layout)}"
+                from "in" :by "id" :aggregate {{ n = sum "n" }} :into(t)"""))
+            with self.subTest(layout), server:
+                server.produce("in", {"id": 1, "n": 10})
+                server.settled("j")
+                for key, total in ((1, 30), (2, 20)):
+                    trace = server.request("POST", "/v1/jobs/j/try", {
+                        "topic": "in", "value": json.dumps({"id": key, "n": 20})}).json
+                    self.assertEqual([row["value"] for row in trace["operators"][-1]["results"]],
+                                     [{"id": key, "n": total}], trace)
+
     def test_overwritten_samples_leave_lateness_open(self) -> None:
         server = Server("--topic", "visits=1", "--auto-create")
         server.args.append(server.file("visits.lua", VISITS))
