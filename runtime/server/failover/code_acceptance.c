@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // The owner's side of deployments: applies submitted code as a reload does, and answers once that
-// is confirmed. Submitting the deployed code again changes nothing, so a request can be repeated.
+// is confirmed. Submitting the deployed code again changes nothing.
 #include "runtime/server/failover/failover_internal.h"
 
 #include "runtime/base/endian.h"

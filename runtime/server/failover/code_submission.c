@@ -283,7 +283,11 @@ static int send_to_peer(struct replicated_shard *shard, const char *address,
                                 .timeout_ms = REQUEST_MS};
     int rc = peer_call_wait(server_peer_port(shard->server), &call, &status, &response, e);
     if (rc != 0) {
-        rc = e->code = rc == LEAT_ECONNECT ? LEAT_EFENCED : LEAT_EBUSY; // repeating is harmless
+        rc = e->code = rc == LEAT_ECONNECT ? LEAT_EFENCED : LEAT_EBUSY;
+        if (rc == LEAT_EBUSY &&
+            (how->action == SUBMISSION_RELOAD || how->action == SUBMISSION_SWITCH)) {
+            (void)err_wrap(e, rc, "the request may have had effect; see `leat status`");
+        }
     } else if (status != 200) {
         rc = explain_status(address, status, buf_bytes(&response), e);
     } else {

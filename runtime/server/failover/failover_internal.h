@@ -104,7 +104,7 @@ void submission_record_first(struct replicated_shard *shard);
 // Notices a saved job file, and records it as submitted if it equals the deployed code.
 void submission_watch_file(struct replicated_shard *first);
 // Sends a request to the shard's owner, which may be this process, and appends its result.
-// Returns LEAT_EFENCED if it has found no owner, or one that has lost the shard.
+// Returns LEAT_EFENCED if no owner has received the request, which has then had no effect.
 int submission_send(struct replicated_shard *shard, const struct submission *how, struct buf *out,
                     struct err *e) LEAT_CHECKED;
 // Submits the job file to the shards of the job for which it is pending, once. `first` is shard 0.
