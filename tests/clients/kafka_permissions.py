@@ -24,6 +24,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.clients.answers import kafka_permission_requests as q
 from tests.support.kafka_acl_client import CODEC, PASSWORD, Client, error_codes, server_with_acls
+from tests.support.runner import BUILD
 from tests.support.server import ROOT, until
 
 KAFKA_FILE = ROOT / "tests/clients/answers/permissions_kafka.txt"
@@ -217,14 +218,15 @@ def main():
     if "--accept" in sys.argv:
         save(LEAT_FILE, "Deliberate differences (docs/security/permissions.md)", different)
     findings = rows(mismatches(kafka, leat)) + undocumented(different)
-    caught = mismatches(kafka, of_leat(["nobody"], "acl_always_allows"))
-    if not caught:
-        findings.append("the negative control, which allows everything, is not caught")
+    if BUILD != "release":
+        caught = mismatches(kafka, of_leat(["nobody"], "acl_always_allows"))
+        print(f"the negative control changes {len(caught)} responses")
+        if not caught:
+            findings.append("the negative control, which allows everything, is not caught")
     print("\n".join(findings))
     print(
         f"{len(leat) // len(PRINCIPALS)} requests by {len(PRINCIPALS)} principals: "
-        f"{len(different)} of {len(leat)} responses differ, {len(findings)} findings; "
-        f"the negative control changes {len(caught)} responses"
+        f"{len(different)} of {len(leat)} responses differ, {len(findings)} findings"
     )
     return 1 if findings else 0
 

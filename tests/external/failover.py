@@ -13,6 +13,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.failover_case import FailoverCase, main
 from tests.support.failover_cluster import FailoverCluster
+from tests.support.runner import needs_test_build
 from tests.support.server import Server, binary, leat
 
 COUNT = 'query "count" { path = "/count", sql = "select count(*) as n from sums" }'
@@ -563,6 +564,7 @@ class Directories(FailoverCase):
 
         self.until("the old files are refused", is_refused)
 
+    @needs_test_build
     def test_a_backup_fails_if_the_job_changes_owners_meanwhile(self):
         owner, standby = self.pair()
         with subprocess.Popen([binary(), "backup", f"{owner.folder}/vault", "--data", owner.data],

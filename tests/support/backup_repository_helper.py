@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from tests.support.runner import require_failpoints
 from tests.support.server import Result, Server, binary, leat
 
 
@@ -42,6 +43,7 @@ class Vault:
     @contextmanager
     def halted(self, point: str, switch: str = "", code: int = 0) -> Iterator[None]:
         """Runs a backup that pauses at the failpoint until the block ends."""
+        require_failpoints({"LEAT_FAIL": point})
         with subprocess.Popen([binary(), "backup", self.path, "--data", self.server.data],
                               env={**os.environ, "LEAT_FAIL": f"{point},{switch}"},
                               stdout=subprocess.DEVNULL) as backup:

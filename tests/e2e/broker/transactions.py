@@ -13,6 +13,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.kafka_wire_codec import Codec
 from tests.support.raw_kafka import CONTROL, TRANSACTIONAL, Closed, batch, parse_batches
+from tests.support.runner import needs_test_build
 from tests.support.server import Server, leat, main, until
 
 CODEC = Codec()
@@ -273,6 +274,7 @@ class Transactions(unittest.TestCase):
         restart(s, "before_marker=enospc@2")
         until("all markers are there, without a request", lambda: seen(s) == ALL)
 
+    @needs_test_build
     def test_ids_are_bounded(self) -> None:
         s = self.serve()
         with s.connect(60) as c:

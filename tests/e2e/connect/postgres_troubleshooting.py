@@ -11,6 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.postgres_outbox_fixture import POLLING, TABLE, RelayTest
 from tests.support.postgres_test_server import Postgres
+from tests.support.runner import needs_test_build
 from tests.support.server import Server, leat, main, until
 
 
@@ -193,6 +194,7 @@ class Changes(RelayTest):
             self.resume(words)
         self.expect(1, 2, 3)
 
+    @needs_test_build
     def test_rows_that_cannot_be_deleted_fill_the_spool(self) -> None:
         self.insert(1)
         self.app.sql("create table holds (seq bigint references outbox);"

@@ -28,6 +28,7 @@ import confluent_kafka
 from tests.crash.determinism import Job, compare, outputs_of, tables, topics
 from tests.support.avro_records import Registry, encode, field, framed, record
 from tests.support.raw_kafka import batch
+from tests.support.runner import needs_test_build
 from tests.support.server import Server, leat, main
 
 SEED = int(os.environ.get("LEAT_SEED", "1"))
@@ -159,6 +160,7 @@ class Json(Case):
             (producer.abort_transaction if codec == "aborted" else producer.commit_transaction)(60)
         server.wait_for_markers("in", 3)
 
+    @needs_test_build
     def test_the_same_rows_records_and_errors(self) -> None:
         self.fill(JSON_JOBS, 3, self.send)
         made, scouted = self.same_in_all_ways(RECORDS)
@@ -199,6 +201,7 @@ class Avro(Case):
             for at in range(0, RECORDS, 50):
                 self.assertEqual(c.produce("in", 0, batch(records[at:at + 50], timestamp=T0))[0], 0)
 
+    @needs_test_build
     def test_the_database_keeps_each_schema_used_to_decode_ahead(self) -> None:
         self.fill(AVRO_JOBS, 1, self.send)
         made, scouted = self.same_in_all_ways(RECORDS)

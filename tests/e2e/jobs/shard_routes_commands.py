@@ -297,6 +297,8 @@ class Changing(Fixture):
         self.assertEqual(json.loads(self.run_leat("backup", repository, "--json").out)["jobs"], 2)
         self.server.terminate()
         self.assertEqual(lines(self.run_leat("verify", "--json").out)[-1]["databases"], SHARDS + 2)
+        # The write-ahead log may have a good copy of every page.
+        Path(self.server.data, "jobs/shop/2of3/1.db-wal").unlink(missing_ok=True)
         Path(self.server.data, "jobs/shop/2of3/1.db").write_bytes(b"damaged" * 1000)
         self.assertIn("2of3", self.run_leat("verify", code=None).out)
         self.assertIn("outbox accept shop", " ".join(
