@@ -19,6 +19,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.cluster import Cluster
 from tests.support.raw_kafka import Closed, batch
+from tests.support.runner import needs_test_build
 from tests.support.server import ROOT, Server, leat, main, until
 
 COUNT = """job "count" { version = 1 }
@@ -382,6 +383,7 @@ class Load(threading.Thread):
 
 
 class Upgrade(ClusterTest):
+    @needs_test_build
     def test_a_rolling_upgrade_under_load_raises_the_level_last(self):
         new = os.environ["LEAT"]
         self.addCleanup(os.environ.__setitem__, "LEAT", new)

@@ -15,6 +15,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from tests.support.cluster import Cluster, Node
 from tests.support.kafka_acl_client import DESCRIBE, TOPIC, Client, acl
 from tests.support.raw_kafka import batch
+from tests.support.runner import needs_test_build
 from tests.support.sasl_client import LoginError
 from tests.support.schema_registry_client import numbered, send
 from tests.support.server import ROOT, leat, main
@@ -294,6 +295,7 @@ class Long(unittest.TestCase):
             cluster.until("it has caught up", lambda: absent.topics() == leader.topics())
             self.assertEqual(absent.topics("ann"), {"t7"})
 
+    @needs_test_build
     def test_the_level_rises_with_the_last_upgrade_and_refuses_a_downgrade(self):
         with secured_cluster() as cluster:
             for node in cluster.nodes:
