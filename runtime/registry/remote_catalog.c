@@ -42,6 +42,7 @@ struct remote_catalog {
     struct hashmap slots; // the cache entries, by slot.key
     struct link by_use;   // LRU list of the slots not being fetched; newest at the tail
     size_t n_fetching, bytes;
+    uint64_t server; // identifies the server that gets the requests
 };
 
 struct slot {
@@ -56,6 +57,7 @@ struct slot {
     int rc;                      // the cached return code; LEAT_EAGAIN: none yet
     char *why;                   // the error message for `rc`
     int64_t at_ms;               // monotonic time of the registry's last response
+    uint64_t server;             // the catalog's `server` when the last fetch began
     struct remote_result *found; // the last successful result; may be NULL
 };
 
@@ -210,15 +212,19 @@ static void entry_copy(const struct catalog_entry *from, struct arena *a, struct
 static int slot_read(struct remote_catalog *c, struct slot *s, struct slot **due, struct err *e)
 {
     ASSERT_LOCKED(&c->lock);
+    if (s != NULL && s->rc == LEAT_ECONNECT && s->server != c->server)
+        s->rc = LEAT_EAGAIN;
     if (s != NULL && !s->fetching) {
         list_remove(&s->by_use);
         s->fetching =
             slot_is_due(s, clock_mono_ms(c->clock) - s->at_ms) && c->n_fetching < FETCHING_MAX;
         c->n_fetching += s->fetching;
-        if (s->fetching)
+        if (s->fetching) {
+            s->server = c->server;
             *due = s;
-        else
+        } else {
             list_push(&c->by_use, &s->by_use);
+        }
     }
     if (s == NULL || s->rc == LEAT_EAGAIN)
         return err_set(e, LEAT_EAGAIN, "waiting for the registry at %s", remote_url(c->remote));
@@ -333,6 +339,15 @@ struct catalog *remote_catalog_new(struct remote *r, enum remote_mode mode, stru
     hashmap_init(&c->slots, random_entropy_u64());
     list_init(&c->by_use);
     return &c->base;
+}
+
+void remote_catalog_set_server(struct catalog *base, uint64_t server)
+{
+    struct remote_catalog *c = container_of(base, struct remote_catalog, base);
+
+    pthread_mutex_lock(&c->lock);
+    c->server = server;
+    pthread_mutex_unlock(&c->lock);
 }
 
 void remote_catalog_free(struct catalog *base)

@@ -19,6 +19,9 @@ enum remote_mode {
 
 // Creates the catalog. The client and the clock must outlive it.
 struct catalog *remote_catalog_new(struct remote *r, enum remote_mode mode, struct clock *clock);
+// Identifies the server that gets the requests from now on. The cached failures to reach another
+// one no longer count.
+void remote_catalog_set_server(struct catalog *base, uint64_t server);
 // Frees the catalog, which may be NULL. In background mode it first calls remote_cancel.
 void remote_catalog_free(struct catalog *c);
 

@@ -54,9 +54,10 @@ static int by_subject(struct catalog *base, const char *subject, int32_t version
                       struct catalog_entry *out, struct err *e)
 {
     struct leader_catalog *c = own_of(base);
-    bool follows = partition_logs_leadership(c->leadership).other[0] != 0;
-    struct catalog *from = follows ? c->leaders : c->own;
+    struct leadership is = partition_logs_leadership(c->leadership);
+    struct catalog *from = is.other[0] != 0 ? c->leaders : c->own;
 
+    remote_catalog_set_server(c->leaders, bytes_hash(bytes_str(is.other), 0));
     return from->ops->by_subject(from, subject, version, a, out, e);
 }
 

@@ -144,6 +144,23 @@ static void cached_ids_work_while_the_registry_is_down(void **state)
     done(&r);
 }
 
+static void a_failure_to_reach_a_former_server_is_not_reported(void **state)
+{
+    struct remote r;
+
+    (void)state;
+    given(&r, REMOTE_IN_BACKGROUND, LEAT_ECONNECT);
+    assert_int_equal(by_id(&r, 1), LEAT_EAGAIN);
+    settle(&r);
+    r.answer = 0;
+    assert_int_equal(by_id(&r, 1), LEAT_ECONNECT);
+    remote_catalog_set_server(r.catalog, 2);
+    assert_int_equal(by_id(&r, 1), LEAT_EAGAIN);
+    settle(&r);
+    assert_int_equal(by_id(&r, 1), 0);
+    done(&r);
+}
+
 static void the_latest_version_is_cached_briefly(void **state)
 {
     struct remote r;
@@ -196,6 +213,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_unknown_id_is_requested_again_after_a_second),
         cmocka_unit_test(cached_ids_work_while_the_registry_is_down),
+        cmocka_unit_test(a_failure_to_reach_a_former_server_is_not_reported),
         cmocka_unit_test(the_latest_version_is_cached_briefly),
         cmocka_unit_test(a_flood_of_unknown_ids_stays_bounded),
         cmocka_unit_test(the_least_recently_used_entry_is_evicted),
