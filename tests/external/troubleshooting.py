@@ -279,7 +279,8 @@ class Case(unittest.TestCase):
                                          state: str = "stopped") -> None:
         self.proxy.on(api, hook)
         self.send()
-        server = self.server().start()
+        # On such a cluster, one of librdkafka 2.0's queues sometimes outlives its client.
+        server = self.server(env={"LSAN_OPTIONS": "detect_leaks=0"}).start()
         self.expect_says(server, state, 'has no transactions[;,] `delivery = "at-least-once"`')
         self.assertEqual(self.cluster.end(self.out, 0), 0)
         settings = f'return {{ kafka = {{ "{self.proxy.address}", delivery = "at-least-once" }} }}'
