@@ -167,6 +167,13 @@ class OneServer(unittest.TestCase):
         where = ["--data", self.server.data, "--http", self.server.http]
         leat(*words, "views", *where, code=code)
 
+    def switch(self, version: int) -> None:
+        """Switches, also if the new version has parked other changes with a NULL key, which
+        depends on its commits."""
+        self.command("switch", code=None)
+        if re.search(f"version {version} is ready and waits.*the key NULL", self.server.trace()):
+            self.command("switch", "--accept", code=None)
+
     def test_kills_at_every_failpoint_of_a_step(self) -> None:
         load, server = self.begin()
         file = server.file("views.lua", load.job())
@@ -208,11 +215,11 @@ class OneServer(unittest.TestCase):
             load.send(server, 30)
             load.query(server, "select 1")
             self.install(load.job(version, carry=point == "carry_stage"))
-            self.command("switch", code=None)
+            self.switch(version)
             self.await_kill(point)
             self.restart()
             load.send(server, 30)
-            self.command("switch", code=None)
+            self.switch(version)
             server.wait_job("views", lambda job, v=version: job["version"] == v)
         load.send(server, 30)
         load.check(server, strict=False)

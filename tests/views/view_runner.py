@@ -5,6 +5,7 @@ import json
 import os
 import random
 import re
+import sqlite3
 import subprocess
 import tempfile
 from collections.abc import Iterator, Sequence
@@ -44,8 +45,13 @@ def generated_case(seed: int, steps: int) -> Case:
     while True:
         case = with_writes(f"seed-{seed}", generate(r), r, steps)
         case = with_shuffled_columns(case, random.Random(f"columns {seed}"))
-        if Model(case).changing_steps() >= MIN_CHANGING_STEPS:
-            return case
+        try:
+            if Model(case).changing_steps() >= MIN_CHANGING_STEPS:
+                return case
+        except sqlite3.OperationalError as error:
+            # SQLite 3.40 refuses some valid joins with a RIGHT JOIN in a compound subquery.
+            if "ON clause references tables to its right" not in str(error):
+                raise
 
 
 class Runner(NamedTuple):
