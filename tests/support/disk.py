@@ -37,7 +37,9 @@ class Disk:
         subprocess.run(self.attach, check=True)
 
     def cut_commands(self) -> list[list[str]]:
-        return [["xfs_io", "-x", "-c", "shutdown", self.mount], ["umount", self.mount], self.attach]
+        # The mount can stay busy for a moment after its last user was killed.
+        unmount = ["timeout", "60", "sh", "-c", 'until umount "$0"; do sleep 0.1; done', self.mount]
+        return [["xfs_io", "-x", "-c", "shutdown", self.mount], unmount, self.attach]
 
     def cut(self):
         """What was not synced is gone; the journal is replayed."""
