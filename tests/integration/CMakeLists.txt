@@ -20,7 +20,8 @@ foreach(job IN LISTS jobs)
         leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER soak)
     elseif(NOT name MATCHES
            "debezium_order|view_(changes|pacing|images)|library_versions|semantics_.*latest|_random_")
-        leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER faults)
+        # The part `faults` has no time left for these.
+        leat_add_test(${name}@chaos COMMAND leat test --chaos ${path} TIER kafka)
     endif()
 endforeach()
 leat_add_test(chaos_changelogs
