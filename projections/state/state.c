@@ -492,9 +492,12 @@ static int bind_written(struct state *st, struct db_stmt *s, int param, const st
 
 static int run_write(struct state *st, struct db_stmt *s, struct err *e)
 {
+    size_t mark = changes_mark(st->jf);
     int rc = db_run(s, e);
 
-    if (rc == 0 && st->fused != NULL)
+    if (rc < 0)
+        changes_undo(st->jf, mark);
+    else if (st->fused != NULL)
         changes_flush_tap(st->jf);
     return rc;
 }

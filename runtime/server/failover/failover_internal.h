@@ -104,7 +104,7 @@ void submission_record_first(struct replicated_shard *shard);
 // Notices a saved job file, and records it as submitted if it equals the deployed code.
 void submission_watch_file(struct replicated_shard *first);
 // Sends a request to the shard's owner, which may be this process, and appends its result.
-// Returns LEAT_EFENCED if no owner has received the request, which has then had no effect.
+// Returns LEAT_EFENCED if no owner has begun to apply the request.
 int submission_send(struct replicated_shard *shard, const struct submission *how, struct buf *out,
                     struct err *e) LEAT_CHECKED;
 // Submits the job file to the shards of the job for which it is pending, once. `first` is shard 0.
