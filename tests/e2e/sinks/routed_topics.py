@@ -59,6 +59,9 @@ class Routing(unittest.TestCase):
                 return {kind: [json.loads(r.value)["n"] for r in c.records(f"out.{kind}", 0)]
                         for kind in self.sent}
 
+            # On an external cluster, the job may report no lag before it has seen the last records.
+            until(lambda: f"{published()} has all of {self.sent}",
+                  lambda: all(len(got) >= len(self.sent[k]) for k, got in published().items()))
             self.assertEqual(published(), self.sent)
 
     def command(self, *args, **more):
