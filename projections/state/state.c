@@ -490,6 +490,7 @@ static int bind_written(struct state *st, struct db_stmt *s, int param, const st
     return bind_key(st, s, param, &row->key, e);
 }
 
+// Runs a bound write, and reports its rows to a dry run, or forgets them if it has failed.
 static int run_write(struct state *st, struct db_stmt *s, struct err *e)
 {
     size_t mark = changes_mark(st->jf);

@@ -7,9 +7,9 @@
 // them fails, the stage is recomputed; if not, the failed units are retried, which removes the rows
 // that it has added to them.
 //
-// A stage's key is unique only on inputs that are up to date. In a drain, two units can claim one
-// key, and the row of one would be deleted with the other. Such a batch is deferred: its units are
-// computed again in the stage's own turn.
+// A stage's key is unique only on inputs that are up to date. When view_refresh_drain runs the
+// stage early, two units can claim one key, and the row of one would be deleted with the other.
+// Such a batch is deferred: its units are computed again once all earlier stages have finished.
 #include "projections/views/view_stage_run.h"
 
 #include <stdlib.h>
