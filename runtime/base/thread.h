@@ -16,5 +16,7 @@ struct thread {
 
 // Tells the thread to stop, and waits at most `ms` for it to exit before detaching it.
 void thread_end(struct thread *r, int64_t ms);
+// Waits at most `ms` for a thread to exit. If it has not, detaches it and returns false.
+bool thread_join_or_detach(pthread_t id, int64_t ms);
 
 #endif

@@ -397,6 +397,30 @@ def recreated_with_fewer_partitions(r: Rig) -> None:
     r.stops(ANOTHER_LOG, rows=5)
     r.resume()
     r.expect(range(10))
+    until("all closed consumers have stopped", lambda: not closing_consumers(r.server), WAIT_S)
+
+
+def closing_consumers(server: Server) -> int:
+    count = 0
+    for thread in Path(f"/proc/{server.process.pid}/task").iterdir():
+        with contextlib.suppress(OSError):
+            count += (thread / "comm").read_text() == "kafka-close\n"
+    return count
+
+
+@among(SHARED)
+def a_closed_consumer_hangs(r: Rig) -> None:
+    """A job replaces its consumer to read a new partition, although the old one never stops."""
+    r.create()
+    r.send(range(5))
+    r.env["LEAT_FAIL"] = "consumer_destroy=sleep"
+    r.prepare('job "j" { version = 1 }\nfrom "TOPIC" :where "n < 0" :to "TOPIC.out"').start()
+    r.wait(lambda job: job["records_in"] == 5)
+    r.grow(2)
+    r.send([5, 6], partition=1)
+    r.wait(lambda job: job["records_in"] == 7 and job["lag"] == 0)
+    assert closing_consumers(r.server)
+    assert "a closed consumer has not stopped" in r.server.trace()
 
 
 @among(SHARED)

@@ -5,6 +5,7 @@
 
 #include "runtime/base/clock.h"
 #include "runtime/base/heap.h"
+#include "runtime/client/kafka/consumer_destroy.h"
 #include "runtime/client/kafka/librdkafka_common_config.h"
 #include "runtime/client/kafka/handle.h"
 
@@ -88,7 +89,7 @@ static void note_producer_id(struct kafka_client *c, const char *text)
 
 static void on_log(const rd_kafka_t *rk, int level, const char *facility, const char *text)
 {
-    struct kafka_client *c = rdk_opaque(rk);
+    struct kafka_client *c = consumer_opaque_lock(rk);
 
     if (c != NULL && strcmp(facility, "MSGSET") == 0)
         note_refusal(c, text);
@@ -96,6 +97,7 @@ static void on_log(const rd_kafka_t *rk, int level, const char *facility, const 
         note_producer_id(c, text);
     if (c != NULL)
         auth_error_note(&c->hindrance, facility, text);
+    consumer_opaque_unlock();
     kafka_conf_log(rk, level, facility, text);
 }
 
@@ -303,9 +305,11 @@ int kafka_open(struct kafka_client **out, const struct kafka_options *o, struct 
 
 static void close_handle(struct kafka_client *c)
 {
+    bool consumes = c->assignment != NULL;
+
     if (c->message != NULL)
         c->rdk.rd_kafka_message_destroy(c->message);
-    if (c->assignment != NULL) {
+    if (consumes) {
         c->rdk.rd_kafka_topic_partition_list_destroy(c->assignment);
         c->rdk.rd_kafka_consumer_close(c->rk);
     } else {
@@ -313,7 +317,10 @@ static void close_handle(struct kafka_client *c)
     }
     if (c->topic != NULL)
         c->rdk.rd_kafka_topic_destroy(c->topic);
-    c->rdk.rd_kafka_destroy(c->rk);
+    if (consumes)
+        consumer_destroy(&c->rdk, c->rk);
+    else
+        c->rdk.rd_kafka_destroy(c->rk);
 }
 
 void kafka_close(struct kafka_client *c)

@@ -3,6 +3,7 @@
 
 #include "runtime/base/clock.h"
 #include "runtime/base/datetime.h"
+#include "runtime/client/kafka/consumer_destroy.h"
 #include "runtime/client/kafka/librdkafka_common_config.h"
 
 enum { TIMEOUT_MS_MIN = 1000, TIMEOUT_MS_MAX = 20000, STALE_MS = 30000 };
@@ -25,9 +26,11 @@ static void on_error(rd_kafka_t *rk, int code, const char *reason, void *opaque)
 
 static void on_log(const rd_kafka_t *rk, int level, const char *facility, const char *text)
 {
-    struct consumer_handle *l = rdk_opaque(rk);
+    struct consumer_handle *l = consumer_opaque_lock(rk);
 
-    auth_error_note(&l->auth, facility, text);
+    if (l != NULL)
+        auth_error_note(&l->auth, facility, text);
+    consumer_opaque_unlock();
     kafka_conf_log(rk, level, facility, text);
 }
 
@@ -58,7 +61,7 @@ void consumer_handle_close(struct consumer_handle *l)
 {
     if (l->rk == NULL)
         return;
-    l->rdk->rd_kafka_destroy_flags(l->rk, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
+    consumer_destroy(l->rdk, l->rk);
     auth_error_deinit(&l->auth);
     l->rk = NULL;
     l->oversized = false;

@@ -15,6 +15,7 @@
 #include "runtime/base/minmax.h"
 #include "runtime/base/number.h"
 #include "runtime/base/trace.h"
+#include "runtime/client/kafka/consumer_destroy.h"
 #include "runtime/client/kafka/librdkafka_common_config.h"
 #include "runtime/connect/kafka/election_internal.h"
 #include "runtime/connect/kafka/job_resource_names.h"
@@ -256,7 +257,7 @@ static void leave(struct member *m)
     bool may_destroy = await_first_assignment(m);
     m->rdk->rd_kafka_consumer_close(m->rk);
     if (may_destroy || m->has_assignment)
-        m->rdk->rd_kafka_destroy_flags(m->rk, RD_KAFKA_DESTROY_F_NO_CONSUMER_CLOSE);
+        consumer_destroy(m->rdk, m->rk);
     else
         trace_job(TRACE_WARN, m->group->job,
                   "group %s did not complete a rebalance, so a closed client stays in memory",

@@ -2,6 +2,7 @@
 #include "runtime/connect/kafka/progress_topic_reader.h"
 
 #include "runtime/base/clock.h"
+#include "runtime/client/kafka/consumer_destroy.h"
 #include "runtime/client/kafka/librdkafka_common_config.h"
 #include "runtime/connect/kafka/producer.h"
 #include "runtime/connect/kafka/publish_progress.h"
@@ -46,7 +47,7 @@ void progress_reader_deinit(struct progress_reader *t)
     if (t->topic != NULL)
         t->rdk->rd_kafka_topic_destroy(t->topic);
     if (t->rk != NULL)
-        t->rdk->rd_kafka_destroy(t->rk);
+        consumer_destroy(t->rdk, t->rk);
     buf_deinit(&t->record);
 }
 

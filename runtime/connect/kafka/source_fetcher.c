@@ -103,6 +103,7 @@ static void close_queue(struct fetcher *f, rd_kafka_queue_t *queue)
 {
     rd_kafka_queue_t *drain = f->rdk->rd_kafka_queue_new(f->consumer.rk);
 
+    f->rdk->rd_kafka_queue_cb_event_enable(queue, NULL, NULL);
     f->rdk->rd_kafka_queue_forward(queue, drain);
     f->rdk->rd_kafka_queue_destroy(drain);
     f->rdk->rd_kafka_queue_destroy(queue);

@@ -11,6 +11,7 @@ static void stop(struct probe *p)
     struct kafka_source *in = p->part->in;
 
     in->rdk->rd_kafka_consume_stop(p->topic, p->partition);
+    in->rdk->rd_kafka_queue_cb_event_enable(p->queue, NULL, NULL);
     in->rdk->rd_kafka_queue_destroy(p->queue);
     in->rdk->rd_kafka_topic_destroy(p->topic);
     pthread_mutex_lock(&in->lock);

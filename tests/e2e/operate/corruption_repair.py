@@ -67,6 +67,13 @@ class Damage(unittest.TestCase):
         self.damage_offset_8(POS_VALUE)
         self.only_these_are_lost(8, 10)
 
+    def test_consume_exits_although_librdkafka_hangs_after_the_damage(self) -> None:
+        self.damage_offset_8(POS_VALUE)
+        read = self.server.start().leat("consume", "t", "--partition", "0", code=1,
+                                        env={"LEAT_FAIL": "consumer_destroy=sleep"})
+        self.assertEqual([json.loads(x)["n"] for x in read.out.splitlines()], list(range(8)))
+        self.assertIn("offset 8 of partition 0 are damaged", read.err)
+
     def test_a_header_that_cannot_be_read(self) -> None:
         self.damage_offset_8(POS_MAGIC)
         self.only_these_are_lost(8, 10)
