@@ -5,7 +5,8 @@
 // or when a leader is unreachable (issues/5476 there). A batch with a wrong checksum causes the
 // first case too, because librdkafka 2.0 then takes its next offset from the middle of a record.
 //
-// The call therefore runs on its own thread. If it hangs, only that thread and the handle are lost.
+// The call therefore runs on its own thread. If it hangs, the caller continues, and the handle
+// keeps its memory, threads and sockets.
 #ifndef LEAT_CLIENT_KAFKA_CONSUMER_DESTROY_H
 #define LEAT_CLIENT_KAFKA_CONSUMER_DESTROY_H
 

@@ -73,6 +73,8 @@ class Damage(unittest.TestCase):
                                         env={"LEAT_FAIL": "consumer_destroy=sleep"})
         self.assertEqual([json.loads(x)["n"] for x in read.out.splitlines()], list(range(8)))
         self.assertIn("offset 8 of partition 0 are damaged", read.err)
+        self.assertIn("a closed consumer has not stopped", read.err)
+        self.assertNotIn("Sanitizer", read.err)
 
     def test_a_header_that_cannot_be_read(self) -> None:
         self.damage_offset_8(POS_MAGIC)
