@@ -53,6 +53,9 @@ function(register_test name tiers_of_test runner_options)
     if(base IN_LIST longest_tests)
         set_tests_properties(${name} PROPERTIES COST 1000)
     endif()
+    if(name IN_LIST heaviest_tests)
+        set_tests_properties(${name} PROPERTIES COST 1000 PROCESSORS 4)
+    endif()
 endfunction()
 
 # Adds a test for the rows of tests/controls.txt that have this test and the same arguments.

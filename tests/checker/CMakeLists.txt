@@ -5,7 +5,10 @@ set(profiles --profiles safe,subscribe,uncommitted,plain,defaults PIP clients.tx
 leat_outside_test(checker run_on_fresh_broker.py leat --histories 1 --each 1 PIP clients.txt
                   TIER optimised)
 leat_outside_test(checker@long run_on_fresh_broker.py leat --histories 5 ${profiles} TIER faults soak)
-leat_outside_test(checker@kafka run_on_fresh_broker.py kafka --histories 5 --each 1
-                  --operations 3000 ${profiles} TIER kafka)
+# Apache Kafka shows that the checker accepts a correct broker. Two histories take the first two
+# profiles.
+set(on_kafka run_on_fresh_broker.py kafka --each 1 ${profiles})
+leat_outside_test(checker@kafka ${on_kafka} --histories 2 --operations 3000 TIER kafka)
+leat_outside_test(checker@kafka_long ${on_kafka} --histories 5 TIER soak)
 # tests/controls.txt adds each of these bugs to `make check-long`.
 leat_outside_test(checker_injected_bugs injected_bugs.py PIP clients.txt TIER soak)

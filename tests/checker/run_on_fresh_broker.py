@@ -11,35 +11,14 @@ import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "bench"))
-
-import kafka_peer
 
 from tests.checker import check
+from tests.support.kafka_test_cluster import ApacheKafka
 from tests.support.server import binary, free_port
 
-# Short intervals, so that Kafka compacts logs and times out transactions during a short test run,
-# and restarts quickly after a kill.
-KAFKA_SETTINGS = ("log.cleaner.backoff.ms=500", "broker.heartbeat.interval.ms=500",
-                  "transaction.abort.timed.out.transaction.cleanup.interval.ms=500")
-
-
-class Folder:
-    """Stands in for the benchmark object, from which kafka_peer.py gets its directory."""
-
-    def __init__(self, path: str) -> None:
-        self.path = path
-
-    def fresh(self, _: str) -> str:
-        return self.path
-
-
-def kafka(folder: str) -> tuple[str, list[str]]:
-    """Returns the broker's address and the command that starts it."""
-    peer = kafka_peer.Kafka(Folder(folder))
-    java, *rest = peer.command
-    return peer.kafka, [java, "-XX:TieredStopAtLevel=1", *rest,
-                        *(word for setting in KAFKA_SETTINGS for word in ("--override", setting))]
+# The cleaner must compact logs during a short run. The session keeps Kafka's default length, so
+# that a pause does not end it.
+KAFKA_SETTINGS = {"log.cleaner.backoff.ms": 500, "broker.session.timeout.ms": 9000}
 
 
 def leat(folder: str, *switches: str) -> tuple[str, list[str]]:
@@ -53,12 +32,15 @@ def main(words: list[str]) -> int:
     if not words or words[0] not in ("leat", "kafka"):
         print(__doc__)
         return 0 if words in (["-h"], ["--help"]) else 2
-    if words[0] == "kafka" and (why := kafka_peer.why_not() or kafka_peer.build()):
-        print(f"skipped: {why}")
-        return 77
-    folder, code = tempfile.mkdtemp(prefix="leat-checked-"), 0
+    if words[0] == "kafka":
+        kafka = ApacheKafka(settings=KAFKA_SETTINGS)
+        kafka.format()
+        folder, address, command = str(kafka.folder), kafka.address, kafka.nodes[0].command
+    else:
+        folder = tempfile.mkdtemp(prefix="leat-checked-")
+        address, command = leat(folder)
+    code = 0
     try:
-        address, command = kafka(folder) if words[0] == "kafka" else leat(folder)
         code = check.main(["run", address, *words[1:], "--", *command])
     finally:
         if code == 1:

@@ -300,13 +300,16 @@ class ApacheKafka(Cluster):
             "transaction.state.log.min.isr": n // 2 + 1,
         }
 
-    def start(self) -> Self:
+    def format(self) -> None:
         for node in self.nodes:
             if not (node.folder / "data").exists():
                 done = subprocess.run(java("kafka.tools.StorageTool", "format", *self.format_args,
                                            "--config", f"{node.folder}/server.properties"),
                                       capture_output=True, text=True)
                 assert done.returncode == 0, done.stdout + done.stderr
+
+    def start(self) -> Self:
+        self.format()
         return super().start()
 
 
