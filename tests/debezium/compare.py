@@ -151,7 +151,7 @@ class Run:
                 self.work.ddl()
             time.sleep(self.random.random() * 0.1)  # so that the copies are under way at the kill
             for victim in victims if i == kill_at else []:
-                (self.server if victim == "leat" else self.connect).kill()
+                (self.server.kill if victim == "leat" else self.connect.crash)()
                 self.kills[victim] += 1
         if "leat" in victims:
             self.server.start()

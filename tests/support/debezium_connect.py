@@ -3,7 +3,7 @@
 
     with Connect(server, pg, "shop", ["json", "plain", "avro"]) as connect:
         ...                     # the table public.t arrives in the topic json.public.t, and so on
-        connect.kill()          # kill -9
+        connect.crash()         # kill -9
         connect.start()         # continues from its stored offsets
 
 Maven fetches the jars of tests/debezium/java/pom.xml into build/debezium, or $LEAT_DEBEZIUM_JARS.
@@ -11,6 +11,7 @@ Maven fetches the jars of tests/debezium/java/pom.xml into build/debezium, or $L
 
 import json
 import os
+import signal
 import subprocess
 import urllib.request
 from collections.abc import Iterable
@@ -46,12 +47,13 @@ class Connect:
             raise SystemExit(f"cannot run Debezium: {problem}")
         self.folder, self.pg = Path(server.folder), pg
         self.encodings, self.jvm = list(encodings), list(jvm)
+        self.offsets = self.folder / "connect.offsets"
         self.rest = f"127.0.0.1:{free_port()}"
         self.process: subprocess.Popen[bytes] | None = None
         self.files = [self.properties("worker", {
             "bootstrap.servers": server.address, "listeners": f"http://{self.rest}",
             "key.converter": JSON_CONVERTER, "value.converter": JSON_CONVERTER,
-            "offset.storage.file.filename": str(self.folder / "connect.offsets"),
+            "offset.storage.file.filename": str(self.offsets),
             "offset.flush.interval.ms": "1000", "plugin.discovery": "service_load"})]
         for name in self.encodings:
             self.files.append(self.properties(name, {
@@ -105,6 +107,23 @@ class Connect:
     def log(self) -> str:
         lines = (self.folder / "connect.log").read_text(errors="replace").splitlines()
         return "\n".join(line[:400] for line in lines if not line.startswith("\t"))[-10000:]
+
+    def crash(self) -> None:
+        """Kills the worker while its file has a position in the stream for each connector. Kafka's
+        FileOffsetBackingStore rewrites that file in place, and reads an incomplete one as empty,
+        after which Debezium takes another snapshot."""
+        def stopped_with_offsets() -> bool:
+            self.process.send_signal(signal.SIGSTOP)
+            os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+            stored = self.offsets.read_bytes() if self.offsets.exists() else b""
+            # A serialized Java map ends with "x".
+            if stored.count(b'"lsn_proc"') == len(self.encodings) and stored.endswith(b"}x"):
+                return True
+            self.process.send_signal(signal.SIGCONT)
+            return False
+
+        until("Debezium has stored its offsets", stopped_with_offsets)
+        self.kill()
 
     def kill(self) -> None:
         if self.process is None:
