@@ -219,10 +219,13 @@ class LostState(Case):
         self.group.jobs = self.without_outputs()
         with self.unreplicated(self.group.add()) as plain:
             self.send(1, 2)
-            self.query(plain)
+            lag_group, topic = f"{self.group.prefix}.sums.1", f"{self.tag}.in"
+            with self.kafka.leader(topic, 0).connect() as c:
+                self.until("the offsets are committed",
+                           lambda: c.offset_fetch(lag_group, topic, 0)[:2] == (0, 2))
             plain.terminate()
         empty = self.group.start(jobs=self.without_outputs(version=2))
-        self.stops(empty, f"group {self.group.prefix}.sums.1 has its offsets", state="waiting")
+        self.stops(empty, f"group {lag_group} has its offsets", state="waiting")
         self.group.start("--start-empty", "sums")
         self.assertEqual(self.query(empty), [{"total": 3}])
 
