@@ -68,7 +68,7 @@ class FailoverCluster:
     """The processes of one deployment. `args` go to each, and `jobs` maps file names to code."""
 
     def __init__(self, brokers: str, jobs: Mapping[str, str], *args: str,
-                 session_timeout: str = "1500ms"):
+                 session_timeout: str = "4s"):
         self.prefix = f"f{uuid.uuid4().hex[:8]}"
         self.jobs = dict(jobs)
         self.args = ["--kafka", brokers, "--prefix", self.prefix, "--replicate",
