@@ -116,7 +116,8 @@ class Campaign:
         return self.conclude(clients, cluster.in_sync())
 
     def takeovers(self, n: int, brokers: str) -> str:
-        group = self.stack.enter_context(FailoverCluster(brokers, {"bank.lua": BANK}))
+        group = self.stack.enter_context(
+            FailoverCluster(brokers, {"bank.lua": BANK}, session_timeout="1500ms"))
         clients = self.start_clients([group.start(), group.start()])
         for _ in range(n):
             owner = group.owner("bank")
