@@ -146,7 +146,8 @@ class Ownership(SinkCase):
         self.send(FAMILY | {"a": {1: (1, None)}})
         self.server.file("job0.lua", mirrors("cba", version=2))
         self.server.run("reload", "j")
-        self.server.run("outbox", "resume", "j")
+        until("the job takes a decision, which it refuses in the middle of the switch",
+              lambda: self.server.run("outbox", "resume", "j", code=None).code == 0)
         self.equal()
         self.expect("select note from c", "kept")
 
