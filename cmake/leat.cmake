@@ -30,9 +30,13 @@ if(LEAT_SANITIZE)
         -fsanitize=${LEAT_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
     target_link_options(leat_flags INTERFACE -fsanitize=${LEAT_SANITIZE})
 endif()
-# The tests start leat thousands of times. As a position-independent executable, it would first
-# apply a million relocations to the sanitizers' descriptors, which takes 30 ms.
+# The tests start leat thousands of times. UBSan's messages need 40 MB of descriptors, which ASan
+# would register at each start and scan for leaks at each exit, so UBSan traps instead. A
+# position-independent executable would also have to relocate ASan's own descriptors.
 if(LEAT_SANITIZE STREQUAL "address,undefined")
+    target_compile_options(leat_flags INTERFACE -fsanitize-undefined-trap-on-error)
+    add_library(sanitizer_options OBJECT tests/support/sanitizer_options.c)
+    target_link_libraries(leat_flags INTERFACE sanitizer_options $<TARGET_OBJECTS:sanitizer_options>)
     target_link_options(leat_flags INTERFACE -no-pie)
 endif()
 # A test build links some 200 programs, which takes minutes with the default linker. mold 1.10 is no

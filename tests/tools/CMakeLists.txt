@@ -4,3 +4,11 @@ leat_add_test(tidy COMMAND tests/tools/tidy)
 leat_outside_tests(tools tidy_test.py run_test_test.py WITH TIER optimised)
 leat_add_test(lint COMMAND tests/tools/lint TIER slow)
 leat_add_test(lint_analyzer COMMAND tests/tools/lint analyze TIER sanitizers)
+
+if(LEAT_SANITIZE STREQUAL "address,undefined")
+    add_executable(deliberate_overflow deliberate_overflow.c)
+    target_link_libraries(deliberate_overflow PRIVATE leat_flags)
+    leat_add_test(ubsan_control COMMAND deliberate_overflow)
+    set_tests_properties(ubsan_control PROPERTIES PASS_REGULAR_EXPRESSION
+                         "Sanitizer.*deliberate_overflow.c:10.*failed: exit code 1")
+endif()
