@@ -102,6 +102,11 @@ class Writer:
             self.producer.init_transactions(TIMEOUT_S)
         self.reports: list[tuple[Send, Any, int | None]] = []
 
+    def __del__(self) -> None:
+        """librdkafka frees a producer's transaction state before its broker threads have ended. A
+        Produce response that fences it after that would free the last error's text again."""
+        self.producer.purge(blocking=False)  # this waits: the binding inverts the flag
+
     def send(self, send: Send) -> None:
         topic, partition = self.space.place(send.key)
         name, payload, headers = verifiable_records.encode(send)

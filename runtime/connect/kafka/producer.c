@@ -242,6 +242,7 @@ void job_producer_close(struct job_producer *p)
 
     if (p->rk == NULL)
         return;
+    // The purge must block: librdkafka can crash if a response fences it during rd_kafka_destroy.
     p->rdk->rd_kafka_purge(p->rk, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
     p->rdk->rd_kafka_poll(p->rk, 0);
     for (size_t i = 0; hashmap_next(&p->topics, &i, &name, &topic);)
