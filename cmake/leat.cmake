@@ -35,7 +35,7 @@ endif()
 # position-independent executable would also have to relocate ASan's own descriptors.
 if(LEAT_SANITIZE STREQUAL "address,undefined")
     target_compile_options(leat_flags INTERFACE -fsanitize-undefined-trap-on-error)
-    add_library(sanitizer_options OBJECT tests/support/sanitizer_options.c)
+    add_library(sanitizer_options OBJECT ${CMAKE_SOURCE_DIR}/tests/support/sanitizer_options.c)
     target_link_libraries(leat_flags INTERFACE sanitizer_options $<TARGET_OBJECTS:sanitizer_options>)
     target_link_options(leat_flags INTERFACE -no-pie)
 endif()
