@@ -8,7 +8,7 @@
 #   leat_outside_tests(prefix script... [VARIANT variant]    the same for each script, named
 #       [WITH argument... OPTION...])                        PREFIX_SCRIPT
 #   leat_campaign(name script argument...                    a script that takes --seed: a short
-#       SHORT argument... LONG argument...)                  run in CI, and long ones with new seeds
+#       SHORT argument... LONG argument... [PART part])      run in CI, and long ones with new seeds
 #   leat_test(name SOURCES ... USES layer... [LIBS pkg...]   a cmocka program; SLICE gives the
 #       [TIER tier] [SLICE argument|name=value...])          settings of a short run for `make test`
 #   leat_fuzzer(name SOURCES ... USES layer...)              a libFuzzer target
@@ -145,11 +145,14 @@ function(leat_outside_tests prefix)
 endfunction()
 
 function(leat_campaign name)
-    cmake_parse_arguments(C "" "" "SHORT;LONG" ${ARGN})
+    cmake_parse_arguments(C "" "PART" "SHORT;LONG" ${ARGN})
+    if(NOT C_PART)
+        set(C_PART faults)
+    endif()
     leat_outside_test(${name} ${C_UNPARSED_ARGUMENTS} ${C_SHORT} --seed 7
                       TIER optimised RANDOM_FAULTS)
     leat_outside_test(${name}@long ${C_UNPARSED_ARGUMENTS} ${C_LONG} --seed {seed}
-                      TIER faults soak RANDOM_FAULTS)
+                      TIER ${C_PART} soak RANDOM_FAULTS)
 endfunction()
 
 function(leat_test name)

@@ -4,7 +4,7 @@ leat_outside_test(checker_analysis anomalies_test.py TIER optimised)
 set(profiles --profiles safe,subscribe,uncommitted,plain,defaults PIP clients.txt)
 leat_outside_test(checker run_on_fresh_broker.py leat --histories 1 --each 1 PIP clients.txt
                   TIER optimised)
-leat_outside_test(checker@long run_on_fresh_broker.py leat --histories 5 ${profiles} TIER faults soak)
+leat_outside_test(checker@long run_on_fresh_broker.py leat --histories 5 ${profiles} TIER kafka soak)
 # Apache Kafka shows that the checker accepts a correct broker. Two histories take the first two
 # profiles.
 set(on_kafka run_on_fresh_broker.py kafka --each 1 ${profiles})

@@ -18,7 +18,7 @@ leat_outside_tests(external tls_sasl_acls.py replication_acls.py WITH --cluster 
 # How soon the lag is 0 depends on the machine. --fan 4 keeps one job from dominating the outputs.
 set(exactly_once exactly_once.py --within inf)
 leat_campaign(external_exactly_once ${exactly_once}
-              SHORT 20000 LONG 50000 --faults 60 --fan 4 --library newest)
+              SHORT 20000 LONG 50000 --faults 60 --fan 4 --library newest PART kafka)
 leat_outside_test(external_exactly_once@kafka ${exactly_once} --fan 4 --nodes 3 --cluster kafka
                   TIER kafka RANDOM_FAULTS)
 foreach(control progress_apart read_uncommitted new_txn_id keep_producer)
@@ -26,7 +26,7 @@ foreach(control progress_apart read_uncommitted new_txn_id keep_producer)
                       --control ext_${control} TIER optimised RANDOM_FAULTS)
 endforeach()
 
-leat_campaign(external_takeovers takeovers.py SHORT 10 LONG 30)
+leat_campaign(external_takeovers takeovers.py SHORT 10 LONG 30 PART kafka)
 leat_outside_test(external_takeovers@kafka takeovers.py 25 ${on_kafka} RANDOM_FAULTS)
 leat_outside_test(external_takeovers@long_pause takeovers.py 5 --only pause --pause 30
                   --cluster kafka TIER kafka)
@@ -37,4 +37,4 @@ endforeach()
 
 set(replay state_log_examples.py --replay $<TARGET_FILE:sim_state_log_replay>)
 leat_outside_test(external_state_log_examples ${replay} weather --stride 3 TIER optimised)
-leat_outside_test(external_state_log_examples@long ${replay} --stride 7 TIER faults)
+leat_outside_test(external_state_log_examples@long ${replay} --stride 7 TIER kafka)
