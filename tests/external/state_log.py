@@ -48,6 +48,22 @@ class Log:
         assert result["rc"] == "ok", (command, result)
         return result
 
+    def describe(self, create=False):
+        """Retries an I/O error, as a server does: a new partition has no leader at first."""
+        result = {}
+
+        def responds():
+            result.update(self.attempt("describe", int(create)))
+            return result["rc"] != "I/O error"
+
+        until(lambda: result, responds)
+        return result
+
+    def create(self):
+        result = self.describe(create=True)
+        assert result["rc"] == "ok", result
+        return result
+
     def claim(self):
         return self("assignment")["claim"]
 
@@ -92,7 +108,7 @@ class Case(unittest.TestCase):
         logs = [Log(process, job, shard) for job in jobs for shard in range(shards)]
         for log in logs:
             log("open", shards)
-            log("describe", 1)
+            log.create()
         return logs
 
     def launch(self, peer, session_ms=1000, fail="", proxy=None):
@@ -148,12 +164,12 @@ class Records(Case):
         self.assertEqual((bounds["id"], bounds["start"]), (first, cut))
         self.assertEqual(reader.texts(cut, bounds["end"]), ["three"])
         KAFKA.delete(self.topic)
-        self.assertNotEqual(reader("describe", 1)["id"], first)
+        self.assertNotEqual(reader.create()["id"], first)
 
     def test_an_unsuitable_topic_is_refused(self):
         KAFKA.create({self.topic: 2}, {"retention.ms": 1000})
         for shards, message in ((3, "has 2 shards"), (2, "retention.ms=-1")):
-            result = self.unopened(shards).attempt("describe")
+            result = self.unopened(shards).describe()
             self.assertEqual(result["rc"], "invalid argument")
             self.assertIn(message, result["error"])
 
