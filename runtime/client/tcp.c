@@ -5,8 +5,9 @@
 #include <netdb.h>
 #include <stdio.h>
 #include <sys/socket.h>
-#include <sys/time.h>
 #include <unistd.h>
+
+#include "runtime/io/blocking_socket.h"
 
 static int parse_authority(const char *text, const char *option, char host[ADDRESS_HOST_SIZE],
                            int *port, struct err *e)
@@ -16,28 +17,10 @@ static int parse_authority(const char *text, const char *option, char host[ADDRE
     return 0;
 }
 
-// Connects to one of a host's addresses. Returns the descriptor, or -1 with errno.
-static int connect_one(const struct addrinfo *ai, const struct timeval *limit)
-{
-    int why, fd = socket(ai->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-
-    if (fd < 0)
-        return -1;
-    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, limit, sizeof *limit);
-    setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, limit, sizeof *limit);
-    if (connect(fd, ai->ai_addr, ai->ai_addrlen) == 0)
-        return fd;
-    why = errno;
-    close(fd);
-    errno = why;
-    return -1;
-}
-
 int tcp_connect(const char *authority, const char *option, const char *scheme, int64_t ms, int *out,
                 struct err *e)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list;
-    struct timeval limit = {.tv_sec = ms / 1000, .tv_usec = (ms % 1000) * 1000};
     char host[ADDRESS_HOST_SIZE], service[16];
     int port, fd = -1, rc = parse_authority(authority, option, host, &port, e);
 
@@ -46,8 +29,11 @@ int tcp_connect(const char *authority, const char *option, const char *scheme, i
     snprintf(service, sizeof service, "%d", port);
     if (getaddrinfo(host, service, &hints, &list) != 0)
         return err_set(e, LEAT_ECONNECT, "cannot resolve host %s", host);
-    for (struct addrinfo *ai = list; ai != NULL && fd < 0; ai = ai->ai_next)
-        fd = connect_one(ai, &limit);
+    for (struct addrinfo *ai = list; ai != NULL && fd < 0; ai = ai->ai_next) {
+        fd = blocking_socket_connect(ai, ms);
+        if (fd < 0 && errno == EINTR)
+            break;
+    }
     if (fd < 0)
         rc = err_set(e, LEAT_ECONNECT, "cannot connect to %s%s (%s); is `leat serve` running?",
                      scheme, authority, strerror(errno));
@@ -58,13 +44,7 @@ int tcp_connect(const char *authority, const char *option, const char *scheme, i
 
 int tcp_send(int fd, struct bytes b)
 {
-    while (b.n > 0) {
-        ssize_t n = send(fd, b.p, b.n, MSG_NOSIGNAL);
-        if (n <= 0)
-            return -1;
-        b = bytes_of(b.p + n, b.n - (size_t)n);
-    }
-    return 0;
+    return blocking_socket_send(fd, b) < 0 ? -1 : 0;
 }
 
 int tcp_stream_start_tls(struct tcp_stream *s, const char *authority,
@@ -99,7 +79,7 @@ int tcp_stream_send(const struct tcp_stream *s, struct bytes b)
 
 ssize_t tcp_stream_receive(const struct tcp_stream *s, void *p, size_t n)
 {
-    return s->tls != NULL ? tls_client_receive(s->tls, p, n) : recv(s->fd, p, n, 0);
+    return s->tls != NULL ? tls_client_receive(s->tls, p, n) : blocking_socket_receive(s->fd, p, n);
 }
 
 void tcp_stream_close(struct tcp_stream *s)

@@ -64,7 +64,6 @@
     X(strerror)                                                                                    \
     X(transport_get_ptr2)                                                                          \
     X(transport_set_errno)                                                                         \
-    X(transport_set_int2)                                                                          \
     X(transport_set_ptr2)                                                                          \
     X(transport_set_pull_function)                                                                 \
     X(transport_set_push_function)                                                                 \

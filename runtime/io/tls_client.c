@@ -5,11 +5,14 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/base/ip_address.h"
+#include "runtime/io/blocking_socket.h"
 #include "runtime/io/gnutls_loader.h"
 
 struct tls_client {
     gnutls_certificate_credentials_t credentials;
     gnutls_session_t session;
+    int fd;
+    int errnum; // why the socket has failed, or 0; GnuTLS may report that as GNUTLS_E_AGAIN
 };
 
 static int load_files(struct tls_client *c, const struct tls_client_config *config, struct err *e)
@@ -38,15 +41,39 @@ static bool is_ip_address(const char *host)
     return ip_address_parse(host, &unused);
 }
 
+static ssize_t note_result(struct tls_client *c, ssize_t result)
+{
+    c->errnum = result < 0 ? errno : 0;
+    return result;
+}
+
+static ssize_t pull(gnutls_transport_ptr_t client, void *to, size_t size)
+{
+    struct tls_client *c = client;
+
+    return note_result(c, blocking_socket_receive(c->fd, to, size));
+}
+
+static ssize_t push(gnutls_transport_ptr_t client, const void *from, size_t n)
+{
+    struct tls_client *c = client;
+
+    return note_result(c, blocking_socket_send(c->fd, bytes_of(from, n)));
+}
+
 static int start_session(struct tls_client *c, int fd, const char *host)
 {
-    int rc = gnu.init(&c->session, GNUTLS_CLIENT | GNUTLS_NO_SIGNAL);
+    int rc = gnu.init(&c->session, GNUTLS_CLIENT);
 
     if (rc < 0) {
         c->session = NULL;
         return rc;
     }
-    gnu.transport_set_int2(c->session, fd, fd);
+    c->fd = fd;
+    gnu.handshake_set_timeout(c->session, 0); // the socket's timeouts apply
+    gnu.transport_set_ptr2(c->session, c, c);
+    gnu.transport_set_pull_function(c->session, pull);
+    gnu.transport_set_push_function(c->session, push);
     gnu.session_set_verify_cert(c->session, host, 0);
     rc = gnu.priority_set_direct(c->session, "NORMAL:-VERS-TLS1.1:-VERS-TLS1.0", NULL);
     if (rc == 0)
@@ -76,11 +103,11 @@ static int shake_hands(struct tls_client *c, int fd, const char *host, struct er
 
     if (rc == GNUTLS_E_CERTIFICATE_VERIFICATION_ERROR)
         return refuse_certificate(c, host, e);
-    if (rc == GNUTLS_E_AGAIN)
+    if (rc < 0 && c->errnum == EAGAIN)
         return err_set(e, LEAT_ECONNECT, "the TLS handshake timed out; does that port use TLS?");
     if (rc < 0)
         return err_set(e, LEAT_ECONNECT, "the TLS handshake failed (%s); does that port use TLS?",
-                       gnu.strerror(rc));
+                       c->errnum != 0 ? strerror(c->errnum) : gnu.strerror(rc));
     return 0;
 }
 
@@ -117,33 +144,27 @@ void tls_client_close(struct tls_client *c)
 }
 
 // Converts a result of GnuTLS into that of a system call.
-static ssize_t as_system_call(ssize_t rc)
+static ssize_t as_system_call(const struct tls_client *c, ssize_t rc)
 {
     if (rc >= 0)
         return rc;
-    if (rc == GNUTLS_E_AGAIN || rc == GNUTLS_E_INTERRUPTED)
-        errno = rc == GNUTLS_E_AGAIN ? EAGAIN : EINTR;
-    else if (rc == GNUTLS_E_PUSH_ERROR || rc == GNUTLS_E_PULL_ERROR)
-        errno = ECONNRESET;
-    else
-        errno = EPROTO;
+    errno = c->errnum != 0 ? c->errnum : EPROTO;
     return -1;
 }
 
 ssize_t tls_client_send(struct tls_client *c, struct bytes data)
 {
-    return as_system_call(gnu.record_send(c->session, data.p, data.n));
+    return as_system_call(c, gnu.record_send(c->session, data.p, data.n));
 }
 
 ssize_t tls_client_receive(struct tls_client *c, void *p, size_t n)
 {
     ssize_t rc;
 
-    // GnuTLS also returns GNUTLS_E_AGAIN after a session ticket. Only a timeout sets errno.
-    do {
-        errno = 0;
+    // GnuTLS also returns GNUTLS_E_AGAIN after a session ticket.
+    do
         rc = gnu.record_recv(c->session, p, n);
-    } while (rc == GNUTLS_E_AGAIN && errno != EAGAIN);
+    while (rc == GNUTLS_E_AGAIN && c->errnum == 0);
     // Kafka's frames and JSON bodies show by themselves whether they were cut off.
-    return rc == GNUTLS_E_PREMATURE_TERMINATION ? 0 : as_system_call(rc);
+    return rc == GNUTLS_E_PREMATURE_TERMINATION ? 0 : as_system_call(c, rc);
 }

@@ -5,6 +5,7 @@
 //
 // The bytes 1 to 8 of the input expand to header names and valid secrets, so that no corpus is
 // needed to get near a valid request. Passwords reach only the parser, since checking one is slow.
+#include <errno.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -112,9 +113,10 @@ static bool is_accepted(struct bytes headers)
     buf_append_bytes(&request, headers);
     buf_append_str(&request, "\r\n\r\n");
     require(tcp_connect(at.text, "", "", TIMEOUT_MS, &fd, NULL) == 0);
-    bool accepted = tcp_send(fd, buf_bytes(&request)) == 0 &&
-                    recv(fd, status, sizeof status, MSG_WAITALL) == sizeof status &&
-                    memcmp(status + 9, "200", 3) == 0;
+    bool accepted =
+        tcp_send(fd, buf_bytes(&request)) == 0 &&
+        TEMP_FAILURE_RETRY(recv(fd, status, sizeof status, MSG_WAITALL)) == sizeof status &&
+        memcmp(status + 9, "200", 3) == 0;
 
     // A reset leaves no socket in TIME_WAIT, of which a campaign would run out.
     (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, sizeof(struct linger));

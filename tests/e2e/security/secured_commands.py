@@ -5,6 +5,8 @@
 import json
 import re
 import shutil
+import signal
+import subprocess
 import sys
 import unittest
 from pathlib import Path
@@ -12,7 +14,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.secured_server import MARK, SecuredServer, password_of
-from tests.support.server import ROOT, leat, main
+from tests.support.server import ROOT, await_stop, binary, leat, main, until
 
 JOB = """job "shop" { version = 1, errors = { retry = {} } }
 local orders = table "orders" [[ id text primary key, n integer not null check (n > 0) ]]
@@ -23,6 +25,14 @@ SCHEMA = '{"type": "record", "name": "R", "fields": [{"name": "a", "type": "int"
 ORDERS = '{"id": "a", "n": 7}\n{"id": "b", "n": -1}\n'
 # The commands that talk to no server, or that are the server.
 WITHOUT_SERVER = {"init", "explain", "expr", "test", "torture", "docs", "run", "serve", "tls"}
+
+
+def has_unread_bytes(port):
+    """Whether an established connection to the port holds bytes that its server has not read."""
+    rows = [line.split() for name in Path("/proc/net").glob("tcp*")
+            for line in name.read_text().splitlines()]
+    return any(local.endswith(f":{port:04X}") and state == "01" and int(queues[-8:], 16) > 0
+               for _, local, _, state, queues, *_ in rows)
 
 
 class Walk(unittest.TestCase):
@@ -142,6 +152,23 @@ class Remote(unittest.TestCase):
                              "LEAT_TOKEN_FILE": self.token})
         s.run("schema", "list", "--registry", f"https://{s.registry}", "--ca-file", s.ca,
               "--token-file", password)
+
+    def test_a_command_survives_being_suspended_while_it_waits(self):
+        self.server.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(self.server.process.send_signal, signal.SIGCONT)
+        await_stop(self.server.process)
+        command = self.enterContext(subprocess.Popen(
+            [binary(), "user", "list", *self.https, "--token-file", self.token],
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+        until("the command has sent its hello", lambda: has_unread_bytes(self.server.http_port))
+        stat = Path(f"/proc/{command.pid}/stat")
+        until("the command waits", lambda: stat.read_text().split()[2] == "S")
+        command.send_signal(signal.SIGSTOP)
+        await_stop(command)
+        command.send_signal(signal.SIGCONT)
+        self.server.process.send_signal(signal.SIGCONT)
+        self.assertIn("a=b,c", command.stdout.read())
+        self.assertEqual(command.wait(), 0)
 
     def test_each_mistake_has_its_advice(self):
         s = self.server

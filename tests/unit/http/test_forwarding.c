@@ -244,7 +244,8 @@ static int connect_to(const char *address)
     struct err e = {0};
     int fd;
 
-    assert_int_equal(tcp_connect(address, "", "", HUNG_MS, &fd, &e), 0);
+    if (tcp_connect(address, "", "", HUNG_MS, &fd, &e) != 0)
+        fail_msg("%s", e.text);
     return fd;
 }
 
