@@ -12,6 +12,7 @@ second version that was built in shadow mode.
 import argparse
 import json
 import random
+import re
 import sqlite3
 import sys
 import unittest
@@ -72,14 +73,22 @@ OWN = ("select topic, partition, next, watermark, last_time, idle, read_at from 
        # `clock_at` is omitted because it is unset for a record retried right after a start.
        "select op, n, partition, offset, time, watermark, value from _leat_late",
        "select * from _leat_numbers where name glob 'late*'")
+# A session enters its due index only once the cache needs that, and a replay's cache has another
+# history. So that index is not compared, nor the second varint of a session, its time there.
+SESSION_INDEX = "_leat_windows_from_events__by_3_window_aggregate_due_816d"
+INDEXED_AT = re.compile(rb"^(\x05[\x80-\xff]*.)[\x80-\xff]*.", re.DOTALL)
 
 
 def contents(db: sqlite3.Connection) -> dict[str, list[Any]]:
     """Returns the job's tables and operator state."""
     names = [name for name, in db.execute("select name from sqlite_schema where type = 'table'")
              if name.removeprefix("_leat_") not in UNREPEATED]
-    return {sql: sorted(db.execute(sql), key=repr)
+    names.remove(SESSION_INDEX)
+    rows = {sql: sorted(db.execute(sql), key=repr)
             for sql in (*OWN, *(f'select * from "{name}"' for name in names))}
+    sessions = rows['select * from "sessions"']
+    sessions[:] = [(*row, state and INDEXED_AT.sub(rb"\1", state)) for *row, state in sessions]
+    return rows
 
 
 class Scenario:
