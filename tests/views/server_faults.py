@@ -238,7 +238,8 @@ class Failover(ClusterJobCase):
 
     def test_the_leader_is_killed_while_it_reads(self) -> None:
         load = Workload()
-        self.cluster = self.enterContext(Cluster(*load.topics, jobs={"views.lua": load.job()}))
+        flags = (*load.topics, "--node-timeout", "5s")  # only a kill may cause an election
+        self.cluster = self.enterContext(Cluster(*flags, jobs={"views.lua": load.job()}))
         for _ in range(ROUNDS):
             leader = self.cluster.in_sync()
             self.succeed(leader, "GET", "/v1/topics/writes")
