@@ -71,8 +71,11 @@ struct source_remote_ops {
     void (*read_from)(struct source_partition *p, const struct source_place *at);
     // Ends reading, and forgets what was known of the partition.
     void (*release)(struct source_partition *p);
-    // The time on the monotonic clock before which all that was stable lies within `bounds`.
+    // The time on the monotonic clock before which all that was stable lies within `bounds`, and
+    // all other acknowledged records lie within `hold`.
     int64_t (*seen_ms)(struct source_partition *p);
+    // Counts the updates of `bounds`, each of which covers all of the job's remote partitions.
+    int64_t (*polls)(struct source_partition *p);
     // Has the end asked for at once. The job is woken by the answer.
     void (*look)(struct source_partition *p);
 };

@@ -14,6 +14,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support import kafka_test_cluster, raw_kafka
 from tests.support.backup_repository_helper import Vault
+from tests.support.raw_kafka import TRANSACTIONAL, batch
 from tests.support.server import Server, leat, main, until
 
 OPTIONS = kafka_test_cluster.options()
@@ -178,6 +179,24 @@ class OnCluster(OwnBroker):
     def new_server(self) -> Server:
         self.cluster.create({f"{self.job}.in": 2, f"{self.job}.out": 2})
         return Server("--kafka", self.cluster.address)
+
+    def test_match_waits_for_an_open_transaction(self) -> None:
+        """The job's last records could be behind the transaction, where it cannot read them."""
+        self.given_an_older_file()
+        self.decide("match")
+        name, topic = f"other-{self.job}", f"{self.job}.out"
+        with self.cluster.coordinator(name).connect() as c:
+            _, who, epoch = until("an id",
+                                  lambda: not (a := c.init_producer_id(name, 600000))[0] and a)
+            self.assertEqual(c.add_partitions_to_txn(name, who, epoch, topic, [0]), {0: 0})
+            data = batch([(b"k", b"{}")], attributes=TRANSACTIONAL, producer_id=who, epoch=epoch,
+                         sequence=0)
+            with self.cluster.leader(topic, 0).connect() as leader:
+                self.assertEqual(leader.produce(topic, 0, data, transactional_id=name)[0], 0)
+            says(self.server.start(), self.job, "the partition has an open transaction")
+            self.assertEqual(c.end_txn(name, who, epoch, False), 0)
+        self.send([30])
+        self.expect(range(31))
 
 
 class OneDataDirectory(unittest.TestCase):

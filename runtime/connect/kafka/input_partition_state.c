@@ -26,6 +26,7 @@
 
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/base/minmax.h"
 
 void partition_state_init(struct external_partition *f, const char *topic, int32_t partition)
 {
@@ -226,14 +227,17 @@ struct source_mark partition_state_mark(const struct external_partition *f, int6
 struct source_hold partition_state_hold(struct external_partition *f, int64_t now)
 {
     int64_t end = f->seen.stable;
+    // Negative control: an open transaction goes unnoticed until a fetch response shows it.
+    int64_t high =
+        fail_switch("ext_high_from_fetch") ? f->high : max_i64(f->high, f->listed_high.offset);
 
-    if (f->high <= end)
+    if (high <= end)
         return (struct source_hold){0};
     if (f->held_ms == 0 || f->held_at != end) {
         f->held_ms = now;
         f->held_at = end;
     }
-    return (struct source_hold){.offsets = f->high - end,
+    return (struct source_hold){.offsets = high - end,
                                 .producer_id = SOURCE_PRODUCER_UNKNOWN,
                                 .first_offset = end,
                                 .age_ms = now - f->held_ms};

@@ -40,11 +40,18 @@ struct leader_offsets {
     int64_t stale_ms; // the time after which these offsets are too old to use
 };
 
+// A partition's high watermark, as reported by its leader (ListOffsets with read_uncommitted).
+struct listed_high {
+    int64_t sent_ms; // time of the request; 0: no response yet
+    int64_t offset;
+};
+
 struct external_partition {
     const char *topic;
     int32_t partition;
     struct leader_offsets seen;
-    int64_t high;   // high watermark in the last fetch response
+    struct listed_high listed_high;
+    int64_t high;   // high watermark in the last fetch response, whose age is unknown
     bool reading;   // the job has set its start position
     bool oversized; // librdkafka has dropped a fetch response as too large
     struct fetch_buffer buffer;

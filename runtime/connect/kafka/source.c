@@ -47,10 +47,12 @@ void kafka_source_refresh(struct kafka_source *in, enum poll_urgency urgency)
 }
 
 int kafka_source_connect(struct kafka_source *in, struct consumer_handle *l,
-                         const struct kafka_property *defaults, struct err *e)
+                         enum consumer_role role, const struct kafka_property *defaults,
+                         struct err *e)
 {
+    bool committed = role == CONSUMER_READS && !fail_switch("ext_read_uncommitted");
     const struct kafka_property fixed[] = {
-        {"group.id", in->group},
+        {"group.id", role == CONSUMER_READS ? in->group : ""},
         {"enable.auto.commit", "false"},
         {"enable.auto.offset.store", "false"},
         {"enable.partition.eof", "true"},
@@ -58,8 +60,7 @@ int kafka_source_connect(struct kafka_source *in, struct consumer_handle *l,
         {"allow.auto.create.topics", "false"},
         {"message.max.bytes", "1000000"}, // must not exceed fetch.max.bytes
         {"check.crcs", "true"},
-        {"isolation.level",
-         fail_switch("ext_read_uncommitted") ? "read_uncommitted" : "read_committed"},
+        {"isolation.level", committed ? "read_committed" : "read_uncommitted"},
         {0}};
 
     l->rdk = in->rdk;
@@ -141,6 +142,8 @@ static int part_bounds(struct source_partition *handle, int64_t *start, int64_t 
     }
     if (rc == 0)
         rc = partition_state_bounds(&p->state, kafka_source_now(), start, stable, e);
+    if (rc == 0)
+        p->hold = partition_state_hold(&p->state, kafka_source_now());
     unlock_part(p);
     return rc;
 }
@@ -167,7 +170,7 @@ static int part_fetch(struct source_partition *handle, int64_t offset, size_t by
 static struct source_hold part_hold(struct source_partition *handle)
 {
     struct kafka_source_part *p = lock_part(handle);
-    struct source_hold hold = partition_state_hold(&p->state, kafka_source_now());
+    struct source_hold hold = p->hold;
 
     unlock_part(p);
     return hold;
@@ -255,10 +258,19 @@ static void part_release(struct source_partition *handle)
 static int64_t part_seen_ms(struct source_partition *handle)
 {
     struct kafka_source_part *p = lock_part(handle);
-    int64_t ms = p->state.seen.sent_ms;
+    int64_t ms = p->state.listed_high.sent_ms; // the last stable offset is never older
 
     unlock_part(p);
     return ms;
+}
+
+static int64_t part_polls(struct source_partition *handle)
+{
+    struct kafka_source_part *p = lock_part(handle);
+    int64_t n = p->in->n_polls;
+
+    unlock_part(p);
+    return n;
 }
 
 static void part_refresh(struct source_partition *handle)
@@ -273,6 +285,7 @@ static const struct source_remote_ops remote_ops = {
     .read_from = part_read_from,
     .release = part_release,
     .seen_ms = part_seen_ms,
+    .polls = part_polls,
     .look = part_refresh,
 };
 

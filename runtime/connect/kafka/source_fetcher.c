@@ -186,7 +186,7 @@ static int open_consumer(struct fetcher *f, struct err *e)
     snprintf(messages, sizeof messages, "%zu", f->share / MESSAGE_BYTES);
     snprintf(fetch_bytes, sizeof fetch_bytes, "%zu", fetch);
     snprintf(response_bytes, sizeof response_bytes, "%zu", clamp(8 * fetch, FETCH_MAX, SHARE_MAX));
-    return kafka_source_connect(f->in, &f->consumer, defaults, e);
+    return kafka_source_connect(f->in, &f->consumer, CONSUMER_READS, defaults, e);
 }
 
 // Assigns the partitions. Each keeps its own queue, because forwarding is disabled beforehand.

@@ -31,6 +31,8 @@ struct kafka_source_part {
     struct kafka_source *in;
     struct kafka_source_topic *topic;
     struct external_partition state;
+    // As of the job's last call of `bounds`, so that both come from one poll.
+    struct source_hold hold;
     int64_t committed; // the job's offset; -1: unknown
     int64_t confirmed; // the job's confirmed offset, reported to the consumer group; -1: unknown
     bool aside;        // this partition's offset is not committed to the group
@@ -40,6 +42,11 @@ struct kafka_source_part {
 
 // How urgently the poller must refresh offsets and metadata. Each level includes the earlier ones.
 enum poll_urgency { POLL_ON_TIME, POLL_ENDS_SOON, POLL_ENDS_NOW, POLL_ALL_NOW };
+
+enum consumer_role {
+    CONSUMER_READS,      // read_committed, with the job's group
+    CONSUMER_LISTS_HIGHS // read_uncommitted, without a group; it never fetches
+};
 
 struct kafka_source {
     struct source source;
@@ -59,6 +66,7 @@ struct kafka_source {
     size_t n_parts, cap_parts;
     int64_t era;        // incremented when the job drops its inputs; older responses are ignored
     int64_t assignment; // incremented to replace the consumer; the old one's records are dropped
+    int64_t n_polls;    // number of polls whose offsets have been applied
     bool assigning;     // the job is still setting its start positions
     enum poll_urgency urgency;
     struct err error; // why the last poll failed; code 0: it succeeded
@@ -77,9 +85,10 @@ void kafka_source_unref(struct kafka_source *in);
 struct kafka_source_part *kafka_source_part_of(struct kafka_source *in,
                                                struct kafka_source_topic *t, int32_t partition);
 void kafka_source_refresh(struct kafka_source *in, enum poll_urgency urgency);
-// Opens a consumer with the settings that users cannot override, such as read_committed.
+// Opens a consumer with the settings that users cannot override, such as the isolation level.
 int kafka_source_connect(struct kafka_source *in, struct consumer_handle *l,
-                         const struct kafka_property *defaults, struct err *e) LEAT_CHECKED;
+                         enum consumer_role role, const struct kafka_property *defaults,
+                         struct err *e) LEAT_CHECKED;
 void kafka_source_on_queue(rd_kafka_t *rk, void *wakeup);
 struct batch_record kafka_source_record(const struct rdk *rdk, const rd_kafka_message_t *m);
 // Converts a message's error. Returns LEAT_ERANGE for an offset that the leader does not have,

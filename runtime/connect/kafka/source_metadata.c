@@ -3,11 +3,16 @@
 // The poller thread makes all blocking metadata and offset requests for a job's inputs. It has its
 // own connections, because a broker serves nothing else on a connection while it holds a fetch.
 //
-//   every ENDS_MS    the last stable offsets, with one request per leader; if records have
-//                    arrived beyond them, as soon as SOON_MS after the last poll
+//   after SOON_MS    the last stable offsets, if records have arrived beyond them
+//   every ENDS_MS    the high watermarks and then the last stable offsets, with one request per
+//                    leader for each; also when the job asks
 //   every ALL_MS     before that, each topic's partitions and id, and the log start offsets
 //   every AUDIT_MS   an audit (input_partition_state.c) of one partition of each topic that has no
 //                    id
+//
+// The high watermark shows the records behind an open transaction. It is listed first, so that an
+// append between the two requests cannot look like a transaction. It needs a second consumer,
+// because rd_kafka_offsets_for_times uses the isolation level of its handle.
 //
 // A poll succeeds only if every partition leader responds. The job pauses until a poll succeeds.
 // The job's status shows the pause only after REPORT_MS, since leader changes are routine.
@@ -27,35 +32,44 @@ enum {
     REPORT_MS = 2000
 };
 
+enum offset_kind { OFFSET_START, OFFSET_HIGH, OFFSET_STABLE };
+
+// What a poll requests. Each scope includes the earlier ones.
+enum poll_scope { SCOPE_STABLE, SCOPE_HIGHS, SCOPE_ALL };
+
 struct offset_request {
     struct kafka_source_part *part;
     int32_t partition;
     struct leader_offsets lookup;
+    struct listed_high high;
 };
 
 struct poller {
     struct kafka_source *in;
     const struct rdk *rdk;
     struct consumer_handle consumer;
-    int64_t era; // the value of in->era when the consumer was opened
+    struct consumer_handle uncommitted; // lists high watermarks; `consumer` tracks its failures too
+    int64_t era;                        // the value of in->era when the consumers were opened
     struct probe probes[PROBES_MAX];
     struct lag_committer lag;
     struct offset_request *requests;
     size_t n_requests, cap_requests;
     int64_t ends_ms, all_ms, audit_ms; // times of the last end offset poll, full poll and audit
+    int64_t highs_ms;                  // time of the last poll with high watermarks
     bool incomplete;                   // the last poll failed or missed a topic
 };
 
-static void close_consumer(struct poller *s)
+static void close_consumers(struct poller *s)
 {
     probes_stop(s->probes);
     lag_stop(&s->lag, s->rdk);
     consumer_handle_close(&s->consumer);
+    consumer_handle_close(&s->uncommitted);
 }
 
-// Opens the consumer if needed. The consumer is replaced whenever the job has released its inputs
+// Opens the consumers if needed. They are replaced whenever the job has released its inputs
 // (`era` changes), because librdkafka's cached leader epochs would be wrong for a recreated topic.
-static int open_consumer(struct poller *s, int64_t era, struct err *e)
+static int open_consumers(struct poller *s, int64_t era, struct err *e)
 {
     static const struct kafka_property defaults[] = {
         {"socket.timeout.ms", "30000"},
@@ -69,11 +83,14 @@ static int open_consumer(struct poller *s, int64_t era, struct err *e)
         {"metadata.recovery.strategy", "none"},
         {0}};
 
-    if (s->consumer.rk != NULL && era == s->era && !consumer_handle_is_stale(&s->consumer))
+    if (s->uncommitted.rk != NULL && era == s->era && !consumer_handle_is_stale(&s->consumer))
         return 0;
-    close_consumer(s);
+    close_consumers(s);
     s->era = era;
-    return kafka_source_connect(s->in, &s->consumer, defaults, e);
+    int rc = kafka_source_connect(s->in, &s->consumer, CONSUMER_READS, defaults, e);
+    if (rc != 0)
+        return rc;
+    return kafka_source_connect(s->in, &s->uncommitted, CONSUMER_LISTS_HIGHS, defaults, e);
 }
 
 // --- topics ---
@@ -97,8 +114,21 @@ static void update_topic(struct poller *s, struct kafka_source_topic *t, struct 
     s->incomplete = true;
     for (size_t i = 0; i < t->n_parts; i++) {
         t->parts[i]->state.seen.sent_ms = 0;
+        t->parts[i]->state.listed_high = (struct listed_high){0};
         partition_state_suspect(&t->parts[i]->state);
     }
+}
+
+// Updates the second consumer's metadata cache, so that it knows new partitions and leaders.
+static int refresh_uncommitted(struct poller *s, const char *topic, struct err *e)
+{
+    const struct rd_kafka_metadata *md = NULL;
+    int rc = external_metadata(s->rdk, s->uncommitted.rk, topic,
+                               consumer_handle_timeout_ms(&s->consumer), &md, e);
+
+    if (rc == 0)
+        s->rdk->rd_kafka_metadata_destroy(md);
+    return rc;
 }
 
 static int describe_topics(struct poller *s, struct err *e)
@@ -117,6 +147,8 @@ static int describe_topics(struct poller *s, struct err *e)
         err_clear(e);
         rc = external_describe(s->rdk, s->consumer.rk, t->name,
                                consumer_handle_timeout_ms(&s->consumer), &info, e);
+        if (rc == 0)
+            rc = refresh_uncommitted(s, t->name, e);
         rc = rc == LEAT_ENOTFOUND ? 0 : rc;
         pthread_mutex_lock(&in->lock);
         if (rc == 0 && s->era == in->era)
@@ -148,8 +180,9 @@ static void build_requests(struct poller *s)
         struct kafka_source_topic *t = in->topics[i];
 
         for (int32_t k = 0; t->status.code == 0 && k < t->info.n_partitions; k++) {
-            struct offset_request q = {
-                kafka_source_part_of(in, t, k), k, {.sent_ms = now, .start = -1}};
+            struct offset_request q = {.part = kafka_source_part_of(in, t, k),
+                                       .partition = k,
+                                       .lookup = {.sent_ms = now, .start = -1}};
 
             q.lookup.position = q.part->state.buffer.position;
             ARRAY_PUSH(s->requests, s->n_requests, s->cap_requests, q);
@@ -186,23 +219,34 @@ static int leader_error(struct poller *s, const struct offset_request *q, rd_kaf
     return LEAT_ECONNECT;
 }
 
-// Sends ListOffsets with `which` (RD_KAFKA_OFFSET_BEGINNING or _END) as the timestamp. If a
-// partition gets no response, its offset stays negative.
-static rd_kafka_resp_err_t list_offsets(struct poller *s, struct offset_request *q, size_t n,
-                                        int64_t which, int timeout_ms)
+static void store_offset(struct offset_request *q, enum offset_kind kind, int64_t offset)
 {
+    if (kind == OFFSET_START)
+        q->lookup.start = offset;
+    else if (kind == OFFSET_HIGH)
+        q->high = (struct listed_high){.sent_ms = q->lookup.sent_ms, .offset = offset};
+    else
+        q->lookup.stable = offset;
+}
+
+// Sends ListOffsets. If a partition gets no response, its offset stays negative.
+static rd_kafka_resp_err_t list_offsets(struct poller *s, struct offset_request *q, size_t n,
+                                        enum offset_kind kind, int timeout_ms)
+{
+    rd_kafka_t *rk = kind == OFFSET_HIGH ? s->uncommitted.rk : s->consumer.rk;
+
     if (wakeup_ended(&s->in->poller.wakeup))
         return RD_KAFKA_RESP_ERR__DESTROY;
     rd_kafka_topic_partition_list_t *list = s->rdk->rd_kafka_topic_partition_list_new((int)n);
     for (size_t i = 0; i < n; i++)
         s->rdk->rd_kafka_topic_partition_list_add(list, q[i].part->topic->name, q[i].partition)
-            ->offset = which;
-    rd_kafka_resp_err_t code = s->rdk->rd_kafka_offsets_for_times(s->consumer.rk, list, timeout_ms);
+            ->offset = kind == OFFSET_START ? RD_KAFKA_OFFSET_BEGINNING : RD_KAFKA_OFFSET_END;
+    rd_kafka_resp_err_t code = s->rdk->rd_kafka_offsets_for_times(rk, list, timeout_ms);
     for (size_t i = 0; i < n && code == 0; i++) {
         const rd_kafka_topic_partition_t *result = &list->elems[i];
 
         ASSERT(result->partition == q[i].partition);
-        *(which == RD_KAFKA_OFFSET_END ? &q[i].lookup.stable : &q[i].lookup.start) = result->offset;
+        store_offset(&q[i], kind, result->offset);
         code = result->err == 0 && result->offset < 0 ? RD_KAFKA_RESP_ERR__TIMED_OUT : result->err;
     }
     s->rdk->rd_kafka_topic_partition_list_destroy(list);
@@ -210,19 +254,19 @@ static rd_kafka_resp_err_t list_offsets(struct poller *s, struct offset_request 
 }
 
 // Lists all partitions' offsets. If the request keeps failing, bisects to find the bad partition.
-static int request_offsets(struct poller *s, int64_t which, struct err *e)
+static int request_offsets(struct poller *s, enum offset_kind kind, struct err *e)
 {
     struct offset_request *q = s->requests;
     size_t n = s->n_requests;
     rd_kafka_resp_err_t code =
-        n > 0 ? list_offsets(s, q, n, which, consumer_handle_timeout_ms(&s->consumer)) : 0;
+        n > 0 ? list_offsets(s, q, n, kind, consumer_handle_timeout_ms(&s->consumer)) : 0;
 
     if (code == 0)
         return 0;
     if (s->consumer.failing_ms == 0)
         return err_set(e, LEAT_ECONNECT, "the leaders of the job's inputs have not responded yet");
     while (n > 1) {
-        bool responds = list_offsets(s, q, n / 2, which, BISECT_MS + (int)s->consumer.slow_ms) == 0;
+        bool responds = list_offsets(s, q, n / 2, kind, BISECT_MS + (int)s->consumer.slow_ms) == 0;
 
         q += responds ? n / 2 : 0;
         n = responds ? n - n / 2 : n / 2;
@@ -241,13 +285,20 @@ static void succeeded(struct poller *s, int64_t began_ms)
         s->consumer.failing_ms != 0 && kafka_source_now() - s->consumer.failing_ms >= REPORT_MS;
 
     consumer_handle_succeeded(&s->consumer, began_ms);
+    consumer_handle_succeeded(&s->uncommitted, began_ms);
     pthread_mutex_lock(&in->lock);
     err_clear(&in->error);
     for (size_t i = 0; i < s->n_requests; i++)
         s->requests[i].lookup.stale_ms = s->ends_ms + STALE_MS + s->consumer.slow_ms;
-    for (size_t i = 0; i < s->n_requests && s->era == in->era; i++)
-        if (partition_state_update(&s->requests[i].part->state, &s->requests[i].lookup))
+    for (size_t i = 0; i < s->n_requests && s->era == in->era; i++) {
+        const struct offset_request *q = &s->requests[i];
+
+        if (q->high.sent_ms != 0)
+            q->part->state.listed_high = q->high;
+        if (partition_state_update(&q->part->state, &q->lookup))
             restart = true;
+    }
+    in->n_polls++;
     if (restart)
         in->assignment++;
     if (s->ends_ms - s->audit_ms >= AUDIT_MS) {
@@ -274,24 +325,31 @@ static void failed(struct poller *s, struct err *e)
     pthread_mutex_unlock(&s->in->lock);
 }
 
-static void lookup(struct poller *s, int64_t era, bool all)
+static void lookup(struct poller *s, int64_t era, enum poll_scope scope)
 {
+    bool all = scope == SCOPE_ALL;
     struct err e;
     int64_t began_ms = kafka_source_now();
-    int rc = open_consumer(s, era, &e);
+    int rc = open_consumers(s, era, &e);
 
     s->incomplete = false;
     if (rc == 0 && all)
         rc = describe_topics(s, &e);
     consumer_handle_poll(&s->consumer);
+    consumer_handle_poll(&s->uncommitted);
     if (rc != 0 && s->consumer.last_error.code != 0)
         e = s->consumer.last_error;
+    else if (rc != 0 && s->uncommitted.last_error.code != 0)
+        e = s->uncommitted.last_error;
     build_requests(s);
     if (rc == 0 && all)
-        rc = request_offsets(s, RD_KAFKA_OFFSET_BEGINNING, &e);
+        rc = request_offsets(s, OFFSET_START, &e);
+    if (rc == 0 && scope >= SCOPE_HIGHS)
+        rc = request_offsets(s, OFFSET_HIGH, &e);
     if (rc == 0)
-        rc = request_offsets(s, RD_KAFKA_OFFSET_END, &e);
+        rc = request_offsets(s, OFFSET_STABLE, &e);
     s->ends_ms = kafka_source_now();
+    s->highs_ms = scope >= SCOPE_HIGHS ? s->ends_ms : s->highs_ms;
     s->all_ms = all ? s->ends_ms : s->all_ms;
     if (rc == 0)
         succeeded(s, began_ms);
@@ -302,13 +360,23 @@ static void lookup(struct poller *s, int64_t era, bool all)
         lag_commit(&s->lag, s->in, s->consumer.rk, false);
 }
 
-static int64_t gap_ms(const struct poller *s)
+// Returns the time of the next poll.
+static int64_t due_ms(const struct poller *s)
 {
     if (s->consumer.failing_ms != 0)
-        return RETRY_MS;
-    return s->in->urgency >= POLL_ENDS_NOW    ? 0
-           : s->in->urgency == POLL_ENDS_SOON ? SOON_MS
-                                              : ENDS_MS;
+        return s->ends_ms + RETRY_MS;
+    if (s->in->urgency == POLL_ON_TIME)
+        return s->highs_ms + ENDS_MS;
+    return s->ends_ms + (s->in->urgency == POLL_ENDS_SOON ? SOON_MS : 0);
+}
+
+static enum poll_scope next_scope(const struct poller *s, int64_t now)
+{
+    if (s->in->urgency == POLL_ALL_NOW || s->incomplete || now - s->all_ms >= ALL_MS)
+        return SCOPE_ALL;
+    if (s->in->urgency == POLL_ENDS_NOW || now - s->highs_ms >= ENDS_MS)
+        return SCOPE_HIGHS;
+    return SCOPE_STABLE;
 }
 
 // Runs one iteration of the poller thread, and returns the milliseconds to sleep.
@@ -321,15 +389,15 @@ static int64_t turn(struct poller *s)
     pthread_mutex_lock(&in->lock);
     for (size_t i = 0; i < in->n_topics; i++)
         wanted = wanted || in->topics[i]->wanted;
-    int64_t era = in->era, wait = wanted ? s->ends_ms + gap_ms(s) - now : ENDS_MS;
-    bool all = in->urgency == POLL_ALL_NOW || s->incomplete || now - s->all_ms >= ALL_MS;
+    int64_t era = in->era, wait = wanted ? due_ms(s) - now : ENDS_MS;
+    enum poll_scope scope = next_scope(s, now);
     if (wait <= 0 || !wanted)
         in->urgency = POLL_ON_TIME;
     pthread_mutex_unlock(&in->lock);
     if (wait <= 0)
-        lookup(s, era, all);
+        lookup(s, era, scope);
     if (s->consumer.rk != NULL && !probes_turn(s->probes, in, s->consumer.rk))
-        close_consumer(s);
+        close_consumers(s);
     return wait > 0 ? wait : 0;
 }
 
@@ -342,7 +410,7 @@ void *poller_run(void *arg)
         continue;
     if (s.consumer.rk != NULL && s.consumer.failing_ms == 0)
         lag_commit(&s.lag, in, s.consumer.rk, true);
-    close_consumer(&s);
+    close_consumers(&s);
     heap_free(s.requests);
     kafka_source_unref(in);
     return NULL;

@@ -478,8 +478,10 @@ int inputs_refresh(struct inputs *in, struct err *e)
     if (rc == 0)
         inputs_begin(in);
     while (rc == 0) {
+        int64_t polls = inputs_polls(in);
+
         rc = sample_ends(in, e);
-        if (in->seen_ms == INT64_MAX || in->seen_ms == inputs_seen_ms(in))
+        if (in->seen_ms == INT64_MAX || polls == inputs_polls(in))
             break; // all remote ends are from one survey
     }
     DEBUG_ASSERT(inputs_are_sound(in));

@@ -221,6 +221,8 @@ void inputs_begin(struct inputs *in);
 bool inputs_silence_is_sure(struct inputs *in, int64_t now, struct clock *clock);
 // The earliest source_remote_ops.seen_ms; INT64_MAX without remote partitions.
 int64_t inputs_seen_ms(const struct inputs *in);
+// Returns source_remote_ops.polls; 0 without remote partitions.
+int64_t inputs_polls(const struct inputs *in);
 int64_t inputs_lag(const struct inputs *in);
 int64_t inputs_stable_ends(const struct inputs *in);
 // The number of offsets that wait for undecided transactions.

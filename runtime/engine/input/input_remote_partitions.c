@@ -51,3 +51,14 @@ int64_t inputs_seen_ms(const struct inputs *in)
     }
     return oldest;
 }
+
+int64_t inputs_polls(const struct inputs *in)
+{
+    for (int i = 0; i < in->n_parts; i++) {
+        struct source_partition *log = in->parts[i].log;
+
+        if (log->ops->remote != NULL)
+            return log->ops->remote->polls(log);
+    }
+    return 0;
+}
