@@ -10,6 +10,7 @@
 #include "runtime/engine/entities/decider.h"
 #include "runtime/engine/entities/event_log.h"
 #include "runtime/engine/entities/result_recovery.h"
+#include "runtime/engine/input/input_ends.h"
 #include "runtime/engine/modes/shadow_job_version.h"
 
 #define SEQUENCE_NUMBER "entity:sequence"
@@ -189,7 +190,9 @@ int job_entities_bound(struct job *j, struct err *e)
     }
     x->restores = true;
     x->consecutive = x->events->log->ops->remote == NULL && fast_path("event_offsets");
-    x->caught_up = x->events->next >= x->events->stable || (x->caught_up && x->now.log.ahead > 0);
+    // An earlier run's events may be behind an open transaction, or still lack their commit marker.
+    int64_t end = x->caught_up ? x->events->stable : input_end(x->events);
+    x->caught_up = x->events->next >= end || (x->caught_up && x->now.log.ahead > 0);
     d->mode = x->caught_up ? DECIDER_DECIDES : DECIDER_WAITS;
     if (x->now.sent_until != 0)
         finish_loss(j);

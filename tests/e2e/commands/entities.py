@@ -14,7 +14,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
-from tests.support.raw_kafka import batch
+from tests.support.raw_kafka import TRANSACTIONAL, batch
 from tests.support.server import ROOT, Server, leat, main, until
 
 BANK = ROOT / "tests/jobs/entities"
@@ -36,6 +36,10 @@ local charges = account:events() :where "type == 'Opened'" :process {
 charges :to "bank.commands"
 charges :to "other.commands"
 """
+
+
+def is_held(job):
+    return "has waited at" in json.dumps(job)
 
 
 class Case(unittest.TestCase):
@@ -318,6 +322,28 @@ class ExternalRecovery(Recovery):
     external = True
     # An external cluster needs `leat outbox match`.
     test_a_restored_database_that_only_lacks_events_needs_no_action = None
+
+    def test_events_behind_an_open_transaction_are_not_decided_again(self):
+        self.start()
+        self.command("open", "k1")
+        copy = self.copy_database()
+        self.command("move", "k2", amount=1)
+        with self.server.connect() as c:
+            _, who, epoch = until("an id",
+                                  lambda: not (r := c.init_producer_id("t", 600000))[0] and r)
+            self.assertEqual(c.add_partitions_to_txn("t", who, epoch, "bank.events", [0]), {0: 0})
+            data = batch([(b"x", b"{}")], attributes=TRANSACTIONAL, producer_id=who, epoch=epoch,
+                         sequence=0)
+            self.assertEqual(c.produce("bank.events", 0, data, transactional_id="t")[0], 0)
+            self.send("move", "k3", amount=5)
+            self.server.wait_job("bank", lambda j: j["records_out"] > 1 and not j["outbox_waiting"])
+            self.lose(copy)
+            self.server.wait_job("bank", lambda j: j["state"] == "stopped")
+            self.leat("outbox", "match", "bank", "--reason", "restored")
+            self.server.wait_job("bank", is_held)
+            self.assertEqual(c.end_txn("t", who, epoch, False), 0)
+        self.assertEqual(self.command("move", "k4", amount=-5), (200, 4))
+        self.assertEqual([e["version"] for e in self.server.consume("bank.events")], [1, 2, 3, 4])
 
     def test_a_foreign_event_stops_the_job(self):
         self.start()
