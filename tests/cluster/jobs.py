@@ -6,6 +6,7 @@ import os
 import random
 import shutil
 import signal
+import subprocess
 import sys
 import threading
 import urllib.error
@@ -20,7 +21,7 @@ from tests.support.postgres_outbox_fixture import JOB as OUTBOX_JOB
 from tests.support.postgres_outbox_fixture import TABLE as OUTBOX_TABLE
 from tests.support.postgres_test_server import Postgres
 from tests.support.runner import size
-from tests.support.server import Answer, Server, leat, main
+from tests.support.server import Answer, Server, binary, leat, main
 
 COUNT = 'query "count" { path = "/count", sql = "select count(*) as n from sums" }'
 SCHEMA = {"type": "record", "name": "Move", "fields": [{"name": "n", "type": "long"}]}
@@ -321,6 +322,24 @@ class Requests(ClusterJobCase):
         self.assertEqual(registry(follower, "GET", "/subjects").status, 401)
         self.assertEqual(leader.get("/v1/peer/state-log?name=__job_state.x&partition=0",
                                     {"Authorization": f"Bearer {leader.token}"}).status, 404)
+
+    def test_a_waiting_query_command_follows_the_job_to_a_new_leader(self):
+        leader = self.create().start().leader()
+        self.send(leader, 1)
+        self.query(leader)
+        partition, _, offset = self.position.partition("@")
+        waiting = self.enterContext(subprocess.Popen(
+            [binary(), "query", "sums", "total", "--format", "ndjson", "--data", leader.data,
+             "--min-position", f"{partition}@{int(offset) + 1}", "--wait", "60000"],
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+        self.addCleanup(waiting.kill)
+        maps = Path(f"/proc/{waiting.pid}/maps")
+        self.until("the command has opened the job's file",
+                   lambda: "1.db-shm" in maps.read_text() or self.cluster.leader() is not leader)
+        successor = self.cluster.followers()[0]
+        self.lead(successor)
+        self.send(successor, 2)
+        self.assertEqual(waiting.communicate()[0], '{"total":3}\n')
 
     def test_a_live_query_is_relayed_and_ends_with_its_leader(self):
         leader = self.create().start().leader()

@@ -70,6 +70,7 @@ class Workload:
         self.text, self.model = JobText(self.case, folds=False, reads=reads), Model(self.case)
         self.writes = (write for step in self.case.steps for write in step)
         self.position = ""
+        self.settle = lambda server: server.settled("views")
         topics = ["writes", *(view.name for view in self.case.checked())]
         self.topics = [word for topic in topics for word in ("--topic", f"{topic}=1")]
 
@@ -119,7 +120,7 @@ class Workload:
         """Compares views and topics with the model. `strict` forbids changes without an effect."""
         for sql in self.text.checks():
             assert not (rows := self.query(server, sql)), f"{rows}\n{sql}"
-        server.settled("views")
+        self.settle(server)
         for view in self.case.checked():
             columns = self.text.columns[view.name]
             want = Counter(self.model.db.execute(f"select * from {view.name}"))
@@ -229,32 +230,40 @@ class OneServer(unittest.TestCase):
 
 
 class Failover(ClusterJobCase):
-    def await_job(self, node: Server) -> None:
+    """The job can move at any time, because a leader hands over if its disk is slow."""
+
+    def await_job(self, **fields: int) -> None:
         def runs() -> bool:
-            jobs = node.get("/status").json.get("jobs", [])
-            return any(job["state"] == "running" for job in jobs)
+            jobs = self.cluster.leader().get("/status").json.get("jobs", [])
+            return any(job["state"] == "running" and fields.items() <= job.items() for job in jobs)
 
         self.until("the job runs", runs)
 
+    def followers_have_copies(self) -> bool:
+        folders = [Path(node.data, "jobs", "views") for node in self.cluster.followers()]
+        return all(any(folder.rglob("*.db.standby")) for folder in folders)
+
     def test_the_leader_is_killed_while_it_reads(self) -> None:
         load = Workload()
-        flags = (*load.topics, "--node-timeout", "5s")  # only a kill may cause an election
-        self.cluster = self.enterContext(Cluster(*flags, jobs={"views.lua": load.job()}))
+        load.settle = lambda _: self.await_job(lag=0, outbox_waiting=0)
+        self.cluster = self.enterContext(
+            Cluster(*load.topics, jobs={"views.lua": load.job()}, settings="return { sql = true }")
+        )
         for _ in range(ROUNDS):
             leader = self.cluster.in_sync()
             self.succeed(leader, "GET", "/v1/topics/writes")
             load.send(leader, 60)
-            self.await_job(leader)
+            self.await_job()
             load.query(leader, "select 1")
-            for node in self.cluster.followers():
-                copies = Path(node.data, "jobs", "views")
-                self.until("a follower has a copy", lambda c=copies: any(c.rglob("*.db.standby")))
+            self.until("the followers have copies", self.followers_have_copies)
+            leader = self.cluster.leader()
             load.send(leader, 300)
             leader.kill()
             load.check_file(leader)
-            self.await_job(self.cluster.leader())
+            self.await_job()
             leader.start()
             load.check(self.cluster.in_sync())
+        load.check(self.cluster.followers()[0])
 
 
 if __name__ == "__main__":

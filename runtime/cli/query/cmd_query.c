@@ -9,6 +9,7 @@
 #include "runtime/cli/command.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/cli/query/query_at_time_travel.h"
+#include "runtime/base/clock.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/cli/query/query_via_server.h"
 #include "runtime/cli/query/shell.h"
@@ -126,9 +127,19 @@ static int ask(struct query_run *in, const struct query_spec *q, struct err *e)
     return rc == SHELL_NO_INPUT ? list(in, e) : rc;
 }
 
+// Tests whether the server can run a query that has failed here. It can follow a position through
+// other jobs, and a job that has moved to another process during the wait.
+static bool server_can_do_more(const struct query_run *in, const struct query_spec *q,
+                               const struct err *why)
+{
+    if (why->tag == ERR_TAG_TOPIC_NOT_READ)
+        return query_can_use_server(in, q);
+    return why->code != LEAT_ETIMEDOUT && query_needs_server(in, q);
+}
+
 static int query_run(struct args *a)
 {
-    struct query_run in = {.args = a};
+    struct query_run in = {.args = a, .began_ms = clock_mono_ms(clock_system())};
     struct query_spec q = {0};
     struct err e = {0};
     struct arena arena;
@@ -151,12 +162,13 @@ static int query_run(struct args *a)
         arena_deinit(&arena);
         return rc == 0 ? EXIT_OK : command_failed(a, &e);
     }
+    bool has_shards = rc == 0;
     if (rc == 0)
         rc = query_run_open(&in, &e);
     if (rc == 0)
         rc = query_run_wait(&in, &e);
-    if (rc != 0 && e.tag == ERR_TAG_TOPIC_NOT_READ && query_can_use_server(&in, &q)) {
-        rc = query_via_server(&in, &q, &e); // only the server can follow it through other jobs
+    if (rc != 0 && has_shards && server_can_do_more(&in, &q, &e)) {
+        rc = query_via_server(&in, &q, &e);
         query_run_deinit(&in);
         arena_deinit(&arena);
         return rc == 0 ? EXIT_OK : command_failed(a, &e);

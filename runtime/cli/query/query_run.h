@@ -19,6 +19,7 @@ struct query_run {
     struct query_reader *first;  // the reader of the first shard, which `reader` owns or is
     const struct plan *plan;     // the job's declarations: its tables, views and queries
     char *path;                  // the names of the open job databases, joined; may be NULL
+    int64_t began_ms;            // the monotonic time from which query_via_server counts --wait
     bool pinned;                 // the database is a past state (--at), and is never reopened
     bool in_shell;               // the shell is interactive, so results get a row count
 };

@@ -91,7 +91,7 @@ static int ask(const struct query_run *in, const struct query_spec *q, struct ap
                struct buf *head, struct buf *body, struct err *e)
 {
     struct buf target = BUF_EMPTY, json = BUF_EMPTY;
-    int64_t began_ms = clock_mono_ms(clock_system()), wait_ms;
+    int64_t wait_ms;
     int rc = query_run_wait_ms(in, &wait_ms, e);
 
     write_target(in, q, &target);
@@ -111,7 +111,7 @@ static int ask(const struct query_run *in, const struct query_spec *q, struct ap
                                          .status = &status},
                       buf_bytes(&json), body, e);
         again = status == STATUS_POSITION_NOT_REACHED &&
-                clock_mono_ms(clock_system()) - began_ms < wait_ms;
+                clock_mono_ms(clock_system()) - in->began_ms < wait_ms;
     }
     buf_deinit(&target);
     buf_deinit(&json);
