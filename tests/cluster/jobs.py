@@ -24,6 +24,9 @@ from tests.support.runner import size
 from tests.support.server import Answer, Server, binary, leat, main
 
 COUNT = 'query "count" { path = "/count", sql = "select count(*) as n from sums" }'
+SLOW_BELOW_THREE = """with recursive spin(n, total) as (
+  select 1, sum(total) from sums union all select n + 1, total from spin where total < 3 and n < 2e7
+) select max(total) as total from spin"""
 SCHEMA = {"type": "record", "name": "Move", "fields": [{"name": "n", "type": "long"}]}
 
 
@@ -323,24 +326,6 @@ class Requests(ClusterJobCase):
         self.assertEqual(leader.get("/v1/peer/state-log?name=__job_state.x&partition=0",
                                     {"Authorization": f"Bearer {leader.token}"}).status, 404)
 
-    def test_a_waiting_query_command_follows_the_job_to_a_new_leader(self):
-        leader = self.create().start().leader()
-        self.send(leader, 1)
-        self.query(leader)
-        partition, _, offset = self.position.partition("@")
-        waiting = self.enterContext(subprocess.Popen(
-            [binary(), "query", "sums", "total", "--format", "ndjson", "--data", leader.data,
-             "--min-position", f"{partition}@{int(offset) + 1}", "--wait", "60000"],
-            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
-        self.addCleanup(waiting.kill)
-        maps = Path(f"/proc/{waiting.pid}/maps")
-        self.until("the command has opened the job's file",
-                   lambda: "1.db-shm" in maps.read_text() or self.cluster.leader() is not leader)
-        successor = self.cluster.followers()[0]
-        self.lead(successor)
-        self.send(successor, 2)
-        self.assertEqual(waiting.communicate()[0], '{"total":3}\n')
-
     def test_a_live_query_is_relayed_and_ends_with_its_leader(self):
         leader = self.create().start().leader()
         follower = self.cluster.followers()[0]
@@ -353,6 +338,50 @@ class Requests(ClusterJobCase):
                 pass
             leader.kill()
             events.until("end")
+
+
+class QueryCommand(ClusterJobCase):
+    """`leat query` begins on the leader's files, and the job moves before it ends."""
+
+    def begin(self, query, records_ahead):
+        self.old = self.create(settings="return { sql = true }").start().leader()
+        self.send(self.old, 1)
+        self.query(self.old)
+        partition, _, offset = self.position.partition("@")
+        command = self.enterContext(subprocess.Popen(
+            [binary(), "query", "sums", query, "--format", "ndjson", "--data", self.old.data,
+             "--min-position", f"{partition}@{int(offset) + records_ahead}", "--wait", "60000"],
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+        self.addCleanup(command.kill)
+        self.until("the command has opened the job's file",
+                   lambda: "1.db-shm" in Path(f"/proc/{command.pid}/maps").read_text())
+        return command
+
+    def move_and_add_two(self):
+        successor = next(node for node in self.cluster.nodes if node is not self.old)
+        self.lead(successor)
+        self.send(successor, 2)
+        self.query(successor)
+        self.await_standbys()
+
+    def expect_three(self, command):
+        out = command.communicate(timeout=300)[0]
+        self.assertEqual((command.returncode, out), (0, '{"total":3}\n'))
+
+    def test_a_wait_follows_the_job(self):
+        command = self.begin("total", 1)
+        self.move_and_add_two()
+        self.expect_three(command)
+
+    def test_a_result_from_overwritten_files_is_discarded(self):
+        command = self.begin(SLOW_BELOW_THREE, 0)
+        stat = Path(f"/proc/{command.pid}/stat")
+        ticks = int(stat.read_text().split()[13])
+        self.until("the query runs", lambda: int(stat.read_text().split()[13]) > ticks + 20)
+        command.send_signal(signal.SIGSTOP)
+        self.move_and_add_two()
+        command.send_signal(signal.SIGCONT)
+        self.expect_three(command)
 
 
 class Deploying(ClusterJobCase):

@@ -128,7 +128,7 @@ static int ask(struct query_run *in, const struct query_spec *q, struct err *e)
 }
 
 // Tests whether the server can run a query that has failed here. It can follow a position through
-// other jobs, and a job that has moved to another process during the wait.
+// other jobs, and a job that has moved to another process in the meantime.
 static bool server_can_do_more(const struct query_run *in, const struct query_spec *q,
                                const struct err *why)
 {
@@ -167,16 +167,14 @@ static int query_run(struct args *a)
         rc = query_run_open(&in, &e);
     if (rc == 0)
         rc = query_run_wait(&in, &e);
-    if (rc != 0 && has_shards && server_can_do_more(&in, &q, &e)) {
-        rc = query_via_server(&in, &q, &e);
-        query_run_deinit(&in);
-        arena_deinit(&arena);
-        return rc == 0 ? EXIT_OK : command_failed(a, &e);
-    }
     int code = rc == 0 ? query_at(&in, &q, &e) : rc;
     rc = code < 0 ? code : 0;
     if (code == EXIT_OK || (code == EXIT_DECIDE && args_has(a, "--anyway")))
         rc = ask(&in, &q, &e);
+    if (rc != 0 && has_shards && server_can_do_more(&in, &q, &e)) {
+        rc = query_via_server(&in, &q, &e);
+        code = EXIT_OK;
+    }
     query_run_deinit(&in);
     arena_deinit(&arena);
     return rc == 0 ? code : command_failed(a, &e);

@@ -9,6 +9,7 @@
 #include "runtime/cli/output.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/record/json_text.h"
+#include "runtime/base/array.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/err_tag.h"
@@ -24,11 +25,21 @@ enum { WAIT_MS_MAX = 86400000, POSITION_POLL_MS = 5, FOLLOW_POLL_MS = 200, IDLE_
 
 // --- the database ---
 
+struct query_file {
+    char *path;
+    int64_t generation; // its replicated_directory_generation after it was opened
+};
+
 void query_run_deinit(struct query_run *in)
 {
     if (in->reader != NULL)
         in->reader->ops->close(in->reader);
     heap_free(in->path);
+    while (in->n_files > 0)
+        heap_free(in->files[--in->n_files].path);
+    heap_free(in->files);
+    in->files = NULL;
+    in->cap_files = 0;
 }
 
 static void adopt(struct query_run *in, struct query_reader *reader, struct query_reader *first,
@@ -60,6 +71,33 @@ static char *current_paths(const struct query_run *in)
     return paths;
 }
 
+static int note_generations(struct query_run *in, struct err *e)
+{
+    struct arena a = {0};
+    const char *path;
+    int rc = 0;
+
+    for (int i = in->shards.first; i < in->shards.end; i++) {
+        rc = shard_range_path(&in->shards, i, JOB_ANSWERS, &a, &path, e);
+        if (rc != 0)
+            break;
+        struct query_file file = {heap_strdup(path), replicated_directory_generation(path)};
+        ARRAY_PUSH(in->files, in->n_files, in->cap_files, file);
+    }
+    arena_deinit(&a);
+    return rc;
+}
+
+// Tests whether what has been read may mix two states. A former owner's files become a standby's,
+// which overwrites their pages without SQLite's locks.
+static bool was_overwritten(const struct query_run *in)
+{
+    for (size_t i = 0; i < in->n_files; i++)
+        if (replicated_directory_generation(in->files[i].path) != in->files[i].generation)
+            return true;
+    return !in->pinned && shard_range_is_elsewhere(&in->shards);
+}
+
 int query_run_open(struct query_run *in, struct err *e)
 {
     struct query_reader *reader, *first;
@@ -74,7 +112,7 @@ int query_run_open(struct query_run *in, struct err *e)
         adopt(in, reader, first, paths);
     else
         heap_free(paths);
-    return rc;
+    return rc != 0 ? rc : note_generations(in, e);
 }
 
 void query_run_route(struct query_run *in, const struct query_spec *q)
@@ -272,6 +310,9 @@ static int run_and_format(struct query_run *in, const struct query_spec *q,
     form.one = named != NULL && named->one;
     form.style.width = terminal_width(stdout);
     int rc = run(in, q, "", &a, &result, e);
+    if (was_overwritten(in))
+        rc = err_set(e, LEAT_EINVAL, "job %s changed its owner while the query ran: run it again",
+                     in->job);
     if (rc == 0)
         rc = result_append(&result, &form, &r->rows, e);
     if (rc == 0)

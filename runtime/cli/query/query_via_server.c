@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/cli/query/query_via_server.h"
 
+#include <poll.h>
 #include <stdio.h>
 
 #include "runtime/base/clock.h"
@@ -10,7 +11,8 @@
 #include "runtime/client/http_get.h"
 #include "runtime/record/json_put.h"
 
-enum { SERVER_MS = 120 * 1000, SQL_ROWS_MAX = 100000, STATUS_POSITION_NOT_REACHED = 504 };
+enum { SERVER_MS = 120 * 1000, RETRY_MS = 200, SQL_ROWS_MAX = 100000 };
+enum { STATUS_UNAVAILABLE = 503, STATUS_POSITION_NOT_REACHED = 504 };
 
 bool query_can_use_server(const struct query_run *in, const struct query_spec *q)
 {
@@ -110,8 +112,12 @@ static int ask(const struct query_run *in, const struct query_spec *q, struct ap
                                          .head = head,
                                          .status = &status},
                       buf_bytes(&json), body, e);
-        again = status == STATUS_POSITION_NOT_REACHED &&
+        bool is_transient = status == STATUS_UNAVAILABLE && args_has(in->args, "--min-position") &&
+                            header_of(head, "Retry-After", &client->arena) != NULL;
+        again = (status == STATUS_POSITION_NOT_REACHED || is_transient) &&
                 clock_mono_ms(clock_system()) - in->began_ms < wait_ms;
+        if (again && is_transient)
+            (void)poll(NULL, 0, RETRY_MS);
     }
     buf_deinit(&target);
     buf_deinit(&json);
