@@ -373,15 +373,21 @@ class QueryCommand(ClusterJobCase):
         self.move_and_add_two()
         self.expect_three(command)
 
-    def test_a_result_from_overwritten_files_is_discarded(self):
+    def test_a_result_from_overwritten_files_is_discarded(self, returns=False):
         command = self.begin(SLOW_BELOW_THREE, 0)
         stat = Path(f"/proc/{command.pid}/stat")
         ticks = int(stat.read_text().split()[13])
         self.until("the query runs", lambda: int(stat.read_text().split()[13]) > ticks + 20)
         command.send_signal(signal.SIGSTOP)
         self.move_and_add_two()
+        if returns:
+            self.lead(self.old)
+            self.query(self.old)
         command.send_signal(signal.SIGCONT)
         self.expect_three(command)
+
+    def test_also_if_the_job_has_returned(self):
+        self.test_a_result_from_overwritten_files_is_discarded(returns=True)
 
 
 class Deploying(ClusterJobCase):

@@ -134,7 +134,7 @@ static bool server_can_do_more(const struct query_run *in, const struct query_sp
 {
     if (why->tag == ERR_TAG_TOPIC_NOT_READ)
         return query_can_use_server(in, q);
-    return why->code != LEAT_ETIMEDOUT && query_needs_server(in, q);
+    return why->code != LEAT_ETIMEDOUT && why->code != LEAT_EUSAGE && query_needs_server(in, q);
 }
 
 static int query_run(struct args *a)

@@ -38,18 +38,19 @@ void query_run_deinit(struct query_run *in)
     while (in->n_files > 0)
         heap_free(in->files[--in->n_files].path);
     heap_free(in->files);
-    in->files = NULL;
-    in->cap_files = 0;
 }
 
-static void adopt(struct query_run *in, struct query_reader *reader, struct query_reader *first,
-                  char *path)
+// Replaces the open databases by those of `opened`, and takes ownership of them.
+static void adopt(struct query_run *in, const struct query_run *opened)
 {
     query_run_deinit(in);
-    in->reader = reader;
-    in->first = first;
-    in->plan = reader->ops->plan(reader);
-    in->path = path;
+    in->reader = opened->reader;
+    in->first = opened->first;
+    in->plan = in->reader->ops->plan(in->reader);
+    in->path = opened->path;
+    in->files = opened->files;
+    in->n_files = opened->n_files;
+    in->cap_files = opened->cap_files;
 }
 
 // Returns the file names of the databases that serve queries now, or NULL. The caller frees them.
@@ -100,19 +101,19 @@ static bool was_overwritten(const struct query_run *in)
 
 int query_run_open(struct query_run *in, struct err *e)
 {
-    struct query_reader *reader, *first;
-
     if (in->pinned)
         return 0;
     if (in->shards.count == 0)
         in->shards = shard_range_all(endpoint_data(in->args), in->job);
-    char *paths = current_paths(in);
-    int rc = shard_range_open(&in->shards, JOB_ANSWERS, &reader, &first, e);
+    struct query_run opened = {.shards = in->shards, .path = current_paths(in)};
+    int rc = shard_range_open(&in->shards, JOB_ANSWERS, &opened.reader, &opened.first, e);
     if (rc == 0)
-        adopt(in, reader, first, paths);
+        rc = note_generations(&opened, e);
+    if (rc == 0)
+        adopt(in, &opened);
     else
-        heap_free(paths);
-    return rc != 0 ? rc : note_generations(in, e);
+        query_run_deinit(&opened);
+    return rc;
 }
 
 void query_run_route(struct query_run *in, const struct query_spec *q)
@@ -143,7 +144,7 @@ int query_run_pin(struct query_run *in, const char *path, struct err *e)
 
     in->pinned = true;
     if (rc == 0)
-        adopt(in, reader, reader, NULL);
+        adopt(in, &(struct query_run){.reader = reader, .first = reader});
     return rc;
 }
 
@@ -267,6 +268,21 @@ static int run(struct query_run *in, const struct query_spec *q, const char *pre
     return rc;
 }
 
+// Runs the query, and repeats it if its files were overwritten. That replaces in->plan, and fails
+// if the job has stayed with another process.
+static int run_on_valid_files(struct query_run *in, const struct query_spec *q, struct arena *a,
+                              struct query_answer *out, struct err *e)
+{
+    int rc = run(in, q, "", a, out, e);
+
+    while (was_overwritten(in)) {
+        if ((rc = query_run_open(in, e)) != 0 || (rc = query_run_wait(in, e)) != 0)
+            return rc;
+        rc = run(in, q, "", a, out, e);
+    }
+    return rc;
+}
+
 struct formatted_result {
     struct buf rows;
     struct buf footer; // row count and position, for interactive use
@@ -302,17 +318,14 @@ static void add_notes(const struct query_run *in, const struct query_answer *a,
 static int run_and_format(struct query_run *in, const struct query_spec *q,
                           struct formatted_result *r, struct err *e)
 {
-    const struct plan_query *named = q->name != NULL ? query_run_named(in, q->name, NULL) : NULL;
     struct result_format form = q->form;
     struct query_answer result;
     struct arena a = {0};
 
-    form.one = named != NULL && named->one;
     form.style.width = terminal_width(stdout);
-    int rc = run(in, q, "", &a, &result, e);
-    if (was_overwritten(in))
-        rc = err_set(e, LEAT_EINVAL, "job %s changed its owner while the query ran: run it again",
-                     in->job);
+    int rc = run_on_valid_files(in, q, &a, &result, e);
+    const struct plan_query *named = q->name != NULL ? query_run_named(in, q->name, NULL) : NULL;
+    form.one = named != NULL && named->one;
     if (rc == 0)
         rc = result_append(&result, &form, &r->rows, e);
     if (rc == 0)
