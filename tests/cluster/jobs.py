@@ -6,11 +6,13 @@ import os
 import random
 import shutil
 import signal
+import sqlite3
 import subprocess
 import sys
 import threading
 import urllib.error
 import urllib.request
+from contextlib import closing
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
@@ -373,21 +375,29 @@ class QueryCommand(ClusterJobCase):
         self.move_and_add_two()
         self.expect_three(command)
 
-    def test_a_result_from_overwritten_files_is_discarded(self, returns=False):
+    def test_a_result_from_overwritten_files_is_discarded(self):
         command = self.begin(SLOW_BELOW_THREE, 0)
         stat = Path(f"/proc/{command.pid}/stat")
         ticks = int(stat.read_text().split()[13])
         self.until("the query runs", lambda: int(stat.read_text().split()[13]) > ticks + 20)
         command.send_signal(signal.SIGSTOP)
         self.move_and_add_two()
-        if returns:
-            self.lead(self.old)
-            self.query(self.old)
         command.send_signal(signal.SIGCONT)
         self.expect_three(command)
 
-    def test_also_if_the_job_has_returned(self):
-        self.test_a_result_from_overwritten_files_is_discarded(returns=True)
+    def test_a_job_that_has_returned_is_read_from_its_new_wal(self):
+        command = self.begin("total", 2)
+        command.send_signal(signal.SIGSTOP)
+        self.move_and_add_two()
+        self.lead(self.old)
+        self.query(self.old)
+        # An open read transaction keeps the next commit from being checkpointed.
+        uri = f"file:{self.old.data}/jobs/sums/1.db?mode=ro"
+        with closing(sqlite3.connect(uri, uri=True)) as db:
+            db.executescript("begin; select * from sums")
+            self.send(self.old, 0)
+            command.send_signal(signal.SIGCONT)
+            self.expect_three(command)
 
 
 class Deploying(ClusterJobCase):

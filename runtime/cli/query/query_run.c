@@ -46,11 +46,16 @@ static void adopt(struct query_run *in, const struct query_run *opened)
     query_run_deinit(in);
     in->reader = opened->reader;
     in->first = opened->first;
-    in->plan = in->reader->ops->plan(in->reader);
+    in->plan = in->reader != NULL ? in->reader->ops->plan(in->reader) : NULL;
     in->path = opened->path;
     in->files = opened->files;
     in->n_files = opened->n_files;
     in->cap_files = opened->cap_files;
+}
+
+static void close_files(struct query_run *in)
+{
+    adopt(in, &(struct query_run){0});
 }
 
 // Returns the file names of the databases that serve queries now, or NULL. The caller frees them.
@@ -99,16 +104,29 @@ static bool was_overwritten(const struct query_run *in)
     return !in->pinned && shard_range_is_elsewhere(&in->shards);
 }
 
+static int open_files(const struct shard_range *shards, struct query_run *out, struct err *e)
+{
+    *out = (struct query_run){.shards = *shards};
+    out->path = current_paths(out);
+    int rc = shard_range_open(shards, JOB_ANSWERS, &out->reader, &out->first, e);
+    return rc != 0 ? rc : note_generations(out, e);
+}
+
 int query_run_open(struct query_run *in, struct err *e)
 {
+    struct query_run opened;
+
     if (in->pinned)
         return 0;
     if (in->shards.count == 0)
         in->shards = shard_range_all(endpoint_data(in->args), in->job);
-    struct query_run opened = {.shards = in->shards, .path = current_paths(in)};
-    int rc = shard_range_open(&in->shards, JOB_ANSWERS, &opened.reader, &opened.first, e);
-    if (rc == 0)
-        rc = note_generations(&opened, e);
+    int rc = open_files(&in->shards, &opened, e);
+    // A process's connections to one file share a WAL index. Close them all to drop a deleted one.
+    if (was_overwritten(in)) {
+        close_files(in);
+        query_run_deinit(&opened);
+        rc = open_files(&in->shards, &opened, e);
+    }
     if (rc == 0)
         adopt(in, &opened);
     else
@@ -174,6 +192,10 @@ int query_run_wait(struct query_run *in, struct err *e)
 
     while (rc == 0 && position != NULL) {
         rc = in->reader->ops->reached(in->reader, bytes_str(position), e);
+        if (was_overwritten(in)) {
+            rc = query_run_open(in, e);
+            continue;
+        }
         if (rc != 0)
             return rc < 0 ? rc : 0;
         if (clock_mono_ms(clock_system()) - started >= ms)
@@ -324,7 +346,8 @@ static int run_and_format(struct query_run *in, const struct query_spec *q,
 
     form.style.width = terminal_width(stdout);
     int rc = run_on_valid_files(in, q, &a, &result, e);
-    const struct plan_query *named = q->name != NULL ? query_run_named(in, q->name, NULL) : NULL;
+    const struct plan_query *named =
+        rc == 0 && q->name != NULL ? query_run_named(in, q->name, NULL) : NULL;
     form.one = named != NULL && named->one;
     if (rc == 0)
         rc = result_append(&result, &form, &r->rows, e);
@@ -442,6 +465,7 @@ int query_run_follow(struct query_run *in, const struct query_spec *q, struct er
 
     if (in->shards.end - in->shards.first == 1)
         return follow(in, q, e);
+    close_files(in); // or `one` could not drop a deleted WAL index
     query_run_route(&one, q);
     int rc = shard_range_require_one(&one.shards, "a live query", e);
     if (rc == 0)

@@ -15,7 +15,7 @@ struct query_run {
     const struct args *args;
     const char *job;
     struct shard_range shards;   // the shards to query; if zeroed, query_run_open takes all
-    struct query_reader *reader; // NULL until the database is open
+    struct query_reader *reader; // NULL while the database is not open
     struct query_reader *first;  // the reader of the first shard, which `reader` owns or is
     const struct plan *plan;     // the job's declarations: its tables, views and queries
     char *path;                  // the names of the open job databases, joined; may be NULL
@@ -39,7 +39,8 @@ struct query_spec {
 };
 
 // Opens or reopens the database of the job version that currently serves queries. On failure the
-// previous database stays open.
+// previous database stays open, unless a standby may have overwritten it. The functions that wait
+// or print also reopen it, so their failure can leave it closed too.
 int query_run_open(struct query_run *in, struct err *e) LEAT_CHECKED;
 // If several shards are selected and the query has a key, selects only the shard of that key.
 void query_run_route(struct query_run *in, const struct query_spec *q);
@@ -58,7 +59,8 @@ const struct plan_query *query_run_named(const struct query_run *in, const char 
                                          struct err *e);
 
 int query_run_print(struct query_run *in, const struct query_spec *q, struct err *e) LEAT_CHECKED;
-// Prints the query's result, and again whenever it changes, until Ctrl-C.
+// Prints the query's result, and again whenever it changes, until Ctrl-C. It may leave the
+// database closed.
 int query_run_follow(struct query_run *in, const struct query_spec *q, struct err *e) LEAT_CHECKED;
 int query_run_explain(struct query_run *in, const struct query_spec *q, struct err *e) LEAT_CHECKED;
 

@@ -419,7 +419,12 @@ static void execute_interactively(struct shell *s, enum statement_kind kind, str
     struct err e = {0};
 
     add_to_history(s, kind, text);
-    if (query_run_open(s->in, &e) != 0)
+    int rc = query_run_open(s->in, &e);
+    if (s->in->reader == NULL) {
+        print_error("error", &e);
+        return;
+    }
+    if (rc != 0)
         print_error("warning: results may be out of date", &e);
     if (execute(s, kind, text, &e) != 0)
         print_error("error", &e);
@@ -443,6 +448,8 @@ static int run_pending(struct shell *s, bool ended, struct err *e)
             execute_interactively(s, kind, text);
         else if (execute(s, kind, text, e) != 0)
             return err_wrap(e, e->code = LEAT_EINVAL, "line %ld", s->line);
+        if (s->in->reader == NULL && query_run_open(s->in, e) != 0)
+            return err_wrap(e, e->code, "the shell cannot continue");
     }
     buf_consume(&s->pending, s->pending.n - text.n);
     return 0;
