@@ -104,12 +104,32 @@ static bool was_overwritten(const struct query_run *in)
     return !in->pinned && shard_range_is_elsewhere(&in->shards);
 }
 
+// Returns whether another version of the job has taken over, which makes the open database stale.
+static bool version_changed(const struct query_run *in)
+{
+    char *paths = current_paths(in);
+    bool moved = paths != NULL && (in->path == NULL || strcmp(paths, in->path) != 0);
+
+    heap_free(paths);
+    return moved;
+}
+
+// Starts over if the files change meanwhile. The attempts are limited, because opening can itself
+// create the WAL of a stopped server.
 static int open_files(const struct shard_range *shards, struct query_run *out, struct err *e)
 {
-    *out = (struct query_run){.shards = *shards};
-    out->path = current_paths(out);
-    int rc = shard_range_open(shards, JOB_ANSWERS, &out->reader, &out->first, e);
-    return rc != 0 ? rc : note_generations(out, e);
+    enum { ATTEMPTS = 3 };
+
+    for (int attempt = 1;; attempt++) {
+        *out = (struct query_run){.shards = *shards};
+        out->path = current_paths(out);
+        int rc = shard_range_open(shards, JOB_ANSWERS, &out->reader, &out->first, e);
+        if (rc == 0)
+            rc = note_generations(out, e);
+        if (attempt == ATTEMPTS || !version_changed(out))
+            return rc;
+        query_run_deinit(out);
+    }
 }
 
 int query_run_open(struct query_run *in, struct err *e)
@@ -164,16 +184,6 @@ int query_run_pin(struct query_run *in, const char *path, struct err *e)
     if (rc == 0)
         adopt(in, &(struct query_run){.reader = reader, .first = reader});
     return rc;
-}
-
-// Returns whether another version of the job has taken over, which makes the open database stale.
-static bool version_changed(const struct query_run *in)
-{
-    char *paths = current_paths(in);
-    bool moved = paths != NULL && (in->path == NULL || strcmp(paths, in->path) != 0);
-
-    heap_free(paths);
-    return moved;
 }
 
 int query_run_wait_ms(const struct query_run *in, int64_t *ms, struct err *e)
