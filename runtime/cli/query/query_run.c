@@ -27,7 +27,7 @@ enum { WAIT_MS_MAX = 86400000, POSITION_POLL_MS = 5, FOLLOW_POLL_MS = 200, IDLE_
 
 struct query_file {
     char *path;
-    int64_t generation; // its replicated_directory_generation after it was opened
+    int64_t generation; // replicated_directory_generation, just after the file was opened
 };
 
 void query_run_deinit(struct query_run *in)
@@ -104,7 +104,7 @@ static bool was_overwritten(const struct query_run *in)
     return !in->pinned && shard_range_is_elsewhere(&in->shards);
 }
 
-// Returns whether another version of the job has taken over, which makes the open database stale.
+// Returns whether the open database is stale, because the job has another version or has moved.
 static bool version_changed(const struct query_run *in)
 {
     char *paths = current_paths(in);
@@ -114,8 +114,8 @@ static bool version_changed(const struct query_run *in)
     return moved;
 }
 
-// Starts over if the files change meanwhile. The attempts are limited, because opening can itself
-// create the WAL of a stopped server.
+// Opens the shards' databases, again if their files change meanwhile. The attempts are limited,
+// because opening can itself create a stopped server's WAL. Deinit `out` after a failure too.
 static int open_files(const struct shard_range *shards, struct query_run *out, struct err *e)
 {
     enum { ATTEMPTS = 3 };
@@ -475,7 +475,7 @@ int query_run_follow(struct query_run *in, const struct query_spec *q, struct er
 
     if (in->shards.end - in->shards.first == 1)
         return follow(in, q, e);
-    close_files(in); // or `one` could not drop a deleted WAL index
+    close_files(in); // an idle connection would keep a deleted WAL index in use
     query_run_route(&one, q);
     int rc = shard_range_require_one(&one.shards, "a live query", e);
     if (rc == 0)

@@ -31,7 +31,7 @@ struct kafka_source_part {
     struct kafka_source *in;
     struct kafka_source_topic *topic;
     struct external_partition state;
-    // As of the job's last call of `bounds`, so that both come from one poll.
+    // The records behind an open transaction, from the same poll as the job's last `bounds`.
     struct source_hold hold;
     int64_t committed; // the job's offset; -1: unknown
     int64_t confirmed; // the job's confirmed offset, reported to the consumer group; -1: unknown

@@ -119,7 +119,7 @@ static void update_topic(struct poller *s, struct kafka_source_topic *t, struct 
     }
 }
 
-// Updates the second consumer's metadata cache, so that it knows new partitions and leaders.
+// Updates the read_uncommitted consumer's metadata cache with new partitions and leaders.
 static int refresh_uncommitted(struct poller *s, const char *topic, struct err *e)
 {
     const struct rd_kafka_metadata *md = NULL;
