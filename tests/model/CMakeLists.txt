@@ -6,6 +6,9 @@ target_link_libraries(test_model PRIVATE leat_scripts leat_operators leat_projec
 leat_add_test(model@fast COMMAND test_model all 4 1 300)
 leat_add_test(model COMMAND test_model all 1 3 3000 TIER optimised)
 leat_add_test(model_control COMMAND test_model control TIER optimised)
-foreach(category windows sessions look-back joins)
+foreach(category windows sessions joins)
     leat_add_test(model@${category} COMMAND test_model ${category} {seed} 10 100000 TIER soak)
 endforeach()
+# These trials are shorter, because those with the smallest memory budgets take quadratic time: each
+# record reloads all buffered records of its key.
+leat_add_test(model@look-back COMMAND test_model look-back {seed} 20 20000 TIER soak)
