@@ -4,6 +4,7 @@
 // topic is looked up in meta.db again before each finding is reported.
 #include "runtime/backup/verify_datadir.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -102,9 +103,24 @@ static int64_t size_of(const char *path)
     return fs_posix()->look(fs_posix(), path, &is, NULL) == 0 ? is.size : -1;
 }
 
-// Checks a database, and returns it open if it is intact.
-static struct db *check_database(struct walker *s, const char *path,
-                                 enum verify_datadir_subject subject)
+static bool is_lost(int rc)
+{
+    return rc == LEAT_ECORRUPT || rc == LEAT_ENOTFOUND || rc == LEAT_ESQL;
+}
+
+static int check_integrity(const char *path, struct err *e)
+{
+    struct db *db;
+    int rc = db_inspect_open(&db, path, e);
+
+    if (rc == 0)
+        rc = db_inspect_integrity(db, e);
+    db_close(db);
+    return rc;
+}
+
+// Checks meta.db, and returns it open if it is intact.
+static struct db *check_metadata(struct walker *s, const char *path)
 {
     struct err e = {0};
     struct db *db;
@@ -112,17 +128,32 @@ static struct db *check_database(struct walker *s, const char *path,
 
     if (rc == 0)
         rc = db_inspect_integrity(db, &e);
-    if (rc == 0 && subject == VERIFY_DATADIR_METADATA)
+    if (rc == 0)
         rc = metadata_peek_partition(db, (struct uuid){{0}}, 0, &(struct peeked_partition){0}, &e);
-    if (rc == 0 && subject == VERIFY_DATADIR_METADATA)
+    if (rc == 0)
         rc = access_table_load(db, NULL, &e);
     s->check->databases++;
     if (rc == 0)
         return db;
-    bool is_lost = rc == LEAT_ECORRUPT || rc == LEAT_ENOTFOUND || rc == LEAT_ESQL;
-    report_file(s, is_lost ? subject : VERIFY_DATADIR_UNCHECKED, path, e.text);
+    report_file(s, is_lost(rc) ? VERIFY_DATADIR_METADATA : VERIFY_DATADIR_UNCHECKED, path, e.text);
     db_close(db);
     return NULL;
+}
+
+// Checks a job's database. A server may overwrite, rename or delete it meanwhile, when the job
+// moves or drops a version. So damage is reported only if a second check finds it too.
+static void check_job_database(struct walker *s, const char *path)
+{
+    struct err e = {0};
+    int rc = check_integrity(path, &e);
+
+    if (is_lost(rc))
+        rc = check_integrity(path, &e);
+    s->check->databases++;
+    if (rc != 0 && lstat(path, &(struct stat){0}) != 0 && errno == ENOENT)
+        report_file(s, VERIFY_DATADIR_UNCHECKED, path, "it was moved or deleted during the check");
+    else if (rc != 0)
+        report_file(s, is_lost(rc) ? VERIFY_DATADIR_JOB : VERIFY_DATADIR_UNCHECKED, path, e.text);
 }
 
 static void check_job_db(struct walker *s, const char *path, const char *name)
@@ -130,7 +161,7 @@ static void check_job_db(struct walker *s, const char *path, const char *name)
     size_t digits = strspn(name, "0123456789");
 
     if ((digits > 0 && strcmp(name + digits, ".db") == 0) || strcmp(name, SPOOL_FILE) == 0)
-        db_close(check_database(s, path, VERIFY_DATADIR_JOB));
+        check_job_database(s, path);
     else if (digits > 0 && strncmp(name + digits, "of", 2) == 0) // a shard's directory
         each_in(s, path, check_job_db);
 }
@@ -238,8 +269,7 @@ int verify_datadir_run(struct verify_datadir *check, struct err *e)
         return format;
     arena_init(&s.arena);
     if (format != DATADIR_EXTERNAL)
-        s.meta = check_database(&s, arena_printf(&s.arena, PATH_META, check->dir),
-                                VERIFY_DATADIR_METADATA);
+        s.meta = check_metadata(&s, arena_printf(&s.arena, PATH_META, check->dir));
     each_in(&s, arena_printf(&s.arena, PATH_JOBS, check->dir), check_job);
     each_in(&s, arena_printf(&s.arena, PATH_TOPICS, check->dir), add_topic);
     check_partitions(&s);

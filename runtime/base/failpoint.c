@@ -115,6 +115,8 @@ static int act(const char *action)
     if (strcmp(action, "sleep") == 0)
         for (;;)
             pause();
+    if (strcmp(action, "stop") == 0)
+        return raise(SIGSTOP);
     if (strcmp(action, "enospc") == 0)
         return LEAT_ENOSPC;
     return strcmp(action, "drop") == 0 ? LEAT_ECANCELED : LEAT_EIO;

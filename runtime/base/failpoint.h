@@ -3,8 +3,9 @@
 // Named failpoints and negative-control switches, in test builds only (release builds compile them
 // away). The environment variable LEAT_FAIL arms them: "before_commit=kill@3,nosync" means: at the
 // third passage of `before_commit` the process kills itself with SIGKILL, and the switch `nosync`
-// is on. Actions: kill, eio, enospc, sleep (until killed), drop. @N counts passages from 1; without
-// it every passage acts. "lua_call=kill#bad" kills when the value that passes has "bad" in it.
+// is on. Actions: kill, eio, enospc, sleep (until killed), stop (until SIGCONT), drop. @N counts
+// passages from 1; without it every passage acts. "lua_call=kill#bad" kills when the value that
+// passes has "bad" in it.
 #ifndef LEAT_BASE_FAILPOINT_H
 #define LEAT_BASE_FAILPOINT_H
 

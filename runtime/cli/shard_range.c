@@ -11,6 +11,7 @@
 #include "runtime/cli/term/terminal.h"
 #include "runtime/datadir/admin.h"
 #include "runtime/datadir/layout.h"
+#include "runtime/io/fs_pool_descriptors.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/replication/replicated_directory.h"
 
@@ -98,6 +99,17 @@ bool shard_range_is_forwarded(const struct shard_range *r)
 struct shard_range shard_range_only(const struct shard_range *r, int shard)
 {
     return (struct shard_range){r->data_dir, r->job, r->count, shard, shard + 1};
+}
+
+struct read_guard shard_range_guard(const struct shard_range *r)
+{
+    struct read_guard guard = {0};
+
+    if (r->end - r->first > 1)
+        fs_raise_limit(); // a shard's guard and reader take five descriptors
+    for (int i = r->first; i < r->end; i++)
+        read_guard_add(&guard, r->data_dir, shard_range_instance(r, i, &guard.arena));
+    return guard;
 }
 
 int shard_range_path(const struct shard_range *r, int shard, enum job_role role, struct arena *a,

@@ -8,6 +8,7 @@
 #include "runtime/cli/command.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/engine/query.h"
+#include "runtime/replication/read_guard.h"
 
 // clang-format off
 #define SHARD_OPTION {"--shard", 0, "N", "only this shard of a job with shards"}
@@ -40,6 +41,8 @@ struct shard_range shard_range_only(const struct shard_range *r, int shard);
 
 // Returns the name of a shard for the functions of job_path.h.
 const char *shard_range_instance(const struct shard_range *r, int shard, struct arena *a);
+// Returns a guard for the range. Whoever reads its files takes one first, and must deinit it.
+struct read_guard shard_range_guard(const struct shard_range *r);
 // Finds a shard's database, as job_path does.
 int shard_range_path(const struct shard_range *r, int shard, enum job_role role, struct arena *a,
                      const char **path, struct err *e) LEAT_CHECKED;

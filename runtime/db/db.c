@@ -394,6 +394,8 @@ int db_open_uncaptured(struct db **out, const char *path, const struct db_option
 
     if (unrecovered && o->mode == DB_READER && db_recover(path))
         rc = open_once(out, path, o, &unrecovered, e);
+    if (o->mode == DB_READER)
+        (void)failpoint("db_reader_opened");
     return rc;
 }
 

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "runtime/base/buf.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/db/db_internal.h"
 #include "runtime/db/db_query.h"
@@ -32,6 +33,7 @@ int db_inspect_open(struct db **out, const char *path, struct err *e)
     } else {
         rc = err_errno(e, sqlite3_system_errno(db->h), "cannot open the file");
     }
+    (void)failpoint("db_reader_opened");
     if (rc != 0)
         db_close(db);
     *out = rc == 0 ? db : NULL;

@@ -25,7 +25,7 @@ int replicated_directory_check_write(const char *data_dir, const char *instance,
                                      struct err *e) LEAT_CHECKED;
 // Returns a number that changes when the replica rewrites the database at `path`, as long as the
 // caller has a connection to it. What the connection reads is then invalid. The number is 0 if the
-// database is not replicated.
+// database is not replicated, and -1 if it has no WAL. Commands use it through read_guard.h.
 int64_t replicated_directory_generation(const char *path);
 
 #endif

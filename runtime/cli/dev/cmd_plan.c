@@ -292,8 +292,10 @@ static int preview_shard(struct args *a, const struct site *site, const char *fi
     bool replicated = args_has(a, "--replicate") ||
                       replication_options_include(&site->settings.replication, p->job);
     int shards = replicated ? p->shard.count : 0;
+    struct read_guard guard = {0};
 
     arena_init(&o.arena);
+    read_guard_add(&guard, site->data_dir, plan_instance(p));
     int rc = replicated_directory_check_read(site->data_dir, plan_instance(p), e);
     if (rc == 0)
         rc = preview_compare(&o, site->data_dir, e);
@@ -303,6 +305,8 @@ static int preview_shard(struct args *a, const struct site *site, const char *fi
         rc = check_new(&o, site->data_dir, e);
     if (rc == 0)
         rc = preview_check_inputs(&o, site->data_dir, e);
+    rc = read_guard_check(&guard, rc, e);
+    read_guard_deinit(&guard);
     if (rc == 0 && args_has(a, "--json"))
         print_json(&o);
     else if (rc == 0)

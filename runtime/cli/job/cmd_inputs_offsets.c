@@ -56,6 +56,20 @@ static int ask_owner(struct inputs_list *l, const struct shard_range *r, struct 
     return rc;
 }
 
+static int read_local(struct inputs_list *l, const struct shard_range *one, struct arena *a,
+                      struct err *e)
+{
+    struct read_guard guard = shard_range_guard(one);
+    const char *path;
+    int rc = shard_range_path(one, one->first, JOB_RUNS, a, &path, e);
+
+    if (rc == 0)
+        rc = jobfile_inputs(path, add_input, l, e);
+    rc = read_guard_check(&guard, rc, e);
+    read_guard_deinit(&guard);
+    return rc;
+}
+
 static int list(struct args *a, struct err *e)
 {
     static const char *const columns[] = {"job", "input", "partition", "next", "ruled", NULL};
@@ -68,7 +82,6 @@ static int list(struct args *a, struct err *e)
 
     for (size_t i = 0; i < a->n_positional && rc == 0; i++) {
         struct shard_range r;
-        const char *path;
         l.job = a->positional[i];
         rc = shard_range_read(a, l.job, &r, e);
         has_shards = has_shards || r.count > 1;
@@ -78,8 +91,8 @@ static int list(struct args *a, struct err *e)
             l.shard = r.count > 1 ? shard : -1;
             if (shard_range_is_forwarded(&one))
                 rc = ask_owner(&l, &one, e);
-            else if ((rc = shard_range_path(&r, shard, JOB_RUNS, &arena, &path, e)) == 0)
-                rc = jobfile_inputs(path, add_input, &l, e);
+            else
+                rc = read_local(&l, &one, &arena, e);
         }
     }
     if (rc == 0 && l.json.n == 0 && output_format(a) == TABLE_ALIGNED)

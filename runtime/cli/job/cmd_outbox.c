@@ -128,11 +128,14 @@ static int read_topics(struct outbox *o, const struct shard_range *r, int shard,
 
     if (shard_range_is_forwarded(&one))
         return ask_owner(o, &one, e);
+    struct read_guard guard = shard_range_guard(&one);
     int rc = shard_range_path(r, shard, JOB_RUNS, &o->arena, &path, e);
 
     if (rc == 0)
         rc = backlog_read(r->data_dir, path, &o->arena, &b, e);
-    for (; b != NULL; b = b->next) {
+    rc = read_guard_check(&guard, rc, e);
+    read_guard_deinit(&guard);
+    for (; rc == 0 && b != NULL; b = b->next) {
         if (topic != NULL && strcmp(topic, b->waiting.topic) != 0)
             continue;
         o->n++;

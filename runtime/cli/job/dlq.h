@@ -13,6 +13,7 @@ struct dlq {
     struct arena arena;
     const char *data, *job, *path; // data directory, job name, path of the job database
     struct shard_range shards;     // the shards that the command covers
+    struct read_guard guard;       // checked before anything that was read is shown or acted on
     struct parked_set all;
     size_t ids_end; // positional arguments [2, ids_end) are ids
     bool by_server; // a running server applies the changes, rather than this process

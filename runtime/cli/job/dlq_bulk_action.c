@@ -234,9 +234,9 @@ static int perform(struct action *x, struct buf *out, struct err *e)
     rc = bulk_run(&x->bulk, e);
     progress_end(&x->bar);
     if (rc != 0 && x->bulk.counters.done == 0)
-        return rc;
+        return read_guard_check(&d->guard, rc, e);
     if (dlq_await_confirmation(d, e) != 0)
-        return err_wrap(e, e->code, "the outcomes are not known; run the same command again");
+        return err_wrap(e, e->code, "the outcomes are not known, and the command can be repeated");
     if (args_has(d->args, "--json"))
         append_json(x, out);
     else

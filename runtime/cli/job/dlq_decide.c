@@ -80,7 +80,7 @@ static void fill_batch(const struct dlq *d, const struct decision *decisions, si
 int dlq_decide(struct dlq *d, const struct decision *decisions, size_t n, struct err *e)
 {
     struct decision_batch *b = heap_alloc(sizeof *b);
-    int rc = 0;
+    int rc = read_guard_check(&d->guard, 0, e);
 
     for (size_t at = 0; at < n && rc == 0; at += b->n) {
         fill_batch(d, decisions + at, n - at, b);
@@ -146,9 +146,8 @@ int dlq_await_confirmation(const struct dlq *d, struct err *e)
             dlq_ping_server(d, &ignored) != 0)
             continue;
         rc = await_shard(d, i, e);
-        if (rc == 0) // another owner's confirmation says nothing about this directory
-            rc = replicated_directory_check_read(d->data, instance, e);
     }
     arena_deinit(&arena);
-    return rc;
+    // Another owner's confirmation says nothing about this directory.
+    return read_guard_check(&d->guard, rc, e);
 }

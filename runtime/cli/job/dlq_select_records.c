@@ -97,10 +97,11 @@ int dlq_load(struct dlq *d, struct err *e)
 {
     int rc = 0;
 
+    d->guard = shard_range_guard(&d->shards);
     for (int i = d->shards.first; i < d->shards.end && rc == 0; i++) {
         rc = shard_range_path(&d->shards, i, JOB_RUNS, &d->arena, &d->path, e);
         if (rc != 0)
-            return rc;
+            break;
         if (i == d->shards.first)
             d->all = parked_set_new(
                 d->job, true,
@@ -110,13 +111,13 @@ int dlq_load(struct dlq *d, struct err *e)
         if (rc == 0)
             rc = parked_set_count_queued(&d->all, e);
     }
-    if (rc == 0)
-        rc = dlq_await_confirmation(d, e);
+    rc = rc == 0 ? dlq_await_confirmation(d, e) : read_guard_check(&d->guard, rc, e);
     return rc == 0 ? select_records(d, e) : rc;
 }
 
 void dlq_free(struct dlq *d)
 {
     parked_set_deinit(&d->all);
+    read_guard_deinit(&d->guard);
     arena_deinit(&d->arena);
 }

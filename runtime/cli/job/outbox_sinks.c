@@ -31,13 +31,16 @@ static int ask_server(const struct shard_range *one, int64_t timeout_ms, struct 
 static int read_local(const struct shard_range *one, struct arena *a, struct buf *json,
                       struct err *e)
 {
+    struct read_guard guard = shard_range_guard(one);
     struct sink_list sinks = {0};
     const char *path = NULL;
     int rc = shard_range_path(one, one->first, JOB_RUNS, a, &path, e);
 
     if (rc == 0)
         rc = sink_queues_read(path, a, &sinks, e);
-    if (sinks.n == 0)
+    rc = read_guard_check(&guard, rc, e);
+    read_guard_deinit(&guard);
+    if (rc != 0 || sinks.n == 0)
         return rc;
     json_put_open(json, NULL, '{');
     json_put_open(json, "sinks", '[');
@@ -67,17 +70,17 @@ int outbox_sinks_read(const struct shard_range *r, int shard, struct arena *a,
     return rc;
 }
 
-bool outbox_sinks_has(const struct shard_range *r, const char *name)
+int outbox_sinks_has(const struct shard_range *r, const char *name, struct err *e)
 {
     struct arena a = {0};
-    bool found = false;
+    int found = 0;
 
-    for (int shard = r->first; shard < r->end && !found; shard++) {
+    for (int shard = r->first; shard < r->end && found == 0; shard++) {
         struct value_array sinks;
+        int rc = outbox_sinks_read(r, shard, &a, &sinks, e);
 
-        if (outbox_sinks_read(r, shard, &a, &sinks, &(struct err){0}) != 0)
-            continue;
-        for (size_t i = 0; i < sinks.n && !found; i++)
+        found = rc != LEAT_ENOTFOUND ? rc : 0; // a shard that has never run has no sinks
+        for (size_t i = 0; i < sinks.n && found == 0; i++)
             found = strcmp(json_get_text(&sinks.items[i], "sink", "", &a), name) == 0;
     }
     arena_deinit(&a);

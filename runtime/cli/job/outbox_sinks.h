@@ -11,7 +11,7 @@
 // Lists the sinks of one shard, as the objects of sink_backlog_json.
 int outbox_sinks_read(const struct shard_range *r, int shard, struct arena *a,
                       struct value_array *out, struct err *e) LEAT_CHECKED;
-// Returns whether a selected shard of the job has a sink of this name.
-bool outbox_sinks_has(const struct shard_range *r, const char *name);
+// Returns 1 if a selected shard of the job has a sink of this name, 0 if not, or an error.
+int outbox_sinks_has(const struct shard_range *r, const char *name, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -19,6 +19,7 @@ struct override_command {
     struct override_request request;
     struct dlq dlq;
     const char *name;    // the job, or the shard as in "weather/3of6"
+    bool is_submitted;   // whether the current shard's action may have been stored
     int64_t deadline_ms; // when to stop waiting for the job's response; 0: do not wait
 };
 
@@ -47,6 +48,7 @@ static int submit(struct override_request *r, const struct override_result *resu
     const struct args *a = c->dlq.args;
     int rc = confirm(c, result, e);
 
+    c->is_submitted = true;
     c->dlq.path = r->db;
     c->dlq.by_server = false;
     c->dlq.now = clock_wall_ms(clock_system());
@@ -278,6 +280,25 @@ static int check_reads(const struct override_request *r, struct err *e)
 
 // --- all shards ---
 
+// Runs the action on this directory's files. A stored action does not fail if the job moves
+// afterwards, because repeating it may not be harmless.
+static int run_here(struct override_command *c, struct override_result *result, struct err *e)
+{
+    c->is_submitted = false;
+    read_guard_add(&c->dlq.guard, c->dlq.data, c->name);
+    int rc = override_run(&c->request, &c->dlq.arena, result, e);
+
+    if (!c->is_submitted)
+        rc = read_guard_check(&c->dlq.guard, rc, e);
+    else if (rc == 0 && !read_guard_is_valid(&c->dlq.guard))
+        terminal_printf(stderr,
+                        "warning: the action is stored, but job %s has since moved or restarted, "
+                        "so the outcome shown may be wrong\n",
+                        c->name);
+    read_guard_deinit(&c->dlq.guard);
+    return rc;
+}
+
 // Runs the action in each selected shard. It is no error if only some have blocked records.
 static int run_in_shards(struct override_command *c, struct err *e)
 {
@@ -301,8 +322,7 @@ static int run_in_shards(struct override_command *c, struct err *e)
         c->name = shard_range_instance(&all, i, arena);
         c->request.db = paths[i];
         c->request.shard = (struct plan_shard){i, all.count};
-        rc = forwarded[i] ? run_at_owner(c, &result, e)
-                          : override_run(&c->request, arena, &result, e);
+        rc = forwarded[i] ? run_at_owner(c, &result, e) : run_here(c, &result, e);
         if (rc == 0) {
             print(c, &result);
             warn_about_views(c, &result);
@@ -330,8 +350,13 @@ static int choose_sinks(struct override_command *c, struct err *e)
                          : 0;
     if (!override_aim_at_sinks(&kind))
         return 0;
-    for (size_t i = has_topic; i < r->n_topics; i++)
-        n_sinks += outbox_sinks_has(&c->dlq.shards, r->topics[i]);
+    for (size_t i = has_topic; i < r->n_topics; i++) {
+        int found = outbox_sinks_has(&c->dlq.shards, r->topics[i], e);
+
+        if (found < 0)
+            return found;
+        n_sinks += (size_t)found;
+    }
     if (n_sinks > 0 && n_sinks < r->n_topics)
         return err_set(e, LEAT_EUSAGE,
                        "only some of the names are sinks of job %s: use one command for sinks, and "

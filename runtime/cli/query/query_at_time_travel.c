@@ -41,7 +41,8 @@ int query_at(struct query_run *in, const struct query_spec *q, struct err *e)
         return err_set(e, LEAT_EUSAGE, "--live cannot be combined with --at");
     if (q->name != NULL && (named = query_run_named(in, q->name, e)) == NULL)
         return LEAT_ENOTFOUND;
-    int rc = replay_begin(&p, a, &in->shards, e);
+    // The copy is read through the WAL index that `in` has opened.
+    int rc = read_guard_check(&in->guard, replay_begin(&p, a, &in->shards, e), e);
     if (rc == 0)
         rc = build_database(&p, a, named != NULL ? named->sql : q->sql, &path, e);
     if (rc == 0)

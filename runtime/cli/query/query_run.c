@@ -9,7 +9,6 @@
 #include "runtime/cli/output.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/record/json_text.h"
-#include "runtime/base/array.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/err_tag.h"
@@ -19,25 +18,17 @@
 #include "runtime/base/suggest.h"
 #include "runtime/base/plural.h"
 #include "runtime/plan/plan_query_routing.h"
-#include "runtime/replication/replicated_directory.h"
 
 enum { WAIT_MS_MAX = 86400000, POSITION_POLL_MS = 5, FOLLOW_POLL_MS = 200, IDLE_POLLS_MAX = 10 };
 
 // --- the database ---
-
-struct query_file {
-    char *path;
-    int64_t generation; // replicated_directory_generation, just after the file was opened
-};
 
 void query_run_deinit(struct query_run *in)
 {
     if (in->reader != NULL)
         in->reader->ops->close(in->reader);
     heap_free(in->path);
-    while (in->n_files > 0)
-        heap_free(in->files[--in->n_files].path);
-    heap_free(in->files);
+    read_guard_deinit(&in->guard);
 }
 
 // Replaces the open databases by those of `opened`, and takes ownership of them.
@@ -48,9 +39,7 @@ static void adopt(struct query_run *in, const struct query_run *opened)
     in->first = opened->first;
     in->plan = in->reader != NULL ? in->reader->ops->plan(in->reader) : NULL;
     in->path = opened->path;
-    in->files = opened->files;
-    in->n_files = opened->n_files;
-    in->cap_files = opened->cap_files;
+    in->guard = opened->guard;
 }
 
 static void close_files(struct query_run *in)
@@ -68,8 +57,7 @@ static char *current_paths(const struct query_run *in)
     for (int i = in->shards.first; i < in->shards.end && rc == 0; i++) {
         rc = shard_range_path(&in->shards, i, JOB_ANSWERS, &a, &path, NULL);
         if (rc == 0)
-            all = arena_printf(&a, "%s%s %lld", all, strrchr(path, '/'),
-                               (long long)replicated_directory_generation(path));
+            all = arena_printf(&a, "%s%s", all, strrchr(path, '/'));
     }
     // A job that has moved to another process must not be read here any longer.
     char *paths = rc == 0 ? heap_strdup(all) : rc == LEAT_EINVAL ? heap_strdup("") : NULL;
@@ -77,31 +65,9 @@ static char *current_paths(const struct query_run *in)
     return paths;
 }
 
-static int note_generations(struct query_run *in, struct err *e)
-{
-    struct arena a = {0};
-    const char *path;
-    int rc = 0;
-
-    for (int i = in->shards.first; i < in->shards.end; i++) {
-        rc = shard_range_path(&in->shards, i, JOB_ANSWERS, &a, &path, e);
-        if (rc != 0)
-            break;
-        struct query_file file = {heap_strdup(path), replicated_directory_generation(path)};
-        ARRAY_PUSH(in->files, in->n_files, in->cap_files, file);
-    }
-    arena_deinit(&a);
-    return rc;
-}
-
-// Tests whether what has been read may mix two states. A former owner's files become a standby's,
-// which overwrites their pages without SQLite's locks.
 static bool was_overwritten(const struct query_run *in)
 {
-    for (size_t i = 0; i < in->n_files; i++)
-        if (replicated_directory_generation(in->files[i].path) != in->files[i].generation)
-            return true;
-    return !in->pinned && shard_range_is_elsewhere(&in->shards);
+    return !read_guard_is_valid(&in->guard);
 }
 
 // Returns whether the open database is stale, because the job has another version or has moved.
@@ -115,18 +81,16 @@ static bool version_changed(const struct query_run *in)
 }
 
 // Opens the shards' databases, again if their files change meanwhile. The attempts are limited,
-// because opening can itself create a stopped server's WAL. Deinit `out` after a failure too.
+// because a standby's files stay invalid. Deinit `out` after a failure too.
 static int open_files(const struct shard_range *shards, struct query_run *out, struct err *e)
 {
     enum { ATTEMPTS = 3 };
 
     for (int attempt = 1;; attempt++) {
-        *out = (struct query_run){.shards = *shards};
+        *out = (struct query_run){.shards = *shards, .guard = shard_range_guard(shards)};
         out->path = current_paths(out);
         int rc = shard_range_open(shards, JOB_ANSWERS, &out->reader, &out->first, e);
-        if (rc == 0)
-            rc = note_generations(out, e);
-        if (attempt == ATTEMPTS || !version_changed(out))
+        if (attempt == ATTEMPTS || (!version_changed(out) && !was_overwritten(out)))
             return rc;
         query_run_deinit(out);
     }
@@ -494,7 +458,7 @@ int query_run_explain(struct query_run *in, const struct query_spec *q, struct e
     struct query_answer steps;
     struct arena a = {0};
 
-    int rc = run(in, q, "explain query plan ", &a, &steps, e);
+    int rc = read_guard_check(&in->guard, run(in, q, "explain query plan ", &a, &steps, e), e);
     for (size_t i = 0; rc == 0 && steps.n_columns == COLUMNS && i < steps.n_rows; i++) {
         int64_t parent = steps.cells[i * COLUMNS + PARENT].i;
         int indent = 2;
@@ -529,7 +493,7 @@ int query_run_columns(struct query_run *in, const char *relation, struct arena *
     buf_append_str(&sql, " limit 0");
     int rc = run(in, &(struct query_spec){.sql = buf_cstr(&sql)}, "select * from ", a, out, e);
     buf_deinit(&sql);
-    return rc;
+    return read_guard_check(&in->guard, rc, e);
 }
 
 int query_run_list_relations(struct query_run *in, struct buf *out, struct err *e)

@@ -20,10 +20,9 @@ struct query_run {
     const struct plan *plan;     // the job's declarations: its tables, views and queries
     char *path;                  // the names of the open job databases, joined; may be NULL
     int64_t began_ms;            // the monotonic time from which query_via_server counts --wait
-    struct query_file *files;    // the open job databases, unless `pinned`
-    size_t n_files, cap_files;
-    bool pinned;   // the database is a past state (--at), and is never reopened
-    bool in_shell; // the shell is interactive, so results get a row count
+    struct read_guard guard;     // empty if `pinned`
+    bool pinned;                 // the database is a past state (--at), and is never reopened
+    bool in_shell;               // the shell is interactive, so results get a row count
 };
 
 // A query to run. Its strings are borrowed. A query that the job declares is referred to by name,

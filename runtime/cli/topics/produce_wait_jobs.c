@@ -53,35 +53,34 @@ static int read_counts(struct query_reader *r, struct counts *out, struct err *e
 }
 
 // Opens a job's database, or those of all its shards. Returns NULL if the job has none yet.
-static struct query_reader *open_reader(const struct produce_wait *w, const char *job)
+static struct query_reader *open_reader(const struct shard_range *all,
+                                        const struct read_guard *guard)
 {
-    struct shard_range all = shard_range_all(w->data_dir, job);
     struct query_reader *r;
     struct err e = {0};
 
-    if (shard_range_open(&all, JOB_RUNS, &r, NULL, &e) == 0)
+    if (shard_range_open(all, JOB_RUNS, &r, NULL, &e) == 0)
         return r;
-    if (all.count > 1)
-        terminal_printf(stderr, "warning: --wait does not wait for job %s: %s\n", job, e.text);
+    if (all->count > 1 && read_guard_is_valid(guard))
+        terminal_printf(stderr, "warning: --wait does not wait for job %s: %s\n", all->job, e.text);
     return NULL;
 }
 
 static void add(struct produce_wait *w, const char *job)
 {
     struct shard_range all = shard_range_all(w->data_dir, job);
-    bool is_remote = shard_range_is_elsewhere(&all);
-    struct query_reader *r = is_remote ? NULL : open_reader(w, job);
+    struct read_guard guard = shard_range_guard(&all);
+    struct query_reader *r = open_reader(&all, &guard);
     struct counts c = {0};
+    bool has_counts = r != NULL && read_counts(r, &c, NULL) == 0;
+    bool is_remote = !read_guard_is_valid(&guard);
 
-    if (is_remote)
+    if (has_counts || is_remote)
         ARRAY_PUSH(w->jobs, w->n, w->cap,
-                   ((struct waited_job){.job = heap_strdup(job), .is_remote = true}));
-    if (r == NULL)
-        return;
-    if (read_counts(r, &c, NULL) == 0)
-        ARRAY_PUSH(w->jobs, w->n, w->cap,
-                   ((struct waited_job){heap_strdup(job), c.late, c.parked, c.next, false}));
-    r->ops->close(r);
+                   ((struct waited_job){heap_strdup(job), c.late, c.parked, c.next, is_remote}));
+    if (r != NULL)
+        r->ops->close(r);
+    read_guard_deinit(&guard);
 }
 
 // Waits for admin.json, which a server writes once it has fully started.
@@ -173,12 +172,18 @@ static int timeout_error(const struct produce_wait *w, const char *job, bool rea
     return LEAT_ETIMEDOUT;
 }
 
-// Waits until the job has consumed the offsets in `position` and published all of its outputs.
-// Times out if the job makes no progress.
-static int wait_for(const struct produce_wait *w, struct query_reader *r,
+struct local_job {
+    struct read_guard guard;
+    struct query_reader *reader;
+};
+
+// Waits until the job has consumed the offsets in `position` and published all of its outputs, or
+// until its files are invalid. Times out if the job makes no progress.
+static int wait_for(const struct produce_wait *w, const struct local_job *local,
                     const struct waited_job *t, struct bytes position, struct counts *c,
                     struct err *e)
 {
+    struct query_reader *r = local->reader;
     bool recreated = topic_was_recreated(w, t->job, position);
     struct counts before = {.next = -1};
     int64_t moved = clock_mono_ms(clock_system());
@@ -189,7 +194,7 @@ static int wait_for(const struct produce_wait *w, struct query_reader *r,
         // Keep waiting until the job's offsets move: old offsets may be those of a deleted topic.
         if (rc == 0 && position.n > 0 && c->next == t->next)
             reached = 0;
-        if (rc < 0 || (reached == 1 && c->waiting == 0))
+        if (rc < 0 || (reached == 1 && c->waiting == 0) || !read_guard_is_valid(&local->guard))
             return rc;
         if (c->next != before.next || c->waiting != before.waiting)
             moved = clock_mono_ms(clock_system());
@@ -198,6 +203,24 @@ static int wait_for(const struct produce_wait *w, struct query_reader *r,
             return timeout_error(w, t->job, reached == 1, e);
         (void)poll(NULL, 0, POLL_MS);
     }
+}
+
+// Waits on the job's files. Returns 1, or 0 if the job does not read that topic. If the job is
+// elsewhere or moves meanwhile, it sets t->is_remote, and the result means nothing.
+static int wait_here(const struct produce_wait *w, struct waited_job *t, struct bytes position,
+                     struct counts *c, struct err *e)
+{
+    struct shard_range all = shard_range_all(w->data_dir, t->job);
+    struct local_job local = {.guard = shard_range_guard(&all)};
+    struct query_reader *r = local.reader = open_reader(&all, &local.guard);
+    bool reads = r != NULL && r->ops->reached(r, position, NULL) >= 0;
+    int rc = reads ? wait_for(w, &local, t, position, c, e) : 0;
+
+    t->is_remote = !read_guard_is_valid(&local.guard);
+    if (r != NULL)
+        r->ops->close(r);
+    read_guard_deinit(&local.guard);
+    return rc < 0 ? rc : reads;
 }
 
 // Asks for a shard's last step, once it has reached `position`. Returns the HTTP status, or 0.
@@ -268,22 +291,15 @@ int produce_wait_end(struct produce_wait *w, struct bytes position, struct err *
 
     for (size_t i = 0; i < w->n; i++) {
         struct waited_job t = w->jobs[i];
-        struct shard_range all = shard_range_all(w->data_dir, t.job);
-        t.is_remote = t.is_remote || shard_range_is_elsewhere(&all);
-        struct query_reader *r = rc == 0 && !t.is_remote ? open_reader(w, t.job) : NULL;
-        struct counts c = {.late = t.late, .parked = t.parked};
-        bool reads = r != NULL && r->ops->reached(r, position, NULL) >= 0;
+        struct counts c = {0};
+        int waited = rc == 0 && !t.is_remote ? wait_here(w, &t, position, &c, e) : rc;
 
-        if (reads)
-            rc = wait_for(w, r, &t, position, &c, e);
-        if (r != NULL)
-            r->ops->close(r);
-        if (t.is_remote && rc == 0) {
-            rc = wait_for_owners(w, t.job, position, e);
-            reads = rc == 1;
-            rc = reads ? 0 : rc;
+        if (rc == 0 && t.is_remote) {
+            c = (struct counts){.late = t.late, .parked = t.parked};
+            waited = wait_for_owners(w, t.job, position, e);
         }
-        if (reads && rc == 0)
+        rc = waited < 0 ? waited : 0;
+        if (waited == 1)
             w->jobs[kept++] = (struct waited_job){t.job, c.late - t.late, c.parked - t.parked,
                                                   t.next, t.is_remote};
         else

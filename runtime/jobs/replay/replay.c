@@ -14,6 +14,7 @@
 #include "runtime/datadir/layout.h"
 #include "runtime/record/json_put.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/replication/read_guard.h"
 #include "runtime/replication/replicated_directory.h"
 
 static int open_copy(struct replay_session *p, const char *from, const char *name,
@@ -28,16 +29,23 @@ static int open_copy(struct replay_session *p, const char *from, const char *nam
 int replay_open(struct replay_session *p, const struct replay_options *o, const char *job,
                 struct err *e)
 {
+    struct read_guard guard = {0};
     const char *path;
 
     *p = (struct replay_session){.options = *o};
     p->external = datadir_check(fs_posix(), o->data, NULL) == DATADIR_EXTERNAL;
+    read_guard_add(&guard, o->data, job);
     int rc = replicated_directory_check_read(o->data, job, e);
     if (rc == 0)
         rc = job_path(o->data, job, JOB_ANSWERS, &p->arena, &path, e);
     if (rc == 0)
         rc = tmpdir_create(&p->arena, &p->scratch_dir, e);
-    return rc != 0 ? rc : open_copy(p, path, "now.db", &p->file, e);
+    const char *copy = rc == 0 ? arena_printf(&p->arena, "%s/now.db", p->scratch_dir) : NULL;
+    if (rc == 0)
+        rc = replay_file_copy(path, copy, e);
+    rc = read_guard_check(&guard, rc, e);
+    read_guard_deinit(&guard);
+    return rc != 0 ? rc : replay_file_open(&p->file, copy, e);
 }
 
 void replay_close(struct replay_session *p)
