@@ -14,6 +14,7 @@
 #include "runtime/cli/output.h"
 #include "runtime/engine/job_stall_reason.h"
 #include "runtime/record/json_put.h"
+#include "runtime/replication/replicated_directory.h"
 
 struct override_command {
     struct override_request request;
@@ -286,8 +287,11 @@ static int run_here(struct override_command *c, struct override_result *result, 
 {
     c->is_submitted = false;
     read_guard_add(&c->dlq.guard, c->dlq.data, c->name);
-    int rc = override_run(&c->request, &c->dlq.arena, result, e);
+    int rc = replicated_directory_check_read(c->dlq.data, c->name, e);
 
+    *result = (struct override_result){0};
+    if (rc == 0)
+        rc = override_run(&c->request, &c->dlq.arena, result, e);
     if (!c->is_submitted)
         rc = read_guard_check(&c->dlq.guard, rc, e);
     else if (rc == 0 && !read_guard_is_valid(&c->dlq.guard))

@@ -430,6 +430,17 @@ static void execute_interactively(struct shell *s, enum statement_kind kind, str
         print_error("error", &e);
 }
 
+// Runs a statement of a script, which keeps its database open unless that was overwritten.
+static int execute_in_script(struct shell *s, enum statement_kind kind, struct bytes text,
+                             struct err *e)
+{
+    int rc = 0;
+
+    if (!read_guard_is_valid(&s->in->guard) && (rc = query_run_open(s->in, e)) == 0)
+        rc = query_run_wait(s->in, e);
+    return rc != 0 ? rc : execute(s, kind, text, e);
+}
+
 // Runs the complete statements in s->pending. An incomplete one is kept, unless the input has
 // ended.
 static int run_pending(struct shell *s, bool ended, struct err *e)
@@ -446,7 +457,7 @@ static int run_pending(struct shell *s, bool ended, struct err *e)
         arena_reset(&s->arena);
         if (s->in->in_shell)
             execute_interactively(s, kind, text);
-        else if (execute(s, kind, text, e) != 0)
+        else if (execute_in_script(s, kind, text, e) != 0)
             return err_wrap(e, e->code = LEAT_EINVAL, "line %ld", s->line);
         if (s->in->reader == NULL && query_run_open(s->in, e) != 0)
             return err_wrap(e, e->code, "the shell cannot continue");
