@@ -57,8 +57,7 @@ static void *try_call(struct client *c, int key, int version, const void *body)
 static bool retry(struct client *c, bool (*request)(struct client *c))
 {
     for (int polls = 0; !request(c); polls++) {
-        assert_true(polls < POLLS_MAX);
-        if (fs_fake_fired(c->disk))
+        if (polls == POLLS_MAX || fs_fake_fired(c->disk))
             return false;
         poll(NULL, 0, polls < POLL_MS ? polls : POLL_MS);
     }
@@ -218,8 +217,8 @@ static const char *check_outcome(struct client *c)
     bool replaced[KEYS] = {false};
     int64_t last = -1, offset = -1;
 
-    assert_true(retry(c, init_producer));
-    if (!count_values(c, WHOLE, whole) || !count_values(c, COMPACTED, compacted))
+    if (!retry(c, init_producer) || !count_values(c, WHOLE, whole) ||
+        !count_values(c, COMPACTED, compacted))
         return "a topic is damaged, or a transaction hangs";
     for (int v = 0; v < VALUES; v++)
         if (whole[v] < (c->there[v] == MUST) || whole[v] > (c->there[v] != MUST_NOT))
