@@ -11,7 +11,7 @@
 #include "runtime/base/arena.h"
 #include "runtime/base/err.h"
 
-// Starts zeroed.
+// The jobs and shards whose files a command reads. A zeroed guard is empty.
 struct read_guard {
     struct arena arena;
     struct guarded_job *jobs;

@@ -205,7 +205,7 @@ static int wait_for(const struct produce_wait *w, const struct local_job *local,
     }
 }
 
-// Waits on the job's files. Returns 1, or 0 if the job does not read that topic. If the job is
+// Waits on the job's files. Returns 1, or 0 if `position` is not in its inputs. If the job is
 // elsewhere or moves meanwhile, it sets t->is_remote, and the result means nothing.
 static int wait_here(const struct produce_wait *w, struct waited_job *t, struct bytes position,
                      struct counts *c, struct err *e)
