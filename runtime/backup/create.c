@@ -2,7 +2,6 @@
 #include "runtime/backup/create.h"
 
 #include <fnmatch.h>
-#include <signal.h>
 
 #include "runtime/datadir/layout.h"
 #include "runtime/io/file.h"
@@ -144,8 +143,7 @@ int backup_create_run(struct backup_create *t, struct err *e)
     struct backup_snapshot *s = t->snapshot;
     int64_t bytes = 0;
 
-    if (failpoint("backup_held") != 0) // a test stops the backup here
-        (void)raise(SIGSTOP);
+    (void)failpoint("backup_held");
     t->created =
         (struct manifest){.taken_ms = s->taken_ms,
                           .files = arena_alloc(&s->arena, s->n_files * sizeof *t->created.files)};

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -418,8 +417,7 @@ static int hold_all(struct backup_snapshot *s, struct err *e)
         *e = s->why_left_out;
         return e->code;
     }
-    if (failpoint("backup_between") != 0) // a test stops the backup here
-        (void)raise(SIGSTOP);
+    (void)failpoint("backup_between");
     if (rc == 0)
         rc = hold_changing(s, DATADIR_META, e);
     if (rc == 0)

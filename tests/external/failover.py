@@ -568,7 +568,7 @@ class Directories(FailoverCase):
     def test_a_backup_fails_if_the_job_changes_owners_meanwhile(self):
         owner, standby = self.pair()
         with subprocess.Popen([binary(), "backup", f"{owner.folder}/vault", "--data", owner.data],
-                              env={**os.environ, "LEAT_FAIL": "backup_held=eio"},
+                              env={**os.environ, "LEAT_FAIL": "backup_held=stop"},
                               stderr=subprocess.PIPE, text=True) as backup:
             os.waitid(os.P_PID, backup.pid, os.WSTOPPED)
             try:

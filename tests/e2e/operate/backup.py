@@ -93,7 +93,7 @@ class Backup(unittest.TestCase):
             c.create_topics({"latest": 1}, {"segment.bytes": "1024"})
         for v in range(4):
             self.send(server, v, "latest", 900)
-        with vault.halted("backup_held=drop"):
+        with vault.halted("backup_held=stop"):
             self.assertIn("another `leat backup`", vault.backup(code=1).err)
             server.leat("topics", "set", "latest", "--config", "cleanup.policy=compact")
             server.request("DELETE", "/v1/topics/in")
@@ -104,7 +104,7 @@ class Backup(unittest.TestCase):
 
     def after_a_pause_that_ran_out(self, switch: str) -> Server:
         server, vault = self.given(LEDGER)
-        with vault.halted("backup_between=drop@2", switch):
+        with vault.halted("backup_between=stop@2", switch):
             self.send(server, 2)
             server.settled("ledger")
         return self.restored(vault, LEDGER)
@@ -123,7 +123,7 @@ class Backup(unittest.TestCase):
         server.kill()
         with max(Path(server.data).glob("topics/*/0/*.log"), key=os.path.getsize).open("ab") as log:
             log.write(b"torn")
-        with vault.halted("backup_held=drop", code=1):
+        with vault.halted("backup_held=stop", code=1):
             self.send(server.start(), 2)
         self.assertEqual(os.listdir(vault.path / "backups"), [])
 
