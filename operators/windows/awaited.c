@@ -168,8 +168,12 @@ static int read_groups(struct aggregate *g, const struct group_window *w, struct
     r.args = arena_alloc(&g->r.arena, (size_t)(g->r.f.n_args + 1) * sizeof(*r.args));
     keys = arena_zalloc(&g->r.arena, (size_t)n * sizeof(*keys));
     for (int i = 0; i < n; i++) {
+        struct bytes exact = group_exact(groups[i]);
+
+        if (exact.n > 0) // read_row frees the group's own copy
+            exact = arena_copy(&g->r.arena, exact);
         keys[i].window = w->start;
-        keys[i].parts = results_row_parts(&g->r, group_key(groups[i]), group_exact(groups[i]));
+        keys[i].parts = results_row_parts(&g->r, group_key(groups[i]), exact);
     }
     g->r.f.env.run = NULL; // this is no record's work, so nothing is undone
     rc = ops->get_many(g->r.state, keys, n, read_row, &r, e);

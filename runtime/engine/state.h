@@ -59,7 +59,8 @@ struct states_ops {
                struct err *e);
     // Like get for many keys, in the order given; reading is fastest when that is the order of the
     // rows. `each` gets the key's index and a blob that is valid until it returns, or BYTES_NULL. A
-    // result other than 0 stops the reading and is passed on.
+    // result other than 0 stops the reading and is passed on. Other threads may read any key until
+    // get_many returns, so `each` must not change or free its own.
     int (*get_many)(struct state *st, const struct state_key *keys, int n,
                     int (*each)(void *arg, int i, struct bytes blob), void *arg, struct err *e);
     // columns: n_columns values (fused) or NULL. blob BYTES_NULL: the state is done with, the row

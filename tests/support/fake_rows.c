@@ -119,6 +119,9 @@ static int state_get_many(struct state *st, const struct state_key *keys, int n,
         rc = state_get(st, &keys[i], &st->run->record, &blob, e);
         rc = rc < 0 ? rc : each(arg, i, blob);
     }
+    // A slow read-ahead thread reads a key after its row was delivered. ASan reports a freed key.
+    for (int i = 0; i < n; i++)
+        (void)row_at(&st->now, keys[i].window, keys[i].parts, &(bool){false});
     return rc;
 }
 

@@ -452,6 +452,28 @@ static void test_reading_is_put_off(void **state)
     fake_free(r);
 }
 
+// Reading a row replaces its group's typed key, which read-ahead threads may still be using.
+static void test_keys_outlive_their_reading(void **state)
+{
+    struct run *r = given_tumbling();
+
+    (void)state;
+    r->nodes[1].aggregate.table = 0;
+    r->nodes[1].n_key_names = 2;
+    given_agg(r, "n", "count", NULL);
+    opened(r);
+    for (int i = 0; i < 2; i++) {
+        struct value parts[] = {KEY("a"), {.type = VALUE_BOOL, .b = true}};
+        struct value_array array = {.n = 2, .items = parts};
+        struct value key = {.type = VALUE_ARRAY, .array = &array};
+
+        assert_int_equal(fake_send(r, 0, "{}", key, 1), 0);
+        restarted(r);
+    }
+    assert_int_equal(r->state[0].now.rows[0].columns[0].i, 2);
+    fake_free(r);
+}
+
 // The records of a key that waits for its row are counted again in their order, without those that
 // failed between them.
 static void test_kept_records(void **state)
@@ -561,6 +583,7 @@ int main(void)
         cmocka_unit_test(test_no_needless_reads),
         cmocka_unit_test(test_damaged_state),
         cmocka_unit_test(test_reading_is_put_off),
+        cmocka_unit_test(test_keys_outlive_their_reading),
         cmocka_unit_test(test_kept_records),
         cmocka_unit_test(test_faults),
     };
