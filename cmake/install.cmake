@@ -5,7 +5,7 @@
 
 set(doc share/doc/leat)
 install(TARGETS leat DESTINATION bin)
-install(FILES README.md ARCHITECTURE.md DESTINATION ${doc})
+install(FILES README.md CHANGELOG.md ARCHITECTURE.md DESTINATION ${doc})
 install(FILES tests/CASES.md DESTINATION ${doc}/tests)
 install(DIRECTORY docs examples DESTINATION ${doc} PATTERN data EXCLUDE PATTERN "demo*" EXCLUDE
         PATTERN .gitignore EXCLUDE PATTERN __pycache__ EXCLUDE)

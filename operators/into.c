@@ -11,7 +11,8 @@
 //   from changes()      a record is a row as it is now, one without a value deletes it
 //   from a stream       the columns given, or all columns by name; a field that the record does not
 //                       have is absent (a part of the key with that name stands in); null and a
-//                       cleared field (record/cleared_fields.h) are NULL
+//                       cleared field (record/cleared_fields.h) are NULL, but a cleared field gives
+//                       a NOT NULL column its default
 //
 // When columns are filled by name, fields without a column are ignored. Columns that the job names
 // must exist.
@@ -43,6 +44,7 @@ static void into_cells_alloc(struct into *in, int n)
     in->names = heap_zalloc(room * sizeof(*in->names));
     in->fields = heap_zalloc(room * sizeof(struct plan_field *));
     in->key_part = heap_zalloc(room * sizeof(*in->key_part));
+    in->cleared = heap_zalloc(room * sizeof(*in->cleared));
     in->cells = heap_zalloc(room * sizeof(*in->cells));
 }
 
@@ -113,6 +115,11 @@ static bool replaces(const struct into *in)
     return alone;
 }
 
+static bool is_computed(const struct plan_field *f)
+{
+    return f != NULL && (f->expr.compiled == NULL || !expr_is_path(f->expr.compiled, NULL));
+}
+
 static int into_prepare(struct into *in, struct err *e)
 {
     struct tables *t = run_tables(in->op.run);
@@ -134,6 +141,9 @@ static int into_prepare(struct into *in, struct err *e)
         primary[i] = bytes_str(in->key.names[i]);
     if (rc == 0 && (in->op.node->on_changelog || in->from_changes))
         rc = t->ops->prepare(t, &del, &in->del, e);
+    for (int i = 0; i < in->n && rc == 0 && t->ops->required_default != NULL; i++)
+        if (!is_computed(in->fields[i]))
+            rc = t->ops->required_default(t, put.table, in->names[i], &in->cleared[i], e);
     put.in_order = false;
     if (rc == 0 && in->retracts && run_plan(in->op.run)->tables[put.table].history != NULL)
         rc = t->ops->prepare(t, &put, &in->put_hidden, e);
@@ -211,15 +221,15 @@ int into_eval(struct into *in, struct event *ev, struct err *e)
     for (int i = 0; i < in->n && rc == 0; i++) {
         struct value *cell = &in->cells[i];
 
-        if (in->fields[i] != NULL)
-            rc = cells_eval(&in->op, in->fields[i], 1, ev, cell, e);
-        else
+        if (in->fields[i] == NULL)
             rc = view_member_token(&ev->view, in->names[i], cell, e);
+        else if ((rc = field_eval(&in->op, &in->fields[i]->expr, ev, cell, e)) < 0)
+            return cells_blame(e, rc, in->names[i]);
         if (rc == 0 && cell->type == VALUE_MISSING && in->key_part[i] >= 0 &&
             in->key_part[i] < n_parts)
             *cell = parts[in->key_part[i]];
         if (value_is_cleared(cell))
-            *cell = VALUE_OF_NULL;
+            *cell = value_is_nil(&in->cleared[i]) ? VALUE_OF_NULL : in->cleared[i];
     }
     return rc;
 }
@@ -361,6 +371,7 @@ static void into_close(struct operator *o)
     heap_free(in->fields);
     heap_free(in->key_part);
     heap_free(in->cells);
+    heap_free(in->cleared);
     heap_free(in->primary_cell);
     retraction_close(&in->retraction);
 }

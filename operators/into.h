@@ -16,6 +16,7 @@ struct into {
     struct plan_field **fields; // each column's expression; NULL: use the field of that name
     int *key_part;              // per column: the key part used if the field is missing, or -1
     struct value *cells;        // each column's value for the current record
+    struct value *cleared;      // each column's value for a cleared field; MISSING stands for NULL
     // The fields below, except `put`, are used only if the input is a changelog.
     bool retracts;     // whether old rows are retracted, by into_from_changelog.c
     bool shared;       // another `into` writes a changelog to the same table

@@ -44,12 +44,14 @@ int join_values(const struct join *j, const struct value *left, const struct val
             obj->names[obj->n] = name;
             obj->values[obj->n++] = v;
         }
-    } else if (value_is_cleared(left)) {
+    } else if (value_is_cleared(left) && plan_follows(run_plan(j->op.run), RULE_NULLS)) {
         obj->names[obj->n] = BYTES_LIT("");
         obj->values[obj->n++] = VALUE_OF_OTHERS_CLEARED;
     }
-    obj->names[obj->n] = as;
-    obj->values[obj->n++] = value_is_nil(right) ? VALUE_OF_CLEARED : *right;
+    if (!value_is_nil(right) || plan_follows(run_plan(j->op.run), RULE_NULLS)) {
+        obj->names[obj->n] = as;
+        obj->values[obj->n++] = value_is_nil(right) ? VALUE_OF_CLEARED : *right;
+    }
     *out = (struct value){.type = VALUE_OBJECT, .object = obj};
     return rc;
 }
@@ -220,6 +222,8 @@ static int table_process(struct join *j, struct event *ev, struct err *e)
     if (rc < 0)
         return rc;
     out = event_with_value(ev, v, run_arena(j->op.run));
+    if (out.n_headers > 0 && !plan_follows(run_plan(j->op.run), RULE_JOIN_HEADERS))
+        out.n_headers = 0;
     return operator_emit(&j->op, OUT_MAIN, &out, e);
 }
 
@@ -395,6 +399,10 @@ static const char *const kind_names[] = {"inner", "left", "outer", NULL};
 
 static void join_refine(const struct plan_node *n, struct plan_traits *traits)
 {
+    if (join_settings(n)->kind != JOIN_INNER)
+        traits->rules |= RULE_BIT(RULE_NULLS);
+    if (join_settings(n)->kind != JOIN_INNER || join_settings(n)->with != JOIN_STREAM)
+        traits->rules |= RULE_BIT(RULE_JOIN_HEADERS);
     if (with_table(n->settings)) {
         traits->flags |= TRAIT_SAME_CHANGE | TRAIT_LOOKS_UP | (join_waits(n) ? 0 : TRAIT_IMMEDIATE);
         traits->waits = join_waits(n) ? "records" : NULL;
@@ -405,6 +413,12 @@ static void join_refine(const struct plan_node *n, struct plan_traits *traits)
     traits->for_events = "a join of two streams is";
     if (join_settings(n)->kind != JOIN_INNER)
         traits->waits = "unmatched records";
+}
+
+static int looked_up_key(const struct plan_node *n, const struct plan_field **out)
+{
+    *out = join_settings(n)->on;
+    return join_settings(n)->n_on;
 }
 
 static int join_check(struct plan *p, struct plan_node *n, struct err *e)
@@ -571,6 +585,7 @@ const struct word word_join = {
     .size = sizeof(struct join_settings),
     .traits = {.flags = TRAIT_KEEPS_FIELDS | TRAIT_PASSES_ROWS | TRAIT_COUNTS_LATE,
                .row_effects = ROWS_FILTERED | ROWS_REBUILT},
+    .fields = looked_up_key,
     .refine = join_refine,
     .check = join_check,
     .gives = join_gives,

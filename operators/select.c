@@ -28,6 +28,7 @@ static const struct select_settings *settings_of(const struct plan_node *n)
 struct select {
     struct operator op;
     bool reads_old, reads_meta;
+    bool omits_nil; // the job lacks RULE_NULLS
 };
 
 static int select_open(struct operator *o, struct err *e)
@@ -35,6 +36,7 @@ static int select_open(struct operator *o, struct err *e)
     struct select *s = (struct select *)o;
 
     (void)e;
+    s->omits_nil = !plan_follows(run_plan(o->run), RULE_NULLS);
     for (int i = 0; i < settings_of(o->node)->n; i++) {
         const struct expr *x = settings_of(o->node)->fields[i].expr.compiled;
 
@@ -68,7 +70,7 @@ static int select_emit(struct operator *o, struct event *ev, struct value_object
 
         if (rc < 0)
             return cells_blame(e, rc, f->name);
-        if (value_is_nil(&v) && removes(o, &f->expr))
+        if (value_is_nil(&v) && (((struct select *)o)->omits_nil || removes(o, &f->expr)))
             v = VALUE_OF_MISSING;
         object_builder_put(obj, f->name, v);
     }
@@ -142,6 +144,12 @@ static void select_shard(struct key_flow_step *s)
         key_flow_assign(s, x->fields[i].name, &x->fields[i].expr);
 }
 
+static int assigned_fields(const struct plan_node *n, const struct plan_field **out)
+{
+    *out = settings_of(n)->fields;
+    return settings_of(n)->n;
+}
+
 static const struct setting settings[] = {
     {SETTING_ARRAY("fields", FIELDS, struct select_settings, fields, n),
      .flags = SETTING_ARGUMENT | SETTING_REQUIRED | SETTING_ALWAYS,
@@ -156,7 +164,9 @@ const struct word word_select = {
     .example = ":select { \"id\", doubled = \"amount * 2\" }",
     .settings = settings,
     .size = sizeof(struct select_settings),
-    .traits = {.flags = TRAIT_SAME_CHANGE | TRAIT_STATELESS | TRAIT_IMMEDIATE | TRAIT_PASSES_ROWS},
+    .traits = {.flags = TRAIT_SAME_CHANGE | TRAIT_STATELESS | TRAIT_IMMEDIATE | TRAIT_PASSES_ROWS,
+               .rules = RULE_BIT(RULE_NULLS)},
+    .fields = assigned_fields,
     .gives = select_gives,
     .shard = select_shard,
     .runs = &operator_select,
@@ -169,7 +179,9 @@ const struct word word_set = {
     .settings = settings,
     .size = sizeof(struct select_settings),
     .traits = {.flags = TRAIT_KEEPS_FIELDS | TRAIT_SAME_CHANGE | TRAIT_STATELESS | TRAIT_IMMEDIATE |
-                        TRAIT_PASSES_ROWS},
+                        TRAIT_PASSES_ROWS,
+               .rules = RULE_BIT(RULE_NULLS)},
+    .fields = assigned_fields,
     .gives = set_gives,
     .shard = select_shard,
     .runs = &operator_set,

@@ -8,6 +8,7 @@
 #include "projections/jobfile_internal.h"
 
 #include "projections/system_tables.h"
+#include "projections/upgrade/file_provenance.h"
 #include "runtime/base/trace.h"
 
 // steps[n] migrates format n to n + 1.
@@ -55,6 +56,20 @@ static int batch_outbox(struct jobfile *jf, struct err *e)
     return rc == 0 ? outbox_pack(jf, "_leat_outbox", e) : rc;
 }
 
+// Stores the edition that the old format implies, also for the code in the journal.
+static int keep_edition(struct jobfile *jf, struct err *e)
+{
+    int rc = system_tables_complete(jf->db, e);
+
+    if (rc != 0)
+        return rc;
+    return db_exec(jf->db,
+                   "REPLACE INTO _leat_meta VALUES ('edition', " EDITION_OF_FORMAT_SQL ");"
+                   "UPDATE _leat_journal SET number = " EDITION_OF_FORMAT_SQL
+                   " WHERE kind = 'code'",
+                   e);
+}
+
 static int changes_case(void *arg, struct plan_expr *x)
 {
     (void)arg;
@@ -92,7 +107,7 @@ int formats_take_up(struct jobfile *jf, struct err *e)
                        (int)format, JF_FORMAT);
     if (format == JF_FORMAT)
         return 0;
-    if (format == 1)
+    if (format == 1 && jf->plan != NULL)
         warn_case_mapping(jf->plan);
     for (int64_t at = format < 0 ? 0 : format; at < JF_FORMAT && rc == 0; at++) {
         if (at == 2)
@@ -100,5 +115,7 @@ int formats_take_up(struct jobfile *jf, struct err *e)
         if (rc == 0)
             rc = db_exec(jf->db, steps[at], e);
     }
+    if (rc == 0 && format <= JOB_FORMAT_BEFORE_LAWS)
+        rc = keep_edition(jf, e);
     return rc == 0 ? jf_meta_put_int(jf, "format", JF_FORMAT, e) : rc;
 }

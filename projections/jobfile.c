@@ -9,6 +9,8 @@
 //   4. create the indexes that an interrupted rebuild has deferred
 //   5. read the outbox's marks and the offsets
 //
+// If another version of SQLite has computed the file, upgrade/sqlite_repair.h adds to these steps.
+//
 // A file that is empty, or whose creation did not commit, is created again. A file with tables but
 // without _leat_meta is somebody else's and is left alone. Opening reads no operator state, so its
 // cost does not grow with that. It reads the ids of the rows in the outbox, and counts the parked
@@ -33,6 +35,7 @@
 #include "projections/sinks/deliveries.h"
 #include "projections/sinks/sink_queues.h"
 #include "projections/state/readahead.h"
+#include "projections/upgrade/sqlite_repair.h"
 #include "projections/upgrade/view_upgrade.h"
 #include "projections/views/view_maintenance.h"
 #include "runtime/base/sql_text.h"
@@ -189,6 +192,8 @@ static int take_up(struct jobfile *jf, const struct jobfile_options *o, struct e
     if (rc == 0)
         rc = system_tables_complete(jf->db, e);
     if (rc == 0)
+        rc = sqlite_repair_mark_views(jf, e);
+    if (rc == 0)
         rc = upgrade_apply(jf, o, e);
     return rc == UPGRADE_ANEW ? start_over(jf, e) : rc;
 }
@@ -216,7 +221,9 @@ static int set_up(struct jobfile *jf, const struct jobfile_options *o, const str
         return rc;
     if (n > 0 && ours == 0)
         return err_set(e, LEAT_EINVAL, "not a job database");
-    rc = db_begin(jf->db, e);
+    rc = n > 0 ? sqlite_repair_indexes(jf, e) : 0;
+    if (rc == 0)
+        rc = db_begin(jf->db, e);
     if (rc < 0)
         return rc;
     jf->foreign_commits = db_foreign_commits(jf->db);
@@ -237,6 +244,8 @@ static int set_up(struct jobfile *jf, const struct jobfile_options *o, const str
         rc = view_upgrade_build(jf, e);
     if (rc == 0)
         rc = take_over(jf, e);
+    if (rc == 0)
+        rc = sqlite_repair_stamp(jf, e);
     if (rc == 0)
         rc = journal_start(jf, e);
     if (rc == 0)
@@ -408,7 +417,13 @@ int jobfile_open_parked(struct store **out, const char *path, struct err *e)
 int jobfile_open(struct store **out, const struct plan *p, const struct jobfile_options *o,
                  struct err *e)
 {
-    return open_new(out, p, o, NULL, e);
+    int rc = open_new(out, p, o, NULL, e);
+
+    while (rc == 0 && jobfile_of(*out)->repair == REPAIR_CONTINUES) {
+        jobfile_close(*out);
+        rc = open_new(out, p, o, NULL, e);
+    }
+    return rc;
 }
 
 int jobfile_open_checked(struct store **out, const struct plan *p, struct err *e)

@@ -13,6 +13,7 @@
 #include "projections/tables/ddl.h"
 #include "projections/jobfile.h"
 #include "projections/time_travel_journal.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/engine/delivery_store.h"
 
@@ -133,7 +134,7 @@ enum jf_statement {
         JF_N
 };
 
-#define JF_FORMAT 7          // the format that this program writes, and the newest it reads
+#define JF_FORMAT VERSION_OF_JOB_DATABASE // the format that is written, and the newest one read
 #define JF_SAVEPOINTS_MAX 16 // how deeply savepoints can nest
 
 // A row of _leat_offsets as committed.
@@ -198,6 +199,8 @@ struct jobfile {
     bool in_step;
     bool was_full;            // the disk has been full since the WAL was last emptied
     bool unused_state;        // the file still has rows of operators that were removed
+    // What this opening does of a repair (upgrade/sqlite_repair.h).
+    enum { REPAIR_NONE, REPAIR_CONTINUES, REPAIR_ENDS } repair;
     int64_t now;              // the clock of the open step
     int64_t commit_id;        // the id of the last commit
     uint32_t foreign_commits; // db_foreign_commits when the file was opened

@@ -63,7 +63,7 @@ static int add_rules(struct db *db, struct err *e)
 int journal_start(struct jobfile *jf, struct err *e)
 {
     static const char sql[] =
-        ADD "SELECT ?1, " LAST_COMMIT ", ?2, NULL, ?4, NULL WHERE ?4 IS NOT (SELECT content"
+        ADD "SELECT ?1, " LAST_COMMIT ", ?2, ?3, ?4, NULL WHERE ?4 IS NOT (SELECT content"
             " FROM _leat_journal WHERE kind = ?1 ORDER BY commit_id DESC, id DESC LIMIT 1)";
 
     if (jf->path == NULL)
@@ -78,7 +78,9 @@ int journal_start(struct jobfile *jf, struct err *e)
     if (rc != 0 || jf->plan == NULL || jf->plan->code.n == 0)
         return rc;
     return add(jf->db, sql,
-               (struct journal_row){"code", clock_wall_ms(clock_system()), 0, jf->plan->code}, e);
+               (struct journal_row){"code", clock_wall_ms(clock_system()), jf->plan->edition,
+                                    jf->plan->code},
+               e);
 }
 
 // Returns whether the commit moves offsets without processing records, as an offset reset does.

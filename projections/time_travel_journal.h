@@ -6,7 +6,7 @@
 // only those of deadlines.
 //
 //   kind       written when                                   content
-//   code       the database is opened with different code     the job's code
+//   code       the database is opened with different code     the code (`number` is its edition)
 //   rules      it is opened by a leat with different rules    (`number` is JOURNAL_RULES)
 //   position   before a code change or an action on a parked  _leat_offsets as JSON
 //              record, around an offset jump, and periodically

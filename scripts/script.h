@@ -28,6 +28,14 @@ struct script_earlier {
     bool (*code)(const struct script_earlier *self, const struct plan *p, struct buf *out);
 };
 
+// Where a job that declares no edition gets one.
+struct script_editions {
+    int fallback; // the edition of a job without stored data; 0: EDITION_DEFAULT
+    // Returns the edition of the job's data in `data_dir`, or 0. May be NULL.
+    int (*stored)(const char *data_dir, const struct plan *p);
+    const char *data_dir;
+};
+
 struct script_options {
     const char *file;  // as shown in messages; read from disk unless text is given
     struct bytes text; // the source, or BYTES_NULL
@@ -41,6 +49,7 @@ struct script_options {
     void (*type_views)(struct plan *p);
     struct catalog *catalog;         // the registry; NULL: subjects are in the project's files only
     const struct script_earlier *earlier; // subjects keep the schemas of that code; may be NULL
+    struct script_editions editions;
     bool *awaits; // is set if the job does not load for want of a subject; may be NULL
     const struct job_permissions *permissions; // the limits that the job must keep; may be NULL
     const struct sink_catalog *sinks; // the sinks that the job may name; NULL: any name is accepted

@@ -78,6 +78,7 @@ struct settings_nodes {
     const char **peers;
     size_t n_peers;
     const char *rack;
+    bool holds_level;
     int64_t timeout_ms, lag_timeout_ms;
 };
 
@@ -139,6 +140,7 @@ struct settings {
     size_t n_topics;
     struct server_options server;
     bool strict_tests;
+    int edition; // that of new jobs that declare none; 0: not set
     bool has_registry_rules; // whether `registry` is a table for the server's own registry
     struct registry_rules registry_rules;
     struct remote_access registry; // another registry; its `url` is NULL if there is none

@@ -44,6 +44,7 @@ struct script_test_results {
     struct arena arena; // holds the results and their texts
     struct script_test_result *items;
     size_t n, n_failed;
+    const char *edition_warning; // the result of edition_assumed_warning
 };
 
 void script_test_results_init(struct script_test_results *r);

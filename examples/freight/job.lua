@@ -1,6 +1,6 @@
 -- A stream-table join: checks each container's temperature against the limits of its cargo. The table
 -- is fed by a changelog topic: the latest record of a key is its row, and a tombstone deletes it.
-job "freight" { version = 1 }
+job "freight" { version = 1, edition = 4 }
 
 local cargo = table "cargo" [[
   container text primary key,

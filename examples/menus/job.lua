@@ -1,6 +1,6 @@
 -- Two tables, a view that joins them, and a topic of dish changes enriched with the restaurant.
 -- Querying joined tables needs no operator: a view has no state and is always up to date.
-job "menus" { version = 1 }
+job "menus" { version = 1, edition = 4 }
 
 local restaurants = table "restaurants" [[ id text primary key, name text not null, open bool not null default true ]]
 local dishes = table "dishes" [[

@@ -87,6 +87,13 @@ groups:
         annotations:
           summary: "A job has waited for more than a minute ({{ $labels.subject }})"
           runbook: leat docs job-waiting
+      - alert: LeatKeysBlocked
+        expr: leat_problem_start_timestamp_seconds{code="keys-blocked"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "One parked record blocks many keys ({{ $labels.subject }})"
+          runbook: leat docs keys-blocked
       - alert: LeatSinkBlocked
         expr: leat_problem_start_timestamp_seconds{code="sink-blocked"}
         for: 1m
@@ -150,6 +157,13 @@ groups:
         annotations:
           summary: "A changed job file has not been applied ({{ $labels.subject }})"
           runbook: leat docs not-reloaded
+      - alert: LeatMixedVersions
+        expr: leat_problem_start_timestamp_seconds{code="mixed-versions"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Processes have different versions of leat or SQLite ({{ $labels.subject }})"
+          runbook: leat docs mixed-versions
       - alert: LeatCertificateExpiring
         expr: leat_problem_start_timestamp_seconds{code="certificate-expiring"}
         for: 1m

@@ -629,7 +629,7 @@ static int aggregate_watermark(struct operator *o, int64_t w, struct err *e)
     int rc = g->stale ? aggregate_reload(g, e) : 0;
 
     if (g->ttl_ms > 0) // without readers of the changes, the flush does it
-        return rc == 0 && o->node->n_outs[OUT_CHANGES] > 0 ? lives_emit(g, w, e) : rc;
+        return rc == 0 && lives_emits(g) ? lives_emit(g, w, e) : rc;
     while (rc == 0 && aggregate_due(o) <= w)
         rc = aggregate_close_first(g, e);
     return rc < 0 ? rc : 0;

@@ -107,7 +107,9 @@ void group_touch(struct aggregate *g, struct group *group, int64_t time, bool fi
 // The watermark at which lives_sweep has rows of expired groups to remove.
 int64_t lives_due(struct aggregate *g);
 int lives_sweep(struct aggregate *g, struct err *e) LEAT_CHECKED;
-// With readers of the changes: deletes the groups that expire up to w, and emits each deletion.
+// Returns whether changes() is read, and gets a deletion for each expiry.
+bool lives_emits(const struct aggregate *g);
+// If lives_emits: deletes the groups that expire up to w, and emits each deletion.
 int lives_emit(struct aggregate *g, int64_t w, struct err *e) LEAT_CHECKED;
 void lives_clear(struct aggregate *g); // frees `lives` after a commit or an abort
 

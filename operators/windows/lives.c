@@ -70,9 +70,10 @@ void group_begin_anew(struct aggregate *g, struct group *group)
     group->flags &= ~(uint32_t)GROUP_PRESENT;
 }
 
-static bool is_read(const struct aggregate *g)
+bool lives_emits(const struct aggregate *g)
 {
-    return g->op.node->n_outs[OUT_CHANGES] > 0;
+    return g->op.node->n_outs[OUT_CHANGES] > 0 &&
+           plan_follows(run_plan(g->op.run), RULE_EXPIRY_DELETIONS);
 }
 
 // The first watermark at which the group has expired.
@@ -86,11 +87,11 @@ static int64_t end_of(const struct aggregate *g, struct group *group)
 int group_expire(struct aggregate *g, struct group *group, struct err *e)
 {
     struct event ev = {.topic = bytes_str(g->op.node->id), .partition = -1, .offset = -1};
-    struct value old = is_read(g) ? aggregate_row_now(g, group, 0) : VALUE_OF_MISSING;
+    struct value old = lives_emits(g) ? aggregate_row_now(g, group, 0) : VALUE_OF_MISSING;
 
     ev.time = ev.timestamp = end_of(g, group);
     group_begin_anew(g, group);
-    return is_read(g) ? aggregate_changed(g, group, 0, &old, &ev, e) : 0;
+    return lives_emits(g) ? aggregate_changed(g, group, 0, &old, &ev, e) : 0;
 }
 
 void group_touch(struct aggregate *g, struct group *group, int64_t time, bool first)
@@ -99,7 +100,7 @@ void group_touch(struct aggregate *g, struct group *group, int64_t time, bool fi
 
     if (first || time > *touched)
         *touched = time;
-    if (first && is_read(g) && end_of(g, group) < g->first_end)
+    if (first && lives_emits(g) && end_of(g, group) < g->first_end)
         g->first_end = end_of(g, group);
 }
 
@@ -121,7 +122,7 @@ int lives_sweep(struct aggregate *g, struct err *e)
     int64_t w;
     int rc = ops->sweep_due(g->r.state, &w, e);
 
-    if (rc < 0 || w > operator_purges_by(&g->op) || is_read(g))
+    if (rc < 0 || w > operator_purges_by(&g->op) || lives_emits(g))
         return rc;
     return ops->sweep(g->r.state, operator_purges_by(&g->op), SWEEP_ROWS, e);
 }

@@ -4,6 +4,7 @@
 #include <sqlite3.h>
 
 #include "projections/jobfile_internal.h"
+#include "projections/upgrade/file_provenance.h"
 #include "runtime/base/hex.h"
 #include "runtime/base/number.h"
 #include "runtime/db/db_query.h"
@@ -128,8 +129,11 @@ int replay_file_span(struct replay_file *f, const struct commit_span *before, st
     return rc == 0 ? read_position(f, before->commit, a, out, e) : rc < 0 ? rc : 0;
 }
 
+#define EDITION_SQL "coalesce(number, " EDITION_OF_FORMAT_SQL ")"
+
 static const char entries_sql[] =
-    "SELECT kind, subject, at, number, content FROM _leat_journal INDEXED BY _leat_journal_kind"
+    "SELECT kind, subject, at, iif(kind = 'code', " EDITION_SQL ", number), content"
+    " FROM _leat_journal INDEXED BY _leat_journal_kind"
     " WHERE kind IN ('code', 'retry', 'overwrite', 'skip', 'edit', 'crash', 'budget')"
     " AND commit_id >= ?1 AND commit_id < ?2 ORDER BY id";
 
@@ -154,13 +158,22 @@ int replay_file_entries(struct replay_file *f, int64_t from, int64_t to,
     return rc;
 }
 
-int replay_file_code(struct replay_file *f, int64_t commit, struct arena *a, struct bytes *out,
-                     struct err *e)
+int replay_file_code(struct replay_file *f, int64_t commit, struct arena *a,
+                     struct replay_entry *out, struct err *e)
 {
-    return query_value(f,
-                       "SELECT content FROM _leat_journal WHERE kind = 'code'"
-                       " ORDER BY iif(commit_id < ?1, -id, id) LIMIT 1",
-                       commit, a, out, e);
+    struct db_stmt *s;
+    int rc = db_query_first(f->db,
+                            "SELECT content, " EDITION_SQL " FROM _leat_journal WHERE kind = 'code'"
+                            " ORDER BY iif(commit_id < ?1, -id, id) LIMIT 1",
+                            DB_ARGS(db_int(commit)), &s, e);
+
+    *out = (struct replay_entry){.kind = "code"};
+    if (rc == 1) {
+        out->content = arena_copy(a, db_column_blob(s, 0));
+        out->number = db_column_int(s, 1);
+    }
+    db_stmt_free(s);
+    return rc < 0 ? rc : 0;
 }
 
 // --- the database ---

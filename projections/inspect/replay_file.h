@@ -69,8 +69,8 @@ int replay_file_entries(struct replay_file *f, int64_t from, int64_t to,
                         int (*each)(void *arg, const struct replay_entry *n, struct err *e),
                         void *arg, struct err *e) LEAT_CHECKED;
 // Gets the job code that was running at `commit`, or else the earliest code in the journal.
-int replay_file_code(struct replay_file *f, int64_t commit, struct arena *a, struct bytes *out,
-                     struct err *e) LEAT_CHECKED;
+int replay_file_code(struct replay_file *f, int64_t commit, struct arena *a,
+                     struct replay_entry *out, struct err *e) LEAT_CHECKED;
 // Parses "topic:0@12,1@9;other:0@3" into topic, partition and next. Returns false if malformed.
 bool offsets_parse(const char *text, struct arena *a, struct store_offset **out, size_t *n);
 

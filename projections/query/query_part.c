@@ -9,9 +9,10 @@
 #include "projections/tables/rows.h"
 #include "runtime/base/decimal.h"
 #include "runtime/base/endian.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/varint.h"
 
-enum { PART_FORMAT = 1, COLUMNS_MAX = 2000 };
+enum { PART_FORMAT = VERSION_OF_QUERY_PART, COLUMNS_MAX = 2000 };
 
 // --- encoding ---
 

@@ -294,6 +294,17 @@ static void activate(struct jobfile *jf, struct captured_mirror *m)
     m->active = true;
 }
 
+// Tests whether a repair may change the mirror's rows. It is then forgotten, and so resynced.
+static bool is_recomputed(const struct jobfile *jf, const struct captured_mirror *m)
+{
+    const struct jobtable *t = m->table >= 0 ? &jf->ddl.tables[m->table] : NULL;
+    bool is_computed = t == NULL || t->view != NULL;
+
+    for (int i = 0; !is_computed && i < t->n_columns; i++)
+        is_computed = t->columns[i].is_virtual;
+    return is_computed && jf->repair != REPAIR_NONE;
+}
+
 static int load_mirror(struct jobfile *jf, int i, struct err *e)
 {
     struct captured_mirror *m = &jf->mirrors->mirrors[i];
@@ -302,6 +313,8 @@ static int load_mirror(struct jobfile *jf, int i, struct err *e)
     for (int t = 0; t < jf->ddl.n_tables; t++)
         if (m->reads[t])
             hook_watch(jf, t, HOOK_MIRROR, note_row);
+    if (is_recomputed(jf, m))
+        return 0;
     int rc = db_query_exists(jf->db, "SELECT 1 FROM _leat_mirrors WHERE id = ?1",
                              DB_ARGS(db_int(m->id)), e);
     if (rc == 1)
@@ -328,7 +341,8 @@ static int forget_other_mirrors(struct jobfile *jf, struct err *e)
     struct buf ids = BUF_EMPTY;
 
     for (int i = 0; i < jf->plan->n_mirrors; i++)
-        buf_printf(&ids, "%s%lld", i > 0 ? "," : "", (long long)mirror_id(jf, i));
+        if (!is_recomputed(jf, &jf->mirrors->mirrors[i]))
+            buf_printf(&ids, "%s%lld", ids.n > 0 ? "," : "", (long long)mirror_id(jf, i));
     int rc = db_exec(jf->db,
                      arena_printf(&jf->arena,
                                   "DELETE FROM _leat_mirror_keys WHERE mirror IN"

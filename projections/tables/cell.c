@@ -189,7 +189,8 @@ static int convert_time(struct value *to, const struct column *c, const struct v
     if (v->type != VALUE_TEXT && datetime_of_number(t.ms, DATETIME_NOWHERE, &day) == NULL &&
         t.nanos == 0)
         t.ms = day;
-    if (c->pk > 0 && t.nanos % (column_has_micros(c) ? NANOS_PER_MICRO : NANOS_PER_MS) != 0)
+    if (c->pk > 0 && !c->truncates &&
+        t.nanos % (column_has_micros(c) ? NANOS_PER_MICRO : NANOS_PER_MS) != 0)
         return refuse_finer(c, t, e);
     *to = value_int(column_has_micros(c) ? timestamp_micros(t) : t.ms);
     return 0;

@@ -57,6 +57,7 @@ struct column {
     int precision, scale; // a decimal's digits in all, and after the point; 6 for time(6)
     int pk;               // the position in the primary key, from 1; 0 for other columns
     bool not_null;
+    bool truncates;  // a time key loses what is finer than a millisecond (RULE_EXACT_TIME_KEYS)
     bool generated;  // the column is computed from others
     bool is_virtual; // the column is computed and not stored
 };

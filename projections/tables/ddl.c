@@ -36,6 +36,7 @@ struct tokens {
 
 // A table whose statement is being built.
 struct draft {
+    bool truncates_times;
     const struct plan_table *plan;
     struct arena *arena;
     struct buf sql; // the text between the parentheses of CREATE TABLE
@@ -337,6 +338,7 @@ static int read_columns(struct db *db, struct draft *d, struct err *e)
                 continue;
             c->pk = (int)db_column_int(s, 3);
             c->not_null = db_column_int(s, 1) != 0 || c->pk > 0;
+            c->truncates = d->truncates_times && !column_has_micros(c);
             c->generated = db_column_int(s, 4) > 1;
             c->is_virtual = db_column_int(s, 4) == 2;
             if (db_column_type(s, 2) != DB_NULL)
@@ -631,6 +633,7 @@ static int build_tables(struct db *db, const struct plan *p, struct arena *a, st
     out->tables = arena_zalloc(a, (size_t)(p->n_tables + 1) * sizeof *out->tables);
     for (int i = 0; i < p->n_tables && rc == 0; i++) {
         struct draft d = {.plan = &p->tables[i], .arena = a};
+        d.truncates_times = !plan_follows(p, RULE_EXACT_TIME_KEYS);
         out->tables[out->n_tables++].name = p->tables[i].name;
         rc = p->tables[i].select == NULL ? build_table(db, &d, &out->tables[i], e) : 0;
         buf_deinit(&d.sql);

@@ -742,6 +742,7 @@ const struct tables_ops jobfile_tables_ops = {
     .sql = rows_sql,
     .columns = rows_columns,
     .primary_key = rows_primary_key,
+    .required_default = rows_required_default,
     .watch = changes_watch,
     .next_change = changes_next,
     .due = expire_due,

@@ -57,6 +57,10 @@ int rows_get_at(struct tables *t, const struct table_moment *m, struct arena *a,
 // Reads the row with that primary key, whatever its ttl says.
 int rows_get_stored(struct jobfile *jf, int table, const struct value *key, struct arena *a,
                     struct value *row, struct err *e) LEAT_CHECKED;
+// Evaluates a column's default. Returns false unless it is a constant of the column's type.
+bool rows_constant_default(struct jobfile *jf, const struct column *c, struct value *out);
+int rows_required_default(struct tables *tables, int table, struct bytes column, struct value *out,
+                          struct err *e);
 // Reports to a dry run that a row does not exist, and returns 0.
 int rows_report_absent(struct tables *t, int table, const struct value *key, int n_key);
 

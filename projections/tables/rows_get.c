@@ -105,3 +105,61 @@ int rows_get_at(struct tables *t, const struct table_moment *m, struct arena *a,
         rows_trace_version(jf, m, from, TOUCH_READ);
     return rc == 0 ? found(jf, m, a, row) : rc;
 }
+
+// Tests whether a column stores this default unchanged, and passes its type's check with it.
+static bool stores_unchanged(const struct column *c, const struct value *v)
+{
+    if (v->type == VALUE_NULL || c->type == LOGICAL_ANY)
+        return true;
+    if (c->type == LOGICAL_BOOL)
+        return v->type == VALUE_INT && (v->i == 0 || v->i == 1);
+    if (c->type == LOGICAL_DECIMAL)
+        return v->type == VALUE_INT &&
+               decimal_fits((struct decimal){v->i, c->scale}, c->precision, c->scale);
+    if (c->type == LOGICAL_REAL)
+        return v->type == VALUE_FLOAT;
+    if (c->type == LOGICAL_BLOB)
+        return v->type == VALUE_BYTES;
+    return v->type ==
+           (c->type == LOGICAL_INTEGER || c->type == LOGICAL_TIME ? VALUE_INT : VALUE_TEXT);
+}
+
+// Evaluates a default as a value of the column `as`, or as it is stored if that is NULL.
+static bool evaluate_default(struct jobfile *jf, const char *sql, const struct column *as,
+                             struct value *out)
+{
+    struct db_stmt *s = NULL;
+    bool read = db_prepare(jf->db, arena_printf(&jf->arena, "SELECT (%s)", sql), &s, NULL) == 0 &&
+                db_next(s, NULL) == 1 && cell_read(s, 0, as, &jf->arena, out, NULL) == 0;
+
+    db_stmt_free(s);
+    return read;
+}
+
+bool rows_constant_default(struct jobfile *jf, const struct column *c, struct value *out)
+{
+    *out = VALUE_OF_NULL;
+    if (c->fallback == NULL)
+        return true;
+    if (strchr(c->fallback, '(') != NULL || strcasestr(c->fallback, "current_") != NULL ||
+        !evaluate_default(jf, c->fallback, NULL, out))
+        return false;
+    if (c->type == LOGICAL_REAL && out->type == VALUE_INT && out->i == (int32_t)out->i)
+        *out = value_float((double)out->i);
+    return stores_unchanged(c, out);
+}
+
+int rows_required_default(struct tables *tables, int table, struct bytes column, struct value *out,
+                          struct err *e)
+{
+    struct jobfile *jf = container_of(tables, struct jobfile, tables);
+    const struct jobtable *t = &jf->ddl.tables[table];
+
+    (void)e;
+    for (const struct column *c = t->columns; c < t->columns + t->n_columns; c++)
+        if (bytes_eq_str(column, c->name) && c->not_null && c->pk == 0 && c->fallback != NULL &&
+            rows_constant_default(jf, c, out) && evaluate_default(jf, c->fallback, c, out))
+            return 0;
+    *out = VALUE_OF_MISSING;
+    return 0;
+}

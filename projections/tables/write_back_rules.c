@@ -52,43 +52,6 @@ static bool may_reorder(const struct plan_table *plan, const struct jobtable *t)
     return true;
 }
 
-// Tests whether a column stores this default unchanged, and passes its type's check with it.
-static bool stores_unchanged(const struct column *c, const struct value *v)
-{
-    if (v->type == VALUE_NULL || c->type == LOGICAL_ANY)
-        return true;
-    if (c->type == LOGICAL_BOOL)
-        return v->type == VALUE_INT && (v->i == 0 || v->i == 1);
-    if (c->type == LOGICAL_DECIMAL)
-        return v->type == VALUE_INT &&
-               decimal_fits((struct decimal){v->i, c->scale}, c->precision, c->scale);
-    if (c->type == LOGICAL_REAL)
-        return v->type == VALUE_FLOAT;
-    if (c->type == LOGICAL_BLOB)
-        return v->type == VALUE_BYTES;
-    return v->type ==
-           (c->type == LOGICAL_INTEGER || c->type == LOGICAL_TIME ? VALUE_INT : VALUE_TEXT);
-}
-
-// Evaluates a column's default. Returns false unless it is a constant of the column's type.
-static bool read_default(struct jobfile *jf, const struct column *c, struct value *out)
-{
-    struct db_stmt *s = NULL;
-
-    *out = VALUE_OF_NULL;
-    if (c->fallback == NULL)
-        return true;
-    if (strchr(c->fallback, '(') != NULL || strcasestr(c->fallback, "current_") != NULL)
-        return false;
-    bool read =
-        db_prepare(jf->db, arena_printf(&jf->arena, "SELECT (%s)", c->fallback), &s, NULL) == 0 &&
-        db_next(s, NULL) == 1 && cell_read(s, 0, NULL, &jf->arena, out, NULL) == 0;
-    db_stmt_free(s);
-    if (c->type == LOGICAL_REAL && out->type == VALUE_INT && out->i == (int32_t)out->i)
-        *out = value_float((double)out->i);
-    return read && stores_unchanged(c, out);
-}
-
 static bool may_merge(struct jobfile *jf, const struct plan_table *plan, struct buffered_table *b)
 {
     static const char *const checking[] = {"check", NULL};
@@ -103,7 +66,7 @@ static bool may_merge(struct jobfile *jf, const struct plan_table *plan, struct 
     for (int i = 0; i < t->n_columns; i++) {
         const struct column *c = &t->columns[i];
 
-        if (c->generated || !read_default(jf, c, &b->defaults[i]))
+        if (c->generated || !rows_constant_default(jf, c, &b->defaults[i]))
             return false;
         if (c->type == LOGICAL_JSON || c->type == LOGICAL_WIDE)
             b->opaque |= column_bit(i);

@@ -9,6 +9,7 @@
 
 #include "projections/jobfile_internal.h"
 #include "projections/sinks/sink_queues.h"
+#include "projections/upgrade/file_provenance.h"
 #include "runtime/db/db_query.h"
 
 // --- the file ---
@@ -46,6 +47,7 @@ static int type_row(void *arg, struct db_stmt *s)
 int sketch_of_file(struct db *db, struct arena *a, struct sketch *o, struct err *e)
 {
     struct reading r = {o, a};
+    struct provenance provenance = {0};
     struct db_stmt *s;
     int rc = db_prepare(db, "SELECT value FROM _leat_meta WHERE name = 'plan'", &s, e);
 
@@ -62,6 +64,9 @@ int sketch_of_file(struct db *db, struct arena *a, struct sketch *o, struct err 
                      statement_row, &r, e);
     if (rc == 0)
         rc = db_each(db, "SELECT \"table\", name, type FROM _leat_columns", NULL, type_row, &r, e);
+    if (rc == 0)
+        rc = provenance_read(db, &provenance, e);
+    o->edition = provenance.edition;
     return err_wrap(e, rc, "the plan stored in the job database");
 }
 
@@ -77,6 +82,8 @@ int sketch_of_plan(const struct plan *p, const struct ddl *d, struct arena *a, s
     rc = sketch_read(o, buf_bytes(&json), a, e);
     buf_deinit(&json);
     o->code = p->code;
+    o->edition = p->edition;
+    o->plan = p;
     for (int i = 0; i < p->n_nodes && rc == 0; i++)
         o->nodes[i].settings = p->nodes[i].word->settings;
     for (int i = 0; i < d->n_tables && rc == 0; i++) {

@@ -6,6 +6,7 @@
 
 #include "projections/upgrade/differences_parts.h"
 #include "runtime/base/sql_text.h"
+#include "runtime/plan/editions/edition_notes.h"
 #include "runtime/plan/job_language_declarations.h"
 #include "runtime/record/json_get.h"
 
@@ -369,6 +370,22 @@ static void find_settings(struct finding *f)
     }
 }
 
+static void find_edition(struct finding *f)
+{
+    int was = f->was->edition, is = f->is->edition;
+
+    if (was == is)
+        return;
+    const char *rules =
+        f->is->plan != NULL ? edition_differences(f->is->plan, was, is, f->arena) : "";
+    finding_add(f, &(struct difference){.class = rules[0] ? UPGRADE_FROM_NOW : UPGRADE_IN_PLACE,
+                                        .sign = '~',
+                                        .what = "job",
+                                        .name = "edition",
+                                        .text = arena_printf(f->arena, "%d → %d", was, is),
+                                        .why = rules});
+}
+
 void differences_find(const struct sketch *was, const struct sketch *is, struct arena *a,
                       struct differences *out)
 {
@@ -382,6 +399,7 @@ void differences_find(const struct sketch *was, const struct sketch *is, struct 
     find_list(&f, &(struct list){"queries", "query"});
     find_list(&f, &(struct list){"mirrors", "mirror"});
     find_settings(&f);
+    find_edition(&f);
 }
 
 const char *upgrade_class_name(enum upgrade_class c)

@@ -47,6 +47,8 @@ struct sketch_table {
 struct sketch {
     const char *job;
     int version;
+    int edition;
+    const struct plan *plan;   // NULL for a stored plan
     int format;                // the FINGERPRINT_FORMAT that the plan was hashed with
     struct sketch_node *nodes; // in topological order
     int n_nodes;

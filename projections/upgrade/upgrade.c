@@ -69,6 +69,8 @@ static int put_plan(struct jobfile *jf, struct err *e)
     rc = jf_meta_put_text(jf, "plan", buf_bytes(&json), e);
     if (rc == 0)
         rc = jf_meta_put_int(jf, "fingerprint", (int64_t)jf->plan->fingerprint, e);
+    if (rc == 0)
+        rc = jf_meta_put_int(jf, "edition", jf->plan->edition, e);
     buf_deinit(&json);
     return rc;
 }

@@ -115,6 +115,16 @@ static const char *definition(struct jobfile *jf, const struct view_compiled *v)
                         (unsigned long long)view_definition_hash(&jf->ddl, v));
 }
 
+int view_upgrade_is_current(struct db *db, const struct ddl *d, const struct view_compiled *v,
+                            struct err *e)
+{
+    return db_query_exists(db,
+                           "SELECT 1 FROM _leat_parts WHERE kind = 'view' AND name = ?1"
+                           " AND content = printf('%016llx', ?2)",
+                           DB_ARGS(db_str(v->name), db_int((int64_t)view_definition_hash(d, v))),
+                           e);
+}
+
 // *out is NULL if the database has no such view.
 static int stored_definition(struct jobfile *jf, const char *view, const char **out, struct err *e)
 {
@@ -133,6 +143,14 @@ static int put_part(struct jobfile *jf, const char *kind, const char *name, cons
 }
 
 // --- dropping ---
+
+int view_upgrade_invalidate(struct jobfile *jf, const char *view, struct err *e)
+{
+    return db_query_run(jf->db,
+                        "UPDATE _leat_parts SET content = 'invalid' WHERE kind = 'view'"
+                        " AND name = ?1 AND content <> '" VIEW_MIGRATED "'",
+                        DB_ARGS(db_str(view)), e);
+}
 
 static int append_drop_table(void *sql, struct db_stmt *s)
 {
@@ -308,6 +326,20 @@ static bool are_chained(const struct ddl *d, const enum need *needs)
     return false;
 }
 
+// Leaves the other views alone, since what a build changes in them would not be published.
+static int build_together(struct jobfile *jf, const enum need *needs, struct err *e)
+{
+    const char *last = NULL;
+
+    for (int i = 0; i < jf->ddl.n_materialized; i++) {
+        if (needs[i] == NEEDS_NOTHING)
+            continue;
+        last = jf->ddl.materialized[i].name;
+        view_refresh_add_to_build(jf->refresh, last);
+    }
+    return view_refresh_build(jf->refresh, last, e);
+}
+
 // Queues the rows or the differences that the readers of the view's changes lack.
 static int queue_changes(struct jobfile *jf, const struct view_compiled *v, enum need need,
                          struct err *e)
@@ -345,7 +377,7 @@ int view_upgrade_build(struct jobfile *jf, struct err *e)
     int rc = find_needs(jf, needs, e);
     bool together = are_chained(d, needs);
     if (rc == 0 && together)
-        rc = err_wrap(e, view_refresh_build(jf->refresh, NULL, e), "building the views");
+        rc = err_wrap(e, build_together(jf, needs, e), "building the views");
     for (int i = 0; i < d->n_materialized && rc == 0; i++) {
         const struct view_compiled *v = &d->materialized[i];
 

@@ -15,6 +15,8 @@
 // its changes have led to. The view is built again, and emits nothing.
 #define VIEW_MIGRATED "migrated"
 
+// Makes view_upgrade_drop treat the view as changed.
+int view_upgrade_invalidate(struct jobfile *jf, const char *view, struct err *e) LEAT_CHECKED;
 // Drops the views that the plan does not have in the same form, and the indexes that only they
 // needed. `was` is the stored plan.
 int view_upgrade_drop(struct jobfile *jf, const struct sketch *was, struct err *e) LEAT_CHECKED;
@@ -28,5 +30,8 @@ int view_upgrade_build(struct jobfile *jf, struct err *e) LEAT_CHECKED;
 
 // Returns a hash of all that determines the view's rows, including the views that it reads.
 uint64_t view_definition_hash(const struct ddl *d, const struct view_compiled *v);
+// Returns 1 if the stored view has that hash, and otherwise 0.
+int view_upgrade_is_current(struct db *db, const struct ddl *d, const struct view_compiled *v,
+                            struct err *e) LEAT_CHECKED;
 
 #endif

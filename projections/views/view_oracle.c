@@ -8,6 +8,8 @@
 
 #include "projections/jobfile_internal.h"
 #include "projections/sql/sql_tree.h"
+#include "projections/sql/sql_types.h"
+#include "projections/upgrade/view_upgrade.h"
 #include "projections/views/compile/view_compile.h"
 #include "projections/views/view_refresh.h"
 #include "runtime/base/array.h"
@@ -24,13 +26,16 @@ struct result {
 };
 
 struct oracle {
-    struct jobfile *jf;
+    struct jobfile *jf; // NULL if a file is checked
+    struct db *db;
+    const struct ddl *ddl;
     const struct jobtable *table; // the view as readers see it
     size_t width;
     struct arena arena;
     struct result stored, plain;
-    bool joins_rows; // an aggregate lists its rows, in an open order
-    bool open_ties;  // there may be ties that random() cannot break
+    bool joins_rows;  // an aggregate lists its rows, in an open order
+    bool is_shuffled; // random() has been added to an order
+    bool open_ties;   // there may be ties that random() cannot break
 };
 
 // --- results ---
@@ -106,17 +111,52 @@ static bool cells_match(const struct value *a, const struct value *b, bool any_o
     return bytes_eq(a->s, b->s) || (any_order && is_permutation(a->s, b->s));
 }
 
-static bool all_match(const struct value *a, const struct value *b, size_t n, bool any_order)
+static bool all_match(const struct value *a, const struct value *b, size_t n)
 {
     for (size_t i = 0; i < n; i++)
-        if (!cells_match(&a[i], &b[i], any_order))
+        if (!cells_match(&a[i], &b[i], false))
             return false;
     return true;
 }
 
-static bool results_match(const struct result *a, const struct result *b, bool any_order)
+static bool results_match(const struct result *a, const struct result *b)
 {
-    return a->n_cells == b->n_cells && all_match(a->cells, b->cells, a->n_cells, any_order);
+    return a->n_cells == b->n_cells && all_match(a->cells, b->cells, a->n_cells);
+}
+
+enum comparison { RESULTS_EQUAL, RESULTS_DIFFER, RESULT_FAILS };
+
+static int compare_rows(struct oracle *o, struct db_stmt *a, struct db_stmt *b, struct err *e)
+{
+    for (;;) {
+        int in_a = db_next(a, e), in_b = in_a < 0 ? in_a : db_next(b, e);
+
+        if (in_b < 0)
+            return in_b == LEAT_ESQL || in_b == LEAT_ETOOBIG ? RESULT_FAILS : in_b;
+        if (in_a == 0 || in_b == 0)
+            return in_a == in_b ? RESULTS_EQUAL : RESULTS_DIFFER;
+        for (int i = 0; i < (int)o->width; i++) {
+            struct value x = cell_stored(a, i), y = cell_stored(b, i);
+
+            if (!cells_match(&x, &y, o->joins_rows))
+                return RESULTS_DIFFER;
+        }
+    }
+}
+
+// Compares a select with the plain SQL in constant memory. Returns an enum comparison, or an error.
+static int compare_with_plain(struct oracle *o, const char *select, struct err *e)
+{
+    struct db_stmt *given = NULL, *plain = NULL;
+    int rc = db_prepare(o->db, sorted(o, select), &given, e);
+
+    if (rc == 0)
+        rc = db_prepare(o->db, sorted(o, o->table->view->plain_sql), &plain, e);
+    if (rc == 0)
+        rc = compare_rows(o, given, plain, e);
+    db_stmt_free(given);
+    db_stmt_free(plain);
+    return rc;
 }
 
 // --- the message ---
@@ -142,10 +182,10 @@ static void append_unmatched(struct oracle *o, const char *label, const struct r
                              const struct result *b, struct buf *out)
 {
     for (size_t i = 0; i < a->n_cells; i += o->width) {
-        bool found = i < b->n_cells && all_match(a->cells + i, b->cells + i, o->width, false);
+        bool found = i < b->n_cells && all_match(a->cells + i, b->cells + i, o->width);
 
         for (size_t k = 0; k < b->n_cells && !found; k += o->width)
-            found = all_match(a->cells + i, b->cells + k, o->width, false);
+            found = all_match(a->cells + i, b->cells + k, o->width);
         if (!found) {
             buf_printf(out, "\n  %s: ", label);
             append_row(o, a->cells + i, out);
@@ -185,6 +225,7 @@ static void add_random_term(struct oracle *o, struct sql_order_term **terms, int
     grown[(*n)++] = (struct sql_order_term){
         .expr = sql_expr_new(&o->arena, EXPR_CALL, "random", NULL, 0), .result = -1};
     *terms = grown;
+    o->is_shuffled = true;
 }
 
 static void shuffle_rows(struct oracle *o, struct sql_select *s)
@@ -241,26 +282,22 @@ static bool shuffle_select(struct sql_visitor *v, struct sql_select *s)
 static int depends_on_order(struct oracle *o, struct err *e)
 {
     struct sql_request q = {
-        .db = o->jf->db, .ddl = &o->jf->ddl, .sql = bytes_str(o->table->view->plain_sql)};
+        .db = o->db, .ddl = o->ddl, .sql = bytes_str(o->table->view->plain_sql)};
     struct sql_visitor v = {.expr = shuffle_expr, .select = shuffle_select, .ctx = o};
     struct sql_select *select;
-    struct result other = {0};
     int rc = sql_tree_parse(&q, NULL, 0, &o->arena, &select, e);
 
     if (rc != 0)
         return rc;
     sql_walk_select(&v, select);
-    if (o->open_ties || (o->joins_rows && results_match(&o->stored, &o->plain, true)))
+    if (o->open_ties ||
+        (o->joins_rows && compare_with_plain(o, stored_select(o), e) == RESULTS_EQUAL))
         return 1;
 
     const char *shuffled = sql_select_text(select, &o->arena);
-    for (int i = 0; i < SHUFFLES && rc == 0; i++) {
-        rc = fetch(o, o->jf->db, shuffled, &other, e);
-        if (rc == 0)
-            rc = !results_match(&other, &o->plain, o->joins_rows);
-    }
-    heap_free(other.cells);
-    return rc;
+    for (int i = 0; i < SHUFFLES && o->is_shuffled && rc == RESULTS_EQUAL; i++)
+        rc = compare_with_plain(o, shuffled, e);
+    return rc < 0 ? rc : rc != RESULTS_EQUAL;
 }
 
 static int compare_with_build(struct oracle *o, struct err *e)
@@ -278,7 +315,7 @@ static int compare_with_build(struct oracle *o, struct err *e)
         rc = view_refresh_build(jf->refresh, view->name, e);
     if (rc == 0)
         rc = fetch(o, jf->db, stored_select(o), &built, e);
-    if (rc == 0 && !results_match(&o->stored, &built, false))
+    if (rc == 0 && !results_match(&o->stored, &built))
         rc = report(o, "a fresh build", &built, e);
     jobfile_close(copy);
     heap_free(built.cells);
@@ -287,11 +324,16 @@ static int compare_with_build(struct oracle *o, struct err *e)
 
 // --- views ---
 
+static int has_errors(struct oracle *o, struct err *e)
+{
+    return db_query_exists(o->db, "SELECT 1 FROM _leat_view_errors WHERE view = ?1",
+                           DB_ARGS(db_str(o->table->name)), e);
+}
+
 static int check_view(struct oracle *o, struct err *e)
 {
-    struct db *db = o->jf->db;
-    int rc = db_query_exists(db, "SELECT 1 FROM _leat_view_errors WHERE view = ?1",
-                             DB_ARGS(db_str(o->table->name)), e);
+    struct db *db = o->db;
+    int rc = has_errors(o, e);
 
     if (rc == 0)
         rc = fetch(o, db, stored_select(o), &o->stored, e);
@@ -299,7 +341,7 @@ static int check_view(struct oracle *o, struct err *e)
         return rc < 0 ? rc : 0;
     // The plain SQL can fail where the view does not, as when a sum overflows only on its way.
     rc = fetch(o, db, o->table->view->plain_sql, &o->plain, e);
-    if (rc == 0 && results_match(&o->stored, &o->plain, false))
+    if (rc == 0 && results_match(&o->stored, &o->plain))
         return 0;
     if (rc == 0)
         rc = depends_on_order(o, e);
@@ -316,6 +358,8 @@ int view_oracle_check(struct store *s, struct err *e)
     for (int i = 0; i < jf->ddl.n_materialized && rc == 0; i++) {
         const struct view_compiled *view = &jf->ddl.materialized[i];
         struct oracle o = {.jf = jf,
+                           .db = jf->db,
+                           .ddl = &jf->ddl,
                            .table = &jf->ddl.tables[plan_table_find(jf->plan, view->name)],
                            .width = (size_t)view->n_shown};
 
@@ -327,4 +371,49 @@ int view_oracle_check(struct store *s, struct err *e)
         arena_deinit(&o.arena);
     }
     return rc;
+}
+
+// --- a file ---
+
+// Returns an enum view_verdict, or an error.
+static int judge(struct oracle *o, struct err *e)
+{
+    int rc = has_errors(o, e);
+
+    if (rc != 0)
+        return rc < 0 ? rc : VIEW_UNDECIDED;
+    rc = compare_with_plain(o, stored_select(o), e);
+    if (rc != RESULTS_DIFFER)
+        return rc < 0 ? rc : rc == RESULTS_EQUAL ? VIEW_EQUAL : VIEW_UNDECIDED;
+    rc = depends_on_order(o, e);
+    return rc < 0 ? rc : rc == 1 ? VIEW_UNDECIDED : VIEW_DIFFERS;
+}
+
+int view_oracle_check_file(struct db *db, const struct plan *p, view_verdict_cb *each, void *arg,
+                           struct err *e)
+{
+    struct arena arena = {0};
+    struct ddl ddl = {0};
+    int rc = jf_scratch(p, &arena, &ddl, NULL, e);
+
+    if (rc == 0)
+        rc = sql_functions_install(db, e);
+    for (int i = 0; i < ddl.n_materialized && rc >= 0; i++) {
+        const struct view_compiled *view = &ddl.materialized[i];
+        struct oracle o = {.db = db,
+                           .ddl = &ddl,
+                           .table = &ddl.tables[plan_table_find(p, view->name)],
+                           .width = (size_t)view->n_shown};
+
+        rc = view_upgrade_is_current(db, &ddl, view, e);
+        if (rc >= 0)
+            rc = rc == 1 ? judge(&o, e) : VIEW_UNDECIDED;
+        if (rc >= 0)
+            each(arg, view->name, (enum view_verdict)rc);
+        else
+            rc = err_wrap(e, rc, "view %s", view->name);
+        arena_deinit(&o.arena);
+    }
+    arena_deinit(&arena);
+    return rc < 0 ? rc : 0;
 }

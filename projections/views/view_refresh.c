@@ -475,12 +475,17 @@ int view_refresh_run(struct view_refresh *r, struct err *e)
     return view_refresh_is_due(r) ? run_stages(r, e) : 0;
 }
 
+void view_refresh_add_to_build(struct view_refresh *r, const char *view)
+{
+    for (int i = 0; i < r->n_stages; i++)
+        r->stages[i].is_built |= view == NULL || strcasecmp(r->stages[i].stage->view, view) == 0;
+}
+
 int view_refresh_build(struct view_refresh *r, const char *view, struct err *e)
 {
     if (r == NULL)
         return 0;
-    for (int i = 0; i < r->n_stages; i++)
-        r->stages[i].is_built = view == NULL || strcasecmp(r->stages[i].stage->view, view) == 0;
+    view_refresh_add_to_build(r, view);
     return run_stages(r, e);
 }
 

@@ -48,6 +48,8 @@ int view_refresh_run(struct view_refresh *r, struct err *e) LEAT_CHECKED;
 // Computes one view, or all if `view` is NULL, from the current inputs, inside a transaction. Only
 // the difference to the stored rows is written. Views that read it are refreshed.
 int view_refresh_build(struct view_refresh *r, const char *view, struct err *e) LEAT_CHECKED;
+// Includes another view in the next view_refresh_build. `r` must not be NULL.
+void view_refresh_add_to_build(struct view_refresh *r, const char *view);
 
 // Returns the mark to pass to view_refresh_rollback_to if the savepoint that begins is undone.
 size_t view_refresh_savepoint(const struct view_refresh *r);

@@ -7,6 +7,7 @@
 #include "runtime/cluster/membership.h"
 #include "runtime/jobs/broker_backend.h"
 #include "runtime/server/job_coverage.h"
+#include "runtime/server/level_control.h"
 #include "runtime/server/node_status.h"
 #include "runtime/server/peers.h"
 
@@ -89,6 +90,20 @@ static void change_nodes(struct http_call *c)
     json_put_close(&c->answer.body, '}');
 }
 
+static void raise_level(struct http_call *c)
+{
+    struct err e = {0};
+    int level = level_control_raise(api_server(c), &e);
+
+    if (level < 0) {
+        http_answer_failed(&c->answer, &e);
+        return;
+    }
+    json_put_open(&c->answer.body, NULL, '{');
+    json_put_int(&c->answer.body, "level", level);
+    json_put_close(&c->answer.body, '}');
+}
+
 #define NODE_ACTION(name)                                                                          \
     .scope = SCOPE_ADMIN, .permission = PERMIT_ALTER_SERVER, .handle = change_nodes,               \
     .arg = (&(const struct membership_request){.action = (name)})
@@ -130,4 +145,15 @@ const struct http_route route_node_lead = {
     .name = "make_node_leader",
     .summary = "Hands leadership over to a node. The response is 409 if it is not in sync.",
     NODE_ACTION(MEMBERSHIP_LEAD),
+};
+
+const struct http_route route_level_raise = {
+    .verb = "POST",
+    .path = "/v1/level/raise",
+    .name = "raise_level",
+    .scope = SCOPE_ADMIN,
+    .permission = PERMIT_ALTER_SERVER,
+    .summary = "Raises the feature level to that of this release. The response is 409 while a "
+               "node or a process runs an older one.",
+    .handle = raise_level,
 };

@@ -8,10 +8,11 @@
 #include "runtime/base/arena.h"
 #include "runtime/base/buf.h"
 #include "runtime/base/err.h"
+#include "runtime/base/formats.h"
 
 // Format 2 has jobs with shards, or lacks jobs. Any other backup is written in format 1, which
 // older releases can restore.
-enum { MANIFEST_FORMAT = 2, PIECE_BYTES = 4 * 1024 * 1024 };
+enum { MANIFEST_FORMAT = VERSION_OF_BACKUP_MANIFEST, PIECE_BYTES = 4 * 1024 * 1024 };
 
 struct manifest_file {
     const char *path; // relative to the data directory

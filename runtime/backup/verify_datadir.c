@@ -108,13 +108,15 @@ static bool is_lost(int rc)
     return rc == LEAT_ECORRUPT || rc == LEAT_ENOTFOUND || rc == LEAT_ESQL;
 }
 
-static int check_integrity(const char *path, struct err *e)
+// `verdict` is NULL for a spool.
+static int check_integrity(struct walker *s, const char *path, struct job_verdict *verdict,
+                           struct err *e)
 {
     struct db *db;
     int rc = db_inspect_open(&db, path, e);
 
     if (rc == 0)
-        rc = db_inspect_integrity(db, e);
+        rc = verdict != NULL ? s->check->check_job(db, verdict, e) : db_inspect_integrity(db, e);
     db_close(db);
     return rc;
 }
@@ -142,18 +144,21 @@ static struct db *check_metadata(struct walker *s, const char *path)
 
 // Checks a job's database. A server may overwrite, rename or delete it meanwhile, when the job
 // moves or drops a version. So damage is reported only if a second check finds it too.
-static void check_job_database(struct walker *s, const char *path)
+static void check_job_database(struct walker *s, const char *path, bool is_spool)
 {
     struct err e = {0};
-    int rc = check_integrity(path, &e);
+    struct job_verdict verdict = {.subject = VERIFY_DATADIR_JOB};
+    int rc = check_integrity(s, path, is_spool ? NULL : &verdict, &e);
 
     if (is_lost(rc))
-        rc = check_integrity(path, &e);
+        rc = check_integrity(s, path, is_spool ? NULL : &verdict, &e);
+    s->check->views += verdict.views;
+    s->check->undecided_views += verdict.undecided_views;
     s->check->databases++;
     if (rc != 0 && lstat(path, &(struct stat){0}) != 0 && errno == ENOENT)
         report_file(s, VERIFY_DATADIR_UNCHECKED, path, "it was moved or deleted during the check");
     else if (rc != 0)
-        report_file(s, is_lost(rc) ? VERIFY_DATADIR_JOB : VERIFY_DATADIR_UNCHECKED, path, e.text);
+        report_file(s, is_lost(rc) ? verdict.subject : VERIFY_DATADIR_UNCHECKED, path, e.text);
 }
 
 static void check_job_db(struct walker *s, const char *path, const char *name)
@@ -161,7 +166,7 @@ static void check_job_db(struct walker *s, const char *path, const char *name)
     size_t digits = strspn(name, "0123456789");
 
     if ((digits > 0 && strcmp(name + digits, ".db") == 0) || strcmp(name, SPOOL_FILE) == 0)
-        check_job_database(s, path);
+        check_job_database(s, path, digits == 0);
     else if (digits > 0 && strncmp(name + digits, "of", 2) == 0) // a shard's directory
         each_in(s, path, check_job_db);
 }

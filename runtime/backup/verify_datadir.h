@@ -15,6 +15,8 @@ enum verify_datadir_subject {
     VERIFY_DATADIR_METADATA,
     VERIFY_DATADIR_STRAY_TOPIC, // a topic directory that is not in meta.db
     VERIFY_DATADIR_JOB,
+    VERIFY_DATADIR_VIEW,      // a materialized view that differs from its select
+    VERIFY_DATADIR_OUTDATED,  // results of another SQLite, which the next start recomputes
     VERIFY_DATADIR_UNCHECKED, // something that could not be checked; the finding says why
 };
 
@@ -26,13 +28,24 @@ struct verify_datadir_finding {
     const struct verify_finding *finding;
 };
 
+struct db;
+
+// The result of checking a job database.
+struct job_verdict {
+    enum verify_datadir_subject subject; // the kind of damage, if there is any
+    int64_t views, undecided_views;
+};
+
 struct verify_datadir {
     const char *dir;
     bool records; // the `records` option of struct verify
     void (*found)(struct verify_datadir *s, const struct verify_datadir_finding *f);
+    // Checks the database of a job's version. Returns LEAT_ECORRUPT for damage.
+    int (*check_job)(struct db *db, struct job_verdict *out, struct err *e);
     progress_fn *show_progress; // may be NULL
 
     int64_t partitions, databases; // how many were checked
+    int64_t views, undecided_views;
     struct verify_counts sound;
 };
 

@@ -53,6 +53,7 @@ struct broker_config {
     bool replicated;  // the broker is a node of a cluster (broker_role.h)
     int32_t default_partitions;
     int32_t initial_rebalance_delay_ms;
+    bool holds_level; // as a cluster's leader, it does not raise the feature level by itself
     int32_t session_ms_min, session_ms_max;
     int32_t consumer_session_ms, consumer_heartbeat_ms;
     int64_t offsets_retention_ms; // how long an empty group's offsets are kept; -1: for ever

@@ -13,7 +13,7 @@
 
 enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_UNREACHABLE = 3, EXIT_DECIDE = 4 };
 
-enum { COMMAND_OPTIONS_MAX = 42, COMMAND_VALUES_MAX = 64 };
+enum { COMMAND_OPTIONS_MAX = 44, COMMAND_VALUES_MAX = 64 };
 
 struct option {
     const char *name;     // the long name: "--brokers"

@@ -6,12 +6,13 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/io/file.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 
-enum { NODE_FILE_FORMAT = 1, NODE_FILE_BYTES_MAX = 4096 };
+enum { NODE_FILE_FORMAT = VERSION_OF_NODE_FILE, NODE_FILE_BYTES_MAX = 4096 };
 
 static void put_uuid(struct buf *out, const char *name, struct uuid id)
 {

@@ -8,11 +8,12 @@
 #include <inttypes.h>
 
 #include "runtime/base/failpoint.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/db/db_query.h"
 
 enum {
-    FORMAT = 1,
+    FORMAT = VERSION_OF_RAFT_DATABASE,
     SPARE_BYTES = 512 * 1024,
     CHECKPOINT_BYTES = SPARE_BYTES / 2,
     LARGE_BYTES = SPARE_BYTES / 8, // an entry of this size may have used up the spare room

@@ -2,9 +2,10 @@
 #include "runtime/cluster/raft_messages.h"
 
 #include "runtime/base/endian.h"
+#include "runtime/base/formats.h"
 
 enum {
-    MEMBERS_FORMAT = 1,
+    MEMBERS_FORMAT = VERSION_OF_RAFT_MEMBERS,
     MEMBER_BYTES = 7, // without the address
     HEADER_BYTES = 34,
     ENTRY_HEADER_BYTES = 9,

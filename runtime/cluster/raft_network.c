@@ -6,13 +6,14 @@
 #include <stdio.h>
 
 #include "runtime/base/endian.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
 #include "runtime/base/trace.h"
 #include "runtime/peer/peer_channel.h"
 
 enum {
-    GREETING_FORMAT = 1,
+    GREETING_FORMAT = VERSION_OF_RAFT_GREETING,
     GREETING_FIXED_BYTES = 23,
     REMOTES_MAX = 2 * RAFT_MEMBERS_MAX,
     FRAME_BYTES_MAX = RAFT_SNAPSHOT_BYTES_MAX + 64 * 1024,

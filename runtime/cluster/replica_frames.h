@@ -6,10 +6,11 @@
 #ifndef LEAT_CLUSTER_REPLICA_FRAMES_H
 #define LEAT_CLUSTER_REPLICA_FRAMES_H
 
+#include "runtime/base/formats.h"
 #include "runtime/cluster/replication_protocol.h"
 
 enum {
-    REPLICA_FRAMES_VERSION = 1,
+    REPLICA_FRAMES_VERSION = VERSION_OF_REPLICA_FRAMES,
     REPLICA_FRAME_BYTES_MAX = 128 * 1024 * 1024, // twice the largest batch
     REPLICA_RECORDS_HEADER_BYTES = 73,           // a `records` frame without batches
 };

@@ -168,7 +168,7 @@ void datadir_close(struct datadir *d)
     d->path = NULL;
 }
 
-int datadir_check(struct fs *fs, const char *path, struct err *e)
+int datadir_stored_format(struct fs *fs, const char *path, struct err *e)
 {
     struct datadir d = {.path = heap_strdup(path)};
     char *file = heap_printf("%s/VERSION", path), text[VERSION_BYTES_MAX];
@@ -180,5 +180,12 @@ int datadir_check(struct fs *fs, const char *path, struct err *e)
         err_set(e, rc, "%s is not a leat data directory: there is no %s/VERSION", path, path);
     heap_free(file);
     heap_free(d.path);
+    return rc;
+}
+
+int datadir_check(struct fs *fs, const char *path, struct err *e)
+{
+    int rc = datadir_stored_format(fs, path, e);
+
     return rc == 1 ? DATADIR_EMBEDDED : rc;
 }

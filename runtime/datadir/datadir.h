@@ -10,6 +10,7 @@
 #ifndef LEAT_DATADIR_DATADIR_H
 #define LEAT_DATADIR_DATADIR_H
 
+#include "runtime/base/formats.h"
 #include "runtime/db/db.h"
 #include "runtime/io/fs.h"
 
@@ -18,7 +19,11 @@
 // Format 3 has no topics, because its jobs run on an external cluster. A leat that knows nothing of
 // clusters refuses it by its number. Neither of the two ever turns into the other.
 // Format 4 is format 2 of a node in a cluster, which must not run alone. Opening turns 2 into 4.
-enum datadir_format { DATADIR_EMBEDDED = 2, DATADIR_EXTERNAL = 3, DATADIR_NODE = 4 };
+enum datadir_format {
+    DATADIR_EMBEDDED = 2,
+    DATADIR_EXTERNAL = 3,
+    DATADIR_NODE = VERSION_OF_DATA_DIRECTORY,
+};
 
 // What VERSION holds until `leat restore` has finished. Opening and checking give LEAT_ETORN then.
 #define DATADIR_RESTORING "leat restore is not finished"
@@ -38,6 +43,8 @@ int datadir_open(struct datadir *d, struct fs *fs, const char *path, enum datadi
 void datadir_close(struct datadir *d);
 // Returns the format of a data directory, or an error. It neither locks nor writes.
 int datadir_check(struct fs *fs, const char *path, struct err *e) LEAT_CHECKED;
+// Works like datadir_check, which reports format 1 as DATADIR_EMBEDDED, but returns the number.
+int datadir_stored_format(struct fs *fs, const char *path, struct err *e) LEAT_CHECKED;
 // For a folder whose meta.db is new. LEAT_ECORRUPT: it has topics, so the real meta.db was lost.
 int datadir_expect_no_topics(const struct datadir *d, struct err *e) LEAT_CHECKED;
 

@@ -17,6 +17,10 @@
 #define PATH_LOCK "%s/" DATADIR_LOCK
 #define PATH_ADMIN "%s/" DATADIR_ADMIN
 #define PATH_META "%s/" DATADIR_META
+#define PATH_RELEASE "%s/release"
+#define PATH_LEVEL "%s/level"
+#define PATH_EDITIONS "%s/editions"
+#define PATH_EDITION PATH_EDITIONS "/%s" // takes the job's name
 #define PATH_JOBS "%s/" DATADIR_JOBS
 #define PATH_JOB PATH_JOBS "/%s"                 // takes the job's name
 #define PATH_JOB_ROLES PATH_JOB "/versions"      // takes the job's name

@@ -94,3 +94,15 @@ int db_inspect_integrity(struct db *db, struct err *e)
         rc = run_check(db, "PRAGMA integrity_check(2000000000)", e);
     return rc < 0 ? rc : 0;
 }
+
+int db_inspect_structure(struct db *db, struct err *e)
+{
+    int rc = run_check(db, "PRAGMA quick_check(2000000000)", e);
+
+    return rc < 0 ? rc : 0;
+}
+
+const char *db_library_version(void)
+{
+    return sqlite3_libversion();
+}

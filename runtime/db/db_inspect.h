@@ -11,5 +11,9 @@
 int db_inspect_open(struct db **out, const char *path, struct err *e) LEAT_CHECKED;
 // Checks the structure of all tables and indexes. LEAT_ECORRUPT describes the first problem.
 int db_inspect_integrity(struct db *db, struct err *e) LEAT_CHECKED;
+// Like db_inspect_integrity, but does not compare indexes with their tables.
+int db_inspect_structure(struct db *db, struct err *e) LEAT_CHECKED;
+// Returns the version of the SQLite library that is loaded, such as "3.40.1".
+const char *db_library_version(void);
 
 #endif

@@ -489,6 +489,8 @@ static void publish_status(struct job *j)
                            .parked = j->parking.count,
                            .parked_final = j->parking.in_state[PARKED_FINAL],
                            .parked_retry = j->parking.in_state[PARKED_RETRY],
+                           .blocker = parking_worst_blocker(&j->parking).id,
+                           .blocked_keys = parking_worst_blocker(&j->parking).keys,
                            .claim_refused = j->state == JOB_STOPPED && j->relay.unclaimed &&
                                             j->why.code == LEAT_ESTOPPED,
                            .unread_ms = job_counters_inputs(j),

@@ -139,6 +139,7 @@ struct job_status {
     int64_t missed_ms; // when the last repeated look for what is absent began; monotonic clock
     int64_t outbox_waiting;
     int64_t parked_final, parked_retry; // parked records that wait for a person, and for a retry
+    int64_t blocker, blocked_keys; // the parked record that blocks the most keys, and their number
     bool claim_refused; // it has stopped because its file does not fit its outputs (fencing.h)
     int64_t unread_ms;  // the timestamp of the oldest unread record; INT64_MAX: not known
     int64_t commit_p50_us, commit_p99_us; // how long the last 256 commits took

@@ -108,6 +108,10 @@ struct tables_ops {
                    const char *const **types);
     // Names of the primary key's columns.
     int (*primary_key)(struct tables *t, int table, const char *const **names);
+    // Gets the constant default of a NOT NULL column outside the primary key, or else MISSING. The
+    // value lives as long as the tables. May be NULL.
+    int (*required_default)(struct tables *t, int table, struct bytes column, struct value *out,
+                            struct err *e);
     // From now on each change of this table's rows is kept until next_change takes it. May be NULL,
     // with next_change.
     int (*watch)(struct tables *t, int table, struct err *e);

@@ -11,6 +11,7 @@
 #define LEAT_JOBS_BROKER_BACKEND_H
 
 #include "runtime/base/buf.h"
+#include "runtime/base/formats.h"
 #include "runtime/engine/job.h"
 
 struct broker;
@@ -94,6 +95,7 @@ struct backend_ops {
     // Appends the last known peer addresses of the other processes that replicate jobs, each with
     // its NUL, and returns their number.
     size_t (*list_peers)(struct backend *h, struct buf *addresses);
+    struct peer_levels (*peer_levels)(struct backend *h); // only on an external cluster
 };
 
 struct backend {

@@ -5,6 +5,7 @@
 #include "projections/views/view_row_types.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/base/heap.h"
+#include "runtime/plan/editions/edition_notes.h"
 #include "runtime/record/json_put.h"
 #include "runtime/schema/schema_lookup_blocking.h"
 #include "runtime/plan/plan_shard.h"
@@ -16,6 +17,7 @@ struct plan *preview_load(const char *file, const struct script_options *like, s
     struct script_options o = {.file = file,
                                .code = like->code,
                                .params = like->params,
+                               .editions = like->editions,
                                .permissions = like->permissions,
                                .shards = like->shards,
                                .n_shards = like->n_shards,
@@ -43,8 +45,10 @@ int preview_compare(struct preview *o, const char *data_dir, struct err *e)
     if (rc != 0 && rc != LEAT_EINVAL)
         return err_set(e, rc, "%s", o->sink_removed.text);
     o->against = o->versions.there ? o->plan->version : o->versions.other;
+    upgrade_report_directory(&o->upgrade, data_dir, &o->arena);
     if (o->against == 0)
         return 0;
+    upgrade_report_job(&o->upgrade, data_dir, o->plan, o->against, &o->arena);
     path = job_version_path(data_dir, plan_instance(o->plan), o->against);
     rc = jobfile_compare(o->plan, path, &o->arena, &o->c, e);
     heap_free(path);
@@ -150,6 +154,9 @@ void preview_json(const struct preview *o, struct buf *out)
         json_put_int(out, "records", preview_is_rebuild(o) ? o->left.there : o->c.records);
         json_put_int(out, "rebuild_ms", preview_rebuild_ms(o));
     }
+    json_put_int(out, "edition", o->plan->edition);
+    edition_notes_json(o->plan, out);
+    upgrade_report_json(&o->upgrade, out);
     json_put_open(out, "differences", '[');
     for (int i = 0; i < o->c.differences.n; i++) {
         json_put_newline(out, 1);

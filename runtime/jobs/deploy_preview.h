@@ -10,6 +10,7 @@
 #include "runtime/jobs/retained_input_ranges.h"
 #include "runtime/jobs/job_versions.h"
 #include "runtime/jobs/external_cluster_preflight.h"
+#include "runtime/jobs/upgrade_report.h"
 #include "scripts/script.h"
 
 struct preview {
@@ -22,6 +23,7 @@ struct preview {
     struct err sink_removed; // why the change must wait for a removed sink; code 0: it need not
     int against;             // the job version that the file is compared with; 0: none has run
     struct jobfile_comparison c;
+    struct upgrade_report upgrade;
     struct retained_input left; // the input records still retained for a rebuild
     struct input_gaps gaps;     // tables and state that a rebuild would leave incomplete
     const struct external_config *external; // NULL unless the job would run on an external cluster

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "projections/inspect/primary_version_reader.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/minmax.h"
@@ -17,7 +18,7 @@
 #include "runtime/io/file.h"
 #include "scripts/script.h"
 
-enum { DEPLOYED_FORMAT = 1 };
+enum { DEPLOYED_FORMAT = VERSION_OF_DEPLOYED_CODE };
 
 #define PATH_DEPLOYED PATH_JOB "/deployed.db"
 #define SUBMITTED_HEADER "leat submitted code 1\n"

@@ -21,6 +21,8 @@
 #include "runtime/jobs/rebuild/shadow_host.h"
 #include "runtime/jobs/rehearsal.h"
 #include "runtime/jobs/job_subjects.h"
+#include "runtime/jobs/stored_edition.h"
+#include "runtime/jobs/upgrade_report.h"
 #include "runtime/jobs/watch.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/failpoint.h"
@@ -336,6 +338,8 @@ int hosted_job_check(struct hosted_job *j, const struct job_host *host, struct e
         rc = job_versions_check_sinks(host->data_dir, j->plan, &v, e);
     if (rc == 0)
         rc = job_subjects_check_topics(j->plan, host->home, e);
+    if (rc == 0)
+        rc = stored_edition_check(host->data_dir, j->plan, e);
     if (rc != 0)
         return rc;
     heap_free(j->db);
@@ -507,11 +511,13 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
             warn_of_unpublished(j->plan, v.runs, host->data_dir);
     }
     options = options_of(j, host);
+    upgrade_report_log_job(host->data_dir, j->plan);
     rc = jobfile_open(&store, j->plan, &options, e);
     if (rc == 0 && j->understudy == NULL)
         rc = hand_over_views(j, &v, host->data_dir, store, e);
     if (rc == 0 && j->understudy == NULL) {
         find_standin(j, answering_version(j, &v, host->data_dir), host->data_dir);
+        stored_edition_note(host->data_dir, j->plan);
         rc = write_roles(j, host->data_dir, e);
     }
     if (rc == 0)
@@ -750,6 +756,8 @@ void hosted_job_members(struct hosted_job *j, const struct job_status *s, struct
         json_put_int(out, "shards", j->plan->shard.count);
     }
     json_put_int(out, "version", j->plan != NULL ? j->plan->version : 0);
+    if (j->plan != NULL && !j->placeholder)
+        json_put_int(out, "edition", j->plan->edition);
     if (j->standin != NULL)
         json_put_int(out, "answers", j->standin->version);
     if (j->rebuild != NULL)

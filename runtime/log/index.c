@@ -19,10 +19,16 @@
 
 #include "runtime/base/crc32c.h"
 #include "runtime/base/endian.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 
-enum { INDEX_MAGIC = 0x4c544958, INDEX_VERSION = 2, INDEX_VERSION_UNTRUE = 1, ENTRY_BYTES = 24 };
+enum {
+    INDEX_MAGIC = 0x4c544958,
+    INDEX_VERSION = VERSION_OF_SEGMENT_INDEX,
+    INDEX_VERSION_UNTRUE = 1,
+    ENTRY_BYTES = 24,
+};
 enum { INDEX_ENTRIES_MIN = 16 };
 #if LEAT_TESTING
 enum { INDEX_ENTRIES_MAX = 64 };

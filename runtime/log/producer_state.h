@@ -9,11 +9,12 @@
 #ifndef LEAT_LOG_PRODUCER_STATE_H
 #define LEAT_LOG_PRODUCER_STATE_H
 
+#include "runtime/base/formats.h"
 #include "runtime/log/aborted_txns.h"
 #include "runtime/log/producers.h"
 #include "runtime/log/open_txns.h"
 
-enum { PRODUCER_SNAPSHOT_VERSION = 2 };
+enum { PRODUCER_SNAPSHOT_VERSION = VERSION_OF_PRODUCER_SNAPSHOT };
 
 struct producer_tracker {
     struct producers producers;

@@ -13,10 +13,11 @@
 
 #include "runtime/base/buf.h"
 #include "runtime/base/err.h"
+#include "runtime/base/formats.h"
 
 enum {
     PEER_VERSION_OLDEST = 1,
-    PEER_VERSION = 1,
+    PEER_VERSION = VERSION_OF_PEER_PROTOCOL,
     // What a connection is for. After HELLO, all but the first have frames of their own, which
     // peer_channel.h carries.
     PEER_SERVICE_REQUESTS = 1,

@@ -62,6 +62,14 @@ struct fn_call {
 };
 
 struct fieldplan;
+struct plan_field;
+
+// Receives the calls of ctx.db that have constant arguments. `constants` are the columns that are
+// given as such; a field without a name is the whole primary key.
+struct fn_rows {
+    void (*use)(struct fn_rows *rows, int table, bool writes, const struct plan_field *constants,
+                int n);
+};
 
 struct fn_ops {
     // 0, or the class of the error: LEAT_ELUA (error(), assert; text with the job's file:line),
@@ -89,6 +97,8 @@ struct fn_ops {
     // Adds the fields that the function reads by constant names to `fields`. Returns false if it
     // may read others. This is only a hint: a field that is not planned costs a second scan.
     bool (*plan_fields)(struct fn *f, struct fieldplan *fields);
+    // Reports the rows that the function, or code that it calls, names by constants. May be NULL.
+    void (*constant_rows)(struct fn *f, struct fn_rows *rows);
     // Returns a copy for one other thread, or NULL. Its `call` returns LEAT_EAGAIN unless the
     // result depends on the record's value alone. The copy's results must not outlive it.
     struct fn *(*copy_pure)(struct fn *f);

@@ -34,6 +34,11 @@ static const struct setting errors_settings[] = {
          "What a failed record blocks: later records that use its key, state or rows; only itself; "
          "or the whole job. The default is the first, unless the value could not be decoded.",
      .example = "job \"shop\" { errors = { park = \"record\" } }"},
+    {SETTING("hold_constant_keys", FLAG, struct plan_errors, hold_constant_keys),
+     .given = SETTING_PLACE(struct plan_errors, chooses_constant_keys),
+     .about = "Whether a failed record also holds a row or group with a constant key, such as a "
+              "counter, and so blocks all later records that use it. It needs edition 4.",
+     .example = "job \"shop\" { edition = 4, errors = { hold_constant_keys = true } }"},
     {SETTING("dead", TEXT, struct plan_errors, dead), .flags = SETTING_BY_LUA,
      .about = "The dead-letter topic for records that have failed permanently.",
      .example = "job \"shop\" { errors = { dead = \"shop.dead\" } }"},
@@ -87,6 +92,10 @@ static const struct setting job_settings[] = {
     {SETTING("version", INTEGER, struct plan, version), .flags = SETTING_BY_LUA, .fallback = 1,
      .about = "A new version is built from the start of the inputs, in its own database.",
      .example = "job \"shop\" { version = 2 }"},
+    {SETTING("edition", INTEGER, struct plan, edition), .flags = SETTING_BY_LUA,
+     .about = "The edition of the job language, from 2 to 4. Without it, a job keeps the edition "
+              "of its stored data, and a new job gets 3 or the server's default.",
+     .example = "job \"shop\" { edition = 4 }"},
     {SETTING("errors", PART, struct plan, errors), .rows = errors_settings,
      .about = "How failed records are handled.",
      .example = "job \"shop\" { errors = { park = \"record\", limit = 100 } }"},
@@ -110,7 +119,7 @@ static const struct setting job_settings[] = {
 const struct word declaration_job = {
     DECLARATION("job", FILE, FILE),
     .about = "Names the job. A file declares exactly one.",
-    .example = "job \"shop\" { version = 1 }",
+    .example = "job \"shop\" { version = 1, edition = 4 }",
     .settings = job_settings,
     .size = sizeof(struct plan),
 };

@@ -48,6 +48,7 @@ struct word {
     const char *example;
     unsigned after;          // what the operator is called on, as enum word_place bits; 0: a stream
     enum word_place returns; // what the call returns; 0: a stream
+    int level;    // the feature level that introduced the operator (formats.h); 0: the first
     bool no_node; // the call adds no plan node; its Lua wrapper sets another node's settings
 
     const struct setting *settings;
@@ -79,6 +80,9 @@ struct word {
     // Describes what the node does with the partition key (plan_key_flow.h). NULL: a new value has
     // no field that holds the key, and any state is kept for each key of the stream.
     void (*shard)(struct key_flow_step *s);
+    // Returns the number of the fields that the node assigns, and sets *out to them. With
+    // TRAIT_LOOKS_UP, they are instead the primary key that it looks up.
+    int (*fields)(const struct plan_node *n, const struct plan_field **out);
     // Adds warnings about probable mistakes in the node, with plan_warn.
     void (*lint)(struct plan *p, const struct plan_node *n);
 

@@ -175,7 +175,8 @@ int plan_source_scan(const struct plan_source *s, const struct fieldplan *fields
     int rc = view_scan(v, fields, s->format, value, a, e);
 
     if (rc == 0 && s->schema_slots != NULL)
-        rc = conform_view(s->schema.type, s->schema_slots, v, e);
+        rc = s->times_as_ms ? conform_view_to_ms(s->schema.type, s->schema_slots, v, e)
+                            : conform_view(s->schema.type, s->schema_slots, v, e);
     return rc;
 }
 

@@ -14,10 +14,13 @@
 #ifndef LEAT_PLAN_PLAN_H
 #define LEAT_PLAN_PLAN_H
 
+#include "runtime/base/formats.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/plan/fn.h"
 #include "runtime/record/type.h"
 
 struct agg_function;
+struct constant_key;
 struct debezium_options;
 struct expr;
 struct plan_subject;
@@ -100,6 +103,7 @@ struct plan_postgres {
     bool polls;           // the table is read by queries, not by replication
     struct value columns; // maps standard outbox column names to the actual names; may be MISSING
     enum plan_children children;
+    bool money_as_dollars; // the job lacks RULE_MONEY_AMOUNTS; set by plan_finish
     // The following settings are those of from.table.
     struct value selected;    // the sorted names of the only columns that are read, or MISSING
     bool changes_only;        // the rows that the table has when it is first read yield no records
@@ -151,6 +155,7 @@ struct plan_source {
     // Whether every shard reads all partitions, as of a changelog that only fills tables. Set by
     // plan_finish.
     bool broadcast;
+    bool times_as_ms;  // the job lacks RULE_TIME_NOTATION; set by plan_finish
     bool types_only;   // only the types of a JSON Schema are checked
     int *schema_slots; // each inline schema field's slot in `fields`; set by plan_finish
     bool needs_old;    // whether an expression reads $old, the previous row; set by plan_finish
@@ -246,6 +251,7 @@ enum plan_trait {
 
 struct plan_traits {
     unsigned flags;      // enum plan_trait
+    unsigned rules;      // the RULE_BIT of each rule of an edition that the operator asks for
     uint8_t row_effects; // with TRAIT_PASSES_ROWS: a mask of enum row_effects
     // Set if the operator cannot read a changelog source. The text starts the error message:
     // "windows are" gives "windows are for events".
@@ -407,7 +413,7 @@ struct plan_query {
 };
 
 // The version of the algorithm for plan_node.own, .fingerprint and .shape; stored with them.
-#define FINGERPRINT_FORMAT 1
+#define FINGERPRINT_FORMAT VERSION_OF_PLAN_FINGERPRINT
 
 enum park_mode { PARK_KEY, PARK_RECORD, PARK_STOP };
 
@@ -417,6 +423,8 @@ struct plan_errors {
     enum park_mode park;
     bool park_all;    // true if records that fail to decode also block later records of their key
     const char *dead; // the dead-letter topic; may be NULL
+    bool hold_constant_keys;
+    bool chooses_constant_keys; // the job has set hold_constant_keys, to either value
     int64_t limit;
     int line;
 };
@@ -441,7 +449,10 @@ struct plan {
     struct arena arena; // owns everything below
     const char *file;   // the job file as the user named it, for messages
     const char *job;    // the job's name: [a-z0-9._-], not starting with a dot
+    int line;           // the line of the job's declaration
     int version;
+    int edition; // 0 until it is declared or chosen
+    enum edition_origin edition_origin;
     struct plan_shard shard;
     const char *instance; // the result of plan_instance for a sharded job
     bool crc32_keys;      // whether producers partition the inputs by CRC32 instead of murmur2
@@ -464,7 +475,8 @@ struct plan {
     // are outside the graph: they have only an operator definition, a line and settings.
     struct plan_node *mirrors;
     int n_mirrors;
-    const char **warnings; // each warning reads "jobs/a.lua:7: ..."
+    struct constant_key *constant_keys; // a list, set by plan_finish
+    const char **warnings;              // each warning reads "jobs/a.lua:7: ..."
     int n_warnings;
     int first_shard_warning, n_shard_warnings; // the warnings that only a job with shards gets
     struct bytes code; // the job's Lua source and parameters, from which script_load rebuilds it

@@ -116,6 +116,8 @@ static void errors_json(const struct plan_errors *x, struct buf *out)
     json_put_text(out, "park", modes[x->park]);
     if (x->park_all)
         json_put_bool(out, "park_all", true);
+    if (x->hold_constant_keys)
+        json_put_bool(out, "hold_constant_keys", true);
     json_put_text(out, "dead", x->dead);
     json_put_int(out, "limit", x->limit);
     json_put_close(out, '}');
@@ -134,6 +136,7 @@ void plan_write_json(const struct plan *p, struct buf *out)
     }
     json_put_int(out, "fingerprint_format", FINGERPRINT_FORMAT);
     member_hash(out, "fingerprint", p->fingerprint);
+    json_put_int(out, "edition", p->edition);
     errors_json(&p->errors, out);
     json_put_open(out, "commit", '{');
     json_put_int(out, "records", p->commit.records > 0 ? p->commit.records : STEP_RECORDS_MAX);

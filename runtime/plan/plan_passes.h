@@ -12,6 +12,8 @@
 int plan_pass_view_sources(struct plan *p, struct err *e) LEAT_CHECKED;
 // Makes the writers of a table the inputs of its changes().
 int plan_pass_writers(struct plan *p, struct err *e) LEAT_CHECKED;
+// Checks the edition, and gives its rules to the sources.
+int plan_pass_edition(struct plan *p, struct err *e) LEAT_CHECKED;
 // Puts each node after its inputs, otherwise in file order, and lists the readers of each port.
 int plan_pass_order(struct plan *p, struct err *e) LEAT_CHECKED;
 // Gives each stream its field plan and its types, and compiles every expression.
@@ -36,6 +38,7 @@ int plan_pass_changelog(struct plan *p, struct err *e) LEAT_CHECKED;
 int plan_pass_shards(struct plan *p, struct err *e) LEAT_CHECKED;
 // Finds which fields of its sources' registry schemas the job uses.
 void plan_pass_uses(struct plan *p);
+void plan_pass_constant_keys(struct plan *p);
 void plan_pass_fingerprints(struct plan *p);
 void plan_pass_lint(struct plan *p);
 // Warns where a null that passes through Lua would become the default of an output's schema.

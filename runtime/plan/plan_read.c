@@ -188,6 +188,7 @@ static int read_model(struct plan_reader *r, const struct value *from, struct er
 
     p->job = json_get_text(from, "job", NULL, r->arena);
     p->version = (int)json_get_int(from, "version", -1, r->arena);
+    p->edition = (int)json_get_int(from, "edition", EDITION_DEFAULT, r->arena);
     if (p->job == NULL)
         return damaged("job", e);
     rc = read_shard(r, from, e);

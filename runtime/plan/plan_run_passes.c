@@ -5,6 +5,7 @@
 //   view sources  finds the tables that materialized views read
 //   writers       makes the writers of a table the inputs of its changes()
 //   checks        each operator validates its settings
+//   edition       checks the job's edition
 //   order         sorts the nodes topologically and finds the readers of each port
 //   fields        builds one field plan per stream, compiles expressions against it and their
 //                 input types, and names the key parts
@@ -15,6 +16,7 @@
 //   shards        checks that a job with shards groups its records by their partition key
 //   debezium      finds the fields whose units matter, for sources that may read Debezium's events
 //   uses          finds the fields of its subjects that the job uses
+//   constants     finds the keys that all records share
 //   fingerprints  hashes each node, with its inputs
 //   lint          adds warnings
 //
@@ -138,6 +140,8 @@ int plan_finish(struct plan *p, struct err *e)
     if (rc == 0)
         rc = check_plan(p, e);
     if (rc == 0)
+        rc = plan_pass_edition(p, e);
+    if (rc == 0)
         rc = plan_check_postgres_targets(p, e);
     if (rc == 0)
         rc = plan_pass_order(p, e);
@@ -158,6 +162,7 @@ int plan_finish(struct plan *p, struct err *e)
     if (rc != 0)
         return rc;
     plan_pass_uses(p);
+    plan_pass_constant_keys(p);
     plan_pass_fingerprints(p);
     plan_pass_lint(p);
     plan_lint_nulls(p);

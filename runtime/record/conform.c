@@ -427,16 +427,17 @@ bool conform_converts(const struct type *t)
            (t->kind == TYPE_ARRAY && conform_converts(t->element));
 }
 
-int conform_view(const struct type *t, const int *slots, struct view *v, struct err *e)
+static int check_view(const struct type *t, const int *slots, bool to_ms, struct view *v,
+                      struct err *e)
 {
-    struct check c = {t, v->arena, e, false};
+    struct check c = {t, v->arena, e, to_ms};
     int rc = 0;
 
     ASSERT(t->kind == TYPE_OBJECT);
     if (v->root.type == VALUE_MISSING)
         return 0;
     if (v->root.type != VALUE_DOC_OBJECT)
-        return conform_value(t, &v->root, v->arena, e);
+        return check_value(&c, t, &v->root, NULL, &(bool){false});
     for (size_t i = 0; i < t->n_fields && rc == 0; i++) {
         struct where at = {.name = t->fields[i].name};
         struct value *slot = view_token(v, slots[i]), x = *slot;
@@ -449,4 +450,14 @@ int conform_view(const struct type *t, const int *slots, struct view *v, struct 
             *slot = x; // decoded, perhaps
     }
     return rc;
+}
+
+int conform_view(const struct type *t, const int *slots, struct view *v, struct err *e)
+{
+    return check_view(t, slots, false, v, e);
+}
+
+int conform_view_to_ms(const struct type *t, const int *slots, struct view *v, struct err *e)
+{
+    return check_view(t, slots, true, v, e);
 }

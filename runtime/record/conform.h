@@ -36,6 +36,10 @@ int conform_output(const struct type *t, struct value *v, struct arena *a,
 int conform_view(const struct type *t, const int *slots, struct view *v,
                  struct err *e) LEAT_CHECKED;
 
+// Works like conform_view, but a time string becomes plain milliseconds.
+int conform_view_to_ms(const struct type *t, const int *slots, struct view *v,
+                       struct err *e) LEAT_CHECKED;
+
 // Returns whether values of the type usually need conversion. If so, conform_view needs all fields
 // of the record, and calling fieldplan_add_members before the scan makes that cheaper.
 bool conform_converts(const struct type *t);

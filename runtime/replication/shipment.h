@@ -17,11 +17,12 @@
 #define LEAT_REPLICATION_SHIPMENT_H
 
 #include "runtime/base/buf.h"
+#include "runtime/base/formats.h"
 #include "runtime/db/change_source.h"
 #include "runtime/replication/state_log.h"
 
 enum {
-    SHIPMENT_FORMAT = 1,
+    SHIPMENT_FORMAT = VERSION_OF_SHIPMENT,
     SHIPMENT_PAGE_BYTES = CHANGE_PAGE_BYTES, // page n of a file begins at (n - 1) * this
     SHIPMENT_NAME_SIZE = CHANGE_NAME_SIZE,
     SHIPMENT_RECORD_BYTES = 512 * 1024, // the limit of a record, compressed or not

@@ -23,6 +23,7 @@ struct decoding {
     // The fields that the job uses as times. Avro reads them in the unit of their connect.name.
     struct schema_names times;
     bool types_only;  // JSON Schema: check only the types
+    bool times_as_ms; // JSON Schema: a time does not keep its notation
     bool is_key;      // the input is keys; fail if the reader schema drops part of a key
     bool for_display; // an unrepresentable number becomes a string instead of an error
     bool unframed;    // Protobuf: a record is the reader's message alone, without id and indexes

@@ -242,6 +242,7 @@ void embedded_backend_init(struct embedded_backend *own, const struct server_con
     b->auto_create = c->options.auto_create;
     b->durable = c->durable;
     b->default_partitions = c->options.default_partitions;
+    b->holds_level = c->holds_level;
     b->initial_rebalance_delay_ms = c->rebalance_delay_ms;
     if (c->options.offsets_retention_ms != 0)
         b->offsets_retention_ms = c->options.offsets_retention_ms;

@@ -206,6 +206,18 @@ static size_t backend_list_peers(struct backend *h, struct buf *addresses)
     return n;
 }
 
+static struct peer_levels backend_peer_levels(struct backend *h)
+{
+    struct external_backend *own = own_of(h);
+    struct peer_levels levels = {0};
+
+    pthread_mutex_lock(&own->lock);
+    if (own->election != NULL)
+        levels = election_peer_levels(own->election);
+    pthread_mutex_unlock(&own->lock);
+    return levels;
+}
+
 // --- status and metrics ---
 
 static bool is_reachable(const struct external_status *s)
@@ -301,6 +313,7 @@ static const struct backend_ops backend_ops = {.start = backend_start,
                                                .health = backend_health,
                                                .open_state_log = backend_open_state_log,
                                                .close_state_log = backend_close_state_log,
+                                               .peer_levels = backend_peer_levels,
                                                .list_peers = backend_list_peers};
 
 int backend_open_external(struct backend **out, const struct server_config *c, struct err *e)

@@ -10,10 +10,13 @@
 #include "runtime/datadir/admin.h"
 #include "runtime/io/file.h"
 #include "runtime/io/tls.h"
+#include "runtime/jobs/stored_edition.h"
 #include "runtime/server/certificates.h"
 #include "runtime/io/privileges.h"
 #include "runtime/jobs/parallel_load.h"
 #include "runtime/jobs/unused_param_check.h"
+#include "runtime/server/first_start.h"
+#include "runtime/server/level_control.h"
 #include "runtime/server/registry/schema_change_job_impact.h"
 #include "runtime/jobs/job_subjects.h"
 #include "runtime/server/registry/embedded_schema_registry.h"
@@ -331,6 +334,7 @@ static int announce(struct server *s, struct err *e)
 {
     int rc = privileges_settle(e); // every port is bound
 
+    first_start_finish(s, s->is_from_unnamed_release);
     server_log_listeners(s);
     node_role_announce(s);
     return rc != 0 ? rc : server_write_admin(s, e);
@@ -375,6 +379,10 @@ int server_start(struct server **out, const struct server_config *c, struct err 
     int rc = 0;
 
     s->config = *c;
+    s->config.script.editions.stored = stored_edition_of_owner;
+    s->config.script.editions.data_dir = c->data_dir;
+    level_control_start(c);
+    s->is_from_unnamed_release = first_start_begin(c->data_dir);
     secret_generate(s->token);
     s->config.auth.admin_token = s->token;
     s->config.audit = c->auth.enabled ? audit_new(clock_system()) : NULL;
@@ -558,6 +566,8 @@ int server_reload_with(struct server *s, size_t i, const struct script_options *
     if (rc == 0 && failover_wants(s, i, j))
         return failover_add(s, i, j, e);
     if (rc == 0)
+        rc = failover_check_level(s, i, j->plan, e);
+    if (rc == 0)
         rc = deploy_reload(s, i, j, host, e);
     if (rc == 1)
         return 0;
@@ -624,6 +634,7 @@ static void change_answers(struct server *s, struct hosted_job *j)
 
 void server_tick(struct server *s)
 {
+    level_control_tick(s);
     failover_tick(s);
     node_role_tick(s);
     for (size_t i = 0; i < s->n_jobs; i++)

@@ -33,11 +33,12 @@ struct server {
     int64_t started_ms;
     pthread_mutex_t gate; // held while a job reruns a record suspected of a crash (suspect.c)
     char token[SECRET_SIZE];
-    bool admin;          // this server has written admin.json
-    bool ready;          // this server has written the ready file
-    size_t last_retried; // index of the last job that the server tried to restart
-    int64_t prune_ms;    // when to look next for old job versions to delete
-    void **parts;        // the state of each component in config.api->parts
+    bool is_from_unnamed_release; // the result of first_start_begin
+    bool admin;                   // this server has written admin.json
+    bool ready;                   // this server has written the ready file
+    size_t last_retried;          // index of the last job that the server tried to restart
+    int64_t prune_ms;             // when to look next for old job versions to delete
+    void **parts;                 // the state of each component in config.api->parts
     size_t n_parts;
     // Guards the fields below. Also held while `parts` are notified of a job's commit.
     pthread_mutex_t calls_lock;

@@ -187,6 +187,11 @@ static const struct server_setting rows[] = {
                        "before it leaves the in-sync set. The default is 200 ms. `--lag-timeout` "
                        "overrides it.",
               .example = "nodes = { lag_timeout = \"1s\" }"}},
+    {settings_read_bool, IN(nodes.holds_level),
+     .term = {"nodes.hold_level", "boolean",
+              .about = "Keeps the feature level after an upgrade until `leat nodes raise`, as "
+                       "`--hold-level` does. Set it on every node.",
+              .example = "nodes = { hold_level = true }"}},
     {settings_read_text, IN(nodes.listen),
      .term = {"nodes.listen", "string",
               .about = "The address of the peer port. `--peer-listen` overrides it.",

@@ -5,6 +5,7 @@
 // default.
 //
 // The table is first turned into a plain value, then read: after that no Lua is left.
+#include "runtime/plan/editions/editions.h"
 #include "scripts/settings.h"
 
 #include <glob.h>
@@ -183,6 +184,15 @@ static int read_jobs(struct loading *x, void *into, const struct value *v)
                              : refuse(x, "each entry must be a string, as in \"jobs/*.lua\"");
     }
     return rc;
+}
+
+static int read_edition(struct loading *x, void *into, const struct value *v)
+{
+    if (v->type != VALUE_INT || v->i < EDITION_OLDEST || v->i > EDITION_NEWEST)
+        return err_set(x->e, LEAT_ELOAD, "must be an integer from %d to %d", EDITION_OLDEST,
+                       EDITION_NEWEST);
+    *(int *)into = (int)v->i;
+    return 0;
 }
 
 static int read_count(struct loading *x, void *into, const struct value *v)
@@ -474,6 +484,11 @@ static const struct server_setting known[] = {
               .about = "Allows HTTP clients and the console to run any `select` on the tables of "
                        "jobs. By default `leat run` allows it and `leat serve` does not.",
               .example = "sql = true"}},
+    {read_edition, IN(edition),
+     .term = {"edition", "integer",
+              .about = "The edition of jobs that declare none and have no stored data. The default "
+                       "is 3. `--edition` overrides it.",
+              .example = "edition = 4"}},
     {settings_read_bool, IN(strict_tests),
      .term = {"strict_tests", "boolean",
               .about = "Makes `leat test` in this directory fail on warnings, as `--strict` does.",

@@ -102,7 +102,7 @@ static void describe_function(struct description *d, int i, int depth)
     buf_append_byte(d->out, ')');
 }
 
-static bool is_of_job(lua_State *L, int i)
+bool function_is_of_job(lua_State *L, int i)
 {
     lua_Debug ar;
 
@@ -137,7 +137,7 @@ static void describe_object(struct description *d, int i, int depth)
     lua_pushvalue(L, i);
     lua_pushinteger(L, ++d->n);
     lua_rawset(L, SLOT_SEEN);
-    if (!is_of_job(L, i))
+    if (!function_is_of_job(L, i))
         buf_append_str(d->out, "library");
     else if (lua_type(L, i) == LUA_TTABLE)
         describe_table(d, i, depth);

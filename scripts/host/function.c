@@ -232,6 +232,34 @@ static bool lua_fn_calls_method(struct fn *base, const char *name)
     return may || s.found;
 }
 
+struct row_search {
+    const struct lua_fn *f;
+    struct fn_rows *rows;
+    struct arena arena;
+};
+
+static int find_constant_rows(lua_State *L)
+{
+    struct row_search *s = lua_touserdata(L, 1);
+
+    host_push_key(L, KEY_FUNCTIONS);
+    (void)lua_rawgeti(L, -1, s->f->index);
+    function_constant_rows(L, lua_gettop(L), &s->arena, s->rows);
+    return 0;
+}
+
+// After a failure, the rows that were not found count as ordinary ones.
+static void lua_fn_constant_rows(struct fn *base, struct fn_rows *rows)
+{
+    struct row_search s = {.f = container_of(base, struct lua_fn, base), .rows = rows};
+    struct host *h = &s.f->script->host;
+    struct err e;
+
+    if (lua_fn_names_db(base) && !h->spent)
+        (void)!host_run(h, find_constant_rows, &s, 0, &e);
+    arena_deinit(&s.arena);
+}
+
 // Looks for both names anywhere in the description, which includes the tables that the function
 // reads. A function that only reads ctx.key beside ctx:emit therefore counts too.
 static bool lua_fn_sets_key(struct fn *base)
@@ -343,6 +371,7 @@ static const struct fn_ops lua_fn_ops = {
     .sets_state = lua_fn_sets_state,
     .drops_null = lua_fn_drops_null,
     .plan_fields = lua_fn_plan_fields,
+    .constant_rows = lua_fn_constant_rows,
     .copy_pure = lua_fn_copy_pure,
     .free = lua_fn_free,
 };

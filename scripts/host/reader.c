@@ -137,6 +137,7 @@ static void read_job(struct plan_loader *r, int t)
     line = (int)read_int(r, lua_gettop(r->L), "line", 0);
     (void)lua_getfield(r->L, -1, "settings");
     read_settings(r, lua_gettop(r->L), declaration_job.settings, r->plan, line);
+    r->plan->line = line;
     lua_pop(r->L, 2);
     // The table of settings has set park_all for any `park` that the job wrote.
     errors->park_all = errors->park_all && errors->park == PARK_KEY;

@@ -188,6 +188,19 @@ static int choose_shard(struct plan *p, const struct script_options *o, struct e
     return 0;
 }
 
+static void choose_edition(struct plan *p, const struct script_editions *from)
+{
+    p->edition_origin = EDITION_DECLARED;
+    if (p->edition == 0 && from->stored != NULL && p->job != NULL) {
+        p->edition = from->stored(from->data_dir, p);
+        p->edition_origin = EDITION_STORED;
+    }
+    if (p->edition == 0) {
+        p->edition = from->fallback != 0 ? from->fallback : EDITION_DEFAULT;
+        p->edition_origin = from->fallback != 0 ? EDITION_CONFIGURED : EDITION_ASSUMED;
+    }
+}
+
 int script_load(struct plan **out, const struct script_options *o, struct err *e)
 {
     struct script *s;
@@ -204,6 +217,8 @@ int script_load(struct plan **out, const struct script_options *o, struct err *e
         rc = plan_read(s, p, e);
     if (rc == 0)
         rc = choose_shard(p, o, e);
+    if (rc == 0)
+        choose_edition(p, &o->editions);
     if (rc == 0 && !o->outline)
         rc = subjects_find(s, o, p, e);
     if (rc == 0 && !o->outline) {

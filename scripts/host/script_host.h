@@ -81,6 +81,10 @@ struct fn *script_fn_new(struct script *s, int index, int line);
 bool function_describe(lua_State *L, int i, struct buf *out, struct buf *assignments);
 // Like function_describe, but returns whether any of that code has a method call `x:name(...)`.
 bool function_calls_method(lua_State *L, int i, struct buf *out, const char *name);
+// Returns whether the function or table at i is the job's own, and not of the library.
+bool function_is_of_job(lua_State *L, int i);
+// Implements fn_ops.constant_rows for the function at i. May raise. In constant_rows.c.
+void function_constant_rows(lua_State *L, int i, struct arena *a, struct fn_rows *rows);
 // Opens the prelude's host table: words and helpers. In words.c.
 void words_open(lua_State *L, const struct language *language);
 // Pushes the tables of the language as settings.lua reads them. In operator_lua_tables.c.

@@ -443,8 +443,11 @@ function words.job(name, ...)
   plan.job = { name = name, line = line, settings = { name = name } }
   return given(line, "job", function(written)
     local s, o = settings_of(line, declarations.job, name, written)
-    if own_option(line, "job", o, "version", "number") then
-      s.version = positive(line, "job: version", o.version)
+    for _, number in ipairs { "version", "edition" } do
+      if own_option(line, "job", o, number, "number") then
+        s[number] = positive(line, "job: " .. number, o[number])
+        if s[number] > 0x7fffffff then fail(line, "job: %s is too large", number) end
+      end
     end
     if s.errors then complete_errors(line, s.errors, o.errors) end
     for k, v in pairs(s) do plan.job.settings[k] = v end

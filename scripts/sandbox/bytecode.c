@@ -33,6 +33,7 @@
 #include <stdio.h>
 
 #include "runtime/base/bytes.h"
+#include "scripts/sandbox/bytecode_tree.h"
 #include "scripts/sandbox/equality_bytecode_patch.h"
 #include "scripts/sandbox/lua_bytecode_io.h"
 #include "scripts/sandbox/token_origins.h"
@@ -40,31 +41,6 @@
 #define NESTED_MAX 200
 
 enum {
-    OPCODE_MOVE = 0, // the loads of constants follow
-    OPCODE_LOADNIL = 8,
-    OPCODE_SETUPVAL = 10,
-    OPCODE_GETTABUP = 11,
-    OPCODE_GETTABLE = 12,
-    OPCODE_GETI = 13,
-    OPCODE_GETFIELD = 14,
-    OPCODE_SETTABUP = 15,
-    OPCODE_SETTABLE = 16,
-    OPCODE_SETFIELD = 18,
-    OPCODE_NEWTABLE = 19,
-    OPCODE_SELF = 20,
-    OPCODE_MMBIN = 46,
-    OPCODE_MMBINK = 48,
-    OPCODE_CLOSE = 54, // jumps and tests follow
-    OPCODE_JMP = 56,
-    OPCODE_TEST = 66,
-    OPCODE_TESTSET = 67,
-    OPCODE_CALL = 68,
-    OPCODE_TAILCALL = 69, // returns and the end of a loop follow
-    OPCODE_FORPREP = 74,
-    OPCODE_TFORPREP = 75,
-    OPCODE_CLOSURE = 79,
-    OPCODE_VARARG = 80,
-    JUMP_ZERO = 16777215, // the operand of a jump to the next instruction
     TRACE_STEPS_MAX = 64,
     NAMES_MAX = 256, // OP_GETFIELD and OP_SETFIELD reach only this many constants
 };
@@ -85,6 +61,8 @@ struct reader {
     const char *method;     // the name of the method whose calls are sought, or NULL
     size_t method_constant; // its index among the constants that were read last; SIZE_MAX: none
     bool calls_method;
+    struct bytecode_tree *tree; // receives the function that is read next; may be NULL
+    struct arena *arena;        // the memory of the tree
 };
 
 static void describe(struct reader *r, const void *p, size_t n)
@@ -98,12 +76,16 @@ static void read_constants(struct reader *r)
     size_t n = dump_count(&r->in);
 
     r->method_constant = SIZE_MAX;
+    if (r->tree != NULL)
+        r->tree->constants = arena_alloc(r->arena, (n + 1) * sizeof *r->tree->constants);
     for (size_t i = 0; i < n && !r->in.bad; i++) {
         struct bytes s;
         uint8_t type = dump_constant(&r->in, &s);
 
         if (i < NAMES_MAX && r->assignments != NULL)
             r->names[i] = type == CONST_NIL ? 0 : origins_name(s.p != NULL ? s : BYTES_NULL);
+        if (r->tree != NULL)
+            r->tree->constants[i] = (struct bytecode_constant){type, arena_copy(r->arena, s)};
         describe(r, &type, 1);
         r->names_db = r->names_db || (type == CONST_SHORT && bytes_eq_str(s, "db"));
         if (r->method != NULL && type == CONST_SHORT && bytes_eq_str(s, r->method))
@@ -152,7 +134,7 @@ static struct writes find_writes(const struct proto *f, const uint8_t *code, siz
     return (struct writes){-1, 0};
 }
 
-static bool writes_register(uint32_t word, uint32_t reg)
+bool bytecode_writes_register(uint32_t word, uint32_t reg)
 {
     uint32_t op = word & 0x7f, a = word >> 7 & 0xff;
 
@@ -177,7 +159,7 @@ static uint32_t word_at(const uint8_t *code, size_t pc)
 static bool find_writer(const uint8_t *code, size_t *pc, uint32_t reg)
 {
     while ((*pc)-- > 0)
-        if (writes_register(word_at(code, *pc), reg))
+        if (bytecode_writes_register(word_at(code, *pc), reg))
             return true;
     return false;
 }
@@ -341,9 +323,24 @@ static void read_debug(struct reader *r, struct writes w, size_t line)
     }
 }
 
+static void fill_tree(struct reader *r, const struct proto *f, const struct original_code *code,
+                      int n_params, size_t n_inner)
+{
+    struct bytecode_tree *t = r->tree;
+
+    t->code = memcpy(arena_alloc(r->arena, 4 * code->n_code), code->code, 4 * code->n_code);
+    t->n_code = code->n_code;
+    t->n_params = n_params;
+    t->n_registers = code->stack;
+    t->upvalues = arena_copy(r->arena, bytes_of(f->upvalues, 3 * f->n_upvalues)).p;
+    t->n_upvalues = f->n_upvalues;
+    t->inner = arena_zalloc(r->arena, (n_inner + 1) * sizeof *t->inner);
+}
+
 static void read_function(struct reader *r, const struct proto *outer, int depth)
 {
     struct proto f = {.outer = outer};
+    struct bytecode_tree *tree = r->tree;
     struct original_code before = {0};
     const uint8_t *code, *shape;
     size_t line, n_code, n;
@@ -378,8 +375,12 @@ static void read_function(struct reader *r, const struct proto *outer, int depth
     w = find_writes(&f, code, n_code);
     n = dump_count(&r->in);
     describe(r, &n, sizeof(n));
-    for (size_t i = 0; i < n && !r->in.bad; i++)
+    if (tree != NULL)
+        fill_tree(r, &f, &before, shape[0], n);
+    for (size_t i = 0; i < n && !r->in.bad; i++) {
+        r->tree = tree != NULL ? &tree->inner[i] : NULL;
         read_function(r, &f, depth + 1);
+    }
     read_debug(r, w, line);
 }
 
@@ -411,6 +412,12 @@ int bytecode_find_write(lua_State *L, int i, struct bytecode_write *out, struct 
 int bytecode_assignments(lua_State *L, int i, struct buf *out, struct err *e)
 {
     return read_dump(L, i, true, &(struct reader){.assignments = out}, e);
+}
+
+int bytecode_read_tree(lua_State *L, int i, struct arena *a, struct bytecode_tree *out,
+                       struct err *e)
+{
+    return read_dump(L, i, true, &(struct reader){.tree = out, .arena = a}, e);
 }
 
 int bytecode_find_method(lua_State *L, int i, const char *name, bool *calls, struct err *e)

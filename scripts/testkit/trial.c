@@ -4,6 +4,7 @@
 // into another state, for the test functions, because a test runs while the job's own functions do.
 // Each test gets its own state, driver and store. Tests that stand in a file of their own are
 // loaded from there.
+#include "runtime/plan/editions/edition_notes.h"
 #include "scripts/testkit/testing.h"
 
 void script_test_results_init(struct script_test_results *r)
@@ -272,6 +273,7 @@ int script_tests_run(const struct script_test_options *o, struct script_test_res
 
     if (rc != 0)
         return rc;
+    out->edition_warning = edition_assumed_warning(plan, &out->arena);
     rc = list_of(o, &list, e);
     for (size_t i = 0; i < list.n && rc == 0; i++) {
         if (o->only != NULL && strstr(list.items[i].name, o->only) == NULL)

@@ -60,6 +60,7 @@ struct plan *test_load_version(lua_State *L, struct testing *t, const char *word
 
     *o = t->options->script;
     o->text = BYTES_NULL;
+    o->editions.fallback = t->plan->edition;
     for (int i = 0; rc == LEAT_ENOTFOUND && (o->file = place(L, t, i, name)) != NULL; i++)
         rc = script_load(&p, o, &e);
     if (rc == LEAT_ENOTFOUND)

@@ -165,7 +165,7 @@ def rebuild_rate(table: Table, code: str, n: int) -> float:
                 time.sleep(0.01)
 
         wait_for(1)
-        job_file(table, code.replace("version = 1 }", "version = 2 }", 1))
+        job_file(table, code.replace("version = 1", "version = 2", 1))
         began = time.monotonic()
         call(server, data, "/v1/jobs/bank/reload", {})
         wait_for(2)

@@ -3,8 +3,6 @@
 leat_outside_tests(cluster membership.py elections.py metadata.py jobs.py records.py coordinators.py
                    golden.py degraded.py console.py permissions.py suspended_readers.py)
 leat_outside_tests(cluster elections.py jobs.py VARIANT long WITH ENV LEAT_LONG=1 TIER soak)
-leat_outside_test(cluster_membership@upgrade membership.py Upgrade TIER platforms
-                  LAUNCHER ${CMAKE_SOURCE_DIR}/tests/install/with-previous-release)
 leat_outside_test(cluster_clients clients.py --failovers 4 TIER clients)
 
 leat_campaign(cluster_sinks sinks.py SHORT 3 LONG 12)

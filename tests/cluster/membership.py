@@ -1,9 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Operating a cluster: forming it, replacing, adding and removing nodes, upgrading, recovering.
-
-LEAT_BEFORE names the build to upgrade from.
-"""
+"""Operating a cluster: forming it, replacing, adding and removing nodes, upgrading, recovering."""
 import json
 import os
 import shutil
@@ -11,14 +8,13 @@ import signal
 import subprocess
 import sys
 import tempfile
-import threading
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.cluster import Cluster
-from tests.support.raw_kafka import Closed, batch
+from tests.support.numbered_load import Load
 from tests.support.runner import needs_test_build
 from tests.support.server import ROOT, Server, leat, main, until
 
@@ -353,46 +349,14 @@ class Recovery(ClusterTest):
             self.assertEqual(lost[1].metric("leat_node_recovered"), 1)
 
 
-class Load(threading.Thread):
-    """Produces numbered records, one at a time and idempotently, to whichever node takes them."""
-
-    def __init__(self, cluster):
-        super().__init__(daemon=True)
-        self.cluster, self.acknowledged, self.done = cluster, 0, threading.Event()
-        with cluster.leader().connect() as c:
-            _, self.producer, self.epoch = c.init_producer_id()
-
-    def try_to_send(self, node):
-        value = json.dumps({"k": "a", "i": self.acknowledged}).encode()
-        try:
-            with node.connect(timeout=5) as c:
-                return c.produce("events", 0, batch([(None, value)], producer_id=self.producer,
-                                                    epoch=self.epoch,
-                                                    sequence=self.acknowledged))[0] == 0
-        except (OSError, Closed):
-            return False
-
-    def run(self):
-        while not self.done.wait(0.005):
-            until("a node takes it", lambda: any(map(self.try_to_send, self.cluster.nodes)))
-            self.acknowledged += 1
-
-    def wait_for_more(self):
-        wanted = self.acknowledged + 10
-        self.cluster.until("the load continues", lambda: self.acknowledged >= wanted)
-
-
 class Upgrade(ClusterTest):
     @needs_test_build
     def test_a_rolling_upgrade_under_load_raises_the_level_last(self):
-        new = os.environ["LEAT"]
-        self.addCleanup(os.environ.__setitem__, "LEAT", new)
-        os.environ["LEAT"] = os.environ.get("LEAT_BEFORE", new)
         with create() as cluster:
-            os.environ["LEAT"] = new
-            load = Load(cluster)
+            load = Load(cluster.leader(), cluster.nodes)
             load.start()
-            level = status(cluster.leader())["level"]
+            level = status(cluster.leader())["nodes"][0]["level"]
+            cluster.until("it is in use", lambda: status(cluster.leader())["level"] == level)
             for node in [*cluster.followers(), cluster.leader()]:
                 load.wait_for_more()
                 self.assertEqual(status(node)["level"], level)

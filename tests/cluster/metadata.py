@@ -299,15 +299,15 @@ class Long(unittest.TestCase):
     def test_the_level_rises_with_the_last_upgrade_and_refuses_a_downgrade(self):
         with secured_cluster() as cluster:
             for node in cluster.nodes:
-                self.assertNotIn("feature level 2", cluster.traces())
+                self.assertNotIn("feature level 99", cluster.traces())
                 node.terminate()
-                node.env = {"LEAT_CLUSTER_LEVEL": "2"}
+                node.env = {"LEAT_CLUSTER_LEVEL": "99"}
                 cluster.start()
-            cluster.until("the level rises", lambda: "feature level 2" in cluster.traces())
+            cluster.until("the level rises", lambda: "feature level 99" in cluster.traces())
             leader = cluster.leader()
             leader.terminate()
             leader.env = {}
-            self.assertIn("the cluster uses feature level 2", leader.refused())
+            self.assertIn("the cluster uses feature level 99", leader.refused())
 
     def test_problems_say_whether_a_failure_can_be_survived(self):
         def codes(node):

@@ -71,6 +71,8 @@ def build(language, recipe):
         job.options["commit"] = commit
         job.use("job.commit", *(f"job.commit.{name}" for name in commit))
     job.use("job", "job.version")
+    # Edition 2 is exempt from the laws. The choice leaves `r` alone, so seeds keep their jobs.
+    job.options |= job.settings("job", {"edition": random.Random(first.seed).choice((None, 3, 4))})
     if first.word == "every":
         s = generate_random_input.ticks(job, r)
     else:

@@ -150,6 +150,8 @@ def with_failure(job):
     fail = 'error "injected"' if by_hand else "ctx:retry()"
     lines = _with_gate(job, s, condition, fail)
     errors = r.choice(({}, {"park": "key"}, {"park": "key", "limit": 500, "dead": "dead"}))
+    if job.options.get("edition") == 4:  # law 3 covers a constant key only if it is held
+        errors = errors | {"hold_constant_keys": True}
     errors = job.settings("job.errors", errors | {"retry": [f"{wait}ms"] * 3})
     job.use("job.errors")
     return job.text(lines, errors=errors), live(job, x.arrival[0] + wait if by_hand else None)

@@ -23,7 +23,7 @@ static void fill_hello(const struct machine *m, struct membership_hello *out)
                    .starts = 1,
                    .process = 1,
                    .peer = {.host = {addresses[m->index][0]}, .port = 9094},
-                   .level = CLUSTER_LEVEL},
+                   .level = FEATURE_LEVEL},
         .is_complete = m->id.number != 0,
     };
 }

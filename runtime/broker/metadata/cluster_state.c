@@ -47,7 +47,7 @@ int32_t cluster_known_level(void)
 {
     const char *text = LEAT_TESTING ? getenv("LEAT_CLUSTER_LEVEL") : NULL;
 
-    return text != NULL ? (int32_t)strtol(text, NULL, 10) : CLUSTER_LEVEL;
+    return text != NULL ? (int32_t)strtol(text, NULL, 10) : FEATURE_LEVEL;
 }
 
 static int check_knows_level(const struct cluster_state *s, int32_t known, struct err *e)

@@ -8,15 +8,13 @@
 #define LEAT_BROKER_METADATA_CLUSTER_STATE_H
 
 #include "runtime/base/buf.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/host_port_address.h"
 #include "runtime/base/listener_config.h"
 #include "runtime/base/uuid.h"
 
 enum {
     CLUSTER_NODES_MAX = 8, // seven voters, and one node that replaces another
-    // The highest feature level that this release knows. A release raises it when it adds anything
-    // that an older node would reject or misread: a command, a frame, a topic setting, a format.
-    CLUSTER_LEVEL = 1,
     NODE_RACK_SIZE = 256,
     NODE_VERSION_SIZE = 32,
 };
@@ -108,7 +106,7 @@ bool cluster_state_is_in_sync(const struct cluster_state *s, int32_t number);
 int32_t cluster_state_level(const struct cluster_state *s);
 // Returns the highest level that all nodes know.
 int32_t cluster_state_common_level(const struct cluster_state *s);
-// Returns CLUSTER_LEVEL, for this node's record. In test builds, LEAT_CLUSTER_LEVEL overrides it.
+// Returns FEATURE_LEVEL, for this node's record. In test builds, LEAT_CLUSTER_LEVEL overrides it.
 int32_t cluster_known_level(void);
 // Returns LEAT_EUNSUPPORTED, with the release to install, if this one does not know the level.
 int cluster_state_check_level(const struct cluster_state *s, struct err *e) LEAT_CHECKED;

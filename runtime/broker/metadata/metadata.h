@@ -23,6 +23,7 @@
 #include <pthread.h>
 
 #include "runtime/base/arena.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/hashmap.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/list.h"
@@ -32,7 +33,7 @@
 #include "runtime/broker/metadata/topic_config.h"
 #include "runtime/db/db.h"
 
-#define METADATA_FORMAT 1
+#define METADATA_FORMAT VERSION_OF_METADATA_DATABASE
 #define PARTITIONS_MAX 1000000 // partitions of all topics together; more are refused
 #define PRODUCER_ID_BLOCK 1000
 // At least the last 1,000 deleted topics are remembered in the table `meta`, under this prefix and

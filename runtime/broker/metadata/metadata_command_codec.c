@@ -8,10 +8,11 @@
 //
 // METADATA_ACCESS has the keys and values of its entries in place of settings.
 #include "runtime/auth/authorizer_entries.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/varint.h"
 #include "runtime/broker/metadata/metadata.h"
 
-enum { VERSION = 1 };
+enum { VERSION = VERSION_OF_METADATA_COMMAND };
 
 static void put_number(struct buf *out, int64_t v)
 {

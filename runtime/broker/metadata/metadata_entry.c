@@ -3,10 +3,11 @@
 
 #include "runtime/auth/authorizer_entries.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/base/formats.h"
 #include "runtime/broker/metadata/metadata_log.h"
 #include "runtime/broker/metadata/tagged_fields.h"
 
-enum { ENTRY_FORMAT = 1 };
+enum { ENTRY_FORMAT = VERSION_OF_METADATA_ENTRY };
 enum { TAG_TICKET = 1, TAG_COMMAND = 2, TAG_SNAPSHOT = 3 };
 
 // --- encoding ---

@@ -221,7 +221,7 @@ static void raise_level(struct metadata_applier *a)
     struct buf encoded = BUF_EMPTY;
 
     if (a->is_raising_level || s->in_sync.leader != a->broker->config.node_id || s->n_invited > 0 ||
-        c.level <= cluster_state_level(s))
+        c.level <= cluster_state_level(s) || a->broker->config.holds_level)
         return;
     a->is_raising_level = true;
     cluster_command_encode(&c, &encoded);

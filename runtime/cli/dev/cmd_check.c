@@ -8,6 +8,7 @@
 #include "operators/operators.h"
 #include "projections/jobfile.h"
 #include "runtime/cli/dev/check_settings.h"
+#include "runtime/cli/edition_option.h"
 #include "runtime/cli/server/settings_merge.h"
 #include "runtime/cli/job_file_diagnostic.h"
 #include "runtime/cli/output.h"
@@ -17,6 +18,7 @@
 #include "runtime/cli/term/terminal.h"
 #include "runtime/http/command_paths.h"
 #include "runtime/http/route.h"
+#include "runtime/plan/editions/edition_notes.h"
 #include "scripts/script.h"
 #include "operators/operator_registry.h"
 #include "projections/views/view_row_types.h"
@@ -170,7 +172,7 @@ static void print_findings(const struct checked *c)
         diagnostic_print(c->file, "warning", line);
 }
 
-// The plan's own object, with two members more.
+// The plan's own object, with three members more.
 static void print_json(const struct checked *c)
 {
     struct bytes rest = buf_bytes(&c->warnings), line;
@@ -178,6 +180,7 @@ static void print_json(const struct checked *c)
 
     plan_write_json(c->plan, &out);
     out.n--; // the brace that ends it
+    edition_notes_json(c->plan, &out);
     json_put_newline(&out, 0);
     json_put_text(&out, "file", c->file);
     json_put_newline(&out, 0);
@@ -187,6 +190,16 @@ static void print_json(const struct checked *c)
     buf_append_str(&out, "]}\n");
     terminal_write(stdout, buf_bytes(&out));
     buf_deinit(&out);
+}
+
+// These warnings do not count for --strict, or each new edition would fail unchanged jobs.
+static void print_edition(struct plan *p)
+{
+    const char *assumed = edition_assumed_warning(p, &p->arena);
+
+    edition_notes_print(p);
+    if (assumed != NULL)
+        terminal_printf(stderr, "warning: %s\n", assumed);
 }
 
 // The names of the jobs that have loaded.
@@ -204,6 +217,8 @@ static int check_file(struct args *a, struct script_options *o, const char *file
 
     if (rc == 0 && names != NULL)
         names->at[names->n++] = arena_strdup(names->arena, c.plan->job);
+    if (rc == 0)
+        print_edition(c.plan);
     if (output_format(a) == TABLE_LINES)
         print_findings(&c);
     else if (rc == 0 && args_has(a, "--json"))
@@ -257,7 +272,9 @@ static int check_argument(struct args *a, struct script_options *o, const char *
         return check_file(a, o, file, warnings, NULL, &e) == 0 ? EXIT_OK
                                                                : report_error(a, file, &e);
     settings_init(&s);
-    if (check_settings(a, file, &s, warnings, &e) != 0)
+    struct script_editions of_project = o->editions;
+    if (check_settings(a, file, &s, warnings, &e) != 0 ||
+        edition_option_apply(a, s.edition, o, &e) != 0)
         code = report_error(a, file, &e);
     struct job_names names = {.arena = &s.arena,
                               .at = arena_alloc(&s.arena, (s.n_jobs + 1) * sizeof *names.at)};
@@ -272,6 +289,7 @@ static int check_argument(struct args *a, struct script_options *o, const char *
     }
     if (code == EXIT_OK)
         code = check_entries(a, &s.job_permissions, &names, warnings);
+    o->editions = of_project;
     o->permissions = NULL;
     o->sinks = NULL;
     o->n_shards = 0;
@@ -292,7 +310,8 @@ static int check_run(struct args *a)
 
     if (args_has(a, "--format") && !lines && !args_has(a, "--json"))
         return usage_error(a, "--format expects lines or json here");
-    if (job_params(a, params, &e) != 0 || shard_option_apply(a, &o, &e) != 0)
+    if (job_params(a, params, &e) != 0 || shard_option_apply(a, &o, &e) != 0 ||
+        edition_option_apply(a, edition_of_project(), &o, &e) != 0)
         return command_failed(a, &e);
     for (size_t i = 0; i < a->n_positional; i++) {
         int code = check_argument(a, &o, a->positional[i], &warnings);
@@ -316,6 +335,7 @@ const struct command command_check = {
         "A warning that ends with \"(law N)\" marks a plan that can violate one of the laws (`leat "
         "docs laws`). If that is intended, end the job's line with the comment `-- leat: allow law "
         "N`.\n\n"
+        "Messages about the job's edition go to stderr, and do not fail --strict.\n\n"
         "A file named leat.lua is checked as a server's settings: the protection of its listeners, "
         "and then each job that it lists. Certificates are not opened.",
     .examples = "  leat check jobs/*.lua\n"
@@ -331,6 +351,7 @@ const struct command command_check = {
                 {"--shards", 0, "N", "check that the jobs can be split into N shards"},
                 {"--insecure", 0, NULL, "check leat.lua for a server that runs with --insecure"},
                 {"--format", 0, "lines|json", "lines: FILE:LINE:COLUMN: error: TEXT, for editors"},
+                EDITION_OPTION,
                 {"--param", 'p', "NAME=VALUE", "a job parameter; repeatable"}},
     .run = check_run,
 };

@@ -8,6 +8,7 @@
 #include "projections/views/view_report.h"
 #include "runtime/cli/command.h"
 #include "runtime/cli/dev/cost.h"
+#include "runtime/cli/edition_option.h"
 #include "runtime/cli/job_params.h"
 #include "scripts/script.h"
 #include "operators/operator_registry.h"
@@ -167,6 +168,8 @@ static int explain_run(struct args *a)
     if (rc == 0 && with_cost && o.shard_count > 1)
         rc = err_set(&e, LEAT_EUSAGE, "--cost measures one job: omit --shards");
     if (rc == 0)
+        rc = edition_option_apply(a, edition_of_project(), &o, &e);
+    if (rc == 0)
         rc = script_load(&p, &o, &e);
     if (rc == 0)
         rc = job_params_fit(&o, &e);
@@ -197,6 +200,7 @@ const struct command command_explain = {
                 {"--topic", 't', "TOPIC", "the sample's topic, if the job reads several"},
                 {"--key", 'k', "FIELD", "the sample's field that holds the record key"},
                 {"--shards", 0, "N", "also show how inputs and tables are split into N shards"},
+                EDITION_OPTION,
                 {"--param", 'p', "NAME=VALUE", "a job parameter; repeatable"}},
     .run = explain_run,
 };

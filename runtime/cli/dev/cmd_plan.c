@@ -7,6 +7,7 @@
 #include "operators/operators.h"
 #include "projections/jobfile.h"
 #include "runtime/cli/api_client.h"
+#include "runtime/cli/edition_option.h"
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/external_cluster_config.h"
 #include "runtime/cli/shard_range.h"
@@ -20,6 +21,7 @@
 #include "runtime/base/datetime.h"
 #include "runtime/base/heap.h"
 #include "runtime/datadir/datadir.h"
+#include "runtime/jobs/stored_edition.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/sinks/plan_sinks.h"
 #include "runtime/replication/replicated_directory.h"
@@ -170,7 +172,8 @@ static void print_text(const struct preview *o)
         return;
     }
     if (preview_same_version(o) && o->c.differences.n == 0 && !preview_is_rebuild(o)) {
-        printf(" %s %d: nothing has changed\n", name, p->version);
+        printf(" %s %d: %s\n", name, p->version,
+               o->upgrade.n > 0 ? "the job file is the same" : "nothing has changed");
         return;
     }
     if (preview_same_version(o))
@@ -198,6 +201,21 @@ static void print_sinks(const struct preview *o)
     for (const struct plan_node *n = NULL; (n = plan_next_sink(o->plan, n)) != NULL; before = ", ")
         terminal_printf(stdout, "%s%s", before, plan_node_sink(n)->name);
     printf(".\n");
+}
+
+static void print_upgrade(const struct preview *o)
+{
+    if (o->upgrade.n > 0)
+        printf(" At its first start with this leat (`leat docs upgrading`):\n");
+    for (int i = 0; i < o->upgrade.n; i++)
+        printf("   %-7s   %s\n", o->upgrade.notes[i].kind, o->upgrade.notes[i].text);
+    if (o->plan->shard.index > 0)
+        return;
+    if (o->upgrade.n == 0 && o->plan->edition_origin == EDITION_STORED) {
+        (void)fflush(stdout);
+        fprintf(stderr, "note: job %s keeps edition %d\n", o->plan->job, o->plan->edition);
+    }
+    edition_notes_print(o->plan);
 }
 
 static void print_json(const struct preview *o)
@@ -311,8 +329,10 @@ static int preview_shard(struct args *a, const struct site *site, const char *fi
         print_json(&o);
     else if (rc == 0)
         print_text(&o);
-    if (rc == 0 && !args_has(a, "--json"))
+    if (rc == 0 && !args_has(a, "--json")) {
         print_sinks(&o);
+        print_upgrade(&o);
+    }
     if (rc == 0 && site->external && !args_has(a, "--json")) {
         struct buf text = BUF_EMPTY;
         preflight_text(&o.found, o.external, &text);
@@ -360,12 +380,14 @@ static int plan_files(struct args *a, const struct site *site, struct catalog *r
     struct script_asked asked = {.n = 0};
     struct script_options o = {
         .language = &job_language, .type_views = view_row_types_find, .params = params,
-        .asked = &asked, .catalog = registry};
+        .asked = &asked, .catalog = registry,
+        .editions = {.stored = stored_edition, .data_dir = site->data_dir}};
+    int configured = args_has(a, "--settings") ? site->settings.edition : edition_of_project();
     int exit_code = EXIT_OK;
     bool rebuild = false;
     struct err e = {0};
 
-    if (job_params(a, params, &e) != 0)
+    if (job_params(a, params, &e) != 0 || edition_option_apply(a, configured, &o, &e) != 0)
         return command_failed(a, &e);
     for (size_t i = 0; i < a->n_positional; i++) {
         err_clear(&e);
@@ -406,6 +428,8 @@ const struct command command_plan = {
                "now on, deletes the data of something that was removed, or needs a rebuild. The "
                "command changes nothing, and the server may be running. A replicated job is "
                "planned on its owner's machine, and refused elsewhere.\n\n"
+               "Run by a new release, it also shows the formats and results that its first start "
+               "would change.\n\n"
                "With an external cluster it also shows the job's topics there, settings that can "
                "lose records, and missing permissions. Testing the write permission leaves the "
                "marker of an empty transaction in each output topic, but no record.",
@@ -419,6 +443,7 @@ const struct command command_plan = {
     .max_positional = -1,
     .options = {{"--data", 'd', "DIR", "the server's data directory (data)"},
                 SHARD_OPTION,
+                EDITION_OPTION,
                 {"--param", 'p', "NAME=VALUE", "a job parameter; repeatable"},
                 {"--kafka", 0, "HOSTS", "also check what the jobs need on this cluster"},
                 {"--replicate", 0, NULL, "also check what replication needs there"},

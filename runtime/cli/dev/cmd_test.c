@@ -8,6 +8,7 @@
 
 #include "operators/operators.h"
 #include "projections/views/view_oracle.h"
+#include "runtime/cli/edition_option.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/command.h"
 #include "runtime/cli/job_params.h"
@@ -50,6 +51,9 @@ static void test_file(struct session *s, const struct test_file *f)
         else
             test_print_text(f, &results, output_color(s->args, stdout));
         junit_add(&s->junit, f, &results);
+        (void)fflush(stdout);
+        if (results.edition_warning != NULL)
+            terminal_printf(stderr, "warning: %s\n", results.edition_warning);
     }
     s->run += results.n;
     s->failed += results.n_failed;
@@ -209,7 +213,8 @@ static int test_run(struct args *a)
     int rc;
 
     o.stores.verify = view_oracle_check;
-    if (job_params(a, params, &e) != 0 || shard_option_apply(a, &o.script, &e) != 0)
+    if (job_params(a, params, &e) != 0 || shard_option_apply(a, &o.script, &e) != 0 ||
+        edition_option_apply(a, edition_of_project(), &o.script, &e) != 0)
         return command_failed(a, &e);
     if (o.chaos && o.script.shard_count > 1)
         return usage_error(a, "--chaos varies a job without shards: run it and --shards in turn");
@@ -271,6 +276,7 @@ const struct command command_test = {
     .min_positional = 0,
     .max_positional = -1,
     .options = {{"--only", 'k', "TEXT", "run only tests whose name contains this"},
+                EDITION_OPTION,
                 {"--param", 'p', "NAME=VALUE", "a job parameter; repeatable"},
                 {"--job", 0, "JOB.lua", "the job that the given test files belong to"},
                 {"--watch", 0, NULL, "run again when a file has been saved"},

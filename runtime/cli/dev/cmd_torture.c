@@ -11,6 +11,7 @@
 #include "operators/operator_registry.h"
 #include "projections/views/view_row_types.h"
 #include "runtime/cli/command.h"
+#include "runtime/cli/edition_option.h"
 #include "runtime/cli/job_params.h"
 #include "runtime/cli/record_input_options.h"
 #include "runtime/cli/term/terminal.h"
@@ -88,6 +89,8 @@ static int load_job(const struct args *a, struct plan **out, struct err *e)
                                .asked = &asked};
     int rc = job_params(a, params, e);
 
+    if (rc == 0)
+        rc = edition_option_apply(a, edition_of_project(), &o, e);
     if (rc == 0)
         rc = script_load(out, &o, e);
     return rc != 0 ? rc : job_params_fit(&o, e);
@@ -243,6 +246,7 @@ const struct command command_torture = {
                 {"--advance", 0, "DURATION",
                  "how far the clock advances after the last record (1h)"},
                 {"--lying-disk", 0, NULL, "the disk ignores syncs: a control that must fail"},
+                EDITION_OPTION,
                 {"--param", 'p', "NAME=VALUE", "a job parameter; repeatable"},
                 {"--partitions", 0, "N", "spread records over N partitions (3 with keys, else 1)"},
                 INPUT_FIELD_OPTIONS,

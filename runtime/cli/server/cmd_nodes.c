@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "runtime/base/datetime.h"
+#include "runtime/base/formats.h"
 #include "runtime/cli/api_client.h"
 #include "runtime/cli/json_rows_as_table.h"
 #include "runtime/cli/output.h"
@@ -120,6 +121,10 @@ static void print_summary(struct api_client *q, int64_t tolerated)
     if (risk != NULL) {
         terminal_printf(stdout, "%s\n", risk);
     }
+    if (json_get_int(s, "level", FEATURE_LEVEL, &q->arena) < FEATURE_LEVEL) {
+        terminal_printf(stdout, "feature level %s of %d: an upgrade can still be undone\n",
+                        api_client_text(q, s, "level"), FEATURE_LEVEL);
+    }
     if (voters > 0 && voters % 2 == 0) {
         printf("%lld nodes survive no more failures than %lld: add%s one\n", (long long)voters,
                (long long)voters - 1, voters > 2 ? " or remove" : "");
@@ -201,6 +206,17 @@ static int hand_over(struct api_client *q, struct err *e)
     return rc != 0 ? rc : print_result(q, "is the leader.");
 }
 
+static int raise_level(struct api_client *q, struct err *e)
+{
+    int rc = api_client_request(q, "/v1/level/raise", BYTES_LIT("{}"), e);
+
+    if (rc != 0 || args_has(q->args, "--json")) {
+        return rc != 0 ? rc : print_result(q, "");
+    }
+    terminal_printf(stdout, "The feature level is %s.\n", api_client_text(q, &q->root, "level"));
+    return EXIT_OK;
+}
+
 // --- the secret ---
 
 static int create_secret(const struct args *a)
@@ -232,6 +248,7 @@ static const struct verb verbs[] = {
     {"add", VERB_ACTION(.online = add_node), 1, 1, .missing = "needs the address of the new node"},
     {"remove", VERB_ACTION(.online = remove_node), 1, 1, .missing = "needs the number of a node"},
     {"lead", VERB_ACTION(.online = hand_over), 1, 1, .missing = "needs the number of a node"},
+    {"raise", VERB_ACTION(.online = raise_level), 0, 0, .missing = NULL},
     {"recover", VERB_ACTION(.offline = nodes_recover_run), 0, 0, .options = "--confirm"},
     {"secret", VERB_ACTION(.offline = create_secret), 1, 1,
      .missing = "needs the name of the file to create"},
@@ -244,7 +261,7 @@ static int nodes_run(struct args *a)
     struct err e = {0};
 
     if (a->verb == NULL) {
-        return usage_error(a, "\"%s\" is not status, add, remove, lead, recover or secret",
+        return usage_error(a, "\"%s\" is not status, add, remove, lead, raise, recover or secret",
                            a->positional[0]);
     }
     const struct action *action = a->verb->action;
@@ -261,12 +278,15 @@ static int nodes_run(struct args *a)
 
 const struct command command_nodes = {
     .name = "nodes",
-    .arguments = "[status | add HOST[:PORT] | remove NODE | lead NODE | recover | secret FILE]",
+    .arguments =
+        "[status | add HOST[:PORT] | remove NODE | lead NODE | raise | recover | secret FILE]",
     .summary = "show and change the nodes of a cluster",
     .details =
         "Any node takes these commands, and passes them on to the leader. status shows who leads, "
         "who is in sync, and whether another node may fail. add allows a new node to join, remove "
         "takes one out for good, and lead hands leadership over.\n\n"
+        "raise ends an upgrade, also of processes with --replicate: it allows the formats and "
+        "editions of the new release, after which no process can go back.\n\n"
         "recover works on the data directory of a stopped node, after most nodes are lost for "
         "good. It makes that node the whole cluster, and can lose acknowledged records, so it asks "
         "for the cluster's id.\n\n"

@@ -11,6 +11,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "runtime/cli/edition_option.h"
 #include "runtime/cli/server/run_exec.h"
 #include "runtime/cli/output.h"
 #include "runtime/cli/kafka_client_options.h"
@@ -370,6 +371,7 @@ static int run_run(struct args *a)
         {"--prefix", 0, "NAME", "the prefix of leat's names on the cluster (leat)"},               \
         {"--accept-cluster", 0, "ID",                                                              \
          "let jobs continue on this cluster, which has replaced theirs"},                          \
+        EDITION_OPTION,                                                                            \
         SHARD_OPTIONS,                                                                             \
         {"--ready-file", 0, "FILE", "write the addresses to this file once the server is ready"},  \
         {"--log", 0, "FORM", "text or json: the log format on stderr (text)"},                     \

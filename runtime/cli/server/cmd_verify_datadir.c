@@ -6,6 +6,7 @@
 #include "runtime/cli/command.h"
 #include "runtime/backup/verify_datadir.h"
 #include "runtime/cli/term/terminal.h"
+#include "runtime/jobs/verify_job_database.h"
 #include "runtime/record/json_put.h"
 
 struct verdict {
@@ -50,6 +51,12 @@ static struct verdict verdict_of(const struct verify_datadir_finding *f)
             {"corrupt", "Stop the server and restore the job (leat restore DIR --job JOB), or move "
                         "the job's directory away: the job then reads its inputs from the "
                         "start and publishes its outputs again."},
+        [VERIFY_DATADIR_VIEW] = {"wrong view",
+                                 "Give the job a new version with rebuild = { carry = true }, "
+                                 "which keeps its tables and recomputes its views."},
+        [VERIFY_DATADIR_OUTDATED] = {"outdated",
+                                     "Another version of SQLite may have computed it. Start "
+                                     "the job, which repairs that, and run leat verify again."},
         [VERIFY_DATADIR_UNCHECKED] = {"unchecked", "Remove the cause and run leat verify again."},
     };
 
@@ -108,10 +115,11 @@ static void print_finding(const struct verify_datadir_finding *f)
 static void on_finding(struct verify_datadir *s, const struct verify_datadir_finding *f)
 {
     struct report *r = container_of(s, struct report, verify);
-    bool is_damage = f->subject != VERIFY_DATADIR_UNCHECKED && finding_is_damage(f->finding);
+    bool is_open = f->subject == VERIFY_DATADIR_UNCHECKED || f->subject == VERIFY_DATADIR_OUTDATED;
+    bool is_damage = !is_open && finding_is_damage(f->finding);
 
     r->n_damaged += is_damage;
-    r->n_unchecked += f->subject == VERIFY_DATADIR_UNCHECKED;
+    r->n_unchecked += is_open;
     if (r->json)
         add_finding(&r->findings, f, is_damage);
     else
@@ -137,6 +145,8 @@ static void print_summary(struct report *r)
         json_put_text(&out, "state", state);
         for (size_t i = 0; i < ARRAY_LEN(counts); i++)
             json_put_int(&out, counts[i].field, counts[i].n);
+        json_put_int(&out, "views", s->views);
+        json_put_int(&out, "views_not_compared", s->undecided_views);
         json_put_open(&out, "findings", '[');
         json_put_raw(&out, NULL, buf_bytes(&r->findings));
         json_put_close(&out, ']');
@@ -147,6 +157,11 @@ static void print_summary(struct report *r)
         for (size_t i = 0; i < ARRAY_LEN(counts); i++)
             buf_printf(&out, " %lld %s%s%s", (long long)counts[i].n, counts[i].noun,
                        counts[i].n == 1 ? "" : "s", i + 1 < ARRAY_LEN(counts) ? "," : ".\n");
+        if (s->undecided_views > 0)
+            buf_printf(&out,
+                       "%lld of %lld views could not be compared with their SQL: see `leat docs "
+                       "repair`.\n",
+                       (long long)s->undecided_views, (long long)s->views + s->undecided_views);
     }
     terminal_write(stdout, buf_bytes(&out));
     buf_deinit(&out);
@@ -161,6 +176,7 @@ static int verify_run(struct args *a)
         return usage_error(a, "give the directory once, as DIR or with --data");
     r.verify.dir = a->n_positional > 0 ? a->positional[0] : endpoint_data(a);
     r.verify.records = args_has(a, "--records");
+    r.verify.check_job = verify_job_database;
     r.verify.found = on_finding;
     r.verify.show_progress = progress_bar();
     if (verify_datadir_run(&r.verify, &e) != 0)
@@ -175,7 +191,8 @@ const struct command command_verify = {
     .arguments = "[DIR]",
     .summary = "check a data directory for damage",
     .details = "Reads every segment from disk and checks its checksums and the continuity of its "
-               "offsets, then checks indexes, snapshots, meta.db and the job databases. Each "
+               "offsets, then checks indexes, snapshots, meta.db and the job databases, and "
+               "compares materialized views with their SQL. Each "
                "finding names the file, the position, the offsets and what to do. A torn tail, "
                "which any crash may leave, is shown but does not count as damage. The command "
                "changes nothing, and the server may be running. It does not read the standby "

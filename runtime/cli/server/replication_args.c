@@ -64,7 +64,8 @@ static void apply_start_empty(const struct args *a, struct replication_options *
 static int check_unreplicated(const struct args *a, struct err *e)
 {
     static const char *const names[] = {"--standby",        "--session-timeout", "--peer-listen",
-                                        "--peer-advertise", "--secret",          "--start-empty"};
+                                        "--peer-advertise", "--secret",          "--start-empty",
+                                        "--hold-level"};
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (args_has(a, names[i])) {
@@ -153,6 +154,7 @@ int replication_args_merge(const struct args *a, bool development, struct serve_
     if (rc != 0) {
         return rc;
     }
+    s->config.holds_level = s->file.nodes.holds_level || args_has(a, "--hold-level");
     s->config.script.shards = s->file.shards;
     s->config.script.n_shards = s->file.n_shards;
     if (s->config.nodes.n_peers > 0) {

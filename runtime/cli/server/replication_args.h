@@ -12,6 +12,7 @@
     {"--standby", 0, NULL, "keep a current copy of replicated jobs that run elsewhere"}, \
     {"--start-empty", 0, "JOB", "let a replicated job whose state is lost begin again"}, \
     {"--session-timeout", 0, "DURATION", "the silence after which an owner is replaced (10s)"}, \
+    {"--hold-level", 0, NULL, "keep the feature level until `leat nodes raise`"}, \
     {"--peer-listen", 0, "HOST:PORT", "the address for requests from the other processes"}, \
     {"--peer-advertise", 0, "HOST:PORT", "the address at which they reach this one"}, \
     {"--secret", 0, "FILE", "the secret that the processes share, for the peer port"}

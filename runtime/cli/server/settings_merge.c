@@ -5,6 +5,7 @@
 #include "runtime/base/cpu_count.h"
 #include <unistd.h>
 
+#include "runtime/cli/edition_option.h"
 #include "runtime/cli/job_params.h"
 #include "runtime/cli/server/nodes_args.h"
 #include "runtime/cli/server/replication_args.h"
@@ -452,6 +453,8 @@ int settings_merge(const struct args *a, bool development, struct serve_settings
         rc = apply_file(s, e);
     if (rc == 0)
         rc = options(a, s, e);
+    if (rc == 0)
+        rc = edition_option_apply(a, s->file.edition, &s->config.script, e);
     if (rc == 0)
         rc = nodes_args_check(s, e);
     if (rc != 0) {

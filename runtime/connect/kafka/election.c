@@ -40,6 +40,22 @@ static const char *other_owner(const struct owner_group *g, int shard)
     return NULL;
 }
 
+struct peer_levels election_peer_levels(struct election *election)
+{
+    pthread_mutex_lock(&election->lock);
+    struct peer_levels levels = {.is_complete = election->hears_others};
+    for (size_t i = 0; i < election->n_others; i++) {
+        const struct announcement *other = election->others[i];
+
+        if (other->used_level > levels.highest_used && other->used_level <= INT32_MAX)
+            levels.highest_used = (int)other->used_level;
+        if (other->known_level < FEATURE_LEVEL)
+            snprintf(levels.outdated, sizeof levels.outdated, "%s", other->peer);
+    }
+    pthread_mutex_unlock(&election->lock);
+    return levels;
+}
+
 size_t election_list_peers(struct election *election, struct buf *addresses)
 {
     pthread_mutex_lock(&election->lock);

@@ -11,6 +11,7 @@
 #define LEAT_CONNECT_KAFKA_ELECTION_H
 
 #include "runtime/base/buf.h"
+#include "runtime/base/formats.h"
 #include "runtime/connect/kafka/external_cluster.h"
 #include "runtime/replication/state_log.h"
 
@@ -24,6 +25,7 @@ void election_free(struct election *election);
 
 // Appends the peer address of each other live process with its NUL, and returns their number.
 size_t election_list_peers(struct election *election, struct buf *addresses);
+struct peer_levels election_peer_levels(struct election *election);
 
 // Enters shard `index` of the job's `count` shards. The process joins the job's group only after
 // all of them have entered.

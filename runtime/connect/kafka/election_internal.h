@@ -48,6 +48,7 @@ struct announcement {
     const char *peer;
     struct announced_job *jobs;
     size_t n_jobs;
+    int64_t known_level, used_level;
     int64_t received_at;
 };
 

@@ -3,13 +3,15 @@
 // Service discovery by heartbeats. Every process that replicates jobs appends a record to one topic
 // whenever its shards change, and at a fixed interval, and follows the end of that topic:
 //
-//   {"format":1,"peer":"a:7072","jobs":[{"job":"weather","member":true,"shards":[0,3]}]}
+//   {"format":1,"peer":"a:7072","knows_level":2,"level":1,
+//    "jobs":[{"job":"weather","member":true,"shards":[0,3]}]}
 //
 // A process counts as gone a session timeout after its last record. The records are hints: they
 // give the owners' addresses, and the load of the other processes. Without them jobs still fail
 // over. DescribeGroups would tell as much, but librdkafka can abort when that request times out.
 #include "runtime/base/array.h"
 #include "runtime/base/clock.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
 #include "runtime/client/kafka/librdkafka_common_config.h"
@@ -21,7 +23,7 @@
 #include "runtime/record/json_put.h"
 
 enum {
-    FORMAT = 1,
+    FORMAT = VERSION_OF_PROCESS_HEARTBEAT,
     TURN_MS = 100,
     EVERY_MS = 2000,
     REQUEST_MS = 4000,
@@ -54,6 +56,8 @@ static void write_record(const struct election *election, struct buf *out)
     json_put_open(out, NULL, '{');
     json_put_int(out, "format", FORMAT);
     json_put_text(out, "peer", election->peer);
+    json_put_int(out, "knows_level", FEATURE_LEVEL);
+    json_put_int(out, "level", feature_level());
     json_put_open(out, "jobs", '[');
     for (size_t i = 0; i < election->n_groups; i++) {
         const struct owner_group *g = election->groups[i];
@@ -103,6 +107,8 @@ static bool read_record(struct bytes json, struct announcement *out)
         return false;
     struct value jobs = json_get(&root, "jobs", a);
     out->peer = json_get_text(&root, "peer", "", a);
+    out->known_level = json_get_int(&root, "knows_level", FEATURE_LEVEL_FIRST, a);
+    out->used_level = json_get_int(&root, "level", FEATURE_LEVEL_FIRST, a);
     if (!value_is_array(&jobs) || out->peer[0] == 0 || strlen(out->peer) >= STATE_LOG_PEER_SIZE)
         return false;
     size_t n = value_count(&jobs);

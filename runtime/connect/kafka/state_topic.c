@@ -3,6 +3,7 @@
 
 #include "runtime/base/clock.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/trace.h"
@@ -13,7 +14,7 @@
 #include "runtime/connect/kafka/topic_admin.h"
 
 enum {
-    KEY_FORMAT = 1,
+    KEY_FORMAT = VERSION_OF_STATE_TOPIC_KEY,
     SLICE_MS = 50,
     RECORDS_IN_FLIGHT = 16,
     // A large shipment takes several transactions, so that none times out and standbys keep up.

@@ -116,7 +116,7 @@ static int captured_check(const struct pg_table *t, struct buf *shape, struct er
         return rc < 0 ? rc : err_set(e, LEAT_EPROTO, "the catalog has no entry for %s", t->name);
     buf_printf(shape, "%s %s %s", facts[FACT_COLUMNS], facts[FACT_LABELS], facts[FACT_PARTITIONS]);
     for (int i = 0; i < t->n_columns; i++) // another lc_monetary changes every amount
-        if (pg_type_is_money(t->columns[i].type))
+        if (pg_type_is_money(t->columns[i].type) && pg_table_money_scale(t) != MONEY_AS_DOLLARS)
             buf_printf(shape, " money %d", pg_conn_money_scale(t->conn));
     for (int i = 0; i < t->n_columns && t->selected != NULL; i++)
         buf_printf(shape, " %s", pg_conn_identifier(t->arena, t->columns[i].name));
@@ -166,7 +166,7 @@ static struct value_object new_object(const struct pg_table *t)
 static void add_column(const struct pg_table *t, int i, struct bytes cell, struct value_object *o)
 {
     o->names[o->n] = bytes_str(t->columns[i].name);
-    pg_value(t->columns[i].type, cell, pg_conn_money_scale(t->conn), t->arena, &o->values[o->n++]);
+    pg_value(t->columns[i].type, cell, pg_table_money_scale(t), t->arena, &o->values[o->n++]);
 }
 
 // Builds the record key from the key columns: plain text for one column, and a JSON object for

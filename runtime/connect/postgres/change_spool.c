@@ -27,6 +27,7 @@
 #include <stdlib.h>
 
 #include "runtime/base/endian.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/db/db.h"
@@ -34,7 +35,7 @@
 #include "runtime/record/binary_fields.h"
 
 enum {
-    FORMAT = 3,
+    FORMAT = VERSION_OF_SPOOL,
     OFFSET_BITS = 48,
     RECORD_OVERHEAD = 32,
     // Leaves room in a batch for the records before it.

@@ -259,7 +259,7 @@ static void add_cell(const struct pg_table *t, struct value_object *o, enum role
     if ((role == PAYLOAD || role == HEADERS) && c->type != OID_BYTEA && !bytes_is_null(cell))
         o->values[o->n] = value_text(cell);
     else
-        pg_value(c->type, cell, pg_conn_money_scale(t->conn), t->arena, &o->values[o->n]);
+        pg_value(c->type, cell, pg_table_money_scale(t), t->arena, &o->values[o->n]);
     o->n++;
 }
 

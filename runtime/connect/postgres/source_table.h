@@ -12,6 +12,7 @@
 
 #include "runtime/connect/postgres/pg_conn.h"
 #include "runtime/connect/postgres/change_spool.h"
+#include "runtime/connect/postgres/type_conversion.h"
 #include "runtime/plan/plan.h"
 
 struct pg_column {
@@ -84,6 +85,14 @@ struct pg_table {
     struct pg_snapshot snapshot;
     struct arena *arena; // reset after each change
 };
+
+// Returns the `money_scale` of pg_value for the table's rows.
+static inline int pg_table_money_scale(const struct pg_table *t)
+{
+    int scale = pg_conn_money_scale(t->conn);
+
+    return scale == 2 && t->plan->postgres.money_as_dollars ? MONEY_AS_DOLLARS : scale;
+}
 
 struct pg_table_kind {
     // True for CDC tables, which have updates, deletes and truncates, and whose records are

@@ -207,7 +207,8 @@ static bool convert_array(uint32_t element_type, struct bytes text, int money_sc
 void pg_value(uint32_t type, struct bytes text, int money_scale, struct arena *a, struct value *out)
 {
     *out = VALUE_OF_NULL;
-    if (bytes_is_null(text) || (type == OID_MONEY && convert_money(text, money_scale, a, out)))
+    if (bytes_is_null(text) || (type == OID_MONEY && money_scale != MONEY_AS_DOLLARS &&
+                                convert_money(text, money_scale, a, out)))
         return;
     for (size_t i = 0; i < ARRAY_LEN(types); i++) {
         if (type == types[i].oid && types[i].convert != NULL && types[i].convert(text, a, out))

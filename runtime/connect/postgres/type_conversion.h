@@ -6,6 +6,8 @@
 
 #include "runtime/record/value.h"
 
+enum { MONEY_AS_DOLLARS = -1 }; // a `money_scale` with which money stays as "$1,204.50"
+
 // Converts a cell that the server wrote with the settings listed in pg_conn.h. BYTES_NULL is NULL.
 // `money_scale` is pg_conn_money_scale. The value points into `text` and into the arena.
 void pg_value(uint32_t type, struct bytes text, int money_scale, struct arena *a,

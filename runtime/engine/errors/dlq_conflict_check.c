@@ -36,6 +36,12 @@ struct request parking_request(const struct parking *p)
     return q;
 }
 
+// Tests for a read-modify-write of something that is exempt from locks, such as a counter.
+static bool continues_from_newest(const struct touch *x)
+{
+    return x->lock == LOCK_NONE && (x->modes & TOUCH_READ) && !(x->modes & TOUCH_MORTAL);
+}
+
 // Returns 1 if a record that arrived after `rank` has written what the current record overwrites.
 static int is_overtaken(struct parking *p, int64_t rank, struct err *e)
 {
@@ -45,7 +51,7 @@ static int is_overtaken(struct parking *p, int64_t rank, struct err *e)
     for (size_t i = 0; i < all->n && rc == 0; i++) {
         struct entity_write w = {all->items[i].entity, all->items[i].overwritten, rank};
 
-        if (w.columns != 0)
+        if (w.columns != 0 && !continues_from_newest(&all->items[i]))
             rc = p->store->ops->write_find(p->store, &w, e);
     }
     return rc;

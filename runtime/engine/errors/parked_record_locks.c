@@ -290,7 +290,8 @@ static struct holder *search(const struct holds *h, const struct request *q, boo
     for (size_t i = 0; i < q->touches->n && (latest || s.found == NULL); i++) {
         const struct touch *t = &q->touches->items[i];
 
-        search_entity(&s, entity_find(h, t->entity), t->modes, rank);
+        if (t->lock != LOCK_NONE)
+            search_entity(&s, entity_find(h, t->entity), t->modes, rank);
     }
     return s.found;
 }
@@ -303,6 +304,29 @@ bool holds_block(const struct holds *h, const struct request *q)
 struct holder *holds_blocker(const struct holds *h, const struct request *q)
 {
     return search(h, q, true);
+}
+
+int64_t holds_worst_blocker(struct holds *h, int64_t *keys)
+{
+    const struct holder *worst = NULL;
+
+    for (struct holder *x = h->first; x != NULL; x = x->next) {
+        const struct holder *by = x->state == PARKED_SEQUENCE ? holds_find(h, x->waits_for) : NULL;
+        bool has_failed = x->state != PARKED_SEQUENCE && x->holding;
+
+        x->blocked_keys = 0;
+        x->cause = has_failed ? x : NULL;
+        if (by == NULL || !rank_is_before(by->rank, x->rank) || by->cause == NULL)
+            continue;
+        x->cause = by->cause;
+        if (x->own != 0 && (x->n_holds == 0 || x->holds[0].prev != NULL))
+            continue; // an earlier record has the same key
+        x->cause->blocked_keys++;
+        if (worst == NULL || x->cause->blocked_keys > worst->blocked_keys)
+            worst = x->cause;
+    }
+    *keys = worst != NULL ? worst->blocked_keys : 0;
+    return worst != NULL ? worst->rank.id : 0;
 }
 
 struct holder *holds_next_failed(const struct holds *h, uint64_t own, int64_t after)

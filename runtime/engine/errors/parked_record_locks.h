@@ -12,10 +12,18 @@
 
 enum { HOLDS_MAX = 128 }; // the most locks of one parked record, besides that on its own key
 
+// Whether a use of an entity takes a lock. This is not stored.
+enum touch_lock {
+    LOCK_TAKEN,
+    LOCK_AWAITED, // the record waits for the locks of others, but does not begin a queue
+    LOCK_NONE,
+};
+
 // One record's use of one entity: a key of an operator, a row of a table or a key of a changelog.
 struct touch {
-    uint64_t entity;      // a hash of the operator's id or the table's or topic's name, and the key
-    unsigned modes;       // enum touch_mode
+    uint64_t entity; // a hash of the operator's id or the table's or topic's name, and the key
+    unsigned modes;  // enum touch_mode
+    enum touch_lock lock;
     uint64_t written;     // the columns that the record writes, as bits; all bits for other state
     uint64_t overwritten; // the written columns whose previous value is lost
     // The remaining fields are set if the operator postpones a locked key's timers or windows.
@@ -65,6 +73,8 @@ struct holder {
     struct buf encoded;         // the locks as stored in _leat_parked.holds
     struct hold *holds;         // the record's entries in the lock queues
     size_t n_holds;             // the length of `holds`; 0 once the locks are released
+    struct holder *cause;       // scratch space of holds_worst_blocker
+    int64_t blocked_keys;       // likewise
     struct holder *prev, *next; // the neighbouring parked records, in arrival order
 };
 
@@ -122,6 +132,9 @@ struct rank holds_effective_rank(const struct holds *h, const struct request *q)
 bool holds_block(const struct holds *h, const struct request *q);
 // Returns the most recent of the earlier parked records that block the request, or NULL.
 struct holder *holds_blocker(const struct holds *h, const struct request *q);
+// Returns the id of the failed record that blocks the most other keys, directly or not,
+// and sets *keys to their number. A record without a key counts as one. Returns 0 if there is none.
+int64_t holds_worst_blocker(struct holds *h, int64_t *keys);
 // Returns the first parked record of the key `own` with an id above `after` that has failed, rather
 // than being blocked by another; NULL if there is none.
 struct holder *holds_next_failed(const struct holds *h, uint64_t own, int64_t after);

@@ -4,7 +4,7 @@
 //
 // An entity is a record's own key at its entry, a key of an operator with state, a row of a table
 // or a key of a published changelog (run_trace.c). A parked record holds all entities that it
-// touches, or none:
+// touches, except those that run_lock_policy.h exempts, or none:
 //
 //   class                                     state                        holds
 //   decode schema number                      final                        if park = "key"
@@ -123,6 +123,7 @@ static void tally(struct parking *p, enum parked_state state, int n)
     p->in_state[state == PARKED_OVERTAKEN ? PARKED_FINAL : state] += n;
     p->count += n;
     p->dirty = true;
+    p->worst.is_known = false;
 }
 
 void parking_init(struct parking *p, const struct plan *plan, struct store *s, struct run *r)
@@ -185,6 +186,7 @@ int parking_load(struct parking *p, struct err *e)
     p->dirty = true;
     p->review = false;
     p->count = 0;
+    p->worst.is_known = false;
     memset(p->in_state, 0, sizeof p->in_state);
     rc = p->store->ops->park_keys(p->store, load_row, p, e);
     for (const struct holder *x = p->holds.first; x != NULL && !p->review; x = x->next)
@@ -251,6 +253,14 @@ static void merge_touch(struct touches *all, const struct touch *t, bool holding
         ARRAY_PUSH(all->items, all->n, all->cap, *t);
 }
 
+// A record must store the lock that it waits for, or it would be run again at once (invariant 4).
+static bool takes_lock(const struct parking *p, struct touch *t)
+{
+    struct request q = {.touches = &(struct touches){t, 1, 1}, .rank = parking_request(p).rank};
+
+    return t->lock == LOCK_TAKEN || holds_block(&p->holds, &q);
+}
+
 // Fills the row's holds with those that it had as `was`, which may be NULL, and the traced ones.
 static void set_holds(struct parking *p, struct parked_row *row, const struct holder *was)
 {
@@ -260,8 +270,15 @@ static void set_holds(struct parking *p, struct parked_row *row, const struct ho
     p->merged.n = 0;
     for (size_t i = 0; was != NULL && i < was->touches.n; i++)
         merge_touch(&p->merged, &was->touches.items[i], holding);
-    for (size_t i = 0; i < p->tracer.touches.n; i++)
-        merge_touch(&p->merged, &p->tracer.touches.items[i], holding);
+    for (size_t i = 0; i < p->tracer.touches.n; i++) {
+        struct touch t = p->tracer.touches.items[i];
+        bool locks = takes_lock(p, &t);
+
+        if (!locks) // only the lack of a row is kept, so that its creation is no overtaking
+            t = (struct touch){.entity = t.entity,
+                               .modes = t.modes & (TOUCH_ABSENT | TOUCH_NEEDED)};
+        merge_touch(&p->merged, &t, holding && locks);
+    }
     buf_clear(&p->encoded);
     holds_encode(rank != RANK_LAST.major && rank != 2 * row->id ? rank : 0, &p->merged,
                  &p->encoded);
@@ -366,6 +383,14 @@ int parking_next(struct parking *p, int64_t *at, struct err *e)
     if (p->review)
         *at = p->now;
     return rc;
+}
+
+struct worst_blocker parking_worst_blocker(struct parking *p)
+{
+    if (!p->worst.is_known)
+        p->worst.id = holds_worst_blocker(&p->holds, &p->worst.keys);
+    p->worst.is_known = true;
+    return p->worst;
 }
 
 // --- retries ---
@@ -497,6 +522,7 @@ static int review_waiting(struct parking *p, struct holder *x, const struct park
     ASSERT(rc != 0);
     if (rc == 1 && blocker != NULL) {
         row.waits_for = x->waits_for = blocker->rank.id;
+        p->worst.is_known = false;
         rc = p->store->ops->park_update(p->store, &row, e);
     } else if (rc == 1) {
         rc = run_holder(p, x, &row, again, e);

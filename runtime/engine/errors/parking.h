@@ -12,6 +12,12 @@
 
 struct written;
 
+// The result of holds_worst_blocker.
+struct worst_blocker {
+    int64_t id, keys;
+    bool is_known; // no parked record has changed since
+};
+
 struct parking {
     const struct plan *plan;
     struct store *store;
@@ -31,6 +37,7 @@ struct parking {
     int64_t next_at;         // when the earliest retry is due; INT64_MAX: there is none
     bool dirty;              // next_at has to be asked again
     bool review;             // some holder is gone, so the waiting records have to be looked at
+    struct worst_blocker worst;
     // How many records are parked in each state. Overtaken ones count as final.
     int64_t in_state[PARKED_SKIPPED];
     int64_t added[JOB_CLASSES]; // records that failed in this step, as in job_counters_of.parked
@@ -49,6 +56,7 @@ struct parking_record {
 
 void parking_init(struct parking *p, const struct plan *plan, struct store *s, struct run *r);
 void parking_deinit(struct parking *p);
+struct worst_blocker parking_worst_blocker(struct parking *p);
 // Reads which entities are held. Needs no step.
 int parking_load(struct parking *p, struct err *e) LEAT_CHECKED;
 

@@ -128,6 +128,7 @@ static void open_source(struct schemas *s, int node)
         struct decoding how = {.context = subject_context(NULL),
                                .fields = k == 0 ? n->fields : NULL,
                                .types_only = n->source.types_only,
+                               .times_as_ms = n->source.times_as_ms,
                                .is_key = k == 1,
                                .unframed = plan_node_schema(n, k)->proto != NULL};
 
@@ -444,7 +445,8 @@ int schemas_value(struct schemas *s, const struct schemas_input *in, struct view
         return rc;
 
     struct view read = *v;
-    rc = conform_value(schema->type, &read.root, in->arena, e);
+    rc = n->source.times_as_ms ? conform_output(schema->type, &read.root, in->arena, e)
+                               : conform_value(schema->type, &read.root, in->arena, e);
     view_of(v, n->fields, read.root, in->arena);
     v->raw = read.raw;
     v->format = read.format;

@@ -22,6 +22,7 @@
 #include "runtime/engine/class.h"
 #include "runtime/engine/run/run_event_time.h"
 #include "runtime/expr/expr.h"
+#include "runtime/plan/editions/constant_keys.h"
 #include "runtime/record/passthrough_token.h"
 
 enum { MERGED_MAX = 64 }; // how many recent entries are searched to merge a repeated key or row
@@ -74,10 +75,50 @@ uint64_t tracer_entity(struct tracer *t, const struct plan_node *n, const struct
     return entity_of_key(t, scope_of(t, n), key);
 }
 
+// --- locks ---
+
+static uint64_t hash_parts(struct tracer *t, const struct value *parts, size_t n)
+{
+    uint64_t sum = 0;
+
+    if (n == 1 && parts->type == VALUE_ARRAY) {
+        n = parts->array->n;
+        parts = parts->array->items;
+    }
+    for (size_t i = 0; i < n; i++)
+        sum += entity_of(t, 0, &parts[i], 1);
+    return sum;
+}
+
+static enum touch_lock lock_of(struct tracer *t, int table, const struct value *parts, size_t n,
+                               unsigned modes)
+{
+    struct key_use use = {.node = t->node, .table = table, .modes = modes};
+
+    if (t->policy.constants != NULL) {
+        use.key = hash_parts(t, parts, n);
+        use.record_key = t->event != NULL ? hash_parts(t, &t->event->key, 1) : 0;
+    }
+    return lock_policy_decide(&t->policy, &use);
+}
+
+static void init_policy(struct tracer *t, const struct plan *p)
+{
+    size_t n = 0, cap = 0;
+
+    t->policy = (struct lock_policy){.plan = p, .locks = plan_follows(p, RULE_ROW_HOLDS)};
+    if (!plan_frees_constant_keys(p))
+        return;
+    for (const struct constant_key *k = p->constant_keys; k != NULL; k = k->next)
+        ARRAY_PUSH(t->policy.constants, n, cap, hash_parts(t, k->parts, (size_t)k->n_parts));
+}
+
 // --- touches ---
 
 // Records the use of a key or row. Writes downstream of changes() never count as overwrites.
-static struct touch *note(struct tracer *t, uint64_t entity, unsigned modes, uint64_t columns)
+// The first use decides about the lock.
+static struct touch *note(struct tracer *t, uint64_t entity, unsigned modes, uint64_t columns,
+                          enum touch_lock lock)
 {
     struct touches *all = &t->touches;
     struct touch *x = NULL;
@@ -87,7 +128,7 @@ static struct touch *note(struct tracer *t, uint64_t entity, unsigned modes, uin
     for (size_t i = all->n; x == NULL && i > 0 && all->n - i < MERGED_MAX; i--)
         x = all->items[i - 1].entity == entity ? &all->items[i - 1] : NULL;
     if (x == NULL) {
-        ARRAY_PUSH(all->items, all->n, all->cap, ((struct touch){.entity = entity}));
+        ARRAY_PUSH(all->items, all->n, all->cap, ((struct touch){.entity = entity, .lock = lock}));
         x = &all->items[all->n - 1];
     }
     x->modes |= modes;
@@ -100,7 +141,8 @@ static struct touch *note(struct tracer *t, uint64_t entity, unsigned modes, uin
 static struct touch *note_key(struct tracer *t, uint64_t scope, const struct value *key,
                               unsigned modes)
 {
-    return note(t, entity_of_key(t, scope, key), modes, modes & TOUCH_OVERWRITE ? UINT64_MAX : 0);
+    return note(t, entity_of_key(t, scope, key), modes, modes & TOUCH_OVERWRITE ? UINT64_MAX : 0,
+                lock_of(t, -1, key, 1, modes));
 }
 
 static void note_row(struct table_trace *tables, const struct table_touch *row)
@@ -112,7 +154,8 @@ static void note_row(struct table_trace *tables, const struct table_touch *row)
         scope = bytes_hash(bytes_str(t->run->plan->tables[row->table].name), SEED_TABLE);
         if (row->version != NULL)
             scope ^= (uint64_t)*row->version << 1 | 1;
-        (void)note(t, entity_of(t, scope, row->key, (size_t)row->n_key), row->modes, row->columns);
+        (void)note(t, entity_of(t, scope, row->key, (size_t)row->n_key), row->modes, row->columns,
+                   lock_of(t, row->table, row->key, (size_t)row->n_key, row->modes));
     } else if (t->event != NULL) {
         (void)note_key(t, SEED_STATEMENT, &t->event->key, row->modes);
     }
@@ -127,7 +170,8 @@ void tracer_output(struct tracer *t, const struct plan_node *to, const struct ev
 
     if (!bytes_is_null(key) && (rows || to->on_changelog || ev->old != NULL))
         (void)note(t, bytes_hash(key, bytes_hash(bytes_str(dest->topic), SEED_TOPIC)) | 1,
-                   TOUCH_ORDER | TOUCH_OVERWRITE, UINT64_MAX);
+                   TOUCH_ORDER | TOUCH_OVERWRITE, UINT64_MAX,
+                   lock_of(t, -1, &(struct value){.type = VALUE_BYTES, .s = key}, 1, TOUCH_ORDER));
 }
 
 // Stores in `x` what is needed to postpone the key's timers or windows, and to resume them later.
@@ -179,7 +223,8 @@ void operator_touch(struct operator *o, const struct value *key, unsigned modes)
 // Holds back the operator's watermark for all keys, when the affected key cannot be known yet.
 static void note_cap(struct tracer *t, const struct operator *o)
 {
-    struct touch *x = note(t, scope_of(t, o->node), TOUCH_DEFERS, 0);
+    struct touch *x =
+        note(t, scope_of(t, o->node), TOUCH_DEFERS, 0, t->policy.locks ? LOCK_TAKEN : LOCK_NONE);
 
     x->op = x->entity;
     x->watermark = o->watermark;
@@ -194,9 +239,10 @@ static void note_delivery(struct tracer *t, const struct run_route *to, const st
     const struct plan_node *from =
         to->input >= 0 ? &t->run->plan->nodes[o->node->inputs[to->input].node] : NULL;
 
-    if (from != NULL && ((from->kind == NODE_BY && t->keyless) ||
-                         (from->kind == NODE_SOURCE && from->source.key_schema.subject != NULL)))
+    if (from != NULL && from->kind == NODE_BY && t->keyless)
         (void)note_key(t, scope_of(t, from), &ev->key, TOUCH_ORDER);
+    if (from != NULL && from->kind == NODE_SOURCE && from->source.key_schema.subject != NULL)
+        (void)note(t, tracer_entity(t, from, &ev->key), TOUCH_ORDER, 0, LOCK_TAKEN);
     if ((t->run->probe & PROBE_LATER) && (modes & TOUCH_DEFERS) && value_is_nil(&ev->key))
         note_cap(t, o);
     else if (modes != 0)
@@ -297,13 +343,15 @@ int tracer_deliver(struct tracer *t, struct run_route *to, struct event *ev, str
     const struct event *outer = t->event;
     bool rewound = o->rewound, keyless = t->keyless, derived = t->derived;
     int64_t watermark = o->watermark;
-    int rc;
+    bool is_after_draw = t->policy.is_after_draw;
+    int outer_node = t->node, rc;
 
     if (run_leaves_out(t->run, o->node))
         return 0;
     if (to->input != INPUT_SELF) // an INPUT_SELF route is temporary, so do not keep it
         ARRAY_PUSH(t->routes, t->n_routes, t->cap_routes, to);
     t->event = ev;
+    t->node = (int)(o->node - t->run->plan->nodes);
     note_delivery(t, to, ev);
     t->keyless = value_is_nil(&ev->key);
     t->derived = derived || (o->node->kind == NODE_CHANGES && to->input != INPUT_SELF);
@@ -311,6 +359,8 @@ int tracer_deliver(struct tracer *t, struct run_route *to, struct event *ev, str
     o->watermark = watermark;
     o->rewound = rewound;
     t->event = outer;
+    t->node = outer_node;
+    t->policy.is_after_draw = is_after_draw;
     t->keyless = keyless;
     t->derived = derived;
     return rc;
@@ -319,7 +369,7 @@ int tracer_deliver(struct tracer *t, struct run_route *to, struct event *ev, str
 void tracer_begin(struct tracer *t)
 {
     t->touches.n = t->n_routes = 0;
-    t->derived = false;
+    t->derived = t->policy.has_drawn = t->policy.is_after_draw = false;
     arena_reset(&t->arena);
 }
 
@@ -336,6 +386,7 @@ int tracer_end(struct tracer *t, const struct event *ev, struct err *e)
     int rc;
 
     t->derived = true;
+    t->policy.is_after_draw = t->policy.has_drawn;
     if (outdated) // changes caused by a superseded record must still be emitted
         t->run->store->tables->outdated = false;
     rc = t->run->watches ? run_changes(t->run, ev, e) : 0;
@@ -367,8 +418,9 @@ int tracer_eval(struct tracer *t, const struct plan_expr *x, const struct expr_e
 
 void tracer_init(struct tracer *t, const struct plan *p, struct run *r, const struct holds *h)
 {
-    *t = (struct tracer){.tables = {.touch = note_row}, .run = r, .holds = h};
+    *t = (struct tracer){.tables = {.touch = note_row}, .run = r, .holds = h, .node = -1};
     arena_init(&t->arena);
+    init_policy(t, p);
     t->scopes = heap_zalloc((size_t)p->n_nodes * sizeof *t->scopes);
     for (int i = 0; i < p->n_nodes; i++)
         t->scopes[i] = holds_operator(bytes_str(p->nodes[i].id));
@@ -383,6 +435,7 @@ void tracer_deinit(struct tracer *t)
     heap_free(t->touches.items);
     heap_free(t->routes);
     heap_free(t->scopes);
+    heap_free(t->policy.constants);
 }
 
 void tracer_enable(struct tracer *t, bool on)

@@ -7,6 +7,7 @@
 
 #include "runtime/engine/errors/parked_record_locks.h"
 #include "runtime/engine/run/run.h"
+#include "runtime/engine/run/run_lock_policy.h"
 
 // Flags for a probe: a rerun of a failed record to find the keys and rows that it uses.
 enum probe {
@@ -20,6 +21,7 @@ struct tracer {
     struct table_trace tables; // the callback by which tables report the rows used
     struct run *run;
     const struct holds *holds;
+    struct lock_policy policy;
     uint64_t *scopes; // a hash of each node's id
     // Called when a record has passed through the whole plan. An error rolls the record back.
     int (*admit)(struct tracer *t, struct err *e);
@@ -34,6 +36,7 @@ struct tracer {
     struct run_route **routes; // the routes whose record counters include the current record
     size_t n_routes, cap_routes;
     const struct event *event; // the event that an operator is processing, or NULL
+    int node;                  // the index of that operator's node, or -1
     bool keyless;              // the last :by has assigned a key to an event that had none
     bool derived;              // the current event is a row change, emitted by changes()
 

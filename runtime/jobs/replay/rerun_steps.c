@@ -49,16 +49,18 @@ static int open_job(struct replayer *m, struct err *e)
     return rc != 0 ? rc : step_replay_open(&r->replay, r->plan, r->store, &m->source.source, e);
 }
 
-static int load_code(struct replayer *m, struct bytes code, struct err *e)
+static int load_code(struct replayer *m, const struct replay_entry *code, struct err *e)
 {
-    struct script_options o = {.code = code,
+    struct script_options o = {.code = code->content,
+                               .editions.fallback = (int)code->number,
                                .language = &job_language,
                                .type_views = view_row_types_find,
                                .shard_index = m->session->file.plan->shard.index,
                                .shard_count = m->session->file.plan->shard.count};
     struct rerun *r = m->r;
 
-    if (r->plan != NULL && (bytes_eq(r->plan->code, code) || fail_switch("rerun_with_first_code")))
+    if (r->plan != NULL &&
+        (bytes_eq(r->plan->code, o.code) || fail_switch("rerun_with_first_code")))
         return 0;
     r->codes += r->plan != NULL;
     close_job(r);
@@ -122,7 +124,7 @@ static int take_note(void *arg, const struct replay_entry *n, struct err *e)
     struct replayer *m = arg;
 
     if (strcmp(n->kind, "code") == 0)
-        return load_code(m, n->content, e);
+        return load_code(m, n, e);
     if (n->subject == NULL || strchr(n->subject, ' ') == NULL)
         return err_set(e, LEAT_ECORRUPT, "a row of the job's journal names no record");
     if (bytes_starts(bytes_str(n->subject), BYTES_LIT(COMMANDS_ENTRY " ")))
@@ -263,7 +265,7 @@ static int replay_all(struct replayer *m, struct err *e)
 int rerun(struct replay_session *p, struct rerun *r, struct err *e)
 {
     struct replayer m = {.session = p, .r = r};
-    struct bytes code;
+    struct replay_entry code;
 
     ASSERT(r->until.kind != POINT_TIME);
     r->path = arena_printf(&p->arena, "%s/%s.db", p->scratch_dir, r->name);
@@ -283,7 +285,7 @@ int rerun(struct replay_session *p, struct rerun *r, struct err *e)
     if (rc == 0)
         rc = replay_file_code(&p->file, r->span.commit, &m.arena, &code, e);
     if (rc == 0)
-        rc = load_code(&m, code, e);
+        rc = load_code(&m, &code, e);
     if (rc == 0)
         rc = replay_all(&m, e);
     progress_end(&m.progress);

@@ -19,6 +19,7 @@ struct program {
     const struct json_shape *shape;  // the reader's types to convert to; NULL: none
     const struct fieldplan *fields;
     struct schema_names needed;
+    bool times_as_ms;
 };
 
 struct reading {
@@ -26,6 +27,7 @@ struct reading {
     struct schema_names needed;
     struct view *view; // notified of changes to top-level fields; may be NULL
     size_t n_changes;
+    bool times_as_ms;
 };
 
 static bool convert(struct reading *r, const struct json_shape *s, struct value *v,
@@ -72,7 +74,10 @@ static bool convert_time(struct reading *r, const struct json_shape *s, struct v
         return false;
     if (datetime_parse(v->s, &ms) != 0)
         return set_fault(r, s, v, at, "which is not a time such as 2026-03-05T10:00:00Z");
-    *v = token_typed(&(struct typed_token){.decoded = value_int(ms), .written = *v}, r->walk.arena);
+    *v = r->times_as_ms
+             ? value_int(ms)
+             : token_typed(&(struct typed_token){.decoded = value_int(ms), .written = *v},
+                           r->walk.arena);
     r->n_changes++;
     return true;
 }
@@ -254,7 +259,8 @@ int json_compile(const struct schema *writer, const struct decoding *how, struct
     *p = (struct program){.checked = how->types_only ? NULL : json_schema_of(checked)->root,
                           .shape = how->for_display ? NULL : json_schema_of(reader)->shape,
                           .fields = how->fields,
-                          .needed = how->needed};
+                          .needed = how->needed,
+                          .times_as_ms = how->times_as_ms};
     *program = p;
     return 0;
 }
@@ -276,7 +282,10 @@ int json_read(const void *program, struct bytes payload, struct arena *a, struct
         v->members = NULL; // validation may have modified the listed values
         return rc;
     }
-    struct reading r = {.walk = json_walk_start(a, e), .needed = p->needed, .view = v};
+    struct reading r = {.walk = json_walk_start(a, e),
+                        .needed = p->needed,
+                        .view = v,
+                        .times_as_ms = p->times_as_ms};
     if (convert(&r, p->shape, &root, NULL) && r.n_changes > 0 && root.type != VALUE_OBJECT)
         view_of(v, p->fields, root, a);
     return json_walk_end(&r.walk);

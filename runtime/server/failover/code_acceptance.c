@@ -2,6 +2,7 @@
 //
 // The owner's side of deployments: applies submitted code as a reload does, and answers once that
 // is confirmed. Submitting the deployed code again changes nothing.
+#include "runtime/base/formats.h"
 #include "runtime/server/failover/failover_internal.h"
 
 #include "runtime/base/endian.h"
@@ -12,7 +13,7 @@
 #include "runtime/server/peers.h"
 #include "runtime/server/server_hardening.h"
 
-enum { REQUEST_FORMAT = 1, REQUEST_HEAD_BYTES = 8 };
+enum { REQUEST_FORMAT = VERSION_OF_DEPLOY_REQUEST, REQUEST_HEAD_BYTES = 8 };
 enum { FLAG_FROM_NOW = 1, FLAG_DROP = 2, FLAG_ACCEPT = 4, FLAG_HOLD = 8 };
 
 // A submission in progress.
@@ -93,6 +94,9 @@ static int load_submitted(const struct replicated_shard *shard, struct bytes cod
     int rc = hosted_job_load(j, &options, e);
     if (rc == 0) {
         rc = failover_check_job(s, shard->slot, j, e);
+    }
+    if (rc == 0) {
+        rc = failover_check_level(s, shard->slot, j->plan, e);
     }
     job_roles_read(s->config.data_dir, shard->instance, &roles);
     return rc != 0 ? rc : j->plan->version == roles.of[JOB_RUNS];

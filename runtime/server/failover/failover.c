@@ -247,6 +247,7 @@ static int add_shard(struct server *s, size_t i, struct err *e)
     shard->instance = heap_strdup(plan_instance(j->plan));
     shard->shard = http_job_shard(&j->http);
     int rc = submission_init(shard, j, e);
+    s->failover->has_replicated |= shard->recorded;
     if (rc == 0) {
         rc = start_thread(s->failover, e);
     }

@@ -20,6 +20,9 @@ void failover_free(struct server *s);
 // Checks that the loaded job `j` may take the i-th slot, with or without replication.
 int failover_check_job(const struct server *s, size_t i, const struct hosted_job *j,
                        struct err *e) LEAT_CHECKED;
+// Checks that the feature level allows the i-th job's owner to run the plan.
+int failover_check_level(struct server *s, size_t i, const struct plan *p,
+                         struct err *e) LEAT_CHECKED;
 // Returns whether the loaded job `j` is to be replicated, while the i-th slot has no replica yet.
 bool failover_wants(const struct server *s, size_t i, const struct hosted_job *j);
 // Loads only the name and version of a replicated job whose file has failed to load, with `why`,

@@ -17,6 +17,7 @@ enum {
     UNCONFIRMED_MS = 10 * 1000,
     STANDBY_LAG_MS = MINUTE_MS,
     LATE_MS = 60 * MINUTE_MS,
+    BLOCKED_KEYS_MIN = 10,
     DISK_MS = 24 * 60 * MINUTE_MS,
 };
 
@@ -32,6 +33,7 @@ const char *const problem_codes[PROBLEM_KINDS] = {
     [PROBLEM_RECORDS_REMOVED] = "records-removed",
     [PROBLEM_UNDER_REPLICATED] = "under-replicated",
     [PROBLEM_JOB_WAITING] = "job-waiting",
+    [PROBLEM_KEYS_BLOCKED] = "keys-blocked",
     [PROBLEM_SINK_BLOCKED] = "sink-blocked",
     [PROBLEM_SINK_FAILING] = "sink-failing",
     [PROBLEM_PARKED] = "parked",
@@ -41,6 +43,7 @@ const char *const problem_codes[PROBLEM_KINDS] = {
     [PROBLEM_LAG_GROWING] = "lag-growing",
     [PROBLEM_LATE_RECORDS] = "late-records",
     [PROBLEM_NOT_RELOADED] = "not-reloaded",
+    [PROBLEM_MIXED_VERSIONS] = "mixed-versions",
     [PROBLEM_CERTIFICATE_EXPIRING] = "certificate-expiring",
     [PROBLEM_CERTIFICATE_REJECTED] = "certificate-rejected",
     [PROBLEM_KEY_READABLE] = "key-readable",
@@ -121,6 +124,11 @@ static struct problem *add(struct search *s, enum problem_kind kind, const char 
 static const char *count(struct search *s, int64_t n, const char *thing)
 {
     return arena_printf(&s->found.arena, "%lld %s%s", (long long)n, thing, n == 1 ? "" : "s");
+}
+
+static const char *shard_option(struct search *s)
+{
+    return s->shard >= 0 ? arena_printf(&s->found.arena, " --shard %d", s->shard) : "";
 }
 
 // --- the server ---
@@ -226,6 +234,8 @@ static void find_in_server(struct search *s)
     find_in_partitions(s);
     if (f->node != NULL)
         find_in_nodes(s, f->node);
+    if (f->other_version != NULL)
+        add(s, PROBLEM_MIXED_VERSIONS, "%s", f->other_version);
     if (f->health.error[0] != 0)
         add(s, PROBLEM_CLUSTER_UNREACHABLE, "Jobs are waiting for the Kafka cluster: %s",
             f->health.error);
@@ -304,6 +314,15 @@ static void find_in_records(struct search *s, const struct job_snapshot *j)
     const struct job_status *is = &j->status;
     struct problem *p;
 
+    if (is->blocked_keys >= BLOCKED_KEYS_MIN) {
+        p = add(s, PROBLEM_KEYS_BLOCKED,
+                "In job %s, parked record %lld blocks %s: retry, edit or skip it",
+                job_snapshot_instance(j), (long long)is->blocker,
+                count(s, is->blocked_keys, "other key"));
+        p->next = arena_printf(&s->found.arena, "%s %lld%s", command(s, "dlq show", j->name),
+                               (long long)is->blocker, shard_option(s));
+        show_at(s, p, "parked", "?job=", j->name);
+    }
     if (is->parked_final > 0) {
         p = add(s, PROBLEM_PARKED, "Job %s has parked %s that will not be retried automatically",
                 job_snapshot_instance(j), count(s, is->parked_final, "record"));
@@ -372,8 +391,7 @@ static void find_in_views(struct search *s, const struct job_snapshot *j)
             job_snapshot_instance(j), first->name, more, count(s, errors, "error"), first->message);
     p->next =
         arena_printf(&s->found.arena, "%s%s 'select view, key, message from _leat_view_errors'",
-                     command(s, "query", j->name),
-                     s->shard >= 0 ? arena_printf(&s->found.arena, " --shard %d", s->shard) : "");
+                     command(s, "query", j->name), shard_option(s));
 }
 
 static void find_in_file(struct search *s, const struct job_snapshot *j)

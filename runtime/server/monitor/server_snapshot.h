@@ -92,6 +92,7 @@ struct server_snapshot {
     const char *data_dir;
     const char *open_host;        // a non-loopback address without authentication or TLS, or NULL
     bool open_host_authenticates; // that address lacks only TLS
+    const char *other_version;    // a sentence about a peer with another leat or SQLite, or NULL
     struct broker_storage storage;
     struct scrub_status scrub;
     struct backend_health health;

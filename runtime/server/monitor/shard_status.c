@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "runtime/base/formats.h"
+#include "runtime/db/db_inspect.h"
 #include "runtime/peer/peer_port.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
@@ -10,7 +12,7 @@
 #include "runtime/server/peers.h"
 
 enum {
-    REPORT_FORMAT = 1,
+    REPORT_FORMAT = VERSION_OF_PEER_REPORT,
     REWRITE_MS = 500,
     REPORT_MS_MAX = 3000, // the age after which a report no longer describes its process
     // The size after which a report omits the jobs' statuses, so that it stays below 1 MiB.
@@ -41,6 +43,8 @@ static void write_report(const struct monitor *m, struct buf *json)
 {
     json_put_open(json, NULL, '{');
     json_put_int(json, "format", REPORT_FORMAT);
+    json_put_text(json, "version", LEAT_VERSION);
+    json_put_text(json, "sqlite", db_library_version());
     json_put_count(json, "disk_free_bytes",
                    m->snapshot.disk_total > 0 ? m->snapshot.disk_free : -1);
     json_put_open(json, "shards", '[');
@@ -121,6 +125,22 @@ static void note_failure(struct monitor *m, const struct peer_report *report)
     }
 }
 
+static void compare_versions(struct monitor *m, const char *peer, const struct value *report)
+{
+    const char *leat = json_get_text(report, "version", "0.2.0", &m->arena);
+    const char *sqlite = json_get_text(report, "sqlite", "", &m->arena);
+
+    if (strcmp(leat, LEAT_VERSION) != 0)
+        m->snapshot.other_version = arena_printf(
+            &m->arena, "The process at %s runs leat %s, and this one " LEAT_VERSION, peer, leat);
+    else if (strcmp(sqlite, db_library_version()) != 0)
+        m->snapshot.other_version =
+            arena_printf(&m->arena,
+                         "The process at %s has SQLite %s, and this one %s: a takeover recomputes "
+                         "views, and can change results",
+                         peer, sqlite, db_library_version());
+}
+
 static void collect_report(void *arg, const struct peer_report *report)
 {
     struct monitor *m = arg;
@@ -135,6 +155,7 @@ static void collect_report(void *arg, const struct peer_report *report)
         value_decode(FORMAT_JSON, report->status, a, &root, NULL) != 0 ||
         json_get_int(&root, "format", 0, a) != REPORT_FORMAT)
         return;
+    compare_versions(m, report->address, &root);
     struct value shards = json_get(&root, "shards", a);
     if (!value_is_array(&shards))
         return;
@@ -154,6 +175,7 @@ static void collect_report(void *arg, const struct peer_report *report)
 
 void shard_status_collect(struct monitor *m)
 {
+    m->snapshot.other_version = NULL;
     if (server_peer_address(m->server) != NULL)
         server_peers_visit(m->server, collect_report, m);
 }

@@ -68,6 +68,7 @@ void status_write(struct monitor *m, const struct http_caller *caller, const cha
 
     json_put_open(json, NULL, '{');
     json_put_text(json, "version", LEAT_VERSION);
+    json_put_int(json, "level", feature_level());
     json_put_text(json, "kafka", backend->address);
     json_put_text(json, "http",
                   address_text(server_settings(s)->http.at[0].host, server_http_port(s)).text);

@@ -44,6 +44,7 @@ static const char *after_reload(struct server *s, const struct hosted_job *j, co
     const struct server_config *config = server_settings(s);
     struct overlay overlay = {{&ops}, server_catalog(s), subject, next};
     struct script_options like = {.params = config->script.params,
+                                  .editions = config->script.editions,
                                   .catalog = &overlay.catalog,
                                   .shard_count = j->plan->shard.count};
     struct err e = {0};

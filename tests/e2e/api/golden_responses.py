@@ -85,6 +85,7 @@ WALK: list[tuple[str, Any]] = [
     ("POST /v1/nodes", {"address": f"127.0.0.1:{free_port()}"}),
     ("DELETE /v1/nodes/4", None),
     ("POST /v1/nodes/1/lead", {}),
+    ("POST /v1/level/raise", {}),
 ]
 
 

@@ -22,7 +22,7 @@ ROUTES_WITHOUT_SHARDS = """list_users add_user change_password remove_user list_
     remove_acls list_tokens add_token remove_token pause_storage list_groups get_group reset_group
     append_records search_records get_record get_record_value list_schemas get_schema check_schema
     create_topic change_topic delete_topic get_openapi create_session_code open_session get_session
-    close_session count_live_queries list_nodes add_node remove_node make_node_leader
+    close_session count_live_queries list_nodes add_node remove_node make_node_leader raise_level
     list_entities get_entity send_command get_command_result""".split()
 # Routes that need ?shard=N, each with a valid body.
 ROUTES_FOR_ONE = {

@@ -156,6 +156,12 @@ static void inject(struct fixture *x, enum problem_kind kind)
     case PROBLEM_PARKED:
         s->parked = s->parked_final = 1;
         break;
+    case PROBLEM_KEYS_BLOCKED:
+        s->blocked_keys = 10;
+        break;
+    case PROBLEM_MIXED_VERSIONS:
+        x->facts.other_version = "another SQLite";
+        break;
     case PROBLEM_VIEW_ERRORS:
         x->view = (struct view_sample){.name = "totals", .errors = 1, .message = "overflow"};
         x->job.views = &x->view;

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Format versions and feature levels, as in Kafka's KIP-584. Each version of a format belongs to a
+// feature level. Processes that share data use one level, and write nothing of a higher one, so
+// each of them can go back to its previous release until the level is raised.
+//
+// Anything that the previous release would reject or misread needs a new version in formats.def,
+// with the level FEATURE_LEVEL, and data in tests/golden/formats.txt. Its writer must compare
+// LEVEL_OF_name with feature_level(), and keep writing the previous version until that is reached.
+#ifndef LEAT_BASE_FORMATS_H
+#define LEAT_BASE_FORMATS_H
+
+#include <stdbool.h>
+
+enum {
+    FEATURE_LEVEL_FIRST = 1, // the level of 0.2.0, and of any process that reports none
+    FEATURE_LEVEL = 2,       // the highest level that this release knows
+};
+
+enum {
+#define VERSIONED(name, version, level) VERSION_OF_##name = (version), LEVEL_OF_##name = (level),
+#include "runtime/base/formats.def"
+#undef VERSIONED
+};
+
+// What the other live processes of replicated jobs have announced.
+struct peer_levels {
+    bool is_complete; // their announcements are being received
+    int highest_used;
+    char outdated[256]; // the address of one that does not know FEATURE_LEVEL, or ""
+};
+
+// Returns the level that this process may use: FEATURE_LEVEL, unless it has peers. Thread-safe.
+int feature_level(void);
+void feature_level_set(int level);
+
+#endif

@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The differences between editions. Each has a test in tests/upgrade/edition_rules.py, and a row in
+// docs/jobs/editions.md.
+#include "runtime/plan/editions/editions.h"
+
+#include "runtime/plan/editions/constant_keys.h"
+#include "runtime/plan/plan_columns.h"
+#include "runtime/plan/plan_passes.h"
+#include "runtime/plan/plan_schema_subjects.h"
+
+// --- the jobs that a rule affects ---
+
+static bool has_time(const struct type *t)
+{
+    for (size_t i = 0; t->kind == TYPE_OBJECT && i < t->n_fields; i++)
+        if (has_time(t->fields[i].type))
+            return true;
+    return t->kind == TYPE_TIME || (t->kind == TYPE_ARRAY && has_time(t->element));
+}
+
+static bool reads_times_from_text(const struct plan_schema *s)
+{
+    return s->type != NULL && has_time(s->type) &&
+           (s->subject == NULL || s->subject->entry.text.kind == SCHEMA_JSON);
+}
+
+static unsigned rules_of_node(const struct plan_node *n)
+{
+    unsigned rules = n->traits.rules;
+
+    if (n->kind == NODE_SOURCE && reads_times_from_text(&n->source.schema))
+        rules |= RULE_BIT(RULE_TIME_NOTATION);
+    if (n->kind == NODE_SOURCE && n->source.postgres.address != NULL)
+        rules |= RULE_BIT(RULE_MONEY_AMOUNTS);
+    if (n->kind == NODE_AGGREGATE && n->aggregate.ttl_ms > 0 && n->n_outs[OUT_CHANGES] > 0)
+        rules |= RULE_BIT(RULE_EXPIRY_DELETIONS);
+    if (n->kind == NODE_AGGREGATE && n->aggregate.window.kind == WINDOW_LAST)
+        rules |= RULE_BIT(RULE_JOIN_HEADERS);
+    if (n->shape != 0)
+        rules |= RULE_BIT(RULE_ROW_HOLDS);
+    return rules;
+}
+
+static int line_of_node(const struct plan *p, enum language_rule rule)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (rules_of_node(&p->nodes[i]) & RULE_BIT(rule))
+            return p->nodes[i].line;
+    return 0;
+}
+
+static int line_of_time_key(const struct plan *p, enum language_rule rule)
+{
+    struct arena a = {0};
+    int line = 0;
+
+    (void)rule;
+    for (int i = 0; i < p->n_tables && line == 0; i++) {
+        const struct plan_table *t = &p->tables[i];
+
+        for (size_t k = 0; !t->generated && t->row != NULL && k < t->row->n_fields; k++) {
+            const struct type_field *f = &t->row->fields[k];
+
+            if (f->type->kind == TYPE_TIME && f->type->scale == 0 && t->select == NULL &&
+                plan_column_is_key(t, f->name, &a))
+                line = t->line;
+        }
+    }
+    arena_deinit(&a);
+    return line;
+}
+
+static int line_of_held_data(const struct plan *p, enum language_rule rule)
+{
+    if (p->errors.park != PARK_KEY)
+        return 0;
+    return p->n_tables > 0 ? p->tables[0].line : line_of_node(p, rule);
+}
+
+static int line_of_constant_key(const struct plan *p, enum language_rule rule)
+{
+    (void)rule;
+    return p->errors.park == PARK_KEY && plan_follows(p, RULE_ROW_HOLDS) && p->constant_keys != NULL
+               ? p->constant_keys->line
+               : 0;
+}
+
+// --- the rules ---
+
+const struct edition_rule edition_rules[EDITION_RULES] = {
+    [RULE_TIME_NOTATION] =
+        {"time-notation", 3,
+         "a string that a source's schema declares as a time is written as milliseconds",
+         "a time that is passed through keeps its notation", false, line_of_node},
+    [RULE_NULLS] =
+        {"nulls", 3,
+         "a nil from :select, :set or an outer join is omitted, and leaves a column unchanged",
+         "a null is passed through, and any nil sets a column to NULL", true, line_of_node},
+    [RULE_JOIN_HEADERS] = {"join-headers", 3, "joins and sliding windows drop a record's headers",
+                           "a record keeps its headers, except in a pair of a stream join", false,
+                           line_of_node},
+    [RULE_EXPIRY_DELETIONS] =
+        {"expiry-deletions", 3,
+         "the changes() of an aggregate omit the expiry of a key, so their readers keep it",
+         "changes() emits a deletion when a key expires", true, line_of_node},
+    [RULE_EXACT_TIME_KEYS] =
+        {"exact-time-keys", 3,
+         "a time in a primary key is truncated, so keys within one millisecond share a row",
+         "a key that is finer than its time column is parked", true, line_of_time_key},
+    [RULE_MONEY_AMOUNTS] =
+        {"money-amounts", 3, "PostgreSQL's money with two decimals arrives as \"$1,204.50\"",
+         "money arrives as \"1204.50\" (a table with money is read again for this)", false,
+         line_of_node},
+    [RULE_ROW_HOLDS] =
+        {"row-holds", 3,
+         "a parked record holds only its own key, so other keys can overtake it in rows and state",
+         "a parked record also holds the rows and the state that it uses", true, line_of_held_data},
+    [RULE_FREE_CONSTANT_KEYS] =
+        {"free-constant-keys", 4,
+         "a parked record holds a constant key, so one bad record can block all others",
+         "a constant key is held only with errors = { hold_constant_keys = true }", true,
+         line_of_constant_key},
+};
+
+bool edition_has(int edition, enum language_rule rule)
+{
+    return (edition != 0 ? edition : EDITION_DEFAULT) >= edition_rules[rule].since;
+}
+
+bool plan_follows(const struct plan *p, enum language_rule rule)
+{
+    return edition_has(p->edition, rule);
+}
+
+int plan_rule_line(const struct plan *p, enum language_rule rule)
+{
+    return edition_rules[rule].affected_line(p, rule);
+}
+
+// Level 1 rejects the setting `edition`, and runs every job under the default edition.
+int plan_feature_level(const struct plan *p)
+{
+    bool uses_editions = p->edition_origin == EDITION_DECLARED || p->edition != EDITION_DEFAULT;
+    int level = uses_editions ? LEVEL_OF_JOB_LANGUAGE : FEATURE_LEVEL_FIRST;
+
+    for (int i = 0; i < p->n_nodes; i++)
+        if (p->nodes[i].word->level > level)
+            level = p->nodes[i].word->level;
+    return level;
+}
+
+int plan_pass_edition(struct plan *p, struct err *e)
+{
+    if (p->edition == 0)
+        p->edition = EDITION_DEFAULT;
+    if (p->edition < EDITION_OLDEST || p->edition > EDITION_NEWEST)
+        return plan_reject(p, p->line, e,
+                           "job %s has edition %d, but this leat knows only the editions %d to %d: "
+                           "see `leat docs editions`",
+                           p->job, p->edition, EDITION_OLDEST, EDITION_NEWEST);
+    if (p->errors.chooses_constant_keys && !plan_follows(p, RULE_FREE_CONSTANT_KEYS))
+        return plan_reject(p, p->line, e, "errors: hold_constant_keys needs edition = %d",
+                           edition_rules[RULE_FREE_CONSTANT_KEYS].since);
+    if (p->errors.hold_constant_keys && p->errors.park != PARK_KEY)
+        return plan_reject(p, p->line, e,
+                           "errors: hold_constant_keys needs park = \"key\", or no `park`");
+    for (int i = 0; i < p->n_nodes; i++) {
+        if (p->nodes[i].kind != NODE_SOURCE)
+            continue;
+        p->nodes[i].source.times_as_ms = !plan_follows(p, RULE_TIME_NOTATION);
+        p->nodes[i].source.postgres.money_as_dollars = !plan_follows(p, RULE_MONEY_AMOUNTS);
+    }
+    return 0;
+}

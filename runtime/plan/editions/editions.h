@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Language editions, as in Rust: a rule that would change a right result applies only to the jobs
+// of the edition that introduced it, and of later ones. Code asks for a rule with plan_follows, and
+// never compares editions.
+#ifndef LEAT_PLAN_EDITIONS_EDITIONS_H
+#define LEAT_PLAN_EDITIONS_EDITIONS_H
+
+#include <stdbool.h>
+
+struct plan;
+
+enum { EDITION_OLDEST = 2, EDITION_DEFAULT = 3, EDITION_NEWEST = 4 };
+
+// Where a job's edition comes from, in ascending precedence.
+enum edition_origin { EDITION_ASSUMED, EDITION_CONFIGURED, EDITION_STORED, EDITION_DECLARED };
+
+enum language_rule {
+    RULE_TIME_NOTATION,
+    RULE_NULLS,
+    RULE_JOIN_HEADERS,
+    RULE_EXPIRY_DELETIONS,
+    RULE_EXACT_TIME_KEYS,
+    RULE_MONEY_AMOUNTS,
+    RULE_ROW_HOLDS,
+    RULE_FREE_CONSTANT_KEYS,
+    EDITION_RULES
+};
+
+#define RULE_BIT(rule) (1U << (unsigned)(rule))
+
+struct edition_rule {
+    const char *name;
+    int since;                  // the first edition with the rule
+    const char *without, *with; // what a job does in earlier editions, and from `since` on
+    bool prevents_harm;         // the jobs that lack the rule get a warning
+    // Returns the first line of the job that the rule may affect, or 0.
+    int (*affected_line)(const struct plan *p, enum language_rule rule);
+};
+
+extern const struct edition_rule edition_rules[EDITION_RULES];
+
+bool edition_has(int edition, enum language_rule rule);
+bool plan_follows(const struct plan *p, enum language_rule rule);
+// Returns the first line of a finished plan that the rule may affect, or 0.
+int plan_rule_line(const struct plan *p, enum language_rule rule);
+// Returns the feature level that all processes need in order to run the job as this one does.
+int plan_feature_level(const struct plan *p);
+
+#endif

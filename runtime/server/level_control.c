@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The feature level of a cluster's nodes and of the processes with --replicate.
+#include "runtime/server/level_control.h"
+
+#include "runtime/base/trace.h"
+#include "runtime/broker/metadata/metadata_command_queue.h"
+#include "runtime/broker/metadata/metadata_log.h"
+#include "runtime/datadir/layout.h"
+#include "runtime/datadir/marker_file.h"
+
+// The time after which a new deployment begins without heartbeats, which ACLs may forbid.
+enum { HEARTBEAT_WAIT_MS = 10000 };
+
+void level_control_start(const struct server_config *c)
+{
+    struct arena a = {0};
+    int stored = marker_read_number(arena_printf(&a, PATH_LEVEL, c->data_dir));
+
+    arena_deinit(&a);
+    if (c->replication.enabled)
+        feature_level_set(stored > 0 ? stored : FEATURE_LEVEL_FIRST);
+}
+
+// --- with --replicate ---
+
+static int store(struct server *s, int level, struct err *e)
+{
+    struct arena a = {0};
+    int rc = marker_write(arena_printf(&a, PATH_LEVEL, server_settings(s)->data_dir),
+                          arena_printf(&a, "%d", level), e);
+
+    arena_deinit(&a);
+    return rc;
+}
+
+void level_control_adopt(struct server *s, int level)
+{
+    struct err e = {0};
+
+    if (level <= feature_level() || server_home(s)->cluster != NULL)
+        return;
+    if (store(s, level, &e) != 0)
+        trace(TRACE_WARN, "server", "the feature level is not stored: %s", e.text);
+    feature_level_set(level);
+    trace(TRACE_INFO, "server", "feature level %d is now in use", level);
+}
+
+static struct peer_levels peer_levels_of(struct server *s)
+{
+    return server_home(s)->ops->peer_levels(server_home(s));
+}
+
+void level_control_begin_deployment(struct server *s)
+{
+    if (server_home(s)->cluster != NULL || server_settings(s)->holds_level)
+        return;
+
+    struct peer_levels peers = peer_levels_of(s);
+    if (peers.outdated[0] == 0 && (peers.is_complete || server_uptime_ms(s) > HEARTBEAT_WAIT_MS))
+        level_control_adopt(s, FEATURE_LEVEL);
+}
+
+static int raise_among_processes(struct server *s, void *arg, struct err *e)
+{
+    struct peer_levels peers = peer_levels_of(s);
+
+    (void)arg;
+    if (!peers.is_complete)
+        return err_set(e, LEAT_EBUSY,
+                       "this process does not receive the others' heartbeats, so their releases "
+                       "are unknown: see its log, and repeat the command");
+    if (peers.outdated[0] != 0)
+        return err_set(e, LEAT_EEXISTS,
+                       "the process at %s runs an older release: upgrade it first. A process "
+                       "that has stopped still counts for one session timeout",
+                       peers.outdated);
+
+    int rc = store(s, FEATURE_LEVEL, e);
+    if (rc == 0)
+        level_control_adopt(s, FEATURE_LEVEL);
+    return rc != 0 ? rc : FEATURE_LEVEL;
+}
+
+// --- in a cluster ---
+
+static int raise_among_nodes(struct broker *broker, struct err *e)
+{
+    struct cluster_command c = {.kind = CLUSTER_LEVEL_RAISED, .level = cluster_known_level()};
+    struct buf encoded = BUF_EMPTY;
+    struct cluster_state state;
+
+    (void)metadata_log_state(broker, &state);
+    if (cluster_state_level(&state) >= c.level)
+        return cluster_state_level(&state);
+    for (const struct node_record *n = state.nodes; n < state.nodes + state.n_nodes; n++)
+        if (n->level < c.level)
+            return err_set(e, LEAT_EEXISTS, "node %d runs leat %s: upgrade or remove it first",
+                           n->id.number, n->version);
+    cluster_command_encode(&c, &encoded);
+
+    int rc = broker_submit_and_wait(
+        broker, &(struct metadata_command){.kind = METADATA_CLUSTER, .name = buf_bytes(&encoded)},
+        e);
+    buf_deinit(&encoded);
+    if (rc == 0)
+        trace(TRACE_INFO, "server", "feature level %d is now in use", c.level);
+    return rc != 0 ? rc : c.level;
+}
+
+// --- both ---
+
+void level_control_tick(struct server *s)
+{
+    struct cluster_state state;
+
+    if (server_home(s)->cluster != NULL) {
+        (void)metadata_log_state(server_home(s)->broker, &state);
+        feature_level_set(cluster_state_level(&state));
+    } else if (server_settings(s)->replication.enabled) {
+        level_control_adopt(s, peer_levels_of(s).highest_used);
+    }
+}
+
+int level_control_raise(struct server *s, struct err *e)
+{
+    if (server_home(s)->cluster != NULL)
+        return raise_among_nodes(server_home(s)->broker, e);
+    if (feature_level() >= FEATURE_LEVEL)
+        return feature_level();
+    return server_on_main(s, raise_among_processes, NULL, e);
+}

@@ -1,0 +1,133 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""The rule free-constant-keys: one bad record does not stop a job that has a counter."""
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+
+from tests.support.server import Server, leat, main, until
+from tests.upgrade.job_files import noted_rules, run
+
+HEAD = """job "j" { %s }
+local c = table "c" [[ k text primary key, n integer not null default 0 ]]
+local d = table "d" [[ a text, b integer, n integer not null default 0, primary key (a, b) ]]
+local sold = table "sold" [[ no text primary key, id text, x integer check (x > 0) ]]
+local function sell(v, ctx, n) ctx.db.sold:insert { no = "T" .. n, id = v.id, x = v.x } end
+local function draw(ctx, k) ctx.db.c:add(k, { n = 1 }) return ctx.db.c:get(k).n end
+local KEY, NAMES = param("key", "t"), { ticket = "t" }
+local HANDLERS = { sale = function(v, ctx) sell(v, ctx, draw(ctx, "t")) end }
+"""
+
+
+def mapped(code):
+    return f'from "in" :map(function(v, ctx) {code} end)'
+
+
+TICKETS = mapped('sell(v, ctx, draw(ctx, "t"))')
+NUMBERED = """:select { no = "'T' .. n", "id", "x" } :into(sold)"""
+COUNTERS = [
+    TICKETS,
+    f'{TICKETS} c:changes() :to "counts" sold:changes() :to "sales"',
+    mapped("sell(v, ctx, draw(ctx, KEY))"),
+    mapped("sell(v, ctx, draw(ctx, NAMES.ticket))"),
+    mapped("HANDLERS[v.type](v, ctx)"),
+    mapped('local function next() return draw(ctx, "t") end sell(v, ctx, next())'),
+    mapped('local k = "t" for _ = 1, 1 do if v.x ~= 0 then sell(v, ctx, draw(ctx, k)) end end'),
+    mapped("""local db = ctx.db local n = (db.c:get "t" or { n = 0 }).n + 1
+              assert(v.x > 0) sell(v, ctx, n) db["c"]:put { k = "t", n = v.other or n }"""),
+    mapped("""local k = { b = 7, a = "t" } ctx.db.d:add(k, { n = 1 })
+              sell(v, ctx, ctx.db.d:get(k).n)"""),
+    mapped('return with(v, { n = draw(ctx, "t") })') + ':by "n" :lag { was = "x" }' + NUMBERED,
+    f"""local s = from "in"
+        s:match "type" {{ sale = c:add("'t'", {{ n = 1 }}) }}
+        s:join(c, {{ on = "'t'", as = "c" }}) :set {{ n = "c.n" }} {NUMBERED}""",
+    """from "in" :by "'all'" :process { state = { n = 0 }, on = function(v, ctx)
+         ctx.state.n = ctx.state.n + 1 return with(v, { n = ctx.state.n }) end }""" + NUMBERED,
+]
+VARIABLE_KEYS = [
+    mapped("sell(v, ctx, draw(ctx, v.type))"),
+    mapped('sell(v, ctx, draw(ctx, v.type or "t"))'),
+    mapped('local k = "t" if v.type then k = v.type end sell(v, ctx, draw(ctx, k))'),
+    mapped('local k = "t" for _ = 1, 2 do sell(v, ctx, draw(ctx, k)) k = v.type end'),
+    mapped('ctx.db.d:add({ a = "t", b = v.x }, { n = 1 })'),
+]
+SEND = """local function send(id, x, user)
+            t:send("in", { type = "sale", id = id, x = x, user = user }, { key = id })
+          end """
+CONTINUES = """t:parked { { key = "b" } }
+    t:rows("select no, id from sold order by no",
+           { { no = "T1", id = "a" }, { no = "T2", id = "c" } })"""
+
+
+def job(body, test="", settings=""):
+    return f'{HEAD % settings}{body}\ntest("it", function(t) {SEND}{test} end)'
+
+
+class ConstantKeys(unittest.TestCase):
+    def test_only_edition_3_and_the_setting_hold_a_counter(self):
+        records = 'send("a", 1) send("b", -1) send("c", 1) '
+        blocks = records + 't:parked { { key = "b" }, { key = "c", class = "sequence" } }'
+        for body in COUNTERS:
+            with self.subTest(body):
+                for edition in 2, 4:
+                    run("test", job(body, records + CONTINUES), "--edition", edition)
+                run("test", job(body, blocks))
+                run("test", job(body, blocks,
+                                "edition = 4, errors = { hold_constant_keys = true }"))
+                self.assertIn("free-constant-keys", noted_rules(job(body), 3))
+
+    def test_the_first_record_may_fail_before_the_counter_exists(self):
+        for body in COUNTERS:
+            with self.subTest(body):
+                run("test", job(body, 'send("b", -1) send("a", 1) send("c", 1) ' + CONTINUES),
+                    "--edition", 4)
+
+    def test_a_key_from_the_record_is_no_constant(self):
+        for body in VARIABLE_KEYS:
+            with self.subTest(body):
+                self.assertEqual(noted_rules(job(body), 4), set())
+
+    def test_other_rows_are_held_beside_a_counter(self):
+        existing_row = mapped('sell(v, ctx, draw(ctx, "t")) ctx.db.c:put { k = v.user, n = v.x }')
+        other_branch = """local s = from "in"
+            s:map(function(v, ctx) sell(v, ctx, draw(ctx, "t")) end)
+            s:by "user" :lag { was = "x" } :to "out" """
+        for body in existing_row, other_branch:
+            run("test", job(body, """
+                send("a", 1, "ann") send("b", -1, "ann")
+                send("c", 1, "ann") send("d", 1, "bob")
+                t:parked { { key = "b" }, { key = "c", class = "sequence" } }"""), "--edition", 4)
+
+    def test_a_retry_draws_the_next_number_but_overwrites_nothing_newer(self):
+        wait = 'if v.id == "a" and ctx.now == ctx.time then ctx:retry() end '
+        records = 'send("a", 1) send("b", 2) t:advance "1m" '
+        run("test", job(mapped(wait + """local n = (ctx.db.c:get "t" or { n = 0 }).n + 1
+                                         ctx.db.c:put { k = "t", n = n } sell(v, ctx, n)"""),
+                        records + 't:parked {} t:rows("select n from c", { { n = 2 } })'),
+            "--edition", 4)
+        run("test", job(mapped('ctx.db.c:put { k = "t", n = v.x } ' + wait),
+                        records + 't:parked { { state = "overtaken" } }'), "--edition", 4)
+
+    def test_the_status_names_the_record_that_blocks_many_keys(self):
+        def problem():
+            listed = server.get("/status").json["problems"]
+            return next((p for p in listed if p["code"] == "keys-blocked"), None)
+
+        server = Server("--topic", "in=1")
+        server.args.append(server.file("j.lua", job(TICKETS)))
+        with server:
+            server.produce("in", {"id": "bad", "x": 0}, *[{"id": "one", "x": 1}] * 20, key="id")
+            server.wait_job("j", lambda j: j["parked"] == 21)
+            self.assertIsNone(problem())
+            server.produce("in", *({"id": f"k{i}", "x": 1} for i in range(9)), key="id")
+            found = until("the problem is reported", problem)
+            self.assertIn("parked record 1 blocks 10 other keys", found["sentence"])
+            self.assertIn("bad", leat(*found["next"].split()[1:], "--data", server.data).out)
+            leat("dlq", "skip", "j", 1, "--reason", "a test", "--data", server.data)
+            until("the problem ends", lambda: not problem())
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,119 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Each rule of an edition holds from that edition on, and earlier editions keep their behaviour."""
+import re
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+
+from tests.support.server import ROOT, main
+from tests.upgrade.job_files import noted_rules, run
+
+# The rule, a job, its input, and the assertions that hold only without the rule, and only with it.
+CASES = [
+    ("time-notation",
+     """from "in" { schema = schema "s" { at = "time", more = { at = "time" } } }
+          :map(function(v) return { a = v.at, b = v.more.at } end) :to "out" """,
+     't:send("in", { at = "2020-01-01T10:00:00Z", more = { at = "2020-01-01" } })',
+     't:expect("out", { { a = 1577872800000, b = 1577836800000 } })',
+     't:expect("out", { { a = "2020-01-01T10:00:00Z", b = "2020-01-01" } })'),
+    ("nulls", 'from "in" :select { "id", "x" } :into(rows)',
+     't:send("in", { id = 1, x = 5 }) t:send("in", { id = 1, x = null })',
+     't:rows("select x from rows", { { x = 5 } })',
+     't:rows("select x from rows", { { x = null } })'),
+    ("nulls",
+     """from "in" :join(rows, { on = "id", as = "r", kind = "left" })
+          :into(table "u" [[ id integer primary key, x integer default 7 ]],
+                { id = "id", x = "r.x" })""",
+     't:send("in", { id = 1 })',
+     't:rows("select x from u", { { x = 7 } })', 't:rows("select x from u", { { x = null } })'),
+    *(("join-headers", f'from "in" {operators} :to "out"',
+       """t:send("in", { id = 1 }, { headers = { h = "a" } })
+          t:advance "1h" """,
+       't:expect("out", { { ["$header.h"] = null } })',
+       't:expect("out", { { ["$header.h"] = "a" } })')
+      for operators in (
+          ':join(rows, { on = "id", as = "r", kind = "left" })',
+          ':by "id" :window { last = "1s" } :aggregate { n = count() }',
+          """:by "id" :join(from "other" :by "id",
+                            { within = { "0s", "1s" }, as = "r", kind = "left" })""")),
+    ("expiry-deletions",
+     """from "in" :by "id" :aggregate({ n = count() }, { ttl = "1m" }) :changes()
+          :select { "n", was = "$old.n" } :to "out" """,
+     't:send("in", { id = 1 }) t:advance "1h" t:send("in", { id = 1 })',
+     't:expect("out", { { n = 1 }, { n = 1 } })',
+     't:expect("out", { { n = 1 }, { n = null, was = 1 }, { n = 1 } })'),
+    ("exact-time-keys", 'from "in" :into(table "u" [[ at time primary key ]])',
+     't:send("in", { at = "2020-01-01T10:00:00.123456Z" })',
+     't:rows("select at from u", { { at = 1577872800123 } })',
+     't:parked { { class = "key" } }'),
+    ("row-holds", 'from "in" :into(rows)',
+     't:send("in", { id = 1, x = -1 }, { key = "a" }) t:send("in", { id = 1 }, { key = "b" })',
+     't:parked { { key = "a" } }', 't:parked { { key = "a" }, { key = "b" } }'),
+]
+# The other rules, and the scripts that test them.
+ELSEWHERE = {"money-amounts": "tests/upgrade/stored_editions.py",
+             "free-constant-keys": "tests/upgrade/constant_keys.py"}
+SINCE = {name: int(since) for name, since in re.findall(
+    r'=\s+\{"([a-z-]+)",\s+(\d+),', (ROOT / "runtime/plan/editions/editions.c").read_text())}
+
+
+def job(body, test="", settings=""):
+    return f"""job "j" {{ {settings} }}
+        local rows = table "rows" [[ id integer primary key, x integer check (x > 0) ]]
+        {body}
+        test("it", function(t) {test} end)"""
+
+
+class Rules(unittest.TestCase):
+    def test_each_rule_begins_with_its_edition(self):
+        for rule, body, records, without, following in CASES:
+            for edition in 2, 3, 4:
+                follows = edition >= SINCE[rule]
+                with self.subTest(rule=rule, edition=edition, job=body):
+                    for assertion, holds in (without, not follows), (following, follows):
+                        run("test", job(body, f"{records} {assertion}"), "--edition", edition,
+                            code=0 if holds else 1)
+                    self.assertEqual(rule in noted_rules(job(body), edition), not follows)
+
+    def test_each_rule_has_a_test_and_a_row_in_the_manual(self):
+        self.assertEqual({case[0] for case in CASES} | set(ELSEWHERE), set(SINCE))
+        for rule, script in ELSEWHERE.items():
+            self.assertIn(rule, (ROOT / script).read_text())
+        for rule, since in SINCE.items():
+            self.assertIn(f"| `{rule}` | {since} |", (ROOT / "docs/jobs/editions.md").read_text())
+
+    def test_a_required_column_gets_its_default_in_every_edition(self):
+        body = """from "in" :join(rows, { on = "id", as = "r", kind = "left" })
+            :select { "id", tier = "r.x", fee = "r.x" }
+            :into(table "u" [[ id integer primary key, tier integer not null default 3,
+                               fee decimal(9,2) not null default 150 ]])"""
+        test = """t:send("in", { id = 1 })
+                  t:rows("select tier, fee from u", { { tier = 3, fee = "1.50" } })"""
+        for edition in 2, 3, 4:
+            run("test", job(body, test), "--edition", edition)
+
+    def test_only_an_assumed_edition_that_matters_is_warned_of(self):
+        body, warning = 'from "in" :select { "id" } :into(rows)', "assuming edition 3"
+        for command in "check", "test":
+            self.assertIn(warning, run(command, job(body), "--strict").err)
+            self.assertNotIn(warning, run(command, job(body), "--edition", 3).err)
+            self.assertNotIn(warning, run(command, job(body, settings="edition = 3")).err)
+        self.assertEqual(run("check", 'job "j" {} from "in" :to "out"').err, "")
+
+    def test_settings_that_cannot_apply_are_refused(self):
+        for settings, message in (
+                ("edition = 5", "only the editions 2 to 4"), ("edition = 1", "only the editions"),
+                ("edition = 4294967300", "edition"), ('edition = "4"', "edition"),
+                ("errors = { hold_constant_keys = false }", "needs edition = 4"),
+                ('edition = 4, errors = { hold_constant_keys = true, park = "record" }', "park")):
+            with self.subTest(settings):
+                refused = run("check", job('from "in" :into(rows)', settings=settings), code=1)
+                self.assertIn(message, refused.err)
+        self.assertIn("from 2 to 4", run("check", job(""), "--edition", 9, code=2).err)
+
+
+if __name__ == "__main__":
+    main()
