@@ -219,7 +219,7 @@ static int http_process(struct operator *o, struct event *ev, int input, struct 
 
     (void)input;
     if (rc == 0 && !value_is_nil(&key)) // a parked record blocks the later ones of this key
-        operator_touch(o, &key, TOUCH_ORDER);
+        operator_touch(o, &key, TOUCH_ORDER | TOUCH_STRICT);
     if (rc == 0)
         rc = build_path(h, row, e);
     if (rc == 0)

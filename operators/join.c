@@ -222,8 +222,6 @@ static int table_process(struct join *j, struct event *ev, struct err *e)
     if (rc < 0)
         return rc;
     out = event_with_value(ev, v, run_arena(j->op.run));
-    if (out.n_headers > 0 && !plan_follows(run_plan(j->op.run), RULE_JOIN_HEADERS))
-        out.n_headers = 0;
     return operator_emit(&j->op, OUT_MAIN, &out, e);
 }
 
@@ -401,8 +399,6 @@ static void join_refine(const struct plan_node *n, struct plan_traits *traits)
 {
     if (join_settings(n)->kind != JOIN_INNER)
         traits->rules |= RULE_BIT(RULE_NULLS);
-    if (join_settings(n)->kind != JOIN_INNER || join_settings(n)->with != JOIN_STREAM)
-        traits->rules |= RULE_BIT(RULE_JOIN_HEADERS);
     if (with_table(n->settings)) {
         traits->flags |= TRAIT_SAME_CHANGE | TRAIT_LOOKS_UP | (join_waits(n) ? 0 : TRAIT_IMMEDIATE);
         traits->waits = join_waits(n) ? "records" : NULL;

@@ -158,8 +158,7 @@ static int emit_alone(struct join *j, struct waiting_record x, struct err *e)
     arena_reset(a);
     array.items = arena_alloc(a, array.n * sizeof(*array.items));
     rc = unpack_record(j, x, array.items, &v, &headers, e);
-    if (rc == 0 && plan_follows(run_plan(j->op.run), RULE_JOIN_HEADERS) &&
-        unpack_headers(headers, &ev, a) != 0)
+    if (rc == 0 && unpack_headers(headers, &ev, a) != 0)
         rc = err_set(e, LEAT_ECORRUPT, "the headers of a buffered record cannot be read");
     if (rc == 0)
         rc = clear_other_side(j, waiting_side(x), &v, e);

@@ -56,7 +56,7 @@ static int exchange(struct lag *l, struct event *ev, const struct value *before,
             rc = value_member_token(before, s->fields[i].name, a, &was, e);
         if (rc < 0)
             return cells_blame(e, rc, s->fields[i].name);
-        if (value_is_cleared(&now))
+        if (field_is_omitted(&l->op, &now))
             now = VALUE_OF_MISSING;
         object_builder_put(out, s->fields[i].name, was);
         object_builder_put(state, s->fields[i].name, s->skip_nil && value_is_nil(&now) ? was : now);
@@ -248,7 +248,9 @@ const struct word word_lag = {
     .example = ":lag { before = \"amount\" } :select { \"id\", change = \"amount - before\" }",
     .settings = settings,
     .size = sizeof(struct lag_settings),
-    .traits = {.flags = TRAIT_KEEPS_FIELDS | TRAIT_IMMEDIATE, .for_events = "lag is"},
+    .traits = {.flags = TRAIT_KEEPS_FIELDS | TRAIT_IMMEDIATE,
+               .for_events = "lag is",
+               .rules = RULE_BIT(RULE_NULLS)},
     .check = lag_check,
     .gives = lag_gives,
     .shape = lag_shape,

@@ -50,6 +50,7 @@ const struct word word_map = {
     .settings = settings,
     .size = sizeof(struct map_settings),
     .traits = {.flags = TRAIT_SAME_CHANGE | TRAIT_STATELESS | TRAIT_IMMEDIATE | TRAIT_PASSES_ROWS,
-               .row_effects = ROWS_FILTERED | ROWS_REBUILT | ROWS_REKEYED},
+               .row_effects = ROWS_FILTERED | ROWS_REBUILT | ROWS_REKEYED,
+               .rules = RULE_BIT(RULE_NULLS)},
     .runs = &operator_map,
 };

@@ -487,6 +487,11 @@ static void process_close(struct operator *o)
     arena_deinit(&p->arena);
 }
 
+static unsigned process_touches(const struct operator *o)
+{
+    return keyed_touches(o) | TOUCH_READ;
+}
+
 static const struct operator_type operator_process = {
     .size = sizeof(struct process),
     .open = process_open,
@@ -495,7 +500,7 @@ static const struct operator_type operator_process = {
     .due = process_due,
     .first_deadline = process_first_deadline,
     .fire_deadline = process_fire_deadline,
-    .touches = keyed_touches,
+    .touches = process_touches,
     .resume = process_resume,
     .flush = process_flush,
     .committed = process_committed,
@@ -606,7 +611,7 @@ const struct word word_process = {
                "1\n  return { id = v.id, nth = ctx.state.n }\nend }",
     .settings = settings,
     .size = sizeof(struct process_settings),
-    .traits = {.flags = TRAIT_TIMERS},
+    .traits = {.flags = TRAIT_TIMERS, .rules = RULE_BIT(RULE_NULLS)},
     .refine = process_refine,
     .fingerprint = process_means,
     .shape = process_shape,

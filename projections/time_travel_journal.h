@@ -22,6 +22,7 @@
 #ifndef LEAT_PROJECTIONS_TIME_TRAVEL_JOURNAL_H
 #define LEAT_PROJECTIONS_TIME_TRAVEL_JOURNAL_H
 
+#include "runtime/base/formats.h"
 #include "runtime/engine/store.h"
 
 struct jobfile;
@@ -33,7 +34,7 @@ struct jobfile;
 //   1   the rules of a database whose journal has no `rules` row
 //   2   passed-through fields are not decoded; timers, TTLs, watermarks inside a plan and the merge
 //       order do not depend on processing speed; parked records lock their entity
-enum { JOURNAL_RULES = 2 };
+enum { JOURNAL_RULES = VERSION_OF_JOURNAL_RULES };
 
 // An SQL expression that identifies a row of _leat_parked independently of its id.
 #define JOURNAL_PARKED_NAME                                                                        \

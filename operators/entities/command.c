@@ -157,7 +157,7 @@ static int decide(struct command_operator *x, struct attempt *t, struct err *e)
     struct fn_call call = {.entity = &t->call};
 
     t->call = (struct fn_entity){.decides = true, .user = t->command.user, .events = x->events};
-    operator_touch(t->entity, &t->event.key, TOUCH_ORDER);
+    operator_touch(t->entity, &t->event.key, TOUCH_ORDER | TOUCH_STRICT);
     int rc = entity_read_state(t->entity, r->id, run_arena(o->run), &r->version, &t->call.state, e);
     if (rc != 0 || check_version(t, run_arena(o->run)))
         return rc;

@@ -147,7 +147,7 @@ static int entity_process(struct operator *o, struct event *ev, int input, struc
     own.offset = sequence >= 0 ? sequence : ev->offset;
     own.key = fields[FIELD_ID];
     own.key_raw = own.key.s;
-    operator_touch(o, &own.key, TOUCH_ORDER);
+    operator_touch(o, &own.key, TOUCH_ORDER | TOUCH_STRICT);
     rc = evolve(x, &own, fields[FIELD_VERSION].i, e);
     if (rc != 0)
         return err_wrap(e, rc, "event %.*s of %s \"%.*s\", version %lld",

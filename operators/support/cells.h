@@ -14,6 +14,9 @@
 int field_eval(struct operator *o, const struct plan_expr *x, struct event *ev, struct value *out,
                struct err *e) LEAT_CHECKED;
 
+// Returns whether a result of field_eval is left out of an object that the operator stores.
+bool field_is_omitted(const struct operator *o, const struct value *v);
+
 // Evaluates an expression whose value identifies something. A field is decoded by token_force_key,
 // so that different keys stay different.
 int key_eval(struct operator *o, const struct plan_expr *x, struct event *ev, struct value *out,

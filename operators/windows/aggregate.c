@@ -31,10 +31,11 @@
 #include "operators/cache/pack.h"
 #include "operators/windows/window.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 
-#define BLOB_VERSION 2
+#define BLOB_VERSION VERSION_OF_AGGREGATE_STATE
 #if LEAT_TESTING
 #define CLOSE_ROWS_DEFAULT 3
 #else

@@ -102,7 +102,7 @@ static int eval_object(struct functions *f, const struct plan_aggregate *a, stru
         if (rc < 0)
             return cells_blame(e, rc, a->fields[i].name);
         obj->names[i] = a->fields[i].name;
-        if (value_is_cleared(&obj->values[i]))
+        if (field_is_omitted(f->op, &obj->values[i]))
             obj->values[i] = VALUE_OF_MISSING;
     }
     *out = (struct value){.type = VALUE_OBJECT, .object = obj};

@@ -186,7 +186,7 @@ static int emit(struct last *x, struct lane_record *r, struct err *e)
     arena_init(&a);
     if (rc == 0)
         rc = result_object(x, r, &a, &obj, e);
-    if (rc == 0 && plan_follows(run_plan(x->op.run), RULE_JOIN_HEADERS))
+    if (rc == 0)
         rc = read_headers(r, &ev, &a, e);
     if (rc == 0) {
         ev.key = x->r.n_key == 1 ? parts[0] : (struct value){.type = VALUE_ARRAY, .array = &array};

@@ -17,10 +17,11 @@
 
 #include "runtime/base/array.h"
 #include "runtime/base/endian.h"
+#include "runtime/base/formats.h"
 
 #include <stdlib.h>
 
-#define BLOB_VERSION 5
+#define BLOB_VERSION VERSION_OF_SESSION_STATE
 #define BATCH_ROWS 256
 
 static int unreadable(const struct sessions *x, struct err *e)

@@ -72,6 +72,11 @@ static int rebuild_index(struct jobfile *jf, const char *name, struct err *e)
     if (rc == 0)
         return db_commit(jf->db, e);
     db_rollback(jf->db);
+    if (rc == LEAT_ECONSTRAINT)
+        return err_wrap(e, rc,
+                        "the rows violate index %s with SQLite %s; raise the job's version and "
+                        "run `leat switch`, or go back to the earlier SQLite",
+                        name, db_library_version());
     return err_wrap(e, rc, "recomputing index %s with SQLite %s", name, db_library_version());
 }
 

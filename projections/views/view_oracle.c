@@ -11,6 +11,7 @@
 #include "projections/sql/sql_types.h"
 #include "projections/upgrade/view_upgrade.h"
 #include "projections/views/compile/view_compile.h"
+#include "projections/views/view_exact_sum.h"
 #include "projections/views/view_refresh.h"
 #include "runtime/base/array.h"
 #include "runtime/base/plural.h"
@@ -30,6 +31,7 @@ struct oracle {
     struct db *db;
     const struct ddl *ddl;
     const struct jobtable *table; // the view as readers see it
+    const char *reference;        // its plain SQL, later with exact sums
     size_t width;
     struct arena arena;
     struct result stored, plain;
@@ -151,7 +153,7 @@ static int compare_with_plain(struct oracle *o, const char *select, struct err *
     int rc = db_prepare(o->db, sorted(o, select), &given, e);
 
     if (rc == 0)
-        rc = db_prepare(o->db, sorted(o, o->table->view->plain_sql), &plain, e);
+        rc = db_prepare(o->db, sorted(o, o->reference), &plain, e);
     if (rc == 0)
         rc = compare_rows(o, given, plain, e);
     db_stmt_free(given);
@@ -260,8 +262,12 @@ static void shuffle_window(struct oracle *o, struct sql_expr *x)
 static bool shuffle_expr(struct sql_visitor *v, struct sql_expr *x)
 {
     static const char *const lists[] = {"group_concat", "json_group_array", "json_group_object"};
+    static const char *const extremes[] = {"min", "max"};
     struct oracle *o = v->ctx;
 
+    if (x->aggregate && is_one_of(x->op, extremes, ARRAY_LEN(extremes)) &&
+        sql_expr_collation(x->args[0]) != NULL)
+        o->open_ties = true; // equal texts can be spelled differently
     if (x->kind == EXPR_SUBQUERY && !x->select->parts[0]->aggregated)
         shuffle_rows(o, x->select); // its first row is the value
     if (x->kind == EXPR_CALL && is_one_of(x->op, lists, ARRAY_LEN(lists)))
@@ -278,6 +284,19 @@ static bool shuffle_select(struct sql_visitor *v, struct sql_select *s)
     return true;
 }
 
+// Replaces sum, total and avg by the exact functions that views use.
+static bool make_exact(struct sql_visitor *v, struct sql_expr *x)
+{
+    static const char *const exact[][2] = {
+        {"sum", VIEW_FN_SUM}, {"total", VIEW_FN_TOTAL}, {"avg", VIEW_FN_AVG}};
+
+    (void)v;
+    for (size_t i = 0; i < ARRAY_LEN(exact) && x->aggregate; i++)
+        if (strcmp(x->op, exact[i][0]) == 0)
+            x->op = exact[i][1];
+    return true;
+}
+
 // Returns 1 if an open order can explain the difference between the view and its plain SQL, or 0.
 static int depends_on_order(struct oracle *o, struct err *e)
 {
@@ -289,9 +308,11 @@ static int depends_on_order(struct oracle *o, struct err *e)
 
     if (rc != 0)
         return rc;
+    sql_walk_select(&(struct sql_visitor){.expr = make_exact}, select);
+    // The rounding errors of SQLite's own sums depend on the order too.
+    o->reference = sql_select_text(select, &o->arena);
     sql_walk_select(&v, select);
-    if (o->open_ties ||
-        (o->joins_rows && compare_with_plain(o, stored_select(o), e) == RESULTS_EQUAL))
+    if (o->open_ties || compare_with_plain(o, stored_select(o), e) == RESULTS_EQUAL)
         return 1;
 
     const char *shuffled = sql_select_text(select, &o->arena);
@@ -398,9 +419,12 @@ int view_oracle_check_file(struct db *db, const struct plan *p, view_verdict_cb 
 
     if (rc == 0)
         rc = sql_functions_install(db, e);
+    if (rc == 0)
+        rc = view_sum_functions_install(db, e);
     for (int i = 0; i < ddl.n_materialized && rc >= 0; i++) {
         const struct view_compiled *view = &ddl.materialized[i];
         struct oracle o = {.db = db,
+                           .reference = view->plain_sql,
                            .ddl = &ddl,
                            .table = &ddl.tables[plan_table_find(p, view->name)],
                            .width = (size_t)view->n_shown};

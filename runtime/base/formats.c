@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 
 static atomic_int level_in_use = FEATURE_LEVEL;
+static atomic_bool is_held;
 
 int feature_level(void)
 {
@@ -15,4 +16,14 @@ int feature_level(void)
 void feature_level_set(int level)
 {
     level_in_use = level;
+}
+
+void feature_level_hold(void)
+{
+    is_held = true;
+}
+
+bool feature_level_is_held(void)
+{
+    return is_held;
 }

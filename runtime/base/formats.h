@@ -25,7 +25,9 @@ enum {
 
 // What the other live processes of replicated jobs have announced.
 struct peer_levels {
-    bool is_complete; // their announcements are being received
+    bool have_replied; // they have had the time to answer this process's announcement
+    bool is_complete;  // announcements have arrived without a gap for a whole session timeout
+    bool is_held;      // one of them holds the level
     int highest_used;
     char outdated[256]; // the address of one that does not know FEATURE_LEVEL, or ""
 };
@@ -33,5 +35,8 @@ struct peer_levels {
 // Returns the level that this process may use: FEATURE_LEVEL, unless it has peers. Thread-safe.
 int feature_level(void);
 void feature_level_set(int level);
+// Marks this process as one for which only a command may raise the level.
+void feature_level_hold(void);
+bool feature_level_is_held(void);
 
 #endif

@@ -45,6 +45,8 @@ int preview_compare(struct preview *o, const char *data_dir, struct err *e)
     if (rc != 0 && rc != LEAT_EINVAL)
         return err_set(e, rc, "%s", o->sink_removed.text);
     o->against = o->versions.there ? o->plan->version : o->versions.other;
+    if (!o->versions.there && o->start == VERSION_BESIDE) // after a rollback, a lower one runs
+        o->against = o->versions.runs;
     upgrade_report_directory(&o->upgrade, data_dir, &o->arena);
     if (o->against == 0)
         return 0;

@@ -10,6 +10,7 @@
 #include "runtime/datadir/layout.h"
 #include "runtime/db/db_inspect.h"
 #include "runtime/plan/editions/edition_notes.h"
+#include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/plan/plan_shard.h"
@@ -29,6 +30,19 @@ static bool reads_postgres(const struct plan *p)
 static bool has_mirrors(const struct plan *p)
 {
     return p->n_mirrors > 0;
+}
+
+static bool has_commands(const struct plan *p)
+{
+    return plan_commands_node(p) >= 0;
+}
+
+static bool has_defaults(const struct plan *p)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (p->nodes[i].kind == NODE_INTO && !p->tables[p->nodes[i].into.table].generated)
+            return plan_follows(p, RULE_NULLS) && plan_rule_line(p, RULE_NULLS) != 0;
+    return false;
 }
 
 static bool has_history(const struct plan *p)
@@ -65,7 +79,9 @@ static const struct correction {
     const char *text;
 } corrections[] = {
     {true, any_job, "a value that is passed through keeps all its digits"},
-    {true, any_job, "the retry of a parked record no longer overwrites newer data unasked"},
+    {true, any_job, "a retry no longer overwrites newer data that it has not read"},
+    {true, any_job, "joins and sliding windows keep a record's headers, except in pairs"},
+    {true, reads_postgres, "a connection through a pooler is refused"},
     {true, plan_has_ids,
      "a record with the Avro schema \"bytes\" has no length; in older ones it becomes data"},
     {true, has_state_or_ttl,
@@ -75,8 +91,14 @@ static const struct correction {
     {true, reads_postgres, "the job waits if a captured column that it uses is dropped or renamed"},
     {true, reads_postgres,
      "bytea is written as bytes, and money gets the decimals of its currency if those are not two"},
-    {false, reads_changes, "deletions and $old have the right types in every order of columns"},
+    {false, reads_changes,
+     "deletions and $old have the right types in every order of columns; earlier tombstones may "
+     "have wrong keys (see `leat docs upgrading`)"},
     {false, has_mirrors, "a mirror that may have kept deleted rows is resynced"},
+    {false, has_mirrors, "a deletion that would cascade into the application's rows is parked"},
+    {false, has_defaults,
+     "a computed nil gives a `not null` column its default, and is not parked"},
+    {false, has_commands, "only an admin token can choose ctx.user"},
 };
 
 static void add(struct upgrade_report *r, const char *kind, const char *text)
@@ -124,7 +146,8 @@ void upgrade_report_job(struct upgrade_report *r, const char *data_dir, const st
     if (was.needs_repair)
         add(r, "repair",
             arena_printf(a,
-                         "views and indexes on expressions are recomputed with SQLite %s, and "
+                         "views, their mirrors and indexes on expressions are recomputed with "
+                         "SQLite %s, and "
                          "rows that differ are published",
                          db_library_version()));
     if (was.knows_editions)

@@ -29,9 +29,11 @@
 #include "runtime/base/crc32c.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 
-enum { SLOT_MAGIC = 0x4c545250, SLOT_VERSION = 1, SLOT_STRIDE = 512, SLOT_BYTES = 100 };
+enum { SLOT_MAGIC = 0x4c545250, SLOT_STRIDE = 512, SLOT_BYTES = 100 };
+enum { SLOT_VERSION = VERSION_OF_CHECKPOINT_SLOT };
 enum { REPLICATED_SLOT_BYTES = 112 };
 enum { EPOCHS_MAX = 100000, SMALL_FILE_MAX = 64 * 1024 * 1024 };
 

@@ -30,6 +30,7 @@
 #include "runtime/base/blocking_assert.h"
 #include "runtime/base/crc32c.h"
 #include "runtime/base/endian.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/trace.h"
@@ -40,7 +41,12 @@
 
 #define RESET_FILE "reset"
 
-enum { POINT_MAGIC = 0x4c545253, POINT_VERSION = 1, POINT_HEAD = 28, CRC_BYTES = 4 };
+enum {
+    POINT_MAGIC = 0x4c545253,
+    POINT_VERSION = VERSION_OF_RESET_POINT,
+    POINT_HEAD = 28,
+    CRC_BYTES = 4
+};
 
 struct reset_point {
     int64_t from, rewritten_below;

@@ -12,14 +12,22 @@
 // The time after which a new deployment begins without heartbeats, which ACLs may forbid.
 enum { HEARTBEAT_WAIT_MS = 10000 };
 
-void level_control_start(const struct server_config *c)
+int level_control_start(const struct server_config *c, struct err *e)
 {
     struct arena a = {0};
     int stored = marker_read_number(arena_printf(&a, PATH_LEVEL, c->data_dir));
 
     arena_deinit(&a);
+    if (c->replication.enabled && stored > FEATURE_LEVEL)
+        return err_set(e, LEAT_EUNSUPPORTED,
+                       "%s uses feature level %d, but this release knows only level %d: install "
+                       "the release that the other processes run",
+                       c->data_dir, stored, FEATURE_LEVEL);
+    if (c->holds_level)
+        feature_level_hold();
     if (c->replication.enabled)
         feature_level_set(stored > 0 ? stored : FEATURE_LEVEL_FIRST);
+    return 0;
 }
 
 // --- with --replicate ---
@@ -53,11 +61,12 @@ static struct peer_levels peer_levels_of(struct server *s)
 
 void level_control_begin_deployment(struct server *s)
 {
-    if (server_home(s)->cluster != NULL || server_settings(s)->holds_level)
+    if (server_home(s)->cluster != NULL || feature_level_is_held())
         return;
 
     struct peer_levels peers = peer_levels_of(s);
-    if (peers.outdated[0] == 0 && (peers.is_complete || server_uptime_ms(s) > HEARTBEAT_WAIT_MS))
+    if (peers.outdated[0] == 0 && !peers.is_held &&
+        (peers.have_replied || server_uptime_ms(s) > HEARTBEAT_WAIT_MS))
         level_control_adopt(s, FEATURE_LEVEL);
 }
 
@@ -66,15 +75,15 @@ static int raise_among_processes(struct server *s, void *arg, struct err *e)
     struct peer_levels peers = peer_levels_of(s);
 
     (void)arg;
-    if (!peers.is_complete)
-        return err_set(e, LEAT_EBUSY,
-                       "this process does not receive the others' heartbeats, so their releases "
-                       "are unknown: see its log, and repeat the command");
     if (peers.outdated[0] != 0)
         return err_set(e, LEAT_EEXISTS,
                        "the process at %s runs an older release: upgrade it first. A process "
                        "that has stopped still counts for one session timeout",
                        peers.outdated);
+    if (!peers.is_complete)
+        return err_set(e, LEAT_EBUSY,
+                       "the other processes' releases are known only after one session timeout "
+                       "of heartbeats: repeat the command, and if that fails too, see the log");
 
     int rc = store(s, FEATURE_LEVEL, e);
     if (rc == 0)

@@ -14,7 +14,7 @@
 #include "runtime/server/server.h"
 
 // Sets the level with which the server starts, before it announces or writes anything.
-void level_control_start(const struct server_config *c);
+int level_control_start(const struct server_config *c, struct err *e) LEAT_CHECKED;
 // Follows the peers. It is for the main thread, like the next two.
 void level_control_tick(struct server *s);
 // Adopts a level that is known to be in use.

@@ -381,7 +381,6 @@ int server_start(struct server **out, const struct server_config *c, struct err 
     s->config = *c;
     s->config.script.editions.stored = stored_edition_of_owner;
     s->config.script.editions.data_dir = c->data_dir;
-    level_control_start(c);
     s->is_from_unnamed_release = first_start_begin(c->data_dir);
     secret_generate(s->token);
     s->config.auth.admin_token = s->token;
@@ -392,6 +391,8 @@ int server_start(struct server **out, const struct server_config *c, struct err 
     pthread_cond_init(&s->call_done, NULL);
     list_init(&s->main_calls);
     rc = certificates_open(&s->config, e);
+    if (rc == 0)
+ rc = level_control_start(c, e);
     s->failover = failover_new(s);
     s->http = make_http(s);
     s->started_ms = clock_mono_ms(clock_system());

@@ -4,18 +4,19 @@
 //
 // One forward pass runs each function on abstract values, which are kept on the Lua stack:
 //
-//   nil               unknown
-//   a light userdata  ctx.db, one of its tables, or a method of such a table
-//   a new table       its known fields
-//   anything else     itself: a literal, or the value of an upvalue, which is frozen
+//   nil               stands for an unknown value
+//   a light userdata  stands for ctx.db, one of its tables, or a method of such a table
+//   a table           has those fields of the real table that are known
+//   any other value   is the real one: a literal, or the value of an upvalue, which is frozen
 //
 // Where a jump lands, the registers that the skipped or repeated code assigns become unknown. A
-// called function is analysed with its arguments, and its result is unknown.
+// called function is analysed with its arguments, and its result is unknown. Recursive calls are
+// skipped, and each function is read and each table searched only once.
 #include "scripts/host/script_host.h"
 #include "scripts/sandbox/bytecode_tree.h"
 #include "scripts/sandbox/lua_bytecode_io.h"
 
-enum { DEPTH_MAX = 8, STEPS_MAX = 200000, COLUMNS_MAX = 64, LOADI_ZERO = 65535 };
+enum { DEPTH_MAX = 8, STEPS_MAX = 200000, COLUMNS_MAX = 64, TEXT_MAX = 256, LOADI_ZERO = 65535 };
 
 struct db_value {
     int table; // -1: ctx.db itself
@@ -26,8 +27,14 @@ struct analysis {
     lua_State *L;
     struct fn_rows *rows;
     struct arena *arena;
+    int seen; // the stack index of a table: function -> struct known_function, table -> true
     int depth;
     int64_t steps;
+};
+
+struct known_function {
+    struct bytecode_tree tree;
+    bool is_running;
 };
 
 struct frame {
@@ -60,11 +67,13 @@ static void push_constant(lua_State *L, const struct bytecode_constant *c)
 {
     lua_Integer n = 0;
 
-    if (c->type == CONST_SHORT || c->type == CONST_LONG) {
+    if ((c->type == CONST_SHORT || c->type == CONST_LONG) && c->content.n <= TEXT_MAX) {
         lua_pushlstring(L, (const char *)c->content.p, c->content.n);
     } else if (c->type == CONST_INT) {
         memcpy(&n, c->content.p, sizeof n);
         lua_pushinteger(L, n);
+    } else if (c->type == CONST_TRUE) {
+        lua_pushboolean(L, 1);
     } else {
         lua_pushnil(L);
     }
@@ -92,14 +101,15 @@ static void hide_userdata(lua_State *L)
 
 static bool is_key_value(lua_State *L, int i)
 {
-    return lua_type(L, i) == LUA_TSTRING || lua_isinteger(L, i);
+    return lua_type(L, i) == LUA_TSTRING || lua_isinteger(L, i) || lua_isboolean(L, i);
 }
 
 static struct plan_field field_of(lua_State *L, struct bytes name, int i)
 {
-    struct value v =
-        lua_isinteger(L, i) ? value_int(lua_tointeger(L, i)) : value_text(lua_bytes(L, i));
+    struct value v = value_int(lua_isboolean(L, i) ? lua_toboolean(L, i) : lua_tointeger(L, i));
 
+    if (lua_type(L, i) == LUA_TSTRING)
+        v = value_text(lua_bytes(L, i));
     return (struct plan_field){.name = name, .expr.constant = v};
 }
 
@@ -141,20 +151,56 @@ static void enter(struct analysis *x, const struct bytecode_tree *f, int argumen
     lua_settop(x->L, frame.upvalues - 1);
 }
 
+// Returns the Lua function at index i, or NULL if it cannot be read.
+static struct known_function *read_function(struct analysis *x, int i)
+{
+    (void)lua_rawgetp(x->L, x->seen, lua_topointer(x->L, i));
+    struct known_function *f = lua_touserdata(x->L, -1);
+
+    lua_pop(x->L, 1);
+    if (f != NULL)
+        return f;
+    f = arena_zalloc(x->arena, sizeof *f);
+    if (bytecode_read_tree(x->L, i, x->arena, &f->tree, NULL) != 0)
+        return NULL;
+    lua_pushlightuserdata(x->L, f);
+    lua_rawsetp(x->L, x->seen, lua_topointer(x->L, i));
+    return f;
+}
+
 // Analyses the value at index i if it is a function of the job, with the `n` values after it.
 static void call_function(struct analysis *x, int i, int n)
 {
-    struct bytecode_tree f;
-
-    if (!lua_isfunction(x->L, i) || !function_is_of_job(x->L, i) || x->steps > STEPS_MAX ||
-        bytecode_read_tree(x->L, i, x->arena, &f, NULL) != 0)
+    if (!lua_isfunction(x->L, i) || !function_is_of_job(x->L, i) || x->steps > STEPS_MAX)
         return;
-    x->steps += (int64_t)f.n_code;
-    for (int k = 1; k <= (int)f.n_upvalues; k++) {
+
+    struct known_function *f = read_function(x, i);
+    if (f == NULL || f->is_running)
+        return;
+    for (int k = 1; k <= (int)f->tree.n_upvalues; k++) {
         (void)lua_getupvalue(x->L, i, k);
         hide_userdata(x->L);
     }
-    enter(x, &f, i + 1, n);
+    f->is_running = true;
+    enter(x, &f->tree, i + 1, n);
+    f->is_running = false;
+}
+
+// Analyses the functions in the table at index i, with unknown arguments.
+static void call_members(struct analysis *x, int i)
+{
+    lua_State *L = x->L;
+
+    lua_pushvalue(L, i);
+    bool is_seen = lua_rawget(L, x->seen) != LUA_TNIL;
+    lua_pop(L, 1);
+    if (is_seen)
+        return;
+    lua_pushvalue(L, i);
+    lua_pushboolean(L, 1);
+    lua_rawset(L, x->seen);
+    for (lua_pushnil(L); lua_next(L, i) != 0; lua_pop(L, 1))
+        call_function(x, lua_gettop(L), 0);
 }
 
 static void call(struct analysis *x, const struct frame *frame, struct instruction in)
@@ -191,8 +237,7 @@ static void index_table(struct analysis *x, int i)
     lua_pushvalue(L, i); // [key, table]
     freeze_see_through(L, key + 1);
     if (lua_isnil(L, key)) {
-        for (lua_pushnil(L); lua_next(L, key + 1) != 0; lua_pop(L, 1))
-            call_function(x, lua_gettop(L), 0);
+        call_members(x, key + 1);
     } else {
         lua_pushvalue(L, key);
         (void)lua_rawget(L, key + 1); // [key, table, value]
@@ -234,15 +279,31 @@ static void push_operand(lua_State *L, const struct frame *frame, int operand, b
 // Pushes a copy of the table at index i with one more field. The job's own tables stay unchanged.
 static void push_with_field(lua_State *L, const struct frame *frame, int i, struct instruction in)
 {
+    int copy = lua_gettop(L) + 1;
+
     lua_newtable(L);
-    for (lua_pushnil(L); lua_next(L, i) != 0;) { // [copy, key, value]
+    lua_pushnil(L);
+    for (int n = 0; n < COLUMNS_MAX && lua_next(L, i) != 0; n++) { // [copy, key, value]
         lua_pushvalue(L, -2);
         lua_insert(L, -2);
         lua_rawset(L, -4);
     }
+    lua_settop(L, copy);
     push_operand(L, frame, in.b, true);
     push_operand(L, frame, in.c, in.k);
     lua_rawset(L, -3);
+}
+
+// Pushes the concatenation of the `n` values from index `first` on, if it is known.
+static bool concatenate(lua_State *L, int first, int n)
+{
+    for (int i = first; i < first + n; i++)
+        if (!lua_isstring(L, i) || lua_rawlen(L, i) > TEXT_MAX)
+            return false;
+    for (int i = first; i < first + n; i++)
+        lua_pushvalue(L, i);
+    lua_concat(L, n);
+    return true;
 }
 
 // Pushes the value that the instruction gives to its register A. Returns false if that is unknown.
@@ -261,6 +322,11 @@ static bool evaluate(struct analysis *x, const struct frame *frame, struct instr
     case OPCODE_LOADK:
         push_operand(L, frame, in.bx, true);
         return true;
+    case OPCODE_LOADTRUE:
+        lua_pushboolean(L, 1);
+        return true;
+    case OPCODE_CONCAT:
+        return concatenate(L, frame->registers + in.a, in.b);
     case OPCODE_NEWTABLE:
         lua_newtable(L);
         return true;
@@ -326,6 +392,8 @@ static const struct range *find_jumps(const struct bytecode_tree *f, struct aren
             to -= (size_t)in.bx;
         else if (in.op == OPCODE_FORPREP || in.op == OPCODE_TFORPREP)
             to += (size_t)in.bx;
+        else if (in.op == OPCODE_LFALSESKIP)
+            to++;
         else
             continue;
         ASSERT(to <= f->n_code);
@@ -355,5 +423,7 @@ static void run_frame(struct analysis *x, const struct frame *frame)
 void function_constant_rows(lua_State *L, int i, struct arena *a, struct fn_rows *rows)
 {
     luaL_checkstack(L, UINT8_MAX + LUA_MINSTACK, "too deep");
-    call_function(&(struct analysis){.L = L, .rows = rows, .arena = a}, i, 0);
+    lua_newtable(L);
+    call_function(&(struct analysis){.L = L, .rows = rows, .arena = a, .seen = lua_gettop(L)}, i,
+                  0);
 }

@@ -13,6 +13,8 @@ enum {
     OPCODE_MOVE = 0, // the loads of constants follow
     OPCODE_LOADI = 1,
     OPCODE_LOADK = 3,
+    OPCODE_LFALSESKIP = 6,
+    OPCODE_LOADTRUE = 7,
     OPCODE_LOADNIL = 8,
     OPCODE_GETUPVAL = 9,
     OPCODE_SETUPVAL = 10,
@@ -27,6 +29,7 @@ enum {
     OPCODE_SELF = 20,
     OPCODE_MMBIN = 46,
     OPCODE_MMBINK = 48,
+    OPCODE_CONCAT = 53,
     OPCODE_CLOSE = 54, // jumps and tests follow
     OPCODE_JMP = 56,
     OPCODE_TEST = 66,

@@ -26,6 +26,7 @@
 #include "runtime/base/datetime.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/number.h"
+#include "runtime/plan/editions/editions.h"
 #include "runtime/record/cleared_fields.h"
 #include "scripts/sandbox/lua_binary_userdata.h"
 #include "scripts/sandbox/host.h"
@@ -621,6 +622,13 @@ void value_note_copied(lua_State *L, int from, int to)
     origins_record(o, &at, &token, &decoded);
 }
 
+static bool copies_nulls(lua_State *L)
+{
+    const struct host *h = host_of(L);
+
+    return h->call == NULL || h->plan == NULL || plan_follows(h->plan, RULE_NULLS);
+}
+
 // Puts a copy of a member or element into the table on top of the stack.
 static void copy_member(lua_State *L, const struct origin_site *at, const struct value *x,
                         bool of_state, struct arena *a)
@@ -639,7 +647,7 @@ static void copy_member(lua_State *L, const struct origin_site *at, const struct
         value_push_copy(L, x, a);
     else
         value_push_from(L, at, x, a);
-    if (lua_isnil(L, -1) && (x->type == VALUE_NULL || value_is_hidden(x)))
+    if (lua_isnil(L, -1) && (value_is_hidden(x) || (x->type == VALUE_NULL && copies_nulls(L))))
         nulls_add(L, -3, at->name, x);
     lua_rawset(L, -3);
 }

@@ -16,6 +16,9 @@ local d = table "d" [[ a text, b integer, n integer not null default 0, primary 
 local sold = table "sold" [[ no text primary key, id text, x integer check (x > 0) ]]
 local function sell(v, ctx, n) ctx.db.sold:insert { no = "T" .. n, id = v.id, x = v.x } end
 local function draw(ctx, k) ctx.db.c:add(k, { n = 1 }) return ctx.db.c:get(k).n end
+local function depth(x)
+  return type(x) == "table" and depth(x.a) + depth(x.b) + depth(x.c) + depth(x.d) + depth(x.e) or 0
+end
 local KEY, NAMES = param("key", "t"), { ticket = "t" }
 local HANDLERS = { sale = function(v, ctx) sell(v, ctx, draw(ctx, "t")) end }
 """
@@ -39,7 +42,17 @@ COUNTERS = [
               assert(v.x > 0) sell(v, ctx, n) db["c"]:put { k = "t", n = v.other or n }"""),
     mapped("""local k = { b = 7, a = "t" } ctx.db.d:add(k, { n = 1 })
               sell(v, ctx, ctx.db.d:get(k).n)"""),
-    mapped('return with(v, { n = draw(ctx, "t") })') + ':by "n" :lag { was = "x" }' + NUMBERED,
+    mapped('local n = draw(ctx, "t") sell(v, ctx, n) return { no = "T" .. n }')
+    + ':by "no" :lag { was = "no" } :to "out"',
+    mapped('sell(v, ctx, draw(ctx, "t-" .. KEY))'),
+    mapped('depth(v.x) sell(v, ctx, draw(ctx, "t"))'),
+    mapped('local n = draw(ctx, "t") if not ctx.db.sold:get("T" .. n) then sell(v, ctx, n) end'),
+    mapped("""local r = ctx.db.c:get "t" or { k = "t", n = 0 }
+              r.n = r.n + 1 ctx.db.c:put(r) sell(v, ctx, r.n)"""),
+    f"""{TICKETS} c:changes() :to("counts", {{ key = "'c' .. k" }})""",
+    """local s = from "in"
+       s:set { k = "'t'" } :where "x ~= 0" :match "type" { sale = c:add("k", { n = 1 }) }
+       from "other" :merge(s) :map(function(v, ctx) sell(v, ctx, ctx.db.c:get("t").n) end)""",
     f"""local s = from "in"
         s:match "type" {{ sale = c:add("'t'", {{ n = 1 }}) }}
         s:join(c, {{ on = "'t'", as = "c" }}) :set {{ n = "c.n" }} {NUMBERED}""",
@@ -52,6 +65,8 @@ VARIABLE_KEYS = [
     mapped('local k = "t" if v.type then k = v.type end sell(v, ctx, draw(ctx, k))'),
     mapped('local k = "t" for _ = 1, 2 do sell(v, ctx, draw(ctx, k)) k = v.type end'),
     mapped('ctx.db.d:add({ a = "t", b = v.x }, { n = 1 })'),
+    mapped('ctx.db.d:add({ a = "t", b = v.x > 0 }, { n = 1 })'),
+    """from "in" :set { k = "'t'" } :set { k = "type" } :into(c)""",
 ]
 SEND = """local function send(id, x, user)
             t:send("in", { type = "sale", id = id, x = x, user = user }, { key = id })
@@ -94,11 +109,39 @@ class ConstantKeys(unittest.TestCase):
         other_branch = """local s = from "in"
             s:map(function(v, ctx) sell(v, ctx, draw(ctx, "t")) end)
             s:by "user" :lag { was = "x" } :to "out" """
-        for body in existing_row, other_branch:
+        downstream = mapped('sell(v, ctx, draw(ctx, "t")) return v') + """
+            :by "user" :lag { was = "x" } :to "out" """
+        only_read = mapped("ctx.db.c:put { k = v.user } assert(v.x > 0)") + """
+            from "other" :map(function(v, ctx) return ctx.db.c:get "ann" end) :to "out" """
+        for body in existing_row, other_branch, downstream, only_read:
             run("test", job(body, """
                 send("a", 1, "ann") send("b", -1, "ann")
                 send("c", 1, "ann") send("d", 1, "bob")
                 t:parked { { key = "b" }, { key = "c", class = "sequence" } }"""), "--edition", 4)
+
+    def test_a_record_may_draw_its_own_key(self):
+        run("test", job(TICKETS, 'send("T1", -1) send("T2", 1) t:parked { { key = "T1" } }'),
+            "--edition", 4)
+
+    def test_windows_close_downstream_of_a_constant_key(self):
+        run("test", job("""from "in" :by "'all'" :window { size = "1m" } :aggregate { s = sum "x" }
+                :final() :by "s" :window { size = "5m" } :aggregate { n = count() } :final()
+                :to "out" """,
+            'send("a", "bad") send("b", 1) t:advance "1h" t:expect("out", { { s = 1 } })'),
+            "--edition", 4)
+
+    def test_a_retry_frees_the_counter_after_the_edition_is_raised(self):
+        server = Server("--topic", "in=1")
+        server.args.append(server.file("j.lua", job(TICKETS)))
+        with server:
+            server.produce("in", *({"id": f"k{i}", "x": i} for i in range(5)), key="id")
+            server.wait_job("j", lambda j: j["parked"] == 5)
+            server.terminate()
+            server.file("j.lua", job(TICKETS, settings="edition = 4"))
+            server.start()
+            server.wait_job("j", lambda j: j["parked"] == 5)
+            leat("dlq", "retry", "j", 1, "--data", server.data, code=None)
+            server.wait_job("j", lambda j: j["parked"] == 1)
 
     def test_a_retry_draws_the_next_number_but_overwrites_nothing_newer(self):
         wait = 'if v.id == "a" and ctx.now == ctx.time then ctx:retry() end '
@@ -107,6 +150,8 @@ class ConstantKeys(unittest.TestCase):
                                          ctx.db.c:put { k = "t", n = n } sell(v, ctx, n)"""),
                         records + 't:parked {} t:rows("select n from c", { { n = 2 } })'),
             "--edition", 4)
+        run("test", job(COUNTERS[-1].replace("(v, ctx)", f"(v, ctx) {wait}"),
+                        records + "t:parked {}"), "--edition", 4)
         run("test", job(mapped('ctx.db.c:put { k = "t", n = v.x } ' + wait),
                         records + 't:parked { { state = "overtaken" } }'), "--edition", 4)
 

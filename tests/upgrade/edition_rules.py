@@ -8,7 +8,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from tests.support.server import ROOT, main
+from tests.support.server import ROOT, leat, main
 from tests.upgrade.job_files import noted_rules, run
 
 # The rule, a job, its input, and the assertions that hold only without the rule, and only with it.
@@ -29,16 +29,15 @@ CASES = [
                 { id = "id", x = "r.x" })""",
      't:send("in", { id = 1 })',
      't:rows("select x from u", { { x = 7 } })', 't:rows("select x from u", { { x = null } })'),
-    *(("join-headers", f'from "in" {operators} :to "out"',
-       """t:send("in", { id = 1 }, { headers = { h = "a" } })
-          t:advance "1h" """,
-       't:expect("out", { { ["$header.h"] = null } })',
-       't:expect("out", { { ["$header.h"] = "a" } })')
-      for operators in (
-          ':join(rows, { on = "id", as = "r", kind = "left" })',
-          ':by "id" :window { last = "1s" } :aggregate { n = count() }',
-          """:by "id" :join(from "other" :by "id",
-                            { within = { "0s", "1s" }, as = "r", kind = "left" })""")),
+    *(("nulls", f"""from "in" :by "id" {operators}
+                     :map(function(v) return {{ has = has({field}, "x") }} end) :to "out" """,
+       't:send("in", { id = 1, x = null }) ' * 2,
+       't:expect("out", { {}, { has = false } })', 't:expect("out", { {}, { has = true } })')
+      for operators, field in (
+          ("", "copy(v)"), (':lag { x = "x" }', "v"),
+          (':aggregate { t = top(3, "id", { "x" }) } :changes()', "v.t[1]"),
+          (""":process { on = function(v, ctx)
+                local was = ctx.state.v ctx.state.v = v return was or v end }""", "v"))),
     ("expiry-deletions",
      """from "in" :by "id" :aggregate({ n = count() }, { ttl = "1m" }) :changes()
           :select { "n", was = "$old.n" } :to "out" """,
@@ -94,6 +93,10 @@ class Rules(unittest.TestCase):
                   t:rows("select tier, fee from u", { { tier = 3, fee = "1.50" } })"""
         for edition in 2, 3, 4:
             run("test", job(body, test), "--edition", edition)
+
+    def test_entities_and_sagas_keep_their_order_in_every_edition(self):
+        for edition in 2, 4:
+            leat("test", *(ROOT / "tests/jobs/entities").glob("*.lua"), "--edition", edition)
 
     def test_only_an_assumed_edition_that_matters_is_warned_of(self):
         body, warning = 'from "in" :select { "id" } :into(rows)', "assuming edition 3"

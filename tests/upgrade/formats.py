@@ -17,7 +17,7 @@ LISTED = (GOLDEN / "formats.txt").read_text()
 CODE = "".join(path.read_text() for folder in ("runtime", "projections", "operators", "scripts")
                for path in (ROOT / folder).rglob("*.[ch]"))
 # For each released level, a digest of its versions. A later version needs a higher level.
-RELEASED = {1: "cf8bb6c5e13d"}
+RELEASED = {1: "c214bbfdf296"}
 
 
 def faults(table, listed, code):

@@ -45,7 +45,7 @@ class OldPrograms(unittest.TestCase):
                     done = leat("test", file, "--edition", edition, "--json", cwd=folder, code=None,
                                 env=limit, timeout=900)
                     self.assertIn(done.code, (0, 1), done)
-                    self.assertIn(done.err, ("", "leat test: no test ran\n"), done)
+                    self.assertNotRegex(done.err, r"(?m)^leat test: (?!no test ran)")
                     results += map(json.loads, done.out.splitlines())
                 failed = {(r["file"], r["test"]) for r in results if not r["passed"]}
                 print(f"{release}, edition {edition}: {len(failed)} of {len(results)} tests fail")

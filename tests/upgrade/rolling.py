@@ -105,6 +105,27 @@ class OneRelease(Hosting):
             self.runs_edition(4)
             self.group.close()
 
+    def test_a_new_process_does_not_raise_a_level_that_another_holds(self):
+        self.create_replicas({"j.lua": JOB})
+        install(self.processes[0], binary(), "--hold-level")
+        self.processes[0].start()
+        self.runs_edition(3)
+        new = self.group.start(jobs={"j.lua": JOB, "n.lua": DECLARED.replace('"j"', '"n"')})
+        self.until("it is refused twice", lambda: new.trace().count("leat nodes raise") > 1)
+        self.assertEqual(level(new), 1)
+
+    def test_shards_cannot_get_different_editions(self):
+        self.create_replicas({"s.lua": SHARDED}, "--shards", "s=2", "--edition", "4")
+        process = self.processes[0].start()
+        self.until("it is refused", lambda: "declare edition = 4" in process.trace())
+
+    def test_a_level_of_a_later_release_is_refused(self):
+        self.create_replicas({"j.lua": JOB})
+        process = self.processes[0].start()
+        process.terminate()
+        Path(process.data, "level").write_text("99\n")
+        self.assertIn("feature level 99", process.refused())
+
     def restart_with_an_edition(self, **env):
         self.create_replicas({"j.lua": JOB})
         process = self.processes[0].start()
@@ -204,6 +225,20 @@ class PreviousRelease(Hosting):
 
     def test_replicated_processes(self):
         self.upgrade(self.create_replicas)
+
+    def test_a_process_that_has_not_heard_the_old_one_does_not_raise_the_level(self):
+        def refusal():
+            answer = new.request("POST", "/v1/level/raise", {})
+            self.assertNotEqual(answer.status, 200)
+            return answer.body
+
+        self.create_replicas({"j.lua": JOB})
+        old, new = self.processes
+        install(old, os.environ["LEAT_BEFORE"])
+        self.start()
+        self.until("it is heard", lambda: "older release" in refusal())
+        self.brokers[0].kill()
+        self.until("it is forgotten", lambda: "heartbeats" in refusal())
 
 
 if __name__ == "__main__":

@@ -18,7 +18,7 @@ from tests.support.cluster import Cluster
 from tests.support.postgres_sink_fixture import SinkCase, SinkServer
 from tests.support.postgres_test_server import Postgres
 from tests.support.runner import needs_test_build
-from tests.support.server import leat, main
+from tests.support.server import Server, leat, main
 
 # Imitates a version of SQLite whose round(x, 1) truncates.
 SHIM = """
@@ -122,6 +122,33 @@ class Repair(unittest.TestCase):
                        + rounded.VIEWS)
         leat("switch", "j", "--accept", "--data", s.data)
         rounded.check_views(s)
+
+    def serve(self, columns, records, views=""):
+        s = Server("--topic", "in=1")
+        s.args.append(s.file("j.lua", f"""job "j" {{}}
+            from "in" :into(table "t" [[ id integer primary key, {columns} ]]) {views}"""))
+        self.enterContext(s).produce("in", *records)
+        s.settled("j")
+        return s
+
+    def test_verify_accepts_exact_sums_and_either_spelling_of_a_maximum(self):
+        views = [f'view "v{i}" [[ select g, {result} as n from t group by g ]]'
+                 ' { materialized = true, key = "g" }'
+                 for i, result in enumerate(("sum(x) >= 1", "max(s)", "min(s)"))]
+        s = self.serve("g integer, x real, s text collate nocase",
+                       [{"id": i, "g": 1, "x": 0.1, "s": "aA"[i % 2]} for i in range(10)],
+                       " ".join(views))
+        self.assertEqual(findings(s), [])
+        s.terminate()
+        execute(s, "update v0 set n = 7")
+        self.assertEqual(findings(s), ["wrong view"])
+
+    def test_rows_that_are_no_longer_unique_stop_the_job_with_advice(self):
+        s = self.serve("x real, r real as (round(x, 1)) unique",
+                       [{"id": 1, "x": 0.19}, {"id": 2, "x": 0.11}])
+        s.terminate()
+        s.env = OTHER
+        self.assertIn("raise the job's version", s.start().job("j")["why"])
 
     def test_a_cluster_reports_different_versions_and_repairs_at_a_takeover(self):
         topics = [f"--topic={name}=1" for name in ("in", *rounded.SELECTS)]

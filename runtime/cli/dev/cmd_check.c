@@ -172,7 +172,7 @@ static void print_findings(const struct checked *c)
         diagnostic_print(c->file, "warning", line);
 }
 
-// The plan's own object, with three members more.
+// The plan's own object, with three more fields.
 static void print_json(const struct checked *c)
 {
     struct bytes rest = buf_bytes(&c->warnings), line;

@@ -208,8 +208,14 @@ static int hand_over(struct api_client *q, struct err *e)
 
 static int raise_level(struct api_client *q, struct err *e)
 {
-    int rc = api_client_request(q, "/v1/level/raise", BYTES_LIT("{}"), e);
+    int status = 0;
 
+    q->status = &status;
+    int rc = api_client_request(q, "/v1/level/raise", BYTES_LIT("{}"), e);
+    q->status = NULL;
+    if (status == 404 || status == 405) {
+        return err_set(e, rc, "the server or its leader runs an older release: upgrade it first");
+    }
     if (rc != 0 || args_has(q->args, "--json")) {
         return rc != 0 ? rc : print_result(q, "");
     }

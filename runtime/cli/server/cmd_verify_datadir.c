@@ -56,7 +56,8 @@ static struct verdict verdict_of(const struct verify_datadir_finding *f)
                                  "which keeps its tables and recomputes its views."},
         [VERIFY_DATADIR_OUTDATED] = {"outdated",
                                      "Another version of SQLite may have computed it. Start "
-                                     "the job, which repairs that, and run leat verify again."},
+                                     "the job, which repairs that, and run leat verify again. A "
+                                     "version that is only kept is repaired by a rollback."},
         [VERIFY_DATADIR_UNCHECKED] = {"unchecked", "Remove the cause and run leat verify again."},
     };
 

@@ -14,6 +14,7 @@ enum {
     SESSION_MS = 10 * 1000,
     LEAVE_MS = 1500, // the time that a closing process waits for its LeaveGroup request
     FAREWELL_MS = 500,
+    REPLY_MS = 300, // the time in which the others answer the first heartbeat of a process
 };
 
 // --- what the other processes have announced ---
@@ -43,12 +44,17 @@ static const char *other_owner(const struct owner_group *g, int shard)
 struct peer_levels election_peer_levels(struct election *election)
 {
     pthread_mutex_lock(&election->lock);
-    struct peer_levels levels = {.is_complete = election->hears_others};
+    int64_t now = clock_mono_ms(clock_system());
+    bool hears = election->hears_others && now - election->heard_at <= election->session_ms / 2;
+    struct peer_levels levels = {
+        .have_replied = hears && now - election->heard_since >= REPLY_MS,
+        .is_complete = hears && election->heard_at - election->heard_since >= election->session_ms};
     for (size_t i = 0; i < election->n_others; i++) {
         const struct announcement *other = election->others[i];
 
         if (other->used_level > levels.highest_used && other->used_level <= INT32_MAX)
             levels.highest_used = (int)other->used_level;
+        levels.is_held |= other->holds_level;
         if (other->known_level < FEATURE_LEVEL)
             snprintf(levels.outdated, sizeof levels.outdated, "%s", other->peer);
     }

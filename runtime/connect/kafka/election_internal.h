@@ -49,6 +49,7 @@ struct announcement {
     struct announced_job *jobs;
     size_t n_jobs;
     int64_t known_level, used_level;
+    bool holds_level;
     int64_t received_at;
 };
 
@@ -65,6 +66,7 @@ struct election {
     struct announcement **others; // the live processes, from the oldest heartbeat to the newest
     size_t n_others, others_cap;
     bool hears_others; // whether heartbeats are being read, so that `others` is complete
+    int64_t heard_since, heard_at; // the first and the last heartbeat since the last gap
     bool must_announce;
 };
 

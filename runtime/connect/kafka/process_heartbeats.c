@@ -3,7 +3,7 @@
 // Service discovery by heartbeats. Every process that replicates jobs appends a record to one topic
 // whenever its shards change, and at a fixed interval, and follows the end of that topic:
 //
-//   {"format":1,"peer":"a:7072","knows_level":2,"level":1,
+//   {"format":1,"peer":"a:7072","knows_level":2,"level":1,"holds_level":true,
 //    "jobs":[{"job":"weather","member":true,"shards":[0,3]}]}
 //
 // A process counts as gone a session timeout after its last record. The records are hints: they
@@ -58,6 +58,7 @@ static void write_record(const struct election *election, struct buf *out)
     json_put_text(out, "peer", election->peer);
     json_put_int(out, "knows_level", FEATURE_LEVEL);
     json_put_int(out, "level", feature_level());
+    json_put_bool(out, "holds_level", feature_level_is_held());
     json_put_open(out, "jobs", '[');
     for (size_t i = 0; i < election->n_groups; i++) {
         const struct owner_group *g = election->groups[i];
@@ -109,6 +110,7 @@ static bool read_record(struct bytes json, struct announcement *out)
     out->peer = json_get_text(&root, "peer", "", a);
     out->known_level = json_get_int(&root, "knows_level", FEATURE_LEVEL_FIRST, a);
     out->used_level = json_get_int(&root, "level", FEATURE_LEVEL_FIRST, a);
+    out->holds_level = json_get_flag(&root, "holds_level", a);
     if (!value_is_array(&jobs) || out->peer[0] == 0 || strlen(out->peer) >= STATE_LOG_PEER_SIZE)
         return false;
     size_t n = value_count(&jobs);
@@ -294,6 +296,9 @@ static void announce(struct heartbeats *h, bool at_once)
 static void set_hearing(struct election *election, bool hears)
 {
     pthread_mutex_lock(&election->lock);
+    if (!election->hears_others || now_ms() - election->heard_at > election->session_ms / 2)
+        election->heard_since = now_ms();
+    election->heard_at = now_ms();
     election->hears_others = hears;
     pthread_mutex_unlock(&election->lock);
 }

@@ -55,6 +55,7 @@ static const char schema[] =
     "CREATE TABLE records (at INTEGER PRIMARY KEY, replaces INTEGER, bytes INTEGER, time INTEGER,"
     " handle TEXT, key BLOB, headers BLOB, value BLOB);" CREATE_LATEST
     "PRAGMA user_version = 3; COMMIT";
+_Static_assert(FORMAT == 3, "the schema and the last migration set user_version");
 
 // Format 2 has the tables of format 1. A release that knows only format 1 would ignore its further
 // notes and baseline streams, and deliver rows, columns and encodings that the job does not expect.

@@ -165,7 +165,8 @@ static void enqueue_all(struct holds *h, struct holder *x, bool misses)
     for (size_t i = 0; i < x->touches.n; i++) {
         const struct touch *t = &x->touches.items[i];
 
-        if (x->holding && (!passed || queue_of(t->modes) == QUEUE_ADD))
+        // TOUCH_ABSENT alone is no lock: it only notes that the row was missing.
+        if (x->holding && t->modes != TOUCH_ABSENT && (!passed || queue_of(t->modes) == QUEUE_ADD))
             enqueue(h, x, t, queue_of(t->modes));
         if (t->modes & (misses ? TOUCH_ABSENT : TOUCH_NEEDED))
             enqueue(h, x, t, QUEUE_WANTED);

@@ -15,8 +15,8 @@ enum { HOLDS_MAX = 128 }; // the most locks of one parked record, besides that o
 // Whether a use of an entity takes a lock. This is not stored.
 enum touch_lock {
     LOCK_TAKEN,
-    LOCK_AWAITED, // the record waits for the locks of others, but does not begin a queue
-    LOCK_NONE,
+    LOCK_AWAITED, // the record takes the lock only if an earlier record holds it
+    LOCK_NONE,    // the record neither takes the lock nor waits for it
 };
 
 // One record's use of one entity: a key of an operator, a row of a table or a key of a changelog.

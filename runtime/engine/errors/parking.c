@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A dead-letter queue that keeps the order of each entity: a failure delays, it never reorders.
+// A dead-letter queue that keeps the order of each entity that it locks.
 //
 // An entity is a record's own key at its entry, a key of an operator with state, a row of a table
 // or a key of a published changelog (run_trace.c). A parked record holds all entities that it
@@ -31,7 +31,7 @@
 //      is handled right after the last such holder, and each holder runs with the watermarks that
 //      it found on arrival. So a key's timers, windows and ttl keep their place among its records.
 //   3. No parked record overwrites what a later record has written, unless a person has asked for
-//      that (dlq_conflict_check.c).
+//      that, or it is exempt from locks and the record has read it first (dlq_conflict_check.c).
 //   4. A record only waits for one of a lower rank, so there is no cycle. After a step, each
 //      waiting record has an earlier holder that conflicts with it.
 //   5. While nothing is parked, no record is traced.
@@ -261,6 +261,18 @@ static bool takes_lock(const struct parking *p, struct touch *t)
     return t->lock == LOCK_TAKEN || holds_block(&p->holds, &q);
 }
 
+// Tests whether a stored lock is one that the job no longer takes, as after a change of edition.
+static bool is_exempt_now(const struct parking *p, const struct touch *stored)
+{
+    for (size_t i = 0; i < p->tracer.touches.n; i++) {
+        struct touch *t = &p->tracer.touches.items[i];
+
+        if (t->entity == stored->entity)
+            return !takes_lock(p, t);
+    }
+    return false;
+}
+
 // Fills the row's holds with those that it had as `was`, which may be NULL, and the traced ones.
 static void set_holds(struct parking *p, struct parked_row *row, const struct holder *was)
 {
@@ -269,12 +281,13 @@ static void set_holds(struct parking *p, struct parked_row *row, const struct ho
 
     p->merged.n = 0;
     for (size_t i = 0; was != NULL && i < was->touches.n; i++)
+        if (!is_exempt_now(p, &was->touches.items[i]))
         merge_touch(&p->merged, &was->touches.items[i], holding);
     for (size_t i = 0; i < p->tracer.touches.n; i++) {
         struct touch t = p->tracer.touches.items[i];
         bool locks = takes_lock(p, &t);
 
-        if (!locks) // only the lack of a row is kept, so that its creation is no overtaking
+        if (!locks) // remember a missing row, so that the record which creates it may pass
             t = (struct touch){.entity = t.entity,
                                .modes = t.modes & (TOUCH_ABSENT | TOUCH_NEEDED)};
         merge_touch(&p->merged, &t, holding && locks);

@@ -95,10 +95,8 @@ static enum touch_lock lock_of(struct tracer *t, int table, const struct value *
 {
     struct key_use use = {.node = t->node, .table = table, .modes = modes};
 
-    if (t->policy.constants != NULL) {
+    if (t->policy.constants != NULL)
         use.key = hash_parts(t, parts, n);
-        use.record_key = t->event != NULL ? hash_parts(t, &t->event->key, 1) : 0;
-    }
     return lock_policy_decide(&t->policy, &use);
 }
 
@@ -106,7 +104,7 @@ static void init_policy(struct tracer *t, const struct plan *p)
 {
     size_t n = 0, cap = 0;
 
-    t->policy = (struct lock_policy){.plan = p, .locks = plan_follows(p, RULE_ROW_HOLDS)};
+    t->policy = (struct lock_policy){.plan = p, .locks = plan_holds_rows(p)};
     if (!plan_frees_constant_keys(p))
         return;
     for (const struct constant_key *k = p->constant_keys; k != NULL; k = k->next)
@@ -171,7 +169,7 @@ void tracer_output(struct tracer *t, const struct plan_node *to, const struct ev
     if (!bytes_is_null(key) && (rows || to->on_changelog || ev->old != NULL))
         (void)note(t, bytes_hash(key, bytes_hash(bytes_str(dest->topic), SEED_TOPIC)) | 1,
                    TOUCH_ORDER | TOUCH_OVERWRITE, UINT64_MAX,
-                   lock_of(t, -1, &(struct value){.type = VALUE_BYTES, .s = key}, 1, TOUCH_ORDER));
+                   lock_of(t, -1, &ev->key, 1, TOUCH_ORDER));
 }
 
 // Stores in `x` what is needed to postpone the key's timers or windows, and to resume them later.
@@ -282,6 +280,8 @@ static int probe_final(struct tracer *t, struct operator *o, const struct event 
     size_t touches = t->touches.n;
     int rc;
 
+    if (lock_of(t, -1, &ev->key, 1, 0) == LOCK_NONE) // its windows close as usual
+        return 0;
     t->run->probe |= PROBE_NO_TIME | PROBE_LATER;
     rc = pass_on(o, OUT_FINAL, ev, e);
     if (t->touches.n > touches && o->type->touches != NULL)
@@ -307,6 +307,8 @@ static int probe_postponed(struct tracer *t, struct operator *o, const struct ev
     struct event later = *ev;
     int rc;
 
+    if (lock_of(t, -1, &ev->key, 1, 0) == LOCK_NONE) // nothing is postponed
+        return 0;
     view_of(&later.view, NULL, (struct value){.type = VALUE_OBJECT, .object = &empty},
             t->run->arena);
     t->run->probe |= PROBE_NO_TIME | PROBE_LATER;
@@ -369,7 +371,8 @@ int tracer_deliver(struct tracer *t, struct run_route *to, struct event *ev, str
 void tracer_begin(struct tracer *t)
 {
     t->touches.n = t->n_routes = 0;
-    t->derived = t->policy.has_drawn = t->policy.is_after_draw = false;
+    t->derived = false;
+    lock_policy_begin(&t->policy);
     arena_reset(&t->arena);
 }
 

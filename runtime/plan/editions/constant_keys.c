@@ -4,6 +4,7 @@
 #include "runtime/plan/editions/constant_keys.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"
 
 struct search {
@@ -11,10 +12,44 @@ struct search {
     struct plan *plan;
     int node;
     int line;
+    bool *writes; // for each table, whether the node writes any row of it
 };
 
-static bool constant_of(const struct plan_expr *x, struct value *out)
+// Returns the fields that a stateless operator such as :set computes, or else -1.
+static int computed_fields(const struct plan_node *n, const struct plan_field **fields)
 {
+    bool computes = n->word->fields != NULL && plan_node_has(n, TRAIT_STATELESS) &&
+                    !plan_node_has(n, TRAIT_LOOKS_UP);
+
+    return computes ? n->word->fields(n, fields) : -1;
+}
+
+static bool constant_of(const struct plan *p, const struct plan_node *n, const struct plan_expr *x,
+                        struct value *out);
+
+// Returns whether an operator upstream gives a constant to this field of the node's input.
+static bool constant_field(const struct plan *p, const struct plan_node *n, struct bytes name,
+                           struct value *out)
+{
+    const struct plan_field *fields = NULL;
+
+    if (n->n_inputs != 1)
+        return false;
+    n = &p->nodes[n->inputs[0].node];
+
+    int n_fields = computed_fields(n, &fields);
+    for (int i = 0; i < n_fields; i++)
+        if (bytes_eq(fields[i].name, name))
+            return constant_of(p, n, &fields[i].expr, out);
+    return plan_node_has(n, n_fields < 0 ? TRAIT_SAME_VALUE : TRAIT_KEEPS_FIELDS) &&
+           constant_field(p, n, name, out);
+}
+
+static bool constant_of(const struct plan *p, const struct plan_node *n, const struct plan_expr *x,
+                        struct value *out)
+{
+    if (x->compiled != NULL && expr_is_field(x->compiled))
+        return constant_field(p, n, expr_field(x->compiled, 0), out);
     *out = x->constant;
     if (x->fn != NULL || (x->compiled != NULL && !expr_is_constant(x->compiled, out)))
         return false;
@@ -72,11 +107,14 @@ static void add_row(struct fn_rows *rows, int table, bool writes, const struct p
     const struct type *row = s->plan->tables[table].row;
     struct arena *a = &s->plan->arena;
     struct constant_key k = {.table = table, .is_read = !writes, .is_written = writes};
+    const struct plan_node *node = &s->plan->nodes[s->node];
+    bool takes_input = node->kind == NODE_INTO && node->into.n == 0;
     struct value v;
 
-    if (n == 0 || row == NULL || s->plan->tables[table].select != NULL)
+    s->writes[table] |= writes;
+    if (row == NULL || s->plan->tables[table].select != NULL)
         return;
-    k.parts = arena_alloc(a, (size_t)n * sizeof *k.parts);
+    k.parts = arena_alloc(a, row->n_fields * sizeof *k.parts);
     for (size_t column = 0; column < row->n_fields; column++) {
         struct bytes name = row->fields[column].name;
         int i = 0;
@@ -85,7 +123,9 @@ static void add_row(struct fn_rows *rows, int table, bool writes, const struct p
             continue;
         while (i < n && !bytes_is_null(fields[i].name) && !bytes_eq(fields[i].name, name))
             i++;
-        if (i == n || k.n_parts == n || !constant_of(&fields[i].expr, &v))
+        if (takes_input
+                ? !constant_field(s->plan, node, name, &v)
+                : i == n || k.n_parts == n || !constant_of(s->plan, node, &fields[i].expr, &v))
             return;
         k.parts[k.n_parts++] = value_copy(&v, a);
     }
@@ -95,11 +135,11 @@ static void add_row(struct fn_rows *rows, int table, bool writes, const struct p
 
 static void search_by(const struct search *s, const struct plan_node *n)
 {
-    struct constant_key k = {.table = -1, .n_parts = n->by.n};
+    struct constant_key k = {.table = -1, .n_parts = n->by.n, .is_written = true};
 
     k.parts = arena_alloc(&s->plan->arena, (size_t)n->by.n * sizeof *k.parts);
     for (int i = 0; i < n->by.n; i++)
-        if (!constant_of(&n->by.parts[i].expr, &k.parts[i]))
+        if (!constant_of(s->plan, n, &n->by.parts[i].expr, &k.parts[i]))
             return;
     add(s, k);
 }
@@ -131,16 +171,12 @@ static int search_expr(void *arg, struct plan_expr *x)
     return 0;
 }
 
-// An :into without columns takes them from the fields that the operator before it has computed.
-static void search_into(struct search *s, const struct plan_node *n)
+static bool share_a_source(const struct plan *p, int one, int other)
 {
-    const struct plan_node *before = &s->plan->nodes[n->inputs[0].node];
-    const struct plan_field *fields = n->into.columns;
-    int n_fields = n->into.n;
-
-    if (n_fields == 0 && before->word->fields != NULL && !plan_node_has(before, TRAIT_LOOKS_UP))
-        n_fields = before->word->fields(before, &fields);
-    add_row(&s->rows, n->into.table, true, fields, n_fields);
+    for (int i = 0; i < p->n_nodes; i++)
+        if (plan_reaches(p, i, one) && plan_reaches(p, i, other))
+            return true;
+    return false;
 }
 
 static void find_counters(struct plan *p)
@@ -148,8 +184,7 @@ static void find_counters(struct plan *p)
     for (struct constant_key *k = p->constant_keys; k != NULL; k = k->next)
         for (const struct constant_key *w = p->constant_keys; w != NULL && k->is_read; w = w->next)
             k->is_counter |=
-                w->is_written && is_same(k, w, &p->arena) &&
-                plan_origin(p, &p->nodes[k->node]) == plan_origin(p, &p->nodes[w->node]);
+                w->is_written && is_same(k, w, &p->arena) && share_a_source(p, k->node, w->node);
 }
 
 void plan_pass_constant_keys(struct plan *p)
@@ -159,12 +194,13 @@ void plan_pass_constant_keys(struct plan *p)
             (void)plan_row_type(p, i);
     for (int i = 0; i < p->n_nodes; i++) {
         struct plan_node *n = &p->nodes[i];
-        struct search s = {{add_row}, p, i, n->line};
+        struct search s = {
+            {add_row}, p, i, n->line, arena_zalloc(&p->arena, (size_t)p->n_tables + 1)};
 
         if (n->kind == NODE_BY)
             search_by(&s, n);
         if (n->kind == NODE_INTO)
-            search_into(&s, n);
+            add_row(&s.rows, n->into.table, true, n->into.columns, n->into.n);
         if (plan_node_has(n, TRAIT_LOOKS_UP) && n->word->fields != NULL) {
             const struct plan_field *on = NULL;
             int n_on = n->word->fields(n, &on);
@@ -175,6 +211,9 @@ void plan_pass_constant_keys(struct plan *p)
             search_case(&s, &n->match.cases[k]);
         plan_node_fns(n, search_function, &s);
         (void)plan_node_exprs(n, search_expr, &s);
+        for (struct constant_key *k = p->constant_keys; k != NULL; k = k->next)
+            if (k->node == i && k->table >= 0) // it may write back the row that it has read
+                k->is_written |= s.writes[k->table];
     }
     find_counters(p);
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Constant keys: the rows and groups that a job names with literals, such as a counter, and that
-// all its records therefore share. A key that the analysis cannot see counts as any other.
+// all its records therefore share. A key that the analysis cannot see is locked as usual.
 #ifndef LEAT_PLAN_EDITIONS_CONSTANT_KEYS_H
 #define LEAT_PLAN_EDITIONS_CONSTANT_KEYS_H
 

@@ -5,6 +5,7 @@
 #include "runtime/plan/editions/editions.h"
 
 #include "runtime/plan/editions/constant_keys.h"
+#include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_columns.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_schema_subjects.h"
@@ -35,8 +36,9 @@ static unsigned rules_of_node(const struct plan_node *n)
         rules |= RULE_BIT(RULE_MONEY_AMOUNTS);
     if (n->kind == NODE_AGGREGATE && n->aggregate.ttl_ms > 0 && n->n_outs[OUT_CHANGES] > 0)
         rules |= RULE_BIT(RULE_EXPIRY_DELETIONS);
-    if (n->kind == NODE_AGGREGATE && n->aggregate.window.kind == WINDOW_LAST)
-        rules |= RULE_BIT(RULE_JOIN_HEADERS);
+    for (int i = 0; n->kind == NODE_AGGREGATE && i < n->aggregate.n; i++)
+        if (n->aggregate.aggs[i].n_fields > 0)
+            rules |= RULE_BIT(RULE_NULLS);
     if (n->shape != 0)
         rules |= RULE_BIT(RULE_ROW_HOLDS);
     return rules;
@@ -71,9 +73,17 @@ static int line_of_time_key(const struct plan *p, enum language_rule rule)
     return line;
 }
 
+static bool needs_row_holds(const struct plan *p)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (plan_is_entity_source(&p->nodes[i]) || plan_node_has(&p->nodes[i], TRAIT_DEADLINES))
+            return true;
+    return false;
+}
+
 static int line_of_held_data(const struct plan *p, enum language_rule rule)
 {
-    if (p->errors.park != PARK_KEY)
+    if (p->errors.park != PARK_KEY || needs_row_holds(p))
         return 0;
     return p->n_tables > 0 ? p->tables[0].line : line_of_node(p, rule);
 }
@@ -81,7 +91,7 @@ static int line_of_held_data(const struct plan *p, enum language_rule rule)
 static int line_of_constant_key(const struct plan *p, enum language_rule rule)
 {
     (void)rule;
-    return p->errors.park == PARK_KEY && plan_follows(p, RULE_ROW_HOLDS) && p->constant_keys != NULL
+    return p->errors.park == PARK_KEY && plan_holds_rows(p) && p->constant_keys != NULL
                ? p->constant_keys->line
                : 0;
 }
@@ -93,13 +103,11 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
         {"time-notation", 3,
          "a string that a source's schema declares as a time is written as milliseconds",
          "a time that is passed through keeps its notation", false, line_of_node},
-    [RULE_NULLS] =
-        {"nulls", 3,
-         "a nil from :select, :set or an outer join is omitted, and leaves a column unchanged",
-         "a null is passed through, and any nil sets a column to NULL", true, line_of_node},
-    [RULE_JOIN_HEADERS] = {"join-headers", 3, "joins and sliding windows drop a record's headers",
-                           "a record keeps its headers, except in a pair of a stream join", false,
-                           line_of_node},
+    [RULE_NULLS] = {"nulls", 3,
+                    "a field that is copied or computed is omitted if it is nil, and leaves a "
+                    "column unchanged",
+                    "a null is passed through, and any nil sets a column to NULL", true,
+                    line_of_node},
     [RULE_EXPIRY_DELETIONS] =
         {"expiry-deletions", 3,
          "the changes() of an aggregate omit the expiry of a key, so their readers keep it",
@@ -133,6 +141,11 @@ bool plan_follows(const struct plan *p, enum language_rule rule)
     return edition_has(p->edition, rule);
 }
 
+bool plan_holds_rows(const struct plan *p)
+{
+    return plan_follows(p, RULE_ROW_HOLDS) || needs_row_holds(p);
+}
+
 int plan_rule_line(const struct plan *p, enum language_rule rule)
 {
     return edition_rules[rule].affected_line(p, rule);
@@ -159,8 +172,10 @@ int plan_pass_edition(struct plan *p, struct err *e)
                            "job %s has edition %d, but this leat knows only the editions %d to %d: "
                            "see `leat docs editions`",
                            p->job, p->edition, EDITION_OLDEST, EDITION_NEWEST);
-    if (p->errors.chooses_constant_keys && !plan_follows(p, RULE_FREE_CONSTANT_KEYS))
-        return plan_reject(p, p->line, e, "errors: hold_constant_keys needs edition = %d",
+    if (p->errors.chooses_constant_keys &&
+        (p->edition_origin != EDITION_DECLARED || !plan_follows(p, RULE_FREE_CONSTANT_KEYS)))
+        return plan_reject(p, p->line, e,
+                           "errors: hold_constant_keys needs edition = %d in the job",
                            edition_rules[RULE_FREE_CONSTANT_KEYS].since);
     if (p->errors.hold_constant_keys && p->errors.park != PARK_KEY)
         return plan_reject(p, p->line, e,

@@ -18,7 +18,6 @@ enum edition_origin { EDITION_ASSUMED, EDITION_CONFIGURED, EDITION_STORED, EDITI
 enum language_rule {
     RULE_TIME_NOTATION,
     RULE_NULLS,
-    RULE_JOIN_HEADERS,
     RULE_EXPIRY_DELETIONS,
     RULE_EXACT_TIME_KEYS,
     RULE_MONEY_AMOUNTS,
@@ -42,6 +41,9 @@ extern const struct edition_rule edition_rules[EDITION_RULES];
 
 bool edition_has(int edition, enum language_rule rule);
 bool plan_follows(const struct plan *p, enum language_rule rule);
+// Returns whether RULE_ROW_HOLDS applies. Entities and deadlines are newer than that rule, and need
+// it in every edition.
+bool plan_holds_rows(const struct plan *p);
 // Returns the first line of a finished plan that the rule may affect, or 0.
 int plan_rule_line(const struct plan *p, enum language_rule rule);
 // Returns the feature level that all processes need in order to run the job as this one does.

@@ -2,10 +2,10 @@
 //
 // The owner's side of deployments: applies submitted code as a reload does, and answers once that
 // is confirmed. Submitting the deployed code again changes nothing.
-#include "runtime/base/formats.h"
 #include "runtime/server/failover/failover_internal.h"
 
 #include "runtime/base/endian.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/trace.h"
 #include "runtime/db/commit_gate.h"

@@ -7,6 +7,7 @@
 #include <poll.h>
 #include <stdio.h>
 
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/datadir/layout.h"
@@ -247,7 +248,9 @@ static int add_shard(struct server *s, size_t i, struct err *e)
     shard->instance = heap_strdup(plan_instance(j->plan));
     shard->shard = http_job_shard(&j->http);
     int rc = submission_init(shard, j, e);
-    s->failover->has_replicated |= shard->recorded;
+    if (shard->recorded) { // the deployment is not new, so it may have processes that are stopped
+        feature_level_hold();
+    }
     if (rc == 0) {
         rc = start_thread(s->failover, e);
     }

@@ -67,7 +67,6 @@ struct failover {
         submit_lock;  // held during a submission, so that an older one cannot overtake it
     pthread_t thread; // the deployment thread
     bool has_thread;
-    bool has_replicated; // an earlier start of this process has replicated a job
     struct wakeup wakeup;
 };
 

@@ -37,6 +37,15 @@ int failover_check_level(struct server *s, size_t i, const struct plan *p, struc
     int needed = plan_feature_level(p);
 
     level_control_tick(s);
+    if (shard != NULL && feature_level() > FEATURE_LEVEL)
+        return err_set(e, LEAT_EBUSY, "the other processes use feature level %d: upgrade this one",
+                       feature_level());
+    if (shard != NULL && strcmp(shard->instance, shard->job) != 0 &&
+        p->edition_origin == EDITION_CONFIGURED && p->edition != EDITION_DEFAULT)
+        return err_set(e, LEAT_ELOAD,
+                       "the job's shards can start in processes with different settings: declare "
+                       "edition = %d in the job",
+                       p->edition);
     if (shard == NULL || needed <= feature_level() || fail_switch("deploy_at_any_level"))
         return 0;
 
@@ -45,7 +54,7 @@ int failover_check_level(struct server *s, size_t i, const struct plan *p, struc
         return origin;
     if (origin == CODE_IS_DEPLOYED)
         level_control_adopt(s, needed);
-    if (origin == CODE_IS_FIRST && !s->failover->has_replicated)
+    if (origin == CODE_IS_FIRST)
         level_control_begin_deployment(s);
     if (origin == CODE_IS_DEPLOYED || needed <= feature_level())
         return 0;

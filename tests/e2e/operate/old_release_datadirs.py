@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """Tests that data directories from earlier releases open intact and continue with equal results."""
+import functools
 import sys
 import tarfile
 import tempfile
@@ -34,16 +35,22 @@ def as_published(fresh, first_half, found):
     return fresh | {name: found[name] + fresh[name][len(first_half[name]):] for name in CORRECTED}
 
 
+@functools.cache
+def fresh_halves(edition):
+    """Returns the contents of a new directory after each half of the input."""
+    halves = []
+    with tempfile.TemporaryDirectory() as folder:
+        for half in (0, 1):
+            with folders.server(folder, holding=half == 1, edition=edition) as fresh:
+                folders.send(fresh, half)
+                halves.append(folders.contents(fresh))
+    return halves
+
+
 class Golden(unittest.TestCase):
     maxDiff = 4000
 
     def test_each_format(self) -> None:
-        with tempfile.TemporaryDirectory() as folder:
-            halves = []
-            for half in (0, 1):
-                with folders.server(folder, holding=half == 1) as fresh:
-                    folders.send(fresh, half)
-                    halves.append(folders.contents(fresh))
         kept = [*folders.HERE.glob("format-*.tar.gz"), *folders.HERE.glob("external-*.tar.gz")]
         self.assertGreater(len(kept), 0)
         for path in sorted(kept):
@@ -53,6 +60,7 @@ class Golden(unittest.TestCase):
                 external = path.name.startswith("external")
                 with folders.server(folder, external) as s:
                     s.settled("ferry")
+                    halves = fresh_halves(s.job("ferry")["edition"])
                     found = folders.contents(s)
                     wanted = [as_published(half, halves[0], found) for half in halves]
                     self.same(found, wanted[0])

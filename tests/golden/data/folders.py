@@ -53,7 +53,8 @@ def records(half: int) -> Records:
 
 
 @contextlib.contextmanager
-def server(folder: str, external: bool = False, holding: bool = True) -> Iterator[Server]:
+def server(folder: str, external: bool = False, holding: bool = True,
+           edition: int = 3) -> Iterator[Server]:
     """Runs a server with unlimited retention, since the first release deleted old records at once.
     If `holding` is false, a failed record does not block later records, as in the old releases."""
     topics = ", ".join(f"['{t}'] = {{ retention = 'forever' }}" for t in (*TOPICS, *OUTPUTS))
@@ -63,7 +64,8 @@ def server(folder: str, external: bool = False, holding: bool = True) -> Iterato
         text, job = Path(job).read_text(), f"{folder}/job.lua"
         Path(job).write_text(text.replace('park = "key"', 'park = "record"'))
     if not external:
-        with Server(job, data=data, settings=settings, own_registry=False) as s:
+        options = ("--edition", str(edition)) if edition != 3 else ()
+        with Server(job, *options, data=data, settings=settings, own_registry=False) as s:
             yield s
         return
     with (Server(data=f"{folder}/cluster", settings=settings, own_registry=False) as cluster,
