@@ -449,7 +449,7 @@ class Deploying(ClusterJobCase):
         follower = self.cluster.followers()[0]
         self.expect(follower)
         follower.file("sums.lua", code + COUNT)
-        self.command(follower, "reload", "sums")
+        self.command_despite("is not the leader", follower, "reload", "sums")
         self.assertEqual(self.query(follower, "/count"), [{"n": 1}])
 
     def test_an_sqlite_outbox_is_refused(self):

@@ -103,8 +103,17 @@ class ClusterJobCase(unittest.TestCase):
 
     def lead(self, node: Node) -> None:
         self.cluster.in_sync()
-        self.command(node, "nodes", "lead", str(node.number))
+        self.command_despite("is not in sync", node, "nodes", "lead", str(node.number))
         self.until(f"{node.peer} leads", lambda: self.cluster.find_leader() is node)
+
+    def command_despite(self, refusal: str, node: Server, *args: str) -> None:
+        """Repeats the command while it gets a refusal that a stalled node can cause."""
+        def succeeds() -> bool:
+            done = self.command(node, *args, code=None)
+            self.assertTrue(done.code == 0 or refusal in done.err, done)
+            return done.code == 0
+
+        self.until(f"{args} succeeds", succeeds)
 
     @staticmethod
     def command(node: Server, *args: str, code: int | None = 0) -> Result:
