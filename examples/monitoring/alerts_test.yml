@@ -112,6 +112,15 @@ tests:
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
   - interval: 1m
     input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="keys-blocked"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatKeysBlocked", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
       - series: 'leat_problem_start_timestamp_seconds{code="sink-blocked"}'
         values: 1 1 1 stale
     promql_expr_test:
@@ -145,24 +154,6 @@ tests:
       - expr: count by (alertname, alertstate) (ALERTS)
         eval_time: 2m
         exp_samples: [{labels: '{alertname="LeatViewErrors", alertstate="firing"}', value: 1}]
-      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
-  - interval: 1m
-    input_series:
-      - series: 'leat_problem_start_timestamp_seconds{code="keys-blocked"}'
-        values: 1 1 1 stale
-    promql_expr_test:
-      - expr: count by (alertname, alertstate) (ALERTS)
-        eval_time: 2m
-        exp_samples: [{labels: '{alertname="LeatKeysBlocked", alertstate="firing"}', value: 1}]
-      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
-  - interval: 1m
-    input_series:
-      - series: 'leat_problem_start_timestamp_seconds{code="mixed-versions"}'
-        values: 1 1 1 stale
-    promql_expr_test:
-      - expr: count by (alertname, alertstate) (ALERTS)
-        eval_time: 2m
-        exp_samples: [{labels: '{alertname="LeatMixedVersions", alertstate="firing"}', value: 1}]
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
   - interval: 1m
     input_series:
@@ -208,6 +199,15 @@ tests:
       - expr: count by (alertname, alertstate) (ALERTS)
         eval_time: 2m
         exp_samples: [{labels: '{alertname="LeatNotReloaded", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 4m, exp_samples: []}
+  - interval: 1m
+    input_series:
+      - series: 'leat_problem_start_timestamp_seconds{code="mixed-versions"}'
+        values: 1 1 1 stale
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="LeatMixedVersions", alertstate="firing"}', value: 1}]
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
   - interval: 1m
     input_series:

@@ -27,13 +27,13 @@ int cells_blame(struct err *e, int rc, struct bytes name)
     return err_wrap(e, rc, "%.*s", BYTES_FMT(name));
 }
 
-inline bool field_is_omitted(const struct operator *o, const struct value *v)
+bool field_is_omitted(const struct operator *o, const struct value *v)
 {
     return value_is_cleared(v) ||
            (v->type == VALUE_NULL && !plan_follows(run_plan(o->run), RULE_NULLS));
 }
 
-int key_eval(struct operator *o, const struct plan_expr *x, struct event *ev,
+inline int key_eval(struct operator *o, const struct plan_expr *x, struct event *ev,
                     struct value *out, struct err *e)
 {
     int rc = operator_eval_token(o, x, ev, out, e);

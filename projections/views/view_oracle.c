@@ -31,7 +31,7 @@ struct oracle {
     struct db *db;
     const struct ddl *ddl;
     const struct jobtable *table; // the view as readers see it
-    const char *reference;        // its plain SQL, later with exact sums
+    const char *reference;        // its plain SQL; depends_on_order makes the sums exact
     size_t width;
     struct arena arena;
     struct result stored, plain;

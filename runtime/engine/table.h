@@ -63,7 +63,7 @@ enum touch_mode {
     TOUCH_DEFERS = 1 << 6,    // the operator asks operator_defers before it handles what is due
     TOUCH_NEEDED = 1 << 7,    // with TOUCH_ABSENT: the record cannot succeed without the row
     TOUCH_MORTAL = 1 << 8,    // the row's table has a ttl; this mode is not stored
-    TOUCH_STRICT = 1 << 9, // the key is locked in every edition; this mode is not stored
+    TOUCH_STRICT = 1 << 9,    // the key is locked in every edition; this mode is not stored
 };
 
 // One use of a row.

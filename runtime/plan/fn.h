@@ -67,6 +67,7 @@ struct plan_field;
 // Receives the calls of ctx.db that have constant arguments. `constants` are the columns that are
 // given as such; a field without a name is the whole primary key.
 struct fn_rows {
+    // `constants` is NULL if the function stores a whole row that it has not built itself.
     void (*use)(struct fn_rows *rows, int table, bool writes, const struct plan_field *constants,
                 int n);
 };

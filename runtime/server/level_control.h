@@ -8,6 +8,8 @@
 //   --replicate   the file `level`    by command; when a heartbeat or deployed code shows that it
 //                 and the heartbeats  has risen; or, unless it is held, for the first job of a new
 //                                     process. A stopped process is unknown, so never otherwise
+//
+// A process holds the level with --hold-level, and also if an earlier start has replicated a job.
 #ifndef LEAT_SERVER_LEVEL_CONTROL_H
 #define LEAT_SERVER_LEVEL_CONTROL_H
 

@@ -392,7 +392,7 @@ int server_start(struct server **out, const struct server_config *c, struct err 
     list_init(&s->main_calls);
     rc = certificates_open(&s->config, e);
     if (rc == 0)
- rc = level_control_start(c, e);
+        rc = level_control_start(c, e);
     s->failover = failover_new(s);
     s->http = make_http(s);
     s->started_ms = clock_mono_ms(clock_system());

@@ -20,7 +20,7 @@ enum { DEPTH_MAX = 8, STEPS_MAX = 200000, COLUMNS_MAX = 64, TEXT_MAX = 256, LOAD
 
 struct db_value {
     int table; // -1: ctx.db itself
-    bool is_method, writes;
+    bool is_method, writes, is_put;
 };
 
 struct analysis {
@@ -130,7 +130,8 @@ static void report(struct analysis *x, const struct db_value *method, int argume
             if (lua_type(L, -2) == LUA_TSTRING && is_key_value(L, -1))
                 fields[n++] = field_of(L, lua_bytes(L, -2), -1);
     }
-    x->rows->use(x->rows, method->table, method->writes, fields, n);
+    x->rows->use(x->rows, method->table, method->writes,
+                 method->is_put && lua_isnil(L, argument) ? NULL : fields, n);
     lua_settop(L, top);
 }
 
@@ -260,7 +261,8 @@ static void index_value(struct analysis *x, int i)
         return;
     }
     if (of != NULL && of->table >= 0)
-        push_db_value(x, (struct db_value){of->table, true, strcmp(name, "get") != 0});
+        push_db_value(x, (struct db_value){of->table, true, strcmp(name, "get") != 0,
+                                           strcmp(name, "put") == 0});
     else if (table >= 0 || (lua_isnil(L, i) && strcmp(name, "db") == 0))
         push_db_value(x, (struct db_value){.table = table});
     else
@@ -426,4 +428,5 @@ void function_constant_rows(lua_State *L, int i, struct arena *a, struct fn_rows
     lua_newtable(L);
     call_function(&(struct analysis){.L = L, .rows = rows, .arena = a, .seen = lua_gettop(L)}, i,
                   0);
+    lua_pop(L, 1);
 }

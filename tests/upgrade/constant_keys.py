@@ -44,6 +44,8 @@ COUNTERS = [
               sell(v, ctx, ctx.db.d:get(k).n)"""),
     mapped('local n = draw(ctx, "t") sell(v, ctx, n) return { no = "T" .. n }')
     + ':by "no" :lag { was = "no" } :to "out"',
+    mapped('return with(v, { n = draw(ctx, "t") })')
+    + """:by "'T' .. n" :lag { was = "x" }""" + NUMBERED,
     mapped('sell(v, ctx, draw(ctx, "t-" .. KEY))'),
     mapped('depth(v.x) sell(v, ctx, draw(ctx, "t"))'),
     mapped('local n = draw(ctx, "t") if not ctx.db.sold:get("T" .. n) then sell(v, ctx, n) end'),
@@ -60,6 +62,9 @@ COUNTERS = [
          ctx.state.n = ctx.state.n + 1 return with(v, { n = ctx.state.n }) end }""" + NUMBERED,
 ]
 VARIABLE_KEYS = [
+    *(f'from "in" :set {{ i = "1" }} :by "{key}" :lag {{ was = "x" }} :to "out"'
+      for key in ("$key.id", "$key[i]", "split($key, '-')[1]", "other.i")),
+    """c:changes() :set { k = "'t'" } :by "$old.k" :to "out" from "in" :into(c)""",
     mapped("sell(v, ctx, draw(ctx, v.type))"),
     mapped('sell(v, ctx, draw(ctx, v.type or "t"))'),
     mapped('local k = "t" if v.type then k = v.type end sell(v, ctx, draw(ctx, k))'),
@@ -109,7 +114,7 @@ class ConstantKeys(unittest.TestCase):
         other_branch = """local s = from "in"
             s:map(function(v, ctx) sell(v, ctx, draw(ctx, "t")) end)
             s:by "user" :lag { was = "x" } :to "out" """
-        downstream = mapped('sell(v, ctx, draw(ctx, "t")) return v') + """
+        downstream = mapped('sell(v, ctx, draw(ctx, "t")) ctx.db.c:get(v.user) return v') + """
             :by "user" :lag { was = "x" } :to "out" """
         only_read = mapped("ctx.db.c:put { k = v.user } assert(v.x > 0)") + """
             from "other" :map(function(v, ctx) return ctx.db.c:get "ann" end) :to "out" """
@@ -118,6 +123,11 @@ class ConstantKeys(unittest.TestCase):
                 send("a", 1, "ann") send("b", -1, "ann")
                 send("c", 1, "ann") send("d", 1, "bob")
                 t:parked { { key = "b" }, { key = "c", class = "sequence" } }"""), "--edition", 4)
+
+    def test_a_row_that_is_only_read_is_no_counter(self):
+        run("test", job(mapped('ctx.db.c:get "t" ctx.db.c:put { k = v.user } assert(v.x > 0)'),
+                        'send("a", -1, "ann") send("b", 1, "ann") t:parked { {}, {} }'),
+            "--edition", 4)
 
     def test_a_record_may_draw_its_own_key(self):
         run("test", job(TICKETS, 'send("T1", -1) send("T2", 1) t:parked { { key = "T1" } }'),

@@ -24,6 +24,7 @@ struct touch {
     uint64_t entity; // a hash of the operator's id or the table's or topic's name, and the key
     unsigned modes;  // enum touch_mode
     enum touch_lock lock;
+    uint64_t maybe_drawn; // the key's hash, if its lock is not settled yet (run_lock_policy.h)
     uint64_t written;     // the columns that the record writes, as bits; all bits for other state
     uint64_t overwritten; // the written columns whose previous value is lost
     // The remaining fields are set if the operator postpones a locked key's timers or windows.

@@ -31,7 +31,7 @@
 //      is handled right after the last such holder, and each holder runs with the watermarks that
 //      it found on arrival. So a key's timers, windows and ttl keep their place among its records.
 //   3. No parked record overwrites what a later record has written, unless a person has asked for
-//      that, or it is exempt from locks and the record has read it first (dlq_conflict_check.c).
+//      that, or the record has read that row or state, and it has no locks (dlq_conflict_check.c).
 //   4. A record only waits for one of a lower rank, so there is no cycle. After a step, each
 //      waiting record has an earlier holder that conflicts with it.
 //   5. While nothing is parked, no record is traced.
@@ -282,7 +282,7 @@ static void set_holds(struct parking *p, struct parked_row *row, const struct ho
     p->merged.n = 0;
     for (size_t i = 0; was != NULL && i < was->touches.n; i++)
         if (!is_exempt_now(p, &was->touches.items[i]))
-        merge_touch(&p->merged, &was->touches.items[i], holding);
+            merge_touch(&p->merged, &was->touches.items[i], holding);
     for (size_t i = 0; i < p->tracer.touches.n; i++) {
         struct touch t = p->tracer.touches.items[i];
         bool locks = takes_lock(p, &t);

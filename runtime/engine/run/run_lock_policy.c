@@ -40,21 +40,26 @@ void lock_policy_begin(struct lock_policy *p)
     p->n_drawn = 0;
 }
 
-enum touch_lock lock_policy_decide(struct lock_policy *p, const struct key_use *use)
+struct touch lock_policy_decide(struct lock_policy *p, const struct key_use *use)
 {
+    struct touch x = {.lock = LOCK_TAKEN};
+
     if (use->modes & TOUCH_STRICT)
-        return LOCK_TAKEN;
-    if (p->constants == NULL)
-        return p->locks ? LOCK_TAKEN : LOCK_NONE;
-    if (use_constant(p, use))
-        return LOCK_NONE;
-    if (!p->is_after_draw)
-        return LOCK_TAKEN;
-    if (use->table < 0)
-        return is_drawn(p, use->key) ? LOCK_AWAITED : LOCK_TAKEN;
-    if (!(use->modes & (TOUCH_CREATES | TOUCH_ABSENT)))
-        return LOCK_TAKEN;
-    if (p->n_drawn < ARRAY_LEN(p->drawn))
+        return x;
+    if (!p->locks || (p->constants != NULL && use_constant(p, use)))
+        x.lock = LOCK_NONE;
+    else if (p->is_after_draw && use->table < 0)
+        x.maybe_drawn = use->key;
+    else if (p->is_after_draw && (use->modes & (TOUCH_CREATES | TOUCH_ABSENT)))
+        x.lock = LOCK_AWAITED;
+    if (x.lock == LOCK_AWAITED && (use->modes & TOUCH_CREATES) && p->n_drawn < ARRAY_LEN(p->drawn))
         p->drawn[p->n_drawn++] = use->key;
-    return LOCK_AWAITED;
+    return x;
+}
+
+void lock_policy_settle(const struct lock_policy *p, struct touches *all)
+{
+    for (size_t i = 0; i < all->n && p->n_drawn > 0; i++)
+        if (all->items[i].maybe_drawn != 0 && is_drawn(p, all->items[i].maybe_drawn))
+            all->items[i].lock = LOCK_AWAITED;
 }

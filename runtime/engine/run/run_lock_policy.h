@@ -10,7 +10,8 @@
 //
 // To draw a number is to read a counter that the record also increments. A failed record is rolled
 // back, so the next one draws the same number, and a lock on the row with that number would block
-// all records. The keys that may be drawn are those of the new rows downstream of a counter.
+// all records. Downstream of a counter, the rows that do not exist yet may be drawn, and so may
+// the keys of operators and changelogs that equal the key of a row that the record creates.
 #ifndef LEAT_ENGINE_RUN_RUN_LOCK_POLICY_H
 #define LEAT_ENGINE_RUN_RUN_LOCK_POLICY_H
 
@@ -36,6 +37,9 @@ struct lock_policy {
 
 // Forgets the previous record.
 void lock_policy_begin(struct lock_policy *p);
-enum touch_lock lock_policy_decide(struct lock_policy *p, const struct key_use *use);
+// Returns a touch in which only `lock` and `maybe_drawn` are set.
+struct touch lock_policy_decide(struct lock_policy *p, const struct key_use *use);
+// Weakens the locks on keys that the record, which has ended, has also given to a new row.
+void lock_policy_settle(const struct lock_policy *p, struct touches *all);
 
 #endif

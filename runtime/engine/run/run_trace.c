@@ -90,8 +90,8 @@ static uint64_t hash_parts(struct tracer *t, const struct value *parts, size_t n
     return sum;
 }
 
-static enum touch_lock lock_of(struct tracer *t, int table, const struct value *parts, size_t n,
-                               unsigned modes)
+static struct touch lock_of(struct tracer *t, int table, const struct value *parts, size_t n,
+                            unsigned modes)
 {
     struct key_use use = {.node = t->node, .table = table, .modes = modes};
 
@@ -116,7 +116,7 @@ static void init_policy(struct tracer *t, const struct plan *p)
 // Records the use of a key or row. Writes downstream of changes() never count as overwrites.
 // The first use decides about the lock.
 static struct touch *note(struct tracer *t, uint64_t entity, unsigned modes, uint64_t columns,
-                          enum touch_lock lock)
+                          struct touch decided)
 {
     struct touches *all = &t->touches;
     struct touch *x = NULL;
@@ -126,7 +126,8 @@ static struct touch *note(struct tracer *t, uint64_t entity, unsigned modes, uin
     for (size_t i = all->n; x == NULL && i > 0 && all->n - i < MERGED_MAX; i--)
         x = all->items[i - 1].entity == entity ? &all->items[i - 1] : NULL;
     if (x == NULL) {
-        ARRAY_PUSH(all->items, all->n, all->cap, ((struct touch){.entity = entity, .lock = lock}));
+        decided.entity = entity;
+        ARRAY_PUSH(all->items, all->n, all->cap, decided);
         x = &all->items[all->n - 1];
     }
     x->modes |= modes;
@@ -221,8 +222,8 @@ void operator_touch(struct operator *o, const struct value *key, unsigned modes)
 // Holds back the operator's watermark for all keys, when the affected key cannot be known yet.
 static void note_cap(struct tracer *t, const struct operator *o)
 {
-    struct touch *x =
-        note(t, scope_of(t, o->node), TOUCH_DEFERS, 0, t->policy.locks ? LOCK_TAKEN : LOCK_NONE);
+    struct touch *x = note(t, scope_of(t, o->node), TOUCH_DEFERS, 0,
+                           (struct touch){.lock = t->policy.locks ? LOCK_TAKEN : LOCK_NONE});
 
     x->op = x->entity;
     x->watermark = o->watermark;
@@ -240,7 +241,8 @@ static void note_delivery(struct tracer *t, const struct run_route *to, const st
     if (from != NULL && from->kind == NODE_BY && t->keyless)
         (void)note_key(t, scope_of(t, from), &ev->key, TOUCH_ORDER);
     if (from != NULL && from->kind == NODE_SOURCE && from->source.key_schema.subject != NULL)
-        (void)note(t, tracer_entity(t, from, &ev->key), TOUCH_ORDER, 0, LOCK_TAKEN);
+        (void)note(t, tracer_entity(t, from, &ev->key), TOUCH_ORDER, 0,
+                   (struct touch){.lock = LOCK_TAKEN});
     if ((t->run->probe & PROBE_LATER) && (modes & TOUCH_DEFERS) && value_is_nil(&ev->key))
         note_cap(t, o);
     else if (modes != 0)
@@ -280,7 +282,7 @@ static int probe_final(struct tracer *t, struct operator *o, const struct event 
     size_t touches = t->touches.n;
     int rc;
 
-    if (lock_of(t, -1, &ev->key, 1, 0) == LOCK_NONE) // its windows close as usual
+    if (lock_of(t, -1, &ev->key, 1, 0).lock == LOCK_NONE) // its windows close as usual
         return 0;
     t->run->probe |= PROBE_NO_TIME | PROBE_LATER;
     rc = pass_on(o, OUT_FINAL, ev, e);
@@ -307,7 +309,7 @@ static int probe_postponed(struct tracer *t, struct operator *o, const struct ev
     struct event later = *ev;
     int rc;
 
-    if (lock_of(t, -1, &ev->key, 1, 0) == LOCK_NONE) // nothing is postponed
+    if (lock_of(t, -1, &ev->key, 1, 0).lock == LOCK_NONE) // nothing is postponed
         return 0;
     view_of(&later.view, NULL, (struct value){.type = VALUE_OBJECT, .object = &empty},
             t->run->arena);
@@ -395,6 +397,7 @@ int tracer_end(struct tracer *t, const struct event *ev, struct err *e)
     rc = t->run->watches ? run_changes(t->run, ev, e) : 0;
     if (outdated)
         t->run->store->tables->outdated = true;
+    lock_policy_settle(&t->policy, &t->touches);
     if (rc != 0)
         return rc;
     rc = t->run->probe != 0 ? LEAT_ELUA : t->admit(t, e);

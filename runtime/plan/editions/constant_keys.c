@@ -12,7 +12,7 @@ struct search {
     struct plan *plan;
     int node;
     int line;
-    bool *writes; // for each table, whether the node writes any row of it
+    bool *writes; // for each table, whether the node stores a row of unknown origin
 };
 
 // Returns the fields that a stateless operator such as :set computes, or else -1.
@@ -48,8 +48,10 @@ static bool constant_field(const struct plan *p, const struct plan_node *n, stru
 static bool constant_of(const struct plan *p, const struct plan_node *n, const struct plan_expr *x,
                         struct value *out)
 {
-    if (x->compiled != NULL && expr_is_field(x->compiled))
-        return constant_field(p, n, expr_field(x->compiled, 0), out);
+    struct bytes name;
+
+    if (x->compiled != NULL && expr_is_path(x->compiled, &name))
+        return bytes_eq(name, expr_text(x->compiled)) && constant_field(p, n, name, out);
     *out = x->constant;
     if (x->fn != NULL || (x->compiled != NULL && !expr_is_constant(x->compiled, out)))
         return false;
@@ -111,7 +113,7 @@ static void add_row(struct fn_rows *rows, int table, bool writes, const struct p
     bool takes_input = node->kind == NODE_INTO && node->into.n == 0;
     struct value v;
 
-    s->writes[table] |= writes;
+    s->writes[table] |= writes && fields == NULL;
     if (row == NULL || s->plan->tables[table].select != NULL)
         return;
     k.parts = arena_alloc(a, row->n_fields * sizeof *k.parts);
