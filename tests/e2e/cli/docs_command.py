@@ -127,7 +127,7 @@ class Pages(unittest.TestCase):
 
     def test_aliases(self):
         self.assertIn(title_of("reference/words"), docs("operators"))
-        self.assertIn("See also `leat docs operate/server.md`", docs("upgrades"))
+        self.assertIn("See also `leat docs operate/upgrading.md`", docs("upgrades"))
         self.assertIn('See the section "Tested clients" below.', docs("clients"))
         self.assertNotIn(title_of("develop/testing"), docs("testing"))
         self.assertNotIn(title_of("reference/settings"), docs("settings.md"))

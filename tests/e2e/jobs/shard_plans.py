@@ -77,7 +77,7 @@ EXAMPLES = {
     "intersections": {'{ time = "at" }': '{ time = "at", key = "crossing" }'},
     "rides": {'{ time = "at",': '{ key = "bike", time = "at",'},
     "shop": {'time = "at" }': 'time = "at", key = "customer" }'},
-    "menus": {"{ version = 1 }": '{ version = 1, shards = "by key" }'},
+    "menus": {"version = 1": 'version = 1, shards = "by key"'},
     "repairs": {"version = 1,": 'version = 1, shards = "by key",'},
     **dict.fromkeys(["bakery", "charts", "greenhouse", "invoices", "library", "logs",
                      "lostproperty", "parcels", "tickets"]),
