@@ -180,6 +180,6 @@ void listener_close(struct listener *l)
     ASSERT(loop_on_thread(l->loop));
     timer_free(l->retry);
     uv_poll_stop(&l->poll);
+    uv_close((uv_handle_t *)&l->poll, listener_closed); // this still uses the descriptor
     close(l->fd);
-    uv_close((uv_handle_t *)&l->poll, listener_closed);
 }
