@@ -279,14 +279,22 @@ class Logins(LoginTest):
         self.assertIn("read-only: set `auth.session`", result["error_message"])
 
     def test_a_request_after_the_expiry_is_closed_and_one_before_it_is_answered(self):
-        sock = self.open(self.ports["brief"])
-        sasl.handshake(sock, "PLAIN")
         partitions = [{"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1000}]
         fetch = {"replica_id": -1, "max_wait_ms": 50, "min_bytes": 1, "max_bytes": 1000}
         fetch["topics"] = [{"topic": "bob", "partitions": partitions}]
-        sock.sendall(sasl.authenticate_request(plain("bob")) + CODEC.request("Fetch", 4, 1, fetch))
-        self.assertEqual(sasl.receive(sock)[-8:], raw_kafka.i64(1))
-        response = CODEC.response("Fetch", 4, sasl.receive(sock)[4:])
+        requests = sasl.authenticate_request(plain("bob")) + CODEC.request("Fetch", 4, 1, fetch)
+
+        def fetch_in_time():
+            sock = self.open(self.ports["brief"])
+            sasl.handshake(sock, "PLAIN")
+            sock.sendall(requests)
+            self.assertEqual(sasl.receive(sock)[-8:], raw_kafka.i64(1))
+            try:
+                return sock, CODEC.response("Fetch", 4, sasl.receive(sock)[4:])
+            except sasl.LoginError:  # the session of 1 ms ended before the fetch began
+                return None
+
+        sock, response = until("a fetch outlasts its session", fetch_in_time)
         self.assertEqual(response["responses"][0]["partitions"][0]["error_code"], 0)
         sock.sendall(METADATA)
         self.assert_closed(sock)
