@@ -51,9 +51,11 @@ COUNTERS = [
     mapped('local n = draw(ctx, "t") if not ctx.db.sold:get("T" .. n) then sell(v, ctx, n) end'),
     mapped("""local r = ctx.db.c:get "t" or { k = "t", n = 0 }
               r.n = r.n + 1 ctx.db.c:put(r) sell(v, ctx, r.n)"""),
+    mapped("""local r = ctx.db.c:get "t" or { k = "t", n = 0 }
+              ctx.db.c:put { k = r.k, n = r.n + 1 } sell(v, ctx, r.n + 1)"""),
     f"""{TICKETS} c:changes() :to("counts", {{ key = "'c' .. k" }})""",
     """local s = from "in"
-       s:set { k = "'t'" } :where "x ~= 0" :match "type" { sale = c:add("k", { n = 1 }) }
+       s:set { k = "'t'" } :where "x ~= 0" :match "type" { sale = c:add("$value.k", { n = 1 }) }
        from "other" :merge(s) :map(function(v, ctx) sell(v, ctx, ctx.db.c:get("t").n) end)""",
     f"""local s = from "in"
         s:match "type" {{ sale = c:add("'t'", {{ n = 1 }}) }}

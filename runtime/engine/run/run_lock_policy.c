@@ -19,8 +19,9 @@ static bool use_constant(struct lock_policy *p, const struct key_use *use)
         if (*hash != use->key || !is_it || !(names_it || k->is_written))
             continue;
         is_constant = true;
-        if (k->table < 0 ? use->modes & TOUCH_ORDER
-                         : names_it && k->is_counter && (use->modes & TOUCH_READ))
+        // A row that the analysis has only seen being read is a counter once it is written.
+        unsigned draw = k->is_counter ? TOUCH_READ : TOUCH_ADD | TOUCH_ORDER;
+        if (k->table < 0 ? use->modes & TOUCH_ORDER : names_it && k->is_read && (use->modes & draw))
             p->has_drawn = p->is_after_draw = true;
     }
     return is_constant;

@@ -51,7 +51,8 @@ static bool constant_of(const struct plan *p, const struct plan_node *n, const s
     struct bytes name;
 
     if (x->compiled != NULL && expr_is_path(x->compiled, &name))
-        return bytes_eq(name, expr_text(x->compiled)) && constant_field(p, n, name, out);
+        return expr_paths(x->compiled) == 1 && bytes_eq(name, expr_path(x->compiled, 0)) &&
+               constant_field(p, n, name, out);
     *out = x->constant;
     if (x->fn != NULL || (x->compiled != NULL && !expr_is_constant(x->compiled, out)))
         return false;
