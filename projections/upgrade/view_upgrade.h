@@ -30,7 +30,7 @@ int view_upgrade_build(struct jobfile *jf, struct err *e) LEAT_CHECKED;
 
 // Returns a hash of all that determines the view's rows, including the views that it reads.
 uint64_t view_definition_hash(const struct ddl *d, const struct view_compiled *v);
-// Returns 1 if the stored view has that hash, and otherwise 0.
+// Returns 1 if the stored view has the current view_definition_hash, and otherwise 0.
 int view_upgrade_is_current(struct db *db, const struct ddl *d, const struct view_compiled *v,
                             struct err *e) LEAT_CHECKED;
 

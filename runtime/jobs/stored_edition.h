@@ -8,7 +8,7 @@
 #include "runtime/plan/plan.h"
 
 // Returns the edition of the plan's version, or else of the running one, or else that of
-// editions/JOB; 0 for a new job. These two are for script_editions.stored.
+// editions/JOB; 0 for a new job. It implements script_editions.stored.
 int stored_edition(const char *data_dir, const struct plan *p);
 // Works like stored_edition, but opens replicated databases only while this process owns them.
 int stored_edition_of_owner(const char *data_dir, const struct plan *p);

@@ -9,7 +9,7 @@
 // Logs the directory's upgrade_report, before it is opened. Returns whether it exists without
 // the file `release`, as 0.2.0 and earlier leave it.
 bool first_start_begin(const char *data_dir);
-// Warns of the schemas whose records such a release may have encoded differently, and records this
+// Warns of the schemas whose records an early 0.2.0 may have encoded differently, and records this
 // release in the directory.
 void first_start_finish(struct server *s, bool is_from_unnamed_release);
 

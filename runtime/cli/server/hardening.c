@@ -155,8 +155,6 @@ static void allow_job_code(struct allowed *a, const char *file)
 static void allow_job(struct allowed *a, const char *file, const struct script_options *like)
 {
     struct script_options o = {.file = file,
-                               .editions.fallback = EDITION_NEWEST, // it accepts every job
-
                                .params = like->params,
                                .language = &job_language,
                                .type_views = view_row_types_find,

@@ -74,8 +74,8 @@ struct holder {
     struct buf encoded;         // the locks as stored in _leat_parked.holds
     struct hold *holds;         // the record's entries in the lock queues
     size_t n_holds;             // the length of `holds`; 0 once the locks are released
-    struct holder *cause;       // scratch space of holds_worst_blocker
-    int64_t blocked_keys;       // likewise
+    struct holder *cause;       // for holds_worst_blocker: the failed record that blocks this one
+    int64_t blocked_keys;       // for holds_worst_blocker: how many keys this record blocks
     struct holder *prev, *next; // the neighbouring parked records, in arrival order
 };
 

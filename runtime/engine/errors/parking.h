@@ -15,7 +15,7 @@ struct written;
 // The result of holds_worst_blocker.
 struct worst_blocker {
     int64_t id, keys;
-    bool is_known; // no parked record has changed since
+    bool is_known; // false once a parked record has changed
 };
 
 struct parking {

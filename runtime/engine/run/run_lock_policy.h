@@ -30,8 +30,8 @@ struct lock_policy {
     bool locks;                // the job has RULE_ROW_HOLDS
     uint64_t *constants;       // the hash of each of plan.constant_keys; NULL if none is exempt
     bool has_drawn;            // the current record has read a counter
-    bool is_after_draw;        // the running node is the one that read it, or is downstream
-    uint64_t drawn[HOLDS_MAX]; // the keys of its new rows since then
+    bool is_after_draw;        // the running node has read a counter, or is downstream of one
+    uint64_t drawn[HOLDS_MAX]; // the keys of the rows created downstream of a counter
     size_t n_drawn;
 };
 

@@ -36,7 +36,7 @@ struct tracer {
     struct run_route **routes; // the routes whose record counters include the current record
     size_t n_routes, cap_routes;
     const struct event *event; // the event that an operator is processing, or NULL
-    int node;                  // the index of that operator's node, or -1
+    int node;                  // the index of the node that is running, or -1
     bool keyless;              // the last :by has assigned a key to an event that had none
     bool derived;              // the current event is a row change, emitted by changes()
 

@@ -14,7 +14,7 @@ struct constant_key {
     int line;
     struct value *parts; // in no particular order
     int n_parts;
-    bool is_read, is_written; // by that node
+    bool is_read, is_written; // how `node` uses the key
     bool is_counter;          // the node reads it, and the records of the same source write it
     bool *reaches;            // for each node, whether its records may carry this key
 };

@@ -15,7 +15,7 @@ struct edition_note {
 
 // Lists the rules of newer editions that would affect the job, and its choice about constant keys.
 const struct edition_note *edition_notes(const struct plan *p, struct arena *a);
-// Writes those notes as the field "edition_notes".
+// Writes the result of edition_notes as the field "edition_notes".
 void edition_notes_json(const struct plan *p, struct buf *out);
 // Returns a warning if the job's edition was only assumed although it matters, or else NULL.
 const char *edition_assumed_warning(const struct plan *p, struct arena *a);
