@@ -31,6 +31,7 @@
 #include "projections/tables/rows.h"
 #include "projections/sql/sql_types.h"
 #include "projections/sql/wide_decimal.h"
+#include "projections/upgrade/sqlite_repair.h"
 #include "projections/views/compile/view_compile.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/err_tag.h"
@@ -400,6 +401,9 @@ int reader_collect(struct reader *r, const struct query_request *q, const struct
         rc = tell_timeout(r, q, ms, c->arena, e);
     if (rc == 0)
         rc = query_view_errors_remark(r, asked, c, e);
+    if (r->awaits_repair && c->out->warning == NULL)
+        c->out->warning = "rows may be wrong until this version of the job runs, and recomputes "
+                          "its views and indexes with this SQLite";
     if (rc == 0 && r->pinned.p != NULL)
         c->out->position = arena_copy(c->arena, r->pinned);
     else if (rc == 0)
@@ -419,7 +423,10 @@ static int put_part(struct reader *r, const struct query_request *q, const struc
                     const struct collector *c, struct buf *out, struct err *e)
 {
     struct buf statement = BUF_EMPTY;
+    const char *remark = c->out->warning;
 
+    if (remark == NULL && asked->remark != NULL)
+        remark = arena_printf(c->arena, "types may be lost: %s", asked->remark);
     if (c->out->truncated && !fail_switch("merge_takes_truncated_rows"))
         return err_set(e, LEAT_ETOOBIG,
                        "the rows for merge exceed %zu KiB%s: filter, aggregate or limit them in "
@@ -430,7 +437,7 @@ static int put_part(struct reader *r, const struct query_request *q, const struc
                                         .is_broadcast = !asked->partitioned,
                                         .position = c->out->position,
                                         .commit = c->commit,
-                                        .remark = bytes_str(asked->remark),
+                                        .remark = bytes_str(remark),
                                         .statement = buf_bytes(&statement),
                                         .cells = buf_bytes(c->cells)},
                    r->plan, out);
@@ -489,14 +496,12 @@ static int reader_run(struct query_reader *base, const struct query_request *q, 
     struct buf part = BUF_EMPTY;
     bool merges = query_request_merges(q);
     int rc = run_sql(container_of(base, struct reader, base), q, a, out, merges ? &part : NULL, e);
-    const char *incomplete = out->incomplete;
 
     if (rc == 0 && merges)
         rc = query_merge(&(struct merge){&(struct merge_input){.part = buf_bytes(&part)}, .n = 1},
                          q, a, out, e);
     else if (rc == 0)
         rc = query_apply_result_options(q, a, out, e);
-    out->incomplete = incomplete;
     buf_deinit(&part);
     return rc;
 }
@@ -766,6 +771,8 @@ int jobfile_reader(struct query_reader **out, const struct plan *p, const char *
     }
     if (rc == 0)
         rc = prepare_own(r, e);
+    // A file whose indexes cannot be listed may still answer queries.
+    r->awaits_repair = rc == 0 && sqlite_repair_is_due(r->db, NULL) == 1;
     *out = rc == 0 ? &r->base : NULL;
     if (rc < 0)
         reader_close(&r->base);

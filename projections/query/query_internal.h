@@ -31,6 +31,7 @@ struct reader {
     struct plan *stored; // the plan, when it was read from the file: its tables and queries
     struct db *db;
     bool borrowed;
+    bool awaits_repair;    // another SQLite may have computed the file's views and indexes
     bool read_partitioned; // the authorizer has seen a table that shards do not hold whole
     uint64_t reads;        // what the authorizer has seen, as in question.reads
     const char *path;      // the file, if the reader has the plan of a job in this process

@@ -266,7 +266,8 @@ int query_merge(struct merge *m, const struct query_request *q, struct arena *a,
     if (rc != 0)
         return err_wrap(e, rc, "merge");
     out->position = position_union(parts, (size_t)n, a);
-    if (out->remark == NULL && parts->remark.n > 0)
-        out->remark = arena_printf(a, "%.*s", BYTES_FMT(parts->remark));
+    for (int i = 0; i < n && out->warning == NULL; i++)
+        if (parts[i].remark.n > 0)
+            out->warning = arena_printf(a, "%.*s", BYTES_FMT(parts[i].remark));
     return 0;
 }

@@ -42,7 +42,7 @@ struct query_part {
     bool is_broadcast;     // the statement reads only tables that every shard holds whole
     struct bytes position; // as in struct query_answer
     struct bytes commit;   // the short form of the position
-    struct bytes remark;   // as in struct query_answer
+    struct bytes remark;   // the warning for the merged result
     struct bytes *broadcast_topics;
     int n_broadcast_topics;
     struct bytes statement; // an encoded struct part_statement

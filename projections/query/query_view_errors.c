@@ -42,7 +42,7 @@ int query_view_errors_remark(struct reader *r, const struct question *asked, str
         return 0;
 
     int rc = r->view_errors == NULL ? reader_prepare(r, bytes_str(sql), &r->view_errors, e) : 0;
-    while (rc >= 0 && c->out->incomplete == NULL) {
+    while (rc >= 0 && c->out->warning == NULL) {
         db_bind_text(r->view_errors, 1, after);
         rc = db_next(r->view_errors, e);
         if (rc != 1)
@@ -50,7 +50,7 @@ int query_view_errors_remark(struct reader *r, const struct question *asked, str
         struct bytes view = db_column_text(r->view_errors, 1);
         after = arena_copy(c->arena, db_column_text(r->view_errors, 0));
         if (question_reads(r->ddl, asked, view))
-            c->out->incomplete = arena_printf(
+            c->out->warning = arena_printf(
                 c->arena, "view %.*s lacks rows that fail to compute: see _leat_view_errors",
                 BYTES_FMT(view));
         db_reset(r->view_errors);

@@ -47,7 +47,7 @@ struct query_answer {
     struct value *cells; // n_rows * n_columns; time as ISO text, bool as booleans, decimals as text
     bool truncated;      // a cap was reached
     const char *remark;  // why times and decimals may be shown as they are stored, or NULL
-    const char *incomplete; // why a materialized view that was read lacks rows, or NULL
+    const char *warning; // why rows may be missing or outdated, or NULL
     struct bytes position; // the last records in the answer: "topic:0@12,1@9;other:0@3"
 };
 

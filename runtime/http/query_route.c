@@ -104,11 +104,11 @@ void query_route_headers(struct http_call *c, const struct query_answer *rows)
         tell_types(c, rows);
     if (rows->truncated)
         http_answer_header(&c->answer, "Leat-Truncated", "1");
-    if (rows->incomplete != NULL && rows->remark != NULL)
+    if (rows->warning != NULL && rows->remark != NULL)
         http_answer_header(&c->answer, "Leat-Remark", "%.140s; types may be lost: %.140s",
-                           rows->incomplete, rows->remark);
-    else if (rows->incomplete != NULL)
-        http_answer_header(&c->answer, "Leat-Remark", "%.280s", rows->incomplete);
+                           rows->warning, rows->remark);
+    else if (rows->warning != NULL)
+        http_answer_header(&c->answer, "Leat-Remark", "%.280s", rows->warning);
     else if (rows->remark != NULL)
         http_answer_header(&c->answer, "Leat-Remark", "types may be lost: %.280s", rows->remark);
 }

@@ -78,6 +78,16 @@ class Repair(unittest.TestCase):
                 s.terminate()
                 self.assertEqual(s.start().trace().count("recomputing"), repairs)
 
+    def test_queries_warn_until_the_repair(self):
+        def warns(*args):
+            return "rows may be wrong" in leat("query", "j", "select * from t", *args,
+                                               "--data", s.data, env=OTHER).err
+
+        s = self.golden(3)
+        self.assertTrue(warns() and warns("--merge", "select * from rows"))
+        s.start().settled("j")
+        self.assertFalse(warns())
+
     def test_the_system_library_gives_right_results(self):
         rounded.check_all()
 

@@ -302,8 +302,8 @@ static void add_notes(const struct query_run *in, const struct query_answer *a,
     if (a->truncated)
         buf_printf(&r->notes, "leat query: truncated at %lld row%s; use %s for all\n",
                    COUNTED(a->n_rows), in->in_shell ? ".last" : "--all");
-    if (a->incomplete != NULL)
-        buf_printf(&r->notes, "leat query: %s\n", a->incomplete);
+    if (a->warning != NULL)
+        buf_printf(&r->notes, "leat query: %s\n", a->warning);
     if (a->remark != NULL)
         buf_printf(
             &r->notes,
