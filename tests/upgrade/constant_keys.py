@@ -126,6 +126,19 @@ class ConstantKeys(unittest.TestCase):
                 send("c", 1, "ann") send("d", 1, "bob")
                 t:parked { { key = "b" }, { key = "c", class = "sequence" } }"""), "--edition", 4)
 
+    def test_a_new_row_is_held_if_its_key_is_not_drawn(self):
+        window = ':by "user" :window { size = "1m" } :aggregate { s = sum "x" } :final() :to "out"'
+        for write in ("ctx.db.c:put { k = v.user }",
+                      "if not ctx.db.c:get(v.user) then ctx.db.c:insert { k = v.user } end"):
+            for check in "", "assert(tonumber(v.x))":
+                body = mapped(f'sell(v, ctx, draw(ctx, "t")) {write} {check} return v')
+                run("test", job(body + window, """
+                    send("a", "bad", "ann") send("b", 1, "ann") send("c", 2, "bob")
+                    t:parked { { key = "a" }, { key = "b", class = "sequence" } }
+                    t:advance "1h"
+                    t:retry { key = "a", value = { id = "a", x = 5, user = "ann" } }
+                    t:expect("out", { { s = 2 }, { s = 6 } })"""), "--edition", 4)
+
     def test_a_row_that_is_only_read_is_no_counter(self):
         run("test", job(mapped('ctx.db.c:get "t" ctx.db.c:put { k = v.user } assert(v.x > 0)'),
                         'send("a", -1, "ann") send("b", 1, "ann") t:parked { {}, {} }'),

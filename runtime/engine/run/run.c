@@ -310,6 +310,11 @@ static int deliver_all(struct run *r, int node, enum plan_port port, struct even
     return 0;
 }
 
+int run_reenter(struct run *r, struct plan_input from, struct event *ev, struct err *e)
+{
+    return deliver_all(r, from.node, from.port, ev, e);
+}
+
 // Inside the record: deliver, and in careful mode write what it dirtied while it can be blamed.
 static int attempt(struct run *r, int node, enum plan_port port, struct event *ev, struct err *e)
 {

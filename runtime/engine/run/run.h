@@ -158,6 +158,9 @@ int run_savepoint(struct run *r, struct err *e) LEAT_CHECKED;
 // memory, rows and outputs are gone, and `guilty` says where it failed.
 int run_enter(struct run *r, int node, enum plan_port port, struct event *ev,
               struct err *e) LEAT_CHECKED;
+// Passes an event to the readers of a port, as a part of the record that is running.
+int run_reenter(struct run *r, struct plan_input from, struct event *ev,
+                struct err *e) LEAT_CHECKED;
 
 // Changelog sources (run_changelog_retractions.c). What their records have led to is settled when
 // they have gone all their ways.

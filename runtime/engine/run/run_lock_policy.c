@@ -19,6 +19,7 @@ static bool use_constant(struct lock_policy *p, const struct key_use *use)
         if (*hash != use->key || !is_it || !(names_it || k->is_written))
             continue;
         is_constant = true;
+        p->has_counted |= (use->modes & (TOUCH_ADD | TOUCH_ORDER)) != 0;
         // A row that the analysis has only seen being read is a counter once it is written.
         unsigned draw = k->is_counter ? TOUCH_READ : TOUCH_ADD | TOUCH_ORDER;
         if (k->table < 0 ? use->modes & TOUCH_ORDER : names_it && k->is_read && (use->modes & draw))
@@ -27,18 +28,9 @@ static bool use_constant(struct lock_policy *p, const struct key_use *use)
     return is_constant;
 }
 
-static bool is_drawn(const struct lock_policy *p, uint64_t key)
-{
-    for (size_t i = 0; i < p->n_drawn; i++)
-        if (p->drawn[i] == key)
-            return true;
-    return false;
-}
-
 void lock_policy_begin(struct lock_policy *p)
 {
-    p->has_drawn = p->is_after_draw = false;
-    p->n_drawn = 0;
+    p->has_drawn = p->is_after_draw = p->has_counted = false;
 }
 
 struct touch lock_policy_decide(struct lock_policy *p, const struct key_use *use)
@@ -52,15 +44,28 @@ struct touch lock_policy_decide(struct lock_policy *p, const struct key_use *use
     else if (p->is_after_draw && use->table < 0)
         x.maybe_drawn = use->key;
     else if (p->is_after_draw && (use->modes & (TOUCH_CREATES | TOUCH_ABSENT)))
-        x.lock = LOCK_AWAITED;
-    if (x.lock == LOCK_AWAITED && (use->modes & TOUCH_CREATES) && p->n_drawn < ARRAY_LEN(p->drawn))
-        p->drawn[p->n_drawn++] = use->key;
+        x = (struct touch){.lock = LOCK_AWAITED, .maybe_drawn = use->key};
     return x;
+}
+
+void lock_policy_repeat(const struct lock_policy *p, struct touch *x)
+{
+    if (p->is_after_draw && x->maybe_drawn != 0) {
+        x->lock = LOCK_TAKEN;
+        x->maybe_drawn = 0;
+    }
 }
 
 void lock_policy_settle(const struct lock_policy *p, struct touches *all)
 {
-    for (size_t i = 0; i < all->n && p->n_drawn > 0; i++)
-        if (all->items[i].maybe_drawn != 0 && is_drawn(p, all->items[i].maybe_drawn))
-            all->items[i].lock = LOCK_AWAITED;
+    uint64_t drawn[HOLDS_MAX];
+    size_t n = 0;
+
+    for (size_t i = 0; p->has_drawn && i < all->n && n < ARRAY_LEN(drawn); i++)
+        if (all->items[i].lock == LOCK_AWAITED && (all->items[i].modes & TOUCH_CREATES))
+            drawn[n++] = all->items[i].maybe_drawn;
+    while (n-- > 0)
+        for (size_t i = 0; i < all->n; i++)
+            if (all->items[i].maybe_drawn == drawn[n])
+                all->items[i].lock = LOCK_AWAITED;
 }

@@ -12,6 +12,9 @@
 // back, so the next one draws the same number, and a lock on the row with that number would block
 // all records. Downstream of a counter, the rows that do not exist yet may be drawn, and so may
 // the keys of operators and changelogs that equal the key of a row that the record creates.
+//
+// A probe therefore runs a failed record twice before it rolls back. The second run draws the next
+// number, so a key that both runs use downstream of the counter is not drawn, and is locked.
 #ifndef LEAT_ENGINE_RUN_RUN_LOCK_POLICY_H
 #define LEAT_ENGINE_RUN_RUN_LOCK_POLICY_H
 
@@ -27,18 +30,19 @@ struct key_use {
 
 struct lock_policy {
     const struct plan *plan;
-    bool locks;                // the job has RULE_ROW_HOLDS
-    uint64_t *constants;       // the hash of each of plan.constant_keys; NULL if none is exempt
-    bool has_drawn;            // the current record has read a counter
-    bool is_after_draw;        // the running node has read a counter, or is downstream of one
-    uint64_t drawn[HOLDS_MAX]; // the keys of the rows created downstream of a counter
-    size_t n_drawn;
+    bool locks;          // the job has RULE_ROW_HOLDS
+    uint64_t *constants; // the hash of each of plan.constant_keys; NULL if none is exempt
+    bool has_drawn;      // the current record has read a counter
+    bool is_after_draw;  // the running node has read a counter, or is downstream of one
+    bool has_counted;    // the current record has written a constant key
 };
 
 // Forgets the previous record.
 void lock_policy_begin(struct lock_policy *p);
 // Returns a touch in which only `lock` and `maybe_drawn` are set.
 struct touch lock_policy_decide(struct lock_policy *p, const struct key_use *use);
+// Locks a key of a probe's first run if the second run, which uses it now, has drawn again.
+void lock_policy_repeat(const struct lock_policy *p, struct touch *x);
 // Weakens the locks on keys that the record, which has ended, has also given to a new row.
 void lock_policy_settle(const struct lock_policy *p, struct touches *all);
 

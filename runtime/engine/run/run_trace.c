@@ -121,7 +121,10 @@ static struct touch *note(struct tracer *t, uint64_t entity, unsigned modes, uin
     struct touches *all = &t->touches;
     struct touch *x = NULL;
 
-    if (entity == 0)
+    for (size_t i = 0; (t->run->probe & PROBE_AGAIN) && i < all->n; i++)
+        if (all->items[i].entity == entity)
+            lock_policy_repeat(&t->policy, &all->items[i]);
+    if (entity == 0 || (t->run->probe & PROBE_AGAIN))
         return NULL;
     for (size_t i = all->n; x == NULL && i > 0 && all->n - i < MERGED_MAX; i--)
         x = all->items[i - 1].entity == entity ? &all->items[i - 1] : NULL;
@@ -225,6 +228,8 @@ static void note_cap(struct tracer *t, const struct operator *o)
     struct touch *x = note(t, scope_of(t, o->node), TOUCH_DEFERS, 0,
                            (struct touch){.lock = t->policy.locks ? LOCK_TAKEN : LOCK_NONE});
 
+    if (x == NULL)
+        return;
     x->op = x->entity;
     x->watermark = o->watermark;
     x->key = BYTES_LIT("");
@@ -385,6 +390,18 @@ static void uncount(struct tracer *t)
         t->routes[--t->n_routes]->records--;
 }
 
+// Runs a probed event again on top of its own writes, to tell drawn keys from others.
+static int draw_again(struct tracer *t, struct event ev, struct err *e)
+{
+    struct run *r = t->run;
+
+    for (int i = 0; i < r->plan->n_nodes; i++) // a failed operator has not stored its state
+        t->failed[i] = t->failed[i] && r->ops[i]->type->touches != NULL;
+    t->policy.is_after_draw = false;
+    r->probe |= PROBE_AGAIN;
+    return run_reenter(r, t->entry, &ev, e);
+}
+
 int tracer_end(struct tracer *t, const struct event *ev, struct err *e)
 {
     bool outdated = run_leaves_out(t->run, NULL);
@@ -397,6 +414,8 @@ int tracer_end(struct tracer *t, const struct event *ev, struct err *e)
     rc = t->run->watches ? run_changes(t->run, ev, e) : 0;
     if (outdated)
         t->run->store->tables->outdated = true;
+    if (rc == 0 && t->run->probe != 0 && t->policy.has_drawn && t->policy.has_counted)
+        rc = draw_again(t, *ev, e);
     lock_policy_settle(&t->policy, &t->touches);
     if (rc != 0)
         return rc;
@@ -459,6 +478,7 @@ int tracer_probe(struct tracer *t, struct plan_input from, struct event *ev, uns
     int rc;
 
     t->failed = heap_zalloc((size_t)r->plan->n_nodes * sizeof *t->failed);
+    t->entry = from;
     t->run->probe = how | PROBE_ON;
     t->tables.lenient = true;
     tracer_enable(t, true);

@@ -15,6 +15,7 @@ enum probe {
     PROBE_NO_LUA = 2,  // Lua functions are not called, because one has exceeded its budget
     PROBE_NO_TIME = 4, // the record's event time is unknown
     PROBE_LATER = 8,   // the event represents what a timer or a closing window will emit
+    PROBE_AGAIN = 16,  // the record runs a second time, to draw another number
 };
 
 struct tracer {
@@ -40,6 +41,7 @@ struct tracer {
     bool keyless;              // the last :by has assigned a key to an event that had none
     bool derived;              // the current event is a row change, emitted by changes()
 
+    struct plan_input entry;      // where the current probe's event enters the plan
     bool *failed;                 // per node: whether the operator has failed in the current probe
     int64_t deliveries, failures; // counters of operator calls and failed expressions in probes
 };

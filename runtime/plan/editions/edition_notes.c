@@ -11,8 +11,9 @@ static const char *constant_key_choice(const struct plan *p)
     if (p->errors.hold_constant_keys)
         return "a parked record holds this constant key, and so blocks all later records that use "
                "it. To let them continue, remove hold_constant_keys";
-    return "a parked record does not hold this constant key, so other records continue, and a "
-           "retry comes after them. To keep their order instead, set errors = { "
+    return "a parked record does not hold this constant key, nor a new row's key that may be drawn "
+           "from it. Other records continue, the windows of those keys close, and a retry comes "
+           "last, so it can store an older value. To keep the order instead, set errors = { "
            "hold_constant_keys = true }";
 }
 
