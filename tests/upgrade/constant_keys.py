@@ -47,6 +47,11 @@ COUNTERS = [
     mapped('return with(v, { n = draw(ctx, "t") })')
     + """:by "'T' .. n" :lag { was = "x" }""" + NUMBERED,
     mapped('sell(v, ctx, draw(ctx, "t-" .. KEY))'),
+    mapped('local n = draw(ctx, "t") ctx.db.sold:get("T" .. n - 1) sell(v, ctx, n)'),
+    *(mapped(f'local n = (ctx.db.c:get "t" or {{ n = 0 }}).n + 1 sell(v, ctx, n) {increment}')
+      for increment in ('ctx.db.c:add("t", { n = math.max(v.x, 0) })',
+                        'ctx.db.c:put { k = "t", n = v.x > 0 and n or "bad" }',
+                        'ctx.db.c:add("all", { n = 1 }) assert(v.x > 0) draw(ctx, "t")')),
     mapped('depth(v.x) sell(v, ctx, draw(ctx, "t"))'),
     mapped('local n = draw(ctx, "t") if not ctx.db.sold:get("T" .. n) then sell(v, ctx, n) end'),
     mapped("""local r = ctx.db.c:get "t" or { k = "t", n = 0 }

@@ -181,6 +181,8 @@ static int print_result(const struct query_run *in, const struct query_spec *q, 
 
     form.one = !value_is_array(root);
     form.style.width = terminal_width(stdout);
+    if (rc == 0 && remark != NULL)
+        terminal_printf(stderr, "leat query: %s\n", remark);
     if (rc == 0 && rows.n_rows == 0 && form.style.format != TABLE_JSON)
         return 0; // JSON names the columns only in rows
     if (rc == 0)
@@ -190,8 +192,6 @@ static int print_result(const struct query_run *in, const struct query_spec *q, 
     if (rc == 0 && header_of(head, "Leat-Truncated", a) != NULL)
         fprintf(stderr, "leat query: truncated at %lld row%s; use --all%s for all\n",
                 COUNTED(rows.n_rows), q->all || q->name != NULL ? " on the owner's machine" : "");
-    if (rc == 0 && remark != NULL)
-        terminal_printf(stderr, "leat query: %s\n", remark);
     buf_deinit(&text);
     return rc;
 }

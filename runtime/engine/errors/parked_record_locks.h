@@ -25,6 +25,8 @@ struct touch {
     unsigned modes;  // enum touch_mode
     enum touch_lock lock;
     uint64_t maybe_drawn; // the key's hash, if its lock is not settled yet (run_lock_policy.h)
+    uint64_t table_bit;   // for such a row: 1 << its table's index, modulo 64
+    bool is_repeated;     // whether a second run of the record has used that key too
     uint64_t written;     // the columns that the record writes, as bits; all bits for other state
     uint64_t overwritten; // the written columns whose previous value is lost
     // The remaining fields are set if the operator postpones a locked key's timers or windows.

@@ -19,18 +19,22 @@ static bool use_constant(struct lock_policy *p, const struct key_use *use)
         if (*hash != use->key || !is_it || !(names_it || k->is_written))
             continue;
         is_constant = true;
-        p->has_counted |= (use->modes & (TOUCH_ADD | TOUCH_ORDER)) != 0;
         // A row that the analysis has only seen being read is a counter once it is written.
         unsigned draw = k->is_counter ? TOUCH_READ : TOUCH_ADD | TOUCH_ORDER;
-        if (k->table < 0 ? use->modes & TOUCH_ORDER : names_it && k->is_read && (use->modes & draw))
-            p->has_drawn = p->is_after_draw = true;
+        if (k->table < 0 ? use->modes & TOUCH_ORDER
+                         : names_it && k->is_read && (use->modes & draw)) {
+            p->is_after_draw = true;
+            p->n_draws++;
+        }
     }
     return is_constant;
 }
 
 void lock_policy_begin(struct lock_policy *p)
 {
-    p->has_drawn = p->is_after_draw = p->has_counted = false;
+    p->is_after_draw = false;
+    p->n_draws = 0;
+    p->numbered = 0;
 }
 
 struct touch lock_policy_decide(struct lock_policy *p, const struct key_use *use)
@@ -44,15 +48,35 @@ struct touch lock_policy_decide(struct lock_policy *p, const struct key_use *use
     else if (p->is_after_draw && use->table < 0)
         x.maybe_drawn = use->key;
     else if (p->is_after_draw && (use->modes & (TOUCH_CREATES | TOUCH_ABSENT)))
-        x = (struct touch){.lock = LOCK_AWAITED, .maybe_drawn = use->key};
+        x = (struct touch){.lock = LOCK_AWAITED,
+                           .maybe_drawn = use->key,
+                           .table_bit = UINT64_C(1) << use->table % 64};
     return x;
 }
 
-void lock_policy_repeat(const struct lock_policy *p, struct touch *x)
+void lock_policy_compare(struct lock_policy *p, struct touches *first, const struct touch *x)
 {
-    if (p->is_after_draw && x->maybe_drawn != 0) {
-        x->lock = LOCK_TAKEN;
-        x->maybe_drawn = 0;
+    bool is_new = true;
+
+    for (size_t i = 0; i < first->n; i++) {
+        if (first->items[i].entity == x->entity) {
+            first->items[i].is_repeated |= p->is_after_draw;
+            is_new = false;
+        }
+    }
+    if (is_new)
+        p->numbered |= x->table_bit;
+}
+
+void lock_policy_hold_repeated(const struct lock_policy *p, struct touches *all)
+{
+    for (size_t i = 0; i < all->n; i++) {
+        struct touch *x = &all->items[i];
+
+        if (x->is_repeated && x->maybe_drawn != 0 && !(x->table_bit & p->numbered)) {
+            x->lock = LOCK_TAKEN;
+            x->maybe_drawn = 0;
+        }
     }
 }
 
@@ -61,7 +85,7 @@ void lock_policy_settle(const struct lock_policy *p, struct touches *all)
     uint64_t drawn[HOLDS_MAX];
     size_t n = 0;
 
-    for (size_t i = 0; p->has_drawn && i < all->n && n < ARRAY_LEN(drawn); i++)
+    for (size_t i = 0; p->n_draws > 0 && i < all->n && n < ARRAY_LEN(drawn); i++)
         if (all->items[i].lock == LOCK_AWAITED && (all->items[i].modes & TOUCH_CREATES))
             drawn[n++] = all->items[i].maybe_drawn;
     while (n-- > 0)

@@ -13,8 +13,9 @@
 // all records. Downstream of a counter, the rows that do not exist yet may be drawn, and so may
 // the keys of operators and changelogs that equal the key of a row that the record creates.
 //
-// A probe therefore runs a failed record twice before it rolls back. The second run draws the next
-// number, so a key that both runs use downstream of the counter is not drawn, and is locked.
+// A probe therefore runs a failed record twice before it rolls back. If the second run advances all
+// counters, a key that both runs use downstream of them is not drawn, and is locked. The exception
+// is a table that gets another row in the second run, which may just look up the previous number.
 #ifndef LEAT_ENGINE_RUN_RUN_LOCK_POLICY_H
 #define LEAT_ENGINE_RUN_RUN_LOCK_POLICY_H
 
@@ -32,17 +33,19 @@ struct lock_policy {
     const struct plan *plan;
     bool locks;          // the job has RULE_ROW_HOLDS
     uint64_t *constants; // the hash of each of plan.constant_keys; NULL if none is exempt
-    bool has_drawn;      // the current record has read a counter
+    int n_draws;         // how often the current record has read a counter
     bool is_after_draw;  // the running node has read a counter, or is downstream of one
-    bool has_counted;    // the current record has written a constant key
+    uint64_t numbered;   // the table_bit of each table that a second run has added a row to
 };
 
 // Forgets the previous record.
 void lock_policy_begin(struct lock_policy *p);
-// Returns a touch in which only `lock` and `maybe_drawn` are set.
+// Returns a touch in which only `lock`, `maybe_drawn` and `table_bit` are set.
 struct touch lock_policy_decide(struct lock_policy *p, const struct key_use *use);
-// Locks a key of a probe's first run if the second run, which uses it now, has drawn again.
-void lock_policy_repeat(const struct lock_policy *p, struct touch *x);
+// Compares a touch of a probe's second run with those of the first.
+void lock_policy_compare(struct lock_policy *p, struct touches *first, const struct touch *x);
+// Locks the keys that both runs have used, once the second is known to have drawn other numbers.
+void lock_policy_hold_repeated(const struct lock_policy *p, struct touches *all);
 // Weakens the locks on keys that the record, which has ended, has also given to a new row.
 void lock_policy_settle(const struct lock_policy *p, struct touches *all);
 

@@ -90,14 +90,55 @@ static uint64_t hash_parts(struct tracer *t, const struct value *parts, size_t n
     return sum;
 }
 
+struct counter {
+    struct counter *next;
+    struct value row; // as it was last read
+    int table, n_key;
+    struct value key[];
+};
+
+static void add_counter(struct tracer *t, int table, const struct value *key, size_t n)
+{
+    struct counter *c = arena_alloc(&t->arena, sizeof *c + n * sizeof *key);
+
+    *c = (struct counter){t->counters, VALUE_OF_MISSING, table, (int)n};
+    for (size_t i = 0; i < n; i++)
+        c->key[i] = value_copy(&key[i], &t->arena);
+    t->counters = c;
+}
+
+// Reads the counters, without a trace. Returns 1 if all have changed since the last call, else 0.
+static int read_counters(struct tracer *t, struct err *e)
+{
+    struct tables *tables = t->run->store->tables;
+    int have_changed = 1;
+
+    for (struct counter *c = t->counters; c != NULL; c = c->next) {
+        struct value before = c->row;
+
+        tables->trace = NULL;
+        int rc = tables->ops->get(tables, c->table, c->key, c->n_key, &t->arena, &c->row, e);
+        tables->trace = &t->tables;
+        if (rc < 0)
+            return rc;
+        if (value_is_nil(&c->row) || value_eq(&before, &c->row, &t->arena))
+            have_changed = 0;
+    }
+    return have_changed;
+}
+
 static struct touch lock_of(struct tracer *t, int table, const struct value *parts, size_t n,
                             unsigned modes)
 {
     struct key_use use = {.node = t->node, .table = table, .modes = modes};
+    int n_draws = t->policy.n_draws;
 
     if (t->policy.constants != NULL)
         use.key = hash_parts(t, parts, n);
-    return lock_policy_decide(&t->policy, &use);
+    struct touch decided = lock_policy_decide(&t->policy, &use);
+    if (t->policy.n_draws > n_draws && table >= 0 && t->run->probe != 0)
+        add_counter(t, table, parts, n);
+    return decided;
 }
 
 static void init_policy(struct tracer *t, const struct plan *p)
@@ -121,15 +162,14 @@ static struct touch *note(struct tracer *t, uint64_t entity, unsigned modes, uin
     struct touches *all = &t->touches;
     struct touch *x = NULL;
 
-    for (size_t i = 0; (t->run->probe & PROBE_AGAIN) && i < all->n; i++)
-        if (all->items[i].entity == entity)
-            lock_policy_repeat(&t->policy, &all->items[i]);
+    decided.entity = entity;
+    if (t->run->probe & PROBE_AGAIN)
+        lock_policy_compare(&t->policy, all, &decided);
     if (entity == 0 || (t->run->probe & PROBE_AGAIN))
         return NULL;
     for (size_t i = all->n; x == NULL && i > 0 && all->n - i < MERGED_MAX; i--)
         x = all->items[i - 1].entity == entity ? &all->items[i - 1] : NULL;
     if (x == NULL) {
-        decided.entity = entity;
         ARRAY_PUSH(all->items, all->n, all->cap, decided);
         x = &all->items[all->n - 1];
     }
@@ -379,6 +419,7 @@ void tracer_begin(struct tracer *t)
 {
     t->touches.n = t->n_routes = 0;
     t->derived = false;
+    t->counters = NULL;
     lock_policy_begin(&t->policy);
     arena_reset(&t->arena);
 }
@@ -394,12 +435,17 @@ static void uncount(struct tracer *t)
 static int draw_again(struct tracer *t, struct event ev, struct err *e)
 {
     struct run *r = t->run;
+    int rc = read_counters(t, e);
 
     for (int i = 0; i < r->plan->n_nodes; i++) // a failed operator has not stored its state
         t->failed[i] = t->failed[i] && r->ops[i]->type->touches != NULL;
     t->policy.is_after_draw = false;
     r->probe |= PROBE_AGAIN;
-    return run_reenter(r, t->entry, &ev, e);
+    if (rc == 1 && (rc = run_reenter(r, t->entry, &ev, e)) == 0)
+        rc = read_counters(t, e);
+    if (rc == 1)
+        lock_policy_hold_repeated(&t->policy, &t->touches);
+    return rc < 0 ? rc : 0;
 }
 
 int tracer_end(struct tracer *t, const struct event *ev, struct err *e)
@@ -408,13 +454,13 @@ int tracer_end(struct tracer *t, const struct event *ev, struct err *e)
     int rc;
 
     t->derived = true;
-    t->policy.is_after_draw = t->policy.has_drawn;
+    t->policy.is_after_draw = t->policy.n_draws > 0;
     if (outdated) // changes caused by a superseded record must still be emitted
         t->run->store->tables->outdated = false;
     rc = t->run->watches ? run_changes(t->run, ev, e) : 0;
     if (outdated)
         t->run->store->tables->outdated = true;
-    if (rc == 0 && t->run->probe != 0 && t->policy.has_drawn && t->policy.has_counted)
+    if (rc == 0 && t->run->probe != 0 && t->policy.n_draws > 0)
         rc = draw_again(t, *ev, e);
     lock_policy_settle(&t->policy, &t->touches);
     if (rc != 0)

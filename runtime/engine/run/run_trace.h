@@ -42,6 +42,7 @@ struct tracer {
     bool derived;              // the current event is a row change, emitted by changes()
 
     struct plan_input entry;      // where the current probe's event enters the plan
+    struct counter *counters;     // the rows that the current probe has drawn from, in `arena`
     bool *failed;                 // per node: whether the operator has failed in the current probe
     int64_t deliveries, failures; // counters of operator calls and failed expressions in probes
 };

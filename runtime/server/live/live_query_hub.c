@@ -26,6 +26,7 @@
 // query's lock is taken before live_hub.lock, which is never held while a query runs.
 #include "runtime/server/live/live_query_hub.h"
 
+#include <stdio.h>
 #include <time.h>
 
 #include "runtime/base/cond_timed_wait.h"
@@ -66,6 +67,7 @@ struct live_query {
     int64_t changes;            // the value of job->changes when the last successful run began
     int64_t run_us, subscribed_us;
     int failures;
+    char warning[160];                         // that of the last full run, or empty
     size_t counted_bytes, counted_subscribers; // this query's share of live_hub's totals
 };
 
@@ -347,6 +349,8 @@ static int query_run(struct live_hub *h, struct live_query *q, struct read_txn *
         read_txn_end(s); // SQLite may have rolled the transaction back on the error
         return rc;
     }
+    if (q->cursor.how == QUERY_RUN_FULL)
+        snprintf(q->warning, sizeof q->warning, "%s", answer.warning != NULL ? answer.warning : "");
     q->changes = s->changes;
     q->failures = 0;
     return 0;
@@ -545,7 +549,8 @@ void live_hub_subscribe(struct live_hub *h, struct http_call *c, const struct ht
     read_txn_end(&read_txn);
     if (rc == 0) {
         query_route_headers(
-            c, &(struct query_answer){.position = buf_bytes(&q->subscribers.position)});
+            c, &(struct query_answer){.position = buf_bytes(&q->subscribers.position),
+                                      .warning = q->warning[0] != 0 ? q->warning : NULL});
         stream = http_stream_open(c);
     } else {
         query_route_failed(c, j, request->named, &e);
