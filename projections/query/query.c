@@ -401,13 +401,7 @@ int reader_collect(struct reader *r, const struct query_request *q, const struct
         rc = tell_timeout(r, q, ms, c->arena, e);
     if (rc == 0)
         rc = query_view_errors_remark(r, asked, c, e);
-    if (r->awaits_repair) {
-        db_set_policy(r->db, NULL); // reader_prepare sets it again
-        r->awaits_repair = sqlite_repair_is_due(r->db, NULL) != 0;
-    }
-    if (r->awaits_repair)
-        c->out->warning = "rows may be wrong until this version of the job runs, and recomputes "
-                          "its views and indexes with this SQLite";
+    query_warn_of_repair(r, c);
     if (rc == 0 && r->pinned.p != NULL)
         c->out->position = arena_copy(c->arena, r->pinned);
     else if (rc == 0)

@@ -3,6 +3,7 @@
 // A skip scan over the stages that have errors, so that the cost does not grow with their number.
 #include "projections/query/query_view_errors.h"
 
+#include "projections/upgrade/sqlite_repair.h"
 #include "projections/views/compile/view_compile.h"
 
 enum { VIEWS_WITH_A_BIT = 63 };
@@ -56,4 +57,15 @@ int query_view_errors_remark(struct reader *r, const struct question *asked, str
         db_reset(r->view_errors);
     }
     return rc < 0 ? rc : 0;
+}
+
+void query_warn_of_repair(struct reader *r, struct collector *c)
+{
+    if (r->awaits_repair) {
+        db_set_policy(r->db, NULL); // reader_prepare sets it again
+        r->awaits_repair = sqlite_repair_is_due(r->db, NULL) != 0;
+    }
+    if (r->awaits_repair)
+        c->out->warning = "rows may be wrong until this version of the job runs, and recomputes "
+                          "its views and indexes with this SQLite";
 }
