@@ -11,6 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.failover_case import FailoverCase, main
 from tests.support.failover_cluster import FailoverCluster
+from tests.support.kafka_fault_proxy import Proxy
 from tests.support.raw_kafka import EARLIEST, batch
 from tests.support.secured_server import SecuredServer
 from tests.support.server import Server, leat
@@ -177,12 +178,22 @@ class Quick(Case):
         self.stops(self.group.start("--standby"), "upgrade to leat 9.8.7")
 
     def test_too_much_is_unconfirmed(self):
-        process = self.group.start(
-            jobs={"sums.lua": self.code(more=WIDE)},
-            env={"LEAT_FAIL": "small_wal_limit,shipment_sent=sleep@5"})
-        self.until("the job waits", lambda: self.send(*range(len(self.sent), len(self.sent) + 50))
-                   or "wait to be replicated" in process.job("sums")["why"])
-        self.assertEqual(process.job("sums")["reason"], "replication-behind")
+        proxy = self.enterContext(Proxy(self.kafka.address))
+        self.group = self.enterContext(
+            FailoverCluster(proxy.address, {"sums.lua": self.code(more=WIDE)}))
+        process = self.group.start(env={"LEAT_FAIL": "small_wal_limit"})
+        self.send(0)
+        self.query(process)  # a job takes no step until the commits that open it are confirmed
+
+        def has_filled_the_wal():
+            self.send(*range(len(self.sent), len(self.sent) + 50))
+            job = process.job("sums")
+            return "wait to be replicated" in job["why"] and job
+
+        with proxy.stall(self.group.state_topic("sums")):
+            job = self.until("the job waits", has_filled_the_wal)
+        self.assertEqual(job["reason"], "replication-behind")
+        self.expect(process)
 
     def test_match_and_a_merged_live_query_with_shards(self):
         merged = 'query "n" { sql = "select * from sums", merge = "select count(*) n from rows" }'
