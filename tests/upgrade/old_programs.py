@@ -33,20 +33,27 @@ class OldPrograms(unittest.TestCase):
         subprocess.run(["tar", "-xC", folder], input=archive.stdout, check=True)
         return folder
 
+    def run_file(self, folder, file, edition):
+        def run(env):
+            done = leat("test", file, "--edition", edition, "--json", cwd=folder, code=None,
+                        env=env, timeout=900)
+            self.assertIn(done.code, (0, 1), done)
+            self.assertNotRegex(done.err, r"(?m)^leat test: (?!no test ran)")
+            return [json.loads(line) for line in done.out.splitlines()]
+
+        if file.name != "hostile.lua":
+            return run({"LEAT_CALL_MS": "600000"})
+        # On a fast machine, a loop that is to reach the time limit exceeds another limit first.
+        return [usual if usual["passed"] else short
+                for usual, short in zip(run({}), run({"LEAT_CALL_MS": "200"}), strict=True)]
+
     def test_only_the_listed_tests_fail(self):
         for release, edition in EDITIONS.items():
             with self.subTest(release):
                 folder = self.extract(release)
                 files = [p.relative_to(folder) for p in sorted(folder.rglob("*.lua"))
                          if re.search(r"(?m)^job\b|\btest ?\(", p.read_text(errors="replace"))]
-                results = []
-                for file in files:
-                    limit = {} if file.name == "hostile.lua" else {"LEAT_CALL_MS": "600000"}
-                    done = leat("test", file, "--edition", edition, "--json", cwd=folder, code=None,
-                                env=limit, timeout=900)
-                    self.assertIn(done.code, (0, 1), done)
-                    self.assertNotRegex(done.err, r"(?m)^leat test: (?!no test ran)")
-                    results += map(json.loads, done.out.splitlines())
+                results = [r for file in files for r in self.run_file(folder, file, edition)]
                 failed = {(r["file"], r["test"]) for r in results if not r["passed"]}
                 print(f"{release}, edition {edition}: {len(failed)} of {len(results)} tests fail")
                 self.assertGreater(len(results), 500)
