@@ -15,6 +15,7 @@
 #include "runtime/datadir/datadir.h"
 #include "runtime/broker/metadata/access_table.h"
 #include "runtime/broker/metadata/metadata_peek.h"
+#include "runtime/broker/storage/partition_ends.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/db/db_inspect.h"
 #include "runtime/connect/postgres/change_spool.h"
@@ -24,6 +25,7 @@ struct partition_dir {
     const char *dir;
     struct uuid topic;
     int32_t partition;
+    int64_t durable_end;
 };
 
 struct walker {
@@ -199,7 +201,7 @@ static void add_partition(struct walker *s, const char *path, const char *name)
 
     if (number_parse_int(bytes_str(name), &number) != 0 || number < 0 || number > INT32_MAX)
         return;
-    struct partition_dir p = {arena_strdup(&s->arena, path), s->at->topic, (int32_t)number};
+    struct partition_dir p = {arena_strdup(&s->arena, path), s->at->topic, (int32_t)number, 0};
     ARRAY_PUSH(s->dirs, s->n_dirs, s->dirs_cap, p);
     each_in(s, path, measure_file);
 }
@@ -217,6 +219,61 @@ static void add_topic(struct walker *s, const char *path, const char *name)
     if (!known.deleted)
         each_in(s, path, add_partition);
     s->at = NULL;
+}
+
+static int by_partition(const void *left, const void *right)
+{
+    const struct partition_end *a = left, *b = right;
+    int order = memcmp(a->topic.b, b->topic.b, sizeof a->topic.b);
+
+    return order != 0 ? order : a->partition - b->partition;
+}
+
+static void report_if_lost(struct walker *s, const struct partition_end *entry)
+{
+    struct partition_dir p = {.topic = entry->topic, .partition = entry->partition};
+    struct peeked_partition known;
+    char id[UUID_TEXT_SIZE];
+
+    uuid_text(p.topic, id);
+    p.dir = arena_printf(&s->arena, PATH_PARTITION, s->check->dir, id, p.partition);
+    if (size_of(p.dir) >= 0 || look_up(s, &p, &known) != 1 || known.deleted ||
+        known.start >= entry->end)
+        return;
+    struct verify_finding f = {.kind = FINDING_MISSING,
+                               .pos = -1,
+                               .offset = known.start,
+                               .end_offset = entry->end,
+                               .what = "the partition's directory is gone"};
+    report(s, &(struct verify_datadir_finding){VERIFY_DATADIR_PARTITION, p.dir, known.topic,
+                                               p.partition, &f});
+}
+
+// Reports the partitions that are gone, and gives the others their durable ends.
+static void check_ends(struct walker *s)
+{
+    struct partition_ends all;
+    struct verify_finding f = {.kind = FINDING_DERIVED, .pos = -1, .offset = -1, .end_offset = -1};
+    struct err e = {0};
+
+    if (partition_ends_read(fs_posix(), s->check->dir, &all, &e) != 0) {
+        const char *path = arena_printf(&s->arena, PATH_PARTITION_ENDS, s->check->dir);
+
+        snprintf(f.what, sizeof f.what, "%s", e.text);
+        report(s, &(struct verify_datadir_finding){VERIFY_DATADIR_PARTITION, path, NULL, -1, &f});
+    }
+    if (all.n > 0)
+        qsort(all.items, all.n, sizeof *all.items, by_partition);
+    for (size_t i = 0; i < s->n_dirs && all.n > 0; i++) {
+        struct partition_end key = {s->dirs[i].topic, s->dirs[i].partition, 0};
+        const struct partition_end *found =
+            bsearch(&key, all.items, all.n, sizeof key, by_partition);
+
+        s->dirs[i].durable_end = found != NULL ? found->end : 0;
+    }
+    for (size_t i = 0; i < all.n; i++)
+        report_if_lost(s, &all.items[i]);
+    heap_free(all.items);
 }
 
 static void on_finding(struct verify *v, const struct verify_finding *f)
@@ -252,6 +309,7 @@ static void check_partitions(struct walker *s)
     for (size_t i = 0; i < s->n_dirs; i++) {
         s->at = &s->dirs[i];
         look_up(s, s->at, &known);
+        s->verify.durable_end = s->at->durable_end;
         int rc = verify_partition(&s->verify, s->at->dir, known.start, &e);
         if (rc != 0 && rc != LEAT_ENOTFOUND)
             report_file(s, VERIFY_DATADIR_UNCHECKED, s->at->dir, e.text);
@@ -277,6 +335,8 @@ int verify_datadir_run(struct verify_datadir *check, struct err *e)
         s.meta = check_metadata(&s, arena_printf(&s.arena, PATH_META, check->dir));
     each_in(&s, arena_printf(&s.arena, PATH_JOBS, check->dir), check_job);
     each_in(&s, arena_printf(&s.arena, PATH_TOPICS, check->dir), add_topic);
+    if (format == DATADIR_EMBEDDED)
+        check_ends(&s);
     check_partitions(&s);
     check->sound = s.verify.intact;
     db_close(s.meta);

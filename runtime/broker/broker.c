@@ -19,6 +19,7 @@
 #include "runtime/broker/core.h"
 #include "runtime/broker/login.h"
 #include "runtime/broker/schema_validation_hook.h"
+#include "runtime/broker/storage/partition_ends.h"
 #include "runtime/broker/storage/scrubber.h"
 #include "runtime/broker/session.h"
 #include "runtime/broker/traffic_stats.h"
@@ -94,6 +95,7 @@ static void open_slots(struct broker *b)
                               .durable = b->config.durable,
                               .replicated = b->config.replicated};
     slots_init(&b->slots);
+    partition_ends_load(&b->slots);
 }
 
 int broker_open(struct broker **out, const struct broker_config *c, struct err *e)
@@ -163,6 +165,7 @@ void broker_free(struct broker *b)
         workers_deinit(&b->chores);
     }
     flusher_stop(b->flusher);
+    partition_ends_save(&b->slots, true);
     slots_deinit(&b->slots);
     loop_free(b->loop);
     logins_close(b);
@@ -187,6 +190,7 @@ static void tend(struct work *w)
     struct broker *b = container_of(w, struct broker, tending);
 
     slots_sweep(&b->slots);
+    partition_ends_save(&b->slots, false);
     disk_space_maintain(&b->storage);
     heap_trim_tick(&b->heap_trim);
 }

@@ -11,12 +11,14 @@
 #define DATADIR_META "meta.db"
 #define DATADIR_JOBS "jobs"
 #define DATADIR_TOPICS "topics"
+#define DATADIR_PARTITION_ENDS "partition-ends"
 #define DATADIR_DAMAGED "damaged" // in a cluster: the old files of partitions that were damaged
 
 #define PATH_VERSION "%s/" DATADIR_VERSION
 #define PATH_LOCK "%s/" DATADIR_LOCK
 #define PATH_ADMIN "%s/" DATADIR_ADMIN
 #define PATH_META "%s/" DATADIR_META
+#define PATH_PARTITION_ENDS "%s/" DATADIR_PARTITION_ENDS
 #define PATH_RELEASE "%s/release"
 #define PATH_LEVEL "%s/level"
 #define PATH_EDITIONS "%s/editions"

@@ -67,6 +67,7 @@ struct partition_config {
     _Atomic bool log_append_time;    // an append stamps its own time into the batch
     struct nudge *_Atomic rolled;    // is told when a segment has ended; may be NULL
     int64_t start_offset; // reading starts no lower than this; from the broker's metadata
+    int64_t durable_end;  // a log that ends below this offset has lost records
     // Only in a replicated partition: who is told of appends, syncs, failures, and moves of the
     // start or the cleaning limit (may be NULL); and where a reset puts damaged files (not copied).
     struct nudge *changed;

@@ -131,8 +131,10 @@ struct offsets {
     size_t n;
 };
 
+#define TRUNCATED_SUFFIX ".truncated" // batches that a follower has discarded (truncate.c)
+
 struct folder {
-    struct offsets logs, snapshots, pages;
+    struct offsets logs, snapshots, pages, tails;
 };
 
 int folder_list(struct folder *f, struct partition *p, struct err *e) LEAT_CHECKED;

@@ -19,6 +19,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
 #include "runtime/log/partition_impl.h"
 #include "runtime/log/recovery.h"
@@ -46,6 +47,8 @@ static int folder_note(void *arg, const char *name)
         offsets_insert(&f->snapshots, offset);
     if (segment_name_parse(name, ABORTED_SUFFIX, &offset))
         offsets_insert(&f->pages, offset);
+    if (segment_name_parse(name, TRUNCATED_SUFFIX, &offset))
+        offsets_insert(&f->tails, offset);
     return 0;
 }
 
@@ -59,6 +62,7 @@ void folder_deinit(struct folder *f)
     heap_free(f->logs.list);
     heap_free(f->snapshots.list);
     heap_free(f->pages.list);
+    heap_free(f->tails.list);
 }
 
 static void read_only(struct partition *p, struct err *why)
@@ -290,7 +294,8 @@ static int damaged(struct partition *p, struct segment *s, struct recovery_damag
 {
     int rc;
 
-    if (p->state == PARTITION_READY && recovery_judge(&at) == RECOVERY_CUT) {
+    if (p->state == PARTITION_READY && s->end_offset >= p->config.durable_end &&
+        recovery_judge(&at) == RECOVERY_CUT) {
         rc = cut_tail(p, s, at.end, r, damage, e);
         return rc != 0 ? rc : 1;
     }
@@ -408,12 +413,13 @@ static int begin_empty(struct partition *p, struct err *e)
     struct segment *s;
     struct err why = {0};
     int64_t base = p->checkpoint.start_offset;
+    int64_t durable = max_i64(p->checkpoint.offset, p->config.durable_end);
     int rc;
 
-    if (p->checkpoint.offset > base) {
-        p->start = p->end = p->checkpoint.offset;
+    if (durable > base) {
+        p->start = p->end = durable;
         err_set(&why, LEAT_ECORRUPT, "%s has no segments; offsets up to %lld were on disk",
-                p->config.dir, (long long)p->checkpoint.offset);
+                p->config.dir, (long long)durable);
         read_only(p, &why);
         return 0;
     }
@@ -445,6 +451,18 @@ static void set_positions(struct partition *p)
             (long long)p->start, (long long)p->end);
     read_only(p, &why);
     p->start = (int64_t)p->end;
+}
+
+// Notices a directory that is whole in itself, but older than it should be.
+static void check_durable_end(struct partition *p)
+{
+    struct err why = {0};
+
+    if (p->end >= p->config.durable_end || p->state != PARTITION_READY)
+        return;
+    err_set(&why, LEAT_ECORRUPT, "%s ends at offset %lld; offsets up to %lld were on disk",
+            p->config.dir, (long long)p->end, (long long)p->config.durable_end);
+    read_only(p, &why);
 }
 
 // --- 6: leader epochs ---
@@ -544,6 +562,7 @@ static int recover_folder(struct partition *p, const struct folder *f, struct pa
     if (rc != 0)
         return rc;
     set_positions(p);
+    check_durable_end(p);
     p->flushed = (int64_t)p->end;
     p->hw = p->config.replicated ? p->start : p->end;
     p->aborted_from = p->checkpoint.aborted_from;

@@ -150,9 +150,14 @@ static size_t segment_of(const struct check *c, int64_t offset)
     return i;
 }
 
+static int64_t durable_end(const struct check *c)
+{
+    return max_i64(c->checkpoint.offset, c->v->durable_end);
+}
+
 static void check_end(struct check *c, int64_t base, struct verify_attempt *l)
 {
-    int64_t end = l->end_offset, due = c->next >= 0 ? c->next : c->checkpoint.offset;
+    int64_t end = l->end_offset, due = c->next >= 0 ? c->next : durable_end(c);
 
     if (end < 0)
         return;
@@ -173,9 +178,8 @@ static int check_segment(struct check *c, struct verify_attempt *l, struct err *
 
     c->next = i + 1 < c->logs.n ? c->logs.offsets[i + 1] : -1;
     if (c->logs.n == 0) {
-        if (c->checkpoint.offset > c->start)
-            note_offsets(l, c->checkpoint.base, c->start, c->checkpoint.offset,
-                         "all segments are gone");
+        if (durable_end(c) > c->start)
+            note_offsets(l, c->checkpoint.base, c->start, durable_end(c), "all segments are gone");
         return 0;
     }
     struct verify_expected expected = {.dir = c->dir,

@@ -44,7 +44,8 @@ struct verify_counts {
 
 struct verify {
     struct fs *fs;
-    bool records; // also decompress each batch and decode its records
+    bool records;        // also decompress each batch and decode its records
+    int64_t durable_end; // an offset up to which the next partition is known to have had records
     void (*found)(struct verify *v, const struct verify_finding *f);
     // Progress callback with the bytes read, about once per megabyte or batch. It may sleep.
     // Returning false ends the check with LEAT_ECANCELED.

@@ -187,7 +187,8 @@ static int check_batches(struct scan *s, struct err *e)
         struct index_entry at = {.offset = w->expect, .pos = w->pos};
 
         rc = next_intact(w, &why);
-        bool torn = (rc == LEAT_ECORRUPT || rc == LEAT_ETORN) && is_torn(s, at.pos);
+        bool torn = (rc == LEAT_ECORRUPT || rc == LEAT_ETORN) && at.offset >= s->v->durable_end &&
+                    is_torn(s, at.pos);
         if (rc == 1)
             rc = check_contents(s, &why);
         if (rc == LEAT_ENOMEM)

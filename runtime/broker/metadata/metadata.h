@@ -55,6 +55,7 @@ struct topic_partition {
     bool said;         // a failure to open the partition has been logged
     bool unopened;     // the last opening failed, and not for want of space; under the slots' lock
     int64_t closed_bytes; // the size when it was last closed; under the slots' lock
+    int64_t durable_end;  // an offset below which all records were on disk; under the slots' lock
     int64_t retain_at;  // when retention must next open the closed partition; under the slots' lock
     int64_t compact_at; // when compaction must next open it; under the slots' lock
 };

@@ -19,6 +19,7 @@
 #include "runtime/base/blocking_assert.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
+#include "runtime/broker/storage/partition_ends.h"
 #include "runtime/broker/storage/replicated_slots.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/log/disk_space.h"
@@ -303,6 +304,7 @@ static struct opening *begin_opening(struct slots *s, const struct topic *t, int
         .leader_epoch = tp->leader_epoch,
         .durable = s->durable,
         .start_offset = tp->start,
+        .durable_end = tp->durable_end,
         .replicated = s->replicated,
         .damaged_dir = s->replica.damaged_dir,
     };
@@ -399,6 +401,10 @@ bool slot_has_files(struct slots *s, struct uuid topic, int32_t partition)
     bool has = was_opened(s, dir);
 
     heap_free(dir);
+    pthread_mutex_lock(&s->lock);
+    struct topic_partition *tp = partition_of(metadata_topic_by_id(s->metadata, topic), partition);
+    has = has || (tp != NULL && tp->durable_end > 0);
+    pthread_mutex_unlock(&s->lock);
     return has;
 }
 
@@ -409,7 +415,8 @@ bool slot_is_unused(struct slots *s, struct uuid topic, int32_t partition, int32
 
     pthread_mutex_lock(&s->lock);
     struct topic_partition *tp = partition_of(metadata_topic_by_id(s->metadata, topic), partition);
-    bool closed = tp != NULL && tp->slot == NULL && !tp->in_transit && tp->start == 0;
+    bool closed = tp != NULL && tp->slot == NULL && !tp->in_transit && tp->start == 0 &&
+                  tp->durable_end == 0;
     *leader_epoch = !closed ? -1 : s->replicated ? s->replica.epoch : tp->leader_epoch;
     pthread_mutex_unlock(&s->lock);
     if (!closed)
@@ -439,9 +446,11 @@ void slot_close_unused(struct slots *s, struct uuid topic, int32_t partition)
     struct topic *t = metadata_topic_by_id(s->metadata, topic);
     tp = partition_of(t, partition);
     if (!s->replicated && tp != NULL && tp->slot != NULL &&
-        atomic_load(&tp->slot->refs) == 1 && !partition_has_grown(tp->slot->partition)) {
+        atomic_load(&tp->slot->refs) == 1 && !partition_has_grown(tp->slot->partition) &&
+        partition_state(tp->slot->partition, NULL) != PARTITION_READ_ONLY) {
         struct partition_tally tally = partition_tally(tp->slot->partition);
 
+        partition_ends_note(s, tp->slot);
         tp->closed_bytes = tally.bytes;
         t->closed_removed += tally.removed_records;
         slot = tp->slot;

@@ -57,6 +57,10 @@ struct slots {
         int32_t partition;
         struct err why; // the code is 0 while no partition is known to be unopened
     } unopened;         // the last opening that failed
+    struct {
+        bool has_changed;
+        int64_t due_ms;
+    } ends; // the state of partition_ends.h, under `lock`
     // The wall time at the start, and the wall clock's lead over the monotonic clock: by them
     // retention notices that the clock was set.
     int64_t wall_start, wall_ahead;
@@ -93,14 +97,15 @@ int slots_unopened(struct slots *s, struct err *why);
 
 // The path of the partition's folder, which the caller frees.
 char *slot_dir(const struct slots *s, struct uuid topic, int32_t partition);
-// Whether the partition was ever opened. Asks the disk.
+// Whether the partition was ever opened, even if its files are lost now. Asks the disk.
 bool slot_has_files(struct slots *s, struct uuid topic, int32_t partition);
 // Returns whether the partition exists and is not open.
 bool slot_is_closed(struct slots *s, struct bytes topic, int32_t partition);
 // Returns whether the partition has no directory yet, so that all its offsets are 0.
 // If so, it sets *leader_epoch. It waits for the disk.
 bool slot_is_unused(struct slots *s, struct uuid topic, int32_t partition, int32_t *leader_epoch);
-// Closes the partition unless somebody holds it or has appended to it. Waits for the disk.
+// Closes the partition unless it is held, has been appended to, or is damaged, which the status
+// shows only while it is open. Waits for the disk.
 void slot_close_unused(struct slots *s, struct uuid topic, int32_t partition);
 
 #endif

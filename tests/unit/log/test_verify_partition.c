@@ -45,7 +45,8 @@ static void given_partition(struct fixture *f, uint64_t seed)
     *f = (struct fixture){0};
     rig_init(&f->rig, seed);
     f->rig.config.segment_bytes = 1024;
-    f->verify = (struct verify){f->rig.config.fs, true, on_finding, should_continue, {0}};
+    f->verify = (struct verify){
+        .fs = f->rig.config.fs, .records = true, .found = on_finding, .progress = should_continue};
     assert_int_equal(rig_open(&f->rig), 0);
 }
 
