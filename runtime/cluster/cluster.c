@@ -237,6 +237,7 @@ void cluster_status(struct cluster *c, struct cluster_status *out)
     out->state = c->state;
     out->applied_index = c->applied_index;
     out->raft = c->view;
+    out->clocks = c->clocks;
     pthread_mutex_unlock(&c->lock);
 }
 

@@ -10,6 +10,7 @@
 
 #include "runtime/broker/broker_role.h"
 #include "runtime/broker/metadata/cluster_state.h"
+#include "runtime/cluster/clock_comparison.h"
 #include "runtime/cluster/raft_driver.h"
 #include "runtime/peer/nodes_config.h"
 
@@ -67,6 +68,7 @@ struct cluster_status {
     struct cluster_state state; // the nodes with their addresses, and the in-sync set
     int64_t applied_index;      // the entry that `state` reflects
     struct raft_view raft;      // the voters, and when each was last heard
+    struct clock_comparison clocks;
 };
 
 void cluster_status(struct cluster *c, struct cluster_status *out);

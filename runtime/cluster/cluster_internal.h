@@ -33,6 +33,7 @@ struct cluster {
     struct cluster_role role;
     struct replica_view posted; // the last view that the replica thread was sent
     struct err failure;
+    struct clock_comparison clocks;
 
     // The fields below belong to the raft thread.
     uint64_t ticket; // the broker's proposal that was last appended or forwarded, or 0

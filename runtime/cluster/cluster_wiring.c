@@ -22,8 +22,8 @@
 #include "runtime/peer/peer_client.h"
 
 // Credentials are the cluster's id (16), the disk's id (16), the starts (8) and the process (8). A
-// later release may append to them.
-enum { CREDENTIALS_BYTES = 48 };
+// later release may append to them. Since 0.3.0, the wall time in milliseconds (8) follows.
+enum { CREDENTIALS_BYTES = 48, WALL_TIME_BYTES = 8 };
 
 _Static_assert((int)RAFT_MEMBERS_MAX == (int)CLUSTER_NODES_MAX, "each member is a node");
 _Static_assert((int)RAFT_COMMAND_BYTES_MAX >= (int)METADATA_ENTRY_BYTES_MAX, "an entry fits");
@@ -74,6 +74,11 @@ static void write_address(const struct cluster *c, int32_t number, char *out, si
         snprintf(out, size, "%s", i >= 0 ? c->view.members.at[i].address : "");
 }
 
+static bool has_wrong_clock(const struct cluster *c, int32_t node)
+{
+    return clock_comparison_skew(&c->clocks, &c->view.members, node) != 0;
+}
+
 static void post_view(struct cluster *c)
 {
     const struct raft_view *raft = &c->view;
@@ -98,6 +103,7 @@ static void post_view(struct cluster *c)
         v->nodes[i].leaving = membership_is_leaving(&c->state, number);
         v->nodes[i].heard =
             raft->leader == raft->node && is_heard(raft, i, c->config.nodes->timeout_ms / 2);
+        v->nodes[i].has_wrong_clock = has_wrong_clock(c, number);
         write_address(c, number, next.addresses[i], sizeof next.addresses[i]);
     }
     // NOLINTNEXTLINE(bugprone-suspicious-memory-comparison): a difference only repeats a view
@@ -313,6 +319,9 @@ static void describe_servers(struct cluster *c, const struct raft_view *v,
                                         .is_heard = is_heard(v, i, c->config.nodes->timeout_ms),
                                         .has_log = v->progress[i].match_index >= v->members_index,
                                         .is_current = member->node == v->leader};
+        pthread_mutex_lock(&c->lock);
+        s->has_wrong_clock = has_wrong_clock(c, member->node);
+        pthread_mutex_unlock(&c->lock);
         if (v->progress[i].is_rolled_back)
             out->rolled_back = member->node;
         for (int32_t j = 0; j < copies.n_followers && copies.epoch == v->term; j++)
@@ -384,12 +393,21 @@ static void on_wants_snapshot(void *arg)
     metadata_log_request_snapshot(c->broker);
 }
 
+static void note_own_clock(struct cluster *c)
+{
+    int64_t before_ms = now_ms(), wall_ms = clock_wall_ms(clock_system());
+
+    if (now_ms() - before_ms < RAFT_TICK_MS) // a pause between the readings would look like a step
+        clock_comparison_set_own(&c->clocks, c->self.id.number, wall_ms, before_ms);
+}
+
 static void on_tick(void *arg, const struct raft_view *view, int64_t now)
 {
     struct cluster *c = arg;
 
     (void)now;
     pthread_mutex_lock(&c->lock);
+    note_own_clock(c);
     c->view = *view; // only the times and indexes can differ
     if (c->ticked_index != c->applied_index) {
         c->ticked_index = c->applied_index;
@@ -416,6 +434,18 @@ static void write_credentials(void *arg, struct buf *out)
     buf_append(out, self.id.disk.b, sizeof self.id.disk.b);
     buf_append_be64(out, (uint64_t)self.starts);
     buf_append_be64(out, self.process);
+    buf_append_be64(out, (uint64_t)clock_wall_ms(clock_system()));
+}
+
+static void note_clock(struct cluster *c, int32_t node, struct bytes credentials)
+{
+    if (credentials.n < CREDENTIALS_BYTES + WALL_TIME_BYTES || node <= 0)
+        return;
+    int64_t wall_ms = (int64_t)(load_be64(credentials.p + CREDENTIALS_BYTES) % (INT64_MAX / 4));
+
+    pthread_mutex_lock(&c->lock);
+    clock_comparison_note(&c->clocks, node, wall_ms, now_ms());
+    pthread_mutex_unlock(&c->lock);
 }
 
 static int check_credentials(void *arg, int32_t node, struct bytes credentials, struct err *e)
@@ -429,7 +459,11 @@ static int check_credentials(void *arg, int32_t node, struct bytes credentials, 
     memcpy(other.id.disk.b, credentials.p + 16, sizeof other.id.disk.b);
     other.starts = (int64_t)load_be64(credentials.p + 32);
     other.process = load_be64(credentials.p + 40);
-    return membership_admit(c->membership, &other, e);
+
+    int rc = membership_admit(c->membership, &other, e);
+    if (rc == 0)
+        note_clock(c, node, credentials);
+    return rc;
 }
 
 struct raft_credentials cluster_credentials(struct cluster *c)

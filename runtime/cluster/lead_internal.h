@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The state of the leader's step function, which three files share: lead_step.c (the role and the
-// partitions), lead_links.c (log matching and sending) and lead_set.c (the in-sync set, the high
-// watermarks and handing over).
+// The state of the leader's step function, which these files share: lead_step.c (the role and the
+// partitions), lead_links.c (log matching and sending), lead_set.c (the in-sync set, the high
+// watermarks and handing over) and lead_trust.c (disks that lose records).
 #ifndef LEAT_CLUSTER_LEAD_INTERNAL_H
 #define LEAT_CLUSTER_LEAD_INTERNAL_H
 
@@ -37,6 +37,8 @@ struct lead_copy {
     bool confirmed;        // whether the follower has synced a frame since those two changed
     uint32_t n_unanswered; // its entries in lead_peer.frames
     bool needs_reset;
+    bool is_ahead;      // in COMPARING: whether it has records that the leader may have lost
+    bool is_diverged;   // whether it may still have records that it was told to discard
     bool holds;         // whether it counts in lead_partition.n_holds
     bool queued;        // whether it is in lead_peer.queue, or is being read
     bool untold;        // whether the watermark, the start or the cleaning limit has changed
@@ -50,7 +52,7 @@ struct lead_frame {
     size_t n_bytes;
 };
 
-enum link_state { LINK_CLOSED, LINK_MATCHING, LINK_BLOCKED, LINK_COPYING };
+enum link_state { LINK_CLOSED, LINK_MATCHING, LINK_COMPARED, LINK_BLOCKED, LINK_COPYING };
 
 struct lead_peer {
     struct view_node node; // its number is 0 in an unused entry
@@ -72,6 +74,11 @@ struct lead_peer {
     uint32_t read_slot;
     int64_t release_ms; // the time at which the holds of its last link end, or 0
 
+    bool is_ahead;       // whether any of its copies is, and none needs a reset
+    uint32_t n_diverged; // the number of its copies that are
+    bool awaits_trust;   // whether `trust` is yet to be sent on this link
+    uint32_t n_trusted;  // the slots in which it is known to have enough for that
+
     bool damaged, disk_full;
     bool unfit;                // whether it lacks records that a member must have
     int64_t complete_ms;       // a time at which the leader had nothing that it still lacks
@@ -87,6 +94,7 @@ struct lead_peer {
 struct lead_controls {
     bool ack_any_majority, lead_outside_set, serve_unsettled, ignore_proposed, cut_at_watermark;
     bool ignore_disk_id, accept_old_link, enter_by_watermark, skip_reset;
+    bool trust_elected, trust_unfilled, serve_diverged;
 };
 
 struct lead {
@@ -98,6 +106,9 @@ struct lead {
     int64_t opening_ms;       // the time at which OPENING began
     struct lead_effects *out; // the list of the running step
     bool disk_full, paused;
+    bool is_trusted;   // whether this process is known to have all that it must have as a member
+    bool broker_leads; // whether the broker has been given the role of LEADING
+    int32_t awaited;   // the result of lead_awaited
 
     struct lead_partition *partitions; // by slot
     size_t n_slots, cap_slots;
@@ -152,6 +163,10 @@ void lead_link_release(struct lead *l, struct lead_peer *p);
 void lead_link_event(struct lead *l, const struct lead_event *event);
 // Opens the links whose pause is over, and closes those that cannot continue.
 void lead_links_review(struct lead *l);
+// Lets the links continue that have waited for the end of COMPARING.
+void lead_links_end_comparing(struct lead *l);
+// Returns whether the link is copying, and the follower has synced all that there is to send.
+bool lead_link_is_idle(const struct lead_peer *p);
 // Queues the watermarks that have changed, and measures how far each follower is behind.
 void lead_links_tick(struct lead *l);
 // Queues a partition's new records. With `tell`, its other positions follow with the next tick.
@@ -171,7 +186,20 @@ void lead_set_announce(struct lead *l);
 void lead_set_view_changed(struct lead *l);
 // Changes the set and hands over as needed. Returns whether the set allows serving.
 bool lead_set_review(struct lead *l);
+// Returns whether this node's wall clock differs from a majority's.
+bool lead_set_has_wrong_clock(const struct lead *l);
+// Transfers the leadership, unless an earlier attempt may still be running.
+void lead_set_transfer(struct lead *l, int32_t node, const char *reason);
+// Returns whether the node has all that may have been acknowledged. `n_slots` counts the slots that
+// are known to, so that a repeated call continues there.
+bool lead_set_has_acknowledged(const struct lead *l, const struct lead_peer *p, uint32_t *n_slots);
 void lead_set_move_hw(struct lead *l, uint32_t slot);
 void lead_set_move_all_hw(struct lead *l);
+
+// --- lead_trust.c ---
+// Returns whether the members' answers show that this node may lead. If not, it may hand over.
+bool lead_trust_compare(struct lead *l);
+// Sends `trust` to the followers that have earned it.
+void lead_trust_followers(struct lead *l);
 
 #endif

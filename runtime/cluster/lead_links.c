@@ -75,7 +75,8 @@ void lead_link_close(struct lead *l, struct lead_peer *p, const char *reason)
     p->reading = false;
     p->n_answered = 0;
     p->unanswered_bytes = 0;
-    p->n_verified = 0;
+    p->n_verified = p->n_trusted = p->n_diverged = 0;
+    p->is_ahead = false;
     p->current_since_ms = LEAD_NEVER;
     p->retry_ms = l->now_ms + p->backoff_ms;
     p->backoff_ms = min_i64(max_i64(2 * p->backoff_ms, BACKOFF_MIN_MS), BACKOFF_MAX_MS);
@@ -96,7 +97,7 @@ static void open_link(struct lead *l, struct lead_peer *p)
                                                .metadata_index = l->view.applied}});
 }
 
-static bool is_idle(const struct lead_peer *p)
+bool lead_link_is_idle(const struct lead_peer *p)
 {
     return p->state == LINK_COPYING && !p->reading && QUEUE_LENGTH(p->queue) == 0 &&
            QUEUE_LENGTH(p->frames) == 0;
@@ -104,7 +105,7 @@ static bool is_idle(const struct lead_peer *p)
 
 int64_t lead_link_stalled_ms(const struct lead *l, const struct lead_peer *p)
 {
-    return is_idle(p) ? 0 : l->now_ms - p->progress_ms;
+    return lead_link_is_idle(p) || p->state == LINK_COMPARED ? 0 : l->now_ms - p->progress_ms;
 }
 
 // Returns the time after which a link without progress is replaced. TCP resumes late after a
@@ -127,7 +128,8 @@ void lead_links_review(struct lead *l)
         }
         if (p->release_ms != 0 && l->now_ms >= p->release_ms)
             lead_link_release(l, p);
-        if (p->state == LINK_CLOSED && l->now_ms >= p->retry_ms)
+        if (p->state == LINK_CLOSED && l->now_ms >= p->retry_ms &&
+            (p->member || l->state != LEAD_COMPARING))
             open_link(l, p);
     }
 }
@@ -138,9 +140,9 @@ static void enqueue(struct lead *l, struct lead_peer *p, uint32_t slot, int64_t 
 {
     struct lead_copy *c = &p->copies[slot];
 
-    if (c->queued)
+    if (c->queued || c->is_ahead)
         return;
-    if (is_idle(p))
+    if (lead_link_is_idle(p))
         p->progress_ms = l->now_ms;
     c->queued = true;
     c->since_ms = since_ms;
@@ -168,6 +170,8 @@ static bool was_compacted(const struct lead_copy *c, const struct lead_positions
 static bool is_overtaken(const struct lead *l, const struct lead_copy *c,
                          const struct lead_positions *at)
 {
+    if (c->is_ahead)
+        return false;
     return c->sent < at->start ||
            (c->sent < at->cleaned && was_compacted(c, at) && !l->control.skip_reset);
 }
@@ -243,6 +247,7 @@ void lead_links_partition_removed(struct lead *l, uint32_t slot)
         for (size_t i = p->frames.head; i < p->frames.n; i++)
             if (p->frames.items[i].slot == slot)
                 p->frames.items[i].slot = LEAD_NO_SLOT;
+        p->n_diverged -= c->is_diverged;
         *c = (struct lead_copy){
             .queued = c->queued, .listed_untold = c->listed_untold, .since_ms = l->now_ms};
     }
@@ -396,6 +401,8 @@ static void on_synced(struct lead *l, struct lead_peer *p, uint64_t n_frames)
         c->reported = max_i64(c->reported, frame.next);
         c->confirmed = true;
         c->n_unanswered--;
+        p->n_diverged -= c->is_diverged;
+        c->is_diverged = false;
         lead_set_move_hw(l, frame.slot);
         reset_if_overtaken(l, p, frame.slot);
     }
@@ -419,10 +426,10 @@ static int64_t oldest_missing_ms(const struct lead *l, const struct lead_peer *p
 // may have restarted, and TCP reports that only to a sender.
 static void probe(struct lead *l, struct lead_peer *p)
 {
-    if (!is_idle(p) || l->now_ms - p->progress_ms < l->config.timeout_ms)
+    if (!lead_link_is_idle(p) || l->now_ms - p->progress_ms < l->config.timeout_ms)
         return;
     p->progress_ms = l->now_ms;
-    for (uint32_t slot = 0; slot < l->n_slots && is_idle(p); slot++)
+    for (uint32_t slot = 0; slot < l->n_slots && lead_link_is_idle(p); slot++)
         if (is_replicated(&l->partitions[slot]))
             enqueue(l, p, slot, l->now_ms);
 }
@@ -476,6 +483,29 @@ static int64_t common_prefix(const struct epochs *ours, int64_t our_end,
     return 0;
 }
 
+// Returns the epoch of a log's last record, or -1.
+static int32_t last_epoch(const struct epochs *epochs, int64_t end)
+{
+    size_t n = epochs->n;
+
+    while (n > 0 && epochs->list[n - 1].start_offset >= end)
+        n--;
+    return n > 0 ? epochs->list[n - 1].epoch : -1;
+}
+
+// Returns whether a copy that equals the leader's up to `common` is more up to date, as in Raft. Of
+// two members that have diverged, the newer epoch is right: its leader appended nothing until all
+// members had discarded the other records.
+static bool is_ahead(const struct lead_event *event, int64_t our_end, int64_t common)
+{
+    const struct replica_have *have = event->have;
+
+    if (common >= our_end)
+        return have->end > our_end;
+    return have->end > common &&
+           last_epoch(&have->epochs, have->end) > last_epoch(event->epochs, our_end);
+}
+
 static void on_have(struct lead *l, struct lead_peer *p, const struct lead_event *event)
 {
     ASSERT(event->slot < l->n_slots && l->partitions[event->slot].exists);
@@ -491,6 +521,9 @@ static void on_have(struct lead *l, struct lead_peer *p, const struct lead_event
     int64_t common = common_prefix(event->epochs, part->at.end, &have->epochs, have->end);
     c->end = have->end;
     c->sent = l->control.cut_at_watermark ? committed : max_i64(common, committed);
+    c->is_ahead = l->state == LEAD_COMPARING && is_ahead(event, part->at.end, c->sent);
+    if (c->is_ahead)
+        return;
     // DeleteRecords reaches a node as metadata. After a restart its log begins there, even if that
     // is within records that it should have truncated. Their batches and sequences are not ours.
     if (common < have->start && committed == have->start && committed <= part->at.end &&
@@ -531,6 +564,8 @@ static bool judge_copies(struct lead *l, struct lead_peer *p)
             p->damaged |= part->exists && c->needs_reset;
             continue;
         }
+        if (c->is_ahead)
+            continue;
         lost |= !c->needs_reset && c->sent < max_i64(c->reported, p->member ? part->at.hw : 0);
         c->needs_reset |=
             c->sent < part->at.start ||
@@ -552,6 +587,8 @@ static void begin_copy(struct lead *l, struct lead_peer *p, uint32_t slot, int64
     struct lead_copy *c = &p->copies[slot];
     struct lead_effect frame = {.node = p->node.id.number, .link = p->link, .slot = slot};
 
+    c->is_diverged = c->needs_reset || c->sent < c->end;
+    p->n_diverged += c->is_diverged;
     if (c->needs_reset) {
         reset_copy(l, p, slot, since_ms);
         return;
@@ -568,13 +605,27 @@ static void begin_copy(struct lead *l, struct lead_peer *p, uint32_t slot, int64
         enqueue(l, p, slot, since_ms);
 }
 
-static void on_have_end(struct lead *l, struct lead_peer *p, struct replica_health health)
+static bool has_copy_ahead(const struct lead *l, const struct lead_peer *p)
 {
-    p->failed = false;
+    for (uint32_t slot = 0; slot < l->n_slots; slot++)
+        if (p->copies[slot].is_ahead)
+            return true;
+    return false;
+}
+
+static void end_matching(struct lead *l, struct lead_peer *p)
+{
+    bool resets = judge_copies(l, p);
+
     p->progress_ms = l->now_ms;
-    p->disk_full = health.disk_full;
+    // A member that needs a reset has the disk that has failed, so its other copies prove nothing.
+    p->is_ahead = l->state == LEAD_COMPARING && !resets && has_copy_ahead(l, p);
+    if (l->state == LEAD_COMPARING && !p->is_ahead) {
+        p->state = LINK_COMPARED;
+        return;
+    }
     // A copy that has been emptied looks whole, so its node must not be able to lead.
-    if (judge_copies(l, p) && (p->member || p->proposed)) {
+    if (resets && (p->member || p->proposed)) {
         p->state = LINK_BLOCKED;
         p->damaged = p->unfit = true;
         return;
@@ -584,10 +635,28 @@ static void on_have_end(struct lead *l, struct lead_peer *p, struct replica_heal
     // It is not current until it has confirmed all that there is now.
     int64_t since_ms = min_i64(p->complete_ms, l->now_ms - l->config.lag_timeout_ms - 1);
     for (uint32_t slot = 0; slot < l->n_slots; slot++)
-        if (is_replicated(&l->partitions[slot]))
+        if (is_replicated(&l->partitions[slot]) && !p->copies[slot].is_ahead)
             begin_copy(l, p, slot, since_ms);
         else
             hold_cleaner(l, &p->copies[slot], slot, false);
+}
+
+static void on_have_end(struct lead *l, struct lead_peer *p, struct replica_health health)
+{
+    p->failed = false;
+    p->disk_full = health.disk_full;
+    p->awaits_trust = health.takes_trust;
+    end_matching(l, p);
+}
+
+void lead_links_end_comparing(struct lead *l)
+{
+    FOR_EACH_PEER (l, p) {
+        if (has_copy_ahead(l, p))
+            lead_link_close(l, p, "the node's surplus records were never acknowledged");
+        else if (p->state == LINK_COMPARED)
+            end_matching(l, p);
+    }
 }
 
 void lead_link_event(struct lead *l, const struct lead_event *event)

@@ -63,6 +63,13 @@ static int32_t members_needed(const struct lead *l, bool with_leaving)
     return (int32_t)max_i64(count_voters(l, with_leaving) / 2 + 1, l->view.members_min);
 }
 
+bool lead_set_has_wrong_clock(const struct lead *l)
+{
+    const struct view_node *self = find_node(l, l->view.self);
+
+    return self != NULL && self->has_wrong_clock;
+}
+
 static bool is_sole_voter(const struct lead *l)
 {
     const struct view_node *self = find_node(l, l->view.self);
@@ -107,7 +114,7 @@ void lead_set_move_hw(struct lead *l, uint32_t slot)
     struct lead_partition *part = &l->partitions[slot];
     int64_t others = l->unknown_member ? 0 : INT64_MAX;
 
-    if (!part->exists || part->at.damaged)
+    if (!part->exists || part->at.damaged || l->state < LEAD_LEADING)
         return;
     FOR_EACH_PEER (l, p)
         if (p->member || p->joining || (p->proposed && !l->control.ignore_proposed))
@@ -294,17 +301,17 @@ static bool may_join(struct lead *l, struct lead_peer *p, bool urgent)
                       l->now_ms - p->current_since_ms >= (p->was_removed ? STABLE_MS : 0));
 }
 
-// Returns whether a joining node has all that may have been acknowledged. The watermarks alone do
-// not show that, because an earlier leader's may have been higher (KAFKA-7128).
-static bool has_all_acknowledged(const struct lead *l, struct lead_peer *p)
+// The watermarks alone do not show what was acknowledged, because an earlier leader's may have been
+// higher (KAFKA-7128).
+bool lead_set_has_acknowledged(const struct lead *l, const struct lead_peer *p, uint32_t *n_slots)
 {
-    for (; p->n_verified < l->n_slots; p->n_verified++) {
-        const struct lead_partition *part = &l->partitions[p->n_verified];
+    for (; *n_slots < l->n_slots; ++*n_slots) {
+        const struct lead_partition *part = &l->partitions[*n_slots];
         int64_t needed = part->at.hw;
 
         if (!l->control.enter_by_watermark)
             needed = max_i64(needed, part->takeover_end);
-        if (part->exists && !part->at.damaged && p->copies[p->n_verified].synced < needed)
+        if (part->exists && !part->at.damaged && p->copies[*n_slots].synced < needed)
             return false;
     }
     return true;
@@ -318,7 +325,7 @@ static void change_set(struct lead *l)
         bool was_joining = p->joining;
 
         p->joining = !l->proposing && may_join(l, p, urgent);
-        if (p->joining && has_all_acknowledged(l, p)) {
+        if (p->joining && p->n_diverged == 0 && lead_set_has_acknowledged(l, p, &p->n_verified)) {
             lead_log(l, p->node.id.number, false, "enters the in-sync set");
             propose_with(l, p->node.id);
             p->joining = false;
@@ -333,7 +340,7 @@ static void change_set(struct lead *l)
 
 // --- Handing over ---
 
-static void transfer(struct lead *l, int32_t node, const char *reason)
+void lead_set_transfer(struct lead *l, int32_t node, const char *reason)
 {
     if (l->now_ms < l->transfer_ms)
         return;
@@ -358,7 +365,7 @@ static void transfer_to_any_member(struct lead *l, const char *reason)
             members[n++] = node->id.number;
     }
     if (n > 0)
-        transfer(l, members[l->n_transfers % n], reason);
+        lead_set_transfer(l, members[l->n_transfers % n], reason);
 }
 
 bool lead_set_claim(struct lead *l)
@@ -407,8 +414,12 @@ static const struct lead_peer *find_successor(const struct lead *l, int32_t numb
     FOR_EACH_PEER (l, p) {
         bool stays = p->member && (p->proposed || !l->proposing);
 
+        // An untrusted member that is still being filled would hand back at once.
+        if (p->awaits_trust && l->n_damaged == 0)
+            continue;
         if (!stays || !p->node.heard || p->state != LINK_COPYING || p->damaged ||
-            lateness(l, p) != NOT_LATE || (number != 0 && number != p->node.id.number))
+            p->node.has_wrong_clock || lateness(l, p) != NOT_LATE ||
+            (number != 0 && number != p->node.id.number))
             continue;
         if (best == NULL || p->complete_ms > best->complete_ms)
             best = p;
@@ -428,6 +439,8 @@ static bool hand_over(struct lead *l)
         reason = "is asked to lead, because a partition of the leader is damaged";
     } else if (l->disk_full) {
         reason = "is asked to lead, because the leader's disk is full";
+    } else if (lead_set_has_wrong_clock(l)) {
+        reason = "is asked to lead, because the leader's clock is wrong";
     } else if (self == NULL || self->leaving) {
         reason = "is asked to lead, because the leader is being removed";
     } else if (l->now_ms < l->hand_over_until_ms && l->hand_over_to != l->view.self.number) {
@@ -438,7 +451,7 @@ static bool hand_over(struct lead *l)
     }
     const struct lead_peer *successor = reason != NULL ? find_successor(l, number) : NULL;
     if (successor != NULL)
-        transfer(l, successor->node.id.number, reason);
+        lead_set_transfer(l, successor->node.id.number, reason);
     return successor != NULL;
 }
 
@@ -451,6 +464,16 @@ static bool awaits_whole_member(const struct lead *l)
     return false;
 }
 
+// Returns whether a member may still have records that this leader lacks. A later leader could then
+// acknowledge those after all, although a newer epoch had replaced them on some disks.
+static bool may_have_diverged(const struct lead *l)
+{
+    FOR_EACH_PEER (l, p)
+        if ((p->member || p->proposed) && (p->state != LINK_COPYING || p->n_diverged > 0))
+            return true;
+    return l->unknown_member;
+}
+
 bool lead_set_review(struct lead *l)
 {
     if (l->proposing && l->now_ms - l->proposed_ms >= PROPOSE_AGAIN_MS)
@@ -458,6 +481,8 @@ bool lead_set_review(struct lead *l)
     change_set(l);
     bool hands_over = hand_over(l);
     if (l->n_damaged > 0 && (hands_over || awaits_whole_member(l)))
+        return false;
+    if (l->state == LEAD_LEADING && may_have_diverged(l) && !l->control.serve_diverged)
         return false;
     return l->view.in_sync.epoch == l->view.term &&
            l->view.in_sync.n_members >= members_needed(l, true);

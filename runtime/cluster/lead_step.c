@@ -28,6 +28,9 @@ struct lead *lead_create(const struct lead_config *config)
         .accept_old_link = fail_switch("accept_old_link"),
         .enter_by_watermark = fail_switch("enter_by_watermark"),
         .skip_reset = fail_switch("skip_reset"),
+        .trust_elected = fail_switch("trust_elected"),
+        .trust_unfilled = fail_switch("trust_unfilled"),
+        .serve_diverged = fail_switch("serve_diverged"),
     };
     return l;
 }
@@ -52,7 +55,8 @@ static void forget_epoch(struct lead *l)
                        .now_ms = l->now_ms,
                        .out = l->out,
                        .disk_full = l->disk_full,
-                       .paused = l->paused};
+                       .paused = l->paused,
+                       .is_trusted = l->is_trusted};
 }
 
 void lead_destroy(struct lead *l)
@@ -154,7 +158,7 @@ static void on_view(struct lead *l, const struct cluster_view *view)
         if (view->leader != 0 && view->leader == view->self.number)
             l->state = LEAD_CLAIMING;
     }
-    if (l->state >= LEAD_LEADING)
+    if (l->state >= LEAD_COMPARING)
         update_peers(l);
 }
 
@@ -210,14 +214,16 @@ static void on_partition(struct lead *l, uint32_t slot, const struct lead_positi
         was.hw = max_i64(at->hw, min_i64(at->start, at->end));
         part->unsettled = l->state == LEAD_OPENING && was.hw < at->end;
         l->n_unsettled += part->unsettled;
-        FOR_EACH_PEER (l, p)
+        FOR_EACH_PEER (l, p) {
             p->n_verified = slot < p->n_verified ? slot : p->n_verified;
+            p->n_trusted = slot < p->n_trusted ? slot : p->n_trusted;
+        }
     }
     part->at = *at;
     part->at.hw = was.hw;
     part->at.damaged = was.damaged;
     lead_mark_damaged(l, slot, at->damaged || part->lost);
-    if (l->state < LEAD_LEADING)
+    if (l->state < LEAD_COMPARING)
         return;
     lead_links_partition_changed(l, slot,
                                  at->start != was.start || at->clean_limit != was.clean_limit);
@@ -240,10 +246,28 @@ static void on_removed(struct lead *l, uint32_t slot)
 
 static void on_opened(struct lead *l)
 {
-    enter_role(l, LEAD_LEADING);
+    l->state = LEAD_COMPARING;
     update_peers(l);
     FOR_EACH_PEER (l, p)
         p->missed_damaged = l->n_damaged > 0 && !p->member;
+}
+
+// With a wrong clock, the node only fills a successor: a leading broker would apply retention.
+static void give_broker_role(struct lead *l)
+{
+    if (l->broker_leads || lead_set_has_wrong_clock(l))
+        return;
+    l->broker_leads = true;
+    enter_role(l, LEAD_LEADING);
+}
+
+static void begin_leading(struct lead *l)
+{
+    l->is_trusted = true;
+    l->awaited = 0;
+    l->state = LEAD_LEADING;
+    give_broker_role(l);
+    lead_links_end_comparing(l);
     lead_set_announce(l);
 }
 
@@ -271,12 +295,19 @@ static void review(struct lead *l)
     }
     if (l->state == LEAD_OPENING)
         lead_set_review_opening(l);
-    if (l->state < LEAD_LEADING)
+    if (l->state < LEAD_COMPARING)
         return;
+    if (l->state == LEAD_COMPARING &&
+        (l->is_trusted || l->control.trust_elected || lead_trust_compare(l)))
+        begin_leading(l);
     lead_links_review(l);
+    if (l->state == LEAD_COMPARING)
+        return;
+    give_broker_role(l);
+    lead_trust_followers(l);
     bool set_is_ready = lead_set_review(l);
     bool settled = l->n_unsettled == 0 || l->control.serve_unsettled;
-    if (l->state == LEAD_LEADING && set_is_ready && settled)
+    if (l->state == LEAD_LEADING && set_is_ready && settled && !lead_set_has_wrong_clock(l))
         enter_role(l, LEAD_SERVING);
 }
 
@@ -330,10 +361,14 @@ void lead_step(struct lead *l, const struct lead_event *event, struct lead_effec
         l->hand_over_to = event->node;
         l->hand_over_until_ms = l->now_ms + HAND_OVER_TIMEOUTS * l->config.timeout_ms;
         break;
+    case LEAD_TRUSTED:
+        l->is_trusted = true;
+        break;
     }
     if (!is_routine(l, event))
         review(l);
-    ASSERT(l->state >= LEAD_LEADING || (l->n_peers == 0 && !l->proposing));
+    ASSERT(l->state >= LEAD_COMPARING || l->n_peers == 0);
+    ASSERT(l->state >= LEAD_LEADING ? l->is_trusted : !l->proposing);
     ASSERT(l->n_unsettled + l->n_damaged <= l->n_slots);
     l->out = NULL;
 }
@@ -341,6 +376,11 @@ void lead_step(struct lead *l, const struct lead_event *event, struct lead_effec
 enum lead_state lead_state(const struct lead *l)
 {
     return l->state;
+}
+
+int32_t lead_awaited(const struct lead *l)
+{
+    return l->awaited;
 }
 
 int32_t lead_followers(const struct lead *l, struct lead_follower_status out[CLUSTER_NODES_MAX])

@@ -7,19 +7,25 @@
 //   FOLLOWING  following  Raft elects this node                            CLAIMING
 //   CLAIMING   following  the view is established, and it is in the set    OPENING
 //                         (outside the set it hands over, and opens nothing)
-//   OPENING    following  the shell has reported all partitions            LEADING
+//   OPENING    following  the shell has reported all partitions            COMPARING
 //                         (it hands over if that takes a second)
+//   COMPARING  following  it is trusted, or no member has more             LEADING
+//                         (lead_trust.c; otherwise it hands over or waits)
 //   LEADING    leading    its announcement is committed, the set is a      SERVING
-//                         majority, and all that it had is in sync
+//                         majority, and every member has its log
 //   SERVING    serving
 //
+// While the node's clock is wrong, it hands over, and the broker gets no further role.
+//
 // Another term or leader in the view leads from any state to FOLLOWING. In LEADING and SERVING
-// there is a link to each other node:
+// there is a link to each other node, and in COMPARING to each member:
 //
 //   link       ends when                                                   next
 //   CLOSED     the pause after a failure is over                           MATCHING
 //   MATCHING   the follower's `have` is complete                           COPYING
 //              the same, but a member would have to be reset               BLOCKED
+//              the same in COMPARING, unless the member is ahead           COMPARED
+//   COMPARED   the leader is trusted                                       COPYING or BLOCKED
 //   BLOCKED    the follower has left the set                               CLOSED
 //   COPYING    it fails or stalls, or a member needs a reset               CLOSED
 //
@@ -42,7 +48,14 @@ struct lead_config {
     int64_t window_bytes;   // the limit of unanswered bytes for each follower; 0: 64 MiB
 };
 
-enum lead_state { LEAD_FOLLOWING, LEAD_CLAIMING, LEAD_OPENING, LEAD_LEADING, LEAD_SERVING };
+enum lead_state {
+    LEAD_FOLLOWING,
+    LEAD_CLAIMING,
+    LEAD_OPENING,
+    LEAD_COMPARING,
+    LEAD_LEADING,
+    LEAD_SERVING,
+};
 
 // This node's copy of a partition. One that has no files yet is all zeros, or is not reported.
 struct lead_positions {
@@ -73,6 +86,7 @@ enum lead_event_kind {
     LEAD_HEALTH,
     // node, or 0 for any member: a request to hand over. It expires after four timeouts.
     LEAD_HAND_OVER,
+    LEAD_TRUSTED, // a leader has sent `trust` to this process. It is kept across epochs.
 };
 
 struct lead_event {
@@ -106,6 +120,7 @@ enum lead_effect_kind {
     LEAD_DO_CLOSE,        // node, link, reason: close the connection, and drop its pending read
     LEAD_DO_CUT,          // node, link, slot, offset: send the frame; n_records are discarded
     LEAD_DO_RESET,        // node, link, slot: send the frame
+    LEAD_DO_TRUST,        // node, link: send the frame
     LEAD_DO_MOVE_HW,      // slot, offset
     LEAD_DO_HOLD_CLEANER, // slot, hold: begin no compaction of the partition, or allow it again
     LEAD_DO_LOG,          // node, reason: log the reason with the node's number; `warn` if severe
@@ -175,6 +190,8 @@ struct lead_follower_status {
 };
 
 enum lead_state lead_state(const struct lead *l);
+// Returns a member that cannot be reached, and for which COMPARING has long been waiting, or 0.
+int32_t lead_awaited(const struct lead *l);
 // Describes the other nodes as of the last tick, and returns their number: 0 unless it leads.
 int32_t lead_followers(const struct lead *l, struct lead_follower_status out[CLUSTER_NODES_MAX]);
 // Returns the offset that the node has synced on its current link, or 0.

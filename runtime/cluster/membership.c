@@ -88,6 +88,7 @@ static void observe(struct membership *m, const struct membership_raft *raft, in
     }
     if (raft->leader != 0) {
         m->led_ms = now;
+        m->was_led = true;
     }
 }
 

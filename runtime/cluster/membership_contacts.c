@@ -5,10 +5,11 @@
 #include <stdio.h>
 
 #include "runtime/base/clock.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/cluster/membership_internal.h"
 #include "runtime/peer/peer_port.h"
 
-enum { HELLO_TIMEOUT_MS = 2000 };
+enum { ELECTION_TIMEOUTS = 4 }; // how long a cluster without a leader still counts as working
 
 static void expel(struct membership *m, bool is_final, const char *by, const char *why)
 {
@@ -45,12 +46,26 @@ void contacts_keep_hello(struct membership *m, const struct membership_hello *he
     }
 }
 
+static bool has_majority(const struct membership *m)
+{
+    return m->was_led && clock_mono_ms(clock_system()) - m->led_ms <
+                             ELECTION_TIMEOUTS * m->config.nodes->timeout_ms;
+}
+
 static void judge(struct membership *m, const struct membership_hello *hello,
                   struct membership_reply *reply)
 {
     struct membership_view view = {m->config.nodes, &m->own.file, &m->raft, NULL, 0};
     struct err why = {0};
 
+    if (membership_supersedes(&hello->file, &m->own.file) && has_majority(m) &&
+        !fail_switch("recovery_expels_majority")) {
+        reply->verdict = VERDICT_REFUSED;
+        snprintf(reply->why, sizeof reply->why,
+                 "it was recovered by force, but the other nodes still have a leader. Empty the "
+                 "directory to join them again, or stop them and empty theirs");
+        return;
+    }
     reply->verdict = membership_judge(&view, hello, &reply->number, &why);
     snprintf(reply->why, sizeof reply->why, "%s", why.text);
     for (int i = 0; i < m->raft.n_servers; i++) {

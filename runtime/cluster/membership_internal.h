@@ -11,6 +11,7 @@
 #include "runtime/cluster/membership_message.h"
 
 enum { CONTACTS_MAX = NODES_PEERS_MAX + CLUSTER_NODES_MAX, HELLOS_MAX = 2 * CLUSTER_NODES_MAX };
+enum { HELLO_TIMEOUT_MS = 2000 };
 
 // Another node's address, and its answer to the latest hello.
 struct contact {
@@ -53,6 +54,7 @@ struct membership {
 
     int64_t awaited_term, awaited_index; // the entry of the last change
     int64_t led_ms;                      // the last time at which a leader was known
+    bool was_led;                        // whether this process has ever known a leader
     int64_t stored_ms, retry_ms; // when the file `node` was stored, and may be after a failure
     struct pending_request *pending;
 };

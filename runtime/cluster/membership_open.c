@@ -247,7 +247,9 @@ static bool is_judged(const struct membership *m)
 static int resume(struct membership *m, struct err *e)
 {
     struct node_file f = m->own.file;
-    int64_t deadline = cond_deadline(CHECK_MS);
+    // The first start after a recovery must not serve beside a majority that still works.
+    int64_t deadline =
+        cond_deadline(f.recovered_ms != 0 && !f.has_log ? HELLO_TIMEOUT_MS : CHECK_MS);
 
     if (f.is_recorded) {
         begin_incarnation(&f);

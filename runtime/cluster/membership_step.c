@@ -534,6 +534,10 @@ static int step_lead(const struct membership_view *v, int32_t node, bool is_begu
         return err_set(e, LEAT_EEXISTS,
                        "node %d is not in sync, so it cannot lead: see `leat nodes status`", node);
     }
+    if (find_server(v->raft, node)->has_wrong_clock) {
+        return err_set(e, LEAT_EEXISTS,
+                       "the clock of node %d is wrong, so it cannot lead: see `leat status`", node);
+    }
     if (!is_begun && node != v->self->id.number) {
         out->kind = MEMBERSHIP_DO_HAND_OVER;
         out->node = node;

@@ -23,6 +23,7 @@ struct membership_server {
     int32_t node;
     const char *address; // "host:port" of its peer port
     bool is_voter;
+    bool has_wrong_clock;
     bool is_heard;   // it is the leader, or has answered within an election timeout
     bool has_log;    // it has stored the entry of the newest configuration
     bool is_current; // it is the leader, or has copied enough records to enter the in-sync set

@@ -62,6 +62,8 @@ static void put_fields(struct buf *out, const struct replica_frame *f)
         break;
     case REPLICA_HAVE_END:
         buf_append_byte(out, f->health.disk_full);
+        if (f->health.takes_trust)
+            buf_append_byte(out, 1);
         break;
     case REPLICA_CUT:
         put_key(out, f->key);
@@ -73,6 +75,8 @@ static void put_fields(struct buf *out, const struct replica_frame *f)
         break;
     case REPLICA_SYNCED:
         buf_append_be64(out, f->n_frames);
+        break;
+    case REPLICA_TRUST:
         break;
     case REPLICA_RECORDS:
         UNREACHABLE("records have a header of their own");
@@ -235,6 +239,7 @@ int replica_frame_decode(struct bytes bytes, struct replica_frame *out)
         break;
     case REPLICA_HAVE_END:
         out->health.disk_full = take_flag(&in);
+        out->health.takes_trust = in.rest.n > 0 && *take(&in, 1) == 1;
         take_rest(&in);
         break;
     case REPLICA_CUT:
@@ -250,6 +255,8 @@ int replica_frame_decode(struct bytes bytes, struct replica_frame *out)
         break;
     case REPLICA_SYNCED:
         out->n_frames = take_u64(&in);
+        break;
+    case REPLICA_TRUST:
         break;
     default:
         return LEAT_EPROTO;

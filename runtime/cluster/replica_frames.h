@@ -22,13 +22,15 @@ enum replica_frame_type {
     // entries: partition, start, end, high watermark, damaged (1), the number of leader epochs (4),
     // and for each the epoch (4) and its first offset
     REPLICA_HAVE = 2,
-    REPLICA_HAVE_END = 3, // disk is full (1), ignored bytes
-    REPLICA_CUT = 4,      // partition, offset
-    REPLICA_RESET = 5,    // partition, the reset point (partition_reset.h)
+    // disk is full (1), and optionally that it takes `trust` (1); ignored bytes
+    REPLICA_HAVE_END = 3,
+    REPLICA_CUT = 4,   // partition, offset
+    REPLICA_RESET = 5, // partition, the reset point (partition_reset.h)
     // partition, metadata index (8), offset, next offset, start, high watermark, cleaning limit,
     // whole batches
     REPLICA_RECORDS = 6,
     REPLICA_SYNCED = 7, // the number of `records` frames (8)
+    REPLICA_TRUST = 8,  // nothing
 };
 
 // It has no padding, so its bytes can be the key of a hash map.

@@ -125,6 +125,9 @@ struct replica_partition *replica_partition_find(struct replica_thread *t,
 void replica_partitions_add_unopened(struct replica_thread *t, struct partition_key key);
 // Forgets such partitions if their topics have been deleted.
 void replica_partitions_drop_deleted(struct replica_thread *t);
+// Updates `damaged`. A copy with a later leader epoch than the current one is marked as damaged,
+// since no checksum covers the epochs.
+void replica_partition_check(struct replica_partition *part, int32_t epoch);
 // Returns whether the metadata has the partition. Any thread may call it.
 bool replica_partition_exists(struct replica_thread *t, struct partition_key key);
 

@@ -171,6 +171,20 @@ void replica_partitions_drop_deleted(struct replica_thread *t)
     }
 }
 
+void replica_partition_check(struct replica_partition *part, int32_t epoch)
+{
+    struct partition *p = part->slot != NULL ? part->slot->partition : NULL;
+    struct err why = {0};
+
+    if (p != NULL && partition_leader_epoch(p) > epoch) {
+        err_set(&why, LEAT_ECORRUPT,
+                "it has the leader epoch %d, but the cluster has reached only %d",
+                partition_leader_epoch(p), epoch);
+        partition_mark_damaged(p, &why);
+    }
+    part->damaged = p == NULL || partition_state(p, NULL) != PARTITION_READY;
+}
+
 static void find_unopened(struct replica_thread *t)
 {
     struct partition_key *closed = NULL;

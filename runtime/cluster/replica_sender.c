@@ -141,6 +141,10 @@ static void carry_out_on_link(struct replica_link *link, const struct lead_effec
         close_link(link, effect->reason);
         return;
     }
+    if (effect->kind == LEAD_DO_TRUST) {
+        replica_frame_encode(&(struct replica_frame){.type = REPLICA_TRUST}, &link->out);
+        return;
+    }
     struct replica_partition *part = partition_at(link->sender, effect->slot);
 
     if (effect->kind == LEAD_DO_RESET) // it is sent with the partition's first records
@@ -175,6 +179,7 @@ static void carry_out(struct replica_sender *s, const struct lead_effect *effect
     case LEAD_DO_CLOSE:
     case LEAD_DO_CUT:
     case LEAD_DO_RESET:
+    case LEAD_DO_TRUST:
         carry_out_on_link(find_link(s, effect->link), effect);
         break;
     case LEAD_DO_MOVE_HW:
@@ -271,8 +276,7 @@ void replica_sender_opened(struct replica_sender *s, int32_t epoch)
         if (part == NULL)
             continue;
         part->sample_end = 0;
-        if (part->slot != NULL)
-            part->damaged = partition_state(part->slot->partition, NULL) != PARTITION_READY;
+        replica_partition_check(part, epoch);
         replica_sender_changed(s, part);
     }
     replica_sender_step(s, &(struct lead_event){.kind = LEAD_OPENED, .link.epoch = epoch});
@@ -490,7 +494,8 @@ static void end_slow_read(struct work *work)
     struct replica_link *link = find_link(r->sender, r->read.lead.link);
 
     if (link != NULL && end_read(r->sender, &r->read, r->rc, &r->err)) {
-        ASSERT(link->out.n == 0);
+        if (link->out.n > 0) // only `trust` can be written during a read
+            peer_channel_send(link->channel, &link->out);
         peer_channel_send(link->channel, &r->out);
     }
     buf_deinit(&r->out);
@@ -578,6 +583,7 @@ void replica_sender_status(struct replica_sender *s, struct replica_thread_statu
     bool any_behind = false;
 
     status->state = lead_state(s->lead);
+    status->awaited = lead_awaited(s->lead);
     status->n_followers = lead_followers(s->lead, status->followers);
     for (int32_t i = 0; i < status->n_followers; i++)
         any_behind |= status->followers[i].behind_ms > 0 && status->followers[i].connected;

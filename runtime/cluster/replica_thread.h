@@ -63,6 +63,7 @@ void replica_thread_pause(struct replica_thread *t, int64_t ms);
 struct replica_thread_status {
     enum lead_state state;
     int32_t epoch;
+    int32_t awaited;     // see lead_awaited
     int32_t n_followers; // 0 unless this node leads
     struct lead_follower_status followers[CLUSTER_NODES_MAX];
     // What each of `followers` lacks, estimated from offsets and the average size of a record.

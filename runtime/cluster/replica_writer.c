@@ -332,6 +332,12 @@ static void on_first_frame(struct replica_writer *w, struct peer_channel *c, str
     w->open = f.open;
 }
 
+static void accept_trust(struct replica_writer *w, struct write *write)
+{
+    write_free(write);
+    replica_sender_step(w->thread->sender, &(struct lead_event){.kind = LEAD_TRUSTED});
+}
+
 void replica_writer_framed(struct replica_writer *w, struct peer_channel *c, struct frame *frame)
 {
     struct bytes bytes = bytes_of(frame->bytes, frame->n);
@@ -355,6 +361,8 @@ void replica_writer_framed(struct replica_writer *w, struct peer_channel *c, str
     enum replica_frame_type type = write->frame.type;
     if (rc != 0)
         fail_connection(w, TRACE_WARN, "the leader has sent a malformed frame");
+    else if (w->is_described && type == REPLICA_TRUST)
+        accept_trust(w, write);
     else if (!w->is_described ||
              (type != REPLICA_RECORDS && type != REPLICA_CUT && type != REPLICA_RESET))
         fail_connection(w, TRACE_WARN, "the leader has sent a frame out of order");
@@ -372,13 +380,14 @@ void replica_writer_closed(struct replica_writer *w, struct peer_channel *c)
 
 // --- describing and reporting ---
 
-static void describe_partition(struct replica_partition *part, struct buf *entries)
+static void describe_partition(struct replica_partition *part, int32_t epoch, struct buf *entries)
 {
-    struct partition *p = part->slot != NULL ? part->slot->partition : NULL;
-    struct replica_have have = {0};
+    replica_partition_check(part, epoch);
+    struct replica_have have = {.damaged = part->damaged};
 
-    part->damaged = have.damaged = p == NULL || partition_state(p, NULL) != PARTITION_READY;
     if (!have.damaged) {
+        struct partition *p = part->slot->partition;
+
         have.start = partition_start(p);
         have.hw = partition_hw(p);
         have.end = partition_epochs(p, &have.epochs);
@@ -397,7 +406,7 @@ void replica_writer_describe(struct replica_writer *w, struct link_id link)
         return;
     for (size_t i = 0; i < all->n; i++) {
         if (all->items[i] != NULL)
-            describe_partition(all->items[i], &entries);
+            describe_partition(all->items[i], link.epoch, &entries);
         if (entries.n >= HAVE_FRAME_BYTES || (i + 1 == all->n && entries.n > 0)) {
             send_frame(w,
                        &(struct replica_frame){.type = REPLICA_HAVE, .body = buf_bytes(&entries)});
@@ -405,7 +414,8 @@ void replica_writer_describe(struct replica_writer *w, struct link_id link)
         }
     }
     buf_deinit(&entries);
-    w->health.disk_full = replica_disk_is_full(w->thread);
+    w->health =
+        (struct replica_health){.disk_full = replica_disk_is_full(w->thread), .takes_trust = true};
     w->is_described = true;
     send_frame(w, &(struct replica_frame){.type = REPLICA_HAVE_END, .health = w->health});
 }

@@ -11,6 +11,7 @@
 //   reset    leader    what a partition needs to be copied again from its start
 //   records  leader    struct replica_records, and whole batches
 //   synced   follower  the number of `records` frames of this connection that are on its disk
+//   trust    leader    nothing: the follower's process may lead without comparing (lead_trust.c)
 //
 // A `reset` may also come later, once all `records` frames of its partition are answered.
 //
@@ -30,6 +31,7 @@ struct view_node {
     bool voter;   // whether it votes; other nodes are copied to, but do not enter the in-sync set
     bool leaving; // whether it is to be removed from the cluster, and so first from the set
     bool heard;   // on Raft's leader: whether it has answered within half an election timeout
+    bool has_wrong_clock; // whether its wall clock differs from a majority's
 };
 
 // The state of Raft and of the applied metadata. Both step functions get it after every change.
@@ -77,6 +79,7 @@ struct replica_have {
 // A follower closes the connection when this changes, and so reports it again.
 struct replica_health {
     bool disk_full;
+    bool takes_trust; // whether its release knows the frame `trust`
 };
 
 struct replica_records {

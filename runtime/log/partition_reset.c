@@ -5,7 +5,7 @@
 //
 //   step                                             opening after a crash
 //   1. write the file `reset` (the commit)           finds the old log, or goes on with 2
-//   2. damaged only: move the other files away,      repeats 2
+//   2. if they are kept: move the other files away,  repeats 2
 //      then rewrite `reset` without that order
 //   3. delete the other files                        repeats 3 and 4
 //   4. write snapshot, epochs, checkpoint, segment   repeats 3 and 4
@@ -33,6 +33,7 @@
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
 #include "runtime/log/disk_space.h"
 #include "runtime/log/flusher.h"
@@ -184,8 +185,8 @@ static int set_aside(struct partition *p, struct bytes name, struct err *e)
         rc = p->fs->sync_dir(p->fs, to, e);
     if (rc == 0)
         trace_about(TRACE_WARN, trace_partition("log", p->config.topic, p->config.partition),
-                    "partition %s/%d was damaged and is copied again; its files are in %s, "
-                    "which you may delete",
+                    "partition %s/%d was damaged or had diverged, and is copied again; its files "
+                    "are in %s, which you may delete",
                     p->config.topic, p->config.partition, to);
     heap_free(parent);
     heap_free(to);
@@ -304,6 +305,8 @@ static void take_over(struct partition *p, struct partition *fresh)
     p->start = p->hw = p->flushed = p->end = p->checkpoint.offset;
     memset(p->places, 0, sizeof p->places);
     p->replays++;
+    if (p->state != PARTITION_READY) // the epoch may be what was damaged
+        p->config.leader_epoch = fresh->config.leader_epoch;
     p->why = (struct err){0};
     p->state = PARTITION_READY;
     fresh->state = PARTITION_READ_ONLY; // closing it must write nothing
@@ -312,13 +315,24 @@ static void take_over(struct partition *p, struct partition *fresh)
     pthread_mutex_unlock(&p->lock);
 }
 
+// Returns whether the files may hold records that the leader lacks. An intact copy that is only too
+// old ends below what the leader has deleted or compacted.
+static bool is_worth_keeping(const struct partition *p, struct bytes encoded)
+{
+    struct reset_point point;
+
+    return p->state != PARTITION_READY ||
+           (point_decode(encoded, &point, NULL) == 0 && p->end > p->start &&
+            p->end > max_i64(point.from, point.rewritten_below));
+}
+
 static int commit(struct partition *p, struct bytes point, struct err *e)
 {
     struct disk_space *storage = p->config.storage;
     char id[UUID_TEXT_SIZE];
 
     uuid_text(p->config.topic_id, id);
-    char *aside = p->state == PARTITION_READY || p->config.damaged_dir == NULL
+    char *aside = p->config.damaged_dir == NULL || !is_worth_keeping(p, point)
                       ? heap_strdup("")
                       : heap_printf("%s-%d-%lld", id, p->config.partition,
                                     (long long)clock_wall_ms(p->config.clock));

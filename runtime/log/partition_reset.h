@@ -20,10 +20,10 @@ int partition_reset_point(struct partition *p, struct buf *out, int64_t *from,
                           struct err *e) LEAT_CHECKED;
 
 // Durably replaces a follower's log with an empty one that begins at the reset point. The partition
-// stays open and becomes READY; concurrent readers get LEAT_ERANGE. If it was not READY, its files
-// are moved to a new directory in partition_config.damaged_dir instead of being deleted. After a
-// crash, opening finds either the old log or the new one. LEAT_ECORRUPT: `point` is invalid, and
-// nothing has changed.
+// stays open and becomes READY; concurrent readers get LEAT_ERANGE. If it was not READY, or may
+// have records that the leader lacks, its files are moved to a new directory in
+// partition_config.damaged_dir instead of being deleted. After a crash, opening finds either the
+// old log or the new one. LEAT_ECORRUPT: `point` is invalid, and nothing has changed.
 int partition_reset(struct partition *p, struct bytes point, struct err *e) LEAT_CHECKED;
 
 #endif

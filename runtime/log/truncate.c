@@ -9,14 +9,21 @@
 //   3. remove later segments, newest first      there would be a gap
 //   4. truncate the last segment                old batches would reappear among the new ones
 //
+// The batches are first copied to a file NUMBER.truncated, in the format of a segment. They were
+// never acknowledged, unless several disks have failed. The newest four such files stay.
+//
 // Recovery ignores stored epochs above the checkpoint, so they are only removed from memory. The
 // producer state is rebuilt as on open. Readers stay below the high watermark, which is frozen
 // meanwhile, so they need not be stopped. A failure in any step stops the partition.
 #include "runtime/base/failpoint.h"
+#include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
 #include "runtime/base/minmax.h"
+#include "runtime/base/trace.h"
 #include "runtime/log/partition_impl.h"
 #include "runtime/log/partition_replication.h"
+
+enum { TAILS_MAX = 4, CHUNK_BYTES = 64 * 1024 };
 
 struct cut {
     size_t last;           // index of the segment that becomes the active one
@@ -46,6 +53,64 @@ static int locate(struct partition *p, int64_t offset, struct cut *c, struct err
     if (rc >= 0 && c->at.offset != offset)
         return err_set(e, LEAT_ERANGE, "it lies inside a batch");
     return rc < 0 ? rc : 0;
+}
+
+static int copy_batches(struct partition *p, size_t first, int64_t pos, struct fs_file *to,
+                        struct err *e)
+{
+    uint8_t *chunk = heap_alloc(CHUNK_BYTES);
+    int64_t written = 0;
+    int rc = 0;
+
+    for (size_t i = first; rc == 0 && i < p->n_segments; i++, pos = 0) {
+        const struct segment *s = p->segments[i];
+
+        while (rc == 0 && pos < s->size) {
+            size_t wanted = (size_t)min_i64(CHUNK_BYTES, s->size - pos);
+            int64_t n = p->fs->read(p->fs, s->file, chunk, wanted, pos, e);
+
+            if (n <= 0) {
+                rc = (int)n;
+                break;
+            }
+            rc = p->fs->write(p->fs, to, chunk, (size_t)n, written, e);
+            pos += n;
+            written += n;
+        }
+    }
+    heap_free(chunk);
+    return rc != 0 ? rc : p->fs->sync(p->fs, to, e);
+}
+
+// A full disk is only logged, because the follower must be able to free space.
+static int keep_tail(struct partition *p, const struct folder *f, size_t first, int64_t pos,
+                     struct err *e)
+{
+    const struct offsets *kept = &f->tails;
+    int64_t number = kept->n > 0 ? kept->list[kept->n - 1] + 1 : 1;
+    char name[SEGMENT_NAME_SIZE];
+    struct fs_file *file;
+
+    segment_name(name, number, TRUNCATED_SUFFIX);
+    char *path = heap_printf("%s/%s", p->config.dir, name);
+    int rc = p->fs->open(p->fs, path, FS_WRITE, &file, e);
+    if (rc == 0) {
+        rc = copy_batches(p, first, pos, file, e);
+        p->fs->close(p->fs, file);
+    }
+    if (rc == 0 || rc == LEAT_ENOSPC)
+        trace_about(rc == 0 ? TRACE_INFO : TRACE_WARN,
+                    trace_partition("log", p->config.topic, p->config.partition),
+                    "the truncated records %s %s", rc == 0 ? "are kept in" : "do not fit into",
+                    path);
+    heap_free(path);
+    if (rc != 0) {
+        (void)!partition_unlink(p, number, TRUNCATED_SUFFIX, NULL);
+        return rc == LEAT_ENOSPC ? 0 : rc;
+    }
+    for (size_t i = 0; rc == 0 && i + TAILS_MAX <= kept->n; i++)
+        rc = partition_unlink(p, kept->list[i], TRUNCATED_SUFFIX, e);
+    return rc;
 }
 
 static int lower_checkpoint(struct partition *p, const struct cut *c, struct err *e)
@@ -156,6 +221,8 @@ static int cut(struct partition *p, int64_t offset, struct err *e)
     rc = locate(p, offset, &c, e);
     if (rc == 0)
         rc = folder_list(&f, p, e);
+    if (rc == 0)
+        rc = keep_tail(p, &f, c.last, c.at.pos, e);
     if (rc == 0) {
         p->swaps++; // so that the scrubber does not take the missing bytes for damage
         rc = run_steps(p, &c, &f, e);

@@ -138,7 +138,7 @@ void sim_install(struct machine *m)
 
     ASSERT(m->process == 0);
     m->id = (struct node_identity){.disk = {{(uint8_t)++s->n_disks}}};
-    m->has_foreign_disk = m->is_added = false;
+    m->has_foreign_disk = m->has_lost = m->is_added = false;
     s->wanted |= bit(m->index);
     m->metadata = (struct metadata){0};
     sim_raft_wipe(m);
@@ -182,7 +182,7 @@ void sim_stop(struct machine *m)
 static void reset_sim(struct sim *s, uint64_t seed)
 {
     static struct raft_store stores[MACHINES];
-    static struct record records[MACHINES + 1][PARTITIONS][OFFSETS_MAX];
+    static struct record records[MACHINES + 2][PARTITIONS][OFFSETS_MAX];
 
     *s = (struct sim){.seed = seed,
                       .verbose = s->verbose,
@@ -198,6 +198,7 @@ static void reset_sim(struct sim *s, uint64_t seed)
         for (int i = 0; i < MACHINES; i++)
             s->machines[i].logs[slot].records = records[i][slot];
         s->history[slot].records = records[MACHINES][slot];
+        s->image[slot].records = records[MACHINES + 1][slot];
         s->history[slot].topic = slot == TRANSIENT ? 0 : 1;
     }
 }
@@ -332,7 +333,8 @@ static int run_controls(struct sim *s, uint64_t count)
     static const char *const controls[] = {
         "ack_any_majority",   "lead_outside_set", "serve_unsettled", "ignore_proposed",
         "report_unsynced",    "cut_at_watermark", "ignore_disk_id",  "accept_old_link",
-        "enter_by_watermark", "skip_reset",
+        "enter_by_watermark", "skip_reset",       "trust_elected",   "trust_unfilled",
+        "serve_diverged",
     };
     int n_missed = 0;
 

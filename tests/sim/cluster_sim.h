@@ -83,6 +83,7 @@ enum frame_kind {
     FRAME_RESET,
     FRAME_RECORDS,
     FRAME_SYNCED,
+    FRAME_TRUST,
     FRAME_CLOSE,
 };
 
@@ -122,6 +123,7 @@ struct machine {
     uint32_t process;        // 0 while none runs
     bool is_added;           // whether it joins by an operator's command, and replaces no node
     bool has_foreign_disk;   // whether it runs under its old number with an emptied directory
+    bool has_lost; // whether its disk has silently lost records, and it is not trusted yet
     int64_t off_until_ms, paused_until_ms;
     // The durations that a fault adds to syncs, to reads, and to messages between threads.
     int64_t slow_disk_ms, slow_read_ms, slow_channel_ms[CHANNELS];
@@ -214,7 +216,10 @@ struct sim {
     bool trims_often;     // whether the state log is truncated at its watermark before every append
     uint32_t fault_kinds; // a bit for each kind of fault that this schedule has
     bool armed[MOMENTS];
-    int64_t healed_ms; // 0 while there are faults
+    int32_t wrong_clock;          // the number of the node whose clock is wrong, or 0
+    struct machine *imaged;       // the machine whose disk will be replaced by `image`, or NULL
+    struct log image[PARTITIONS]; // an earlier state of its partitions
+    int64_t healed_ms;            // 0 while there are faults
     uint32_t healed_value;
 
     struct metadata committed; // the newest state that any node has committed
@@ -309,6 +314,8 @@ void sim_moment(struct machine *m, enum moment moment);
 void sim_check_visible(struct machine *m, uint32_t slot, int64_t from);
 // Checks that each member of the committed set has synced everything that was visible.
 void sim_check_members(struct sim *s, uint32_t slot);
+// Checks that a node which has become trusted has got back what its disk has lost.
+void sim_check_trusted(struct machine *m);
 void sim_check_serving(struct machine *m);
 // Returns whether the wanted nodes, and only those, are in the set with undamaged partitions.
 bool sim_is_whole(const struct sim *s);

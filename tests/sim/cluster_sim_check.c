@@ -32,11 +32,18 @@ void sim_check_members(struct sim *s, uint32_t slot)
         bool has = log->topic == h->topic && log->synced >= h->end &&
                    log->records[h->end - 1].value == h->records[h->end - 1].value;
 
-        if (!has && !log->damaged && is_member(s, m->id))
+        if (!has && !log->damaged && !m->has_lost && is_member(s, m->id))
             sim_fail(s,
                      "member %d has not synced the acknowledged offset %" PRId64 " of partition %u",
                      m->id.number, h->end - 1, slot);
     }
+}
+
+void sim_check_trusted(struct machine *m)
+{
+    m->has_lost = false;
+    for (uint32_t slot = 0; slot < PARTITIONS; slot++)
+        sim_check_members(m->sim, slot);
 }
 
 void sim_check_visible(struct machine *m, uint32_t slot, int64_t from)
@@ -93,14 +100,39 @@ static void check_contents(struct machine *m, uint32_t slot)
         sim_fail(m->sim, "node %d has a deleted key, or an old value of a key", m->id.number);
 }
 
+// Checks that no member has a record that the leader, which begins to serve, lacks.
+static void check_no_divergence(const struct machine *leader, uint32_t slot)
+{
+    struct sim *s = leader->sim;
+    const struct log *ours = &leader->logs[slot];
+
+    for (int i = 0; i < MACHINES; i++) {
+        const struct machine *m = &s->machines[i];
+        const struct log *log = &m->logs[slot];
+
+        if (!is_member(s, m->id) || m->has_lost || m->view.term > leader->view.term ||
+            !is_replica(log, &s->history[slot]) || log->end == 0)
+            continue;
+        if (log->end > ours->end ||
+            log->records[log->end - 1].value != ours->records[log->end - 1].value)
+            sim_fail(s, "member %d has diverged from its leader in partition %u", m->id.number,
+                     slot);
+    }
+}
+
 void sim_check_serving(struct machine *m)
 {
+    for (int32_t i = 0; i < m->view.n_nodes; i++)
+        if (m->view.nodes[i].id.number == m->id.number && m->view.nodes[i].has_wrong_clock)
+            sim_fail(m->sim, "node %d serves with a wrong clock", m->id.number);
     for (uint32_t slot = 0; slot < PARTITIONS; slot++) {
         const struct history *h = &m->sim->history[slot];
         const struct log *log = &m->logs[slot];
 
         if (!is_replica(log, h) || h->epoch > m->view.term)
             continue;
+        if (m->sim->committed.cluster.in_sync.epoch == m->view.term)
+            check_no_divergence(m, slot);
         if (log->hw < h->end)
             sim_fail(m->sim,
                      "the latest offset of partition %u goes back from %" PRId64 " to %" PRId64
@@ -113,14 +145,15 @@ void sim_check_serving(struct machine *m)
 
 bool sim_is_whole(const struct sim *s)
 {
-    if (s->committed.cluster.in_sync.n_members != __builtin_popcount(s->wanted))
+    if (s->imaged != NULL ||
+        s->committed.cluster.in_sync.n_members != __builtin_popcount(s->wanted))
         return false;
     for (int i = 0; i < MACHINES; i++) {
         const struct machine *m = &s->machines[i];
 
         if ((s->wanted & bit(m->index)) == 0)
             continue;
-        if (!is_member(s, m->id))
+        if (!is_member(s, m->id) || m->has_lost)
             return false;
         for (uint32_t slot = 0; slot < PARTITIONS; slot++)
             if (m->logs[slot].damaged)

@@ -192,6 +192,19 @@ static void fill_disk(struct machine *m)
     later(m, duration(m->sim), end_machine_fault);
 }
 
+static void set_wrong_clock(struct sim *s, int32_t node)
+{
+    s->wrong_clock = node;
+    for (int i = 0; i < MACHINES; i++)
+        s->machines[i].view_changed = true;
+}
+
+static void skew_clock(struct machine *m)
+{
+    SIM_TRACE(m, "FAULT: has a wrong clock");
+    set_wrong_clock(m->sim, m->id.number);
+}
+
 // --- losses of data, and membership ---
 
 // Returns whether a disk may be lost or the membership changed now, and if so forbids the next.
@@ -221,6 +234,72 @@ static void damage_partition(struct machine *m)
     if (m->process == 0) // recovery reads only up to the damage
         sim_log_truncate(log, sim_log_batch_start(log, sim_between(m->sim, log->start, log->end)));
     sim_replica_health(m);
+}
+
+// Stops the machine for a fault that only its next start can show, often together with all others.
+static void stop_for_loss(struct machine *m)
+{
+    m->sim->totals->lost_disks++;
+    m->has_lost = true;
+    if (sim_one_in(m->sim, 2))
+        cut_all_power(m);
+    else
+        cut_power(m);
+}
+
+// Removes a partition's directory or the end of its log, so that the rest looks whole.
+static void lose_records(struct machine *m)
+{
+    struct sim *s = m->sim;
+    uint32_t slot = (uint32_t)sim_between(s, 0, STATE_LOG);
+    struct log *log = &m->logs[slot];
+
+    if (!take_turn(m))
+        return;
+    stop_for_loss(m);
+    int64_t least = max_i64(log->start, log->cleaned);
+    if (least > log->end || sim_one_in(s, 2))
+        sim_log_create(log, log->topic, log->created_index);
+    else
+        sim_log_truncate(log, sim_log_batch_start(log, sim_between(s, least, log->end)));
+    SIM_TRACE(m, "FAULT: partition %u loses its records from %" PRId64, slot, log->end);
+}
+
+static void copy_log(struct log *to, const struct log *from)
+{
+    struct record *records = to->records;
+    uint32_t rewrites = to->rewrites;
+
+    *to = *from;
+    to->records = memcpy(records, from->records, (size_t)from->end * sizeof *records);
+    to->rewrites = rewrites + 1;
+}
+
+static void restore_image(struct sim *s, struct event *e)
+{
+    struct machine *m = e->pointer;
+
+    s->imaged = NULL;
+    if (s->healed_ms != 0)
+        return;
+    stop_for_loss(m);
+    SIM_TRACE(m, "FAULT: its partitions are replaced by their image");
+    for (uint32_t slot = 0; slot < TRANSIENT; slot++)
+        copy_log(&m->logs[slot], &s->image[slot]);
+}
+
+// Takes an image of the partitions, which later brings back even records that were truncated.
+static void take_image(struct machine *m)
+{
+    struct sim *s = m->sim;
+
+    if (!take_turn(m))
+        return;
+    SIM_TRACE(m, "an image of its partitions is taken");
+    s->imaged = m;
+    for (uint32_t slot = 0; slot < TRANSIENT; slot++)
+        copy_log(&s->image[slot], &m->logs[slot]);
+    later(m, duration(s), restore_image);
 }
 
 static void join_as_new_node(struct machine *m)
@@ -331,7 +410,10 @@ static fault *const all_faults[] = {
     slow_disk,
     slow_thread,
     fill_disk,
+    skew_clock,
     damage_partition,
+    lose_records,
+    take_image,
     empty_directory,
     add_or_remove_node,
     hand_over,
@@ -371,6 +453,9 @@ void sim_faults_heal(struct sim *s)
 {
     s->healed_ms = s->now;
     s->healed_value = s->n_values;
+    // In half of the schedules, the others must serve although a clock stays wrong.
+    if (s->seed % 2 == 0)
+        set_wrong_clock(s, 0);
     memset(s->cut, 0, sizeof s->cut);
     memset(s->delay_ms, 0, sizeof s->delay_ms);
     for (int i = 0; i < MACHINES; i++) {

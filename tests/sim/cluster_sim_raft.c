@@ -156,7 +156,8 @@ static void post_view(struct machine *m, const struct raft_view *raft)
         view.nodes[i] = (struct view_node){.id = identity_of(m, node),
                                            .voter = raft->members.at[i].is_voter,
                                            .leaving = membership_is_leaving(state, node),
-                                           .heard = (m->heard & bit(i)) != 0};
+                                           .heard = (m->heard & bit(i)) != 0,
+                                           .has_wrong_clock = node == m->sim->wrong_clock};
     }
     buf_append(&sim_post(m, TO_REPLICA, deliver_view)->data, &view, sizeof view);
 }

@@ -160,7 +160,7 @@ static void send_records(struct machine *m)
 {
     struct lead_read read;
 
-    for (int32_t i = 0; m->role >= LEAD_LEADING && i < m->view.n_nodes; i++) {
+    for (int32_t i = 0; lead_state(m->lead) >= LEAD_COMPARING && i < m->view.n_nodes; i++) {
         while (lead_read_next(m->lead, m->view.nodes[i].id.number, &read)) {
             if (m->slow_read_ms == 0) {
                 read_batches(m, &read);
@@ -231,6 +231,7 @@ static void change_role(struct machine *m, enum lead_state role)
     } else if (role == LEAD_LEADING) {
         SIM_TRACE(m, "leads in epoch %d", m->view.term);
         m->sim->totals->takeovers++;
+        sim_check_trusted(m);
         sim_moment(m, AT_TAKEOVER);
     } else {
         SIM_TRACE(m, "serves");
@@ -300,6 +301,9 @@ static void carry_out(struct machine *m, struct lead_effects *effects)
         case LEAD_DO_CUT:
         case LEAD_DO_RESET:
             send_cut_or_reset(m, effect);
+            break;
+        case LEAD_DO_TRUST:
+            send_frame(m->to[effect->node], TO_FOLLOWER, (struct frame){.kind = FRAME_TRUST});
             break;
         case LEAD_DO_MOVE_HW:
             sim_log_move_hw(m, effect->slot, effect->offset);
@@ -375,7 +379,7 @@ static void describe(struct sim *s, struct event *e)
     if (c->closed[TO_FOLLOWER])
         return;
     struct description *d = heap_zalloc(sizeof *d);
-    d->health.disk_full = m->disk_full;
+    d->health = (struct replica_health){.disk_full = m->disk_full, .takes_trust = true};
     for (uint32_t slot = 0; slot < PARTITIONS; slot++) {
         const struct log *log = &m->logs[slot];
 
@@ -492,6 +496,11 @@ static bool receive_as_follower(struct connection *c, const struct frame *frame)
         return verdict == FOLLOW_DROP;
     if (m->reporting)
         sim_fail(m->sim, "node %d accepts a frame while it leads", m->id.number);
+    if (frame->kind == FRAME_TRUST) {
+        step_leader(m, (struct lead_event){.kind = LEAD_TRUSTED});
+        sim_check_trusted(m);
+        return true;
+    }
     bool exists = m->logs[frame->slot].topic == frame->topic;
     bool ok = !exists || (frame->kind == FRAME_CUT     ? cut_log(m, frame)
                           : frame->kind == FRAME_RESET ? reset_log(m, frame)
@@ -569,6 +578,8 @@ void sim_replica_start(struct machine *m)
     m->role = LEAD_FOLLOWING;
     m->ticking = m->reporting = false;
     m->from = NULL;
+    if (m->has_foreign_disk) // comparing would give it away too, and hide the rule about disk ids
+        step_leader(m, (struct lead_event){.kind = LEAD_TRUSTED});
     sim_replica_health(m);
 }
 

@@ -1,15 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/server/monitor/node_snapshot.h"
 
+#include <stdlib.h>
+
 #include "runtime/base/number.h"
 #include "runtime/broker/metadata/metadata_log.h"
 #include "runtime/record/json_put.h"
 #include "runtime/server/monitor/prometheus.h"
 
+enum { CLOCK_AGE_MS_MAX = 5000 }; // a clock that has not been read for longer is not reported
+
+static void find_skew(struct node_snapshot *n)
+{
+    const struct cluster_status *s = &n->cluster;
+    const struct raft_members *members = &s->raft.members;
+    const struct node_clock *own = clock_comparison_find(&s->clocks, s->role.node);
+
+    memset(&n->skew, 0, sizeof n->skew);
+    for (int i = 0; own != NULL && i < members->n && !n->skew.is_certain; i++) {
+        const struct node_clock *other = clock_comparison_find(&s->clocks, members->at[i].node);
+
+        if (other == NULL || own->read_ms - other->read_ms > CLOCK_AGE_MS_MAX)
+            continue;
+        int64_t skew_ms = clock_comparison_skew(&s->clocks, members, other->node);
+        int64_t ms = skew_ms != 0 ? skew_ms : other->lead_ms - own->lead_ms;
+        if (llabs(ms) > CLOCK_SKEW_MS_MAX) {
+            n->skew.node = other->node;
+            n->skew.ms = ms;
+            n->skew.is_certain = skew_ms != 0;
+        }
+    }
+}
+
 void node_snapshot_take(struct node_snapshot *out, struct cluster *c, struct broker *b)
 {
     cluster_status(c, &out->cluster);
     replica_thread_status(cluster_replicas(c), &out->replica);
+    find_skew(out);
     out->stall.code = 0;
     if (!metadata_log_is_stalled(b, &out->stall) && out->cluster.raft.is_failing)
         err_set(&out->stall, LEAT_EIO, "raft.db cannot be written; the log shows the reason");

@@ -32,6 +32,7 @@ const char *const problem_codes[PROBLEM_KINDS] = {
     [PROBLEM_DISK_FULL] = "disk-full",
     [PROBLEM_RECORDS_REMOVED] = "records-removed",
     [PROBLEM_UNDER_REPLICATED] = "under-replicated",
+    [PROBLEM_CLOCK_SKEW] = "clock-skew",
     [PROBLEM_JOB_WAITING] = "job-waiting",
     [PROBLEM_KEYS_BLOCKED] = "keys-blocked",
     [PROBLEM_SINK_BLOCKED] = "sink-blocked",
@@ -201,6 +202,24 @@ static void find_in_certificate(struct search *s, const struct tls_status *c)
     find_in_authorities(s, c);
 }
 
+static void find_in_clocks(struct search *s, const struct node_snapshot *n)
+{
+    char amount[32];
+
+    if (n->skew.node == 0)
+        return;
+    duration_format((llabs(n->skew.ms) + 500) / 1000 * 1000, amount);
+    const char *direction = n->skew.ms > 0 ? "ahead of" : "behind";
+    if (n->skew.is_certain)
+        add(s, PROBLEM_CLOCK_SKEW,
+            "The clock of node %d is %s %s the other nodes', so it does not lead", n->skew.node,
+            amount, direction);
+    else
+        add(s, PROBLEM_CLOCK_SKEW,
+            "The clock of node %d is %s %s that of node %d, and no majority shows which is right",
+            n->skew.node, amount, direction, n->cluster.role.node);
+}
+
 static void find_in_nodes(struct search *s, const struct node_snapshot *n)
 {
     const struct cluster_status *c = &n->cluster;
@@ -210,7 +229,13 @@ static void find_in_nodes(struct search *s, const struct node_snapshot *n)
     if (n->stall.code != 0)
         add(s, PROBLEM_NODE_STALLED, "Node %d cannot store metadata: %s", c->role.node,
             n->stall.text);
-    if (tolerated < 0)
+    find_in_clocks(s, n);
+    if (tolerated < 0 && n->replica.awaited != 0)
+        add(s, PROBLEM_NO_LEADER,
+            "Node %d cannot lead until it has compared its records with those of node %d: start "
+            "that node, with an empty directory if its disk is lost",
+            c->role.node, n->replica.awaited);
+    else if (tolerated < 0)
         add(s, PROBLEM_NO_LEADER, "Node %d has no leader with a majority of the nodes in sync",
             c->role.node)
             ->next = "leat nodes status";

@@ -19,3 +19,6 @@ leat_test(lead_step
 leat_test(membership
     SOURCES test_membership.c
     USES cluster)
+leat_test(clock_comparison
+    SOURCES test_clock_comparison.c
+    USES cluster)

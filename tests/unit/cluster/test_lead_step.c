@@ -185,12 +185,18 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void take_over(struct rig *r)
+static void get_elected(struct rig *r)
 {
     post_view(r);
     for (uint32_t slot = 0; slot < SLOTS; slot++)
         report(r, slot);
     step(r, (struct lead_event){.kind = LEAD_OPENED, .link.epoch = EPOCH});
+}
+
+static void take_over(struct rig *r)
+{
+    step(r, (struct lead_event){.kind = LEAD_TRUSTED});
+    get_elected(r);
     assert_int_equal(lead_state(r->lead), LEAD_LEADING);
 }
 
@@ -369,6 +375,49 @@ static void a_leader_that_lacks_committed_records_hands_over(void **state)
     assert_int_equal(r->transferee, 2);
     assert_int_equal(r->cut[2] + r->cut[3] + r->n_resets[2] + r->n_resets[3], 0);
     assert_int_equal(lead_state(r->lead), LEAD_LEADING);
+}
+
+static void an_untrusted_node_fills_a_member_that_is_ahead_and_hands_over(void **state)
+{
+    struct rig *r = *state;
+
+    get_elected(r);
+    describe(r, 2, copy_until(10), copy_until(10));
+    describe(r, 3, copy_until(11), copy_until(4));
+    assert_int_equal(r->transferee, 0);
+    run(r, 100);
+    assert_int_equal(lead_follower_synced(r->lead, 3, 1), 10);
+    assert_int_equal(r->transferee, 3);
+    assert_int_equal(r->cut[3] + r->n_resets[3] + r->hw[1] + r->proposal.epoch, 0);
+    assert_int_equal(lead_state(r->lead), LEAD_COMPARING);
+    run(r, 3000); // the handover keeps failing, and node 2 has shown that nothing is lost
+    assert_int_equal(lead_state(r->lead), LEAD_LEADING);
+}
+
+static void an_untrusted_node_waits_for_a_member_and_not_for_others(void **state)
+{
+    struct rig *r = *state;
+
+    r->view.in_sync.n_members = 2;
+    r->view.nodes[1].heard = false;
+    get_elected(r);
+    run(r, 5000);
+    assert_int_equal(lead_awaited(r->lead), 2);
+    assert_int_equal(r->links[3].number, 0);
+    assert_int_equal(r->n_warnings, 1);
+    r->view.nodes[1].leaving = true;
+    post_view(r);
+    assert_int_equal(lead_state(r->lead), LEAD_LEADING);
+    assert_int_equal(lead_awaited(r->lead), 0);
+}
+
+static void a_leader_whose_clock_goes_wrong_hands_over_to_a_right_one(void **state)
+{
+    struct rig *r = serving(state);
+
+    r->view.nodes[0].has_wrong_clock = r->view.nodes[1].has_wrong_clock = true;
+    post_view(r);
+    assert_int_equal(r->transferee, 3);
 }
 
 static void a_leader_repairs_a_successor_if_every_member_is_damaged(void **state)
@@ -567,6 +616,9 @@ int main(void)
         TEST(a_node_catches_up_beside_a_partition_that_is_trimmed_all_the_time),
         TEST(a_compacted_copy_resumes_unless_the_leader_has_compacted_again),
         TEST(a_leader_that_lacks_committed_records_hands_over),
+        TEST(an_untrusted_node_fills_a_member_that_is_ahead_and_hands_over),
+        TEST(an_untrusted_node_waits_for_a_member_and_not_for_others),
+        TEST(a_leader_whose_clock_goes_wrong_hands_over_to_a_right_one),
         TEST(a_leader_repairs_a_successor_if_every_member_is_damaged),
         TEST(a_partition_that_is_damaged_everywhere_does_not_stop_the_others),
         TEST(a_node_cannot_enter_without_a_partition_that_the_leader_cannot_read),

@@ -124,6 +124,11 @@ static void inject(struct fixture *x, enum problem_kind kind)
         expect(x, 0, "");
         x->facts.now += 5001;
         break;
+    case PROBLEM_CLOCK_SKEW:
+        given_nodes(x, 3, 3);
+        x->node.skew.node = 2;
+        x->node.skew.ms = MINUTE;
+        break;
     case PROBLEM_SINK_BLOCKED:
         x->sink = (struct sink_status){.name = "crm", .state = SINK_PAUSED};
         x->job.sinks = (struct sink_list){&x->sink, 1};

@@ -1,0 +1,140 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""A node whose disk has lost records cannot take them from the others, even if it is elected."""
+import shutil
+import sys
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+
+from tests.cluster.records import Case, directory, stored
+from tests.support.cluster import Cluster
+from tests.support.server import leat, main
+
+STEADY = ("--node-timeout", "3s")  # so that a slow machine keeps its leader and its in-sync set
+
+
+class LostRecords(Case):
+    def begin(self, *args, **env):
+        self.cluster = self.enterContext(Cluster(*args, env=env))
+        self.topic = self.create()
+        self.acknowledged = {}
+        self.send(b"first")
+
+    def send(self, value):
+        self.acknowledged[self.produce(self.topic, value)] = value
+        self.await_equal_copies(self.topic)
+
+    def kill_all(self):
+        """Pauses the nodes first, so that none sees another leave the in-sync set."""
+        self.cluster.in_sync()
+        for node in self.cluster.awake():
+            node.pause()
+        for node in self.cluster.nodes:
+            node.kill()
+
+    def elect(self, favourite):
+        for node in self.cluster.nodes:
+            node.args = ["--node-timeout", "1s" if node is favourite else "30s"]
+        self.cluster.start()
+
+    def expect_all(self):
+        found = self.values(self.topic)  # a repeated request may have added a duplicate
+        self.assertEqual({offset: found.get(offset) for offset in self.acknowledged},
+                         self.acknowledged)
+        self.await_equal_copies(self.topic)
+
+    def lose_the_directory(self, **env):
+        self.begin(*STEADY, **env)
+        self.kill_all()
+        victim = self.cluster.nodes[2]
+        shutil.rmtree(directory(victim, self.topic))
+        self.elect(victim)
+
+    def test_a_missing_directory(self):
+        self.lose_the_directory()
+        self.expect_all()
+
+    def test_control_a_trusted_election_truncates_the_others_which_keep_the_batches(self):
+        self.lose_the_directory(LEAT_FAIL="trust_elected")
+        self.cluster.until("the records are gone", lambda: all(
+            stored(node, self.topic) == b"" for node in self.cluster.nodes))
+        for node in self.cluster.nodes[:2]:
+            [kept] = directory(node, self.topic).glob("*.truncated")
+            self.assertIn(b"first", kept.read_bytes())
+
+    def test_an_outdated_directory(self):
+        self.begin()
+        victim = self.cluster.nodes[2]
+        victim.pause()
+        shutil.copytree(directory(victim, self.topic), f"{victim.folder}/old")
+        victim.resume()
+        self.send(b"second")
+        self.kill_all()
+        shutil.rmtree(directory(victim, self.topic))
+        shutil.copytree(f"{victim.folder}/old", directory(victim, self.topic))
+        self.elect(victim)
+        self.expect_all()
+
+    def test_a_leader_epoch_from_the_future(self):
+        self.begin()
+        self.kill_all()
+        victim = self.cluster.nodes[2]
+        with open(next(directory(victim, self.topic).glob("*.log")), "r+b") as segment:
+            segment.seek(12)  # the batch's leader epoch, which its checksum does not cover
+            segment.write(b"\x01")
+        self.elect(victim)
+        self.expect_all()
+        self.send(b"second")
+
+    def leave_one_member(self):
+        """Starts a member beside a node that is not in sync, and returns the other member."""
+        self.begin()
+        outsider = self.stop_a_follower()
+        self.send(b"second")
+        member, missing = self.cluster.awake()
+        number = missing.number
+        self.kill_all()
+        member.start()
+        outsider.start()
+        self.cluster.until("the member says why it waits", lambda: any(
+            p["code"] == "no-leader" and f"those of node {number}" in p["sentence"]
+            for p in member.get("/v1/status").json["problems"]))
+        self.assertFalse(member.is_serving())
+        return missing
+
+    def test_a_restarted_member_waits_for_another_member(self):
+        self.leave_one_member()
+        self.cluster.start()
+        self.expect_all()
+
+    def test_an_emptied_member_ends_the_wait(self):
+        self.leave_one_member().erase()
+        self.cluster.start()
+        self.expect_all()
+
+    def recover_a_follower(self, **env):
+        self.begin(*STEADY, **env)
+        cluster_id = self.cluster.leader().view().cluster_id
+        follower = self.stop_a_follower()
+        self.send(b"second")
+        leat("nodes", "recover", f"--confirm={cluster_id}", "--data", follower.data)
+        return follower
+
+    def test_a_recovered_node_does_not_start_beside_a_majority(self):
+        follower = self.recover_a_follower()
+        self.assertIn("still have a leader", follower.refused())
+        follower.erase()
+        follower.process = None
+        self.cluster.start()
+        self.expect_all()
+
+    def test_control_a_recovered_node_expels_a_majority(self):
+        follower = self.recover_a_follower(LEAT_FAIL="recovery_expels_majority")
+        others = self.cluster.awake()
+        follower.launch()
+        self.assertEqual([node.process.wait(60) for node in others], [1, 1])
+
+
+if __name__ == "__main__":
+    main()
