@@ -107,6 +107,7 @@ struct raft_view {
     int64_t ready_index;
     int32_t transferee; // the node to which this leader is handing over, or 0
     int64_t commit_index, last_index;
+    int64_t catch_up_index;      // what the last leader had committed when contact with it began
     struct raft_members members; // the newest configuration, which is in force
     int64_t members_index;       // its index; it is committed if that is at most `commit_index`
     struct raft_progress_view progress[RAFT_MEMBERS_MAX]; // in the order of `members`

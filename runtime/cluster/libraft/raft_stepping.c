@@ -405,11 +405,14 @@ int raft_stepping_receive(struct raft_driver *d, int32_t from, struct raft_packe
     struct raft_message message = libraft_message(p, from, &entry);
     struct raft_event event = {.type = RAFT_RECEIVE, .receive.message = &message};
     struct event_data data = {p->has_entry ? &p->entry : NULL, p};
+    bool is_new_contact = d->view.leader != from || d->view.term != p->term;
     rc = p->type == RAFT_PACKET_VOTE ? step_as_voter(d, event, data) : step(d, event, data);
     raft_free(entry.buf.base);
     if (rc == 0 && is_from_leader && p->term == d->log.stored.term) {
         d->leader_term = p->term;
         d->leader_heard_ms = d->now;
+        if (is_new_contact)
+            d->view.catch_up_index = p->type == RAFT_PACKET_APPEND ? p->extra : p->index;
     }
     return rc;
 }
