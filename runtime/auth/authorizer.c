@@ -44,6 +44,8 @@ struct authorizer {
     struct acl_index acls;
     uint64_t last_serial;
     uint8_t secret[AUTHORIZER_SECRET_SIZE];
+    bool (*is_current)(void *arg); // NULL unless the entries are replicated
+    void *is_current_arg;
 };
 
 struct authorizer *authorizer_new(void)
@@ -101,6 +103,17 @@ void authorizer_configure(struct authorizer *a, const struct authorizer_config *
     a->enforces_acls = c->enforce_acls;
     a->generation++;
     pthread_rwlock_unlock(&a->lock);
+}
+
+void authorizer_set_freshness_check(struct authorizer *a, bool (*is_current)(void *arg), void *arg)
+{
+    a->is_current = is_current;
+    a->is_current_arg = arg;
+}
+
+bool authorizer_may_be_stale(const struct authorizer *a)
+{
+    return a != NULL && a->is_current != NULL && !a->is_current(a->is_current_arg);
 }
 
 bool authorizer_enforces_acls(const struct authorizer *a)

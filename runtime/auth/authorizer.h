@@ -31,6 +31,13 @@ void authorizer_free(struct authorizer *a);
 // Applies the server's settings. Call it before any listener accepts connections.
 void authorizer_configure(struct authorizer *a, const struct authorizer_config *c);
 
+// Sets the function that says whether replicated entries are up to date. It must not block. Call
+// this before any listener accepts connections.
+void authorizer_set_freshness_check(struct authorizer *a, bool (*is_current)(void *arg), void *arg);
+// Returns whether a refusal may be due to a user, token or ACL that has not arrived yet, so that
+// the client should try again. `a` may be NULL.
+bool authorizer_may_be_stale(const struct authorizer *a);
+
 // These two take no lock, and cost one atomic load.
 bool authorizer_enforces_acls(const struct authorizer *a);
 // Returns a number, never 0, that grows with each change of ACLs, credentials or tokens. To cache a

@@ -341,7 +341,9 @@ static void cancel_delay(struct request *r)
     r->drop = NULL;
 }
 
-// Sends the verdict. The credential may have been removed since it was checked.
+// Sends the verdict. The credential may have been removed since it was checked. Kafka's clients
+// give up after any error code here, but reconnect after a closed connection, so a node that may
+// lack the credential only closes it.
 static void send_verdict(void *request)
 {
     struct request *r = request;
@@ -351,7 +353,7 @@ static void send_verdict(void *request)
     cancel_delay(r);
     if (x->reason == NULL && s->conn != NULL && !is_revoked(r->broker, &x->principal))
         accept_login(r);
-    else if (s->login->bare)
+    else if (s->login->bare || (!x->token_only && authorizer_may_be_stale(x->users)))
         close_after(r, NULL);
     else
         close_after(r, token_response(r, KAFKA_SASL_AUTHENTICATION_FAILED, REFUSAL_TEXT));

@@ -6,16 +6,18 @@
 // Any page in a browser can send requests to this machine, with the cookies and client certificates
 // that the browser adds automatically. Neither is therefore enough for a page of another origin:
 //
-//   every request          an allowed Host                                                     421
+//   every request          an allowed Host; for a probe, also any IP address                   421
 //   with a credential, or  no header that indicates a cross-origin request                     403
 //   not GET or HEAD
 //   unless the scope is    a credential (authentication.c); on a server without                401
 //   none                   authentication, only for the guarded scopes
 //                          the route's scope, and its permission on the resource (caller.c)    403
 //   all but GET and HEAD   a Content-Type that a form cannot send                              415
+#include <arpa/inet.h>
 #include <stdio.h>
 #include <strings.h>
 
+#include "runtime/auth/authorizer.h"
 #include "runtime/auth/state_log_access.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
@@ -39,6 +41,30 @@ static bool is_name_of(const struct listener_config *l, struct bytes name)
     return tls_identity_covers(l->tls, host);
 }
 
+// Returns whether the request is for a health probe: a route of the API that anyone may read.
+static bool is_probe(const struct http_call *c)
+{
+    struct route_match m;
+
+    for (const struct http_route *const *r = c->server->config.routes; *r != NULL; r++)
+        if (strcmp((*r)->verb, "GET") == 0 && route_matches((*r)->path, c->path, &m))
+            return call_is_read(c) && (*r)->scope == SCOPE_NONE && !(*r)->console &&
+                   ((*r)->unversioned || !paths_claim(c->server, c->path));
+    return false;
+}
+
+// DNS rebinding needs a name, so a request with an address in Host cannot be part of it.
+static bool is_ip_address(struct bytes name)
+{
+    char text[INET6_ADDRSTRLEN];
+    struct in6_addr parsed;
+
+    if (name.n >= sizeof text)
+        return false;
+    snprintf(text, sizeof text, "%.*s", BYTES_FMT(name));
+    return inet_pton(AF_INET, text, &parsed) == 1 || inet_pton(AF_INET6, text, &parsed) == 1;
+}
+
 // Checks "name", "name:port" or "[::1]:port" against the allowed hosts, to prevent DNS rebinding.
 static bool host_allowed(const struct http_call *c, const char *header)
 {
@@ -57,7 +83,8 @@ static bool host_allowed(const struct http_call *c, const char *header)
             return true;
     if (name.n > 2 && name.p[0] == '[')
         name = bytes_of(name.p + 1, name.n - 2);
-    return is_name_of(&request_of(c)->listener->config, name);
+    return is_name_of(&request_of(c)->listener->config, name) ||
+           (is_ip_address(name) && (is_probe(c) || fail_switch("any_route_by_address")));
 }
 
 // HTTP/1.0 requests may lack Host. Browsers always send it, so this does not permit DNS rebinding.
@@ -92,11 +119,27 @@ bool access_is_cross_origin(const struct http_call *c)
 
 // --- refusals ---
 
+// Responds with 503 if this node may not have received the credential or the ACL yet, since clients
+// do not repeat a request after 401 or 403. Returns whether it has responded.
+static bool refuse_for_now(struct http_call *c)
+{
+    if (!authorizer_may_be_stale(c->server->config.authorizer))
+        return false;
+    http_answer_problem(&c->answer, 503, "no-leader",
+                        "this node cannot check the credential until it has the cluster's current "
+                        "users, tokens and ACLs: try again, or ask another node");
+    http_answer_header(&c->answer, "Retry-After", "1");
+    return true;
+}
+
 static void refuse_stranger(struct http_call *c)
 {
     const struct request *r = request_of(c);
     const char *message = r->login_error;
 
+    if (r->origin == NULL && !r->listener->config.token_only &&
+        http_header(c, "Authorization") != NULL && refuse_for_now(c))
+        return;
     if (c->caller->open && (r->origin == NULL || message == NULL))
         message = "this request requires the token from the server's data directory, a token from "
                   "`leat token add`, or a console session opened with `leat console`";
@@ -114,6 +157,8 @@ static void refuse_scope(struct http_call *c, enum http_scope scope)
     const char *who = c->caller->principal.name, *name = http_scope_name(scope);
 
     audit_denied(c, name, NULL, BYTES_NULL);
+    if (c->caller->kind == CALLER_USER && refuse_for_now(c))
+        return;
     if (!caller_has_logged_in(c->caller))
         refuse_stranger(c);
     else if (c->caller->kind == CALLER_TOKEN)
@@ -161,6 +206,8 @@ static void refuse(struct http_call *c, enum http_permission permission, struct 
     if (shown.n > NAME_SHOWN_MAX)
         shown.n = bytes_utf8_prefix(bytes_of(shown.p, NAME_SHOWN_MAX));
     audit_denied(c, is_token ? scope : rule->acl, rule->resource, name);
+    if (c->caller->kind == CALLER_USER && refuse_for_now(c))
+        return;
     if (!caller_has_logged_in(c->caller))
         refuse_stranger(c);
     else if (reads_state_log(c, permission, name))
