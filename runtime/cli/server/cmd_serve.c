@@ -298,8 +298,8 @@ static int serve(struct args *a, bool development)
     prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
     if (rc == 0)
         rc = settings_merge(a, development, &settings, &e);
-    if (rc != 0)
-        return command_failed(a, &e);
+    if (rc != 0) // a signal may have ended a node's wait for its name
+        return rc == LEAT_ECANCELED ? EXIT_OK : command_failed(a, &e);
     settings.config.api = &api_v1;
     settings.config.wake = settings.config.nodes.n_peers > 0 ? signals_wake : NULL;
     job_reload_init(&reloading, &settings);

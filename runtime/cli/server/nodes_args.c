@@ -5,11 +5,14 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "runtime/base/failpoint.h"
 #include "runtime/base/host_port_address.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/metadata/cluster_state.h"
 #include "runtime/cli/server/signals.h"
 #include "runtime/io/dial.h"
+
+enum { RESOLVE_EVERY_MS = 500 };
 
 static int refuse_without_peers(const struct args *a, struct err *e)
 {
@@ -203,12 +206,75 @@ static bool may_be_self(const struct peer_config *c, const char *peer)
                                                             : is_of_this_machine(at.host);
 }
 
+// Returns whether the first label of `host` is that of this machine's name.
+static bool is_named_like_this_machine(const char *host)
+{
+    char own[ADDRESS_HOST_SIZE] = "";
+    size_t n = strcspn(host, ".");
+
+    return gethostname(own, sizeof own - 1) == 0 && strcspn(own, ".") == n &&
+           strncasecmp(own, host, n) == 0;
+}
+
+// Returns a peer that DNS may yet show to be this node, or NULL if there is none or the node is
+// known. The name of a new container resolves late, or at first to its predecessor's address.
+static const char *find_awaited_name(const struct serve_settings *s)
+{
+    const struct nodes_config *nodes = &s->config.nodes;
+    const struct peer_config *c = &s->config.peer;
+    const char *awaited = NULL;
+
+    if (c->advertised_host != NULL || (c->host != NULL && !address_is_wildcard(c->host))) {
+        return NULL;
+    }
+    for (size_t i = 0; i < nodes->n_peers; i++) {
+        struct node_address at = split_peer(nodes->peers[i]);
+        struct socket_address resolved;
+
+        if (c->port_given && c->port != at.port) {
+            continue;
+        }
+        // In this order, a name that appears between the two lookups is not taken for another's.
+        bool is_unknown = socket_address_resolve(&resolved, at.host, 0, true, NULL) != 0;
+        if (may_be_self(c, nodes->peers[i])) {
+            return NULL;
+        }
+        if (is_named_like_this_machine(at.host) || (is_unknown && awaited == NULL)) {
+            awaited = nodes->peers[i];
+        }
+    }
+    return awaited;
+}
+
+static int wait_for_own_name(const struct serve_settings *s, struct err *e)
+{
+    const char *awaited, *logged = NULL;
+
+    while ((awaited = find_awaited_name(s)) != NULL && !fail_switch("no_wait_for_own_name")) {
+        if (awaited != logged) {
+            trace(TRACE_WARN, "nodes",
+                  "waiting for a peer such as %s to resolve to an address of this machine; if "
+                  "none will, name this node's entry with --peer-advertise HOST:PORT",
+                  awaited);
+            logged = awaited;
+        }
+        if (wait_for_stop_signal(RESOLVE_EVERY_MS)) {
+            return err_set(e, LEAT_ECANCELED, "stopped while waiting for the name %s", awaited);
+        }
+    }
+    return 0;
+}
+
 int nodes_args_find_self(struct serve_settings *s, struct err *e)
 {
     struct nodes_config *nodes = &s->config.nodes;
     struct peer_config *c = &s->config.peer;
     const char *found = NULL;
+    int rc = wait_for_own_name(s, e);
 
+    if (rc != 0) {
+        return rc;
+    }
     for (size_t i = 0; i < nodes->n_peers; i++) {
         if (!may_be_self(c, nodes->peers[i])) {
             continue;

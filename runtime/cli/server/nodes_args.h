@@ -18,7 +18,8 @@
 // need one. s->config.cluster must be set. `development` is set for leat run.
 int nodes_args_merge(const struct args *a, bool development, struct serve_settings *s,
                      struct err *e) LEAT_CHECKED;
-// Finds this node among the peers, and completes s->config.peer with that address.
+// Finds this node among the peers, and completes s->config.peer with that address. It waits
+// while a name may yet resolve to this machine, and returns LEAT_ECANCELED after a stop signal.
 int nodes_args_find_self(struct serve_settings *s, struct err *e) LEAT_CHECKED;
 // Checks the listeners, topics and broker settings of a node, once all of them are merged.
 int nodes_args_check(const struct serve_settings *s, struct err *e) LEAT_CHECKED;
