@@ -6,6 +6,7 @@
 #include "runtime/client/http_get.h"
 #include "runtime/base/array.h"
 #include "runtime/base/datetime.h"
+#include "runtime/jobs/hosted_job.h"
 #include "runtime/record/json_put.h"
 #include "runtime/server/monitor/node_snapshot.h"
 
@@ -132,6 +133,20 @@ static const char *shard_option(struct search *s)
     return s->shard >= 0 ? arena_printf(&s->found.arena, " --shard %d", s->shard) : "";
 }
 
+// Marks the last problem as an outage, if the service depends on this process.
+static void mark_outage_if_active(struct search *s, const char *line)
+{
+    if (server_snapshot_is_active(s->snapshot))
+        s->found.list[s->found.n - 1].outage = line;
+}
+
+// Marks the last problem as an outage of the current job. `why` may be empty.
+static void mark_job_outage(struct search *s, const char *what, const char *why)
+{
+    s->found.list[s->found.n - 1].outage =
+        arena_printf(&s->found.arena, "job %s %s%s%s", s->job, what, why[0] != 0 ? ": " : "", why);
+}
+
 // --- the server ---
 
 static void find_in_partitions(struct search *s)
@@ -147,7 +162,10 @@ static void find_in_partitions(struct search *s)
         p = add(s, PROBLEM_PARTITION_DAMAGED, "Damage was found in %s: %s",
                 count(s, f->scrub.damaged_files, "file"), f->scrub.why);
     if (p != NULL) {
-        p->next = command(s, "verify", f->data_dir);
+        if (f->node == NULL) // a node gets its partitions from the others, as the runbook says
+            p->next = command(s, "verify", f->data_dir);
+        if (f->storage.stopped > 0)
+            mark_outage_if_active(s, "a partition accepts no records; see `leat status`");
         show_at(s, p, "topics", "", "");
     }
     if (f->storage.unopened > 0) {
@@ -226,20 +244,24 @@ static void find_in_nodes(struct search *s, const struct node_snapshot *n)
     int tolerated = node_tolerated_failures(c);
     int n_in_sync = node_count_in_sync(c);
 
-    if (n->stall.code != 0)
+    if (n->stall.code != 0) {
         add(s, PROBLEM_NODE_STALLED, "Node %d cannot store metadata: %s", c->role.node,
             n->stall.text);
+        mark_outage_if_active(s, "the leader cannot store metadata; see `leat status`");
+    }
     find_in_clocks(s, n);
-    if (tolerated < 0 && n->replica.awaited != 0)
-        add(s, PROBLEM_NO_LEADER,
-            "Node %d cannot lead until it has compared its records with those of node %d: start "
-            "that node, with an empty directory if its disk is lost",
-            c->role.node, n->replica.awaited);
-    else if (tolerated < 0)
-        add(s, PROBLEM_NO_LEADER, "Node %d has no leader with a majority of the nodes in sync",
-            c->role.node)
-            ->next = "leat nodes status";
-    else if (tolerated > 0 && n->jobs.risk != NULL) // the job's name is not for every caller
+    if (tolerated < 0) {
+        struct problem *p =
+            n->replica.awaited != 0
+                ? add(s, PROBLEM_NO_LEADER,
+                      "Node %d cannot lead until it has compared its records with those of node "
+                      "%d: start that node, with an empty directory if its disk is lost",
+                      c->role.node, n->replica.awaited)
+                : add(s, PROBLEM_NO_LEADER,
+                      "Node %d has no leader with a majority of the nodes in sync", c->role.node);
+        p->next = "leat nodes status";
+        p->outage = "no job runs without a leader and a majority; see `leat nodes status`";
+    } else if (tolerated > 0 && n->jobs.risk != NULL) // the job's name is not for every caller
         add(s, PROBLEM_UNDER_REPLICATED,
             "One failure could stop a job, because a node lacks its state or its file")
             ->next = "leat nodes status";
@@ -263,17 +285,20 @@ static void find_in_server(struct search *s)
         add(s, PROBLEM_MIXED_VERSIONS, "%s", f->other_version);
     if (f->health.error[0] != 0)
         add(s, PROBLEM_CLUSTER_UNREACHABLE, "Jobs are waiting for the Kafka cluster: %s",
-            f->health.error);
+            f->health.error)
+            ->outage = "jobs are waiting for the Kafka cluster; see `leat status`";
     if (f->storage.full) {
         add(s, PROBLEM_DISK_FULL, "The disk is full, and records are refused: %s",
             f->storage.why.text);
-    } else if (f->disk_total > 0 && f->disk_free == 0) {
+    } else if (server_snapshot_disk_is_full(f)) {
         add(s, PROBLEM_DISK_FULL, "The disk of %s is full", f->data_dir);
     } else if (f->disk_lasts_ms > 0 && f->disk_lasts_ms < DISK_MS) {
         duration_format((f->disk_lasts_ms + MINUTE_MS - 1) / MINUTE_MS * MINUTE_MS, lasts);
         add(s, PROBLEM_DISK_FULL, "At this rate the disk of %s will be full in %s", f->data_dir,
             lasts);
     }
+    if (server_snapshot_disk_is_full(f))
+        mark_outage_if_active(s, "the disk is full; see `leat status`");
     for (size_t i = 0; i < f->n_certificates; i++)
         find_in_certificate(s, &f->certificates[i]);
     if (f->open_host != NULL)
@@ -294,23 +319,28 @@ static void find_in_state(struct search *s, const struct job_snapshot *j)
         p = add(s,
                 is->reason == JOB_REASON_INPUT_GAP ? PROBLEM_RECORDS_REMOVED : PROBLEM_JOB_STOPPED,
                 "Job %s has stopped: %s", job_snapshot_instance(j), is->why);
+        mark_job_outage(s, "has stopped", is->why);
         if (j->version == 0)
             p->next = command(s, "check", j->file);
     } else if (j->replicated && !job_snapshot_owns(j)) {
         const struct replica_status *replica = &j->replication.replica;
         const char *why = replica->message[0] != 0 ? replica->message : replica->warning;
 
-        if (!covered && job_snapshot_remote_owner(j) == NULL)
+        if (!covered && job_snapshot_remote_owner(j) == NULL) {
             add(s, PROBLEM_NO_OWNER, "Job %s has no owner that this process can reach%s%s",
                 job_snapshot_instance(j), why[0] != 0 ? ": " : "", why);
+            mark_job_outage(s, "has no owner", why);
+        }
     } else if (is->state == JOB_WAITING && !covered) {
         add(s, PROBLEM_JOB_WAITING, "Job %s cannot continue: %s", job_snapshot_instance(j),
             is->why);
+        mark_job_outage(s, "cannot continue", is->why);
     } else if (is->hold.why[0] != 0 && is->hold.oldest.age_ms > WAITING_MS) {
         p = add(s, PROBLEM_JOB_WAITING, "Job %s is stalled: %s", job_snapshot_instance(j),
                 is->hold.why);
         p->since -= is->hold.oldest.age_ms;
         p->next = "leat transactions list";
+        mark_job_outage(s, "is stalled", is->hold.why);
     } else if (is->state == JOB_RUNNING && j->lag_grows && is->lag > 0) {
         add(s, PROBLEM_LAG_GROWING, "The lag of job %s has grown for 5 minutes, to %s",
             job_snapshot_instance(j), count(s, is->lag, "record"));
@@ -324,10 +354,12 @@ static void find_in_replication(struct search *s, const struct job_snapshot *j)
 
     if (s->snapshot->health.error[0] != 0)
         return;
-    if (job_snapshot_owns(j) && replica->unconfirmed_ms > UNCONFIRMED_MS)
+    if (job_snapshot_owns(j) && replica->unconfirmed_ms > UNCONFIRMED_MS) {
         add(s, PROBLEM_REPLICATION_SLOW, "Commits of job %s have waited %s to be replicated%s%s",
             job_snapshot_instance(j), count(s, replica->unconfirmed_ms / 1000, "second"), colon,
             replica->message);
+        mark_job_outage(s, "cannot replicate its commits", replica->message);
+    }
     if (job_snapshot_follows(j) && replica->lag_ms > STANDBY_LAG_MS)
         add(s, PROBLEM_REPLICATION_SLOW, "The standby copy of job %s lags by %s%s%s",
             job_snapshot_instance(j), count(s, replica->lag_ms / 1000, "second"), colon,
@@ -354,11 +386,16 @@ static void find_in_records(struct search *s, const struct job_snapshot *j)
         p->next = command(s, "dlq list", j->name);
         show_at(s, p, "parked", "?job=", j->name);
     }
-    if (is->state == JOB_RUNNING && is->outbox_waiting > 0 && j->outbox_age_ms > OUTBOX_MS &&
-        s->snapshot->health.error[0] == 0 && !s->snapshot->storage.full) {
+    bool is_old = is->state == JOB_RUNNING && is->outbox_waiting > 0 &&
+                  j->outbox_age_ms > OUTBOX_MS && s->snapshot->health.error[0] == 0 &&
+                  !s->snapshot->storage.full;
+    if (is_old || hosted_job_cannot_publish(is)) {
         p = add(s, PROBLEM_OUTBOX_OLD, "Job %s has not published %s%s%s", job_snapshot_instance(j),
                 count(s, is->outbox_waiting, "record"), is->why[0] != 0 ? ": " : "", is->why);
-        p->since = j->outbox_ms;
+        p->since = is_old ? j->outbox_ms : p->since;
+        p->is_early = !is_old;
+        if (hosted_job_cannot_publish(is))
+            mark_job_outage(s, "cannot publish", is->why);
         p->next = command(s, "outbox", j->name);
         show_at(s, p, "outbox", "", "");
     }
@@ -456,6 +493,7 @@ static void find_in_blocked_job(struct search *s, const struct blocked_job *b)
     struct problem *p = add(s, PROBLEM_JOB_STOPPED, "Job %s does not run: %s", b->job, b->why);
     p->next = "leat nodes status";
     p->page = p->place = NULL; // this node may have no page for the job
+    mark_job_outage(s, "does not run", b->why);
 }
 
 static void find_in_group(struct search *s, const struct group_snapshot *g)
@@ -496,11 +534,11 @@ static void carry_over(struct problems *now, const struct problems *before, int6
         const struct problem *was =
             before->n > 0 ? bsearch(p, before->list, before->n, sizeof *p, by_severity) : NULL;
 
-        if (was != NULL) {
+        if (was != NULL && !was->is_early && !p->is_early) {
             p->since = was->since < now_ms ? was->since : now_ms; // in case the clock was set back
             p->number = was->number;
         }
-        if (p->number == 0 && is_due(p->kind, now_ms - p->since))
+        if (p->number == 0 && !p->is_early && is_due(p->kind, now_ms - p->since))
             p->number = ++now->last_number;
     }
 }
@@ -554,5 +592,8 @@ void problem_write(const struct problem *p, struct buf *json)
     json_put_text(json, "place", p->place);
     json_put_text(json, "job", p->job);
     json_put_text(json, "group", p->group);
+    json_put_bool(json, "outage", p->outage != NULL);
+    json_put_text(json, "process", p->process);
+    json_put_count(json, "node", p->node != 0 ? p->node : -1);
     json_put_close(json, '}');
 }

@@ -59,6 +59,12 @@ struct problem {
     const char *sentence;
     const char *next;         // a suggested command, to run in the server's directory
     const char *place, *page; // the problem's web console section and URL; may be NULL
+    // The line for /healthz/jobs if the problem keeps jobs from working, or NULL. Unless `job` is
+    // set, any caller may see it.
+    const char *outage;
+    bool is_early;       // the outage counts already, although `number` is still 0
+    const char *process; // in the service's list: the peer address of the process that has it
+    int32_t node;        // that process's number in a cluster, or 0
     int64_t since;
     int64_t number; // a sequence number; 0 while the problem is too recent to report
 };

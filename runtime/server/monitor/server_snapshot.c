@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/server/monitor/server_snapshot.h"
 
+#include "runtime/server/monitor/node_snapshot.h"
+
 const char *job_snapshot_instance(const struct job_snapshot *j)
 {
     return j->shard.count > 1 ? j->instance : j->name;
@@ -28,4 +30,19 @@ const struct remote_copy *job_snapshot_remote_owner(const struct job_snapshot *j
             (found == NULL || strcmp(other->peer, j->replication.replica.owner) == 0))
             found = other;
     return found;
+}
+
+bool server_snapshot_disk_is_full(const struct server_snapshot *f)
+{
+    return f->storage.full || (f->disk_total > 0 && f->disk_free == 0);
+}
+
+bool server_snapshot_is_active(const struct server_snapshot *f)
+{
+    if (f->node != NULL)
+        return f->node->cluster.role.kind != BROKER_FOLLOWING;
+    for (size_t i = 0; i < f->n_jobs; i++)
+        if (!f->jobs[i].replicated || job_snapshot_owns(&f->jobs[i]))
+            return true;
+    return f->address == NULL;
 }

@@ -10,7 +10,9 @@
 #include "runtime/broker/broker.h"
 #include "runtime/broker/storage/scrubber.h"
 #include "runtime/io/tls.h"
+#include "runtime/record/value.h"
 #include "runtime/server/failover/replication_status.h"
+#include "runtime/server/node_state.h"
 
 struct node_snapshot;
 
@@ -31,7 +33,7 @@ struct view_sample {
 struct remote_copy {
     struct remote_copy *next;
     const char *peer;
-    bool owns;
+    bool owns, caught_up;
     struct bytes json; // its object in /status
 };
 
@@ -87,8 +89,20 @@ struct group_snapshot {
     size_t n_topics;
 };
 
+// Another node or process, from its last status report.
+struct peer_snapshot {
+    struct peer_snapshot *next;
+    const char *address;
+    int32_t node;          // its number in a cluster, or 0
+    bool serves;           // its state is serving, and it has responded to the last poll
+    struct value problems; // the array of those that it has detected
+};
+
 struct server_snapshot {
     int64_t now;
+    enum node_state state;
+    const char *address; // this process's peer address, or NULL without replication
+    struct peer_snapshot *peers;
     const char *data_dir;
     const char *open_host;        // a non-loopback address without authentication or TLS, or NULL
     bool open_host_authenticates; // that address lacks only TLS
@@ -104,5 +118,10 @@ struct server_snapshot {
     const struct tls_status *certificates;
     size_t n_jobs, n_groups, n_certificates;
 };
+
+// Returns whether the disk is full now, as opposed to filling up.
+bool server_snapshot_disk_is_full(const struct server_snapshot *f);
+// Returns whether the service depends on this process at present: it leads or runs a job.
+bool server_snapshot_is_active(const struct server_snapshot *f);
 
 #endif
