@@ -5,9 +5,11 @@
 #include "runtime/api/route_helpers.h"
 #include "runtime/base/number.h"
 #include "runtime/cluster/membership.h"
+#include "runtime/http/forwarding.h"
 #include "runtime/jobs/broker_backend.h"
 #include "runtime/server/job_coverage.h"
 #include "runtime/server/level_control.h"
+#include "runtime/server/monitor/status_json.h"
 #include "runtime/server/node_status.h"
 #include "runtime/server/peers.h"
 
@@ -49,13 +51,35 @@ static bool relay_leader_status(struct http_call *c, struct cluster *cluster)
     return true;
 }
 
+// Adds the problems to the object in the response. The node that the client has asked does that,
+// because only it knows which of them the caller may see.
+static void add_problems(struct http_call *c)
+{
+    struct buf *json = &c->answer.body;
+    const uint8_t *end = json->n > 0 ? memrchr(json->p, '}', json->n) : NULL;
+
+    if (end == NULL || http_is_forwarded(c)) {
+        return;
+    }
+    struct monitor *m = monitor_refresh(api_server(c));
+
+    json->n = (size_t)(end - json->p);
+    status_write_problems(m, c->caller, json);
+    monitor_unlock(m);
+    json_put_close(json, '}');
+}
+
 static void list_nodes(struct http_call *c)
 {
     struct cluster *cluster = require_cluster(c);
 
-    if (cluster != NULL && (http_bool(c, "local") || !relay_leader_status(c, cluster))) {
+    if (cluster == NULL) {
+        return;
+    }
+    if (http_bool(c, "local") || !relay_leader_status(c, cluster)) {
         node_status_write(api_server(c), &c->answer.body);
     }
+    add_problems(c);
 }
 
 static void change_nodes(struct http_call *c)

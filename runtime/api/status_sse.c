@@ -67,10 +67,10 @@ static void renew(struct subscribers *s)
     int64_t now = clock_mono_ms(clock_system());
     size_t kept = 0;
 
-    for (size_t i = 0; i < m->problems.n && s->n > 0; i++)
-        if (m->problems.list[i].number > s->last_problem)
-            send_problem(s, &m->problems.list[i]);
-    s->last_problem = m->problems.last_number;
+    for (size_t i = 0; i < m->service_problems.n && s->n > 0; i++)
+        if (m->service_problems.list[i].number > s->last_problem)
+            send_problem(s, &m->service_problems.list[i]);
+    s->last_problem = m->service_problems.last_number;
     buf_clear(&s->status);
     status_write(m, &caller_server, "", &s->status);
     for (size_t i = 0; i < s->n; i++)

@@ -258,6 +258,11 @@ static bool request_begin(struct request *r, const char *url, const char *verb, 
     char authority[256];
 
     request_begin_reading(r, verb, target_path(url, authority, sizeof authority));
+    if (c->server->config.unavailable != NULL) {
+        http_answer_problem(&c->answer, 503, NULL, "%s", c->server->config.unavailable);
+        http_answer_header(&c->answer, "Retry-After", "1");
+        return true;
+    }
     if (!access_host(c, authority, version))
         return true;
     if (r->registry != NULL)

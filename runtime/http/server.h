@@ -24,6 +24,7 @@ struct http_config {
     size_t n_hosts;
     const char *token;                      // gives the right to change things; NULL: nobody has it
     const struct http_route *const *routes; // ends with NULL; the first that fits is taken
+    const char *unavailable;                // if set, every request gets 503 with this message
     bool no_console;                        // leaves out the routes of the web page
     // Handles a named query that is asked for as text/event-stream, once its minimum position is
     // reached. `q` lives until it returns; to keep `j`, it holds it. NULL: the answer is JSON.

@@ -2,7 +2,10 @@
 //
 // The backend of a node in a cluster: the embedded backend with a replicated broker, and with the
 // jobs' state logs in that broker's partitions.
+#include "runtime/auth/authorizer.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/broker/access_control.h"
 #include "runtime/broker/metadata/metadata_log.h"
 #include "runtime/cluster/cluster.h"
 #include "runtime/cluster/membership.h"
@@ -10,6 +13,7 @@
 #include "runtime/server/failover/job_state_topic.h"
 #include "runtime/server/failover/partition_state_log.h"
 #include "runtime/server/node_role.h"
+#include "runtime/server/node_state.h"
 #include "runtime/server/server.h"
 
 // A shipment costs one sync on each node, which it shares with the clients' records.
@@ -38,6 +42,14 @@ static void on_role_changed(void *arg)
 static bool uses_state_log(void *logs, const char *topic)
 {
     return partition_logs_use(logs, topic);
+}
+
+static bool has_current_metadata(void *cluster)
+{
+    struct cluster_status status;
+
+    cluster_status(cluster, &status);
+    return node_has_current_metadata(&status) || fail_switch("refuse_with_stale_metadata");
 }
 
 static int backend_open_state_log(struct backend *h, const struct backend_shard *shard,
@@ -149,6 +161,8 @@ int backend_open_cluster(struct backend **out, const struct server_config *c,
     }
     if (rc == 0) {
         partition_logs_attach(h->logs, h->broker, h->cluster, port);
+        authorizer_set_freshness_check(broker_authorizer(h->broker), has_current_metadata,
+                                       h->cluster);
     }
     return rc;
 }

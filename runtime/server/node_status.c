@@ -19,7 +19,7 @@ struct node_survey {
     struct replica_thread_status replicas;
     bool is_leader;
     struct arena arena;
-    struct address wanted; // the node whose report `report` is to receive
+    struct address wanted; // the node whose row is written, and whose report `report` receives
     struct value report;
 };
 
@@ -30,10 +30,16 @@ static bool is_voter(const struct cluster_status *status, int32_t node)
     return at >= 0 && status->raft.members.at[at].is_voter;
 }
 
-static bool has_leader(const struct cluster_status *status)
+// Raft's leader counts only once it has announced itself, which a node outside the set never does.
+bool node_has_leader(const struct cluster_status *status)
 {
     return status->role.leader != 0 && status->state.in_sync.leader == status->role.leader &&
            status->state.in_sync.epoch == status->role.epoch;
+}
+
+bool node_is_voter_in_sync(const struct cluster_status *status, int32_t node)
+{
+    return is_voter(status, node) && cluster_state_is_in_sync(&status->state, node);
 }
 
 static int count_in_sync(const struct cluster_status *status)
@@ -41,9 +47,7 @@ static int count_in_sync(const struct cluster_status *status)
     int n = 0;
 
     for (int i = 0; i < status->state.n_nodes; i++) {
-        int32_t node = status->state.nodes[i].id.number;
-
-        n += is_voter(status, node) && cluster_state_is_in_sync(&status->state, node);
+        n += node_is_voter_in_sync(status, status->state.nodes[i].id.number);
     }
     return n;
 }
@@ -54,7 +58,7 @@ int node_tolerated_failures(const struct cluster_status *status)
     bool is_settling =
         status->role.leader == status->role.node && status->role.kind != BROKER_SERVING;
 
-    return has_leader(status) && !is_settling && spare >= 0 ? spare : -1;
+    return node_has_leader(status) && !is_settling && spare >= 0 ? spare : -1;
 }
 
 // --- what a node reports about itself (peers.h) ---
@@ -87,10 +91,10 @@ static struct value find_report(struct node_survey *s, const struct node_record 
                : VALUE_OF_MISSING;
 }
 
-static void write_report(struct node_survey *s, const struct node_record *node, struct buf *json)
+static void write_report(struct node_survey *s, struct buf *json)
 {
     struct arena *a = &s->arena;
-    struct value report = find_report(s, node), shards = json_get(&report, "shards", a), shard;
+    struct value report = s->report, shards = json_get(&report, "shards", a), shard;
     int64_t n_jobs = -1, lag_ms = -1;
     struct value_iter it;
     struct bytes name;
@@ -104,6 +108,7 @@ static void write_report(struct node_survey *s, const struct node_record *node, 
             lag_ms = ms > lag_ms ? ms : lag_ms;
         }
     }
+    json_put_text(json, "state", json_get_text(&report, "state", NULL, a));
     json_put_count(json, "jobs", n_jobs);
     json_put_count(json, "jobs_behind_ms", lag_ms);
     json_put_count(json, "disk_free_bytes", json_get_int(&report, "disk_free_bytes", -1, a));
@@ -121,18 +126,22 @@ static bool is_silent(const struct node_survey *s, int32_t node)
                        clock_mono_ms(clock_system()) - raft->progress[at].heard_ms > timeout_ms);
 }
 
-static const char *reason_of(const struct node_survey *s, const struct lead_follower_status *f)
+// A full disk also interrupts copying and Raft, so the node's own report is consulted first.
+static const char *reason_of(struct node_survey *s, const struct lead_follower_status *f)
 {
-    if (is_silent(s, f->node) || !f->connected) {
-        return "unreachable";
-    }
-    if (f->disk_full) {
+    if (json_get_flag(&s->report, "disk_full", &s->arena)) {
         return "disk-full";
     }
-    return f->damaged ? "damaged" : !f->member ? "catching-up" : NULL;
+    if (is_silent(s, f->node)) {
+        return "unreachable";
+    }
+    if (f->disk_full || f->damaged) {
+        return f->disk_full ? "disk-full" : "damaged";
+    }
+    return !f->connected ? "unreachable" : !f->member ? "catching-up" : NULL;
 }
 
-static void write_progress(const struct node_survey *s, int32_t node, struct buf *json)
+static void write_progress(struct node_survey *s, int32_t node, struct buf *json)
 {
     const struct replica_thread_status *r = &s->replicas;
     const char *reason = NULL;
@@ -171,8 +180,9 @@ static void write_node(struct node_survey *s, const struct node_record *node, st
                   : is_voter(&s->cluster, number)  ? "follower"
                                                    : "joining");
     json_put_bool(json, "in_sync", cluster_state_is_in_sync(&s->cluster.state, number));
+    s->report = find_report(s, node);
     write_progress(s, number, json);
-    write_report(s, node, json);
+    write_report(s, json);
     put_address(json, "kafka", &node->kafka[0]);
     put_address(json, "http", &node->http);
     json_put_text(json, "rack", node->rack[0] != 0 ? node->rack : NULL);
@@ -231,7 +241,7 @@ void node_status_write(struct server *server, struct buf *json)
     struct job_coverage jobs;
     job_coverage_take(server, &s->arena, &jobs);
 
-    bool is_led = has_leader(&s->cluster);
+    bool is_led = node_has_leader(&s->cluster);
     json_put_open(json, NULL, '{');
     json_put_text(json, "cluster_id", broker_cluster_id(home->broker));
     json_put_int(json, "reported_by", s->cluster.role.node);

@@ -8,6 +8,9 @@
 
 struct server;
 
+// Returns whether the node knows a leader, and has applied that leader's first in-sync set.
+bool node_has_leader(const struct cluster_status *status);
+bool node_is_voter_in_sync(const struct cluster_status *status, int32_t node);
 // Returns how many more nodes may fail before writes stop: the in-sync voters beyond a majority of
 // all voters. Returns -1 if writes have stopped already.
 int node_tolerated_failures(const struct cluster_status *status);

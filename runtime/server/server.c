@@ -28,6 +28,7 @@
 #include "runtime/server/audit_writer.h"
 #include "runtime/server/server_hardening.h"
 #include "runtime/server/server_internal.h"
+#include "runtime/server/startup_port.h"
 #include "runtime/base/host_port_address.h"
 #include "runtime/base/heap.h"
 
@@ -217,6 +218,7 @@ static int open_home(struct server *s, struct err *e)
         return backend_open_external(&s->backend, &s->config, e);
     if (s->config.nodes.n_peers == 0)
         return backend_open_embedded(&s->backend, &s->config, e);
+    s->startup_port = startup_port_open(&s->config);
     int rc = server_peers_open(s, e);
     return rc == 0 ? backend_open_cluster(&s->backend, &s->config, server_peer_port(s), e) : rc;
 }
@@ -322,6 +324,7 @@ static int open_http(struct server *s, struct err *e)
         return LEAT_EUSAGE;
     for (size_t i = 0; i < s->n_jobs; i++)
         add_routes(s, s->jobs[i]);
+    startup_port_close(&s->startup_port);
     return http_start(s->http, e);
 }
 
@@ -334,6 +337,7 @@ static int announce(struct server *s, struct err *e)
 {
     int rc = privileges_settle(e); // every port is bound
 
+    s->has_started = true;
     first_start_finish(s, s->is_from_unnamed_release);
     server_log_listeners(s);
     node_role_announce(s);
@@ -432,6 +436,7 @@ void server_stop(struct server *s)
     embedded_registry_stop(s->registry);
     remote_registry_stop(&s->remote_registry);
     leader_catalog_stop(s->leader_catalog);
+    startup_port_close(&s->startup_port);
     http_stop(s->http);
     for (size_t i = s->n_parts; i-- > 0;)
         if (s->config.api->parts[i]->stop != NULL)

@@ -22,6 +22,7 @@ struct server {
     struct catalog *leader_catalog;    // NULL except on a node with the embedded registry
     struct validation_hook *validator; // checks the schemas of produced records, or NULL
     struct http_server *http;
+    struct http_server *startup_port;  // NULL except while a new node starts
     struct failover *failover;         // NULL without replication
     struct peers *peers;               // NULL without replication
     struct audit_writer *audit_writer; // NULL without an audit trail
@@ -34,6 +35,7 @@ struct server {
     pthread_mutex_t gate; // held while a job reruns a record suspected of a crash (suspect.c)
     char token[SECRET_SIZE];
     bool is_from_unnamed_release; // the result of first_start_begin
+    atomic_bool has_started;      // every port is open; any thread may read it
     bool admin;                   // this server has written admin.json
     bool ready;                   // this server has written the ready file
     size_t last_retried;          // index of the last job that the server tried to restart
@@ -44,7 +46,7 @@ struct server {
     pthread_mutex_t calls_lock;
     pthread_cond_t call_done;
     struct link main_calls;
-    bool stopping;
+    atomic_bool stopping; // it may be read without the lock
 };
 
 // --- server.c ---

@@ -12,6 +12,7 @@
 #include "runtime/cli/server/nodes_recover.h"
 #include "runtime/peer/peer_secret.h"
 #include "runtime/record/json_put.h"
+#include "runtime/server/node_state.h"
 
 struct action {
     int (*offline)(const struct args *a);               // returns the exit code
@@ -55,10 +56,14 @@ static const char *with_duration(struct arena *a, const char *text, int64_t ms)
 static const char *note_of(struct api_client *q, const struct value *node)
 {
     const char *reason = api_client_text(q, node, "reason");
+    const char *state = api_client_text(q, node, "state");
     int64_t percent = json_get_int(node, "copied_percent", -1, &q->arena);
 
     if (strcmp(api_client_text(q, node, "role"), "expected") == 0) {
         return "has not started yet";
+    }
+    if (reason[0] == 0 && strcmp(state, node_state_name(NODE_SERVING)) != 0) {
+        return state;
     }
     return percent >= 0 && strcmp(reason, "catching-up") == 0
                ? arena_printf(&q->arena, "%s, %d %%", reason, (int)percent)
@@ -135,6 +140,23 @@ static void print_summary(struct api_client *q, int64_t tolerated)
     }
 }
 
+// Prints the errors among the service's problems. `leat status` has the warnings too.
+static void print_errors(struct api_client *q)
+{
+    struct value_array problems = api_client_array(q, &q->root, "problems");
+
+    for (size_t i = 0; i < problems.n; i++) {
+        const struct value *p = &problems.items[i];
+        const char *node = api_client_text(q, p, "node");
+
+        if (json_get_flag(p, "outage", &q->arena) ||
+            strcmp(api_client_text(q, p, "severity"), "error") == 0) {
+            terminal_printf(stdout, "! %s%s%s%s\n", node[0] != 0 ? "node " : "", node,
+                            node[0] != 0 ? ": " : "", api_client_text(q, p, "sentence"));
+        }
+    }
+}
+
 static int show_status(struct api_client *q, struct err *e)
 {
     static const char *const columns[] = {
@@ -152,6 +174,7 @@ static int show_status(struct api_client *q, struct err *e)
     } else {
         print_summary(q, tolerated);
         print_nodes(q);
+        print_errors(q);
     }
     return tolerated > 0 ? EXIT_OK : EXIT_FAILED;
 }

@@ -169,8 +169,13 @@ void overview_problem(struct overview *o, const struct value *problem, struct bu
     }
     buf_append_bytes(out, buf_bytes(&lines));
     buf_deinit(&lines);
-    wrap_append(out, stdout, 3, "since %.*s%s%.5s UTC; next: %s", today ? 0 : 10, since,
-                today ? "" : " ", time != NULL ? time + 1 : "", overview_text(o, problem, "next"));
+    const char *node = overview_text(o, problem, "node");
+    const char *process = overview_text(o, problem, "process");
+    const char *where = node[0] != 0 ? " on node " : process[0] != 0 ? " on " : "";
+
+    wrap_append(out, stdout, 3, "since %.*s%s%.5s UTC%s%s; next: %s", today ? 0 : 10, since,
+                today ? "" : " ", time != NULL ? time + 1 : "", where,
+                node[0] != 0 ? node : process, overview_text(o, problem, "next"));
 }
 
 void overview_problems(struct overview *o, const char *job, struct buf *out)

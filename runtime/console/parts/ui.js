@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Basic UI components. A tone is "good", "warn", "bad" or unset.
+// UI components. A tone is "good", "warn", "bad" or unset.
 import { at, loginWith, server } from "../api.js";
 import { ago, visible } from "./format.js";
 import { h, notice, patch, views } from "./html.js";
 
-// Resolves any `address` to a URL on this server.
+// Resolves `address` on this server.
 export const href = (address) => (/^(\/\w|[?#])/.test(address) ? address : "/console/" + address);
 
 export function link(address, ...children) {
@@ -42,7 +42,7 @@ export function jobHead(page, { about } = {}) {
         about && h("p", about)];
 }
 
-// Renders a side panel that takes the focus, and returns it to the current row or the opener.
+// Renders a side panel, which takes the focus and returns it to its row or opener.
 export function panel(title, page, ...children) {
     function oncreate(element) {
         element.opener = document.activeElement;
@@ -75,7 +75,7 @@ export const problems = (list) => list[0] && h("ul.problems.card", list.map((p) 
     h("div.stack", h("p", prose(p.sentence)),
         /^(\/|leat docs )/.test(p.next) ? link(p.next.replace("leat docs ", "help#"), "What to do")
             : p.next && copyable(p.next)),
-    h("div.row", h("span.dim.small", ago(p.since)),
+    h("div.row", h("span.dim.small", ago(p.since), p.node && ` on node ${p.node}`),
         p.page && p.page !== location.pathname && link(p.page, { class: "button" }, "Open")))));
 
 export const loaded = ({ data, error }, view) => [

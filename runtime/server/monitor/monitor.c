@@ -6,6 +6,7 @@
 #include "runtime/jobs/dlq/sink_backlog.h"
 #include "runtime/jobs/rebuild/rebuild.h"
 #include "runtime/server/listeners.h"
+#include "runtime/server/monitor/service_problems.h"
 #include "runtime/server/monitor/shard_status.h"
 #include "runtime/server/peers.h"
 #include "runtime/base/host_port_address.h"
@@ -171,6 +172,8 @@ static void refresh(struct monitor *m)
 
     arena_reset(&m->arena);
     *f = (struct server_snapshot){.now = clock_wall_ms(clock_system()),
+                                  .state = server_node_state(m->server),
+                                  .address = server_peer_address(m->server),
                                   .data_dir = c->data_dir,
                                   .groups = m->groups.groups,
                                   .n_groups = m->groups.n};
@@ -204,13 +207,27 @@ struct monitor *monitor_lock(struct server *s)
     return m;
 }
 
-struct monitor *monitor_refresh(struct server *s)
+static void check(struct monitor *m)
+{
+    problems_find(&m->problems, &m->snapshot);
+    service_problems_merge(&m->service_problems, &m->problems, &m->snapshot);
+    m->checked_ms = clock_mono_ms(clock_system());
+}
+
+struct monitor *monitor_recent(struct server *s, int64_t age_ms)
 {
     struct monitor *m = monitor_lock(s);
 
-    refresh(m);
-    problems_find(&m->problems, &m->snapshot);
+    if (m->checked_ms == 0 || clock_mono_ms(clock_system()) - m->checked_ms >= age_ms) {
+        refresh(m);
+        check(m);
+    }
     return m;
+}
+
+struct monitor *monitor_refresh(struct server *s)
+{
+    return monitor_recent(s, 0);
 }
 
 void monitor_unlock(struct monitor *m)
@@ -306,7 +323,7 @@ static void take_sample(struct thread_pool_task *task)
     m->sample = sample;
     refresh(m);
     record(m);
-    problems_find(&m->problems, &m->snapshot);
+    check(m);
     pthread_mutex_unlock(&m->lock);
     m->is_sampling = false;
 }
@@ -393,6 +410,7 @@ static void monitor_stop(void *state)
     hashmap_deinit(&m->trackers);
     timeseries_deinit(&m->history);
     problems_deinit(&m->problems);
+    problems_deinit(&m->service_problems);
     buf_deinit(&m->report);
     group_pass_clear(&m->groups);
     group_pass_clear(&m->next_groups);

@@ -35,15 +35,19 @@ struct monitor {
     struct hashmap trackers; // struct job_tracker of each job, by job file and shard
     struct arena arena;      // the memory of `snapshot`
     struct server_snapshot snapshot;
-    struct problems problems;
-    struct buf report;   // the last status report for other processes
-    int64_t reported_ms; // the monotonic time at which it was written
+    struct problems problems;         // those that this process has detected, for its metrics
+    struct problems service_problems; // the reported ones of all processes (service_problems.h)
+    int64_t checked_ms;               // the monotonic time of those lists, or 0
+    struct buf report;                // the last status report for other processes
+    int64_t reported_ms;              // the monotonic time at which it was written
 };
 
 // Both functions lock the server's monitor until monitor_unlock. monitor_refresh also updates the
 // snapshot and the problems. Any thread may call them, unless it holds the lock of the job list.
 struct monitor *monitor_lock(struct server *s);
 struct monitor *monitor_refresh(struct server *s);
+// Calls monitor_lock if the problems are less than `age_ms` old, and otherwise monitor_refresh.
+struct monitor *monitor_recent(struct server *s, int64_t age_ms);
 void monitor_unlock(struct monitor *m);
 // Adds the jobs' activity before this server start to the history. Only the first call reads the
 // job databases.

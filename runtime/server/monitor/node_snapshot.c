@@ -42,12 +42,6 @@ void node_snapshot_take(struct node_snapshot *out, struct cluster *c, struct bro
         err_set(&out->stall, LEAT_EIO, "raft.db cannot be written; the log shows the reason");
 }
 
-// Raft's leader counts only once it has announced itself, which a node outside the set never does.
-static bool has_leader(const struct cluster_status *s)
-{
-    return s->role.leader != 0 && s->role.epoch == s->state.in_sync.epoch;
-}
-
 int node_count_in_sync(const struct cluster_status *s)
 {
     int n = 0;
@@ -69,7 +63,7 @@ void node_snapshot_write(const struct node_snapshot *n, struct buf *json)
     json_put_open(json, "nodes", '{');
     json_put_int(json, "node", s->role.node);
     json_put_text(json, "role", leads(n) ? "leader" : "follower");
-    json_put_count(json, "leader", has_leader(s) ? s->role.leader : -1);
+    json_put_count(json, "leader", node_has_leader(s) ? s->role.leader : -1);
     json_put_int(json, "epoch", s->role.epoch);
     json_put_int(json, "count", s->state.n_nodes);
     json_put_int(json, "in_sync", node_count_in_sync(s));
@@ -91,7 +85,7 @@ void node_snapshot_metrics(const struct node_snapshot *n, struct prometheus *s)
     prometheus_put(s, "leat_node_role", !leads(n));
     prometheus_put(s, "leat_node_epoch", c->role.epoch);
     prometheus_put(s, "leat_node_in_sync",
-                   has_leader(c) && cluster_state_is_in_sync(&c->state, c->role.node));
+                   node_has_leader(c) && cluster_state_is_in_sync(&c->state, c->role.node));
     prometheus_put(s, "leat_node_tolerated_failures",
                    job_coverage_limit(&n->jobs, node_tolerated_failures(c)));
     prometheus_put(s, "leat_node_set_changes_total", c->state.n_set_changes);

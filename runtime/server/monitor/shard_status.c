@@ -8,6 +8,8 @@
 #include "runtime/peer/peer_port.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
+#include "runtime/server/monitor/node_snapshot.h"
+#include "runtime/server/monitor/service_problems.h"
 #include "runtime/server/monitor/status_json.h"
 #include "runtime/server/peers.h"
 
@@ -47,6 +49,11 @@ static void write_report(const struct monitor *m, struct buf *json)
     json_put_text(json, "sqlite", db_library_version());
     json_put_count(json, "disk_free_bytes",
                    m->snapshot.disk_total > 0 ? m->snapshot.disk_free : -1);
+    json_put_bool(json, "disk_full",
+                  server_snapshot_disk_is_full(&m->snapshot) ||
+                      (m->snapshot.node != NULL && m->snapshot.node->stall.code == LEAT_ENOSPC));
+    json_put_text(json, "state", node_state_name(m->snapshot.state));
+    service_problems_report(&m->problems, json);
     json_put_open(json, "shards", '[');
     for (size_t i = 0; i < m->snapshot.n_jobs; i++) {
         const struct job_snapshot *j = &m->snapshot.jobs[i];
@@ -104,6 +111,7 @@ static void add_copy(struct monitor *m, struct job_snapshot *j, const char *peer
     *last = arena_alloc(a, sizeof **last);
     **last = (struct remote_copy){.peer = arena_strdup(a, peer),
                                   .owns = strcmp(role, replica_role_name(REPLICA_OWNER)) == 0,
+                                  .caught_up = json_get_flag(fields, "caught_up", a),
                                   .json = arena_move(a, &json)};
 }
 
@@ -141,6 +149,35 @@ static void compare_versions(struct monitor *m, const char *peer, const struct v
                          peer, sqlite, db_library_version());
 }
 
+// Returns the number of the cluster's node with that peer address, or 0.
+static int32_t node_at(const struct node_snapshot *own, const char *address)
+{
+    for (int32_t i = 0; own != NULL && i < own->cluster.state.n_nodes; i++) {
+        const struct node_record *node = &own->cluster.state.nodes[i];
+
+        if (strcmp(address_text(node->peer.host, node->peer.port).text, address) == 0)
+            return node->id.number;
+    }
+    return 0;
+}
+
+// A report without a state is from release 0.2.0, whose processes count as serving.
+static void add_peer(struct monitor *m, const struct peer_report *report, const struct value *root)
+{
+    const char *serving = node_state_name(NODE_SERVING);
+    struct arena *a = &m->arena;
+    struct peer_snapshot *peer = arena_alloc(a, sizeof *peer);
+
+    *peer = (struct peer_snapshot){
+        .next = m->snapshot.peers,
+        .address = arena_strdup(a, report->address),
+        .node = node_at(m->snapshot.node, report->address),
+        .serves = report->error == NULL && report->age_ms <= REPORT_MS_MAX &&
+                  strcmp(json_get_text(root, "state", serving, a), serving) == 0,
+        .problems = json_get(root, "problems", a)};
+    m->snapshot.peers = peer;
+}
+
 static void collect_report(void *arg, const struct peer_report *report)
 {
     struct monitor *m = arg;
@@ -151,9 +188,13 @@ static void collect_report(void *arg, const struct peer_report *report)
 
     if (report->error != NULL)
         note_failure(m, report);
-    if (report->age_ms < 0 || report->age_ms > REPORT_MS_MAX ||
-        value_decode(FORMAT_JSON, report->status, a, &root, NULL) != 0 ||
+    // The problems of a process that is only slow to respond remain, until a poll fails.
+    if (report->age_ms < 0 || (report->age_ms > REPORT_MS_MAX && report->error != NULL) ||
+        value_decode(FORMAT_JSON, arena_copy(a, report->status), a, &root, NULL) != 0 ||
         json_get_int(&root, "format", 0, a) != REPORT_FORMAT)
+        return;
+    add_peer(m, report, &root);
+    if (report->age_ms > REPORT_MS_MAX)
         return;
     compare_versions(m, report->address, &root);
     struct value shards = json_get(&root, "shards", a);

@@ -8,7 +8,7 @@
 
 #include "runtime/server/monitor/monitor.h"
 
-// Adds the other processes' copies to the replicated jobs of the monitor's snapshot.
+// Adds the other processes, and their copies of the replicated jobs, to the monitor's snapshot.
 void shard_status_collect(struct monitor *m);
 // Appends the field `replication` of a replicated job, for /v1/status.
 void shard_status_write(const struct monitor *m, const struct job_snapshot *j, struct buf *json);

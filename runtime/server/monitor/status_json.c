@@ -57,6 +57,17 @@ bool status_shows_problem(const struct http_caller *caller, const struct problem
                : caller_may(caller, PERMIT_DESCRIBE_GROUP, bytes_str(p->group));
 }
 
+void status_write_problems(const struct monitor *m, const struct http_caller *caller,
+                           struct buf *json)
+{
+    json_put_open(json, "problems", '[');
+    for (size_t i = 0; i < m->service_problems.n; i++)
+        if (m->service_problems.list[i].number != 0 &&
+            status_shows_problem(caller, &m->service_problems.list[i]))
+            problem_write(&m->service_problems.list[i], json);
+    json_put_close(json, ']');
+}
+
 void status_write(struct monitor *m, const struct http_caller *caller, const char *gap,
                   struct buf *json)
 {
@@ -69,6 +80,7 @@ void status_write(struct monitor *m, const struct http_caller *caller, const cha
     json_put_open(json, NULL, '{');
     json_put_text(json, "version", LEAT_VERSION);
     json_put_int(json, "level", feature_level());
+    json_put_text(json, "state", node_state_name(m->snapshot.state));
     json_put_text(json, "kafka", backend->address);
     json_put_text(json, "http",
                   address_text(server_settings(s)->http.at[0].host, server_http_port(s)).text);
@@ -86,11 +98,7 @@ void status_write(struct monitor *m, const struct http_caller *caller, const cha
         node_snapshot_write(m->snapshot.node, json);
     if (details)
         server_hardening_status(s, json);
-    json_put_open(json, "problems", '[');
-    for (size_t i = 0; i < m->problems.n; i++)
-        if (m->problems.list[i].number != 0 && status_shows_problem(caller, &m->problems.list[i]))
-            problem_write(&m->problems.list[i], json);
-    json_put_close(json, ']');
+    status_write_problems(m, caller, json);
     json_put_open(json, "jobs", '[');
     for (size_t i = 0; i < m->snapshot.n_jobs; i++) {
         if (!caller_may_read_job(caller, m->snapshot.jobs[i].name))
