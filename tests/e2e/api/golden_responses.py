@@ -37,7 +37,7 @@ query "order" { params = { id = "text" }, sql = "select id, n from orders where 
 WALK: list[tuple[str, Any]] = [
     *[(f"GET {path}", None) for path in """
         /q/shop/order?id=a /status /v1/status /v1/history /v1/events /metrics /healthz
-        /healthz/jobs /readyz /openapi.json /v1/live
+        /healthz/jobs /healthz/serving /readyz /openapi.json /v1/live
         /v1/jobs /v1/jobs/shop /v1/jobs/shop/late /v1/jobs/shop/steps?limit=1
         /v1/jobs/shop/changes /v1/jobs/shop/source
         /v1/parked /v1/parked/causes /v1/parked/shop/1 /v1/outbox /v1/topology
@@ -82,6 +82,7 @@ WALK: list[tuple[str, Any]] = [
     ("GET /v1/jobs/bank/entities/account/a", None),
     # The remaining requests go to a cluster.
     ("GET /v1/nodes", None),
+    ("GET /healthz/stoppable", None),
     ("POST /v1/nodes", {"address": f"127.0.0.1:{free_port()}"}),
     ("DELETE /v1/nodes/4", None),
     ("POST /v1/nodes/1/lead", {}),
@@ -132,6 +133,8 @@ def ask(server: Server, verb: str, path: str, body: str | None) -> dict[str, Any
     else:
         key = {"Idempotency-Key": "k"} if "/commands/" in path else {}
         answer = server.request(verb, path, body, key)
+        if path == "/healthz/stoppable":  # it fails until the other nodes have reported
+            answer = until(path, lambda: (a := server.get(path)).status == 200 and a)
         status, headers = answer.status, answer.headers
         content = answer.json if "json" in headers["Content-Type"] else answer.body
     if path == "/metrics":

@@ -71,7 +71,8 @@ PERMISSIONS = {
     "write-subject": WRITERS,
     "alter-subject": {"Owner"},
 }
-PUBLIC = {"GET /healthz", "GET /healthz/jobs", "GET /readyz", "POST /v1/session"}
+PUBLIC = {"GET /healthz", "GET /healthz/jobs", "GET /healthz/serving", "GET /healthz/stoppable",
+          "GET /readyz", "POST /v1/session"}
 # The routes that take a POST but change nothing, so that the scope `read` is enough.
 READING_POSTS = {"run_sql", "try_record", "check_schema"}
 NAMES = {"job": "shop", "topic": "shop.scratch", "group": "shop.billing", "subject": "shop.s-value"}
