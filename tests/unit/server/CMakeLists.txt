@@ -1,6 +1,7 @@
 leat_test(command_wait SOURCES test_command_wait.c USES api)
 leat_test(server_live_queries SOURCES test_live_queries.c USES server)
 leat_test(server_problems SOURCES test_problem_detection.c USES server)
+leat_test(server_probes SOURCES test_probes.c USES server)
 leat_test(server_listener_policy SOURCES test_listener_policy.c USES server)
 leat_test(server_ownership SOURCES test_ownership.c USES server)
 leat_test(server_stored_code SOURCES test_stored_code.c USES server)
