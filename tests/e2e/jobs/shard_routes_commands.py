@@ -39,7 +39,8 @@ ROUTES_FOR_ALL = {
     "decide_parked": "test_decisions", "list_tasks": "test_decisions", "get_task": "test_decisions",
     "stop_task": "test_decisions", "get_topology": "test_listings",
     **dict.fromkeys(["get_status", "get_status_unversioned", "follow_status", "get_metrics",
-                     "get_history", "get_health", "get_health_of_jobs", "get_readiness"],
+                     "get_history", "get_health", "get_health_of_jobs", "get_readiness",
+                     "get_serving", "get_stoppable"],
                     "test_monitoring"),
 }
 
@@ -180,7 +181,9 @@ class Reading(Fixture):
         parked = re.findall(r'^leat_job_parked_records\{job="shop"\S*shard="\d"\S* (\d+)',
                             self.server.get("/metrics").body, re.MULTILINE)
         self.assertEqual((len(parked), sum(map(int, parked))), (SHARDS, len(BAD + BLOCKED)))
-        for path in "/v1/history?of=in&job=shop", "/healthz", "/healthz/jobs", "/readyz":
+        self.assertEqual(self.server.get("/healthz/stoppable").status, 503)
+        for path in ("/v1/history?of=in&job=shop", "/healthz", "/healthz/jobs", "/readyz",
+                     "/healthz/serving"):
             self.assertEqual(self.server.get(path).status, 200, path)
 
     def test_parked_lists(self):
