@@ -13,6 +13,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/io/conn.h"
+#include "runtime/io/dial.h"
 #include "runtime/io/tls_session.h"
 
 enum { ENCRYPT_BYTES = 256 * 1024 }; // the most plain bytes in one piece of ciphertext
@@ -37,6 +38,11 @@ bool conn_client_is_revoked(const struct conn *c)
     struct tls_client_certificate certificate = tls_client_certificate(c->tls);
 
     return tls_client_is_revoked(&certificate);
+}
+
+bool conn_key_is_outdated(const struct conn *c)
+{
+    return c->tls != NULL && tls_peer_key_is_outdated(c->tls);
 }
 
 void conn_server_name(const struct conn *c, char *host, size_t size)

@@ -30,6 +30,8 @@ void net_require_proof(struct net *n, const struct tls_peer_proof *proof);
 // this call, and `closed` always does. `*out` is set before either.
 int conn_dial(struct conn **out, struct net *n, const struct socket_address *to, void *user,
               struct err *e) LEAT_CHECKED;
+// Returns whether a dialed connection has a pre-shared key that a new one would not offer.
+bool conn_key_is_outdated(const struct conn *c);
 // Returns why a dialed connection has closed, or NULL if either side simply closed it.
 const char *conn_failure(const struct conn *c);
 // Returns whether that reason is that no process listens at the address.

@@ -42,6 +42,11 @@ struct tls_session {
     const struct tls_peer_proof *proof; // NULL unless the session is between peers
     gnutls_psk_client_credentials_t dialer_key;
     gnutls_psk_server_credentials_t listener_key;
+    bool is_dialer;
+    struct tls_peer_key_list keys; // the pre-shared keys that the session may use
+    size_t key;                    // the index of the one that is in use, or is being tried
+    bool has_answered;             // a listener with keys has answered the ClientHello
+    struct buf hello;              // what that listener has read until then
 };
 
 // --- client certificates ---
@@ -421,18 +426,28 @@ static void drop_packet(struct tls_session *s)
     s->packet = NULL;
 }
 
-void tls_session_free(struct tls_session *s)
+static void free_native(struct tls_session *s)
 {
-    if (s == NULL)
-        return;
-    drop_packet(s);
     if (s->fd < 0 && s->native != NULL)
         gnu.deinit(s->native);
     if (s->dialer_key != NULL)
         gnu.psk_free_client_credentials(s->dialer_key);
     if (s->listener_key != NULL)
         gnu.psk_free_server_credentials(s->listener_key);
+    s->native = NULL;
+    s->dialer_key = NULL;
+    s->listener_key = NULL;
+}
+
+void tls_session_free(struct tls_session *s)
+{
+    if (s == NULL)
+        return;
+    drop_packet(s);
+    free_native(s);
     tls_credentials_release(s->credentials);
+    crypto_wipe(&s->keys, sizeof s->keys);
+    buf_deinit(&s->hello);
     heap_free(s);
 }
 
@@ -444,14 +459,15 @@ void tls_session_free(struct tls_session *s)
 
 static int on_key_request(gnutls_session_t native, const char *name, gnutls_datum_t *key)
 {
-    gnutls_datum_t digits = gnu_datum(session_of(native)->proof->key, TLS_PEER_KEY_DIGITS);
+    const struct tls_session *s = session_of(native);
+    gnutls_datum_t digits = gnu_datum(s->keys.at[s->key].digits, TLS_PEER_KEY_DIGITS);
 
     return strcmp(name, PEER_KEY_NAME) == 0 && gnu.hex_decode2(&digits, key) == 0 ? 0 : -1;
 }
 
 static int use_peer_key(struct tls_session *s, bool is_dialer)
 {
-    gnutls_datum_t digits = gnu_datum(s->proof->key, TLS_PEER_KEY_DIGITS);
+    gnutls_datum_t digits = gnu_datum(s->keys.at[s->key].digits, TLS_PEER_KEY_DIGITS);
     int rc = gnu.priority_set_direct(s->native, PEER_PRIORITIES ":-KX-ALL:+ECDHE-PSK", NULL);
 
     if (rc == 0)
@@ -523,25 +539,35 @@ static int use_peer_certificate(struct tls_session *s, bool is_dialer)
                   : gnu.credentials_set(s->native, GNUTLS_CRD_CERTIFICATE, s->credentials->native);
 }
 
+static int open_native_peer(struct tls_session *s)
+{
+    unsigned role = s->is_dialer ? GNUTLS_CLIENT : GNUTLS_SERVER;
+    gnutls_session_t native;
+    int rc = gnu.init(&native, role | GNUTLS_NONBLOCK | GNUTLS_NO_TICKETS);
+
+    if (rc < 0)
+        return rc;
+    s->native = native;
+    gnu.handshake_set_max_packet_length(s->native, TLS_HANDSHAKE_BYTES_MAX);
+    use_buffers(s);
+    return s->proof->identity != NULL ? use_peer_certificate(s, s->is_dialer)
+                                      : use_peer_key(s, s->is_dialer);
+}
+
 int tls_session_open_peer(struct tls_session **out, const struct tls_peer_proof *proof,
                           bool is_dialer, struct err *e)
 {
     struct tls_session *s = heap_zalloc(sizeof *s);
-    unsigned role = is_dialer ? GNUTLS_CLIENT : GNUTLS_SERVER;
-    gnutls_session_t native;
-    int rc = gnu.init(&native, role | GNUTLS_NONBLOCK | GNUTLS_NO_TICKETS);
 
     s->fd = -1;
     s->proof = proof;
-    if (rc == 0) {
-        s->native = native;
-        rc = proof->identity != NULL ? use_peer_certificate(s, is_dialer)
-                                     : use_peer_key(s, is_dialer);
-    }
+    s->is_dialer = is_dialer;
+    if (proof->identity == NULL)
+        tls_peer_keys_select(proof->keys, is_dialer, &s->keys);
+    int rc = open_native_peer(s);
+
     if (rc < 0)
         return setup_failed(s, rc, e);
-    gnu.handshake_set_max_packet_length(s->native, TLS_HANDSHAKE_BYTES_MAX);
-    use_buffers(s);
     *out = s;
     return 0;
 }
@@ -552,12 +578,14 @@ static int end_peer_handshake(struct tls_session *s, int rc, struct err *e)
 {
     bool by_key = s->proof->identity == NULL;
 
+    if (by_key && (rc == 0) != s->is_dialer)
+        tls_peer_keys_note(s->proof->keys, &s->keys.at[s->key], rc == 0);
     if (rc == 0 &&
         (by_key ? gnu.auth_get_type(s->native) == GNUTLS_CRD_PSK : s->verdict == VERDICT_VERIFIED))
         return 0;
     if (s->verdict == VERDICT_REFUSED)
         return err_set(e, LEAT_EFENCED, "the peer's certificate %s", s->refusal);
-    if (rc < 0 && rc != GNUTLS_E_FATAL_ALERT_RECEIVED)
+    if (rc < 0 && rc != GNUTLS_E_FATAL_ALERT_RECEIVED && s->native != NULL)
         (void)gnu.alert_send_appropriate(s->native, rc);
     return err_set(e, LEAT_EFENCED, "the TLS handshake failed: all processes need %s",
                    by_key ? "the same --secret" : "server certificates of one authority");
@@ -621,18 +649,50 @@ static int handshake_error(struct tls_session *s, int rc, struct err *e)
     }
 }
 
-int tls_handshake(struct tls_session *s, struct bytes *input, struct buf *output, struct err *e)
+static int continue_handshake(struct tls_session *s, struct bytes *input)
 {
     size_t before;
     int rc;
 
     s->input = input;
-    s->output = output;
     do { // GnuTLS also asks to be called again after a record that it skips
         before = input->n;
         rc = gnu.handshake(s->native);
     } while ((rc == GNUTLS_E_AGAIN || rc == GNUTLS_E_INTERRUPTED) && input->n > 0 &&
              input->n < before);
+    s->input = NULL;
+    return rc;
+}
+
+// Continues a listener's handshake until it answers. All keys have the same name, as earlier
+// releases require, so a ClientHello that fails with one key is replayed with the next.
+static int find_peer_key(struct tls_session *s, struct bytes *input)
+{
+    struct bytes given = *input;
+    size_t n_output = s->output->n;
+    int rc = continue_handshake(s, input);
+
+    buf_append(&s->hello, given.p, given.n - input->n);
+    while (rc == GNUTLS_E_RECEIVED_ILLEGAL_PARAMETER && s->output->n == n_output &&
+           s->key + 1 < s->keys.n) {
+        struct bytes hello = buf_bytes(&s->hello);
+
+        s->key++;
+        free_native(s);
+        if ((rc = open_native_peer(s)) < 0)
+            return rc;
+        rc = continue_handshake(s, &hello);
+    }
+    s->has_answered = s->output->n > n_output;
+    return rc == GNUTLS_E_AGAIN && input->n > 0 ? continue_handshake(s, input) : rc;
+}
+
+int tls_handshake(struct tls_session *s, struct bytes *input, struct buf *output, struct err *e)
+{
+    s->output = output;
+    int rc =
+        s->keys.n > 1 && !s->has_answered ? find_peer_key(s, input) : continue_handshake(s, input);
+
     if (rc == 0 && s->proof == NULL)
         authenticate(s);
     if (rc == GNUTLS_E_AGAIN && input->n == 0)
@@ -641,16 +701,22 @@ int tls_handshake(struct tls_session *s, struct bytes *input, struct buf *output
         rc = end_peer_handshake(s, rc, e);
     else if (rc < 0 || s->verdict == VERDICT_REFUSED)
         rc = handshake_error(s, rc, e);
-    s->input = NULL;
     s->output = NULL;
     return rc;
 }
 
 // --- records ---
 
-// Returns whether the session is with a peer whose certificate was revoked after the handshake.
+bool tls_peer_key_is_outdated(const struct tls_session *s)
+{
+    return s->keys.n > 0 && !tls_peer_keys_offer(s->proof->keys, &s->keys.at[s->key]);
+}
+
+// Returns whether the session is with a peer whose key or certificate is no longer accepted.
 static bool is_revoked_peer(const struct tls_session *s)
 {
+    if (s->keys.n > 0)
+        return !tls_peer_keys_accept(s->proof->keys, &s->keys.at[s->key]);
     return s->proof != NULL && s->client.n_chain > 0 && tls_client_is_revoked(&s->client);
 }
 
@@ -662,7 +728,9 @@ int tls_decrypt(struct tls_session *s, struct bytes *input, struct bytes *plain,
     ssize_t rc;
 
     if (is_revoked_peer(s))
-        return err_set(e, LEAT_EPROTO, "the peer's certificate " PEER_REVOKED);
+        return err_set(e, LEAT_EPROTO, "%s",
+                       s->keys.n > 0 ? "the connection's secret has been removed from --secret"
+                                     : "the peer's certificate " PEER_REVOKED);
     drop_packet(s);
     s->input = input;
     do { // a record without data, such as a key update, also ends with GNUTLS_E_AGAIN

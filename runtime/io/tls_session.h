@@ -8,6 +8,7 @@
 
 #include "runtime/base/buf.h"
 #include "runtime/io/tls.h"
+#include "runtime/io/tls_peer_keys.h"
 
 enum {
     TLS_RECORD_BYTES = 16 * 1024,        // the most plain bytes in one record
@@ -22,13 +23,11 @@ enum tls_client_auth {
     TLS_CLIENT_REQUIRED,
 };
 
-enum { TLS_PEER_KEY_DIGITS = 64 };
-
-// What two peers prove to each other in TLS 1.3: the same pre-shared key, or a server certificate
+// What two peers prove to each other in TLS 1.3: a pre-shared key, or a server certificate
 // from the authorities that the identity has for clients.
 struct tls_peer_proof {
-    struct tls_identity *identity;     // NULL: `key` is used
-    char key[TLS_PEER_KEY_DIGITS + 1]; // the key in hexadecimal
+    struct tls_identity *identity; // NULL: `keys` is used
+    struct tls_peer_keys *keys;
 };
 
 struct tls_session;
@@ -61,6 +60,9 @@ const char *tls_client_alias(const struct tls_session *s);
 struct tls_client_certificate tls_client_certificate(const struct tls_session *s);
 // Writes the host name that the client asked for, if it fits and the certificate is valid for it.
 void tls_server_name(const struct tls_session *s, char *host, size_t size);
+
+// Returns whether a dialed peer's session has a pre-shared key that a new one would not offer.
+bool tls_peer_key_is_outdated(const struct tls_session *s);
 
 // Decrypts the next record of `input`. `plain` is valid until the next call. Returns LEAT_EAGAIN
 // when all input is consumed, and LEAT_ECLOSED after the peer's closing alert.

@@ -184,7 +184,8 @@ static bool use_idle_link(struct peer_call *call)
     for (struct link *i = idle->prev; i != idle; i = i->prev) {
         struct peer_link *l = container_of(i, struct peer_link, idle);
 
-        if (strcmp(l->address, call->address) == 0) {
+        // An outdated key is about to be removed, which would break off the request.
+        if (strcmp(l->address, call->address) == 0 && !conn_key_is_outdated(l->conn)) {
             leave_pool(l);
             l->call = call;
             call->link = l;

@@ -25,6 +25,7 @@ struct peer_port {
     struct listener_config listening;
     char address[PEER_ADDRESS_SIZE];
     struct tls_peer_proof proof;
+    const char *secret_file; // the file from which `proof.keys` is reloaded, or NULL
     bool uses_tls, insecure, is_local;
     struct loop *loop;
     pthread_t thread;
@@ -34,6 +35,9 @@ struct peer_port {
     char cluster[PEER_CLUSTER_SIZE];
     bool is_service_set; // the port's thread has carried out peer_port_serve
     pthread_cond_t service_set;
+
+    pthread_mutex_t reload_lock; // guards the next field, and is held during a reload
+    bool has_reload_failed;
 
     pthread_mutex_t answer_lock; // guards the next three fields, and is held during `answer`
     const char *answered_target;

@@ -2,6 +2,7 @@
 #include "runtime/peer/peer_port.h"
 
 #include <stdio.h>
+#include <sys/stat.h>
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
@@ -122,6 +123,50 @@ static void on_tick(void *arg)
     timer_arm(port->tick, TICK_MS);
 }
 
+// --- secrets ---
+
+static int load_secrets(struct peer_port *port, const char *path, struct err *e)
+{
+    struct tls_peer_key_list list;
+    struct stat st;
+    int rc = peer_secret_load(path, &list, e);
+
+    if (rc != 0)
+        return rc;
+    port->proof.keys = tls_peer_keys_new(&list);
+    trace(TRACE_INFO, "peer", "loaded the secrets in %s: %s", path, peer_secret_names(&list).text);
+    crypto_wipe(&list, sizeof list);
+    if (stat(path, &st) != 0)
+        return 0;
+    port->secret_file = S_ISREG(st.st_mode) ? path : NULL; // a pipe can be read only once
+    if ((st.st_mode & S_IROTH) != 0)
+        trace(TRACE_WARN, "peer",
+              "every user of this machine may read the secret %s, and so administer the server: "
+              "run chmod o-r on it",
+              path);
+    return 0;
+}
+
+void peer_port_reload(struct peer_port *port)
+{
+    struct tls_peer_key_list list;
+    struct err e = {0};
+
+    if (port == NULL || port->secret_file == NULL)
+        return;
+    pthread_mutex_lock(&port->reload_lock);
+    int rc = peer_secret_load(port->secret_file, &list, &e);
+
+    if (rc != 0 && !port->has_reload_failed)
+        trace(TRACE_ERROR, "peer", "the previous secrets stay in use: %s", e.text);
+    if (rc == 0 && (tls_peer_keys_replace(port->proof.keys, &list) || port->has_reload_failed))
+        trace(TRACE_INFO, "peer", "reloaded the secrets in %s: %s", port->secret_file,
+              peer_secret_names(&list).text);
+    port->has_reload_failed = rc != 0;
+    pthread_mutex_unlock(&port->reload_lock);
+    crypto_wipe(&list, sizeof list);
+}
+
 // --- opening ---
 
 static int load_proof(struct peer_port *port, const struct peer_config *c,
@@ -132,7 +177,7 @@ static int load_proof(struct peer_port *port, const struct peer_config *c,
                        "the peer port has both a secret and certificates: remove one of them");
     port->uses_tls = c->secret_file != NULL || identity != NULL;
     port->proof.identity = identity;
-    return c->secret_file != NULL ? peer_secret_load(c->secret_file, &port->proof, e) : 0;
+    return c->secret_file != NULL ? load_secrets(port, c->secret_file, e) : 0;
 }
 
 static void create_net(struct peer_port *port)
@@ -245,7 +290,8 @@ static void port_free(struct peer_port *port)
     pthread_mutex_destroy(&port->lock);
     pthread_mutex_destroy(&port->answer_lock);
     pthread_cond_destroy(&port->service_set);
-    crypto_wipe(&port->proof, sizeof port->proof);
+    pthread_mutex_destroy(&port->reload_lock);
+    tls_peer_keys_free(port->proof.keys);
     heap_free(port);
 }
 
@@ -258,6 +304,7 @@ int peer_port_open(struct peer_port **out, const struct peer_config *config,
     port->insecure = config->insecure;
     pthread_mutex_init(&port->lock, NULL);
     pthread_mutex_init(&port->answer_lock, NULL);
+    pthread_mutex_init(&port->reload_lock, NULL);
     pthread_cond_init(&port->service_set, NULL);
     list_init(&port->exchanges);
     list_init(&port->calls);

@@ -4,7 +4,7 @@
 // event loop. Nothing is sent or decoded before both sides have authenticated each other:
 //
 //   settings                 listens on          a peer proves itself by
-//   a secret                 any address         TLS 1.3 with that pre-shared key
+//   a secret                 any address         TLS 1.3 with a pre-shared key (peer_secret.h)
 //   certificates             any address         TLS 1.3 with a server certificate of the authority
 //   neither                  loopback            being a local process of the same user
 //   neither, and insecure    any address         the same; any other peer is served as anonymous
@@ -23,6 +23,10 @@ int peer_port_open(struct peer_port **out, const struct peer_config *config,
                    struct tls_identity *identity, const char *toward, struct err *e) LEAT_CHECKED;
 // Ends all calls with LEAT_ECANCELED, and frees the port, which must not serve. It may be NULL.
 void peer_port_close(struct peer_port *port);
+
+// Reads the file of secrets again, on any thread. Connections with a removed secret end, and a file
+// that is invalid changes nothing. `port` may be NULL.
+void peer_port_reload(struct peer_port *port);
 
 // Returns the "host:port" at which other processes reach this one.
 const char *peer_port_address(const struct peer_port *port);

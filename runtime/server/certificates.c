@@ -3,6 +3,8 @@
 
 #include "runtime/base/host_port_address.h"
 #include "runtime/io/tls.h"
+#include "runtime/peer/peer_port.h"
+#include "runtime/server/peers.h"
 
 // Loads the certificates of one protocol. Only Kafka tells its clients the address that it is bound
 // to; an HTTP listener may be reached by any name.
@@ -35,4 +37,10 @@ int certificates_open(struct server_config *c, struct err *e)
     if (rc == 0)
         rc = open_list(c, &c->http, "HTTP", e);
     return rc < 0 ? rc : open_list(c, &c->registry.listeners, "registry", e);
+}
+
+void certificates_reload(struct server *s)
+{
+    tls_identities_reload(server_settings(s)->certificates);
+    peer_port_reload(server_peer_port(s));
 }

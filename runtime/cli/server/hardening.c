@@ -126,7 +126,7 @@ static void allow_settings(struct allowed *a, const struct serve_settings *s)
     allow_certificates(a, &c->http);
     allow_certificates(a, &c->registry.listeners);
     allow_tls_files(a, c->peer.tls);
-    allow(a, c->peer.secret_file, false);
+    allow_around(a, c->peer.secret_file);
     allow_around(a, c->auth.tokens_file);
     allow_around(a, s->file.registry.password_file);
     allow_around(a, s->file.registry.ca);
