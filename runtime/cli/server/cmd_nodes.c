@@ -248,6 +248,41 @@ static int raise_level(struct api_client *q, struct err *e)
 
 // --- the secret ---
 
+static const char *const secret_steps[] = {[PEER_SECRET_ADD] = "--add",
+                                           [PEER_SECRET_PROMOTE] = "--promote",
+                                           [PEER_SECRET_PRUNE] = "--prune"};
+
+static int edit_secrets(const struct args *a, enum peer_secret_step step)
+{
+    const char *path = operand(a);
+    struct tls_peer_key_list list;
+    struct buf json = BUF_EMPTY;
+    struct err e = {0};
+
+    if (peer_secret_edit(path, step, &e) != 0 || peer_secret_load(path, &list, &e) != 0) {
+        return command_failed(a, &e);
+    }
+    struct peer_secret_names names = peer_secret_names(&list);
+    if (!args_has(a, "--json")) {
+        terminal_printf(stdout,
+                        "%s has the secrets %s. Copy it to each machine, and wait until every "
+                        "process has logged them.\n",
+                        path, names.text);
+        return EXIT_OK;
+    }
+    json_put_open(&json, NULL, '{');
+    json_put_text(&json, "file", path);
+    json_put_open(&json, "secrets", '[');
+    for (char *rest = names.text; rest != NULL;) {
+        json_put_text(&json, NULL, strsep(&rest, " "));
+    }
+    json_put_close(&json, ']');
+    json_put_close(&json, '}');
+    puts(buf_cstr(&json));
+    buf_deinit(&json);
+    return EXIT_OK;
+}
+
 static int create_secret(const struct args *a)
 {
     const char *path = operand(a);
@@ -272,6 +307,24 @@ static int create_secret(const struct args *a)
     return EXIT_OK;
 }
 
+static int run_secret(const struct args *a)
+{
+    enum peer_secret_step chosen = PEER_SECRET_ADD;
+    int n_steps = 0;
+
+    for (enum peer_secret_step step = 0; step < ARRAY_LEN(secret_steps); step++) {
+        if (args_has(a, secret_steps[step])) {
+            chosen = step;
+            n_steps++;
+        }
+    }
+    if (n_steps > 1) {
+        return usage_error(a, "give only one of --add, --promote and --prune: every process must "
+                              "have the result of one step before the next");
+    }
+    return n_steps == 0 ? create_secret(a) : edit_secrets(a, chosen);
+}
+
 static const struct verb verbs[] = {
     {"status", VERB_ACTION(.online = show_status), 0, 0, .missing = NULL},
     {"add", VERB_ACTION(.online = add_node), 1, 1, .missing = "needs the address of the new node"},
@@ -279,8 +332,8 @@ static const struct verb verbs[] = {
     {"lead", VERB_ACTION(.online = hand_over), 1, 1, .missing = "needs the number of a node"},
     {"raise", VERB_ACTION(.online = raise_level), 0, 0, .missing = NULL},
     {"recover", VERB_ACTION(.offline = nodes_recover_run), 0, 0, .options = "--confirm"},
-    {"secret", VERB_ACTION(.offline = create_secret), 1, 1,
-     .missing = "needs the name of the file to create"},
+    {"secret", VERB_ACTION(.offline = run_secret), 1, 1,
+     .missing = "needs the name of the file to create", .options = "--add --promote --prune"},
     {0},
 };
 
@@ -322,7 +375,9 @@ const struct command command_nodes = {
         "secret writes a random key to FILE, with mode 0600, and never replaces a file. Nodes, and "
         "processes with --replicate, that are started with --secret FILE use the key to "
         "authenticate each other and to encrypt the peer port with TLS 1.3. Whoever has it can "
-        "administer all of them.",
+        "administer all of them. To rotate the key, run secret with --add, --promote and --prune "
+        "in "
+        "turn, and copy FILE to every machine after each.",
     .examples = "  leat nodes status\n"
                 "  leat nodes add 10.0.0.4\n"
                 "  leat nodes remove 3\n"
@@ -334,7 +389,11 @@ const struct command command_nodes = {
     .options = {SERVER_OPTIONS,
                 FORMAT_OPTIONS,
                 {"--confirm", 0, "CLUSTER_ID",
-                 "for recover: the cluster's id, instead of a prompt"}},
+                 "for recover: the cluster's id, instead of a prompt"},
+                {"--add", 0, NULL, "for secret: add a new secret, which is accepted"},
+                {"--promote", 0, NULL,
+                 "for secret: put the last secret first, so that it is offered"},
+                {"--prune", 0, NULL, "for secret: remove all secrets but the first"}},
     .verbs = verbs,
     .run = nodes_run,
 };

@@ -16,6 +16,7 @@
 #include "runtime/cli/output.h"
 #include "runtime/cli/kafka_client_options.h"
 #include "runtime/cli/command.h"
+#include "runtime/server/certificates.h"
 #include "runtime/server/datadir_watch.h"
 #include "runtime/jobs/rebuild/rebuild.h"
 #include "runtime/cli/server/hardening.h"
@@ -188,7 +189,7 @@ static bool obey(struct looking *l, int signal)
     if (signal != SIGHUP || l->development || !signals_hangup_reloads())
         return signal != 0 || (l->end.wanted && all_ended(&l->end, l->server));
     service_notify_reloading();
-    tls_identities_reload(server_settings(l->server)->certificates);
+    certificates_reload(l->server);
     job_reload_all(l->reloading);
     service_notify("READY=1");
     return false;

@@ -5,6 +5,7 @@
 
 #include "runtime/jobs/dlq/sink_backlog.h"
 #include "runtime/jobs/rebuild/rebuild.h"
+#include "runtime/server/certificates.h"
 #include "runtime/server/listeners.h"
 #include "runtime/server/monitor/service_problems.h"
 #include "runtime/server/monitor/shard_status.h"
@@ -310,7 +311,7 @@ static void take_sample(struct thread_pool_task *task)
     struct monitor *m = container_of(task, struct monitor, sampling);
     struct slow_stats sample;
 
-    tls_identities_reload(server_settings(m->server)->certificates);
+    certificates_reload(m->server);
     slow_stats_take(&sample, m->server, &m->sample);
     bool has_groups = sample_groups(m);
     pthread_mutex_lock(&m->lock);
