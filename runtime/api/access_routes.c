@@ -51,7 +51,9 @@ static void serve(struct http_call *c)
 
     if (handler->name_parameter != NULL) {
         call.name = bytes_str(http_text(c, handler->name_parameter));
-        call.operation = arena_printf(&c->arena, "%s{%s}", call.operation, handler->name_parameter);
+        call.operation =
+            arena_printf(&c->arena, "%s{%s}%s", call.operation, handler->name_parameter,
+                         strpbrk(c->route->path, ":*") + 1 + strlen(handler->name_parameter));
     }
     if (handler->run == access_list_acls)
         call.filter = filter_of(c);
@@ -168,6 +170,31 @@ const struct http_route route_token_add = {
                 {"expires", HTTP_TEXT, "a duration such as 90d, a time, or never (the default)",
                  HTTP_OPTIONAL}},
     ACCESS_HANDLER(access_add_token, NULL)};
+
+const struct http_route route_token_rotate = {
+    .verb = "POST",
+    .path = "/v1/tokens/:name/rotations",
+    .name = "rotate_token",
+    .summary = "Gives a token a new secret, which only this response contains. Its name, scopes "
+               "and idempotency keys stay, and the previous secret works during the overlap.",
+    .members = {{"overlap", HTTP_TEXT, "how long the previous secret works, or 0; by default 24h",
+                 HTTP_OPTIONAL},
+                {"expires", HTTP_TEXT,
+                 "a duration such as 90d, a time, or never; by default "
+                 "the expiry stays",
+                 HTTP_OPTIONAL},
+                {"again", HTTP_BOOL,
+                 "during an overlap, replace the new secret and keep the previous one",
+                 HTTP_OPTIONAL}},
+    ACCESS_HANDLER(access_rotate_token, "name")};
+
+const struct http_route route_token_end_overlap = {
+    .verb = "DELETE",
+    .path = "/v1/tokens/:name/overlap",
+    .name = "end_token_overlap",
+    .summary = "Revokes the previous secret of a token, and ends the streams and console sessions "
+               "that were opened with it.",
+    ACCESS_HANDLER(access_end_token_overlap, "name")};
 
 const struct http_route route_token_remove = {
     .verb = "DELETE",

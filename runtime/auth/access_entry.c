@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/auth/access_entry.h"
 
+#include "runtime/auth/shared_session.h"
 #include "runtime/base/array.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/random.h"
 
 enum { ACL_HEADER_SIZE = 5, CREDENTIAL_HEADER_SIZE = 2, ITERATIONS_SIZE = 4 };
 
-static const uint8_t tags[ACCESS_KINDS] = {'A', 'U', 'T', 'S'};
+static const uint8_t tags[ACCESS_KINDS] = {'A', 'U', 'T', 'S', 'C'};
 
 enum access_kind access_key_kind(struct bytes key)
 {
@@ -45,6 +46,12 @@ void access_key_token(struct bytes name, struct buf *out)
 {
     buf_append_byte(out, tags[ACCESS_TOKEN]);
     buf_append_bytes(out, name);
+}
+
+void access_key_session(uint64_t id, struct buf *out)
+{
+    buf_append_byte(out, tags[ACCESS_SESSION]);
+    buf_append_be64(out, id);
 }
 
 // --- decoding ---
@@ -160,6 +167,8 @@ int access_entry_check(struct access_entry entry, struct err *e)
         return entry.key.n == 1 && entry.value.n == AUTHORIZER_SECRET_SIZE
                    ? 0
                    : err_set(e, LEAT_EINVAL, "malformed secret");
+    case ACCESS_SESSION:
+        return shared_session_is_valid(entry) ? 0 : err_set(e, LEAT_EINVAL, "malformed session");
     case ACCESS_KINDS:
         break;
     }

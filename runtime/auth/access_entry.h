@@ -8,8 +8,9 @@
 //       principal NUL host NUL name
 //   "U" mechanism user                                      iterations (4 bytes, big-endian),
 //                                                           StoredKey, ServerKey, salt
-//   "T" name                                                the line of token_format
+//   "T" name                                                the lines of token_format
 //   "S"                                                     the secret of authorizer_secret
+//   "C" id                                                  a console session (shared_session.h)
 //
 // Each constant takes one byte.
 #ifndef LEAT_AUTH_ACCESS_ENTRY_H
@@ -19,7 +20,14 @@
 #include "runtime/base/arena.h"
 #include "runtime/base/hashmap.h"
 
-enum access_kind { ACCESS_ACL, ACCESS_CREDENTIAL, ACCESS_TOKEN, ACCESS_SECRET, ACCESS_KINDS };
+enum access_kind {
+    ACCESS_ACL,
+    ACCESS_CREDENTIAL,
+    ACCESS_TOKEN,
+    ACCESS_SECRET,
+    ACCESS_SESSION,
+    ACCESS_KINDS
+};
 
 // An entry, or a change of one. A null value removes the entry.
 struct access_entry {
@@ -36,6 +44,7 @@ int access_entry_check(struct access_entry entry, struct err *e) LEAT_CHECKED;
 void access_key_acl(const struct acl *acl, struct buf *out);
 void access_key_credential(struct bytes user, enum scram_mechanism mechanism, struct buf *out);
 void access_key_token(struct bytes name, struct buf *out);
+void access_key_session(uint64_t id, struct buf *out);
 
 // Decode an entry that has passed access_entry_check. Strings point into the key.
 struct acl access_entry_acl(struct bytes key);

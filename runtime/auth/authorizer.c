@@ -18,15 +18,21 @@
 
 enum { SEARCH_EXAMINED_MAX = 50 * ACLS_MAX };
 
+// What a principal can log in with: a SCRAM credential, or one secret of a token.
+struct login {
+    const struct stored *stored; // its entry; NULL if this struct is unused
+    uint64_t serial;
+    int64_t expires_ms;                 // 0: never
+    char token_id[TOKEN_ID_LENGTH + 1]; // empty for a SCRAM credential
+};
+
+enum { LOGIN_CURRENT, LOGIN_PREVIOUS, LOGINS_PER_ENTRY };
+
 struct stored {
     struct access_entry entry; // the key and the value, in `bytes`
     union {
         struct indexed_acl acl;
-        struct {
-            uint64_t serial;
-            int64_t expires_ms;                 // 0: never
-            char token_id[TOKEN_ID_LENGTH + 1]; // empty for a SCRAM credential
-        } login;
+        struct login logins[LOGINS_PER_ENTRY];
     };
     uint8_t bytes[];
 };
@@ -37,8 +43,8 @@ struct authorizer {
     _Atomic uint64_t generation;
     struct hashmap super_users;           // a set of principals
     struct hashmap entries[ACCESS_KINDS]; // `struct stored`, by key
-    struct hashmap logins;                // the credentials and tokens, by serial number
-    struct hashmap tokens;                // the tokens, by id
+    struct hashmap logins;                // `struct login`, by serial number
+    struct hashmap tokens;                // the `struct login` of tokens, by id
     struct hashmap job_inputs;    // by job: names that each end with a NUL, and then an empty one
     struct hashmap client_topics; // a set of the topics that are only named like state logs
     struct acl_index acls;
@@ -282,7 +288,7 @@ bool authorizer_find_credential(struct authorizer *a, struct bytes user,
 
     if (s != NULL) {
         access_entry_credential(s->entry, out);
-        out->serial = s->login.serial;
+        out->serial = s->logins[LOGIN_CURRENT].serial;
     }
     pthread_rwlock_unlock(&a->lock);
     buf_deinit(&key);
@@ -296,6 +302,27 @@ void authorizer_secret(struct authorizer *a, uint8_t out[AUTHORIZER_SECRET_SIZE]
     pthread_rwlock_unlock(&a->lock);
 }
 
+static bool is_live(const struct login *l, int64_t now_ms)
+{
+    return l != NULL && (l->expires_ms == 0 || now_ms < l->expires_ms);
+}
+
+bool authorizer_find_token_id(struct authorizer *a, struct bytes id, int64_t now_ms,
+                              struct token *out)
+{
+    pthread_rwlock_rdlock(&a->lock);
+    const struct login *l = hashmap_get(&a->tokens, id);
+    bool found = is_live(l, now_ms);
+
+    if (found) {
+        access_entry_token(l->stored->entry, out);
+        out->serial = l->serial;
+        out->is_by_previous = l == &l->stored->logins[LOGIN_PREVIOUS];
+    }
+    pthread_rwlock_unlock(&a->lock);
+    return found;
+}
+
 bool authorizer_find_token(struct authorizer *a, struct bytes text, int64_t now_ms,
                            struct token *out)
 {
@@ -303,15 +330,7 @@ bool authorizer_find_token(struct authorizer *a, struct bytes text, int64_t now_
 
     if (bytes_is_null(id))
         return false;
-    pthread_rwlock_rdlock(&a->lock);
-    const struct stored *s = hashmap_get(&a->tokens, id);
-
-    if (s != NULL) {
-        access_entry_token(s->entry, out);
-        out->serial = s->login.serial;
-    }
-    pthread_rwlock_unlock(&a->lock);
-    if (s != NULL && token_text_matches(out, text) && !token_expired(out, now_ms))
+    if (authorizer_find_token_id(a, id, now_ms, out) && token_text_matches(out, text))
         return true;
     *out = (struct token){0};
     return false;
@@ -322,8 +341,7 @@ bool authorizer_login_valid(struct authorizer *a, const struct principal *p, int
     if (p->credential == 0)
         return true;
     pthread_rwlock_rdlock(&a->lock);
-    const struct stored *s = hashmap_get(&a->logins, serial_key(&p->credential));
-    bool valid = s != NULL && (s->login.expires_ms == 0 || now_ms < s->login.expires_ms);
+    bool valid = is_live(hashmap_get(&a->logins, serial_key(&p->credential)), now_ms);
 
     pthread_rwlock_unlock(&a->lock);
     return valid;
@@ -342,12 +360,53 @@ static struct stored *stored_new(struct access_entry entry)
     return s;
 }
 
-// Stores an entry whose key is new. `serial` is the one to keep for a credential, or 0.
+// Returns the serial number that a secret of `t` has in `old`, the entry that `t` replaces, or 0.
+// Logins hold copies of a token's grants, so they do not survive a change of those.
+static uint64_t serial_to_keep(const struct stored *old, const struct token *t, const char *id,
+                               const uint8_t *hash)
+{
+    struct token was;
+
+    if (old == NULL)
+        return 0;
+    access_entry_token(old->entry, &was);
+    if (strcmp(was.grants, t->grants) != 0)
+        return 0;
+    if (strcmp(was.id, id) == 0 && memcmp(was.hash, hash, TOKEN_HASH_SIZE) == 0)
+        return old->logins[LOGIN_CURRENT].serial;
+    if (strcmp(was.previous.id, id) == 0 && memcmp(was.previous.hash, hash, TOKEN_HASH_SIZE) == 0)
+        return old->logins[LOGIN_PREVIOUS].serial;
+    return 0;
+}
+
+static void set_token_logins(struct stored *s, const struct stored *old)
+{
+    struct login *current = &s->logins[LOGIN_CURRENT], *previous = &s->logins[LOGIN_PREVIOUS];
+    struct token t;
+
+    access_entry_token(s->entry, &t);
+    *current = (struct login){s, serial_to_keep(old, &t, t.id, t.hash), .expires_ms = t.expires_ms};
+    memcpy(current->token_id, t.id, sizeof t.id);
+    if (t.previous.id[0] == 0 || strcmp(t.previous.id, t.id) == 0)
+        return;
+    *previous = (struct login){s, serial_to_keep(old, &t, t.previous.id, t.previous.hash),
+                               .expires_ms = t.previous.expires_ms};
+    memcpy(previous->token_id, t.previous.id, sizeof t.id);
+    if (token_expired(&t, previous->expires_ms) || fail_switch("token_overlap_never_ends"))
+        previous->expires_ms = t.expires_ms;
+}
+
+static bool has_logins(enum access_kind kind)
+{
+    return kind == ACCESS_CREDENTIAL || kind == ACCESS_TOKEN;
+}
+
+// Stores an entry in place of `old`, which may be NULL, and is no longer indexed. A changed
+// password keeps its logins, as in Kafka.
 static void insert(struct authorizer *a, enum access_kind kind, struct access_entry entry,
-                   uint64_t serial)
+                   const struct stored *old)
 {
     struct stored *s = stored_new(entry);
-    struct token t;
 
     hashmap_add_borrowed(&a->entries[kind], s->entry.key, s);
     if (kind == ACCESS_ACL) {
@@ -355,33 +414,38 @@ static void insert(struct authorizer *a, enum access_kind kind, struct access_en
         acl_index_add(&a->acls, &s->acl);
     } else if (kind == ACCESS_SECRET) {
         memcpy(a->secret, entry.value.p, sizeof a->secret);
-    } else {
-        s->login.serial = serial != 0 ? serial : ++a->last_serial;
-        hashmap_add_borrowed(&a->logins, serial_key(&s->login.serial), s);
+    } else if (kind == ACCESS_CREDENTIAL) {
+        s->logins[LOGIN_CURRENT] =
+            (struct login){s, .serial = old != NULL ? old->logins[LOGIN_CURRENT].serial : 0};
+    } else if (kind == ACCESS_TOKEN) {
+        set_token_logins(s, old);
     }
-    if (kind == ACCESS_TOKEN) {
-        access_entry_token(entry, &t);
-        s->login.expires_ms = t.expires_ms;
-        memcpy(s->login.token_id, t.id, sizeof t.id);
-        hashmap_put(&a->tokens, bytes_str(t.id), s);
+    for (size_t i = 0; has_logins(kind) && i < LOGINS_PER_ENTRY && s->logins[i].stored == s; i++) {
+        struct login *l = &s->logins[i];
+
+        if (l->serial == 0)
+            l->serial = ++a->last_serial;
+        hashmap_add_borrowed(&a->logins, serial_key(&l->serial), l);
+        if (kind == ACCESS_TOKEN)
+            hashmap_put(&a->tokens, bytes_str(l->token_id), l);
     }
 }
 
-static void erase(struct authorizer *a, enum access_kind kind, struct stored *s)
+static void unindex(struct authorizer *a, enum access_kind kind, struct stored *s)
 {
     hashmap_remove_borrowed(&a->entries[kind], s->entry.key);
     if (kind == ACCESS_ACL)
         acl_index_remove(&a->acls, &s->acl);
-    else if (kind != ACCESS_SECRET)
-        hashmap_remove_borrowed(&a->logins, serial_key(&s->login.serial));
-    // A token that was renamed in a file may have passed its id on already.
-    if (kind == ACCESS_TOKEN && hashmap_get(&a->tokens, bytes_str(s->login.token_id)) == s)
-        hashmap_remove(&a->tokens, bytes_str(s->login.token_id));
-    heap_free(s);
+    for (size_t i = 0; has_logins(kind) && i < LOGINS_PER_ENTRY && s->logins[i].stored == s; i++) {
+        struct login *l = &s->logins[i];
+
+        hashmap_remove_borrowed(&a->logins, serial_key(&l->serial));
+        // A token that was renamed in a file may have passed its id on already.
+        if (kind == ACCESS_TOKEN && hashmap_get(&a->tokens, bytes_str(l->token_id)) == l)
+            hashmap_remove(&a->tokens, bytes_str(l->token_id));
+    }
 }
 
-// A changed password keeps its logins, as in Kafka. A changed token does not, since they hold
-// copies of its grants.
 static void apply_one(struct authorizer *a, struct access_entry change)
 {
     enum access_kind kind = access_key_kind(change.key);
@@ -389,24 +453,26 @@ static void apply_one(struct authorizer *a, struct access_entry change)
     ASSERT(kind < ACCESS_KINDS);
     struct stored *old = hashmap_get(&a->entries[kind], change.key);
     bool removes = bytes_is_null(change.value);
-    uint64_t serial = old != NULL && kind == ACCESS_CREDENTIAL ? old->login.serial : 0;
 
     if (old != NULL && !removes && bytes_eq(old->entry.value, change.value))
         return;
     if (old != NULL)
-        erase(a, kind, old);
+        unindex(a, kind, old);
     if (!removes)
-        insert(a, kind, change, serial);
+        insert(a, kind, change, old);
+    heap_free(old);
 }
 
 static bool is_consistent(const struct authorizer *a)
 {
     size_t n_acls = a->entries[ACCESS_ACL].n;
     size_t n_tokens = a->entries[ACCESS_TOKEN].n;
+    size_t n_secrets = a->logins.n - a->entries[ACCESS_CREDENTIAL].n;
 
-    return a->logins.n == a->entries[ACCESS_CREDENTIAL].n + n_tokens && a->tokens.n <= n_tokens &&
-           a->acls.by_principal.n <= a->acls.by_subject.n && a->acls.by_subject.n <= n_acls &&
-           (a->acls.by_principal.n == 0) == (n_acls == 0) && a->acls.n_with_host <= n_acls;
+    return n_secrets >= n_tokens && n_secrets <= LOGINS_PER_ENTRY * n_tokens &&
+           a->tokens.n <= n_secrets && a->acls.by_principal.n <= a->acls.by_subject.n &&
+           a->acls.by_subject.n <= n_acls && (a->acls.by_principal.n == 0) == (n_acls == 0) &&
+           a->acls.n_with_host <= n_acls;
 }
 
 void authorizer_apply(struct authorizer *a, const struct access_entry *changes, size_t n)
@@ -477,6 +543,18 @@ bool authorizer_has_token(struct authorizer *a, struct bytes name)
 
     buf_deinit(&key);
     return found;
+}
+
+bool authorizer_get(struct authorizer *a, struct bytes key, struct buf *value)
+{
+    ASSERT(access_key_kind(key) < ACCESS_KINDS);
+    pthread_rwlock_rdlock(&a->lock);
+    const struct stored *s = hashmap_get(&a->entries[access_key_kind(key)], key);
+
+    if (s != NULL)
+        buf_append_bytes(value, s->entry.value);
+    pthread_rwlock_unlock(&a->lock);
+    return s != NULL;
 }
 
 void authorizer_each(struct authorizer *a, enum access_kind kind,

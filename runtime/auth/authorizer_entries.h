@@ -23,6 +23,12 @@ void authorizer_apply(struct authorizer *a, const struct access_entry *changes, 
 size_t authorizer_count(struct authorizer *a, enum access_kind kind);
 bool authorizer_has_acl(struct authorizer *a, const struct acl *acl);
 bool authorizer_has_token(struct authorizer *a, struct bytes name);
+// Appends the value of an entry. Returns false if there is none.
+bool authorizer_get(struct authorizer *a, struct bytes key, struct buf *value);
+// Copies the token that has a secret with this id, which is valid at the Unix time `now_ms`. It
+// checks no secret.
+bool authorizer_find_token_id(struct authorizer *a, struct bytes id, int64_t now_ms,
+                              struct token *out);
 // Calls `each` for the entries of a kind, in no order. It must not call the authorizer.
 void authorizer_each(struct authorizer *a, enum access_kind kind,
                      void (*each)(void *arg, struct access_entry entry), void *arg);

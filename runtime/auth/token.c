@@ -177,7 +177,8 @@ bool token_text_matches(const struct token *t, struct bytes text)
     uint8_t hash[TOKEN_HASH_SIZE];
 
     crypto_digest(CRYPTO_SHA256, text, hash);
-    return crypto_equal(bytes_of(hash, sizeof hash), bytes_of(t->hash, sizeof t->hash));
+    return crypto_equal(bytes_of(hash, sizeof hash),
+                        bytes_of(t->is_by_previous ? t->previous.hash : t->hash, TOKEN_HASH_SIZE));
 }
 
 // --- the stored form ---
@@ -193,6 +194,12 @@ void token_format(const struct token *t, struct buf *out)
     buf_printf(out, "%s %s ", t->name, t->id);
     hex_append(bytes_of(t->hash, sizeof t->hash), out);
     buf_printf(out, " %s %s %s", created, expires, t->grants);
+    if (t->previous.id[0] == 0)
+        return;
+    datetime_format(t->previous.expires_ms, expires);
+    buf_printf(out, "\n" TOKEN_PREVIOUS_PREFIX "%s %s %s ", t->name, t->id, t->previous.id);
+    hex_append(bytes_of(t->previous.hash, sizeof t->previous.hash), out);
+    buf_printf(out, " %s", expires);
 }
 
 static bool parse_hex(struct bytes text, uint8_t *out, size_t size)
@@ -215,7 +222,7 @@ static bool parse_time(struct bytes text, int64_t *ms)
     return text.n > 0 && datetime_parse(text, ms) == 0 && *ms > 0 && *ms <= DATETIME_MAX;
 }
 
-int token_parse(struct bytes line, struct token *out, struct err *e)
+static int parse_first_line(struct bytes line, struct token *out, struct err *e)
 {
     uint8_t id[TOKEN_ID_LENGTH / 2];
     enum token_scope scope;
@@ -245,4 +252,35 @@ int token_parse(struct bytes line, struct token *out, struct err *e)
                ? 0
                : err_set(e, LEAT_EINVAL,
                          "the token has no scope: add one, such as read=*, or remove the token");
+}
+
+static int parse_previous(struct bytes line, struct token *t, struct err *e)
+{
+    uint8_t id[TOKEN_ID_LENGTH / 2];
+    struct token_previous previous;
+    bool has_prefix = bytes_starts(line, BYTES_LIT(TOKEN_PREVIOUS_PREFIX));
+
+    (void)take_until(&line, ' ');
+    bool has_name = bytes_eq_str(take_until(&line, ' '), t->name);
+    bool has_id = bytes_eq_str(take_until(&line, ' '), t->id);
+
+    if (has_prefix && !(has_name && has_id))
+        return 0;
+    if (!has_prefix || !parse_hex(take_until(&line, ' '), id, sizeof id) ||
+        !parse_hex(take_until(&line, ' '), previous.hash, sizeof previous.hash) ||
+        !parse_time(line, &previous.expires_ms))
+        return err_set(e, LEAT_EINVAL,
+                       "the previous secret of the token %s is not as `leat token rotate` writes "
+                       "it: remove its line",
+                       t->name);
+    hex_write(bytes_of(id, sizeof id), previous.id);
+    t->previous = previous;
+    return 0;
+}
+
+int token_parse(struct bytes text, struct token *out, struct err *e)
+{
+    int rc = parse_first_line(take_until(&text, '\n'), out, e);
+
+    return rc != 0 || bytes_is_null(text) ? rc : parse_previous(text, out, e);
 }

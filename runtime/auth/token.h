@@ -11,6 +11,7 @@
 #include "runtime/base/err.h"
 
 #define TOKEN_PREFIX "leat_"
+#define TOKEN_PREVIOUS_PREFIX "#previous "
 #define TOKEN_NAME_MAX 64
 #define TOKEN_ID_LENGTH 16 // hexadecimal digits
 #define TOKEN_HASH_SIZE 32
@@ -28,6 +29,13 @@ enum token_scope {
     TOKEN_SCOPES
 };
 
+// The secret that a rotation has replaced. It works until the end of the overlap.
+struct token_previous {
+    char id[TOKEN_ID_LENGTH + 1]; // "" if there is none
+    uint8_t hash[TOKEN_HASH_SIZE];
+    int64_t expires_ms; // Unix time; the end of the overlap
+};
+
 // A stored token. It is a plain value that may be copied.
 struct token {
     char name[TOKEN_NAME_MAX + 1];
@@ -37,6 +45,8 @@ struct token {
     int64_t expires_ms;                // Unix time; 0: never
     uint64_t serial;                   // the number for principal.credential, from the authorizer
     char grants[TOKEN_GRANTS_MAX + 1]; // "read=shop*,produce=shop.events,metrics=*"
+    struct token_previous previous;
+    bool is_by_previous; // the authorizer has found the token by its previous secret
 };
 
 const char *token_scope_name(enum token_scope scope);
@@ -55,6 +65,12 @@ static inline bool token_expired(const struct token *t, int64_t now_ms)
     return t->expires_ms != 0 && now_ms >= t->expires_ms;
 }
 
+// Returns whether the previous secret still works.
+static inline bool token_overlaps(const struct token *t, int64_t now_ms)
+{
+    return now_ms < t->previous.expires_ms && !token_expired(t, now_ms);
+}
+
 // Sets `p` to "Token:" and the token's name, with the token as its credential.
 void principal_init_token(struct principal *p, const struct token *t, const char *host);
 
@@ -70,15 +86,20 @@ bool token_next_grant(struct bytes *rest, enum token_scope *scope, struct bytes 
 int token_generate(struct token *t, struct buf *text, struct err *e) LEAT_CHECKED;
 // Returns the id in a bearer text, or null bytes if the text is malformed.
 struct bytes token_text_id(struct bytes text);
-// Returns whether a bearer text is this token's. The comparison takes constant time.
+// Returns whether a bearer text is the secret that `is_by_previous` selects, in constant time.
 bool token_text_matches(const struct token *t, struct bytes text);
 
 // The stored form is one line, in meta.db as in a file of tokens:
 //
 //   NAME ID HASH CREATED EXPIRES GRANTS
+//
+// A previous secret adds a second line. Earlier releases take it for a comment, and may remove or
+// replace the token without it, so it counts only after the line with its NAME and ID:
+//
+//   #previous NAME ID PREVIOUS_ID PREVIOUS_HASH END_OF_OVERLAP
 void token_format(const struct token *t, struct buf *out);
-// Parses a line without its end. The error does not quote the line.
-int token_parse(struct bytes line, struct token *out, struct err *e) LEAT_CHECKED;
+// Parses the stored form, without its last line end. The error does not quote it.
+int token_parse(struct bytes text, struct token *out, struct err *e) LEAT_CHECKED;
 
 // The largest file of token hashes that a server loads.
 enum { TOKEN_FILE_BYTES_MAX = 4 << 20 };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Parser for a file of token hashes: one line of token_format for each token. Empty lines and lines
-// that start with "#" are ignored.
+// Parser for a file of token hashes: the lines of token_format for each token. Empty lines and
+// other lines that start with "#" are ignored.
 #include "runtime/auth/authorizer_entries.h"
 #include "runtime/base/random.h"
 
@@ -10,25 +10,48 @@ static void remove_entry(void *changes, struct access_entry entry)
     access_changes_add(changes, (struct access_entry){entry.key, BYTES_NULL});
 }
 
-// Adds a line's token to `changes`. `seen` has the names and ids of the earlier lines.
-static int read_line(struct bytes line, struct hashmap *seen, struct access_changes *changes,
-                     struct err *e)
+// Takes a line from `rest`, and returns it without trailing white space.
+static struct bytes take_line(struct bytes *rest)
 {
-    char id[TOKEN_ID_LENGTH + 1] = " "; // no name starts with a space
-    struct token t;
+    const uint8_t *end = memchr(rest->p, '\n', rest->n);
+    struct bytes line = bytes_of(rest->p, end != NULL ? (size_t)(end - rest->p) : rest->n);
 
+    *rest = end != NULL ? bytes_of(end + 1, rest->n - line.n - 1) : BYTES_LIT("");
     while (line.n > 0 && (line.p[line.n - 1] == '\r' || line.p[line.n - 1] == ' '))
         line.n--;
-    if (line.n == 0 || line.p[0] == '#')
-        return 0;
-    if (token_parse(line, &t, e) != 0)
-        return LEAT_EINVAL;
-    memcpy(id + 1, t.id, TOKEN_ID_LENGTH);
-    if (hashmap_put(seen, bytes_str(t.name), seen) != NULL ||
-        hashmap_put(seen, bytes_of(id, sizeof id), seen) != NULL)
+    return line;
+}
+
+// Adds an id to `seen`, and returns whether it was there.
+static bool is_repeated_id(struct hashmap *seen, const char *id)
+{
+    char key[TOKEN_ID_LENGTH + 1] = " "; // no name starts with a space
+
+    memcpy(key + 1, id, TOKEN_ID_LENGTH);
+    return hashmap_put(seen, bytes_of(key, sizeof key), seen) != NULL;
+}
+
+// Adds the token of `line` to `changes`. `rest` has the later lines, and `seen` the names and ids
+// of the earlier ones.
+static int read_token(struct bytes line, struct bytes rest, struct hashmap *seen,
+                      struct access_changes *changes, struct err *e)
+{
+    struct buf stored = BUF_EMPTY;
+    struct token t;
+
+    buf_append_bytes(&stored, line);
+    if (bytes_starts(rest, BYTES_LIT(TOKEN_PREVIOUS_PREFIX))) {
+        buf_append_byte(&stored, '\n');
+        buf_append_bytes(&stored, take_line(&rest));
+    }
+    int rc = token_parse(buf_bytes(&stored), &t, e);
+
+    buf_deinit(&stored);
+    if (rc != 0)
+        return rc;
+    if (hashmap_put(seen, bytes_str(t.name), seen) != NULL || is_repeated_id(seen, t.id) ||
+        (t.previous.id[0] != 0 && is_repeated_id(seen, t.previous.id)))
         return err_set(e, LEAT_EINVAL, "the name or id of the token %s is used twice", t.name);
-    if (seen->n / 2 > TOKENS_MAX)
-        return err_set(e, LEAT_EINVAL, "there are more than %d tokens", TOKENS_MAX);
     access_changes_put_token(changes, &t);
     return 0;
 }
@@ -42,13 +65,16 @@ int authorizer_load_tokens(struct authorizer *a, struct bytes text, struct err *
     access_changes_init(&changes);
     hashmap_init(&seen, random_entropy_u64());
     authorizer_each(a, ACCESS_TOKEN, remove_entry, &changes);
-    for (size_t at = 0, number = 1; at < text.n && rc == 0; number++) {
-        const uint8_t *end = memchr(text.p + at, '\n', text.n - at);
-        size_t length = end != NULL ? (size_t)(end - text.p) - at : text.n - at;
+    for (size_t number = 1, n_tokens = 0; text.n > 0 && rc == 0; number++) {
+        struct bytes line = take_line(&text);
 
-        if (read_line(bytes_of(text.p + at, length), &seen, &changes, e) != 0)
+        if (line.n == 0 || line.p[0] == '#')
+            continue;
+        rc = read_token(line, text, &seen, &changes, e);
+        if (rc == 0 && ++n_tokens > TOKENS_MAX)
+            rc = err_set(e, LEAT_EINVAL, "there are more than %d tokens", TOKENS_MAX);
+        if (rc != 0)
             rc = err_wrap(e, LEAT_EINVAL, "line %zu", number);
-        at += length + 1;
     }
     if (rc == 0)
         authorizer_apply(a, changes.items, changes.n);

@@ -55,7 +55,7 @@ int metadata_update_access(struct metadata *m, const struct access_update *u, st
 
 // --- the audit trail ---
 
-static void describe_token(struct access_entry change, struct buf *detail)
+static void describe_token(struct access_entry change, const char *what, struct buf *detail)
 {
     char expires[DATETIME_TEXT_SIZE] = "never";
     struct token t;
@@ -63,12 +63,17 @@ static void describe_token(struct access_entry change, struct buf *detail)
     access_entry_token(change, &t);
     if (t.expires_ms != 0)
         datetime_format(t.expires_ms, expires);
-    buf_printf(detail, "added %s, expires %s, scopes %s", t.id, expires, t.grants);
+    buf_printf(detail, "%s %s, expires %s, scopes %s", what, t.id, expires, t.grants);
+    if (t.previous.id[0] == 0)
+        return;
+    datetime_format(t.previous.expires_ms, expires);
+    buf_printf(detail, "; %s works until %s", t.previous.id, expires);
 }
 
-// Names the resource in `event`, and appends what has changed. Returns false for the secret.
-static bool describe_change(struct access_entry change, struct audit_event *event,
-                            struct buf *detail)
+// Names the resource in `event`, and appends what has changed. Returns false for an entry that is
+// not audited.
+static bool describe_change(const struct access_update *u, struct access_entry change,
+                            struct audit_event *event, struct buf *detail)
 {
     enum access_kind kind = access_key_kind(change.key);
     bool removed = bytes_is_null(change.value);
@@ -90,8 +95,8 @@ static bool describe_change(struct access_entry change, struct audit_event *even
     else if (kind == ACCESS_TOKEN && removed)
         buf_append_str(detail, "removed");
     else if (kind == ACCESS_TOKEN)
-        describe_token(change, detail);
-    return kind != ACCESS_SECRET;
+        describe_token(change, u->token_change != NULL ? u->token_change : "added", detail);
+    return kind == ACCESS_CREDENTIAL || kind == ACCESS_TOKEN;
 }
 
 void access_update_audit(const struct access_update *u, const struct access_changes *changes,
@@ -107,7 +112,7 @@ void access_update_audit(const struct access_update *u, const struct access_chan
                                     .operation = u->operation};
 
         buf_clear(&detail);
-        if (!describe_change(changes->items[i], &event, &detail))
+        if (!describe_change(u, changes->items[i], &event, &detail))
             continue;
         if (is_uncertain)
             buf_append_str(&detail, " (not confirmed, because of an election or a failure)");

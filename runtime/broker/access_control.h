@@ -33,7 +33,8 @@ struct access_update {
     // The origin of the update, for the audit trail.
     const struct principal *caller;
     enum audit_via via;
-    const char *operation; // the Kafka API or the route
+    const char *operation;    // the Kafka API or the route
+    const char *token_change; // what it does to a token that exists, such as "rotated"; or NULL
 };
 
 // Runs an update in a started broker and waits for it, on any thread but the loop's. Besides the

@@ -189,7 +189,8 @@ void request_submit_access(struct request *r, request_plan *plan, request_change
 
     ASSERT(r->n_changes == 0);
     *s = (struct submission){r, done, arg};
-    *u = (struct access_update){plan, r, &r->session->principal, AUDIT_VIA_KAFKA, r->q.api->name};
+    *u = (struct access_update){plan, r, &r->session->principal, AUDIT_VIA_KAFKA,
+                                .operation = r->q.api->name};
     r->n_changes++;
     metadata_submit_access(r->broker, u, submission_done, s);
 }

@@ -115,6 +115,12 @@ static bool accept_session(struct request *r)
         r->has_session_token = secret_matches(http_header(c, "Leat-Token"), session->token);
     }
     pthread_mutex_unlock(&s->lock);
+    if (session == NULL) {
+        char token[SECRET_SIZE] = "";
+
+        r->login.awaits_session = cluster_sessions_find(s, cookie, &caller, token) == LEAT_EAGAIN;
+        r->has_session_token = secret_matches(http_header(c, "Leat-Token"), token);
+    }
     if (!caller_is_valid(&caller) ||
         (!call_is_read(c) && (!r->has_session_token || http_header(c, "Origin") == NULL))) {
         r->has_session_token = false;
@@ -183,6 +189,7 @@ bool authenticate(struct request *r)
     if (h.scheme == CREDENTIAL_ABSENT || r->caller.open) {
         if (!accept_session(r))
             accept_certificate(r);
+        done = !r->login.awaits_session;
     } else if (h.scheme == CREDENTIAL_BASIC) {
         done = accept_basic(r, &h);
     } else if (h.scheme == CREDENTIAL_BEARER) {

@@ -301,7 +301,10 @@ bool caller_is_valid(const struct http_caller *c)
     struct http_server *s = c->server;
     bool valid = c->kind != CALLER_NOBODY && !tls_client_is_revoked(&c->certificate);
 
-    if (c->session != 0) {
+    if (is_shared_session_id(c->session)) {
+        valid = valid && shared_session_is_open(s->config.authorizer, c->session,
+                                                clock_wall_ms(s->config.clock));
+    } else if (c->session != 0) {
         pthread_mutex_lock(&s->lock);
         valid = valid && sessions_is_open(s->sessions, c->session, http_now_ms(s));
         pthread_mutex_unlock(&s->lock);

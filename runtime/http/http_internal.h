@@ -12,6 +12,7 @@
 #include "runtime/http/libmicrohttpd_loader.h"
 #include "runtime/http/route.h"
 #include "runtime/http/server.h"
+#include "runtime/http/login/cluster_sessions.h"
 #include "runtime/http/login_sessions.h"
 #include "runtime/http/streaming_response.h"
 #include "runtime/peer/peer_port.h"
@@ -77,6 +78,9 @@ struct http_server {
     struct link forwards; // the requests that are with an owner, or wait for one
     int n_forwards;
 
+    struct session_store session_store; // zeroed unless the server is a node of a cluster
+    atomic_bool is_renewing;            // a worker is renewing a session in that store
+
     struct http_peers peers; // zeroed without replication
     // The server whose schema registry answers the requests that other nodes forward, or NULL.
     const struct http_server *_Atomic registry_port;
@@ -110,7 +114,8 @@ struct password_login_state {
     struct link link;
     int64_t due_ms; // the end of the delay in progress, or 0; guarded by the server's lock
     bool delayed, checked;
-    bool given_up; // the request has been answered with 503
+    bool awaits_session; // the cookie's session may not have reached this node yet
+    bool given_up;       // the request has been answered with 503
 };
 
 // The commits that a response waits for (confirmed_responses.c).
@@ -226,6 +231,9 @@ bool authenticate(struct request *r);
 // Suspends the request until a worker has checked its password (password_login.c). Returns false if
 // it has set an error response instead.
 bool password_login_begin(struct request *r);
+// Handles a request anew after a pause, since its login code may not have reached this node yet. If
+// it has waited long enough, sets an error response instead. The handler must then return.
+void login_await_code(struct request *r);
 // Continues the logins whose delay has passed, or all if the server is stopping. Needs s->lock.
 void password_logins_wake(struct http_server *s);
 // Returns the value of the listener's session cookie, or NULL (session_routes.c).

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Login sessions of the web console, without I/O or locks.
+// Login sessions of the web console in one process, without I/O or locks.
 //
 //   free ──sessions_offer──► offered ──sessions_redeem──► open
 //     ▲                         │ 60 s                      │ 12 h, 1 h without use, or logging out
@@ -12,11 +12,10 @@
 #ifndef LEAT_HTTP_LOGIN_SESSIONS_H
 #define LEAT_HTTP_LOGIN_SESSIONS_H
 
+#include "runtime/auth/shared_session.h"
 #include "runtime/http/caller.h"
 
-enum { SECRET_SIZE = 65, SESSIONS_MAX = 32, SESSIONS_PER_PRINCIPAL = 4 };
-enum { SESSION_CODE_MS = 60 * 1000 };
-enum { SESSION_IDLE_MS = 3600 * 1000, SESSION_MS = 12 * 3600 * 1000 };
+enum { SESSIONS_MAX = 32 };
 
 struct console_session {
     char code[SECRET_SIZE], cookie[SECRET_SIZE], token[SECRET_SIZE]; // secrets; "" if unset

@@ -4,7 +4,9 @@
 #include "runtime/base/clock.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/access_control.h"
+#include "runtime/broker/broker.h"
 #include "runtime/broker/login.h"
+#include "runtime/http/login/cluster_sessions.h"
 #include "runtime/http/server.h"
 #include "runtime/io/file.h"
 
@@ -14,6 +16,24 @@ void http_logins_of_broker(struct http_server *http, struct broker *b)
 {
     http_set_logins(http, broker_authorizer(b), broker_password_checker(b),
                     broker_login_throttle(b));
+}
+
+static int commit_session(void *broker, struct shared_change *change, struct err *e)
+{
+    static const struct principal nobody; // sessions are not audited
+
+    return broker_update_access(
+        broker, &(struct access_update){shared_session_plan, change, .caller = &nobody}, e);
+}
+
+static const char *cluster_id(void *broker)
+{
+    return broker_cluster_id(broker);
+}
+
+void http_logins_share_sessions(struct http_server *http, struct broker *b)
+{
+    cluster_sessions_start(http, &(struct session_store){commit_session, cluster_id, b});
 }
 
 static int read_file(const char *path, struct buf *text, struct err *e)

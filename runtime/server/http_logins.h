@@ -24,6 +24,8 @@ struct http_logins {
 
 // Lets an HTTP server that has not started use the broker's users, ACLs and tokens.
 void http_logins_of_broker(struct http_server *http, struct broker *b);
+// Lets the HTTP server of a cluster's node keep its console sessions in the broker's metadata.
+void http_logins_share_sessions(struct http_server *http, struct broker *b);
 // Lets an HTTP server that has not started use the tokens file, if `auth` names one. Fails if the
 // file cannot be read or is invalid.
 int http_logins_of_file(struct http_logins *l, struct http_server *http,

@@ -322,6 +322,8 @@ static int open_http(struct server *s, struct err *e)
         http_logins_of_broker(s->http, s->backend->broker);
     else if (http_logins_of_file(&s->logins, s->http, &s->config.auth, e) != 0)
         return LEAT_EUSAGE;
+    if (s->backend->cluster != NULL)
+        http_logins_share_sessions(s->http, s->backend->broker);
     for (size_t i = 0; i < s->n_jobs; i++)
         add_routes(s, s->jobs[i]);
     startup_port_close(&s->startup_port);

@@ -7,14 +7,27 @@
 #include "runtime/base/heap.h"
 #include "runtime/db/db_query.h"
 
+// The second line of a token, with its line end in front, is in a table of its own. Earlier
+// releases ignore that table, and would refuse a database with the line in `access`.
+static int has_overlaps(struct db *db, struct err *e)
+{
+    return db_query_exists(db, "select 1 from sqlite_schema where name = 'token_overlaps'", NULL,
+                           e);
+}
+
 int access_table_load(struct db *db, struct authorizer *a, struct err *e)
 {
     struct db_stmt *s = NULL;
     int rc = db_query_exists(db, "select 1 from sqlite_schema where name = 'access'", NULL, e);
 
-    if (rc != 1)
+    if (rc != 1 || (rc = has_overlaps(db, e)) < 0)
         return rc;
-    rc = db_query_first(db, "select key, value from access", NULL, &s, e);
+    rc =
+        db_query_first(db,
+                       rc == 0 ? "select key, value from access"
+                               : "select key, iif(line is null, value, cast(value || line as blob))"
+                                 " from access left join token_overlaps using (key)",
+                       NULL, &s, e);
     while (rc == 1) {
         struct access_entry row = {db_column_blob(s, 0), db_column_blob(s, 1)};
 
@@ -46,6 +59,30 @@ struct access_counts access_table_count(struct authorizer *a, struct arena *scra
     return counts;
 }
 
+// Stores or removes the second line of a token, and removes that line from `change`.
+static int write_overlap(struct db *db, struct access_entry *change, struct err *e)
+{
+    struct bytes value = change->value;
+    const uint8_t *end = value.n > 0 ? memchr(value.p, '\n', value.n) : NULL;
+    int rc;
+
+    if (end == NULL)
+        return (rc = has_overlaps(db, e)) != 1
+                   ? rc
+                   : db_query_run(db, "delete from token_overlaps where key = ?",
+                                  DB_ARGS(db_blob(change->key)), e);
+    change->value.n = (size_t)(end - value.p);
+    rc = db_exec(db,
+                 "create table if not exists token_overlaps(key blob primary key,"
+                 " line blob not null) strict, without rowid",
+                 e);
+    if (rc != 0)
+        return rc;
+    return db_query_run(
+        db, "replace into token_overlaps values(?, ?)",
+        DB_ARGS(db_blob(change->key), db_blob(bytes_of(end, value.n - change->value.n))), e);
+}
+
 int access_table_write(struct db *db, const struct access_entry *changes, size_t n, struct err *e)
 {
     struct db_stmt *put = NULL;
@@ -61,8 +98,11 @@ int access_table_write(struct db *db, const struct access_entry *changes, size_t
         rc = db_prepare(db, "delete from access where key = ?", &removal, e);
     for (size_t i = 0; rc == 0 && i < n; i++) {
         struct db_stmt *s = bytes_is_null(changes[i].value) ? removal : put;
+        struct access_entry row = changes[i];
 
-        db_bind_args(s, DB_ARGS(db_blob(changes[i].key), db_blob(changes[i].value)));
+        if (access_key_kind(row.key) == ACCESS_TOKEN && (rc = write_overlap(db, &row, e)) != 0)
+            break;
+        db_bind_args(s, DB_ARGS(db_blob(row.key), db_blob(row.value)));
         rc = db_run(s, e);
     }
     db_stmt_free(put);

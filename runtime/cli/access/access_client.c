@@ -36,6 +36,7 @@ static int send_to_server(struct api_client *q, const struct access_request *req
 
     buf_append_str(&path, request->path);
     http_escape(bytes_str(request->name), &path);
+    buf_append_bytes(&path, bytes_str(request->suffix));
     append_parameter(&path, "principal", request->filter.principal);
     append_parameter(&path, "resource_type", request->filter.resource);
     append_parameter(&path, "pattern_type", request->filter.pattern);

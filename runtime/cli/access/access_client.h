@@ -15,10 +15,11 @@ struct access_request {
     access_action *action;
     const char *method;     // the method of the action's route
     const char *path;       // the route's path, up to `name`
-    const char *name;       // the user or token at the end of the path, or NULL
+    const char *name;       // the user or token in the path, or NULL
     struct acl_text filter; // the parameters of a list of ACLs
     struct bytes body;      // JSON, or empty
     bool may_create;        // a missing data directory or file is created
+    const char *suffix;     // the route's path after `name`, or NULL
 };
 
 // Runs a request, and leaves the response in q->json and q->root. `q` needs only its `args` set.

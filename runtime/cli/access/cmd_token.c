@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// leat token: lists, adds and removes the bearer tokens of the HTTP port.
+// leat token: lists, adds, rotates and removes the bearer tokens of the HTTP port.
 #include "runtime/cli/access/access_client.h"
 #include "runtime/cli/output.h"
 #include "runtime/record/json_put.h"
 
 static int list(struct api_client *q, struct err *e)
 {
-    static const char *const columns[] = {"name",    "id",      "scopes[]", "created",
-                                          "expires", "expired", NULL};
+    static const char *const columns[] = {"name",    "id",      "scopes[]",     "created",
+                                          "expires", "expired", "overlap_ends", NULL};
     int rc = access_client_run(
         q, &(struct access_request){access_list_tokens, "GET", .path = "/v1/tokens"}, e);
 
@@ -58,6 +58,64 @@ static int add(struct api_client *q, struct err *e)
     return rc;
 }
 
+// Runs a request for the token that the command names.
+static int run_for_token(struct api_client *q, struct access_request request, struct err *e)
+{
+    struct token unused;
+
+    request.path = "/v1/tokens/";
+    request.name = q->args->positional[1];
+    if (token_init(&unused, bytes_str(request.name), e) != 0) // keeps a secret out of the URL
+        return LEAT_EINVAL;
+    return access_client_run(q, &request, e);
+}
+
+static int rotate(struct api_client *q, struct err *e)
+{
+    const struct args *a = q->args;
+    struct buf body = BUF_EMPTY;
+
+    json_put_open(&body, NULL, '{');
+    json_put_text(&body, "overlap", args_get(a, "--overlap", NULL));
+    json_put_text(&body, "expires", args_get(a, "--expires", NULL));
+    json_put_bool(&body, "again", args_has(a, "--again"));
+    json_put_close(&body, '}');
+    int rc =
+        run_for_token(q,
+                      (struct access_request){access_rotate_token, "POST", .suffix = "/rotations",
+                                              .body = buf_bytes(&body)},
+                      e);
+
+    buf_deinit(&body);
+    if (rc == 0 && args_has(a, "--json")) {
+        print_response(q);
+    } else if (rc == 0) {
+        struct bytes end = json_get_bytes(&q->root, "overlap_ends", &q->arena);
+
+        terminal_printf(stderr, "rotated the token %s; the new secret is shown only this once\n",
+                        a->positional[1]);
+        if (bytes_is_null(end))
+            terminal_printf(stderr, "no other secret works\n");
+        else
+            terminal_printf(stderr, "the previous secret works until %.*s\n", BYTES_FMT(end));
+        terminal_printf(stdout, "%s\n", api_client_text(q, &q->root, "token"));
+    }
+    return rc;
+}
+
+static int end_overlap(struct api_client *q, struct err *e)
+{
+    int rc = run_for_token(
+        q, (struct access_request){access_end_token_overlap, "DELETE", .suffix = "/overlap"}, e);
+
+    if (rc == 0 && args_has(q->args, "--json"))
+        print_response(q);
+    else if (rc == 0)
+        terminal_printf(stdout, "only the newest secret of the token %s works\n",
+                        q->args->positional[1]);
+    return rc;
+}
+
 static int remove_token(struct api_client *q, struct err *e)
 {
     const char *name = q->args->positional[1];
@@ -81,24 +139,29 @@ static const struct verb verbs[] = {
     {"list", ACCESS_VERB(list), .options = "--format"},
     {"add", ACCESS_VERB(add), 1, 1, "needs a name",
      .options = "--read --query --produce --command --metrics --admin --expires"},
+    {"rotate", ACCESS_VERB(rotate), 1, 1, "needs a name", .options = "--overlap --expires --again"},
+    {"end-overlap", ACCESS_VERB(end_overlap), 1, 1, .missing = "needs a name"},
     {"remove", ACCESS_VERB(remove_token), 1, 1, "needs a name", .options = "--yes"},
     {0},
 };
 
 const struct command command_token = {
     .name = "token",
-    .arguments = "[list | add NAME | remove NAME]",
+    .arguments = "[list | add NAME | rotate NAME | end-overlap NAME | remove NAME]",
     .summary = "manage the tokens with which applications use HTTP",
     .details =
         "An application sends its token in the header `Authorization: Bearer TOKEN`. add prints "
         "the "
         "token once; only its hash is stored. A PATTERN is the name of a job or topic, a prefix "
         "followed by *, or *; the options with one can be repeated.\n"
+        "rotate prints a new secret for a token, whose name, permissions and idempotency keys "
+        "stay. The previous secret works until the overlap ends, or until end-overlap.\n"
         "If no server is running, the command changes the data directory itself. A server on an "
         "external Kafka cluster reads its tokens from the file that auth.tokens in leat.lua names: "
         "give that file with --file.",
     .examples = "  leat token add shop --query 'shop*' --produce shop.events --expires 90d\n"
                 "  leat token add prometheus --metrics --file tokens.txt\n"
+                "  leat token rotate shop --overlap 2h\n"
                 "  leat token remove shop",
     .max_positional = 2,
     .options = {SERVER_OPTIONS,
@@ -111,7 +174,11 @@ const struct command command_token = {
                 {"--command", 0, "PATTERN", "add: allow sending commands to these jobs"},
                 {"--metrics", 0, NULL, "add: allow reading the metrics"},
                 {"--admin", 0, NULL, "add: allow everything"},
-                {"--expires", 0, "WHEN", "add: a duration such as 90d, or a time (never)"}},
+                {"--expires", 0, "WHEN",
+                 "add, rotate: a duration such as 90d, or a time (add: never)"},
+                {"--overlap", 0, "DURATION", "rotate: how long the previous secret works (24h)"},
+                {"--again", 0, NULL,
+                 "rotate: replace a lost new secret, and keep the previous one"}},
     .verbs = verbs,
     .run = access_command_run,
 };

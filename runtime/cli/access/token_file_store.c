@@ -22,8 +22,17 @@ struct token_file {
     struct authorizer *tokens;
 };
 
-// Appends the lines of `text`, except that of the token which `change` names. Then appends the
-// change's line, if it has one.
+static bool is_line_of(struct bytes line, struct bytes name)
+{
+    const struct bytes prefix = BYTES_LIT(TOKEN_PREVIOUS_PREFIX);
+
+    if (bytes_starts(line, prefix))
+        line = bytes_of(line.p + prefix.n, line.n - prefix.n);
+    return line.n > name.n && bytes_starts(line, name) && line.p[name.n] == ' ';
+}
+
+// Appends the lines of `text`, except those of the token which `change` names. Then appends the
+// change's lines, if it has any.
 static void edit(struct bytes text, struct access_entry change, struct buf *out)
 {
     struct bytes name = access_entry_name(change.key);
@@ -33,7 +42,7 @@ static void edit(struct bytes text, struct access_entry change, struct buf *out)
         struct bytes line = bytes_of(text.p + at, end ? (size_t)(end - text.p) - at : text.n - at);
 
         at += line.n + 1;
-        if (line.n > name.n && bytes_starts(line, name) && line.p[name.n] == ' ')
+        if (is_line_of(line, name))
             continue;
         buf_append_bytes(out, line);
         buf_append_byte(out, '\n');

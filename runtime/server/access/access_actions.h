@@ -18,6 +18,7 @@ struct access_call {
     bool is_serving;                // a server is running, so the authorizer has its settings
     const struct principal *caller; // the caller and the route, for the audit trail of a server
     const char *operation;
+    const char *token_change; // the action's value for access_update
 
     struct bytes name;      // the user or token in the route's path
     struct acl_text filter; // the parameters of access_list_acls
@@ -41,6 +42,8 @@ int access_remove_acls(struct access_call *c, struct err *e) LEAT_CHECKED;
 
 int access_list_tokens(struct access_call *c, struct err *e) LEAT_CHECKED;
 int access_add_token(struct access_call *c, struct err *e) LEAT_CHECKED;
+int access_rotate_token(struct access_call *c, struct err *e) LEAT_CHECKED;
+int access_end_token_overlap(struct access_call *c, struct err *e) LEAT_CHECKED;
 int access_remove_token(struct access_call *c, struct err *e) LEAT_CHECKED;
 
 // --- shared by the actions ---
@@ -50,8 +53,10 @@ static inline int access_commit(const struct access_call *c,
                                             struct err *),
                                 void *arg, struct err *e)
 {
-    return c->commit(
-        c->store, &(struct access_update){plan, arg, c->caller, AUDIT_VIA_HTTP, c->operation}, e);
+    return c->commit(c->store,
+                     &(struct access_update){plan, arg, c->caller, AUDIT_VIA_HTTP, c->operation,
+                                             c->token_change},
+                     e);
 }
 
 // Reads a field of the body that is absent or an array of strings. Returns their number.

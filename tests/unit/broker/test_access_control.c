@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+#include "runtime/auth/shared_session.h"
 #include "runtime/broker/access_control.h"
 #include "runtime/broker/api/api_handlers.h"
 
@@ -240,6 +241,7 @@ static void the_state_as_commands_copies_every_entry(void **state)
     struct fixture *f = *state;
     const char *path = arena_printf(&f->arena, "%s/copy.db", f->dir);
     creation acl = reading("User:ann", "a");
+    struct shared_change session = {SHARED_OFFER, .login = {.principal = "User:leat"}};
     struct buf bearer = BUF_EMPTY;
     struct metadata copy;
     struct token token;
@@ -249,6 +251,9 @@ static void the_state_as_commands_copies_every_entry(void **state)
     assert_int_equal(add_user(f, "ann"), 0);
     assert_int_equal(
         broker_update_access(f->b, &(struct access_update){plan_token, .arg = &bearer}, NULL), 0);
+    assert_int_equal(broker_update_access(
+                         f->b, &(struct access_update){shared_session_plan, .arg = &session}, NULL),
+                     0);
     assert_int_equal(metadata_open(&copy, path, &f->config.topic, NULL), 0);
     metadata_as_commands(&f->b->metadata, apply_encoded, &copy);
     metadata_close(&copy);

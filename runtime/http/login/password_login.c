@@ -14,6 +14,9 @@
 //
 // `done` resumes the connection, and the polling thread continues with the permission check. The
 // number of logins in progress is limited, in all and for each address.
+//
+// A request also waits here, delayed again and again, while its console session or login code may
+// be on its way from another node. After SESSION_WAIT_MS it gets 503.
 #include "runtime/auth/authorizer.h"
 #include "runtime/auth/login_throttle.h"
 #include "runtime/auth/password_check.h"
@@ -21,7 +24,9 @@
 #include "runtime/http/credential_header.h"
 #include "runtime/http/http_internal.h"
 
-enum { LOGINS_MAX = 256, LOGINS_PER_ADDRESS_MAX = 64 };
+enum { LOGINS_MAX = 256, LOGINS_PER_ADDRESS_MAX = 64, SESSION_WAIT_MS = 2000 };
+
+#define NOT_ARRIVED "this node has not received the console session yet: try again"
 
 static void audit_failure(struct request *r, struct bytes user)
 {
@@ -89,13 +94,25 @@ static void give_up(struct request *r, const char *message)
     http_answer_problem(&r->call.answer, 503, NULL, "%s", message);
 }
 
+static bool may_await_session(const struct request *r)
+{
+    return http_now_ms(r->call.server) < r->began_ns / 1000000 + SESSION_WAIT_MS;
+}
+
 static void login_run(struct thread_pool_task *t)
 {
     struct request *r = container_of(t, struct request, login.task);
     struct http_server *s = r->call.server;
 
     ASSERT(r->state == REQUEST_SUSPENDED && r->login.due_ms == 0);
-    if (!s->stopping && !r->login.checked) {
+    if (!s->stopping && r->login.awaits_session) {
+        bool is_decided = authenticate(r);
+
+        if (!is_decided && may_await_session(r) && delay(r, 1))
+            return;
+        if (!is_decided)
+            give_up(r, NOT_ARRIVED);
+    } else if (!s->stopping && !r->login.checked) {
         bool throttled = !r->login.delayed && login_is_throttled(s->config.throttle, r->address);
         int64_t ms = throttled ? LOGIN_THROTTLED_DELAY_MS : check_password(r);
 
@@ -147,8 +164,11 @@ bool password_login_begin(struct request *r)
 
     if (!admit(r)) {
         // This counts as a failure, since it reveals that the password is not the cached one.
-        (void)login_throttle_record(s->config.throttle, r->address, false);
-        give_up(r, "too many passwords are being checked at once: try again");
+        if (!r->login.awaits_session)
+            (void)login_throttle_record(s->config.throttle, r->address, false);
+        give_up(r, r->login.awaits_session
+                       ? NOT_ARRIVED
+                       : "too many passwords are being checked at once: try again");
         return false;
     }
     if (ticker_start(&r->call) && http_call_suspend(&r->call)) {
@@ -159,4 +179,26 @@ bool password_login_begin(struct request *r)
     give_up(r, "the password cannot be checked at the moment: try again");
     dismiss(r);
     return false;
+}
+
+static void handle_anew(struct thread_pool_task *t)
+{
+    struct request *r = container_of(t, struct request, login.task);
+
+    dismiss(r);
+    http_call_continue(&r->call, NULL, NULL);
+}
+
+void login_await_code(struct request *r)
+{
+    if (!may_await_session(r) || !admit(r)) {
+        http_answer_problem(&r->call.answer, 503, NULL, NOT_ARRIVED);
+    } else if (!ticker_start(&r->call)) {
+        dismiss(r);
+    } else {
+        r->login.task.run = handle_anew;
+        http_call_defer(&r->call);
+        if (!delay(r, 1))
+            handle_anew(&r->login.task);
+    }
 }

@@ -1,0 +1,58 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Rotated tokens and lists of peer secrets beside the previous release, which LEAT_BEFORE names."""
+
+import os
+import sys
+from pathlib import Path
+from unittest.mock import patch
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+
+from tests.cluster.peer_secrets import A, B, Loaded, put_file
+from tests.e2e.security.token_rotation import Case
+from tests.support.server import binary, main
+from tests.upgrade.rolling import install
+
+
+class Downgrade(Case):
+    def test_it_accepts_the_new_secret_and_its_removal_ends_both(self):
+        before = os.environ["LEAT_BEFORE"]
+        for create in self.in_directory, self.in_file:
+            server = create()
+            old, new = self.secret("add", "shop", "--admin"), self.secret("rotate", "shop")
+            install(server, before)
+            server.start()
+            self.assertEqual(self.working(old, new), [new])
+            with patch.dict(os.environ, LEAT=before):
+                self.token("remove", "shop")
+                added = self.secret("add", "shop", "--admin")
+            install(server, binary())
+            server.start()
+            self.assertEqual(self.working(old, new, added), [added])
+
+
+class MixedPeers(Loaded):
+    def test_a_file_of_two_lines_serves_both_releases(self):
+        for create in self.create_cluster, self.create_replicas:
+            self.begin(create, f"{A}\n{B}\n", [binary(), *[os.environ["LEAT_BEFORE"]] * 2])
+            for process in self.processes:
+                process.terminate()
+                self.owner()
+                self.start()
+                self.continues()
+            self.finish()
+            self.group.close()
+
+    def test_an_added_secret_does_not_disturb_the_previous_release(self):
+        self.begin(self.create_cluster, A, [os.environ["LEAT_BEFORE"]])
+        for process in self.processes[1:]:
+            process.terminate()
+            put_file(process, f"{A}\n{B}\n")
+            self.start()
+            self.continues()
+        self.finish()
+
+
+if __name__ == "__main__":
+    main()
