@@ -67,6 +67,8 @@ WALK: list[tuple[str, Any]] = [
     *[(f"GET /v1/{kind}", None) for kind in ("users", "acls", "tokens")],
     ("POST /v1/acls/removals", {"filters": [{"resource_type": "cluster"}]}),
     ("DELETE /v1/users/ann", None),
+    ("POST /v1/tokens/app/rotations", {"overlap": "1h"}),
+    ("DELETE /v1/tokens/app/overlap", None),
     ("DELETE /v1/tokens/app", None),
     ("POST /v1/session/codes", {}),
     ("POST /v1/session", {"code": "$code"}),
