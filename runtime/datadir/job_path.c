@@ -48,8 +48,13 @@ static void read_role(char *line, struct job_roles *r)
 void job_roles_read(const char *data_dir, const char *job, struct job_roles *out)
 {
     char *path = roles_path(data_dir, job), line[64];
-    FILE *f = fopen(path, "re");
+    struct buf captured = BUF_EMPTY;
+    FILE *f = NULL;
 
+    if (!db_capture_read_versions(path, &captured))
+        f = fopen(path, "re");
+    else if (captured.n > 0)
+        f = fmemopen(captured.p, captured.n, "r");
     *out = (struct job_roles){0};
     while (f != NULL && fgets(line, sizeof line, f) != NULL)
         read_role(line, out);
@@ -57,6 +62,7 @@ void job_roles_read(const char *data_dir, const char *job, struct job_roles *out
         *out = (struct job_roles){0};
     if (f != NULL)
         (void)fclose(f);
+    buf_deinit(&captured);
     heap_free(path);
 }
 

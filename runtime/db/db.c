@@ -19,6 +19,7 @@
 #include "runtime/db/db_internal.h"
 #include "runtime/db/db_library_probe.h"
 #include "runtime/db/db_limits.h"
+#include "runtime/db/db_page_guard.h"
 #include "runtime/db/db_query.h"
 #include "runtime/db/db_reader_admission.h"
 
@@ -34,6 +35,7 @@ static void sqlite_configure(void)
     (void)sqlite3_config(SQLITE_CONFIG_MULTITHREAD);
     db_limits_configure();
     (void)sqlite3_initialize();
+    page_guard_install();
 }
 
 static int code_of_io(int rc)

@@ -8,7 +8,9 @@
 #include "runtime/db/db_capture.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "runtime/base/array.h"
 #include "runtime/base/cond_timed_wait.h"
@@ -48,6 +50,7 @@ static struct db_capture *find_registered(const char *directory, const struct st
 
         // A directory that was deleted may have left its inode to another.
         if (strcmp(c->directory, directory) == 0 ||
+            (c->real_directory != NULL && strcmp(c->real_directory, directory) == 0) ||
             (is_same_inode(&c->identity, identity) && stat(c->directory, &now) == 0 &&
              is_same_inode(&now, identity)))
             return c;
@@ -75,6 +78,11 @@ static struct db_capture *capture_of(const char *path)
     return c;
 }
 
+struct db_capture *capture_of_database(const char *path)
+{
+    return n_registered > 0 && db_capture_is_file_name(name_of(path)) ? capture_of(path) : NULL;
+}
+
 void capture_release(struct db_capture *c)
 {
     if (c == NULL || --c->references > 0)
@@ -84,10 +92,12 @@ void capture_release(struct db_capture *c)
     pthread_cond_destroy(&c->changed);
     pthread_mutex_destroy(&c->lock);
     pthread_mutex_destroy(&c->opening);
+    pthread_mutex_destroy(&c->reporting);
     buf_deinit(&c->versions);
     buf_deinit(&c->cut_versions);
     heap_free(c->files);
     heap_free(c->directory);
+    heap_free(c->real_directory);
     heap_free(c);
 }
 
@@ -114,6 +124,26 @@ int64_t capture_note_commit(struct db_capture *c)
     return commit;
 }
 
+void capture_report_damage(struct db_capture *c, const char *what)
+{
+    pthread_mutex_lock(&c->reporting);
+    if (c->damage.code == 0)
+        err_set(&c->damage, LEAT_ECORRUPT, "%s", what);
+    commit_gate_fail(c->source.gate, what);
+    if (c->wake != NULL)
+        c->wake(c->arg);
+    pthread_mutex_unlock(&c->reporting);
+}
+
+int db_capture_damage(struct db_capture *c, struct err *e)
+{
+    pthread_mutex_lock(&c->reporting);
+    int rc = c->damage.code != 0 ? err_set(e, LEAT_ECORRUPT, "%s", c->damage.text) : 0;
+
+    pthread_mutex_unlock(&c->reporting);
+    return rc;
+}
+
 // --- the set of files; the callers hold `opening` ---
 
 static struct captured_file *find_file(const struct db_capture *c, const char *name)
@@ -128,6 +158,7 @@ static void remove_file(struct db_capture *c, struct captured_file *f)
 {
     size_t kept = 0;
 
+    page_guard_disclaim(f->guard);
     pthread_mutex_lock(&c->lock);
     for (size_t i = 0; i < c->n_files; i++)
         if (c->files[i] != f)
@@ -138,10 +169,11 @@ static void remove_file(struct db_capture *c, struct captured_file *f)
     captured_file_release(f);
 }
 
-static int add_file(struct db_capture *c, const char *name, bool is_new, struct err *e)
+static int add_file(struct db_capture *c, const char *name, const struct page_checksums *known,
+                    bool is_new, struct err *e)
 {
     struct captured_file *f;
-    int rc = captured_file_open(c, name, &f, e);
+    int rc = captured_file_open(c, name, known, &f, e);
 
     if (rc != 0)
         return rc;
@@ -168,7 +200,7 @@ static int acquire_file(struct db_capture *c, const char *path, struct captured_
         f = NULL;
     }
     if (rc == 0 && f == NULL)
-        rc = add_file(c, name_of(path), true, e);
+        rc = add_file(c, name_of(path), NULL, true, e);
     *out = rc == 0 ? find_file(c, name_of(path)) : NULL;
     if (*out != NULL)
         (*out)->references++;
@@ -178,7 +210,7 @@ static int acquire_file(struct db_capture *c, const char *path, struct captured_
 
 int db_capture_attach(struct db *db, const char *path, struct err *e)
 {
-    struct db_capture *c = db_capture_is_file_name(name_of(path)) ? capture_of(path) : NULL;
+    struct db_capture *c = capture_of_database(path);
 
     if (c == NULL)
         return 0;
@@ -242,6 +274,19 @@ int db_capture_adopt(const char *path, int64_t ms, struct err *e)
     return rc;
 }
 
+bool db_capture_read_versions(const char *path, struct buf *text)
+{
+    struct db_capture *c = capture_of(path);
+
+    if (c == NULL)
+        return false;
+    pthread_mutex_lock(&c->lock);
+    buf_append_bytes(text, buf_bytes(&c->versions));
+    pthread_mutex_unlock(&c->lock);
+    capture_release(c);
+    return true;
+}
+
 // The commit is numbered before the rename, so that the ticket of whoever reads the new file covers
 // it. The lock keeps a cut from falling between the two.
 bool db_capture_rename_versions(const char *from, const char *path, struct bytes text)
@@ -296,7 +341,6 @@ static void hold_files(struct db_capture *c)
 static int source_cut(struct change_source *s, struct change_cut *out, struct err *e)
 {
     struct db_capture *c = capture_from(s);
-    int rc = 0;
 
     drop_cut(c);
     pthread_mutex_lock(&c->lock);
@@ -315,6 +359,9 @@ static int source_cut(struct change_source *s, struct change_cut *out, struct er
     c->uncut_since_ns = 0;
     c->is_awaited = false;
     pthread_mutex_unlock(&c->lock);
+
+    // A commit that follows a failed read may be a consequence of it.
+    int rc = db_capture_damage(c, e);
 
     for (size_t i = 0; i < c->n_cut && rc == 0; i++) {
         struct captured_file *f = c->cut_files[i];
@@ -365,7 +412,9 @@ static void close_files(struct db_capture *c)
     drop_cut(c);
     pthread_mutex_lock(&c->opening);
     pthread_mutex_lock(&c->lock);
+    pthread_mutex_lock(&c->reporting);
     c->wake = NULL;
+    pthread_mutex_unlock(&c->reporting);
     pthread_mutex_unlock(&c->lock);
     while (c->n_files > 0)
         remove_file(c, c->files[0]);
@@ -387,17 +436,45 @@ static int register_capture(struct db_capture *c, struct err *e)
     return rc;
 }
 
+static void unregister_capture(struct db_capture *c)
+{
+    pthread_mutex_lock(&registry_lock);
+    list_remove(&c->in_registry);
+    n_registered--;
+    pthread_mutex_unlock(&registry_lock);
+}
+
+// Opens the files of a registered capture.
+static int add_first_files(struct db_capture *c, const struct db_capture_options *o, struct err *e)
+{
+    int rc = 0;
+
+    pthread_mutex_lock(&c->opening);
+    for (const char *const *name = o->names; *name != NULL && rc == 0; name++)
+        if (db_capture_is_file_name(*name))
+            rc = add_file(c, *name, directory_checksums_find(o->checksums, *name), false, e);
+    for (size_t i = 0; o->checksums != NULL && i < o->checksums->n && rc == 0; i++)
+        if (find_file(c, o->checksums->files[i].name) == NULL)
+            rc = err_set(e, LEAT_ECORRUPT, "%s/%s was removed", c->directory,
+                         o->checksums->files[i].name);
+    pthread_mutex_unlock(&c->opening);
+    return db_capture_damage(c, e) != 0 ? LEAT_ECORRUPT : rc;
+}
+
 int db_capture_start(const struct db_capture_options *o, struct db_capture **out, struct err *e)
 {
     struct db_capture *c = heap_zalloc(sizeof *c);
+    char resolved[PATH_MAX];
 
     c->source = (struct change_source){commit_gate_new(), source_cut, source_read, source_confirm};
     c->references = 1;
     c->directory = heap_printf("%s", o->directory);
+    c->real_directory = realpath(o->directory, resolved) != NULL ? heap_strdup(resolved) : NULL;
     c->wait_ms = o->wait_ms;
     c->last_trailer = c->complete_commit = -1;
     pthread_mutex_init(&c->opening, NULL);
     pthread_mutex_init(&c->lock, NULL);
+    pthread_mutex_init(&c->reporting, NULL);
     cond_init(&c->changed);
     buf_append_bytes(&c->versions, o->versions);
     (void)capture_note_commit(c);
@@ -405,11 +482,10 @@ int db_capture_start(const struct db_capture_options *o, struct db_capture **out
     c->arg = o->arg;
     int rc = stat(c->directory, &c->identity) == 0 ? 0 : err_errno(e, errno, "%s", c->directory);
 
-    for (const char *const *name = o->names; *name != NULL && rc == 0; name++)
-        if (db_capture_is_file_name(*name))
-            rc = add_file(c, *name, false, e);
     if (rc == 0)
         rc = register_capture(c, e);
+    if (rc == 0 && (rc = add_first_files(c, o, e)) != 0)
+        unregister_capture(c);
     *out = rc == 0 ? c : NULL;
     if (rc != 0) {
         close_files(c);
@@ -422,10 +498,7 @@ void db_capture_stop(struct db_capture *c)
 {
     ASSERT(commit_gate_check(c->source.gate, INT64_MAX, NULL) == LEAT_EFENCED);
     close_files(c);
-    pthread_mutex_lock(&registry_lock);
-    list_remove(&c->in_registry);
-    n_registered--;
-    pthread_mutex_unlock(&registry_lock);
+    unregister_capture(c);
     capture_release(c);
 }
 
@@ -465,4 +538,62 @@ void db_capture_checkpoint(struct db_capture *c)
     for (size_t i = 0; i < c->n_cut; i++)
         captured_file_checkpoint(c->cut_files[i]);
     drop_cut(c);
+}
+
+// A file that cannot be opened now does not count as different, unless it is missing.
+static bool file_differs(const char *path, struct bytes text)
+{
+    FILE *file = fopen(path, "re");
+    bool differs = file == NULL && errno == ENOENT && text.n > 0;
+
+    for (size_t i = 0; file != NULL && !differs && i <= text.n; i++)
+        differs = fgetc(file) != (i < text.n ? text.p[i] : EOF);
+    if (file != NULL)
+        (void)fclose(file);
+    return differs;
+}
+
+// Compares the file `versions`, which other processes read, with the captured text. Commits must
+// not wait for that read, so it holds the lock only to rule out a concurrent rename.
+static void scrub_versions(struct db_capture *c)
+{
+    char *path = heap_printf("%s/versions", c->directory);
+    bool differs = file_differs(path, buf_bytes(&c->cut_versions));
+    struct err e;
+
+    pthread_mutex_lock(&c->lock);
+    differs = differs && file_differs(path, buf_bytes(&c->versions));
+    pthread_mutex_unlock(&c->lock);
+    if (differs) {
+        err_set(&e, LEAT_ECORRUPT, "%s was changed or removed", path);
+        capture_report_damage(c, e.text);
+    }
+    heap_free(path);
+}
+
+bool db_capture_scrub(struct db_capture *c, bool restart)
+{
+    uint32_t pages = SCRUB_STEP_PAGES;
+
+    pthread_mutex_lock(&c->lock);
+    hold_files(c);
+    pthread_mutex_unlock(&c->lock);
+    for (size_t i = 0; i < c->n_cut; i++) {
+        if (restart)
+            c->cut_files[i]->scrubbed = 0;
+        if (pages > 0)
+            pages = captured_file_scrub(c->cut_files[i], pages);
+    }
+    drop_cut(c);
+    if (pages > 0)
+        scrub_versions(c);
+    return pages > 0;
+}
+
+void db_capture_checksums(struct db_capture *c, struct directory_checksums *out)
+{
+    pthread_mutex_lock(&c->lock);
+    for (size_t i = 0; i < c->n_files; i++)
+        page_guard_export(c->files[i]->guard, directory_checksums_add(out, c->files[i]->name));
+    pthread_mutex_unlock(&c->lock);
 }

@@ -27,8 +27,6 @@
 #include "runtime/db/commit_gate.h"
 #include "runtime/db/db_capture_internal.h"
 
-enum { WAL_HEADER_BYTES = 32, FRAME_HEADER_BYTES = 24, FRAME_AT_SALT = 8 };
-enum { FRAME_BYTES = FRAME_HEADER_BYTES + CHANGE_PAGE_BYTES };
 enum { INDEX_REGION_BYTES = 32768, INDEX_REGION_FRAMES = 4096 };
 enum { INDEX_AT_BACKFILLED = 96, INDEX_HEADER_WORDS = 34 };
 enum { LOCK_WRITE = 0, LOCK_CHECKPOINT = 1 };
@@ -183,11 +181,11 @@ static int read_frame(struct captured_file *f, uint32_t frame, uint32_t page, ui
                                      WAL_HEADER_BYTES + (int64_t)(frame - 1) * FRAME_BYTES);
 
     if (rc != SQLITE_OK)
-        return rc;
+        return rc == SQLITE_IOERR_SHORT_READ ? SQLITE_CORRUPT : rc;
     if (load_be32(bytes) != page || memcmp(bytes + FRAME_AT_SALT, f->salt, sizeof f->salt) != 0)
         return SQLITE_CORRUPT;
     memcpy(out, bytes + FRAME_HEADER_BYTES, CHANGE_PAGE_BYTES);
-    return SQLITE_OK;
+    return page_guard_check_frame(f->guard, f->wal, frame, out);
 }
 
 // A page that was allocated and freed in one transaction is written nowhere, and reads as zeros.
@@ -211,6 +209,19 @@ int captured_file_read(struct captured_file *f, uint32_t page, enum change_side 
 
     pthread_mutex_unlock(&f->reading);
     return rc == SQLITE_OK ? 0 : cannot_read(f, rc, e);
+}
+
+// The guard reports what is wrong, so the results of the reads are not needed.
+uint32_t captured_file_scrub(struct captured_file *f, uint32_t pages)
+{
+    uint32_t end = page_guard_pages(f->guard);
+    uint8_t page[CHANGE_PAGE_BYTES];
+
+    if (f->scrubbed == 0)
+        (void)page_guard_check_name(f->guard);
+    for (; pages > 0 && f->scrubbed < end; pages--)
+        (void)read_database(f, ++f->scrubbed, page);
+    return pages;
 }
 
 // --- events; the callers hold the capture's lock ---
@@ -433,6 +444,7 @@ static int open_keeper(struct captured_file *f, const char *path, struct err *e)
         if (waited >= DB_BUSY_MS)
             return err_set(e, LEAT_EBUSY, "another program is checkpointing %s", path);
     f->index = index;
+    page_guard_set_salt(f->guard, f->index + offsetof(struct index_header, salt));
     return 0;
 }
 
@@ -452,8 +464,8 @@ static int load_state(struct captured_file *f, struct err *e)
     return rc;
 }
 
-int captured_file_open(struct db_capture *c, const char *name, struct captured_file **out,
-                       struct err *e)
+int captured_file_open(struct db_capture *c, const char *name, const struct page_checksums *known,
+                       struct captured_file **out, struct err *e)
 {
     struct captured_file *f = heap_zalloc(sizeof *f);
     char *path = heap_printf("%s/%s", c->directory, name);
@@ -463,6 +475,7 @@ int captured_file_open(struct db_capture *c, const char *name, struct captured_f
     f->references = 1;
     snprintf(f->name, sizeof f->name, "%s", name);
     pthread_mutex_init(&f->reading, NULL);
+    f->guard = page_guard_claim(c, name, known);
     int rc = open_keeper(f, path, e);
 
     heap_free(path);
@@ -485,7 +498,10 @@ void captured_file_release(struct captured_file *f)
         f->keeper->vfs->captured = NULL;
         (void)set_checkpoint_lock(f, SQLITE_SHM_UNLOCK);
     }
+    page_guard_set_salt(f->guard, NULL);
+    page_guard_disclaim(f->guard);
     db_close(f->keeper);
+    page_guard_release(f->guard);
     map_clear(&f->before);
     map_clear(&f->after);
     pthread_mutex_destroy(&f->reading);

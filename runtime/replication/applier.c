@@ -12,6 +12,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
+#include "runtime/replication/checksums_file.h"
 #include "runtime/replication/directory_copy.h"
 #include "runtime/replication/shipment_stage.h"
 
@@ -31,11 +32,15 @@ struct applier {
     int64_t check_from;           // the log's end at the survey
     struct shipment_trailer last; // the last trailer that was read
     int64_t last_offset;          // its offset, or -1
-    bool stamp_matches;           // whether the files were as `base` stamped them at the start
+    bool stamp_matches; // whether the files had the stamp of `base` and `checksums` at the start
+    struct directory_checksums stored; // the contents of `checksums`, until the first trailer
     bool verified;
-    bool only_from_log; // whether the files were rebuilt, and have not been verified since
+    bool only_from_log;   // whether the files were rebuilt, and have not been verified since
+    bool keeps_discarded; // whether it has set a damaged copy aside
+    bool repeats_rebuild; // whether the last rebuild has failed its checksums
     bool failed;
-    const char *mismatch;
+    struct err damage;
+    struct scrub_schedule scrub;
 
     int64_t dirty_pages;   // the pages written since the last sync
     int64_t warned_offset; // the last shipment that had an image which contradicts the copy
@@ -81,30 +86,52 @@ static int prepare_to_write(struct applier *a, struct err *e)
     return write_base(a, &base, e);
 }
 
+static bool was_rebuilding(const struct survey *s)
+{
+    return s->base.state == BASE_STANDBY && s->base.offset < 0;
+}
+
+// Makes room for setting the files aside, unless they are left by a rebuild that has not verified:
+// the discarded copy may then be the better one.
+static int delete_older_discarded(const struct replica_place *place, const struct survey *s,
+                                  struct err *e)
+{
+    if (was_rebuilding(s) && !fail_switch("discard_twice"))
+        return 0;
+    int rc = directory_copy_has_standby_files(place->fs, place->directory, e);
+
+    if (rc == 0)
+        rc = directory_copy_has_databases(place->fs, place->directory, e);
+    return rc > 0 ? directory_copy_delete_discarded(place->fs, place->directory, e) : rc;
+}
+
 // Writes `base` before the first file is renamed or deleted.
 static int become_standby(struct applier *a, const struct survey *s, struct err *e)
 {
     const struct replica_place *place = a->place;
     struct base_file base = s->base;
     uint64_t stamp = 0;
-    int rc = 0;
+    int rc = s->verdict == SURVEY_REBUILD ? delete_older_discarded(place, s, e) : 0;
 
     if (s->verdict == SURVEY_REBUILD)
         base = (struct base_file){.offset = -1};
     base.state = BASE_STANDBY;
     base.log_id = s->bounds.id;
     snprintf(base.peer, sizeof base.peer, "%s", s->tail.trailer.peer);
-    if (s->base.state != BASE_ABSENT &&
+    if (rc == 0 && s->base.state != BASE_ABSENT &&
         (s->base.state != BASE_STANDBY || s->base.offset != base.offset ||
          strcmp(s->base.peer, base.peer) != 0))
         rc = write_base(a, &base, e);
+    if (rc == 0 && s->verdict == SURVEY_REBUILD)
+        rc = directory_copy_set_aside(place->fs, place->directory, e);
     if (rc == 0)
         rc = directory_copy_open(place->fs, place->directory, &a->copy, e);
     if (rc == 0 && s->verdict == SURVEY_REBUILD)
         rc = directory_copy_conform(a->copy, &(struct shipment_trailer){0}, e);
     if (rc == 0 && base.stamp != 0)
         rc = directory_copy_stamp(place->fs, place->directory, &stamp, e);
-    a->stamp_matches = stamp != 0 && stamp == base.stamp;
+    a->stamp_matches = stamp != 0 && stamp == base.stamp &&
+                       checksums_file_load(place->fs, place->directory, stamp, &a->stored);
     return rc;
 }
 
@@ -127,7 +154,10 @@ enum replica_outcome applier_open(const struct replica_place *place, const struc
         .last_offset = -1,
         .verified = survey->tail.offset < 0,
         .only_from_log = rebuilds,
+        .keeps_discarded = survey->is_damaged,
+        .repeats_rebuild = survey->is_damaged && was_rebuilding(survey),
         .synced_ms = -1,
+        .scrub = scrub_schedule_new(place->scrubs),
     };
     shipment_stage_init(&a->stage, place->fs, place->directory, stage_bytes);
     if (become_standby(a, survey, &p->err) != 0) {
@@ -146,6 +176,13 @@ static int move_base(struct applier *a, bool stamped, struct err *e)
 
     if (rc == 0 && stamped)
         rc = directory_copy_stamp(a->place->fs, a->place->directory, &base.stamp, e);
+    if (rc == 0 && stamped) {
+        struct directory_checksums checksums = {0};
+
+        applier_checksums(a, &checksums);
+        checksums_file_store(a->place->fs, a->place->directory, base.stamp, &checksums);
+        directory_checksums_deinit(&checksums);
+    }
     a->dirty_pages = 0;
     return rc != 0 ? rc : write_base(a, &base, e);
 }
@@ -154,10 +191,11 @@ void applier_close(struct applier *a, bool keep_progress)
 {
     if (a == NULL)
         return;
-    if (keep_progress && !a->failed && a->last_offset >= 0 &&
+    if (keep_progress && !a->failed && a->last_offset >= 0 && !a->only_from_log &&
         (a->base.stamp == 0 || !a->stamp_matches)) // a failure costs only a redo and a scan
         (void)move_base(a, directory_copy_mismatch(a->copy, &a->last) == NULL, NULL);
     directory_copy_close(a->copy);
+    directory_checksums_deinit(&a->stored);
     shipment_stage_deinit(&a->stage);
     shipment_decoder_free(a->decoder);
     shipment_trailer_deinit(&a->last);
@@ -251,7 +289,8 @@ static enum replica_outcome take_trailer(struct applier *a, const struct state_l
                                     "holds the state of another directory");
     a->last_offset = record->offset;
     if (record->offset == a->base.offset && a->stamp_matches) {
-        directory_copy_trust(a->copy, &a->last);
+        directory_copy_trust(a->copy, &a->last, &a->stored);
+        directory_checksums_deinit(&a->stored);
         return REPLICA_OUTCOME_MORE;
     }
     return apply_staged(a, p);
@@ -303,18 +342,27 @@ static enum replica_outcome verify(struct applier *a, struct replica_problem *p)
 
     if (rc != 0)
         return rc < 0 ? replica_problem_of_disk(p) : REPLICA_OUTCOME_MORE;
-    a->mismatch = skip ? NULL : directory_copy_mismatch(a->copy, &a->last);
-    if (a->mismatch == NULL) {
+    const char *mismatch = skip ? NULL : directory_copy_mismatch(a->copy, &a->last);
+
+    if (mismatch == NULL) {
+        bool ends_rebuild = a->only_from_log && a->last.snapshot_offset >= 0;
+
         a->verified = true;
-        a->only_from_log = a->only_from_log && skip;
+        a->only_from_log = a->only_from_log && !ends_rebuild;
+        if (ends_rebuild && !a->keeps_discarded &&
+            directory_copy_delete_discarded(a->place->fs, a->place->directory, &p->err) != 0)
+            return replica_problem_of_disk(p);
         return REPLICA_OUTCOME_MORE;
     }
-    if (!a->only_from_log) {
+    // The local disk may fail during a rebuild too, so only a second failure is blamed on the log.
+    if (!a->only_from_log || !a->repeats_rebuild) {
+        err_set(&a->damage, LEAT_ECORRUPT, "%s/%s did not match the checksum in the state log",
+                a->place->directory, mismatch);
         p->reason = REPLICA_REASON_NONE;
         return REPLICA_OUTCOME_RESTART;
     }
     err_set(&p->err, LEAT_ECORRUPT, "%s, as read from the last snapshot, has the wrong checksum",
-            a->mismatch);
+            mismatch);
     return bad_record(a, a->last_offset, p);
 }
 
@@ -356,19 +404,49 @@ void applier_status(const struct applier *a, struct applier_status *out)
         .verified = a->verified,
         .last = a->last_offset >= 0 ? &a->last : NULL,
         .last_offset = a->last_offset,
-        .mismatch = a->mismatch,
+        .damage = a->damage.code != 0 ? a->damage.text : NULL,
     };
+}
+
+// Another error, such as a lack of descriptors, says nothing about the copy.
+enum replica_outcome applier_scrub(struct applier *a, int64_t now_ms, struct replica_problem *p)
+{
+    struct err e;
+
+    ASSERT(!a->failed);
+    if (!a->verified || now_ms < scrub_schedule_due(&a->scrub, now_ms) ||
+        fail_switch("no_standby_scrub"))
+        return REPLICA_OUTCOME_DONE;
+    int rc = directory_copy_scrub(a->copy, scrub_schedule_begin(&a->scrub), &e);
+
+    if (rc == LEAT_ECORRUPT) {
+        a->damage = e;
+        p->reason = REPLICA_REASON_NONE;
+        return note_outcome(a, REPLICA_OUTCOME_RESTART);
+    }
+    if (rc < 0)
+        scrub_requests_fail(a->place->scrubs, rc, e.text);
+    scrub_schedule_end(&a->scrub, rc != 0, now_ms);
+    return now_ms < scrub_schedule_due(&a->scrub, now_ms) ? REPLICA_OUTCOME_DONE
+                                                          : REPLICA_OUTCOME_MORE;
+}
+
+void applier_checksums(const struct applier *a, struct directory_checksums *out)
+{
+    directory_copy_checksums(a->copy, out);
 }
 
 enum replica_outcome applier_checkpoint(struct applier *a, int64_t now_ms,
                                         struct replica_problem *p)
 {
-    if (a->synced_ms < 0 || a->last_offset <= a->base.offset) {
+    // Until a rebuild has verified, `base` says that the files are worth nothing.
+    if (a->synced_ms < 0 || a->last_offset <= a->base.offset || a->only_from_log) {
         a->synced_ms = now_ms;
         return REPLICA_OUTCOME_DONE;
     }
     // Commands on a standby read the owner's address from `base`.
-    bool urgent = a->dirty_pages >= BUSY_PAGES || strcmp(a->base.peer, a->last.peer) != 0;
+    bool urgent = a->dirty_pages >= BUSY_PAGES || a->base.offset < 0 ||
+                  strcmp(a->base.peer, a->last.peer) != 0;
     if (now_ms - a->synced_ms < (urgent ? BUSY_SYNC_EVERY_MS : SYNC_EVERY_MS))
         return REPLICA_OUTCOME_DONE;
     a->synced_ms = now_ms;

@@ -8,6 +8,7 @@
 #ifndef LEAT_REPLICATION_APPLIER_H
 #define LEAT_REPLICATION_APPLIER_H
 
+#include "runtime/db/page_checksums.h"
 #include "runtime/replication/replica_survey.h"
 
 struct applier;
@@ -17,10 +18,11 @@ struct applier_status {
     bool verified;    // whether the files are known to equal the last trailer that was read
     const struct shipment_trailer *last; // that trailer, or NULL
     int64_t last_offset;                 // its offset, or -1
-    const char *mismatch; // the file whose checksum differed, or NULL; it calls for a rebuild
+    const char *damage;                  // what calls for a rebuild, as a clause; or NULL
 };
 
-// Turns the directory into a standby's copy, as a survey with the verdict REDO or REBUILD says.
+// Turns the directory into a standby's copy, as a survey with the verdict REDO or REBUILD says. A
+// rebuild sets the files aside. They are deleted once it has verified, unless they are damaged.
 // `place` is borrowed. A shipment of more than `stage_bytes` is staged on disk. Sets `out` only if
 // the outcome is DONE.
 enum replica_outcome applier_open(const struct replica_place *place, const struct survey *survey,
@@ -37,8 +39,13 @@ void applier_status(const struct applier *a, struct applier_status *out);
 // Syncs the files and moves `base` if that is due at `now_ms`, on a monotonic clock.
 enum replica_outcome applier_checkpoint(struct applier *a, int64_t now_ms,
                                         struct replica_problem *p);
+// Reads a part of a verified copy if the scrub is due at `now_ms`. Returns MORE if it has to be
+// called again without a pause, and RESTART if the copy is damaged.
+enum replica_outcome applier_scrub(struct applier *a, int64_t now_ms, struct replica_problem *p);
+// Adds the checksums that the pages must have to `out`.
+void applier_checksums(const struct applier *a, struct directory_checksums *out);
 // Makes a verified copy the directory of the owner `peer`, and returns its new `base`. Afterwards
-// the applier only answers applier_status.
+// the applier only answers applier_status and applier_checksums.
 enum replica_outcome applier_promote(struct applier *a, const char *peer, struct base_file *base,
                                      struct replica_problem *p);
 

@@ -73,10 +73,12 @@ static int parse(char *text, const char *path, struct base_file *out, struct err
     bool has_format = take_number(&text, "format", &format);
 
     if (has_format && format > BASE_FORMAT)
-        return err_set(e, LEAT_EUNSUPPORTED,
-                       "%s has format %lld, and this release reads format %d; use the release that "
-                       "wrote it, or a newer one",
-                       path, (long long)format, BASE_FORMAT);
+        return err_set(
+            e, LEAT_EUNSUPPORTED,
+            "%s has format %lld, and this release reads format %d; use the release that "
+            "wrote it, or a newer one. If none has run here, the file is damaged: remove "
+            "its directory to copy the state from the state log",
+            path, (long long)format, BASE_FORMAT);
     if (!has_format || format != BASE_FORMAT || !take_fields(text, out))
         return err_set(e, LEAT_ECORRUPT,
                        "%s is damaged; remove its directory to copy the state from the state log",

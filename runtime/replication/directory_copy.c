@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Page-level redo with incremental checksums. A file's checksum is either unknown or exactly that
-// of its bytes: a change subtracts the page as it was read from the disk, and adds the new one. So
-// a page that the disk has damaged shows at the next trailer after it is changed.
+// Page-level redo with incremental checksums. A file's checksums are either unknown, or those of
+// what was last scanned or written, page by page. Their sum is compared with the trailer's. So a
+// page that the disk has damaged shows at the next trailer after it is changed, in the next scrub,
+// or when an owner reads it.
 #include "runtime/replication/directory_copy.h"
 
 #include <stdio.h>
@@ -13,6 +14,7 @@
 #include "runtime/replication/base_file.h"
 
 #define STANDBY_SUFFIX ".standby"
+#define DISCARDED_SUFFIX ".discarded"
 
 enum { PAGE = SHIPMENT_PAGE_BYTES, SCAN_READ_BYTES = 64 * PAGE, SCAN_STEP_BYTES = 4096 * PAGE };
 
@@ -22,9 +24,12 @@ struct copy_file {
     int64_t size;
     bool unsynced;
     bool has_checksum;
-    bool is_suspect;   // whether an image has contradicted the file since its last scan
-    uint64_t checksum; // the sum over all pages, or else over the first `scanned` bytes
-    int64_t scanned;
+    bool is_suspect; // whether an image has contradicted the file since its last scan
+    // The checksums of all pages, or without `has_checksum` of those that are scanned; and their
+    // sum.
+    struct page_checksums pages;
+    uint64_t checksum;
+    uint32_t scrubbed; // the pages that the current pass has read
 };
 
 struct directory_copy {
@@ -136,6 +141,57 @@ int directory_copy_stamp(struct fs *fs, const char *directory, uint64_t *out, st
     return rc;
 }
 
+// --- discarded copies ---
+
+int directory_copy_set_aside(struct fs *fs, const char *directory, struct err *e)
+{
+    struct directory_copy c = {.directory = directory};
+    struct listing l;
+    int rc = list_entries(fs, directory, &l, e);
+    bool renamed = false;
+
+    for (size_t i = 0; rc == 0 && i < l.n; i++) {
+        const struct entry *entry = &l.entries[i];
+        char *to = heap_printf("%s/%s%s" DISCARDED_SUFFIX, directory, entry->name,
+                               entry->kind == ENTRY_WAL ? entry->suffix : "");
+
+        if (strcmp(entry->suffix, "-shm") != 0 &&
+            fs->look(fs, to, &(struct fs_stat){0}, NULL) == LEAT_ENOTFOUND) {
+            rc = fs->rename(fs, path_of(&c, entry->name, entry->suffix), to, e);
+            renamed = true;
+        }
+        heap_free(to);
+    }
+    if (rc == 0 && renamed)
+        rc = fs->sync_dir(fs, directory, e);
+    buf_deinit(&c.path);
+    heap_free(l.entries);
+    return rc;
+}
+
+// Appends the name, with its NUL, if it is that of a discarded file.
+static int add_discarded(void *arg, const char *name)
+{
+    const char *suffix = strrchr(name, '.');
+
+    if (suffix != NULL && strcmp(suffix, DISCARDED_SUFFIX) == 0)
+        buf_append(arg, name, strlen(name) + 1);
+    return 0;
+}
+
+int directory_copy_delete_discarded(struct fs *fs, const char *directory, struct err *e)
+{
+    struct directory_copy c = {.directory = directory};
+    struct buf names = BUF_EMPTY;
+    int rc = fs->list(fs, directory, add_discarded, &names, e);
+
+    for (size_t at = 0; rc == 0 && at < names.n; at += strlen((char *)names.p + at) + 1)
+        rc = fs->unlink(fs, path_of(&c, (char *)names.p + at, ""), e);
+    buf_deinit(&names);
+    buf_deinit(&c.path);
+    return rc == LEAT_ENOTFOUND ? 0 : rc;
+}
+
 // --- files ---
 
 static struct copy_file *find_file(struct directory_copy *c, const char *name)
@@ -243,8 +299,10 @@ void directory_copy_close(struct directory_copy *c)
 {
     if (c == NULL)
         return;
-    for (size_t i = 0; i < c->n_files; i++)
+    for (size_t i = 0; i < c->n_files; i++) {
         close_file(c, &c->files[i]);
+        page_checksums_deinit(&c->files[i].pages);
+    }
     buf_deinit(&c->path);
     heap_free(c->files);
     heap_free(c);
@@ -261,7 +319,15 @@ static void forget_checksum(struct copy_file *f)
 {
     f->has_checksum = f->is_suspect = false;
     f->checksum = 0;
-    f->scanned = 0;
+    page_checksums_resize(&f->pages, 0);
+}
+
+static void note_page(struct copy_file *f, uint32_t number, const uint8_t *page)
+{
+    uint32_t value = page_checksum(number, page);
+
+    f->checksum += (uint64_t)value - page_checksums_get(&f->pages, number);
+    page_checksums_set(&f->pages, number, value);
 }
 
 // Reads whole pages. Bytes beyond the file's end are zeros.
@@ -287,33 +353,30 @@ int directory_copy_change(struct directory_copy *c, const struct shipment_change
     ASSERT(position >= 0);
     if (!f->has_checksum || position > f->size)
         forget_checksum(f);
-    if (rc == 0 && (!change->is_image || f->has_checksum))
+    if (rc == 0 && !change->is_image)
         rc = read_pages(c, f, position, page, PAGE, e);
     if (rc != 0)
         return rc;
-    if (f->has_checksum && position < f->size)
-        f->checksum -= shipment_page_checksum(change->page, page);
     shipment_change_apply(change, page);
     if (f->has_checksum)
-        f->checksum += shipment_page_checksum(change->page, page);
+        note_page(f, change->page, page);
     f->size = max_i64(f->size, position + PAGE);
     return c->fs->write(c->fs, f->handle, page, PAGE, position, e);
 }
 
-// Sums the checksums of the pages in [from, to).
-static int sum_pages(struct directory_copy *c, struct copy_file *f, int64_t from, int64_t to,
-                     uint64_t *sum, struct err *e)
+// Notes the checksums of the pages in [from, to).
+static int scan_pages(struct directory_copy *c, struct copy_file *f, int64_t from, int64_t to,
+                      struct err *e)
 {
     uint8_t *pages = heap_alloc((size_t)min_i64(to - from, SCAN_READ_BYTES));
     int rc = 0;
 
-    *sum = 0;
     while (rc == 0 && from < to) {
         size_t n = (size_t)min_i64(to - from, SCAN_READ_BYTES);
 
         rc = read_pages(c, f, from, pages, n, e);
         for (size_t at = 0; rc == 0 && at < n; at += PAGE, from += PAGE)
-            *sum += shipment_page_checksum((uint32_t)(from / PAGE + 1), pages + at);
+            note_page(f, (uint32_t)(from / PAGE + 1), pages + at);
     }
     heap_free(pages);
     return rc;
@@ -323,16 +386,14 @@ static int resize_file(struct directory_copy *c, const struct shipment_file *lis
 {
     struct copy_file *f = find_file(c, listed->name);
     int64_t size = size_of(listed);
-    uint64_t removed = 0;
 
     if (f != NULL && f->size == size)
         return 0;
     int rc = open_for_change(c, listed->name, &f, e);
     if (!f->has_checksum || size > f->size)
         forget_checksum(f);
-    if (rc == 0 && f->has_checksum && size < f->size)
-        rc = sum_pages(c, f, size, f->size, &removed, e);
-    f->checksum -= removed;
+    for (; f->pages.pages > listed->pages; page_checksums_resize(&f->pages, f->pages.pages - 1))
+        f->checksum -= page_checksums_get(&f->pages, f->pages.pages);
     f->size = size;
     return rc != 0 ? rc : c->fs->truncate(c->fs, f->handle, size, e);
 }
@@ -350,6 +411,7 @@ static int delete_unlisted(struct directory_copy *c, const struct shipment_trail
             continue;
         close_file(c, f);
         rc = unlink_name(c, f->name, STANDBY_SUFFIX, e);
+        page_checksums_deinit(&f->pages);
         *f = c->files[--c->n_files];
     }
     return rc;
@@ -367,16 +429,28 @@ int directory_copy_conform(struct directory_copy *c, const struct shipment_trail
 
 // --- checksums ---
 
-void directory_copy_trust(struct directory_copy *c, const struct shipment_trailer *t)
+void directory_copy_trust(struct directory_copy *c, const struct shipment_trailer *t,
+                          const struct directory_checksums *stored)
 {
     for (size_t i = 0; i < t->n_files; i++) {
-        struct copy_file *f = find_file(c, t->files[i].name);
+        const struct shipment_file *listed = &t->files[i];
+        const struct page_checksums *pages = directory_checksums_find(stored, listed->name);
+        struct copy_file *f = find_file(c, listed->name);
 
-        if (f != NULL && t->files[i].complete && f->size == size_of(&t->files[i])) {
+        if (f != NULL && pages != NULL && listed->complete && f->size == size_of(listed) &&
+            pages->pages == listed->pages && page_checksums_sum(pages) == listed->checksum) {
             f->has_checksum = true;
-            f->checksum = t->files[i].checksum;
+            f->checksum = listed->checksum;
+            page_checksums_copy(&f->pages, pages);
         }
     }
+}
+
+void directory_copy_checksums(const struct directory_copy *c, struct directory_checksums *out)
+{
+    for (size_t i = 0; i < c->n_files; i++)
+        if (c->files[i].has_checksum)
+            page_checksums_copy(directory_checksums_add(out, c->files[i].name), &c->files[i].pages);
 }
 
 int directory_copy_needs_no_image(struct directory_copy *c, const struct shipment_change *change,
@@ -406,19 +480,17 @@ int directory_copy_scan(struct directory_copy *c, const struct shipment_trailer 
 {
     for (size_t i = 0; i < t->n_files; i++) {
         struct copy_file *f = find_file(c, t->files[i].name);
-        uint64_t sum = 0;
 
         if (f != NULL && f->is_suspect)
             forget_checksum(f);
         if (f == NULL || f->has_checksum || !t->files[i].complete ||
             f->size != size_of(&t->files[i]))
             continue;
-        int64_t to = min_i64(f->size, f->scanned + SCAN_STEP_BYTES);
+        int64_t from = (int64_t)f->pages.pages * PAGE;
+        int64_t to = min_i64(f->size, from + SCAN_STEP_BYTES);
         int rc = open_file(c, f, e);
-        if (rc == 0 && to > f->scanned)
-            rc = sum_pages(c, f, f->scanned, to, &sum, e);
-        f->checksum += sum;
-        f->scanned = to;
+        if (rc == 0 && to > from)
+            rc = scan_pages(c, f, from, to, e);
         f->has_checksum = rc == 0 && to == f->size;
         return rc != 0 ? rc : 1;
     }
@@ -436,6 +508,78 @@ const char *directory_copy_mismatch(struct directory_copy *c, const struct shipm
             return listed->name;
     }
     return NULL;
+}
+
+// --- scrubbing ---
+
+// Compares the pages in (from, to] with their checksums. It opens the file by its name, to notice
+// one that was removed or replaced.
+static int compare_pages(struct fs *fs, const char *path, const struct page_checksums *expected,
+                         uint32_t from, uint32_t to, struct err *e)
+{
+    struct fs_file *file;
+    int rc = fs->open(fs, path, FS_READ, &file, e);
+
+    if (rc != 0)
+        return rc == LEAT_ENOTFOUND ? err_set(e, LEAT_ECORRUPT, "%s was removed", path) : rc;
+    if (fs->bypass_cache != NULL)
+        fs->bypass_cache(fs, file);
+    uint8_t *pages = heap_alloc(SCAN_READ_BYTES);
+
+    while (rc == 0 && from < to) {
+        int64_t n = min_i64((int64_t)(to - from) * PAGE, SCAN_READ_BYTES);
+        int64_t got = fs->read(fs, file, pages, (size_t)n, (int64_t)from * PAGE, e);
+
+        if (got < n)
+            rc = err_set(e, LEAT_ECORRUPT, "%s %s", path,
+                         got < 0 ? "could not be read" : "was shortened");
+        for (int64_t at = 0; rc == 0 && at < n; at += PAGE) {
+            uint32_t value = page_checksums_get(expected, ++from);
+
+            if (value != 0 && value != page_checksum(from, pages + at))
+                rc = err_set(e, LEAT_ECORRUPT, "%s did not match the checksum in page %u", path,
+                             from);
+        }
+    }
+    heap_free(pages);
+    fs->close(fs, file);
+    return rc;
+}
+
+int directory_copy_scrub(struct directory_copy *c, bool restart, struct err *e)
+{
+    int64_t left = SCRUB_STEP_PAGES;
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < c->n_files; i++) {
+        struct copy_file *f = &c->files[i];
+        uint32_t from = restart ? 0 : f->scrubbed;
+        uint32_t to = f->has_checksum ? (uint32_t)min_i64(f->pages.pages, from + left) : 0;
+
+        f->scrubbed = (uint32_t)max_i64(from, to);
+        left -= f->scrubbed - from;
+        if (to > from)
+            rc = compare_pages(c->fs, path_of(c, f->name, STANDBY_SUFFIX), &f->pages, from, to, e);
+    }
+    return rc != 0 ? rc : left > 0;
+}
+
+int directory_copy_compare(struct fs *fs, const char *directory,
+                           const struct directory_checksums *expected, struct err *e)
+{
+    struct directory_copy c = {.directory = directory};
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < expected->n; i++) {
+        const struct file_checksums *f = &expected->files[i];
+        const char *path = path_of(&c, f->name, STANDBY_SUFFIX);
+
+        if (fs->look(fs, path, &(struct fs_stat){0}, NULL) == LEAT_ENOTFOUND)
+            path = path_of(&c, f->name, "");
+        rc = compare_pages(fs, path, &f->table, 0, f->table.pages, e);
+    }
+    buf_deinit(&c.path);
+    return rc;
 }
 
 // --- durability ---
@@ -460,11 +604,26 @@ int directory_copy_sync(struct directory_copy *c, struct err *e)
     return rc;
 }
 
+// Deletes what an owner would use, and the copy does not have: SQLite would recover a stale WAL.
+static int delete_strays(struct directory_copy *c, struct err *e)
+{
+    struct listing l;
+    int rc = list_entries(c->fs, c->directory, &l, e);
+
+    for (size_t i = 0; rc == 0 && i < l.n && !fail_switch("takeover_keeps_wal"); i++)
+        if (l.entries[i].kind != ENTRY_STANDBY)
+            rc = unlink_name(c, l.entries[i].name, l.entries[i].suffix, e);
+    heap_free(l.entries);
+    return rc;
+}
+
 int directory_copy_publish(struct directory_copy *c, const struct shipment_trailer *t,
                            struct err *e)
 {
     int rc = delete_unlisted(c, t, true, e);
 
+    if (rc == 0)
+        rc = delete_strays(c, e);
     if (rc == 0 && t->versions.n > 0)
         rc = base_file_store(c->fs, path_of(c, "versions", ""), buf_bytes(&t->versions), e);
     bool names_changed = c->names_unsynced || t->versions.n > 0 || c->n_files > 0;

@@ -7,6 +7,7 @@
 #ifndef LEAT_REPLICATION_DIRECTORY_COPY_H
 #define LEAT_REPLICATION_DIRECTORY_COPY_H
 
+#include "runtime/db/page_checksums.h"
 #include "runtime/io/fs.h"
 #include "runtime/replication/shipment.h"
 
@@ -22,6 +23,17 @@ int directory_copy_has_standby_files(struct fs *fs, const char *directory,
 int directory_copy_stamp(struct fs *fs, const char *directory, uint64_t *out,
                          struct err *e) LEAT_CHECKED;
 
+// Renames the databases, their WALs and `versions` to NAME.discarded, except where that name
+// exists. directory_copy_open and directory_copy_conform delete what is left.
+int directory_copy_set_aside(struct fs *fs, const char *directory, struct err *e) LEAT_CHECKED;
+// Deletes the files that were set aside.
+int directory_copy_delete_discarded(struct fs *fs, const char *directory,
+                                    struct err *e) LEAT_CHECKED;
+// Compares the files of a closed copy, under either name, with their checksums. LEAT_ECORRUPT
+// describes the first difference.
+int directory_copy_compare(struct fs *fs, const char *directory,
+                           const struct directory_checksums *expected, struct err *e) LEAT_CHECKED;
+
 // Deletes the WALs and `versions`, and gives the database files their standby names. The directory
 // need not exist before the first change. `directory` is borrowed.
 int directory_copy_open(struct fs *fs, const char *directory, struct directory_copy **out,
@@ -29,8 +41,11 @@ int directory_copy_open(struct fs *fs, const char *directory, struct directory_c
 // Closes the files without syncing them. NULL is allowed.
 void directory_copy_close(struct directory_copy *c);
 
-// Takes the checksums of the complete files from a trailer that the files are known to equal.
-void directory_copy_trust(struct directory_copy *c, const struct shipment_trailer *t);
+// Takes over those stored checksums that add up to the trailer's, so that their files need no scan.
+void directory_copy_trust(struct directory_copy *c, const struct shipment_trailer *t,
+                          const struct directory_checksums *stored);
+// Adds the page checksums of the files that have them to `out`.
+void directory_copy_checksums(const struct directory_copy *c, struct directory_checksums *out);
 // Writes one changed page. The caller has validated the file's name.
 int directory_copy_change(struct directory_copy *c, const struct shipment_change *change,
                           struct err *e) LEAT_CHECKED;
@@ -49,10 +64,13 @@ int directory_copy_scan(struct directory_copy *c, const struct shipment_trailer 
                         struct err *e) LEAT_CHECKED;
 // Returns the name of a complete file that is not known to match the trailer, or NULL.
 const char *directory_copy_mismatch(struct directory_copy *c, const struct shipment_trailer *t);
+// Reads the next SCRUB_STEP_PAGES pages from the disk, or with `restart` the first. Returns 1 at
+// the end of a pass, 0 before it, and LEAT_ECORRUPT if a file differs from its checksums.
+int directory_copy_scrub(struct directory_copy *c, bool restart, struct err *e) LEAT_CHECKED;
 // Makes all changes durable.
 int directory_copy_sync(struct directory_copy *c, struct err *e) LEAT_CHECKED;
-// Deletes the incomplete files, writes `versions`, gives the files their real names and syncs.
-// Afterwards the copy can only be closed.
+// Deletes the incomplete files and any that have appeared, writes `versions`, gives the files their
+// real names and syncs. Afterwards the copy only answers directory_copy_checksums.
 int directory_copy_publish(struct directory_copy *c, const struct shipment_trailer *t,
                            struct err *e) LEAT_CHECKED;
 

@@ -6,11 +6,13 @@
 
 #include <stdio.h>
 
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/thread_wakeup.h"
 #include "runtime/base/trace.h"
 #include "runtime/replication/applier.h"
+#include "runtime/replication/checksums_file.h"
 #include "runtime/replication/directory_copy.h"
 #include "runtime/replication/replica_simulation.h"
 
@@ -35,6 +37,7 @@ struct replica {
     char *directory, *peer;
     pthread_t thread;
     struct wakeup wakeup;
+    struct scrub_requests scrubs;
 
     // The thread's own:
     enum replica_state state;
@@ -110,18 +113,20 @@ static bool note_newest(struct replica *r, const struct shipment_trailer *t)
     return false;
 }
 
-static void report_rebuild(struct replica *r, const char *file)
+// Has the next survey rebuild the copy, unless it is a seed and so the only one.
+static void distrust(struct replica *r, const char *damage)
 {
-    r->warning_until_ms = file != NULL ? r->now_ms + REBUILD_WARNING_MS : r->warning_until_ms;
-    if (file != NULL)
-        snprintf(r->next.warning, sizeof r->next.warning,
-                 "%s/%s did not match the checksum in the state log, so the copy was rebuilt from "
-                 "the last snapshot. An SQLite tool that opens the file after a crash causes this",
-                 r->directory, file);
-    r->next.rebuilds++;
-    trace(file != NULL ? TRACE_WARN : TRACE_INFO, "replica", "%s: %s", r->place.log->name,
-          file != NULL ? r->next.warning
-                       : "the copy is older than the log, and is rebuilt from the last snapshot");
+    scrub_requests_fail(&r->scrubs, LEAT_ECORRUPT, damage);
+    snprintf(r->next.warning, sizeof r->next.warning,
+             "%.280s, so the copy %s. Check the disk. An SQLite tool that opens the file after a "
+             "crash also causes this",
+             damage,
+             r->next.has_snapshot ? "is moved to *.discarded and rebuilt from the last snapshot"
+                                  : "may be wrong, and there is no other: restore a backup");
+    trace(TRACE_WARN, "replica", "%s: %s", r->place.log->name, r->next.warning);
+    r->warning_until_ms = r->now_ms + REBUILD_WARNING_MS;
+    r->next.rebuilds += r->next.has_snapshot;
+    r->distrusted = !fail_switch("trust_damaged_copy");
 }
 
 // Withdraws from the election, and surveys again after a pause.
@@ -143,7 +148,8 @@ static enum replica_outcome wait_for_log_to_reach_base(struct replica *r)
     r->problem.reason = REPLICA_WAITS_FOR_BACKEND;
     err_set(&r->problem.err, LEAT_EAGAIN,
             "the state log (%s) does not show the confirmed shipment at offset %lld yet: check "
-            "that it has a leader and enough replicas in sync. Only if the cluster has lost "
+            "that it has a leader and enough replicas in sync. If the job runs elsewhere, this "
+            "copy's `base` is damaged: move the copy away. Only if the cluster has lost "
             "acknowledged writes, restore the log from the last owner's directory or a backup",
             r->place.log->name, (long long)r->survey.base.offset);
     return wait_for_log(r);
@@ -167,21 +173,25 @@ static enum replica_outcome survey(struct replica *r)
         return wait_for_log(r);
     r->answered = true;
     bool too_old = s->verdict == SURVEY_REBUILD && s->base.offset >= 0 && !r->distrusted;
+    s->is_damaged = r->distrusted;
     if (s->verdict == SURVEY_REDO && r->distrusted)
         s->verdict = SURVEY_REBUILD;
     if (s->verdict != SURVEY_SEED)
         outcome = applier_open(&r->place, s, r->simulation.stage_bytes, &r->applier, &r->problem);
     if (outcome != REPLICA_OUTCOME_DONE)
         return outcome;
+    r->next.rebuilds += too_old;
     if (too_old)
-        report_rebuild(r, NULL);
+        trace(TRACE_INFO, "replica",
+              "%s: the copy is older than the log, and is rebuilt from the last snapshot",
+              r->place.log->name);
     r->distrusted = false;
     r->probed_end = s->bounds.end;
     r->due_ms = r->now_ms + PROBE_EVERY_MS;
     if (!follows(r))
         r->place.log->stop_reading(r->place.log);
     if (note_newest(r, s->tail.offset >= 0 ? &s->tail.trailer : NULL) &&
-        (!follows(r) || r->readiness == STATE_LOG_UNABLE))
+        (!follows(r) || (r->readiness == STATE_LOG_UNABLE && !s->is_damaged)))
         volunteer(r, follows(r) ? STATE_LOG_PREPARING : STATE_LOG_WILLING);
     return outcome;
 }
@@ -198,13 +208,16 @@ static enum replica_outcome idle(struct replica *r)
 
 static enum replica_outcome apply(struct replica *r, int64_t wait_ms, struct applier_status *status)
 {
-    enum replica_outcome outcome = applier_step(r->applier, wait_ms, &r->problem);
+    enum replica_outcome outcome = r->state == REPLICA_STATE_FOLLOWING
+                                       ? applier_scrub(r->applier, r->now_ms, &r->problem)
+                                       : REPLICA_OUTCOME_DONE;
 
+    if (outcome != REPLICA_OUTCOME_RESTART)
+        outcome =
+            applier_step(r->applier, outcome == REPLICA_OUTCOME_MORE ? 0 : wait_ms, &r->problem);
     applier_status(r->applier, status);
-    if (status->mismatch != NULL && outcome == REPLICA_OUTCOME_RESTART) {
-        report_rebuild(r, status->mismatch);
-        r->distrusted = true;
-    }
+    if (status->damage != NULL)
+        distrust(r, status->damage);
     if (outcome != REPLICA_OUTCOME_MORE && outcome != REPLICA_OUTCOME_DONE)
         return outcome;
     outcome = applier_checkpoint(r->applier, r->now_ms, &r->problem);
@@ -311,6 +324,7 @@ static enum replica_outcome mark_as_seed(struct replica *r)
 static int start_shipper(struct replica *r, const struct shipment_trailer *last, struct err *e)
 {
     const struct replica_simulation *simulation = &r->simulation;
+    struct directory_checksums checksums = {0};
     struct shipper *shipper;
     struct shipper_options options = {
         .directory = r->directory,
@@ -320,17 +334,25 @@ static int start_shipper(struct replica *r, const struct shipment_trailer *last,
                    .generation = r->generation,
                    .next = r->fenced.end},
         .last = last,
+        .checksums = &checksums,
+        .scrubs = &r->scrubs,
         .origin = r->base.origin,
         .peer = r->peer,
         .every_ms = r->options.every_ms,
         .changed = wake,
         .arg = r,
     };
+
+    if (r->applier != NULL && !fail_switch("forget_checksums"))
+        applier_checksums(r->applier, &checksums);
     int rc = simulation->prepare_shipper != NULL
                  ? simulation->prepare_shipper(simulation->arg, &options, e)
                  : 0;
 
-    if (rc != 0 || (rc = shipper_start(&options, &shipper, e)) != 0)
+    if (rc == 0)
+        rc = shipper_start(&options, &shipper, e);
+    directory_checksums_deinit(&checksums);
+    if (rc != 0)
         return rc;
     pthread_mutex_lock(&r->lock);
     r->shipper = shipper;
@@ -350,6 +372,12 @@ static enum replica_outcome promote(struct replica *r)
     r->place.log->stop_reading(r->place.log);
     if (outcome == REPLICA_OUTCOME_DONE && start_shipper(r, status.last, &r->problem.err) != 0)
         outcome = replica_problem_of_disk(&r->problem);
+    if (outcome != REPLICA_OUTCOME_DONE && r->applier != NULL &&
+        (r->problem.err.code == LEAT_ECORRUPT || r->problem.err.code == LEAT_ENOTFOUND)) {
+        distrust(r, r->problem.err.text);
+        r->problem.reason = REPLICA_REASON_NONE;
+        volunteer(r, STATE_LOG_UNABLE);
+    }
     close_applier(r, false);
     if (outcome != REPLICA_OUTCOME_DONE)
         return outcome;
@@ -407,9 +435,15 @@ static enum replica_outcome own(struct replica *r)
 static enum replica_outcome retire(struct replica *r)
 {
     struct shipper *shipper = r->shipper;
+    struct directory_checksums checksums = {0};
     struct shipper_status status;
 
     read_shipper(r, &status);
+    shipper_checksums(shipper, &checksums);
+    if (status.failure.code == LEAT_ECORRUPT) {
+        distrust(r, status.failure.text);
+        volunteer(r, STATE_LOG_UNABLE);
+    }
     pthread_mutex_lock(&r->lock);
     r->shipper = NULL;
     r->status.shipped_bytes = r->next.shipped_bytes += status.shipped_bytes;
@@ -419,6 +453,9 @@ static enum replica_outcome retire(struct replica *r)
     bool in_order = status.finished && status.failure.code == 0;
     move_base(r, &status,
               in_order && status.checkpointed >= 0 && status.checkpointed == status.last_trailer);
+    if (r->base.stamp != 0)
+        checksums_file_store(r->place.fs, r->directory, r->base.stamp, &checksums);
+    directory_checksums_deinit(&checksums);
     if (!in_order) {
         trace(TRACE_WARN, "replica", "%s: no longer the owner: %s", r->place.log->name,
               status.failure.code != 0 ? status.failure.text : "the assignment was lost");
@@ -562,6 +599,10 @@ int64_t replica_step(struct replica *r)
         r->next.warning[0] = 0;
     enum replica_outcome outcome = work_or_pause(r);
     log->assignment(log, &assignment);
+    if (r->problem.reason != REPLICA_REASON_NONE)
+        scrub_requests_fail(&r->scrubs, LEAT_EBUSY, r->problem.err.text);
+    else if (r->state == REPLICA_STATE_IDLE)
+        scrub_requests_fail(&r->scrubs, LEAT_EBUSY, "this process keeps no current copy");
 
     pthread_mutex_lock(&r->lock);
     struct replica_inputs inputs = {
@@ -614,6 +655,7 @@ static void destroy(struct replica *r)
     r->place.log->watch(r->place.log, NULL, NULL);
     shipment_trailer_deinit(&r->survey.tail.trailer);
     wakeup_deinit(&r->wakeup);
+    scrub_requests_deinit(&r->scrubs);
     pthread_mutex_destroy(&r->lock);
     heap_free(r->directory);
     heap_free(r->peer);
@@ -630,8 +672,9 @@ int replica_open(const struct replica_options *options, struct replica **out, st
     r->simulation = options->simulation != NULL ? *options->simulation : machine;
     r->directory = heap_strdup(options->directory);
     r->peer = heap_strdup(options->peer != NULL ? options->peer : "");
-    r->place =
-        (struct replica_place){r->simulation.fs, r->directory, options->log, options->starts_empty};
+    r->place = (struct replica_place){r->simulation.fs, r->directory, options->log,
+                                      options->starts_empty, &r->scrubs};
+    scrub_requests_init(&r->scrubs);
     r->behind_ms = r->next_lag_since_ms = r->lag_since_ms = -1;
     pthread_mutex_init(&r->lock, NULL);
     wakeup_init(&r->wakeup);
@@ -692,6 +735,21 @@ void replica_drop(struct replica *r)
     wake(r);
 }
 
+void replica_scrub(struct replica *r)
+{
+    scrub_requests_add(&r->scrubs);
+    pthread_mutex_lock(&r->lock);
+    if (r->shipper != NULL)
+        shipper_wake(r->shipper);
+    pthread_mutex_unlock(&r->lock);
+    wake(r);
+}
+
+int replica_scrub_result(struct replica *r, struct err *e)
+{
+    return scrub_requests_result(&r->scrubs, e);
+}
+
 void replica_close(struct replica *r)
 {
     pthread_mutex_lock(&r->lock);
@@ -718,16 +776,4 @@ void replica_free(struct replica *r)
     while (r->state != REPLICA_STATE_CLOSED)
         (void)replica_step(r);
     destroy(r);
-}
-
-enum replica_directory replica_inspect(const char *directory, char owner[STATE_LOG_PEER_SIZE])
-{
-    struct base_file base;
-    int rc = base_file_read(fs_posix(), directory, &base, NULL);
-
-    if (owner != NULL)
-        snprintf(owner, STATE_LOG_PEER_SIZE, "%s", rc == 0 ? base.peer : "");
-    if (rc != 0 || base.state == BASE_STANDBY) // an unreadable `base` vouches for nothing
-        return REPLICA_DIRECTORY_STANDBY;
-    return base.state == BASE_ABSENT ? REPLICA_DIRECTORY_PLAIN : REPLICA_DIRECTORY_OWNER;
 }

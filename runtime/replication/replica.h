@@ -54,7 +54,7 @@ struct replica_status {
     enum replica_role role;
     enum replica_reason reason;
     char message[ERR_TEXT_MAX];      // the reason as a sentence, with what to do; or ""
-    char warning[ERR_TEXT_MAX];      // a failed truncation or checksum, a lost snapshot; or ""
+    char warning[ERR_TEXT_MAX];      // a failed truncation, a damaged copy, a lost snapshot; or ""
     char owner[STATE_LOG_PEER_SIZE]; // the owner's peer address, possibly stale; "" if unknown
     bool has_state;                  // whether the log or a seed is known to hold a database
     bool has_snapshot;               // whether the log is known to have a complete snapshot
@@ -98,6 +98,11 @@ void replica_release(struct replica *r);
 // Gives up the ownership at once, as if it were lost, for example after an output was fenced or
 // when an orderly stop takes too long. If the shard is still assigned here, a takeover follows.
 void replica_drop(struct replica *r);
+// Has all of the copy compared with its checksums now, without the scrub's usual pauses.
+void replica_scrub(struct replica *r);
+// Returns the result of the last replica_scrub: LEAT_EAGAIN while it runs, 0 for an intact copy,
+// LEAT_ECORRUPT for a damaged one, which is then rebuilt, and another error if it was not checked.
+int replica_scrub_result(struct replica *r, struct err *e) LEAT_CHECKED;
 // Hands the shard over in order, makes the copy durable, withdraws and ends the thread.
 void replica_close(struct replica *r);
 // Frees a replica that the host has released. Unless the role is CLOSED, this drops the ownership,

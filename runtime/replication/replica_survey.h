@@ -7,6 +7,7 @@
 
 #include "runtime/replication/base_file.h"
 #include "runtime/replication/replica_problem.h"
+#include "runtime/replication/scrub_schedule.h"
 #include "runtime/replication/state_log_tail.h"
 
 enum survey_verdict {
@@ -23,6 +24,7 @@ struct survey {
     struct state_log_bounds bounds;
     struct state_log_tail tail;
     enum survey_verdict verdict;
+    bool is_damaged; // whether the files are known to be damaged; the caller sets it
 };
 
 struct replica_place {
@@ -30,6 +32,7 @@ struct replica_place {
     const char *directory;
     struct state_log *log;
     bool starts_empty; // as in replica_options
+    struct scrub_requests *scrubs;
 };
 
 // Reads `base` and the end of the log, and decides. Creates the log only for a seed, or for a shard

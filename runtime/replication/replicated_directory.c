@@ -10,9 +10,26 @@
 #include "runtime/datadir/job_path.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/io/file.h"
+#include "runtime/replication/base_file.h"
+#include "runtime/replication/checksums_file.h"
+#include "runtime/replication/directory_copy.h"
 #include "runtime/replication/replica.h"
 
 #define PATH_OWNER PATH_JOB "/owner"
+
+enum replica_directory replica_inspect(const char *directory, char owner[STATE_LOG_PEER_SIZE])
+{
+    struct base_file base;
+    int rc = base_file_read(fs_posix(), directory, &base, NULL);
+
+    if (owner != NULL) {
+        snprintf(owner, STATE_LOG_PEER_SIZE, "%s", rc == 0 ? base.peer : "");
+    }
+    if (rc != 0 || base.state == BASE_STANDBY) { // an unreadable `base` vouches for nothing
+        return REPLICA_DIRECTORY_STANDBY;
+    }
+    return base.state == BASE_ABSENT ? REPLICA_DIRECTORY_PLAIN : REPLICA_DIRECTORY_OWNER;
+}
 
 static bool is_unrestored(const char *data_dir, const char *instance)
 {
@@ -110,6 +127,31 @@ int replicated_directory_check_write(const char *data_dir, const char *instance,
                    "job %s is replicated, so only a server can change its state: start the server "
                    "with --replicate or with its peers, and repeat this command",
                    instance);
+}
+
+// A replica removes the stamp before it writes a page.
+int replicated_directory_verify(const char *directory, struct err *e)
+{
+    struct directory_checksums checksums = {0};
+    struct base_file before, after;
+    int rc = base_file_read(fs_posix(), directory, &before, e);
+
+    if (rc != 0 || before.state == BASE_ABSENT) {
+        return rc;
+    }
+    if (before.stamp == 0 ||
+        !checksums_file_load(fs_posix(), directory, before.stamp, &checksums)) {
+        return LEAT_EAGAIN;
+    }
+    rc = directory_copy_compare(fs_posix(), directory, &checksums, e);
+    if (rc != 0) { // a server that starts may have been renaming the file
+        rc = directory_copy_compare(fs_posix(), directory, &checksums, e);
+    }
+    directory_checksums_deinit(&checksums);
+    if (base_file_read(fs_posix(), directory, &after, NULL) != 0 || after.stamp != before.stamp) {
+        return LEAT_EAGAIN;
+    }
+    return rc;
 }
 
 // The replica deletes the WAL before it writes a page. The connection keeps the old WAL open, so a

@@ -23,6 +23,10 @@ int replicated_directory_check_read(const char *data_dir, const char *instance,
 // Fails if the job is replicated, for a command that would write its database without a server.
 int replicated_directory_check_write(const char *data_dir, const char *instance,
                                      struct err *e) LEAT_CHECKED;
+// Checks `base`, and compares a copy that was closed in order with its checksums. It takes the path
+// of any directory. Returns LEAT_ECORRUPT for damage, LEAT_EAGAIN for a replicated directory
+// without current checksums, and 0 for an intact one or one that is not replicated.
+int replicated_directory_verify(const char *directory, struct err *e) LEAT_CHECKED;
 // Returns a number that changes when the replica rewrites the database at `path`, as long as the
 // caller has a connection to it. What the connection reads is then invalid. The number is 0 if the
 // database is not replicated, and -1 if it has no WAL. Commands use it through read_guard.h.

@@ -24,6 +24,7 @@
 #include "runtime/base/crc32c.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/heap.h"
+#include "runtime/db/page_checksums.h"
 #include "runtime/base/varint.h"
 #include "runtime/db/db_capture.h"
 
@@ -46,7 +47,7 @@ bool shipment_is_file_name(const char *name)
 
 uint32_t shipment_page_checksum(uint32_t page, const uint8_t bytes[SHIPMENT_PAGE_BYTES])
 {
-    return crc32c_more(page, bytes_of(bytes, PAGE_BYTES));
+    return page_checksum(page, bytes);
 }
 
 void shipment_trailer_deinit(struct shipment_trailer *t)

@@ -10,6 +10,8 @@
 //   the last checkpoint was long ago                        checkpoint
 //   there are commits or images to send                     ship, once per `every_ms`; at once if
 //                                                           a writer waits or the shipper finishes
+//   a step of the scrub is due                              scrub; before shipping, if the last
+//                                                           action was not a scrub
 #include "runtime/replication/shipper.h"
 
 #include <stdatomic.h>
@@ -39,13 +41,14 @@ enum action {
     ACTION_END,
     ACTION_TRUNCATE,
     ACTION_CHECKPOINT,
-    ACTION_SHIP
+    ACTION_SHIP,
+    ACTION_SCRUB
 };
 
 // What the next action depends on. Times are in milliseconds of the monotonic clock.
 struct schedule {
-    bool in_doubt, is_finishing, has_commits, has_images, is_awaited;
-    int64_t resume_at, ship_at, checkpoint_at;
+    bool in_doubt, is_finishing, has_commits, has_images, is_awaited, has_scrubbed;
+    int64_t resume_at, ship_at, checkpoint_at, scrub_at;
     int64_t truncate_at; // INT64_MAX: no truncation is pending
 };
 
@@ -62,6 +65,7 @@ struct shipper {
 
     // Used only by the thread that steps.
     struct schedule schedule;
+    struct scrub_schedule scrub;
     int64_t backoff_ms;
     int64_t truncate_to; // the offset of the pending or last truncation
     bool append_failed;
@@ -90,9 +94,12 @@ static enum action decide(const struct schedule *s, int64_t now, int64_t *until)
         return ACTION_TRUNCATE;
     if (now >= s->checkpoint_at)
         return ACTION_CHECKPOINT;
-    if (has_work && (now >= s->ship_at || s->is_awaited))
+    if (has_work && (now >= s->ship_at || s->is_awaited) && (now < s->scrub_at || s->has_scrubbed))
         return ACTION_SHIP;
+    if (now >= s->scrub_at)
+        return ACTION_SCRUB;
     *until = min_i64(min_i64(s->truncate_at, s->checkpoint_at), has_work ? s->ship_at : INT64_MAX);
+    *until = min_i64(*until, s->scrub_at);
     return ACTION_WAIT;
 }
 
@@ -116,12 +123,17 @@ static void report(struct shipper *s, struct err *field, const struct err *e)
         notify(s);
 }
 
-// Ends the shipper, with a failure unless `code` is 0.
+// Ends the shipper, with a failure unless `code` is 0. Damage takes the place of any other reason.
 static void end(struct shipper *s, int code, const char *reason)
 {
+    struct err damage;
+    bool is_damaged = s->capture != NULL && db_capture_damage(s->capture, &damage) != 0;
+
     commit_gate_fail(s->source->gate, reason);
     pthread_mutex_lock(&s->lock);
-    if (code != 0 && s->status.failure.code == 0)
+    if (is_damaged)
+        s->status.failure = damage;
+    else if (code != 0 && s->status.failure.code == 0)
         err_set(&s->status.failure, code, "%s", reason);
     s->status.finished = true;
     pthread_mutex_unlock(&s->lock);
@@ -245,6 +257,15 @@ static void checkpoint(struct shipper *s)
     s->schedule.checkpoint_at = clock_mono_ms(s->clock) + CHECKPOINT_EVERY_MS;
 }
 
+// Damage has failed the gate, and ends the shipper at its next step.
+static void scrub(struct shipper *s)
+{
+    bool ends_pass = db_capture_scrub(s->capture, scrub_schedule_begin(&s->scrub));
+
+    if (db_capture_damage(s->capture, NULL) == 0)
+        scrub_schedule_end(&s->scrub, ends_pass, clock_mono_ms(s->clock));
+}
+
 // The checkpoint lets this copy's `base` move into the part of the log that remains.
 static void truncate_log(struct shipper *s)
 {
@@ -267,7 +288,7 @@ static bool has_ended(struct shipper *s)
     return finished;
 }
 
-static void observe(struct shipper *s)
+static void observe(struct shipper *s, int64_t now)
 {
     struct shipment_progress p = shipment_builder_progress(s->builder);
     struct db_capture_status capture = {0};
@@ -281,6 +302,7 @@ static void observe(struct shipper *s)
     // for that. So a shipment that `resume` has found is followed by another, even an empty one.
     s->schedule.has_images = p.has_images_due || !s->has_confirmed;
     s->schedule.is_awaited = capture.is_awaited;
+    s->schedule.scrub_at = s->capture != NULL ? scrub_schedule_due(&s->scrub, now) : INT64_MAX;
 }
 
 int64_t shipper_step(struct shipper *s)
@@ -294,8 +316,11 @@ int64_t shipper_step(struct shipper *s)
         end(s, LEAT_EIO, e.text); // shipper_abort has already set its own code
         return 0;
     }
-    observe(s);
-    switch (decide(&s->schedule, now, &until)) {
+    observe(s, now);
+    enum action action = decide(&s->schedule, now, &until);
+
+    s->schedule.has_scrubbed = action == ACTION_SCRUB;
+    switch (action) {
     case ACTION_WAIT:
         return until - now;
     case ACTION_RESUME:
@@ -313,6 +338,9 @@ int64_t shipper_step(struct shipper *s)
         break;
     case ACTION_SHIP:
         ship(s, now);
+        break;
+    case ACTION_SCRUB:
+        scrub(s);
         break;
     }
     return 0;
@@ -347,6 +375,7 @@ static int start_capture(struct shipper *s, const struct shipper_options *o, str
     const struct db_capture_options capture = {.directory = o->directory,
                                                .names = names,
                                                .versions = buf_bytes(&versions),
+                                               .checksums = o->checksums,
                                                .wait_ms = o->threadless ? 0 : WRITER_WAIT_MS,
                                                .wake = wake,
                                                .arg = s};
@@ -371,6 +400,7 @@ int shipper_start(const struct shipper_options *o, struct shipper **out, struct 
                           .changed = o->changed,
                           .arg = o->arg,
                           .source = o->source,
+                          .scrub = scrub_schedule_new(o->scrubs),
                           .held_since_ms = -1,
                           .status = {.last_trailer = -1, .checkpointed = -1}};
     int64_t now = clock_mono_ms(s->clock);
@@ -415,6 +445,17 @@ void shipper_status(struct shipper *s, struct shipper_status *out)
     out->checkpointed = out->has_snapshot ? min_i64(capture.checkpointed, out->last_trailer) : -1;
     out->unconfirmed_ms = max_i64(capture.unconfirmed_ms, held_ms);
     out->unconfirmed_bytes = capture.unconfirmed_bytes;
+}
+
+void shipper_checksums(struct shipper *s, struct directory_checksums *out)
+{
+    if (s->capture != NULL)
+        db_capture_checksums(s->capture, out);
+}
+
+void shipper_wake(struct shipper *s)
+{
+    wake(s);
 }
 
 void shipper_finish(struct shipper *s)

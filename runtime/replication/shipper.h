@@ -11,6 +11,8 @@
 #define LEAT_REPLICATION_SHIPPER_H
 
 #include "runtime/base/clock.h"
+#include "runtime/db/page_checksums.h"
+#include "runtime/replication/scrub_schedule.h"
 #include "runtime/replication/shipment.h"
 #include "runtime/replication/state_log_resume.h"
 
@@ -26,7 +28,9 @@ struct shipper_options {
     // The log's last trailer, whose complete files the directory equals. NULL for a new log or a
     // seed: the first snapshot starts, and no ticket is confirmed before it is complete.
     const struct shipment_trailer *last;
-    struct uuid origin; // the value for the trailers
+    const struct directory_checksums *checksums; // those of the pages of these files, or NULL
+    struct scrub_requests *scrubs;               // may be NULL
+    struct uuid origin;                          // the value for the trailers
     const char *peer;
     int64_t every_ms; // the least time between two shipments, unless a writer waits for one
     // Called without a lock, after `failure`, `problem`, `warning`, `has_snapshot` or `finished` of
@@ -44,7 +48,8 @@ struct shipper_options {
 
 struct shipper_status {
     // The reason why the shipper has ended and failed the gate, or code 0. LEAT_EFENCED: it was
-    // deposed. LEAT_ECANCELED: shipper_abort. Any other code: a local file is unusable.
+    // deposed. LEAT_ECANCELED: shipper_abort. LEAT_ECORRUPT: a local file is damaged. Any other
+    // code: a local file is unusable.
     struct err failure;
     struct err problem;   // the log's error while the shipper retries, or code 0
     struct err warning;   // the error of the last truncation, or code 0
@@ -61,12 +66,16 @@ struct shipper_status {
 };
 
 // Starts to capture the directory and to ship. The first shipment is sent even without a commit,
-// so that the log names the new owner. The options are copied.
+// so that the log names the new owner. The options are copied. LEAT_ECORRUPT if a file is damaged.
 int shipper_start(const struct shipper_options *options, struct shipper **out,
                   struct err *e) LEAT_CHECKED;
 // Returns the gate, which is valid until shipper_free unless the caller retains it.
 struct commit_gate *shipper_gate(struct shipper *s);
 void shipper_status(struct shipper *s, struct shipper_status *out);
+// Adds the page checksums of the database files to `out`.
+void shipper_checksums(struct shipper *s, struct directory_checksums *out);
+// Makes the shipper look for a new request in `scrubs`.
+void shipper_wake(struct shipper *s);
 
 // Begins an orderly stop, after all writers have closed their databases, and returns at once. The
 // shipper has the rest confirmed, checkpoints all files, and sets `finished`. It does not complete

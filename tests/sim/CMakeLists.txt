@@ -6,7 +6,8 @@ leat_add_test(sim_groups COMMAND sim_groups 1 400 TIER optimised)
 leat_add_test(sim_groups_control COMMAND sim_groups control TIER optimised)
 
 # Replication under seeded histories, and with the state logs of real jobs (tests/external).
-add_executable(sim_replication replication_sim.c replication_sim_database.c)
+add_executable(sim_replication replication_sim.c replication_sim_damage.c
+               replication_sim_database.c)
 add_executable(sim_state_log_replay state_log_replay.c)
 foreach(program sim_replication sim_state_log_replay)
     target_link_libraries(${program} PRIVATE leat_state_log_memory leat_fake_log leat_flags)

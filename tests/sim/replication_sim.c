@@ -8,11 +8,14 @@
 // delete versions. The election moves in order, abruptly, or without the old owner noticing.
 // Processes are closed and killed, power fails and tears writes, disks fail and are replaced,
 // calls to the log fail before or after their effect, and tools open the files of a process that
-// is down. A third of the histories begin with a seed. Invariants:
+// is down. A third of the histories begin with a seed. In half of them, disks damage the files of
+// processes that run or are down. Invariants:
 //
-//   state      after each takeover the directory equals the log's last state, byte for byte
+//   state      after each takeover the directory equals the log's last state, byte for byte,
+//              or the checksums that the owner is given reject it
 //   effects    a confirmed commit is an ancestor of every later state, and its file is complete
 //   rebuilds   checksums fail only after something that nothing else could detect
+//   scrub      after the faults, every standby's copy soon equals the log's last state
 //   stops      no replica stops, except a seed that finds another directory's state
 //   liveness   after the faults, every process can take over
 #include "tests/sim/replication_sim.h"
@@ -25,7 +28,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/db/commit_gate.h"
 
-enum { ACTIONS = 160, RECOVERY_ROUNDS = 400, CONTROL_SEEDS = 3000 };
+enum { ACTIONS = 160, RECOVERY_ROUNDS = 400, SCRUB_ROUNDS = 25, CONTROL_SEEDS = 3000 };
 
 static struct sim *running; // for the trace sink
 
@@ -143,7 +146,8 @@ static int on_takeover(void *arg, struct shipper_options *options, struct err *e
     struct sim_state *found = sim_database_read(n);
     const struct sim_trailer *last = s->trailers;
 
-    (void)e;
+    if (!sim_damage_passes_guard(found, options->checksums))
+        return err_set(e, LEAT_ECORRUPT, "a page did not match the checksum");
     // Another owner may have continued the log since this one has fenced it.
     while (last != NULL && last->offset >= options->writer.next)
         last = last->previous;
@@ -153,6 +157,8 @@ static int on_takeover(void *arg, struct shipper_options *options, struct err *e
         check_directory(n, found, last != NULL ? last->state : &empty, options->last);
     if (options->last != NULL && last == s->trailers)
         check_incomplete_files(s, options->last);
+    if (s->failure[0] != 0)
+        return err_set(e, LEAT_ECANCELED, "the history has failed");
     if (!n->is_seed && last != NULL) {
         found->parent = last->state;
         found->depth = last->state->depth + 1;
@@ -191,10 +197,10 @@ static void on_trace(struct trace_sink *sink, const char *text)
     struct sim_node *n = running->stepping;
 
     (void)sink;
-    if (strstr(text, "checksum") == NULL)
+    if (strstr(text, "checksum") == NULL && strstr(text, "discarded") == NULL)
         return;
     running->totals->rebuilds++;
-    if (!n->may_rebuild && !n->lacks_incomplete_file)
+    if (!n->may_rebuild && !n->lacks_incomplete_file && !n->was_damaged)
         sim_fail(running, "rebuilds: on %s: %s", n->peer, text);
 }
 
@@ -257,7 +263,7 @@ static void replace_disk(struct sim_node *n)
     fs_fake_free(n->disk);
     n->disk = fs_fake_new();
     fs_fake_clock(n->disk, &n->sim->clock.base);
-    n->is_seed = n->may_rebuild = false;
+    n->is_seed = n->may_rebuild = n->was_damaged = false;
 }
 
 // Returns whether the process is still up.
@@ -373,6 +379,15 @@ static struct sim_node *pick_owner(struct sim *s)
     return &s->nodes[first];
 }
 
+// A seed is the only copy. A disk that spoils two rebuilds in a row is taken for a damaged log.
+static void damage(struct sim *s, struct sim_node *n)
+{
+    if (!s->damages_files || !s->has_snapshot || n->is_seed || n->was_damaged)
+        return;
+    n->was_damaged = sim_damage_file(n);
+    s->totals->damages += n->was_damaged;
+}
+
 static void act_on_stopped_process(struct sim *s, struct sim_node *n)
 {
     int choice = sim_below(s, 12);
@@ -382,6 +397,8 @@ static void act_on_stopped_process(struct sim *s, struct sim_node *n)
         replace_disk(n);
     if (choice >= 1 && choice <= 3 && sim_database_open_with_tool(n, choice == 1 && !n->is_seed))
         n->may_rebuild = true;
+    if (choice >= 8)
+        damage(s, n);
     start(n);
 }
 
@@ -433,6 +450,8 @@ static void act(struct sim *s)
     int choice = sim_below(s, 100);
 
     elect(s, n);
+    if (choice >= 97)
+        damage(s, n);
     if (choice < 10)
         n = choice < 5 ? pick_owner(s) : n;
     if (n->log == NULL) {
@@ -476,6 +495,29 @@ static void hand_over_to(struct sim *s, struct sim_node *heir)
     sim_fail(s, "liveness: %s does not take over", heir->peer);
 }
 
+// Lets the processes run without commits for some passes of the scrub.
+static void check_scrub(struct sim *s)
+{
+    struct replica_status status;
+
+    for (int round = 0; round < SCRUB_ROUNDS; round++) {
+        clock_fake_advance(&s->clock, 1000);
+        for (int i = 0; i < 4 * SIM_NODES; i++)
+            step_shipper(&s->nodes[i % SIM_NODES]);
+        for (struct sim_node *n = s->nodes; n < s->nodes + SIM_NODES; n++)
+            step_replica(n, round < SCRUB_ROUNDS - 1 ? 8 : 200);
+    }
+    for (struct sim_node *n = s->nodes; n < s->nodes + SIM_NODES; n++) {
+        if (n->log == NULL)
+            continue;
+        replica_status(n->replica, &status);
+        const char *name = status.caught_up ? sim_damage_find_in_standby(n, s->in_log) : NULL;
+
+        if (name != NULL)
+            sim_fail(s, "scrub: %s on %s stays damaged", name, n->peer);
+    }
+}
+
 static void recover(struct sim *s)
 {
     for (struct sim_node *n = s->nodes; n < s->nodes + SIM_NODES; n++) {
@@ -485,8 +527,11 @@ static void recover(struct sim *s)
         if (s->cut_node < 0)
             arm(n, 0, FS_FAULT_NONE);
     }
-    for (int i = 0; i < SIM_NODES; i++) // a seed, which only the first node can be, goes first
+    for (int i = 0; i < SIM_NODES; i++) { // a seed, which only the first node can be, goes first
         hand_over_to(s, &s->nodes[i]);
+        if (i == 0 && s->damages_files)
+            check_scrub(s);
+    }
 }
 
 // Runs the job without replication, and ends it with commits in its WALs.
@@ -516,6 +561,7 @@ static const char *run_history(uint64_t seed, struct power_cut *cut, struct sim_
     struct sim *s = running = &sim;
 
     *s = (struct sim){.cut_node = cut->node, .cut_call = cut->call, .totals = totals};
+    s->damages_files = seed % 4 >= 2;
     random_seed(&s->random, seed);
     clock_fake_init(&s->clock, 1000000);
     s->log = memory_log_new(&(struct memory_log_options){
@@ -578,16 +624,17 @@ static int run_seeds(uint64_t first, uint64_t count, bool cuts)
             return 1;
     printf("%" PRId64 " histories: %" PRId64 " takeovers, %" PRId64 " shipments, %" PRId64
            " power cuts, %" PRId64 " rebuilds after a checksum, %" PRId64 " seeds of which %" PRId64
-           " stopped, %" PRId64 " truncated logs\n",
+           " stopped, %" PRId64 " truncated logs, %" PRId64 " damaged files\n",
            histories, t.takeovers, t.shipments, t.crashes, t.rebuilds, t.seeds, t.foreign_stops,
-           t.truncations);
+           t.truncations, t.damages);
     return 0;
 }
 
 static int run_controls(void)
 {
-    static const char *const controls[] = {"early_base", "takeover_keeps_wal", "apply_unfinished",
-                                           "no_checksum", "early_truncation"};
+    static const char *const controls[] = {
+        "early_base",       "takeover_keeps_wal", "apply_unfinished", "no_checksum",
+        "early_truncation", "forget_checksums",   "no_standby_scrub", "trust_damaged_copy"};
     struct sim_totals totals = {0};
     int missed = 0;
 

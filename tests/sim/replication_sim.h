@@ -47,6 +47,7 @@ struct sim_database {
     struct change_file cut_files[SIM_FILES];
     int cut_slots[SIM_FILES];
     uint32_t changed[SIM_FILES][SIM_PAGES];
+    bool has_read_damage; // whether a page has failed its checksum, so that no cut succeeds
 };
 
 struct sim_node {
@@ -65,6 +66,9 @@ struct sim_node {
     bool is_seed; // whether it began as a seed, and its first snapshot is not complete
     // Whether something has happened that only the checksums can detect, so that a rebuild is due.
     bool may_rebuild, lacks_incomplete_file;
+    bool was_damaged;   // whether the disk has ever damaged a file
+    struct bytes stale; // earlier contents of a database, which a fault may put back
+    char stale_name[CHANGE_NAME_SIZE];
 };
 
 // A trailer that the log has accepted.
@@ -75,7 +79,7 @@ struct sim_trailer {
 };
 
 struct sim_totals {
-    int64_t takeovers, shipments, crashes, rebuilds, seeds, foreign_stops, truncations;
+    int64_t takeovers, shipments, crashes, rebuilds, seeds, foreign_stops, truncations, damages;
 };
 
 struct sim {
@@ -90,6 +94,7 @@ struct sim {
     const struct sim_state *in_log;     // the state of the last trailer
     const struct sim_state *effect;     // the newest state that has had an external effect
     bool has_snapshot;
+    bool damages_files; // whether the history has faults that damage files
     int64_t next_id;
     int next_version;
     int cut_node; // the node whose power fails at the I/O call `cut_call`, or -1
@@ -116,5 +121,14 @@ int64_t sim_database_checkpointed(void *node);
 // Does what an SQLite tool does to a closed directory: it checkpoints, and may change a page.
 // Returns whether any file was changed.
 bool sim_database_open_with_tool(struct sim_node *n, bool writes);
+
+// Flips a bit of one file, shortens or removes it, or puts back earlier contents. Returns whether
+// it did. A running owner may notice, as if it had read the page.
+bool sim_damage_file(struct sim_node *n);
+// Tests whether the page guard would accept every page of a directory with this state.
+bool sim_damage_passes_guard(const struct sim_state *found,
+                             const struct directory_checksums *checksums);
+// Returns the name of a standby's file that differs from the state, or NULL.
+const char *sim_damage_find_in_standby(struct sim_node *n, const struct sim_state *state);
 
 #endif

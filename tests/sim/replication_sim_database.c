@@ -203,7 +203,8 @@ static int source_cut(struct change_source *source, struct change_cut *out, stru
     struct sim_database *d = database_of(source);
     size_t n = 0;
 
-    (void)e;
+    if (d->has_read_damage)
+        return err_set(e, LEAT_ECORRUPT, "a page did not match the checksum");
     d->cut = d->current;
     for (int slot = 0; slot < SIM_FILES; slot++) {
         const struct sim_file *file = d->cut->files[slot];

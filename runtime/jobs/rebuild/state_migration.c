@@ -156,6 +156,7 @@ static int stage_merge(struct state_migration *c, struct err *e)
 // Durably removes an earlier rebuild's files, so that the new database cannot pick up a stale WAL.
 static int stage_make_room(struct state_migration *c, struct err *e)
 {
+    db_capture_forget(c->target);
     int rc = remove_database(c, c->target, e);
 
     return rc == 0 ? db_sync_path(c->dir, e) : rc;

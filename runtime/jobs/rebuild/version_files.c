@@ -24,10 +24,9 @@ static int delete_version(const char *data_dir, const char *job, int version, st
     for (size_t i = 0; i < ARRAY_LEN(endings) && rc == 0; i++) {
         char *path = heap_printf(PATH_JOB_FILE, data_dir, job, version, endings[i]);
 
+        db_capture_forget(path);
         if (unlink(path) != 0 && errno != ENOENT)
             rc = err_errno(e, errno, "%s", path);
-        else
-            db_capture_forget(path);
         heap_free(path);
     }
     db_lock_release(&lock);

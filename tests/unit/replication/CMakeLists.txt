@@ -7,3 +7,8 @@ leat_test(shipper
 leat_test(replica
     SOURCES test_replica.c
     USES state_log_memory)
+leat_test(damaged_copies
+    SOURCES test_damaged_copies.c
+    USES state_log_memory
+    TIER optimised)
+leat_add_test(damaged_copies@all COMMAND test_damaged_copies all TIER faults)

@@ -232,6 +232,7 @@ static void damage_before_a_snapshot(const struct node *n, const char *name)
 static void a_standby_keeps_its_page_if_the_owners_is_damaged(void **state)
 {
     (void)state;
+    failpoint_arm("no_page_guard"); // an owner of an earlier release ships the damaged page
     damage_before_a_snapshot(a, "1.db");
     assert_int_not_equal(status_of(a).role, REPLICA_OWNER);
     end(a);
@@ -254,7 +255,7 @@ static void a_standby_keeps_its_page_if_the_owners_is_damaged(void **state)
 static void control_a_damaged_image_costs_the_standby_its_copy(void **state)
 {
     (void)state;
-    failpoint_arm("apply_damaged_image");
+    failpoint_arm("no_page_guard,apply_damaged_image");
     damage_before_a_snapshot(a, "1.db");
     assert_stops(b, REPLICA_LOG_DAMAGED, "has the wrong checksum");
 }

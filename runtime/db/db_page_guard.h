@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// End-to-end page checksums for the databases of a captured directory. A guard knows what was
+// written to one database and to its WAL, and checks every page that any connection of this process
+// reads from them. A page that differs fails with SQLITE_IOERR_DATA, and is reported to the
+// capture. Any thread may call these functions.
+#ifndef LEAT_DB_DB_PAGE_GUARD_H
+#define LEAT_DB_DB_PAGE_GUARD_H
+
+#include <sqlite3.h>
+
+#include "runtime/db/page_checksums.h"
+
+enum { WAL_HEADER_BYTES = 32, FRAME_HEADER_BYTES = 24, FRAME_AT_SALT = 8 };
+enum { FRAME_BYTES = FRAME_HEADER_BYTES + CHANGE_PAGE_BYTES };
+
+struct db_capture;
+struct page_guard;
+
+// Replaces SQLite's default VFS by one that guards the files of captured directories. Called once.
+void page_guard_install(void);
+
+// Returns a reference to the guard of a database that the capture is about to open. From now on it
+// is damage if the file is removed or replaced. `known` has the checksums of all its pages. With
+// NULL, each page is trusted when it is first read.
+struct page_guard *page_guard_claim(struct db_capture *c, const char *name,
+                                    const struct page_checksums *known);
+// Ends the claim, before the file is deleted. Open connections are still checked.
+void page_guard_disclaim(struct page_guard *g);
+void page_guard_release(struct page_guard *g);
+// Sets the address of the current salt in the WAL index, or NULL before the index is unmapped.
+void page_guard_set_salt(struct page_guard *g, const volatile uint8_t *salt);
+
+// The following functions return an SQLite code.
+// Checks the page of a frame, counted from 1, which was read from `wal` together with its header.
+int page_guard_check_frame(struct page_guard *g, sqlite3_file *wal, uint32_t frame,
+                           const uint8_t *page);
+// Checks that the claimed file still has its name.
+int page_guard_check_name(struct page_guard *g);
+
+// Returns the number of pages that the database file is known to have.
+uint32_t page_guard_pages(struct page_guard *g);
+// Copies the checksums of the database file.
+void page_guard_export(struct page_guard *g, struct page_checksums *out);
+
+#endif
