@@ -73,6 +73,8 @@ WALK: list[tuple[str, Any]] = [
     ("POST /v1/session/codes", {}),
     ("POST /v1/session", {"code": "$code"}),
     ("DELETE /v1/session", None),
+    ("POST /v1/scrub", {}),
+    ("GET /v1/scrub", None),
     ("POST /v1/storage/pause", {"ms": 8000}),
     ("POST /v1/jobs/shop/switch", {}),
     ("GET /v1/jobs/shop/versions", None),

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Passes a request for a scrub to each replica, and collects the results as JSON.
+#include "runtime/server/failover/copy_scrubs.h"
+
+#include <limits.h>
+#include <stdlib.h>
+
+#include "runtime/record/json_put.h"
+#include "runtime/server/failover/failover_internal.h"
+
+static struct replicated_shard *first_copy(const struct server *s)
+{
+    return s->failover != NULL ? s->failover->first : NULL;
+}
+
+void copy_scrubs_start(struct server *s)
+{
+    for (struct replicated_shard *shard = first_copy(s); shard != NULL; shard = shard->next)
+        replica_scrub(shard->replica);
+}
+
+static const char *state_name(int rc)
+{
+    if (rc == LEAT_EAGAIN)
+        return "running";
+    return rc == 0 ? "sound" : rc == LEAT_ECORRUPT ? "damaged" : "unchecked";
+}
+
+void copy_scrubs_write(struct server *s, struct buf *out)
+{
+    char resolved[PATH_MAX];
+    const char *data_dir = realpath(s->config.data_dir, resolved);
+
+    json_put_open(out, NULL, '{');
+    json_put_text(out, "data", data_dir != NULL ? data_dir : s->config.data_dir);
+    json_put_open(out, "copies", '[');
+    for (struct replicated_shard *shard = first_copy(s); shard != NULL; shard = shard->next) {
+        struct err e = {0};
+        int rc = replica_scrub_result(shard->replica, &e);
+
+        json_put_open(out, NULL, '{');
+        json_put_text(out, "instance", shard->instance);
+        json_put_text(out, "state", state_name(rc));
+        json_put_text(out, "why", e.text);
+        json_put_close(out, '}');
+    }
+    json_put_close(out, ']');
+    json_put_close(out, '}');
+}
