@@ -16,7 +16,10 @@
 #include "runtime/record/json_put.h"
 #include "runtime/base/number.h"
 #include "runtime/base/plural.h"
+#include "runtime/cli/server/copy_check.h"
 #include "runtime/cli/term/terminal.h"
+#include "runtime/datadir/job_path.h"
+#include "runtime/replication/replicated_directory.h"
 
 enum { EXIT_NO_BACKUP = 5 };
 
@@ -166,6 +169,26 @@ static int refuse_incomplete(const char *left_out, struct err *e)
                    left_out);
 }
 
+// Fails if a replicated job that the backup would contain is damaged.
+static int refuse_damaged_copies(const char *data_dir, struct err *e)
+{
+    struct copy_check check = {.data_dir = data_dir};
+    struct arena arena = {0};
+    struct err why = {0};
+    int rc = 0;
+
+    for (const char **at = job_instances(data_dir, &arena); *at != NULL && rc == 0; at++)
+        if (replicated_directory_check_read(data_dir, *at, &why) == 0 &&
+            copy_check_run(&check, *at, &why) == LEAT_ECORRUPT)
+            rc = err_set(e, LEAT_ECORRUPT,
+                         "%.300s: back up the job's owner once its copy is rebuilt. Older backups "
+                         "are kept",
+                         why.text);
+    copy_check_deinit(&check);
+    arena_deinit(&arena);
+    return rc;
+}
+
 static int create(const struct args *a, struct repository *s, struct buf *out, struct err *e)
 {
     struct backup_snapshot snapshot;
@@ -173,8 +196,11 @@ static int create(const struct args *a, struct repository *s, struct buf *out, s
                               .snapshot = &snapshot,
                               .scratch = args_get(a, "--scratch", endpoint_data(a)),
                               .rereads = args_has(a, "--reread")};
-    int rc = backup_snapshot_open(&snapshot, endpoint_data(a), e);
+    int rc = refuse_damaged_copies(endpoint_data(a), e);
 
+    if (rc != 0)
+        return rc;
+    rc = backup_snapshot_open(&snapshot, endpoint_data(a), e);
     if (rc == 0 && snapshot.is_of_node && snapshot.left_out.n > 0)
         rc = refuse_incomplete(buf_cstr(&snapshot.left_out), e);
     if (rc == 0)

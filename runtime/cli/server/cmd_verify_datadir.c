@@ -5,7 +5,10 @@
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/command.h"
 #include "runtime/backup/verify_datadir.h"
+#include "runtime/cli/server/copy_check.h"
 #include "runtime/cli/term/terminal.h"
+#include "runtime/datadir/job_path.h"
+#include "runtime/datadir/layout.h"
 #include "runtime/jobs/verify_job_database.h"
 #include "runtime/record/json_put.h"
 
@@ -19,6 +22,7 @@ struct report {
     bool json;
     struct buf findings; // with --json: the findings so far, as comma-separated objects
     int64_t n_damaged, n_unchecked;
+    int64_t n_uncompared; // the copies of replicated jobs for which there were no checksums
 };
 
 static const char restore_records[] =
@@ -51,6 +55,10 @@ static struct verdict verdict_of(const struct verify_datadir_finding *f)
             {"corrupt", "Stop the server and restore the job (leat restore DIR --job JOB), or move "
                         "the job's directory away: the job then reads its inputs from the "
                         "start and publishes its outputs again."},
+        [VERIFY_DATADIR_COPY] =
+            {"damaged copy", "Check the disk. The state log has the job's state, and the server "
+                             "rebuilds a copy in which it finds damage. If the server is stopped, "
+                             "move this directory away before you start it."},
         [VERIFY_DATADIR_VIEW] = {"wrong view",
                                  "Give the job a new version with rebuild = { carry = true }, "
                                  "which keeps its tables and recomputes its views."},
@@ -127,6 +135,30 @@ static void on_finding(struct verify_datadir *s, const struct verify_datadir_fin
         print_finding(f);
 }
 
+static void check_copies(struct report *r)
+{
+    struct copy_check check = {.data_dir = r->verify.dir};
+    struct arena arena = {0};
+
+    for (const char **at = job_instances(check.data_dir, &arena); *at != NULL; at++) {
+        struct verify_finding what = {
+            .kind = FINDING_CORRUPT, .pos = -1, .offset = -1, .end_offset = -1};
+        struct err e = {0};
+        int rc = copy_check_run(&check, *at, &e);
+
+        r->n_uncompared += rc == LEAT_EAGAIN;
+        if (rc == 0 || rc == LEAT_EAGAIN)
+            continue;
+        snprintf(what.what, sizeof what.what, "%.*s", (int)sizeof what.what - 1, e.text);
+        on_finding(&r->verify,
+                   &(struct verify_datadir_finding){
+                       rc == LEAT_ECORRUPT ? VERIFY_DATADIR_COPY : VERIFY_DATADIR_UNCHECKED,
+                       arena_printf(&arena, PATH_JOB, check.data_dir, *at), NULL, -1, &what});
+    }
+    copy_check_deinit(&check);
+    arena_deinit(&arena);
+}
+
 static void print_summary(struct report *r)
 {
     const struct verify_datadir *s = &r->verify;
@@ -148,6 +180,7 @@ static void print_summary(struct report *r)
             json_put_int(&out, counts[i].field, counts[i].n);
         json_put_int(&out, "views", s->views);
         json_put_int(&out, "views_not_compared", s->undecided_views);
+        json_put_int(&out, "copies_not_compared", r->n_uncompared);
         json_put_open(&out, "findings", '[');
         json_put_raw(&out, NULL, buf_bytes(&r->findings));
         json_put_close(&out, ']');
@@ -163,6 +196,11 @@ static void print_summary(struct report *r)
                        "%lld of %lld views could not be compared with their SQL: see `leat docs "
                        "repair`.\n",
                        (long long)s->undecided_views, (long long)s->views + s->undecided_views);
+        if (r->n_uncompared > 0)
+            buf_printf(&out,
+                       "%lld of the copies of replicated jobs could not be compared with "
+                       "checksums, and may be damaged: run this command while the server runs.\n",
+                       (long long)r->n_uncompared);
     }
     terminal_write(stdout, buf_bytes(&out));
     buf_deinit(&out);
@@ -182,6 +220,7 @@ static int verify_run(struct args *a)
     r.verify.show_progress = progress_bar();
     if (verify_datadir_run(&r.verify, &e) != 0)
         return command_failed(a, &e);
+    check_copies(&r);
     print_summary(&r);
     buf_deinit(&r.findings);
     return r.n_damaged + r.n_unchecked > 0 ? EXIT_FAILED : EXIT_OK;
@@ -196,8 +235,9 @@ const struct command command_verify = {
                "compares materialized views with their SQL. Each "
                "finding names the file, the position, the offsets and what to do. A torn tail, "
                "which any crash may leave, is shown but does not count as damage. The command "
-               "changes nothing, and the server may be running. It does not read the standby "
-               "copy of a replicated job: run it on the owner to check that job.",
+               "changes nothing, and the server may be running. Copies of replicated jobs, also a "
+               "standby's, are compared with their checksums. A running server does that, and "
+               "rebuilds a damaged copy.",
     .examples = "  leat verify\n"
                 "  leat verify /var/lib/leat --json\n"
                 "  leat verify /mnt/snapshot/leat --records",
