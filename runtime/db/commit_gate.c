@@ -12,7 +12,8 @@
 struct commit_gate {
     atomic_int references;
     _Atomic int64_t newest, confirmed;
-    atomic_bool failed;
+    atomic_bool failed, announced;
+    struct commit_terms terms;
     char reason[ERR_TEXT_MAX]; // constant once `failed` is set
     pthread_mutex_t lock;      // held to change `confirmed`, `failed` and `watchers`
     pthread_cond_t changed;
@@ -96,6 +97,27 @@ void commit_gate_unwatch(struct commit_gate *g, struct commit_gate_watcher *w)
     pthread_mutex_lock(&g->lock);
     list_remove(&w->link);
     pthread_mutex_unlock(&g->lock);
+}
+
+const struct commit_terms *commit_gate_terms(const struct commit_gate *g)
+{
+    return &g->terms;
+}
+
+void commit_gate_announce(struct commit_gate *g)
+{
+    if (g != NULL)
+        g->announced = true;
+}
+
+void commit_gate_set_terms(struct commit_gate *g, const struct commit_terms *terms)
+{
+    g->terms = *terms;
+}
+
+bool commit_gate_is_announced(const struct commit_gate *g)
+{
+    return g->announced;
 }
 
 static void notify(struct commit_gate *g)

@@ -49,10 +49,27 @@ void commit_gate_watch(struct commit_gate *g, struct commit_gate_watcher *w);
 // Removes a registered watcher. Its function is not running when this returns.
 void commit_gate_unwatch(struct commit_gate *g, struct commit_gate_watcher *w);
 
+enum { COMMIT_TERMS_MAX = 16 };
+
+// The keys of terms of ownership, by which an owner recognizes connections to other systems.
+struct commit_terms {
+    int64_t own;
+    int64_t deposed[COMMIT_TERMS_MAX]; // the last terms that have certainly ended before `own`
+    size_t n_deposed;
+};
+
+// Returns the terms, which do not change. `g` is not NULL.
+const struct commit_terms *commit_gate_terms(const struct commit_gate *g);
+// Asks that standbys learn of this term even while nothing is committed. A commit must follow.
+void commit_gate_announce(struct commit_gate *g);
+
 // --- for the capture, the shipper and tests; `g` is not NULL ---
 
 // Returns a gate without commits, with one reference.
 struct commit_gate *commit_gate_new(void);
+// Sets the terms, before a job gets the gate.
+void commit_gate_set_terms(struct commit_gate *g, const struct commit_terms *terms);
+bool commit_gate_is_announced(const struct commit_gate *g);
 // Numbers a commit, and returns the number. The first is 1.
 int64_t commit_gate_advance(struct commit_gate *g);
 // Confirms all commits up to `ticket`, unless the gate has failed.

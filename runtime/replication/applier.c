@@ -32,6 +32,7 @@ struct applier {
     int64_t check_from;           // the log's end at the survey
     struct shipment_trailer last; // the last trailer that was read
     int64_t last_offset;          // its offset, or -1
+    struct uuid last_owner;       // the id of the term that wrote it
     bool stamp_matches; // whether the files had the stamp of `base` and `checksums` at the start
     struct directory_checksums stored; // the contents of `checksums`, until the first trailer
     bool verified;
@@ -309,6 +310,8 @@ static enum replica_outcome take_record(struct applier *a, const struct state_lo
 
     if (shipment_decode_header(record->value, &header, &p->err) != 0)
         return bad_record(a, record->offset, p);
+    if (header.is_trailer)
+        a->last_owner = header.owner;
     if (a->last_offset < 0 && a->base.offset >= 0) { // the trailer that `base` names comes first
         if (header.is_trailer && record->offset == a->base.offset)
             return take_trailer(a, record, p);
@@ -404,6 +407,7 @@ void applier_status(const struct applier *a, struct applier_status *out)
         .verified = a->verified,
         .last = a->last_offset >= 0 ? &a->last : NULL,
         .last_offset = a->last_offset,
+        .last_owner = a->last_owner,
         .damage = a->damage.code != 0 ? a->damage.text : NULL,
     };
 }

@@ -18,6 +18,7 @@ struct applier_status {
     bool verified;    // whether the files are known to equal the last trailer that was read
     const struct shipment_trailer *last; // that trailer, or NULL
     int64_t last_offset;                 // its offset, or -1
+    struct uuid last_owner;              // the id of the term that wrote it
     const char *damage;                  // what calls for a rebuild, as a clause; or NULL
 };
 

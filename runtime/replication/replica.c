@@ -15,6 +15,7 @@
 #include "runtime/replication/checksums_file.h"
 #include "runtime/replication/directory_copy.h"
 #include "runtime/replication/replica_simulation.h"
+#include "runtime/replication/witnessed_terms.h"
 
 enum {
     STAGE_BYTES = 8 * 1024 * 1024,
@@ -45,6 +46,7 @@ struct replica {
     struct survey survey;
     struct applier *applier; // NULL for a seed and an owner
     struct replica_problem problem;
+    struct witnessed_terms witnessed;
     struct state_log_bounds fenced;
     int64_t generation;    // the assignment's generation at the last fence
     struct base_file base; // an owner's `base`
@@ -172,6 +174,7 @@ static enum replica_outcome survey(struct replica *r)
     if (s->verdict == SURVEY_MISSING)
         return wait_for_log(r);
     r->answered = true;
+    witnessed_terms_survey(&r->witnessed, &s->bounds, clock_mono_ms(r->simulation.clock));
     bool too_old = s->verdict == SURVEY_REBUILD && s->base.offset >= 0 && !r->distrusted;
     s->is_damaged = r->distrusted;
     if (s->verdict == SURVEY_REDO && r->distrusted)
@@ -206,6 +209,16 @@ static enum replica_outcome idle(struct replica *r)
     return watches && r->now_ms >= r->due_ms ? REPLICA_OUTCOME_RESTART : REPLICA_OUTCOME_MORE;
 }
 
+static void witness(struct replica *r, const struct applier_status *status)
+{
+    struct clock *clock = r->simulation.clock;
+    struct witnessed_trailer t = {.owner = status->last_owner,
+                                  .offset = status->last_offset,
+                                  .age_ms = clock_wall_ms(clock) - status->last->time_ms};
+
+    witnessed_terms_read(&r->witnessed, &t, clock_mono_ms(clock));
+}
+
 static enum replica_outcome apply(struct replica *r, int64_t wait_ms, struct applier_status *status)
 {
     enum replica_outcome outcome = r->state == REPLICA_STATE_FOLLOWING
@@ -220,6 +233,8 @@ static enum replica_outcome apply(struct replica *r, int64_t wait_ms, struct app
         distrust(r, status->damage);
     if (outcome != REPLICA_OUTCOME_MORE && outcome != REPLICA_OUTCOME_DONE)
         return outcome;
+    if (status->last != NULL)
+        witness(r, status);
     outcome = applier_checkpoint(r->applier, r->now_ms, &r->problem);
     return outcome == REPLICA_OUTCOME_DONE ? REPLICA_OUTCOME_MORE : outcome;
 }
@@ -354,6 +369,9 @@ static int start_shipper(struct replica *r, const struct shipment_trailer *last,
     directory_checksums_deinit(&checksums);
     if (rc != 0)
         return rc;
+    struct commit_terms terms = witnessed_terms_begin(&r->witnessed, options.writer.owner);
+
+    commit_gate_set_terms(shipper_gate(shipper), &terms);
     pthread_mutex_lock(&r->lock);
     r->shipper = shipper;
     pthread_mutex_unlock(&r->lock);

@@ -12,6 +12,7 @@
 //                                                           a writer waits or the shipper finishes
 //   a step of the scrub is due                              scrub; before shipping, if the last
 //                                                           action was not a scrub
+//   the term is announced, and nothing was sent for a while ship an empty shipment
 #include "runtime/replication/shipper.h"
 
 #include <stdatomic.h>
@@ -28,6 +29,7 @@
 enum {
     WRITER_WAIT_MS = 500,
     CHECKPOINT_EVERY_MS = 30000, // for files whose writers are closed or write little
+    ANNOUNCE_EVERY_MS = 5000,    // see commit_gate_announce
     BACKOFF_MIN_MS = 50,
     BACKOFF_MAX_MS = 1000,
     // A truncation waits this many intervals, so that a standby which keeps up is not overtaken.
@@ -50,6 +52,7 @@ struct schedule {
     bool in_doubt, is_finishing, has_commits, has_images, is_awaited, has_scrubbed;
     int64_t resume_at, ship_at, checkpoint_at, scrub_at;
     int64_t truncate_at; // INT64_MAX: no truncation is pending
+    int64_t announce_at; // INT64_MAX: the term is not announced
 };
 
 struct shipper {
@@ -100,6 +103,9 @@ static enum action decide(const struct schedule *s, int64_t now, int64_t *until)
         return ACTION_SCRUB;
     *until = min_i64(min_i64(s->truncate_at, s->checkpoint_at), has_work ? s->ship_at : INT64_MAX);
     *until = min_i64(*until, s->scrub_at);
+    if (now >= s->announce_at)
+        return ACTION_SHIP;
+    *until = min_i64(*until, s->announce_at);
     return ACTION_WAIT;
 }
 
@@ -303,6 +309,9 @@ static void observe(struct shipper *s, int64_t now)
     s->schedule.has_images = p.has_images_due || !s->has_confirmed;
     s->schedule.is_awaited = capture.is_awaited;
     s->schedule.scrub_at = s->capture != NULL ? scrub_schedule_due(&s->scrub, now) : INT64_MAX;
+    s->schedule.announce_at = commit_gate_is_announced(s->source->gate)
+                                  ? s->schedule.ship_at + ANNOUNCE_EVERY_MS
+                                  : INT64_MAX;
 }
 
 int64_t shipper_step(struct shipper *s)
