@@ -19,6 +19,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/connect/postgres/outbox.h"
 #include "runtime/connect/postgres/outbox_messages.h"
+#include "runtime/connect/postgres/session_fencing.h"
 
 #define OR_POLL "; or read an outbox with by = \"polling\""
 
@@ -208,12 +209,18 @@ static const char *verdict_message(enum pg_verdict verdict, const struct pg_fact
     UNREACHABLE("only failures have a message");
 }
 
-static const char *previous_owner_hint(const struct pg_session *v)
+static const char *previous_owner_hint(struct pg_session *v, const char *holders)
 {
     if (v->receiver->gate == NULL)
         return "";
-    return ". After a takeover, the job waits until the previous owner's connection ends, or "
-           "pg_terminate_backend ends it";
+    return session_fencing_advice(v->conn, holders, &v->refusal, &v->scratch);
+}
+
+static const char *slot_holder_sql(struct pg_session *v)
+{
+    return arena_printf(&v->scratch,
+                        "select active_pid as pid from pg_replication_slots where slot_name = '%s'",
+                        v->plan->slot);
 }
 
 static int may_start_over(struct pg_session *v, enum pg_verdict verdict, const char *why,
@@ -224,7 +231,7 @@ static int may_start_over(struct pg_session *v, enum pg_verdict verdict, const c
 
     if (verdict == PG_SLOT_FOREIGN || verdict == PG_SLOT_IN_USE)
         return err_set(e, LEAT_EBUSY, "%s%s", why,
-                       verdict == PG_SLOT_IN_USE ? previous_owner_hint(v) : "");
+                       verdict == PG_SLOT_IN_USE ? previous_owner_hint(v, slot_holder_sql(v)) : "");
     if (v->resumed || (v->n_keyed == v->n_tables && !ambiguous)) {
         trace_job(TRACE_WARN, v->receiver->plan->job, "PostgreSQL is read again: %s", why);
         return 0;
@@ -247,13 +254,14 @@ static int lock_table(struct pg_session *v, const struct pg_table *t, struct err
     const char *sql = arena_printf(&v->scratch, "select pg_try_advisory_lock%s(%d, %u::oid::int)",
                                    cleans ? "" : "_shared", LOCK_CLASS, t->oid);
     int rc = pg_conn_row(v->conn, sql, &v->scratch, &got, 1, e);
-    if (rc >= 0 && *got != 't')
-        return err_set(
-            e, LEAT_EBUSY,
-            "another job, or a copy of this one, reads %s too, and one of the two deletes or "
-            "marks its rows; let one job read it, and others the topic that it writes%s",
-            t->name, previous_owner_hint(v));
-    return rc < 0 ? rc : 0;
+    if (rc < 0 || *got == 't')
+        return rc < 0 ? rc : 0;
+    const char *holders = arena_printf(&v->scratch, "%s and classid = %d and objid = '%u'",
+                                       SESSION_FENCING_HOLDERS_SQL(2), LOCK_CLASS, t->oid);
+    return err_set(e, LEAT_EBUSY,
+                   "another job, or a copy of this one, reads %s too, and one of the two deletes "
+                   "or marks its rows; let one job read it, and others the topic that it writes%s",
+                   t->name, previous_owner_hint(v, holders));
 }
 
 static int check_handles(struct pg_session *v, struct pg_session_table *t, bool same_history,

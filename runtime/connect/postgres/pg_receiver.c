@@ -53,6 +53,7 @@ void pg_receiver_init(struct pg_receiver *f, const struct plan *p, const struct 
                               .wal_bytes = -1};
     f->path = heap_printf("%.*s/" SPOOL_FILE, (int)(slash - host->job_file), host->job_file);
     f->gate = commit_gate_of(f->path);
+    commit_gate_announce(f->gate);
     if (f->gate != NULL)
         replicate_restored_mark(f);
     f->sources = heap_zalloc((size_t)p->n_nodes * sizeof *f->sources);

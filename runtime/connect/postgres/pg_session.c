@@ -10,6 +10,7 @@
 #include "runtime/base/plural.h"
 #include "runtime/connect/postgres/outbox.h"
 #include "runtime/connect/postgres/outbox_messages.h"
+#include "runtime/connect/postgres/session_fencing.h"
 #include "runtime/db/commit_gate.h"
 #include "runtime/plan/plan_postgres_validation.h"
 
@@ -440,9 +441,14 @@ int pg_session_connect(struct pg_session *v, bool replication, struct err *e)
                                 .stop_fd = v->receiver->stop_fd};
     int rc = pg_conn_open(replication ? &v->stream : &v->conn, &o, e);
 
+    if (rc == 0)
+        rc = session_fencing_mark(replication ? v->stream : v->conn, v->receiver->gate, e);
     if (rc != 0 || replication)
         return rc;
-    return pg_conn_run(v->conn, "set lock_timeout = " PG_SESSION_LOCK_TIMEOUT, e);
+    ASSERT(pg_session_is_confirmed(v));
+    rc = session_fencing_end_deposed(v->conn, v->receiver->gate, v->receiver->plan->job,
+                                     &v->refusal, e);
+    return rc == 0 ? pg_conn_run(v->conn, "set lock_timeout = " PG_SESSION_LOCK_TIMEOUT, e) : rc;
 }
 
 static void session_deinit(struct pg_session *v)

@@ -22,6 +22,7 @@
 //
 //   change                                     waits for
 //   anything, including the connection         the spool as the session found it
+//   ending the sessions of previous owners     the same (session_fencing.h)
 //   creating the publication and the slot      the commit that names the slot
 //   advancing the slot, also by a keepalive    the commit that stores that LSN
 //   deleting or marking outbox rows            the job's commit that has processed them
@@ -104,6 +105,7 @@ struct pg_session {
     struct spool *spool;
     struct pg_connection *conn;   // the connection for ordinary SQL
     struct pg_connection *stream; // the replication connection
+    struct err refusal;           // why the sessions of previous owners could not be ended
     struct pg_session_table *tables;
     int n_tables, n_keyed;
     bool by_partition; // changes are published under the names of partitions (table_members.c)

@@ -134,6 +134,7 @@ static int open_session(struct pg_sink *s, struct err *e)
                                            .plan = s->host.plan,
                                            .sink = s->host.settings->name,
                                            .stop_fd = s->stop_fd,
+                                           .gate = s->host.gate,
                                            .warned = &s->warned};
     struct feed_history h = {0};
     int rc = await_stored(s, NULL, e);
@@ -435,6 +436,7 @@ int pg_sink_open(struct sink **out, const struct sink_host *host, struct err *e)
                           .commits_done = -1};
     pthread_mutex_init(&s->lock, NULL);
     cond_init(&s->changed);
+    commit_gate_announce(host->gate);
     *out = &s->base;
     return 0;
 }

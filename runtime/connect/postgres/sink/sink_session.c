@@ -11,6 +11,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
+#include "runtime/connect/postgres/session_fencing.h"
 #include "runtime/connect/postgres/sink/claim_rules.h"
 #include "runtime/connect/postgres/sink/referential_actions.h"
 #include "runtime/connect/postgres/sink/source_overlap.h"
@@ -400,6 +401,24 @@ static int claim(struct sink_session *s, struct claim *c, struct err *e)
     return rc == 0 ? commit_and_prepare(s, e) : rc;
 }
 
+// Adds the sessions that hold the progress row or the lock of schema changes to a lock timeout.
+static int name_blockers(struct sink_session *s, const struct err *refusal, struct err *e)
+{
+    struct arena *a = &s->arena;
+    const char *cause = arena_strdup(a, e->text);
+    const char *holders =
+        SESSION_FENCING_HOLDERS_SQL(1) " and objid = hashtext('leat schema')::oid";
+
+    if (s->this_row != NULL)
+        holders = arena_printf(a,
+                               "%s union select pid from pg_locks, leat_progress p where granted"
+                               " and transactionid = p.xmax and %s",
+                               holders, s->this_row);
+    int rc = pg_conn_run(s->conn, "rollback", e);
+    return err_set(e, LEAT_ESQL, "%s%s", cause,
+                   rc == 0 ? session_fencing_advice(s->conn, holders, refusal, a) : "");
+}
+
 int sink_session_open(struct sink_session *s, const struct sink_session_options *o,
                       const struct sink_feed *feed, const struct feed_history *h, struct err *e)
 {
@@ -414,12 +433,22 @@ int sink_session_open(struct sink_session *s, const struct sink_session_options 
                       .further = "",
                       .accept_command = arena_printf(&s->arena, "leat outbox accept %s %s",
                                                      o->plan->job, o->sink)};
+    struct err refusal = {0};
     int rc = pg_conn_open(&s->conn, &connection, e);
+    if (rc == 0)
+        rc = session_fencing_mark(s->conn, o->gate, e);
+    if (rc == 0)
+        rc = session_fencing_end_deposed(s->conn, o->gate, o->plan->job, &refusal, e);
     if (rc == 0)
         rc = pg_conn_run(s->conn, session_settings, e);
     if (rc == 0)
         rc = ensure_progress_table(s, e);
-    return rc == 0 ? claim(s, &c, e) : rc;
+    if (rc == 0)
+        rc = claim(s, &c, e);
+    if (rc == LEAT_ESQL && o->gate != NULL && s->conn != NULL &&
+        strcmp(pg_conn_sqlstate(s->conn), "55P03") == 0) // lock_not_available
+        return name_blockers(s, &refusal, e);
+    return rc;
 }
 
 void sink_session_close(struct sink_session *s)

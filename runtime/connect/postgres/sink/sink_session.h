@@ -11,12 +11,15 @@
 
 #include "runtime/connect/postgres/sink/target_table.h"
 
+struct commit_gate;
+
 struct sink_session_options {
     const char *address;
     const struct plan *plan;
     const char *sink;
-    int stop_fd;        // as in pg_conn_options
-    struct buf *warned; // the warnings that the sink's sessions have logged
+    int stop_fd;                    // as in pg_conn_options
+    struct buf *warned;             // the warnings that the sink's sessions have logged
+    const struct commit_gate *gate; // NULL unless the job is replicated
 };
 
 struct sink_session {
