@@ -434,6 +434,11 @@ static int process_fire_deadline(struct operator *o, struct err *e)
     return rc < 0 ? rc : run_timer(p, &ev, e);
 }
 
+static int process_shift_deadlines(struct operator *o, struct deadline_shift *shift, struct err *e)
+{
+    return keyed_deadlines_shift(&((struct process *)o)->keyed, shift, e);
+}
+
 static int process_resume(struct operator *o, const struct value *key, int64_t since, struct err *e)
 {
     (void)since;
@@ -500,6 +505,7 @@ static const struct operator_type operator_process = {
     .due = process_due,
     .first_deadline = process_first_deadline,
     .fire_deadline = process_fire_deadline,
+    .shift_deadlines = process_shift_deadlines,
     .touches = process_touches,
     .resume = process_resume,
     .flush = process_flush,

@@ -337,7 +337,8 @@ static const struct system_column journal[] = {
      "steps may compute differently), `position` (its input offsets), `silence` (partitions became "
      "idle or active), `retry`, `overwrite`, `skip` or `edit` (an operator action on a parked "
      "record), `crash` or `budget` (a record was parked with that class), `deadlines` (the "
-     "deadlines up to `at` were fired at these input offsets)."},
+     "deadlines up to `at` were fired at these input offsets, or the job's time was set back "
+     "there)."},
     {"commit_id", "INTEGER", "NOT NULL", "The last commit before it happened."},
     {"at", "INTEGER", "NOT NULL", "When it happened, in milliseconds since 1970."},
     {"number", "INTEGER", "",

@@ -129,6 +129,10 @@ int keyed_deadline_first(struct keyed *k, int64_t *at, struct err *e) LEAT_CHECK
 int keyed_deadline_next(struct keyed *k, struct keyed_entry **out, int64_t *at,
                         struct err *e) LEAT_CHECKED;
 
+// Counts the deadlines that a set-back concerns, and moves them if shift->applies is set.
+int keyed_deadlines_shift(struct keyed *k, struct deadline_shift *shift,
+                          struct err *e) LEAT_CHECKED;
+
 // Suspends the key's timers, and returns true, if a failed (parked) record of the key must be
 // retried before the first timer fires. keyed_resume reactivates the timers.
 bool keyed_defer(struct keyed *k, struct keyed_entry *x);

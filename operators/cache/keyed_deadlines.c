@@ -10,6 +10,8 @@
 #include "runtime/base/array.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
+#include "runtime/engine/deadline_shift.h"
 
 // This prefix and an operator's id name a number in the job database. It says that the operator has
 // an index, which must still be served if its code no longer sets deadlines.
@@ -152,4 +154,67 @@ int keyed_deadline_next(struct keyed *k, struct keyed_entry **out, int64_t *at, 
     if (!waits && keyed_first_deadline((*out)->body) == *at)
         return 1;
     return dueindex_del(&k->deadlines, *at, (*out)->k.array.items, e);
+}
+
+// --- setting back the job's time ---
+
+struct indexed_keys {
+    int n_key;
+    struct keyblock **keys;
+    size_t n, cap;
+};
+
+static int copy_indexed_key(void *arg, const struct state_key *key, struct bytes note)
+{
+    struct indexed_keys *all = arg;
+    struct keyblock *copy = keyblock_new(sizeof *copy, note, key->parts, all->n_key);
+
+    ARRAY_PUSH(all->keys, all->n, all->cap, copy);
+    return 0;
+}
+
+static int shift_key(struct keyed *k, const struct keyblock *key, struct deadline_shift *shift,
+                     struct err *e)
+{
+    const struct time_set_back *plan = &shift->plan;
+    int64_t moved_before = shift->n_moved;
+    struct keyed_entry *x;
+    struct keyed_body b;
+    int rc = keyed_find_parts(k, key->array.items, &x, e);
+
+    arena_reset(run_arena(k->op->run));
+    if (rc == 0)
+        rc = keyed_unpack(x, run_arena(k->op->run), &b, e);
+    if (rc < 0)
+        return rc;
+    for (struct keyed_timer *t = b.timers; t < b.timers + b.n_timers; t++) {
+        if (!t->deadline || t->at < plan->from)
+            continue;
+        shift->n_found++;
+        shift->first = min_i64(shift->first, t->at);
+        shift->last = max_i64(shift->last, t->at);
+        if (t->at - plan->from > plan->within_ms)
+            continue;
+        shift->n_moved++;
+        t->at = plan->clock + (t->at - plan->from);
+    }
+    return shift->applies && shift->n_moved > moved_before ? keyed_set(k, x, &b, false, e) : 0;
+}
+
+// Visits every key of the index, since a key's row has only its first deadline.
+int keyed_deadlines_shift(struct keyed *k, struct deadline_shift *shift, struct err *e)
+{
+    struct indexed_keys all = {.n_key = k->n_key};
+    int rc = keyed_deadlines_flush(k, e);
+
+    if (rc == 0)
+        rc = run_states(k->op->run)
+                 ->ops->scan(k->deadlines.rows, INT64_MIN, INT64_MAX, copy_indexed_key, &all, e);
+    for (size_t i = 0; i < all.n; i++) {
+        if (rc == 0)
+            rc = shift_key(k, all.keys[i], shift, e);
+        heap_free(all.keys[i]);
+    }
+    heap_free(all.keys);
+    return rc;
 }

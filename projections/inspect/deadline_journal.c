@@ -26,11 +26,27 @@ static int next_round(struct deadline_history *h, int64_t after, struct arena *a
     return rc;
 }
 
+static int read_set_back(struct db *db, int64_t *number, struct err *e)
+{
+    static const char sql[] = "SELECT coalesce(max(value), 0) FROM _leat_numbers"
+                              " WHERE name = '" DEADLINE_SET_BACK_NUMBER "'";
+    int rc = db_query_int(db, sql, number, e);
+
+    return rc < 0 ? rc : 0;
+}
+
+static int last_set_back(struct deadline_history *h, int64_t *number, struct err *e)
+{
+    return read_set_back(container_of(h, struct deadline_journal, history)->db, number, e);
+}
+
 struct deadline_history *deadline_journal_init(struct deadline_journal *j, struct db *db,
                                                const int64_t *last_commit)
 {
-    *j = (struct deadline_journal){
-        .history.next = next_round, .db = db, .last_commit = last_commit, .last_clock = INT64_MAX};
+    *j = (struct deadline_journal){.history = {.next = next_round, .last_set_back = last_set_back},
+                                   .db = db,
+                                   .last_commit = last_commit,
+                                   .last_clock = INT64_MAX};
     return &j->history;
 }
 
@@ -66,6 +82,7 @@ struct journal_file {
     struct deadline_journal journal;
     char *path;
     int64_t none_after; // the database has no round with a higher number
+    int64_t set_back;   // its DEADLINE_SET_BACK_NUMBER; -1: not read yet
 };
 
 static int next_round_of_file(struct deadline_history *h, int64_t after, struct arena *a,
@@ -93,6 +110,20 @@ static int next_round_of_file(struct deadline_history *h, int64_t after, struct 
     return rc;
 }
 
+static int last_set_back_of_file(struct deadline_history *h, int64_t *number, struct err *e)
+{
+    struct journal_file *f = container_of(h, struct journal_file, journal.history);
+    struct db *db = NULL;
+    int rc = f->set_back < 0 ? file_open_made(f->path, &db, e) : 0;
+
+    if (rc == 0 && f->set_back < 0) {
+        rc = read_set_back(db, &f->set_back, e);
+        db_close(db);
+    }
+    *number = f->set_back;
+    return rc != 0 ? err_wrap(e, rc, "cannot read the journal of %s", f->path) : 0;
+}
+
 static void close_file(struct deadline_history *h)
 {
     struct journal_file *f = container_of(h, struct journal_file, journal.history);
@@ -109,6 +140,8 @@ struct deadline_history *deadline_journal_of_file(const char *path)
 
     f->path = heap_strdup(path);
     f->none_after = INT64_MAX;
-    *h = (struct deadline_history){.next = next_round_of_file, .close = close_file};
+    f->set_back = -1;
+    *h = (struct deadline_history){
+        .next = next_round_of_file, .last_set_back = last_set_back_of_file, .close = close_file};
     return h;
 }

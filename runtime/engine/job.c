@@ -504,6 +504,8 @@ static void publish_status(struct job *j)
                            .outbox_waiting = j->store->ops->outbox_waiting(j->store)};
 
     set_reason(j, &s);
+    if (j->ready && j->mode.arg == NULL && !job_deadlines_await_set_back(j))
+        s.time_ahead_ms = time_ahead_ms(j);
     if (j->ready)
         inputs_tell_slowest(&j->in, s.watermark_by, sizeof s.watermark_by);
     run_tell_late(&j->run, s.late_why, sizeof s.late_why);

@@ -430,8 +430,10 @@ int job_maintain_views(struct job *j, enum step_phase *phase, struct err *e)
 // Old outbox rows leave before new ones come.
 static int write_all(struct job *j, struct err *e)
 {
-    int rc = run_time_save(j->time, e);
+    int rc = job_deadlines_write(j, e);
 
+    if (rc == 0)
+        rc = run_time_save(j->time, e);
     if (rc == 0 && j->whole.n_spills == 0)
         rc = relay_mark(&j->relay, e);
     if (rc == 0 && j->entities != NULL)
@@ -548,7 +550,7 @@ static int transaction(struct job *j, bool *worked, struct err *e)
             return fail(j, STEP_COMMIT, rc, e);
     } while (j->whole.spills);
     *worked = true;
-    return 0;
+    return job_deadlines_committed(j, e);
 }
 
 // Runs the step with the flight page saying so, and under the gate if a record is suspected.

@@ -20,6 +20,8 @@ struct run; // the engine's side of a running plan (engine/run/run.h)
 struct operator;
 struct early_exprs;
 
+struct deadline_shift;
+
 struct operator_type {
     size_t size; // the size of the operator's own struct, which starts with struct operator
 
@@ -51,6 +53,8 @@ struct operator_type {
     int (*first_deadline)(struct operator *o, int64_t *at, struct err *e);
     // Fires that deadline with operator_self, or only raises the bound.
     int (*fire_deadline)(struct operator *o, struct err *e);
+    // Between records: counts or moves the deadlines of a set-back (deadlines/time_set_back.h).
+    int (*shift_deadlines)(struct operator *o, struct deadline_shift *shift, struct err *e);
     // The watermark that the readers of `port` get when the operator's own is `w`: no later than
     // any event time that it may still emit there. Monotonic in w, and independent of state,
     // except in a temporal join that waits (run_watermark_holdback.c). Optional: without it they

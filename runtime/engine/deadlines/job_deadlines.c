@@ -19,6 +19,14 @@
 // The most deadlines and rounds of one step, and the most bytes of its rounds' offsets.
 enum { STEP_DEADLINES_MAX = 10000, STEP_ROUND_BYTES_MAX = 4 << 20 };
 
+// An operator's request to set the time back. It is not stored, so a restart forgets it.
+struct time_request {
+    enum { REQUEST_NONE, REQUEST_PENDING, REQUEST_DONE } state;
+    struct deadline_shift shift;
+    struct buf note;
+    int64_t until_ms;
+};
+
 struct job_deadlines {
     bool enabled;             // an operator may have deadlines
     atomic_bool switch_comes; // a round is to be forced
@@ -35,6 +43,11 @@ struct job_deadlines {
     struct deadline_round next; // that round, in `next_arena`
     struct arena next_arena;
     int64_t *limits; // by input part: its offset in `next`, or ROUND_OFFSET_UNKNOWN
+    bool next_sets_back;
+    struct time_set_back next_set_back;
+    int64_t last_set_back; // the history's DEADLINE_SET_BACK_NUMBER
+
+    struct time_request request;
 
     // The remaining fields belong to the open step.
     struct deadline_machine before; // the machine as it was before the step
@@ -44,6 +57,7 @@ struct job_deadlines {
     size_t n_rounds, cap_rounds;
     struct arena step_arena;
     int64_t n_fired;
+    int64_t back_to; // the clock of the step's set-back, or INT64_MAX
 };
 
 bool plan_has_deadlines(const struct plan *p)
@@ -62,7 +76,7 @@ void job_deadlines_expect_switch(struct job *j)
 void job_deadlines_open(struct job *j)
 {
     j->deadlines = heap_zalloc(sizeof *j->deadlines);
-    j->deadlines->first = INT64_MAX;
+    j->deadlines->first = j->deadlines->back_to = INT64_MAX;
     for (int i = 0; i < j->plan->n_nodes; i++)
         j->deadlines->enabled = j->deadlines->enabled || j->run.ops[i]->has_deadlines;
 }
@@ -78,6 +92,7 @@ void job_deadlines_close(struct job *j)
         return;
     arena_deinit(&d->next_arena);
     arena_deinit(&d->step_arena);
+    buf_deinit(&d->request.note);
     heap_free(d->ends);
     heap_free(d->limits);
     heap_free(d->aside);
@@ -125,6 +140,7 @@ int job_deadlines_restore(struct job *j, struct err *e)
     d->effect = DEADLINE_DO_NOTHING;
     d->loaded = d->has_next = false;
     d->n_aside = d->n_rounds = 0;
+    d->back_to = INT64_MAX;
     return d->enabled ? load_numbers(j, e) : 0;
 }
 
@@ -229,19 +245,56 @@ static int begin_round(struct job *j, struct deadline_round round, struct err *e
     return run_number_put(&j->run, DEADLINE_ROUND_NUMBER, round.number, e);
 }
 
+// Makes the round that has just begun a set-back.
+static int set_back(struct job *j, struct deadline_shift *shift, struct err *e)
+{
+    struct job_deadlines *d = j->deadlines;
+
+    deadline_finish(&d->machine);
+    d->back_to = shift->plan.clock;
+    shift->applies = true;
+    int rc = time_move_deadlines(j, shift, e);
+    return rc == 0 ? run_number_put(&j->run, DEADLINE_SET_BACK_NUMBER, d->last_number, e) : rc;
+}
+
 // A round's number is a hybrid logical clock, so that it is comparable with other versions' rounds.
 static int begin_own_round(struct job *j, struct err *e)
 {
     struct job_deadlines *d = j->deadlines;
+    struct time_request *request = d->request.state == REQUEST_PENDING ? &d->request : NULL;
     struct buf offsets = BUF_EMPTY;
 
+    if (request != NULL) {
+        // The clock only moves on from the request, unless it is wrong again.
+        if (j->wall < request->shift.plan.from)
+            request->shift.plan.clock = j->wall;
+        d->machine.clock = request->shift.plan.clock;
+        time_set_back_write(&request->shift.plan, buf_cstr(&request->note), &offsets);
+    }
     round_offsets_write(&j->in, &offsets);
     struct deadline_round round = {.number = max_i64(d->last_number + 1, d->machine.clock),
                                    .clock = d->machine.clock,
                                    .offsets = buf_bytes(&offsets)};
     int rc = begin_round(j, round, e);
     buf_deinit(&offsets);
-    return rc;
+    return rc == 0 && request != NULL ? set_back(j, &request->shift, e) : rc;
+}
+
+// Reads the round after `after` into d->next, and gives the text of its offsets. Returns 1 or 0.
+static int read_round(struct job *j, int64_t after, struct bytes *offsets, struct err *e)
+{
+    struct deadline_history *history = j->config.deadline_history;
+    struct job_deadlines *d = j->deadlines;
+
+    arena_reset(&d->next_arena);
+    int rc = history->next(history, after, &d->next_arena, &d->next, e);
+    if (rc != 1)
+        return rc;
+    *offsets = d->next.offsets;
+    rc = time_set_back_read(offsets, &d->next_set_back, e);
+    // Negative control: a rebuild and a replay keep the time that ran ahead.
+    d->next_sets_back = rc == 1 && !fail_switch("set_back_not_repeated");
+    return rc < 0 ? rc : 1;
 }
 
 static int load_next_round(struct job *j, struct err *e)
@@ -251,14 +304,20 @@ static int load_next_round(struct job *j, struct err *e)
 
     d->has_next = false;
     // Negative control: a rebuild and a replay do not fire where the job did.
-    if (history == NULL || !d->enabled || fail_switch("deadlines_ignore_journal"))
+    if (history == NULL || fail_switch("deadlines_ignore_journal"))
         return 0;
-    arena_reset(&d->next_arena);
-    int rc = history->next(history, d->last_number, &d->next_arena, &d->next, e);
+    if (!d->enabled && !job_deadlines_await_set_back(j))
+        return 0;
+    struct bytes offsets = BYTES_NULL;
+    int rc;
+    // A job without deadlines repeats only the set-backs.
+    while ((rc = read_round(j, d->last_number, &offsets, e)) == 1 && !d->enabled &&
+           !d->next_sets_back)
+        d->last_number = d->next.number;
     if (rc != 1)
         return rc;
     d->limits = heap_realloc(d->limits, ((size_t)j->in.n_parts + 1) * sizeof *d->limits);
-    rc = round_offsets_read(&j->in, d->next.offsets, d->limits, e);
+    rc = round_offsets_read(&j->in, offsets, d->limits, e);
     d->has_next = rc == 0;
     return rc;
 }
@@ -335,7 +394,9 @@ static int step_machine(struct job *j, struct err *e)
 
     if (rc != 0)
         return rc;
-    if (atomic_exchange(&d->switch_comes, false) && !d->has_next)
+    bool wants_round =
+        atomic_exchange(&d->switch_comes, false) || d->request.state == REQUEST_PENDING;
+    if (wants_round && !d->has_next)
         deadline_force(&d->machine, f.mono_ms);
     d->first = f.first;
     f.ends_ms = inputs_are_coming(&j->in) ? INT64_MIN : j->in.seen_ms;
@@ -347,18 +408,31 @@ static int step_machine(struct job *j, struct err *e)
     } while (d->effect == DEADLINE_DO_NOTE_ENDS && (rc = note_ends(j, e)) == 0);
     if (d->effect == DEADLINE_DO_SURVEY)
         inputs_ask_for_ends(&j->in, d->machine.noted_ms);
+    if (d->effect == DEADLINE_DO_BEGIN && d->request.state == REQUEST_PENDING)
+        j->now = j->wall; // as after a restart; a shadow takes its clock from this step
     return rc;
+}
+
+static void expire_request(struct job *j)
+{
+    struct time_request *r = &j->deadlines->request;
+
+    if (r->state == REQUEST_PENDING && clock_mono_ms(j->config.clock) >= r->until_ms)
+        r->state = REQUEST_NONE;
 }
 
 int job_deadlines_prepare(struct job *j, struct err *e)
 {
+    struct deadline_history *history = j->config.deadline_history;
     struct job_deadlines *d = j->deadlines;
-    int rc = 0;
+    int rc = history != NULL ? history->last_set_back(history, &d->last_set_back, e) : 0;
 
     d->effect = DEADLINE_DO_NOTHING;
     d->n_rounds = 0;
     d->n_fired = 0;
-    if (d->enabled || d->switch_comes || d->machine.forced) {
+    expire_request(j);
+    if (rc == 0 && (d->enabled || d->switch_comes || d->machine.forced || d->last_set_back > 0 ||
+                    d->request.state == REQUEST_PENDING)) {
         arena_reset(&d->step_arena);
         rc = d->loaded ? 0 : load_numbers(j, e);
         if (rc == 0)
@@ -403,6 +477,11 @@ bool job_deadlines_have_history(const struct job *j)
     return j->deadlines->has_next;
 }
 
+bool job_deadlines_await_set_back(const struct job *j)
+{
+    return j->deadlines->last_set_back > j->deadlines->last_number;
+}
+
 bool job_deadlines_delay_rest(const struct job *j)
 {
     const struct job_deadlines *d = j->deadlines;
@@ -424,7 +503,8 @@ bool job_deadlines_are_active(const struct job *j)
 {
     const struct job_deadlines *d = j->deadlines;
 
-    return d->effect == DEADLINE_DO_BEGIN || job_deadlines_are_firing(j) || d->has_next;
+    return d->effect == DEADLINE_DO_BEGIN || job_deadlines_are_firing(j) || d->has_next ||
+           d->back_to != INT64_MAX;
 }
 
 // Begins the round that comes next, if one does, and then returns 1. Otherwise the next record is
@@ -448,6 +528,8 @@ static int begin_due_round(struct job *j, struct err *e)
         return 0;
     return_heads(j);
     rc = begin_round(j, d->next, e);
+    if (rc == 0 && d->next_sets_back)
+        rc = set_back(j, &(struct deadline_shift){.plan = d->next_set_back}, e);
     if (rc == 0)
         rc = load_next_round(j, e);
     return rc == 0 ? 1 : rc;
@@ -463,7 +545,7 @@ int job_deadlines_next_record(struct job *j, struct input_part **out, struct err
         return 0;
     do {
         rc = job_deadlines_are_firing(j) ? fire_round(j, e) : 0;
-        if (rc != 0 || job_deadlines_are_firing(j))
+        if (rc != 0 || job_deadlines_are_firing(j) || j->deadlines->back_to != INT64_MAX)
             return rc;
         rc = begin_due_round(j, e);
     } while (rc == 1);
@@ -485,8 +567,82 @@ int job_deadlines_end_records(struct job *j, struct err *e)
     return run_number_put(&j->run, DEADLINE_FIRING_NUMBER, firing, e);
 }
 
+int job_deadlines_write(struct job *j, struct err *e)
+{
+    int64_t clock = j->deadlines->back_to;
+
+    // Negative control: later events still get the time that ran ahead.
+    if (clock == INT64_MAX || fail_switch("set_back_keeps_watermarks"))
+        return 0;
+    int rc = time_lower_watermarks(j, clock, e);
+    (void)failpoint("set_back_written");
+    return rc;
+}
+
+int job_deadlines_committed(struct job *j, struct err *e)
+{
+    struct job_deadlines *d = j->deadlines;
+
+    if (d->back_to == INT64_MAX)
+        return 0;
+    (void)failpoint("set_back_committed");
+    if (d->request.state == REQUEST_PENDING)
+        d->request.state = REQUEST_DONE;
+    d->before = d->machine;
+    int rc = job_abort(j, e);
+    if (rc == 0)
+        rc = load_numbers(j, e);
+    return rc == 0 ? load_next_round(j, e) : rc;
+}
+
 size_t job_deadlines_rounds(const struct job *j, const struct deadline_round **out)
 {
     *out = j->deadlines->rounds;
     return j->deadlines->n_rounds;
+}
+
+// --- an operator's set-back ---
+
+int job_time_survey(struct job *j, int64_t now, int64_t within_ms, struct time_survey *out,
+                    struct err *e)
+{
+    if (j->state == JOB_STOPPED)
+        return err_set(e, LEAT_EBUSY, "job %s must run before its time can be set back: %s",
+                       j->plan->job, j->why.text);
+    if (!j->ready || !is_live(j) || j->deadlines->has_next || job_is_at_rest(j))
+        return err_set(e, LEAT_EBUSY, "job %s is starting or changing its version: try again",
+                       j->plan->job);
+    int rc = time_survey(j, now, within_ms, out, e);
+    run_shrink(&j->run);
+    return rc;
+}
+
+int job_time_request(struct job *j, const struct time_survey *survey, const char *note,
+                     int64_t until_ms, struct err *e)
+{
+    struct time_request *r = &j->deadlines->request;
+
+    expire_request(j);
+    if (r->state == REQUEST_PENDING)
+        return err_set(e, LEAT_EBUSY, "the time of job %s is already being set back", j->plan->job);
+    r->state = REQUEST_PENDING;
+    r->shift = survey->deadlines;
+    r->until_ms = until_ms;
+    buf_clear(&r->note);
+    buf_append_str(&r->note, note);
+    return 0;
+}
+
+int job_time_outcome(struct job *j, struct deadline_shift *out, struct err *e)
+{
+    const struct time_request *r = &j->deadlines->request;
+
+    expire_request(j);
+    *out = r->shift;
+    if (r->state != REQUEST_NONE)
+        return r->state == REQUEST_DONE;
+    return err_set(e, LEAT_EBUSY,
+                   "job %s has not set its time back, because it has restarted or has not read "
+                   "its inputs to their ends: see `leat status`, and try again",
+                   j->plan->job);
 }

@@ -3,7 +3,8 @@
 // Processing-time timers (ctx:deadline) in a job's steps. Deadlines fire in rounds, between two
 // records. A running job chooses its rounds by the clock (deadline_machine.h), and journals each.
 // A job with a history (deadline_history.h) repeats those rounds first, and journals them too, so
-// each version inherits them. A shadow version and a replay have no rounds of their own.
+// each version inherits them. A shadow version and a replay have no rounds of their own. A
+// round can set the job's time back instead of firing (time_set_back.h), also without deadlines.
 //
 // Invariants:
 //
@@ -13,6 +14,7 @@
 #ifndef LEAT_ENGINE_DEADLINES_JOB_DEADLINES_H
 #define LEAT_ENGINE_DEADLINES_JOB_DEADLINES_H
 
+#include "runtime/engine/deadlines/time_set_back.h"
 #include "runtime/engine/store.h"
 
 struct input_part;
@@ -22,6 +24,17 @@ struct job;
 bool plan_has_deadlines(const struct plan *p);
 // Asks for a last round before the job rests for a switchover. Any thread may call this.
 void job_deadlines_expect_switch(struct job *j);
+
+// --- setting the time back; on the job's thread, between turns ---
+
+// Finds what a set-back to the clock `now` would change. Fails if the job cannot do one at present.
+int job_time_survey(struct job *j, int64_t now, int64_t within_ms, struct time_survey *out,
+                    struct err *e) LEAT_CHECKED;
+// Asks for the set-back of a survey, which the job gives up at the monotonic time `until_ms`.
+int job_time_request(struct job *j, const struct time_survey *survey, const char *note,
+                     int64_t until_ms, struct err *e) LEAT_CHECKED;
+// Returns 1 with what the requested set-back has done, 0 while it is pending, or an error.
+int job_time_outcome(struct job *j, struct deadline_shift *out, struct err *e) LEAT_CHECKED;
 
 // --- for the job itself ---
 
@@ -48,6 +61,8 @@ bool job_deadlines_are_firing(const struct job *j);
 int64_t job_deadlines_first(const struct job *j);
 // Tests whether the history has a round that has not begun.
 bool job_deadlines_have_history(const struct job *j);
+// Tests whether a set-back of the history is still to come.
+bool job_deadlines_await_set_back(const struct job *j);
 // Tests whether the job must take more steps before it may rest.
 bool job_deadlines_delay_rest(const struct job *j);
 // Returns after how many ms the job must be turned for its deadlines, or INT64_MAX.
@@ -60,6 +75,10 @@ bool job_deadlines_are_active(const struct job *j);
 int job_deadlines_next_record(struct job *j, struct input_part **out, struct err *e) LEAT_CHECKED;
 // Ends the step's records.
 int job_deadlines_end_records(struct job *j, struct err *e) LEAT_CHECKED;
+// Lowers the watermarks if the step sets the time back. Call it after the operators have flushed.
+int job_deadlines_write(struct job *j, struct err *e) LEAT_CHECKED;
+// Completes a set-back that the step has committed, if there is one.
+int job_deadlines_committed(struct job *j, struct err *e) LEAT_CHECKED;
 // Gives the rounds that the open step has begun, and returns their number.
 size_t job_deadlines_rounds(const struct job *j, const struct deadline_round **out);
 

@@ -45,6 +45,8 @@
 // a job computes depends on its steps, which are written down, and not on how often it was called
 // in between. watermark_at is a forecast that the next record may undo: people are shown w.
 //
+// The one exception to "forward only" is an operator's set-back (deadlines/time_set_back.h).
+//
 // Sums near the ends of int64 saturate: event times come from outside.
 #include "runtime/engine/input/watermark.h"
 
@@ -381,6 +383,19 @@ int64_t watermark_reaches(const struct watermark *m, int64_t now, int64_t due)
     if (own <= now)
         own = INT64_MAX;
     return clock > now && clock < own ? clock : own;
+}
+
+void watermark_set_back(struct watermark *m, int64_t clock)
+{
+    int64_t w = minus(clock, m->disorder_ms);
+
+    for (struct watermark_part *p = m->parts; p < m->parts + m->n; p++) {
+        if (p->newest > clock || p->read_at > clock)
+            p->read_at = clock;
+        p->newest = p->newest > clock ? clock : p->newest;
+        p->w = p->w > w ? w : p->w;
+    }
+    watermark_loaded(m);
 }
 
 void watermark_loaded(struct watermark *m)

@@ -77,6 +77,8 @@ int64_t watermark_next(const struct watermark *m, int64_t now);
 // The next instant at which the clock brings the source, or what it lets go, to the event time
 // `due`, if nothing comes. INT64_MAX for never.
 int64_t watermark_reaches(const struct watermark *m, int64_t now, int64_t due);
+// Lowers all times that lie after `clock`, as if the newest record had that time.
+void watermark_set_back(struct watermark *m, int64_t clock);
 // Works out the source's watermark after those of its partitions were loaded.
 void watermark_loaded(struct watermark *m);
 

@@ -5,6 +5,7 @@
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
+#include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/input/partition_idleness.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
@@ -162,6 +163,8 @@ static bool follow_time(struct job *j, bool moves)
                 continue;
             struct watermark_part w = s->wm.parts[p->slot];
             differs = align(in, p, &b, &w) || differs;
+            if (s->is_events && job_deadlines_await_set_back(j)) // the primary's was higher then
+                w.ceiling = INT64_MAX;
             if (moves)
                 s->wm.parts[p->slot] = w;
         }

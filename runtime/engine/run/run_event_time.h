@@ -48,6 +48,10 @@ int run_time_catch_up(struct run_time *rt, struct err *e) LEAT_CHECKED;
 bool run_time_is_held(const struct run_time *rt);
 // Tests whether the last committed batch ended early, with windows, timers or row expiry left over.
 bool run_time_was_held(const struct run_time *rt);
+// Lowers the watermarks that lie after `clock`, once those of the sources have been set back to
+// `lowest` or above. Call it between the flush and run_time_save, and restore after the commit.
+int run_time_set_back(struct run_time *rt, int64_t clock, int64_t lowest,
+                      struct err *e) LEAT_CHECKED;
 // Stores, with the step's commit, the watermarks that cannot be derived from those of the sources.
 int run_time_save(struct run_time *rt, struct err *e) LEAT_CHECKED;
 void run_time_committed(struct run_time *rt);

@@ -14,6 +14,8 @@
 
 #include <stdio.h>
 
+#include "runtime/base/minmax.h"
+
 #define CLOCK_NUMBER "every-watermark:%s"
 #define HELD_BOUNDS "leads"
 #define PAUSED "paused"
@@ -140,6 +142,44 @@ static int restore_operators(struct run_time *rt, struct err *e)
         r->ops[i]->watermark = r->ops[i]->capped && r->ops[i]->cap < w ? r->ops[i]->cap : w;
     }
     return rc < 0 ? rc : 0;
+}
+
+// An operator that has advanced past an idle source does not return to that source's time.
+static int set_back_operator(struct run_time *rt, int node, int64_t lowest, struct err *e)
+{
+    struct run *r = rt->run;
+    const struct plan_node *n = &r->plan->nodes[node];
+    int64_t w = input_minimum(rt, node, true), passed = lowest;
+    char name[NAME_BYTES];
+
+    for (int i = 0; i < n->n_inputs; i++)
+        passed = min_i64(passed, run_passed_on(rt, &n->inputs[i], lowest));
+    w = min_i64(r->ops[node]->watermark, meets(rt, node) ? max_i64(w, passed) : w);
+    r->ops[node]->watermark = w;
+    if (!rt->closes || !meets(rt, node))
+        return 0;
+    return run_number_put(r, name_of(r, "meeting", node, name), w, e);
+}
+
+int run_time_set_back(struct run_time *rt, int64_t clock, int64_t lowest, struct err *e)
+{
+    struct run *r = rt->run;
+    int rc = 0;
+
+    ASSERT(!rt->held && lowest <= clock);
+    for (int i = 0; i < r->plan->n_nodes && rc == 0; i++) {
+        struct operator *o = r->ops[i];
+
+        if (rt->sources[i] != NULL) {
+            o->watermark = min_i64(o->watermark, rt->sources[i]->w);
+        } else if (o->watermark > clock && o->node->kind == NODE_EVERY) {
+            o->watermark = clock;
+            rc = run_save_clock(rt, i, e);
+        } else if (o->watermark > clock && o->node->n_inputs > 0) {
+            rc = set_back_operator(rt, i, lowest, e);
+        }
+    }
+    return rc;
 }
 
 // --- steps that ended early ---
