@@ -133,14 +133,6 @@ static bool keeps_waiting(struct override_request *r)
            clock_mono_ms(clock_system()) < o->deadline_ms;
 }
 
-// Returns the name that is stored with an operator action.
-static const char *operator_of(const struct http_call *c)
-{
-    if (c->caller->kind != CALLER_ADMIN)
-        return http_principal(c)->name;
-    return c->caller->session != 0 ? "the console" : "HTTP";
-}
-
 static void run_action(struct http_call *c, struct hosted_job *j, enum ruling_kind kind)
 {
     const char *topic = http_text(c, override_is_for_sinks(kind) ? "sink" : "topic");
@@ -157,7 +149,7 @@ static void run_action(struct http_call *c, struct hosted_job *j, enum ruling_ki
                                           .n_topics = topic != NULL,
                                           .from = RULING_FROM_HERE,
                                           .reason = http_text(c, "reason"),
-                                          .who = operator_of(c),
+                                          .who = api_operator_name(c),
                                           .dry_run = http_bool(c, "dry_run"),
                                           .status = &o.status,
                                           .submit = submit,

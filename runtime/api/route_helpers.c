@@ -136,3 +136,10 @@ bool api_each_job(struct http_call *c,
         http_answer_failed(&c->answer, &e);
     return !c->answer.problem;
 }
+
+const char *api_operator_name(const struct http_call *c)
+{
+    if (c->caller->kind != CALLER_ADMIN)
+        return http_principal(c)->name;
+    return c->caller->session != 0 ? "the console" : "HTTP";
+}

@@ -32,6 +32,8 @@ size_t api_job_names(struct http_call *c, const char ***out);
 bool api_each_job(struct http_call *c,
                   int (*each)(struct http_call *c, struct hosted_job *j, void *arg, struct err *e),
                   void *arg);
+// Returns the name that is stored with an operator action.
+const char *api_operator_name(const struct http_call *c);
 // Creates a deserializer that knows the registry's schemas and those stored with the job.
 struct deserializer *api_deserializer(struct http_call *c, const struct hosted_job *j);
 

@@ -730,6 +730,7 @@ static void write_figures(const struct job_status *s, struct buf *out)
     json_put_int(out, "passed_over", s->passed_over);
     json_put_int(out, "outbox_waiting", s->outbox_waiting);
     json_put_text(out, "watermark", watermark);
+    json_put_int(out, "time_ahead_ms", s->time_ahead_ms);
     json_put_text(out, "watermark_by", s->watermark_by);
     json_put_int(out, "commit_p50_us", s->commit_p50_us);
     json_put_int(out, "commit_p99_us", s->commit_p99_us);

@@ -52,6 +52,7 @@ WALK: list[tuple[str, Any]] = [
     ("GET /v1/tasks/$task", None),
     ("GET /v1/tasks", None),
     ("POST /v1/outbox/decisions", {"do": "drop", "job": "shop", "dry_run": True}),
+    ("POST /v1/jobs/shop/time", {"dry_run": True}),
     ("POST /v1/jobs/shop/reload", {}),
     ("POST /v1/groups/billing/offsets", {"to": "oldest"}),
     ("POST /v1/schemas/in-value/check", {"schema": '"double"'}),

@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/jobs/time_action.h"
+
+#include <poll.h>
+
+#include "runtime/base/datetime.h"
+#include "runtime/base/formats.h"
+#include "runtime/base/heap.h"
+#include "runtime/base/trace.h"
+#include "runtime/engine/deadlines/job_deadlines.h"
+#include "runtime/record/json_put.h"
+
+enum { WAIT_MS = 20000, POLL_MS = 20 };
+
+struct call {
+    const struct time_action *action;
+    const char *name;
+    int64_t within_ms;
+    struct time_action_result *result;
+    bool is_requested;
+};
+
+static int parse_move(const char *move, int64_t *within_ms, struct err *e)
+{
+    *within_ms = move != NULL && strcmp(move, "all") == 0 ? INT64_MAX : MOVE_NO_DEADLINES;
+    if (move == NULL || strcmp(move, "none") == 0 || *within_ms == INT64_MAX)
+        return 0;
+    if (duration_parse(bytes_str(move), within_ms) == 0 && *within_ms >= 0)
+        return 0;
+    return err_set(e, LEAT_EINVAL, "move must be all, none or a duration such as 1h, not \"%s\"",
+                   move);
+}
+
+static int check(const struct call *c, struct err *e)
+{
+    const struct deadline_shift *deadlines = &c->result->survey.deadlines;
+
+    if (feature_level() < LEVEL_OF_TIME_SET_BACK)
+        return err_set(e, LEAT_EBUSY,
+                       "the previous release could not rebuild job %s after a set-back: raise the "
+                       "feature level to %d first (see `leat docs upgrading`)",
+                       c->name, LEVEL_OF_TIME_SET_BACK);
+    if (deadlines->n_found > 0 && c->action->move == NULL)
+        return err_set(e, LEAT_EINVAL,
+                       "nothing was changed: job %s has deadlines after its time (%lld), and "
+                       "cannot tell which were computed from that time. Choose with --move all, "
+                       "none or a duration (see `leat docs time-ahead`)",
+                       c->name, (long long)deadlines->n_found);
+    return 0;
+}
+
+static int begin_on_worker(struct job *j, void *arg, struct err *e)
+{
+    struct call *c = arg;
+    struct time_survey *survey = &c->result->survey;
+    int rc = job_time_survey(j, clock_wall_ms(clock_system()), c->within_ms, survey, e);
+
+    if (rc != 0 || c->action->dry_run || survey->time == INT64_MIN)
+        return rc;
+    rc = check(c, e);
+    if (rc != 0)
+        return rc;
+    char *note = heap_printf("%s: %s", c->action->who, c->action->reason);
+    rc = job_time_request(j, survey, note, clock_mono_ms(clock_system()) + WAIT_MS, e);
+    heap_free(note);
+    c->is_requested = rc == 0;
+    return rc;
+}
+
+static int poll_on_worker(struct job *j, void *arg, struct err *e)
+{
+    struct time_action_result *result = arg;
+    int rc = job_time_outcome(j, &result->survey.deadlines, e);
+
+    result->is_done = rc == 1;
+    return rc < 0 ? rc : 0;
+}
+
+int time_action_run(struct hosted_job *j, const struct time_action *a,
+                    struct time_action_result *out, struct err *e)
+{
+    struct call c = {.action = a, .name = hosted_job_instance(j), .result = out};
+
+    *out = (struct time_action_result){0};
+    if (!a->dry_run && bytes_str(a->reason).n == 0)
+        return err_set(e, LEAT_EINVAL, "the operator action requires a reason, which is stored");
+    int rc = parse_move(a->move, &c.within_ms, e);
+    if (rc == 0)
+        rc = hosted_job_ask(j, begin_on_worker, &c, e);
+    while (rc == 0 && c.is_requested && !out->is_done) {
+        (void)poll(NULL, 0, POLL_MS);
+        rc = hosted_job_ask(j, poll_on_worker, out, e);
+    }
+    if (out->is_done)
+        trace_job(TRACE_WARN, c.name, "%s has set the job's time back by %lld s: %s", a->who,
+                  (long long)((out->survey.time - out->survey.deadlines.plan.clock) / 1000),
+                  a->reason);
+    return rc;
+}
+
+static void put_time(struct buf *out, const char *name, int64_t ms)
+{
+    if (ms >= DATETIME_MIN && ms <= DATETIME_MAX)
+        json_put_time(out, name, ms);
+    else
+        json_put_null(out, name);
+}
+
+// Lists the operators that have emitted results by the watermark, and can now do so again.
+static void put_reopened(const struct plan *p, bool lowers_watermarks, struct buf *out)
+{
+    json_put_open(out, "reopens", '[');
+    for (int i = 0; p != NULL && i < p->n_nodes && lowers_watermarks; i++) {
+        const struct plan_node *n = &p->nodes[i];
+
+        if (n->traits.waits == NULL || plan_node_has(n, TRAIT_TIMERS))
+            continue;
+        json_put_open(out, NULL, '{');
+        json_put_text(out, "operator", plan_node_word(n));
+        json_put_int(out, "line", n->line);
+        json_put_text(out, "what", n->traits.waits);
+        json_put_close(out, '}');
+    }
+    json_put_close(out, ']');
+}
+
+void time_action_json(struct hosted_job *j, const struct time_action_result *r, struct buf *out)
+{
+    const struct time_survey *s = &r->survey;
+    const struct deadline_shift *d = &s->deadlines;
+
+    json_put_open(out, NULL, '{');
+    json_put_text(out, "job", hosted_job_name(j));
+    json_put_int(out, "shard", j->shard);
+    json_put_int(out, "shards",
+                 j->plan != NULL && j->plan->shard.count > 1 ? j->plan->shard.count : 1);
+    json_put_bool(out, "set_back", r->is_done);
+    put_time(out, "clock", d->plan.clock);
+    put_time(out, "time", s->time);
+    json_put_int(out, "ahead_ms", s->time == INT64_MIN ? 0 : s->time - d->plan.clock);
+    json_put_open(out, "deadlines", '{');
+    put_time(out, "from", d->plan.from);
+    json_put_int(out, "count", d->n_found);
+    json_put_int(out, "moved", d->n_moved);
+    json_put_count(out, "first_after_ms", d->n_found > 0 ? d->first - d->plan.from : -1);
+    json_put_count(out, "last_after_ms", d->n_found > 0 ? d->last - d->plan.from : -1);
+    json_put_close(out, '}');
+    put_reopened(j->plan, s->lowers_watermarks, out);
+    buf_append_str(out, "}\n");
+}
