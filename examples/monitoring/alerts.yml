@@ -94,6 +94,13 @@ groups:
         annotations:
           summary: "A job has waited for more than a minute ({{ $labels.subject }})"
           runbook: leat docs job-waiting
+      - alert: LeatTimeAhead
+        expr: leat_problem_start_timestamp_seconds{code="time-ahead"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A job's time is ahead of the clock ({{ $labels.subject }})"
+          runbook: leat docs time-ahead
       - alert: LeatKeysBlocked
         expr: leat_problem_start_timestamp_seconds{code="keys-blocked"}
         for: 1m

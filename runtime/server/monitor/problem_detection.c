@@ -35,6 +35,7 @@ const char *const problem_codes[PROBLEM_KINDS] = {
     [PROBLEM_UNDER_REPLICATED] = "under-replicated",
     [PROBLEM_CLOCK_SKEW] = "clock-skew",
     [PROBLEM_JOB_WAITING] = "job-waiting",
+    [PROBLEM_TIME_AHEAD] = "time-ahead",
     [PROBLEM_KEYS_BLOCKED] = "keys-blocked",
     [PROBLEM_SINK_BLOCKED] = "sink-blocked",
     [PROBLEM_SINK_FAILING] = "sink-failing",
@@ -404,6 +405,20 @@ static void find_in_records(struct search *s, const struct job_snapshot *j)
             is->late_why);
 }
 
+static void find_in_time(struct search *s, const struct job_snapshot *j)
+{
+    char ahead[32];
+
+    if (j->status.time_ahead_ms == 0)
+        return;
+    duration_format(j->status.time_ahead_ms / MINUTE_MS * MINUTE_MS, ahead);
+    struct problem *p = add(s, PROBLEM_TIME_AHEAD,
+                            "The time of job %s is %s ahead of the clock, so its deadlines and "
+                            "windows are delayed",
+                            job_snapshot_instance(j), ahead);
+    p->next = command(s, "time", j->name);
+}
+
 // Reports the job's first sink with this kind of problem, since a job has one problem of each kind.
 static void find_in_sinks(struct search *s, const struct job_snapshot *j, enum problem_kind kind)
 {
@@ -558,6 +573,7 @@ void problems_find(struct problems *ps, const struct server_snapshot *f)
         find_in_state(&s, &f->jobs[i]);
         find_in_replication(&s, &f->jobs[i]);
         find_in_records(&s, &f->jobs[i]);
+        find_in_time(&s, &f->jobs[i]);
         find_in_sinks(&s, &f->jobs[i], PROBLEM_SINK_BLOCKED);
         find_in_sinks(&s, &f->jobs[i], PROBLEM_SINK_FAILING);
         find_in_views(&s, &f->jobs[i]);

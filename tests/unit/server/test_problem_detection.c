@@ -158,6 +158,9 @@ static void inject(struct fixture *x, enum problem_kind kind)
         SAY(s->hold.why, "held");
         s->hold.oldest.age_ms = MINUTE + 1;
         break;
+    case PROBLEM_TIME_AHEAD:
+        s->time_ahead_ms = HOUR;
+        break;
     case PROBLEM_PARKED:
         s->parked = s->parked_final = 1;
         break;
