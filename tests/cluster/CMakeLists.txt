@@ -14,3 +14,8 @@ leat_campaign(cluster_campaign campaign.py --clusters 1 --only
               LONG kill=8,pause=4,cut=12,power=4,blackout=2,stop=2,outage=2,full=2,empty=2,stale=2)
 leat_outside_test(cluster_campaign_control campaign.py --clusters 1 --only outage=3,stop=1
                   --workloads keys --control skip_reset TIER faults)
+
+# A preloaded library cannot precede the sanitizers' runtime.
+add_library(fast_clock MODULE fast_clock.c)
+leat_outside_test(cluster_time_ahead time_ahead.py TIER optimised
+                  ENV FAST_CLOCK_LIBRARY=$<TARGET_FILE:fast_clock>)
