@@ -17,6 +17,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/core.h"
+#include "runtime/broker/lease_check.h"
 #include "runtime/broker/login.h"
 #include "runtime/broker/schema_validation_hook.h"
 #include "runtime/broker/storage/partition_ends.h"
@@ -209,6 +210,7 @@ static void housekeep(void *arg)
         return;
     sessions_expire_local(b);
     logins_close_revoked_certificates(b);
+    lease_close_sessions(b);
     if (!b->is_tending) {
         b->is_tending = true;
         b->tending = (struct work){.run = tend, .done = tended};

@@ -34,6 +34,7 @@ typedef int list_jobs_cb(const char *data_dir, struct positions *out, struct err
 
 struct api_table;
 struct audit;
+struct lease;
 
 struct broker_config {
     const struct api_table *apis; // the request handlers, &api_table; it has no default
@@ -51,6 +52,7 @@ struct broker_config {
     bool auto_create; // an unknown topic is made when a client asks for its metadata
     bool durable;     // acks wait for the disk
     bool replicated;  // the broker is a node of a cluster (broker_role.h)
+    const struct lease *lease; // the node's lease (lease_check.h), or NULL
     int32_t default_partitions;
     int32_t initial_rebalance_delay_ms;
     bool holds_level; // as a cluster's leader, it does not raise the feature level by itself

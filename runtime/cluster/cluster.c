@@ -195,6 +195,7 @@ void cluster_stop(struct cluster *c)
     if (c == NULL)
         return;
     raft_thread_stop(c->raft);
+    lease_renew(c->config.lease, LEASE_FOREVER); // requests now fail at once, instead of waiting
     replica_thread_stop(c->replicas);
 }
 
@@ -214,10 +215,26 @@ void cluster_free(struct cluster *c)
 
 // --- any thread ---
 
+// Returns the role, of which a node without a lease knows only its number and the last epoch.
+static struct cluster_role role_of(const struct cluster *c, bool has_lease)
+{
+    struct cluster_role unknown = {
+        .kind = BROKER_FOLLOWING, .node = c->role.node, .epoch = c->role.epoch};
+
+    return has_lease ? c->role : unknown;
+}
+
 void cluster_role(struct cluster *c, struct cluster_role *out)
 {
     pthread_mutex_lock(&c->lock);
-    *out = c->role;
+    *out = role_of(c, lease_is_held(c->config.lease));
+    pthread_mutex_unlock(&c->lock);
+}
+
+void cluster_role_until_expiry(struct cluster *c, struct cluster_role *out)
+{
+    pthread_mutex_lock(&c->lock);
+    *out = role_of(c, !lease_is_expired(c->config.lease));
     pthread_mutex_unlock(&c->lock);
 }
 
@@ -233,7 +250,7 @@ int cluster_failure(struct cluster *c, struct err *e)
 void cluster_status(struct cluster *c, struct cluster_status *out)
 {
     pthread_mutex_lock(&c->lock);
-    out->role = c->role;
+    out->role = role_of(c, lease_is_held(c->config.lease));
     out->state = c->state;
     out->applied_index = c->applied_index;
     out->raft = c->view;

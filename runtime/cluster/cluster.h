@@ -15,6 +15,7 @@
 #include "runtime/peer/nodes_config.h"
 
 struct cluster;
+struct lease;
 struct membership;
 struct peer_port;
 struct replica_thread;
@@ -29,10 +30,11 @@ struct cluster_role {
 };
 
 struct cluster_config {
-    const struct nodes_config *nodes; // it outlives the cluster, like the next two
+    const struct nodes_config *nodes; // it outlives the cluster, like the next three
     const char *data_dir;
     struct peer_port *port;
-    // Reports that cluster_role or cluster_failure may have a new result. It runs on any thread
+    struct lease *lease; // the cluster renews it (lease_renewal.h)
+    // Reports a new role or failure, except for changes of the lease. It runs on any thread
     // between cluster_start and broker_stop, and must not block. It may be NULL.
     void (*changed)(void *arg);
     void *arg;
@@ -58,8 +60,12 @@ void cluster_free(struct cluster *c);
 
 // --- from any thread, between cluster_attach and cluster_free ---
 
-// Copies the role. It is cheap enough for every request.
+// Copies the role. A node that does not hold its lease follows, and knows no leader. The call is
+// cheap enough for every request.
 void cluster_role(struct cluster *c, struct cluster_role *out);
+// Copies the role for work that a short lapse of the lease need not interrupt, because the epoch
+// fences it. This role ends only when the lease has expired.
+void cluster_role_until_expiry(struct cluster *c, struct cluster_role *out);
 // Returns 0, or the reason why the node must stop: the cluster has refused or removed it.
 int cluster_failure(struct cluster *c, struct err *e) LEAT_CHECKED;
 

@@ -9,6 +9,7 @@
 
 #include "runtime/broker/metadata/metadata_log.h"
 #include "runtime/cluster/cluster.h"
+#include "runtime/cluster/lease_renewal.h"
 #include "runtime/cluster/node_file.h"
 #include "runtime/cluster/raft_thread.h"
 #include "runtime/cluster/replica_thread.h"
@@ -39,6 +40,7 @@ struct cluster {
     uint64_t ticket; // the broker's proposal that was last appended or forwarded, or 0
     struct cluster_state ticked_state; // the copy of `state` that membership reads
     int64_t ticked_index;
+    struct lease_renewal renewal;
 };
 
 // The argument of all these is the cluster.

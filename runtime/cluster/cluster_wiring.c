@@ -3,7 +3,8 @@
 // A mediator between the parts of a node, none of which knows another:
 //
 //   from             on the thread   to
-//   Raft             raft            the broker (entries), membership (ticks), replicas (the view)
+//   Raft             raft            the broker (entries), membership (ticks), replicas (the view),
+//                                    the lease (renewals)
 //   the broker       its loop        Raft (proposals, snapshots), replicas (the view)
 //   membership       raft            Raft (proposals, configurations), replicas (handovers)
 //   replicas         replica         Raft (in-sync sets, transfers)
@@ -14,6 +15,7 @@
 
 #include "runtime/base/clock.h"
 #include "runtime/base/endian.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/api/request_relay.h"
@@ -401,11 +403,27 @@ static void note_own_clock(struct cluster *c)
         clock_comparison_set_own(&c->clocks, c->self.id.number, wall_ms, before_ms);
 }
 
+// Renews the lease, or asks for a handover. The replica thread knows whether there is a successor.
+static void tick_lease(struct cluster *c, const struct raft_view *view, int64_t now)
+{
+    struct lease *lease = c->config.lease;
+    struct renewal_facts facts = {.now_ms = now,
+                                  .timeout_ms = c->config.nodes->timeout_ms,
+                                  .raft = view,
+                                  .applied_index = c->ticked_index,
+                                  .is_apply_failing = metadata_log_is_stalled(c->broker, NULL),
+                                  .disk = lease_disk(lease),
+                                  .is_disk_slow = lease_disk_is_slow(lease)};
+
+    if (lease_renewal_step(&c->renewal, &facts) && !fail_switch("sick_owner_stays"))
+        replica_thread_hand_over(c->replicas, 0);
+    lease_renew(lease, c->renewal.until_ms);
+}
+
 static void on_tick(void *arg, const struct raft_view *view, int64_t now)
 {
     struct cluster *c = arg;
 
-    (void)now;
     pthread_mutex_lock(&c->lock);
     note_own_clock(c);
     c->view = *view; // only the times and indexes can differ
@@ -414,6 +432,7 @@ static void on_tick(void *arg, const struct raft_view *view, int64_t now)
         c->ticked_state = c->state;
     }
     publish_and_unlock(c);
+    tick_lease(c, view, now);
     tick_membership(c, view);
 }
 

@@ -27,12 +27,14 @@
 // (db_captured_file.c).
 //
 // In test builds the same layer counts writes and syncs and fails the n-th as a disk would.
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "runtime/base/disk_calls.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/db/db_internal.h"
@@ -102,6 +104,7 @@ struct db_file {
     int held_n;
     const char *path; // SQLite keeps it until the file is closed; NULL: the disk gets no hints
     int unsent;       // bytes written since the last hint or sync
+    bool is_temporary; // such a file may be on another disk, and a query can fill that
 };
 
 static struct db_file *self(sqlite3_file *f)
@@ -149,6 +152,15 @@ static int fault_pass(struct db_file *file, int otherwise)
 
 #endif
 
+// Ends a watched call of the system's layer (base/disk_calls.h), and returns its result.
+static int end_call(const struct db_file *f, int call, int rc)
+{
+    int code = rc == SQLITE_FULL || errno == ENOSPC || errno == EDQUOT ? LEAT_ENOSPC : LEAT_EIO;
+
+    disk_call_end(call, rc == SQLITE_OK || f->is_temporary ? 0 : code);
+    return rc;
+}
+
 static void hint_disk(struct db_file *f, int written)
 {
     int fd;
@@ -160,16 +172,21 @@ static void hint_disk(struct db_file *f, int written)
         return;
     f->unsent = 0;
     fd = db_descriptor(f->real, f->path);
-    if (fd >= 0)
-        (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+    if (fd < 0)
+        return;
+    int call = disk_call_begin();
+    (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+    disk_call_end(call, 0);
 }
 
 static int write_now(struct db_file *f, const void *p, int n, sqlite3_int64 at)
 {
     int rc = fault_pass(f, SQLITE_IOERR_WRITE);
 
-    if (rc == SQLITE_OK)
-        rc = f->real->pMethods->xWrite(f->real, p, n, at);
+    if (rc != SQLITE_OK)
+        return rc;
+    int call = disk_call_begin();
+    rc = end_call(f, call, f->real->pMethods->xWrite(f->real, p, n, at));
     if (rc == SQLITE_OK)
         hint_disk(f, n);
     return rc;
@@ -238,7 +255,10 @@ static int file_sync(sqlite3_file *f, int flags)
     if (rc == SQLITE_OK)
         rc = fault_pass(self(f), SQLITE_IOERR_FSYNC);
     self(f)->unsent = 0;
-    return rc != SQLITE_OK ? rc : real(f)->pMethods->xSync(real(f), flags);
+    if (rc != SQLITE_OK)
+        return rc;
+    int call = disk_call_begin();
+    return end_call(self(f), call, real(f)->pMethods->xSync(real(f), flags));
 }
 
 static int file_size(sqlite3_file *f, sqlite3_int64 *n)
@@ -291,6 +311,8 @@ static int file_shm_map(sqlite3_file *f, int i, int n, int extend, void volatile
 
     if (rc == SQLITE_OK)
         rc = real(f)->pMethods->xShmMap(real(f), i, n, extend, out);
+    if (rc == SQLITE_IOERR_SHMSIZE) // the WAL's index could not grow
+        (void)end_call(self(f), disk_call_begin(), rc);
     if (i != 0 || rc != SQLITE_OK)
         return rc;
     self(f)->vfs->wal_index = *out;
@@ -370,6 +392,7 @@ static int vfs_open(sqlite3_vfs *v, const char *path, sqlite3_file *file, int fl
 
     *f = (struct db_file){.vfs = vfs_self(v), .real = (sqlite3_file *)(f + 1)};
     f->path = f->vfs->hints_disk ? path : NULL;
+    f->is_temporary = path == NULL || (flags & SQLITE_OPEN_DELETEONCLOSE) != 0;
     rc = base->xOpen(base, path, f->real, flags, out);
     // With methods set, SQLite closes the file even after a failed open.
     if (f->real->pMethods != NULL)

@@ -311,6 +311,14 @@ static void check_route(struct http_call *c)
                             c->route->uploads ? ", application/x-ndjson or text/csv" : "");
 }
 
+static void refuse_outdated(struct http_call *c)
+{
+    http_answer_problem(&c->answer, 503, "no-leader",
+                        "this node has lost its lease, so it cannot check credentials: use another "
+                        "node, and see `leat status` on this one");
+    http_answer_header(&c->answer, "Retry-After", "1");
+}
+
 void access_check(struct http_call *c)
 {
     const struct http_route *route = c->route;
@@ -326,6 +334,8 @@ void access_check(struct http_call *c)
                             "this route does not accept changes from a browser");
     else if (access_is_cross_origin(c))
         http_answer_problem(&c->answer, 403, NULL, "cross-origin requests are not allowed");
+    else if (!open && c->caller->kind != CALLER_ADMIN && http_is_outdated(c->server, NULL, 0))
+        refuse_outdated(c);
     else if (scope != SCOPE_NONE && c->caller->kind == CALLER_NOBODY)
         refuse_stranger(c);
     else if (c->answer.problem)

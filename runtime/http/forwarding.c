@@ -86,6 +86,11 @@ enum http_place http_locate(struct http_server *s, const char *job, int shard,
     return s->peers.locate(s->config.app, job, shard, address);
 }
 
+bool http_is_outdated(struct http_server *s, const char *job, int shard)
+{
+    return s->peers.is_outdated != NULL && s->peers.is_outdated(s->config.app, job, shard);
+}
+
 bool http_is_forwarded(const struct http_call *c)
 {
     return request_of(c)->origin != NULL;

@@ -27,6 +27,9 @@ struct http_peers {
     bool has_leader; // whether the processes are the nodes of a cluster
     // Fails if the cluster has this job, or any job for NULL, but cannot run it. It may be NULL.
     int (*check_job)(void *app, const char *job, struct err *e);
+    // Returns whether this process may have missed changes of the credentials, or else of the
+    // shard, because it has lost its lease. `job` and the function may be NULL. It must not block.
+    bool (*is_outdated)(void *app, const char *job, int shard);
 };
 
 // Turns forwarding on, before http_start. The server answers on the port from then until http_stop.
@@ -41,6 +44,8 @@ void http_serve_registry_to_peers(struct http_server *s, const struct http_serve
 // that is unknown or not replicated is here. Any thread may call this, and it does not block.
 enum http_place http_locate(struct http_server *s, const char *job, int shard,
                             char address[PEER_ADDRESS_SIZE]);
+// Calls http_peers.is_outdated, if there is one.
+bool http_is_outdated(struct http_server *s, const char *job, int shard);
 // Returns the port for peer_call_start, or NULL in a server without replication.
 struct peer_port *http_peer_port(struct http_server *s);
 

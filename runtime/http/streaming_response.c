@@ -65,6 +65,9 @@ struct http_stream {
     struct thread_pool_task task;
     struct stream_guard *guard; // NULL if the caller cannot lose its permission
     struct peer_call *source;   // the call whose body the stream relays, or NULL
+    char *job;                  // the job of a live query that this process evaluates, or NULL
+    int shard;
+    bool is_local; // whether the stream is about this process only
 
     pthread_mutex_t lock;    // guards the fields below
     struct request *request; // NULL before the response begins and after the client has gone
@@ -221,6 +224,7 @@ static void stream_free(struct http_stream *s)
 {
     pthread_mutex_destroy(&s->lock);
     heap_free(s->guard);
+    heap_free(s->job);
     peer_call_release(s->source);
     heap_free(s);
 }
@@ -327,6 +331,10 @@ static struct http_stream *stream_new(struct http_call *c, const struct http_fee
                               .caught_up_ms = now,
                               .probed_ms = now,
                               .feeding = feed->step != NULL ? FEED_IDLE : FEED_NONE};
+    if (c->route == NULL && !request_of(c)->is_relayed && request_of(c)->resource != NULL)
+        s->job = heap_strdup(request_of(c)->resource);
+    s->shard = c->shard;
+    s->is_local = c->route != NULL && (c->route->local || c->route->per_node);
     pthread_mutex_init(&s->lock, NULL);
     if (!admit(c, s)) {
         server->n_streams--;
@@ -530,6 +538,8 @@ static void check_guards(struct http_server *server)
                             strcmp(code, "login") == 0
                                 ? "the credential has expired or has been removed"
                                 : "the caller no longer has the permission");
+        else if ((s->guard != NULL || !s->is_local) && http_is_outdated(server, s->job, s->shard))
+            http_stream_end(s, "owner", "this process has lost its lease");
     }
 }
 

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "runtime/base/blocking_assert.h"
+#include "runtime/base/disk_calls.h"
 #include "runtime/base/heap.h"
 
 #define DIRECT_ALIGN ((size_t)4096) // memory, position and length of a read with O_DIRECT
@@ -114,6 +115,12 @@ static int64_t posix_try_read(struct fs *fs, struct fs_file *f, void *p, size_t 
     return err_set(e, LEAT_EBUSY, "%s at %lld is not in memory", f->path, (long long)pos);
 }
 
+// Ends a watched system call that has returned `rc`.
+static void end_call(int call, ssize_t rc)
+{
+    disk_call_end(call, rc < 0 && errno != EINTR ? err_errno(NULL, errno, "write") : 0);
+}
+
 static int posix_write(struct fs *fs, struct fs_file *f, const void *p, size_t n, int64_t pos,
                        struct err *e)
 {
@@ -121,7 +128,9 @@ static int posix_write(struct fs *fs, struct fs_file *f, const void *p, size_t n
 
     (void)fs;
     while (done < n) {
+        int call = disk_call_begin();
         ssize_t rc = pwrite(f->fd, (const char *)p + done, n - done, pos + (int64_t)done);
+        end_call(call, rc);
         if (rc < 0 && errno == EINTR)
             continue;
         if (rc < 0)
@@ -157,12 +166,13 @@ static int64_t posix_size(struct fs *fs, struct fs_file *f, struct err *e)
 static int posix_sync(struct fs *fs, struct fs_file *f, struct err *e)
 {
     ASSERT_MAY_BLOCK();
-    int rc;
+    int rc, call = disk_call_begin();
 
     (void)fs;
     do
         rc = fdatasync(f->fd);
     while (rc < 0 && errno == EINTR);
+    end_call(call, rc);
     return rc == 0 ? 0 : err_errno(e, errno, "cannot sync %s", f->path);
 }
 
@@ -174,9 +184,11 @@ static int posix_sync_dir(struct fs *fs, const char *dir, struct err *e)
     (void)fs;
     if (fd < 0)
         return err_errno(e, errno, "cannot open directory %s", dir);
+    int call = disk_call_begin();
     do
         rc = fsync(fd);
     while (rc < 0 && errno == EINTR);
+    end_call(call, rc);
     if (rc < 0)
         rc = err_errno(e, errno, "cannot sync directory %s", dir);
     close(fd);

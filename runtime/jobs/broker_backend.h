@@ -18,6 +18,7 @@ struct broker;
 struct backend;
 struct cluster;
 struct job_io;
+struct lease;
 struct partition_logs;
 struct peer_port;
 struct prometheus;
@@ -107,6 +108,7 @@ struct backend {
     // The node and its state logs. Both are NULL in a server without peers.
     struct cluster *cluster;
     struct partition_logs *logs;
+    struct lease *lease; // NULL unless the server is a node, or replicates jobs
 };
 
 // Open a backend. `c` must outlive it. The caller frees *out after a failure too.

@@ -9,6 +9,7 @@
 #include "runtime/broker/metadata/metadata_log.h"
 #include "runtime/cluster/cluster.h"
 #include "runtime/cluster/membership.h"
+#include "runtime/io/lease.h"
 #include "runtime/server/backend_embedded.h"
 #include "runtime/server/failover/job_state_topic.h"
 #include "runtime/server/failover/partition_state_log.h"
@@ -18,6 +19,7 @@
 
 // A shipment costs one sync on each node, which it shares with the clients' records.
 enum { SHIP_EVERY_MS = 10 };
+enum { OVERDUE_TIMEOUTS = 4 }; // the election timeouts that one write or sync may take
 
 struct cluster_backend {
     struct embedded_backend embedded;
@@ -88,11 +90,15 @@ static int backend_start(struct backend *h, struct err *e)
 {
     int rc = embedded_backend_listen(&own_of(h)->embedded, e);
 
+    if (rc == 0) {
+        rc = lease_start(h->lease, e);
+    }
     return rc == 0 ? cluster_start(h->cluster, e) : rc;
 }
 
 static void backend_stop(struct backend *h)
 {
+    lease_stop(h->lease);
     partition_logs_detach(h->logs);
     cluster_stop(h->cluster);
     if (h->broker != NULL) {
@@ -107,6 +113,7 @@ static void backend_free(struct backend *h)
     ASSERT(h->cluster == NULL);
     embedded_backend_deinit(&own_of(h)->embedded);
     partition_logs_free(h->logs);
+    lease_free(h->lease);
     heap_free(own_of(h));
 }
 
@@ -138,9 +145,17 @@ int backend_open_cluster(struct backend **out, const struct server_config *c,
     extend_ops(own);
     h->ship_every_ms = SHIP_EVERY_MS;
     h->logs = partition_logs_new();
+    h->lease = lease_new(&(struct lease_config){
+        .data_dir = c->data_dir,
+        .overdue_ms = OVERDUE_TIMEOUTS * c->nodes.timeout_ms,
+        .ignores_full = true, // the leader knows which nodes have space (cluster/lead_step.h)
+        .changed = on_role_changed,
+        .arg = own});
+    node.lease = h->lease;
     int rc = cluster_open(&h->cluster, &node, e);
     if (rc == 0) {
         broker.replicated = true;
+        broker.lease = h->lease;
         broker.uses_state_log = uses_state_log;
         broker.uses_state_log_arg = h->logs;
         broker.node_id = cluster_node(h->cluster);

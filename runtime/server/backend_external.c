@@ -25,6 +25,7 @@
 #include <unistd.h>
 
 #include "projections/jobfile.h"
+#include "runtime/io/lease.h"
 #include "runtime/server/monitor/prometheus.h"
 #include "runtime/server/server.h"
 #include "runtime/base/host_port_address.h"
@@ -173,6 +174,29 @@ static int backend_check_file(struct backend *h, const char *path, struct err *e
 
 // --- replication ---
 
+static void on_lease_changed(void *arg)
+{
+    struct external_backend *own = arg;
+
+    pthread_mutex_lock(&own->lock);
+    if (own->election != NULL)
+        election_set_disk(own->election, lease_disk(own->backend.lease));
+    pthread_mutex_unlock(&own->lock);
+}
+
+// Starts the lease. The session in each job's group is its other half (connect/kafka/election.h).
+static int start_lease(struct external_backend *own, struct err *e)
+{
+    const struct server_config *c = own->config;
+
+    own->backend.lease =
+        lease_new(&(struct lease_config){.data_dir = c->data_dir,
+                                         .overdue_ms = c->replication.session_timeout_ms,
+                                         .changed = on_lease_changed,
+                                         .arg = own});
+    return lease_start(own->backend.lease, e);
+}
+
 static int backend_open_state_log(struct backend *h, const struct backend_shard *shard,
                                   struct state_log **out, struct err *e)
 {
@@ -183,6 +207,7 @@ static int backend_open_state_log(struct backend *h, const struct backend_shard 
     if (own->election == NULL)
         own->election = election_new(own->external, shard->peer);
     pthread_mutex_unlock(&own->lock);
+    on_lease_changed(own);
     int rc = election_enter(own->election, shard->job, shard->index, shard->count, &candidate, e);
     if (rc == 0)
         *out = state_topic_open(own->external, candidate, shard->job, shard->index, shard->count,
@@ -289,13 +314,15 @@ static int backend_start(struct backend *h, struct err *e)
     struct external_backend *own = own_of(h);
 
     h->address = own->config->cluster->access.brokers;
-    return external_open(&own->external, own->config->cluster, e);
+    int rc = own->config->replication.enabled ? start_lease(own, e) : 0;
+    return rc == 0 ? external_open(&own->external, own->config->cluster, e) : rc;
 }
 
 static void backend_free(struct backend *h)
 {
     struct external_backend *own = own_of(h);
 
+    lease_free(h->lease);
     election_free(own->election);
     pthread_mutex_destroy(&own->lock);
     if (own->external != NULL)

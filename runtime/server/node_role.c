@@ -177,7 +177,7 @@ void node_role_tick(struct server *s)
     if (cluster == NULL) {
         return;
     }
-    cluster_role(cluster, &role);
+    cluster_role_until_expiry(cluster, &role);
     if (role.kind != BROKER_SERVING || role.epoch != s->role.epoch) {
         stop_serving(s);
     }

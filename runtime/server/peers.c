@@ -11,6 +11,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/http/forwarding.h"
 #include "runtime/http/server.h"
+#include "runtime/io/lease.h"
 #include "runtime/io/tls.h"
 #include "runtime/peer/peer_port.h"
 #include "runtime/record/json_get.h"
@@ -231,8 +232,10 @@ static enum http_place locate(void *app, const char *job, int shard,
                               char address[PEER_ADDRESS_SIZE])
 {
     struct partition_logs *logs = server_home(app)->logs;
-    enum http_place leader = logs != NULL ? locate_leader(logs, address) : HTTP_PLACE_HERE;
 
+    if (!lease_is_held(server_home(app)->lease))
+        return HTTP_PLACE_NOWHERE;
+    enum http_place leader = logs != NULL ? locate_leader(logs, address) : HTTP_PLACE_HERE;
     if (job == NULL || leader != HTTP_PLACE_HERE)
         return leader;
     struct job_location at = server_locate(app, job, shard);
@@ -240,6 +243,15 @@ static enum http_place locate(void *app, const char *job, int shard,
         return at.place == JOB_PLACE_HERE ? HTTP_PLACE_HERE : HTTP_PLACE_NOWHERE;
     snprintf(address, PEER_ADDRESS_SIZE, "%s", at.peer.text);
     return HTTP_PLACE_PEER;
+}
+
+// A job's streams normally end when it is closed, but that has to wait for the disk.
+static bool is_outdated(void *app, const char *job, int shard)
+{
+    const struct lease *lease = server_home(app)->lease;
+
+    return lease_is_expired(lease) || (job != NULL && lease_disk_is_slow(lease) &&
+                                       server_locate(app, job, shard).place != JOB_PLACE_HERE);
 }
 
 static int check_job(void *app, const char *job, struct err *e)
@@ -319,7 +331,11 @@ int server_peers_open(struct server *s, struct err *e)
     s->peers->port = port;
     pthread_mutex_init(&s->peers->lock, NULL);
     buf_append_str(&s->peers->report, "{}");
-    http_set_peers(s->http, &(struct http_peers){port, locate, nodes->n_peers > 0, check_job});
+    http_set_peers(s->http, &(struct http_peers){.port = port,
+                                                 .locate = locate,
+                                                 .has_leader = nodes->n_peers > 0,
+                                                 .check_job = check_job,
+                                                 .is_outdated = is_outdated});
     log_port(s, broker);
     return 0;
 }

@@ -3,6 +3,7 @@
 // The table of supported APIs, their versions and permissions. An API that is not listed is not
 // advertised.
 #include "runtime/broker/api/api_handlers.h"
+#include "runtime/broker/lease_check.h"
 
 // A row without a permission rule does not compile.
 #pragma GCC diagnostic error "-Wmissing-field-initializers"
@@ -96,7 +97,7 @@ static const struct api rows[] = {
 
 static void dispatch(struct request *r)
 {
-    if (!permission_admit(r))
+    if (!lease_admits(r) || !permission_admit(r))
         return;
     if (broker_coordinates(r->broker))
         r->api->run(r);

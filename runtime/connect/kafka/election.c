@@ -6,6 +6,7 @@
 #include "runtime/base/array.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/crc32c.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/lock_assertions.h"
 #include "runtime/base/number.h"
 #include "runtime/connect/kafka/election_internal.h"
@@ -72,6 +73,14 @@ size_t election_list_peers(struct election *election, struct buf *addresses)
     return n;
 }
 
+void election_set_disk(struct election *election, enum disk_health disk)
+{
+    pthread_mutex_lock(&election->lock);
+    election->must_announce = election->must_announce || election->disk != disk;
+    election->disk = disk;
+    pthread_mutex_unlock(&election->lock);
+}
+
 uint32_t election_rank(const char *job, const char *peer)
 {
     // A CRC is linear, so without the multiplication similar names would get similar orders.
@@ -91,7 +100,7 @@ static const struct announcement *idle_successor(const struct owner_group *g)
         const struct announcement *other = g->election->others[i];
         const struct announced_job *job = job_of(other, g->job);
 
-        if (job != NULL && job->member && job->n_shards == 0 &&
+        if (job != NULL && job->member && job->n_shards == 0 && !other->has_bad_disk &&
             (best == NULL ||
              election_rank(g->job, other->peer) < election_rank(g->job, best->peer)))
             best = other;
@@ -135,8 +144,10 @@ static bool is_overloaded(const struct owner_group *g)
 struct membership_view owner_group_view(const struct owner_group *g)
 {
     const struct election *election = g->election;
-    struct membership_view view = {
-        .alone = election->hears_others, .first = true, .overloaded = is_overloaded(g)};
+    struct membership_view view = {.alone = election->hears_others,
+                                   .first = true,
+                                   .overloaded = is_overloaded(g),
+                                   .disk = election->disk};
 
     ASSERT_LOCKED(&g->election->lock);
     for (size_t i = 0; i < election->n_others; i++) {
@@ -145,9 +156,12 @@ struct membership_view owner_group_view(const struct owner_group *g)
         if (job == NULL || !job->member)
             continue;
         view.alone = false;
+        view.has_successor = view.has_successor || !election->others[i]->has_bad_disk;
         view.first = view.first && election_rank(g->job, election->peer) <
                                        election_rank(g->job, election->others[i]->peer);
     }
+    if (disk_is_sick(view.disk) && fail_switch("sick_owner_stays")) // negative control
+        view.has_successor = false;
     for (int i = 0; i < g->n_shards; i++) {
         const struct candidate *c = &g->candidates[i];
 

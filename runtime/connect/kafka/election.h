@@ -12,6 +12,7 @@
 
 #include "runtime/base/buf.h"
 #include "runtime/base/formats.h"
+#include "runtime/base/lease_step.h"
 #include "runtime/connect/kafka/external_cluster.h"
 #include "runtime/replication/state_log.h"
 
@@ -26,6 +27,10 @@ void election_free(struct election *election);
 // Appends the peer address of each other live process with its NUL, and returns their number.
 size_t election_list_peers(struct election *election, struct buf *addresses);
 struct peer_levels election_peer_levels(struct election *election);
+
+// Reports the health of this process's disk (base/lease_step.h). With a sick one, the process
+// gives up its shards without waiting for their replicas, if another member is healthy.
+void election_set_disk(struct election *election, enum disk_health disk);
 
 // Enters shard `index` of the job's `count` shards. The process joins the job's group only after
 // all of them have entered.

@@ -50,6 +50,7 @@ struct announcement {
     size_t n_jobs;
     int64_t known_level, used_level;
     bool holds_level;
+    bool has_bad_disk; // whether its disk is sick, or on probation
     int64_t received_at;
 };
 
@@ -68,6 +69,7 @@ struct election {
     bool hears_others; // whether heartbeats are being read, so that `others` is complete
     int64_t heard_since, heard_at; // the first and the last heartbeat since the last gap
     bool must_announce;
+    enum disk_health disk;
 };
 
 // --- election.c ---

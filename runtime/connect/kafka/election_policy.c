@@ -5,6 +5,8 @@
 
 static bool may_join(const struct membership *m, const struct membership_view *view, int64_t now)
 {
+    if (disk_is_sick(view->disk) || (view->disk == DISK_RECOVERING && view->has_successor))
+        return false;
     return now >= m->join_at && view->preparing == 0 && view->willing > 0 && !view->unable_runs;
 }
 
@@ -29,7 +31,7 @@ bool election_step(struct membership *m, const struct membership_view *view, int
         m->delay_ms = MEMBERSHIP_DELAY_MS;
     if (!m->member)
         m->member = may_join(m, view, now);
-    else if (view->preparing + view->willing == 0)
+    else if (view->preparing + view->willing == 0 || membership_is_forfeited(view))
         m->member = false;
     if (!m->member || !view->overloaded)
         m->leave_at = 0;

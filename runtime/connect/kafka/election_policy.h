@@ -7,8 +7,11 @@
 //   the process     the job's shards                                        the process
 //   is no member    one is preparing, or none is willing                    stays out
 //                   one is unable, and another process runs that shard      stays out
+//                   its disk is sick                                        stays out
+//                   its disk is on probation, and a member is healthy       stays out
 //                   otherwise, unless it has left less than AWAY_MS ago     joins
 //   is a member     all are unable                                          leaves
+//                   its disk is sick, and another member is healthy         leaves at once
 //                   one is unable and assigned, and there are other members leaves after a delay
 //                   another member has far less to do                       leaves after a delay
 //
@@ -21,6 +24,8 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "runtime/base/lease_step.h"
 
 enum {
     MEMBERSHIP_AWAY_MS = 3000,  // the time that the other members get to take the shards
@@ -37,7 +42,15 @@ struct membership_view {
     bool alone;             // whether the group is known to have no other member
     bool first;             // whether no other member has a lower rank
     bool overloaded;        // whether leaving would move a shard to a process with far fewer
+    bool has_successor;     // whether another member has a healthy disk
+    enum disk_health disk;  // the health of this process's disk
 };
+
+// Returns whether the process must give up its shards without waiting for them to stop.
+static inline bool membership_is_forfeited(const struct membership_view *view)
+{
+    return disk_is_sick(view->disk) && view->has_successor;
+}
 
 // The state of the machine. Initialize it to zero.
 struct membership {

@@ -81,16 +81,33 @@ static bool has_claim(struct owner_group *g, enum state_log_claim claim)
     return found;
 }
 
+static struct membership_view view_of(struct owner_group *g)
+{
+    pthread_mutex_lock(&g->election->lock);
+    struct membership_view view = owner_group_view(g);
+    pthread_mutex_unlock(&g->election->lock);
+    return view;
+}
+
+// Returns whether shards may still stop in order. If the membership is lost, another process may
+// own them already. On a sick disk they might never stop.
+static bool may_stop_in_order(struct member *m)
+{
+    struct membership_view view = view_of(m->group);
+
+    return !m->rdk->rd_kafka_assignment_lost(m->rk) && !membership_is_forfeited(&view);
+}
+
 // Takes shards away, and waits until their owners have stopped in order. Heartbeats continue
-// meanwhile. If the membership is lost, another process may own the shards already.
+// meanwhile.
 static void revoke(struct member *m, const rd_kafka_topic_partition_list_t *list)
 {
     int64_t until = now_ms() + HANDOVER_MS;
 
-    if (!m->rdk->rd_kafka_assignment_lost(m->rk))
+    if (may_stop_in_order(m))
         set_claims(m, list, STATE_LOG_REVOKED);
-    while (has_claim(m->group, STATE_LOG_REVOKED) && !m->rdk->rd_kafka_assignment_lost(m->rk) &&
-           now_ms() < until && wakeup_wait(&m->group->thread.wakeup, TURN_MS))
+    while (has_claim(m->group, STATE_LOG_REVOKED) && may_stop_in_order(m) && now_ms() < until &&
+           wakeup_wait(&m->group->thread.wakeup, TURN_MS))
         wake_library(m);
     set_claims(m, list, STATE_LOG_UNASSIGNED);
 }
@@ -307,13 +324,11 @@ static void poll_group(struct member *m)
 
 static bool wants_membership(struct member *m)
 {
-    pthread_mutex_lock(&m->group->election->lock);
-    struct membership_view view = owner_group_view(m->group);
-    pthread_mutex_unlock(&m->group->election->lock);
+    struct membership_view view = view_of(m->group);
     bool was_member = m->membership.member;
     bool member = election_step(&m->membership, &view, now_ms());
 
-    if (was_member && !member && view.willing > 0)
+    if (was_member && !member && view.willing > 0 && !membership_is_forfeited(&view))
         trace_job(TRACE_INFO, m->group->job, "hands over to another process, %s",
                   view.overloaded ? "which runs fewer shards"
                                   : "because this one cannot run a shard that it was assigned");

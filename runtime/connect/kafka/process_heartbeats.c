@@ -6,9 +6,12 @@
 //   {"format":1,"peer":"a:7072","knows_level":2,"level":1,"holds_level":true,
 //    "jobs":[{"job":"weather","member":true,"shards":[0,3]}]}
 //
+// While its disk is not healthy, a process adds "bad_disk":true.
+//
 // A process counts as gone a session timeout after its last record. The records are hints: they
 // give the owners' addresses, and the load of the other processes. Without them jobs still fail
-// over. DescribeGroups would tell as much, but librdkafka can abort when that request times out.
+// over, unless only the disk has failed. DescribeGroups would tell as much, but librdkafka can
+// abort when that request times out.
 #include "runtime/base/array.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/formats.h"
@@ -59,6 +62,8 @@ static void write_record(const struct election *election, struct buf *out)
     json_put_int(out, "knows_level", FEATURE_LEVEL);
     json_put_int(out, "level", feature_level());
     json_put_bool(out, "holds_level", feature_level_is_held());
+    if (election->disk != DISK_HEALTHY)
+        json_put_bool(out, "bad_disk", true);
     json_put_open(out, "jobs", '[');
     for (size_t i = 0; i < election->n_groups; i++) {
         const struct owner_group *g = election->groups[i];
@@ -111,6 +116,7 @@ static bool read_record(struct bytes json, struct announcement *out)
     out->known_level = json_get_int(&root, "knows_level", FEATURE_LEVEL_FIRST, a);
     out->used_level = json_get_int(&root, "level", FEATURE_LEVEL_FIRST, a);
     out->holds_level = json_get_flag(&root, "holds_level", a);
+    out->has_bad_disk = json_get_flag(&root, "bad_disk", a);
     if (!value_is_array(&jobs) || out->peer[0] == 0 || strlen(out->peer) >= STATE_LOG_PEER_SIZE)
         return false;
     size_t n = value_count(&jobs);

@@ -12,6 +12,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/db/db_reader_admission.h"
+#include "runtime/io/lease.h"
 #include "runtime/replication/replicated_directory.h"
 #include "runtime/server/failover/failover_internal.h"
 #include "runtime/server/failover/replication_status.h"
@@ -55,6 +56,34 @@ bool failover_hosts(const struct server *s, size_t i)
     return failover_shard_at(s, i) != NULL;
 }
 
+// Reads the replica's status. Its thread may be waiting for a sick disk, and then has not noticed
+// that the shard has moved, so the election has the last word.
+static void read_status(struct replicated_shard *shard, struct replica_status *out)
+{
+    const struct lease *lease = shard->server->backend->lease;
+    const char *fault = lease_disk_fault(lease_disk(lease));
+    struct state_log_assignment assignment;
+
+    replica_status(shard->replica, out);
+    if ((fault == NULL && !lease_disk_is_slow(lease)) || out->role >= REPLICA_STOPPED) {
+        return;
+    }
+    shard->log->assignment(shard->log, &assignment);
+    if (assignment.claim == STATE_LOG_UNASSIGNED && out->role >= REPLICA_TAKING_OVER) {
+        out->role = REPLICA_DEPOSED;
+        out->owner[0] = 0;
+    }
+    if (assignment.claim == STATE_LOG_UNASSIGNED && assignment.owner[0] != 0) {
+        memcpy(out->owner, assignment.owner, sizeof out->owner);
+    }
+    if (fault != NULL && out->reason == REPLICA_REASON_NONE) {
+        out->reason = REPLICA_WAITS_FOR_DISK;
+        snprintf(out->message, sizeof out->message, "%s%s", fault,
+                 out->role == REPLICA_OWNER ? ", and no healthy process has taken over" : "");
+    }
+    out->caught_up &= fault == NULL;
+}
+
 bool failover_is_taking_over(const struct server *s)
 {
     struct replica_status status;
@@ -84,10 +113,14 @@ struct job_location server_locate(struct server *s, const char *job, int shard)
     struct job_location where = {.place = JOB_PLACE_HERE};
     struct replica_status status;
 
-    if (found == NULL || found->here) {
+    if (found == NULL || (found->here && !lease_disk_is_slow(s->backend->lease))) {
         return where;
     }
-    replica_status(found->replica, &status);
+    read_status(found, &status);
+    if (found->here &&
+        status.role != REPLICA_DEPOSED) { // the main thread may wait for the disk too
+        return where;
+    }
     where.place = other_owner(found, &status) != NULL ? JOB_PLACE_PEER : JOB_PLACE_NOWHERE;
     if (where.place == JOB_PLACE_PEER) {
         snprintf(where.peer.text, sizeof where.peer.text, "%s", status.owner);
@@ -104,7 +137,11 @@ bool server_replication_status(struct server *s, const struct hosted_job *j,
         return false;
     }
     uint64_t deployed = shard->deployed_digest;
-    replica_status(shard->replica, &out->replica);
+    read_status(shard, &out->replica);
+    if (out->replica.role == REPLICA_OWNER && !lease_is_held(s->backend->lease)) {
+        out->replica.role = REPLICA_DEPOSED;
+        out->replica.owner[0] = 0;
+    }
     out->file_differs = deployed != 0 && deployed != shard->saved_digest && !shard->pending;
     return true;
 }
@@ -325,6 +362,11 @@ static void perform(struct replicated_shard *shard, enum ownership_action action
         takeover_open(shard);
         shard->here = true;
         break;
+    case OWNERSHIP_SUSPEND:
+        shard->here = false;
+        trace_job(TRACE_WARN, shard->instance,
+                  "this process no longer owns the job, and closes it once the disk responds");
+        break;
     case OWNERSHIP_CLOSE:
         shard->here = false;
         takeover_close(shard);
@@ -397,11 +439,13 @@ static enum replica_role shard_tick(struct replicated_shard *shard)
 {
     struct replica_status status;
     enum ownership_action action;
+    bool is_disk_slow = lease_disk_is_slow(shard->server->backend->lease) &&
+                        !wakeup_ended(&shard->server->failover->wakeup); // a stop waits for it
 
     do {
         bool failed = shard->failure.code != 0 && !hosted_job_passing(shard->failure.code);
 
-        replica_status(shard->replica, &status);
+        read_status(shard, &status);
         action =
             ownership_step(&shard->ownership,
                            &(struct ownership_facts){
@@ -409,6 +453,7 @@ static enum replica_role shard_tick(struct replicated_shard *shard)
                                .role = status.role,
                                .acquired = shard->gate != NULL,
                                .opened = failed || !shard->server->jobs[shard->slot]->placeholder,
+                               .is_disk_slow = is_disk_slow,
                                .readers = reader_admission_count(shard->readers)});
         perform(shard, action);
     } while (action != OWNERSHIP_WAIT);
@@ -417,8 +462,30 @@ static enum replica_role shard_tick(struct replicated_shard *shard)
     return status.role;
 }
 
+static void log_lease(struct failover *f)
+{
+    const struct lease *lease = f->server->backend->lease;
+    const char *fault = lease_disk_fault(lease_disk(lease));
+    bool is_expired = lease_is_expired(lease);
+
+    if (fault != f->logged_fault && fault != NULL) {
+        trace(TRACE_ERROR, "lease", "%s: a healthy process takes over, if there is one", fault);
+    } else if (fault != f->logged_fault) {
+        trace(TRACE_INFO, "lease", "the disk works again");
+    }
+    if (is_expired != f->has_logged_expiry) {
+        trace(is_expired ? TRACE_ERROR : TRACE_INFO, "lease", "the lease of this node has %s",
+              is_expired ? "expired, so it refuses requests" : "been renewed");
+    }
+    f->logged_fault = fault;
+    f->has_logged_expiry = is_expired;
+}
+
 void failover_tick(struct server *s)
 {
+    if (s->failover != NULL) {
+        log_lease(s->failover);
+    }
     for (struct replicated_shard *shard = first_shard(s); shard != NULL; shard = shard->next) {
         (void)shard_tick(shard);
     }

@@ -68,6 +68,8 @@ struct failover {
     pthread_t thread; // the deployment thread
     bool has_thread;
     struct wakeup wakeup;
+    const char *logged_fault; // the last result of lease_disk_fault, for the main thread
+    bool has_logged_expiry;
 };
 
 // --- failover.c ---

@@ -20,8 +20,8 @@ static enum ownership_action step_acquired(struct ownership *o, const struct own
 {
     ASSERT(f->acquired);
     if (f->role != REPLICA_OWNER) {
-        o->state = OWNERSHIP_DRAINING;
-        return OWNERSHIP_CLOSE;
+        o->state = f->is_disk_slow ? OWNERSHIP_SUSPENDED : OWNERSHIP_DRAINING;
+        return f->is_disk_slow ? OWNERSHIP_SUSPEND : OWNERSHIP_CLOSE;
     }
     if (f->opened) {
         o->state = OWNERSHIP_SERVING;
@@ -54,6 +54,12 @@ enum ownership_action ownership_step(struct ownership *o, const struct ownership
         return step_acquired(o, f);
     case OWNERSHIP_SERVING:
         return step_acquired(o, f);
+    case OWNERSHIP_SUSPENDED:
+        if (f->is_disk_slow) {
+            return OWNERSHIP_WAIT;
+        }
+        o->state = OWNERSHIP_DRAINING;
+        return OWNERSHIP_CLOSE;
     case OWNERSHIP_DRAINING:
         if (f->readers > 0) {
             return OWNERSHIP_WAIT;

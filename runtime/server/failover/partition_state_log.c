@@ -88,7 +88,7 @@ static struct leadership leadership_of(struct partition_logs *all)
 
     ASSERT_LOCKED(&all->lock);
     if (all->cluster != NULL) {
-        cluster_role(all->cluster, &role);
+        cluster_role_until_expiry(all->cluster, &role);
     }
     if (role.kind == BROKER_SERVING && role.epoch == all->admitted) {
         is.own_epoch = role.epoch;

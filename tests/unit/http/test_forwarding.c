@@ -170,7 +170,7 @@ static struct node *start(struct fixture *fx, int i, struct peer_config config, 
                                              .clock = &fx->clock,
                                              .authorizer = n->authorizer,
                                              .app = n});
-    http_set_peers(n->http, &(struct http_peers){n->port, locate, false, NULL});
+    http_set_peers(n->http, &(struct http_peers){.port = n->port, .locate = locate});
     assert_int_equal(http_start(n->http, &e), 0);
     return n;
 }

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The lease of a process that replicates jobs or is a node; base/lease_step.h has its rules. The
+// lease lapses by the monotonic clock alone. A thread that never touches a disk, `lease`, decides
+// the rest. Any thread may call these functions, and only lease_stop and lease_free block.
+#ifndef LEAT_IO_LEASE_H
+#define LEAT_IO_LEASE_H
+
+#include "runtime/base/err.h"
+#include "runtime/base/lease_step.h"
+
+#define LEASE_FOREVER INT64_MAX
+
+struct lease;
+
+struct lease_config {
+    const char *data_dir; // the directory in which the disk is probed; it outlives the lease
+    int64_t overdue_ms;   // how long one write or sync may take; at least LEASE_OVERDUE_MS applies
+    bool ignores_full;    // whether the backend deals with a full disk itself
+    // Reports a new result of lease_disk or lease_is_expired. It must not wait for a disk.
+    void (*changed)(void *arg);
+    void *arg;
+};
+
+// Creates a lease that is held until the first lease_renew says otherwise.
+struct lease *lease_new(const struct lease_config *config);
+int lease_start(struct lease *l, struct err *e) LEAT_CHECKED;
+// Ends the threads, after which `changed` is not called. Both accept NULL.
+void lease_stop(struct lease *l);
+void lease_free(struct lease *l);
+
+// Sets the end of the lease, as a time of clock_mono_ms(clock_system()).
+void lease_renew(struct lease *l, int64_t until_ms);
+
+// The following accept NULL, which stands for a lease that is always held, on a healthy disk.
+
+// Returns whether the lease has neither lapsed nor expired. It is cheap enough for every request.
+bool lease_is_held(const struct lease *l);
+bool lease_is_expired(const struct lease *l);
+enum disk_health lease_disk(const struct lease *l);
+// Returns whether some write or sync has been in progress for half a second, and may be hanging.
+bool lease_disk_is_slow(const struct lease *l);
+// Returns a clause about a sick disk, such as "the disk is full", or else NULL.
+const char *lease_disk_fault(enum disk_health health);
+
+#endif
