@@ -38,6 +38,13 @@ groups:
         annotations:
           summary: "The cluster has no leader, and accepts no writes ({{ $labels.subject }})"
           runbook: leat docs no-leader
+      - alert: LeatDiskFailing
+        expr: leat_problem_start_timestamp_seconds{code="disk-failing"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Writes to the disk hang or fail ({{ $labels.subject }})"
+          runbook: leat docs disk-failing
       - alert: LeatNodeStalled
         expr: leat_problem_start_timestamp_seconds{code="node-stalled"}
         for: 1m

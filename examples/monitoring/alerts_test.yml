@@ -49,12 +49,12 @@ tests:
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
   - interval: 1m
     input_series:
-      - series: 'leat_problem_start_timestamp_seconds{code="clock-skew"}'
+      - series: 'leat_problem_start_timestamp_seconds{code="disk-failing"}'
         values: 1 1 1 stale
     promql_expr_test:
       - expr: count by (alertname, alertstate) (ALERTS)
         eval_time: 2m
-        exp_samples: [{labels: '{alertname="LeatClockSkew", alertstate="firing"}', value: 1}]
+        exp_samples: [{labels: '{alertname="LeatDiskFailing", alertstate="firing"}', value: 1}]
       - {expr: ALERTS, eval_time: 4m, exp_samples: []}
   - interval: 1m
     input_series:

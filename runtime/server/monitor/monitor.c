@@ -3,6 +3,7 @@
 
 #include <math.h>
 
+#include "runtime/io/lease.h"
 #include "runtime/jobs/dlq/sink_backlog.h"
 #include "runtime/jobs/rebuild/rebuild.h"
 #include "runtime/server/certificates.h"
@@ -188,6 +189,7 @@ static void refresh(struct monitor *m)
     }
     if (backend->ops->health != NULL)
         backend->ops->health(backend, &f->health);
+    f->disk_fault = lease_disk_fault(lease_disk(backend->lease));
     if (backend->cluster != NULL) {
         struct node_snapshot *node = arena_alloc(&m->arena, sizeof *node);
 

@@ -27,6 +27,7 @@ const char *const problem_codes[PROBLEM_KINDS] = {
     [PROBLEM_PARTITION_UNOPENED] = "partition-unopened",
     [PROBLEM_CLUSTER_UNREACHABLE] = "cluster-unreachable",
     [PROBLEM_NO_LEADER] = "no-leader",
+    [PROBLEM_DISK_FAILING] = "disk-failing",
     [PROBLEM_NODE_STALLED] = "node-stalled",
     [PROBLEM_JOB_STOPPED] = "job-stopped",
     [PROBLEM_NO_OWNER] = "no-owner",
@@ -280,6 +281,10 @@ static void find_in_server(struct search *s)
     char lasts[32];
 
     find_in_partitions(s);
+    if (f->disk_fault != NULL)
+        add(s, PROBLEM_DISK_FAILING,
+            "This process keeps its jobs only while no healthy one can take over, because %s",
+            f->disk_fault);
     if (f->node != NULL)
         find_in_nodes(s, f->node);
     if (f->other_version != NULL)

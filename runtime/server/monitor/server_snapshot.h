@@ -110,6 +110,7 @@ struct server_snapshot {
     struct broker_storage storage;
     struct scrub_status scrub;
     struct backend_health health;
+    const char *disk_fault;           // a clause about a disk that forfeits the lease, or NULL
     const struct node_snapshot *node; // NULL unless the server is a node of a cluster
     int64_t disk_free, disk_total;    // bytes on the data directory's disk; 0 if unknown
     int64_t disk_lasts_ms;            // time until the disk is full; 0: it is not filling up

@@ -139,6 +139,9 @@ static void inject(struct fixture *x, enum problem_kind kind)
         expect(x, 0, "");
         x->facts.now += MINUTE + 1;
         break;
+    case PROBLEM_DISK_FAILING:
+        x->facts.disk_fault = "a write to the disk hangs";
+        break;
     case PROBLEM_NODE_STALLED:
         given_nodes(x, 3, 3);
         err_set(&x->node.stall, LEAT_ENOSPC, "full");
