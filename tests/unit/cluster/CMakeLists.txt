@@ -13,6 +13,9 @@ leat_test(raft_thread
 leat_test(replica_frames
     SOURCES test_replica_frames.c
     USES cluster)
+leat_test(lease_renewal
+    SOURCES test_lease_renewal.c
+    USES cluster)
 leat_test(lead_step
     SOURCES test_lead_step.c
     USES cluster)

@@ -102,6 +102,26 @@ static void a_brief_imbalance_moves_nothing(void **state)
     assert_int_equal(until_change(&m, overloaded, &now), MEMBERSHIP_DELAY_MS);
 }
 
+static void a_sick_member_leaves_only_for_a_successor_and_returns_when_it_is_healthy(void **state)
+{
+    struct membership_view view = {.willing = 1, .disk = DISK_HANGING};
+    struct membership m = {.member = true};
+    int64_t now = START_MS;
+
+    (void)state;
+    assert_int_equal(until_change(&m, view, &now), HOUR_MS);
+    view.has_successor = true;
+    assert_int_equal(until_change(&m, view, &now), 0);
+    view.has_successor = false;
+    assert_int_equal(until_change(&m, view, &now), HOUR_MS);
+    view = (struct membership_view){.willing = 1, .disk = DISK_RECOVERING, .has_successor = true};
+    assert_int_equal(until_change(&m, view, &now), HOUR_MS);
+    view.has_successor = false; // the job would have no owner
+    assert_int_equal(until_change(&m, view, &now), 0);
+    view.has_successor = true;
+    assert_int_equal(until_change(&m, view, &now), HOUR_MS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -111,6 +131,7 @@ int main(void)
         cmocka_unit_test(a_shard_that_keeps_retrying_is_given_up_too),
         cmocka_unit_test(members_that_hold_each_others_shards_do_not_leave_together),
         cmocka_unit_test(a_brief_imbalance_moves_nothing),
+        cmocka_unit_test(a_sick_member_leaves_only_for_a_successor_and_returns_when_it_is_healthy),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

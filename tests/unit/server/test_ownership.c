@@ -47,6 +47,23 @@ static void a_slow_handover_is_dropped_but_readers_are_awaited(void **unused)
     assert_int_equal(ownership_step(&o, &f), OWNERSHIP_RELEASE);
 }
 
+static void a_lost_job_is_closed_only_once_the_disk_responds(void **unused)
+{
+    struct ownership o = {.state = OWNERSHIP_SERVING};
+    struct ownership_facts f = {
+        .role = REPLICA_OWNER, .acquired = true, .opened = true, .is_disk_slow = true};
+
+    (void)unused;
+    assert_int_equal(ownership_step(&o, &f), OWNERSHIP_WAIT);
+    f.role = REPLICA_DEPOSED;
+    assert_int_equal(ownership_step(&o, &f), OWNERSHIP_SUSPEND);
+    f.role = REPLICA_OWNER;
+    assert_int_equal(ownership_step(&o, &f), OWNERSHIP_WAIT);
+    f.is_disk_slow = false;
+    assert_int_equal(ownership_step(&o, &f), OWNERSHIP_CLOSE);
+    assert_int_equal(ownership_step(&o, &f), OWNERSHIP_RELEASE);
+}
+
 // Checks an action against the contract of replica.h, and applies it to the facts.
 static void apply(enum ownership_action action, struct ownership_facts *f, bool *is_open, bool luck)
 {
@@ -134,6 +151,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_failed_start_is_retried_after_a_pause),
         cmocka_unit_test(a_slow_handover_is_dropped_but_readers_are_awaited),
+        cmocka_unit_test(a_lost_job_is_closed_only_once_the_disk_responds),
         cmocka_unit_test(random_histories_keep_the_contract),
         cmocka_unit_test(readers_are_counted_and_refused_by_directory),
     };
