@@ -52,13 +52,6 @@ groups:
         annotations:
           summary: "A node cannot store the cluster's metadata ({{ $labels.subject }})"
           runbook: leat docs node-stalled
-      - alert: LeatClockSkew
-        expr: leat_problem_start_timestamp_seconds{code="clock-skew"}
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: "A node's clock differs from the others' ({{ $labels.subject }})"
-          runbook: leat docs clock-skew
       - alert: LeatJobStopped
         expr: leat_problem_start_timestamp_seconds{code="job-stopped"}
         for: 1m
@@ -94,6 +87,13 @@ groups:
         annotations:
           summary: "A node is out of sync, or one more failure would stop writes ({{ $labels.subject }})"
           runbook: leat docs under-replicated
+      - alert: LeatClockSkew
+        expr: leat_problem_start_timestamp_seconds{code="clock-skew"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A node's clock differs from the others' ({{ $labels.subject }})"
+          runbook: leat docs clock-skew
       - alert: LeatJobWaiting
         expr: leat_problem_start_timestamp_seconds{code="job-waiting"}
         for: 1m

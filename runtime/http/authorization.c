@@ -334,7 +334,8 @@ void access_check(struct http_call *c)
                             "this route does not accept changes from a browser");
     else if (access_is_cross_origin(c))
         http_answer_problem(&c->answer, 403, NULL, "cross-origin requests are not allowed");
-    else if (!open && c->caller->kind != CALLER_ADMIN && http_is_outdated(c->server, NULL, 0))
+    else if (scope != SCOPE_NONE && !open && c->caller->kind != CALLER_ADMIN &&
+             http_is_outdated(c->server, NULL, 0))
         refuse_outdated(c);
     else if (scope != SCOPE_NONE && c->caller->kind == CALLER_NOBODY)
         refuse_stranger(c);

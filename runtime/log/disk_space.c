@@ -106,12 +106,17 @@ static void write_reserve(struct disk_space *s)
     int64_t now = clock_mono_ms(s->clock);
 
     pthread_mutex_lock(&s->lock);
-    if (!s->has_reserve && (s->reserve_ms == 0 || now - s->reserve_ms >= REPEAT_MS)) {
+    bool is_due = !s->has_reserve && (s->reserve_ms == 0 || now - s->reserve_ms >= REPEAT_MS);
+    if (is_due)
         s->reserve_ms = now;
-        s->has_reserve = write_zeros(s->fs, s->reserve, 0, RESERVE_BYTES) == 0;
-        if (!s->has_reserve)
-            (void)!s->fs->unlink(s->fs, s->reserve, NULL);
-    }
+    pthread_mutex_unlock(&s->lock); // the status needs the lock while the disk hangs
+    if (!is_due)
+        return;
+    bool is_written = write_zeros(s->fs, s->reserve, 0, RESERVE_BYTES) == 0;
+    if (!is_written)
+        (void)!s->fs->unlink(s->fs, s->reserve, NULL);
+    pthread_mutex_lock(&s->lock);
+    s->has_reserve = is_written;
     pthread_mutex_unlock(&s->lock);
 }
 
