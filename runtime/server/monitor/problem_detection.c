@@ -281,10 +281,13 @@ static void find_in_server(struct search *s)
     char lasts[32];
 
     find_in_partitions(s);
-    if (f->disk_fault != NULL)
+    if (f->disk_fault != NULL) {
         add(s, PROBLEM_DISK_FAILING,
             "This process keeps its jobs only while no healthy one can take over, because %s",
             f->disk_fault);
+        mark_outage_if_active(s,
+                              "the disk of a process with jobs hangs or fails; see `leat status`");
+    }
     if (f->node != NULL)
         find_in_nodes(s, f->node);
     if (f->other_version != NULL)
