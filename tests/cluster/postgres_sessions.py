@@ -16,7 +16,7 @@ from tests.support.cluster import Cluster
 from tests.support.failover_cluster import BROKER_SETTINGS, FailoverCluster
 from tests.support.postgres_outbox_fixture import TABLE as OUTBOX_TABLE
 from tests.support.postgres_test_server import Postgres
-from tests.support.server import Server, await_stop, until
+from tests.support.server import Server, await_stop, leat, until
 
 # The source has a slot and the outbox's lock. The sink appends and mirrors.
 JOB = """job "%s" { version = 1 }
@@ -227,6 +227,21 @@ class Takeovers(Case):
         self.assertEqual(ended_by(copy), set())
         self.write()
         self.expect()
+
+    def test_a_recovered_copy_of_a_node_ends_no_session_of_the_original(self):
+        self.three_nodes()
+        staging = Cluster(jobs=self.jobs, settings=SETTINGS, env=self.env())
+        self.addCleanup(staging.close)
+        original, copy = self.group.followers()[0], staging.nodes[0]
+        cluster_id = self.until("the node answers", original.view).cluster_id
+        original.pause()
+        shutil.copytree(original.data, copy.data, ignore=shutil.ignore_patterns("admin.json"))
+        original.resume()
+        self.settle()
+        leat("nodes", "recover", f"--confirm={cluster_id}", "--data", copy.data)
+        copy.start()
+        self.blockers(copy, "no copy of a running installation")
+        self.assertEqual(ended_by(copy), set())
 
     def test_control_a_copy_that_trusts_its_log_ends_the_originals_sessions(self):
         self.replicated()
