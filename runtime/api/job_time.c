@@ -9,6 +9,7 @@ static int set_back_time(struct http_call *c, struct hosted_job *j, struct err *
     struct time_action action = {.move = http_text(c, "move"),
                                  .reason = http_text(c, "reason"),
                                  .who = api_operator_name(c),
+                                 .accepts = http_bool(c, "accept"),
                                  .dry_run = http_bool(c, "dry_run")};
     struct time_action_result result;
     int rc = time_action_run(j, &action, &result, e);
@@ -31,6 +32,8 @@ const struct http_route route_job_time = {
                 {"move", HTTP_TEXT,
                  "the deadlines to move back: all, none, or those within a duration of the job's "
                  "time; required if there are any",
+                 HTTP_OPTIONAL},
+                {"accept", HTTP_BOOL, "accept the effects that a dry run lists in `reopens`",
                  HTTP_OPTIONAL},
                 {"dry_run", HTTP_BOOL, "only show what would change", HTTP_OPTIONAL}},
     JOB_HANDLER(set_back_time),

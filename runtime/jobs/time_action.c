@@ -15,6 +15,7 @@ enum { WAIT_MS = 20000, POLL_MS = 20 };
 struct call {
     const struct time_action *action;
     const char *name;
+    const struct plan *plan;
     int64_t within_ms;
     struct time_action_result *result;
     bool is_requested;
@@ -29,6 +30,35 @@ static int parse_move(const char *move, int64_t *within_ms, struct err *e)
         return 0;
     return err_set(e, LEAT_EINVAL, "move must be all, none or a duration such as 1h, not \"%s\"",
                    move);
+}
+
+// Returns what lower watermarks mean for the node's results, or NULL if they mean nothing.
+static const char *effect_on(const struct plan_node *n)
+{
+    if (n->traits.waits != NULL && n->kind == NODE_AGGREGATE)
+        return "a window that the wrong time has closed opens again, empty. Later records replace "
+               "its row with one that lacks the earlier records, and it is emitted a second time. "
+               "A session or a sliding window starts anew";
+    if (n->n_inputs > 1 && plan_node_has(n, TRAIT_COUNTS_LATE))
+        return "records that the wrong time has dropped, or emitted as unmatched, match no later "
+               "record";
+    if (n->traits.waits != NULL && !plan_node_has(n, TRAIT_TIMERS))
+        return "records that the wrong time has released stay emitted, and later ones can have "
+               "earlier times";
+    return NULL;
+}
+
+static int check_accepted(const struct call *c, struct err *e)
+{
+    if (c->action->accepts || !c->result->survey.lowers_watermarks)
+        return 0;
+    for (const struct plan_node *n = c->plan->nodes; n < c->plan->nodes + c->plan->n_nodes; n++)
+        if (effect_on(n) != NULL)
+            return err_set(e, LEAT_EINVAL,
+                           "nothing was changed: in job %s, line %d, %s. Pass --accept to continue "
+                           "(see `leat docs time-ahead`)",
+                           c->name, n->line, effect_on(n));
+    return 0;
 }
 
 static int check(const struct call *c, struct err *e)
@@ -46,7 +76,7 @@ static int check(const struct call *c, struct err *e)
                        "cannot tell which were computed from that time. Choose with --move all, "
                        "none or a duration (see `leat docs time-ahead`)",
                        c->name, (long long)deadlines->n_found);
-    return 0;
+    return check_accepted(c, e);
 }
 
 static int begin_on_worker(struct job *j, void *arg, struct err *e)
@@ -79,7 +109,7 @@ static int poll_on_worker(struct job *j, void *arg, struct err *e)
 int time_action_run(struct hosted_job *j, const struct time_action *a,
                     struct time_action_result *out, struct err *e)
 {
-    struct call c = {.action = a, .name = hosted_job_instance(j), .result = out};
+    struct call c = {.action = a, .name = hosted_job_instance(j), .plan = j->plan, .result = out};
 
     *out = (struct time_action_result){0};
     if (!a->dry_run && bytes_str(a->reason).n == 0)
@@ -106,19 +136,19 @@ static void put_time(struct buf *out, const char *name, int64_t ms)
         json_put_null(out, name);
 }
 
-// Lists the operators that have emitted results by the watermark, and can now do so again.
+// Lists the operators whose results the wrong time may have cut short.
 static void put_reopened(const struct plan *p, bool lowers_watermarks, struct buf *out)
 {
     json_put_open(out, "reopens", '[');
     for (int i = 0; p != NULL && i < p->n_nodes && lowers_watermarks; i++) {
         const struct plan_node *n = &p->nodes[i];
 
-        if (n->traits.waits == NULL || plan_node_has(n, TRAIT_TIMERS))
+        if (effect_on(n) == NULL)
             continue;
         json_put_open(out, NULL, '{');
         json_put_text(out, "operator", plan_node_word(n));
         json_put_int(out, "line", n->line);
-        json_put_text(out, "what", n->traits.waits);
+        json_put_text(out, "effect", effect_on(n));
         json_put_close(out, '}');
     }
     json_put_close(out, ']');

@@ -11,6 +11,7 @@
 struct time_action {
     const char *move; // the deadlines to move: "all", "none" or a duration; NULL: not decided
     const char *reason, *who;
+    bool accepts; // whether the operator accepts results that lack records
     bool dry_run;
 };
 

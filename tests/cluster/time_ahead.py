@@ -51,6 +51,11 @@ MERGED = CLICKS.replace(':by "$key"', ':merge(from "quiet" { idle = "200ms" }) :
 every "100ms" :by "1" :window { size = "100ms" } :aggregate { n = count() } :into "ticks"
 query "tick" { sql = "select cast(window_start as integer) as ms from ticks" }
 """
+JOINED = CLICKS.replace('from "clicks"', 'local clicks = from "clicks"').replace(
+    ":window", "\nclicks:window") + """
+clicks:join(from "quiet" { idle = "200ms" } :by "$key", { as = "q", within = { "0s", "1h" } })
+  :aggregate { n = count() } :into "pairs"
+"""
 LENIENT = BROKER_SETTINGS | {"log.message.timestamp.after.max.ms": 100 * DAY_MS}
 BROKER = "return { broker = { %s } }" % ", ".join(
     f'["{name}"] = "{value}"' for name, value in LENIENT.items())
@@ -122,7 +127,8 @@ class Case(unittest.TestCase):
         return [json.loads(x) for x in self.repeat("time", self.job, "--json", *args).splitlines()]
 
     def set_back(self, *args):
-        self.repeat("time", "set-back", self.job, "--reason", "the clock was\nwrong", *args)
+        self.repeat("time", "set-back", self.job, "--reason", "the clock was\nwrong", "--accept",
+                    *args)
 
     def run_ahead(self):
         """Leaves two short deadlines and a long one after the job's time."""
@@ -136,7 +142,7 @@ class Case(unittest.TestCase):
         [found] = self.preview("--move", "1h")
         self.assertGreater(found["ahead_ms"], 7 * DAY_MS)
         self.assertEqual((found["deadlines"]["count"], found["deadlines"]["moved"]), (3, 2))
-        self.assertEqual([r["what"] for r in found["reopens"]], ["windows"])
+        self.assertEqual([r["operator"] for r in found["reopens"]], ["aggregate"])
         self.assertFalse(found["set_back"])
 
     def recover(self):
@@ -167,7 +173,8 @@ class OneServer(Case):
         self.assertIn("--move all|none|DURATION", self.repeat(*problem["next"].split()[1:]))
         self.assertIn("--reason", self.leat("time", "set-back", "carts", code=2).err)
         self.assertIn("--move", self.leat("time", "set-back", "carts", "-r", "x", code=2).err)
-        for body in ({"move": "all"}, {"reason": "x"}, {"reason": "x", "move": "soon"}):
+        for more in ({"move": "all"}, {"reason": "x"}, {"reason": "x", "move": "soon"}):
+            body = more | {"accept": True}
             self.assertEqual(self.server.request("POST", "/v1/jobs/carts/time", body).status, 400)
         self.recover()
         self.assertIn("not ahead", self.repeat("time", "set-back", "carts", "--reason", "again"))
@@ -201,7 +208,7 @@ class OneServer(Case):
         for failpoint in ("set_back_written", "set_back_committed"):
             self.single(*TOPICS, fail=f"{failpoint}=kill")
             self.run_ahead()
-            self.leat("time", "set-back", "carts", "--move", "1h", "--reason", "x", code=1)
+            self.leat("time", "set-back", "carts", "--move", "1h", "--accept", "-r", "x", code=1)
             self.server.process.wait()
             self.server.env = self.env()
             self.server.start()
@@ -255,7 +262,7 @@ class Windows(Case):
     def counted(self):
         return sum(row["n"] for row in self.server.get("/q/clicks/days").json)
 
-    def check(self, shards, code=CLICKS):
+    def check(self, shards, code=CLICKS, listed=("aggregate",)):
         self.single("--topic", "clicks=2", "--topic", "quiet=1", "--shards", f"clicks={shards}",
                     code=code)
         self.click()
@@ -274,7 +281,15 @@ class Windows(Case):
         self.fast.unlink()
         self.click()
         self.until("each shard is reported", lambda: len(self.problems()) == shards)
-        self.assertEqual([bool(found["reopens"]) for found in self.preview()], [True] * shards)
+        self.assertEqual([{r["operator"] for r in found["reopens"]} for found in self.preview()],
+                         [set(listed)] * shards)
+        refused = self.leat("time", "set-back", "clicks", "--reason", "x", "--yes", code=2)
+        self.assertIn("lacks the earlier records", refused.out)
+        self.assertIn("--accept", refused.err)
+        answer = self.server.request("POST", "/v1/jobs/clicks/time?shard=0", {"reason": "x"})
+        self.assertEqual(answer.status, 400)
+        self.assertIn("lacks the earlier records", answer.body)
+        self.assertTrue(all(found["ahead_ms"] for found in self.preview()))
         self.set_back()
         self.assertLess(max(watermarks()), now_ms())
         self.click()
@@ -292,6 +307,9 @@ class Windows(Case):
         since = now_ms()
         self.until("ticks are counted again", lambda: any(
             since < row["ms"] <= now_ms() for row in self.server.get("/q/clicks/tick").json))
+
+    def test_an_inner_join_is_listed(self):
+        self.check(1, JOINED, ["aggregate", "join"])
 
     def test_each_shard(self):
         self.check(2)
@@ -313,7 +331,7 @@ class Hostings(Case):
         self.run_ahead()
         self.until("the leader reports it", lambda: self.problems(cluster.leader()))
         self.until("level 1 refuses it", lambda: "feature level" in self.leat(
-            "time", "set-back", "carts", "--move", "1h", "--reason", "x", code=1).err)
+            "time", "set-back", "carts", "--move", "1h", "--accept", "-r", "x", code=1).err)
         self.repeat("nodes", "raise")
         self.set_back("--move", "1h")
         cluster.in_sync().kill()

@@ -12,7 +12,7 @@ struct time_command {
     const struct args *args;
     const char *job;
     int n_shards;
-    bool is_ahead, has_deadlines; // whether that holds for any shard
+    bool is_ahead, has_deadlines, reopens; // whether that holds for any shard
 };
 
 static long long number(struct api_client *q, const struct value *of, const char *name)
@@ -35,6 +35,7 @@ static int request(struct time_command *c, int shard, bool dry_run, struct err *
 
     json_put_open(&body, NULL, '{');
     json_put_bool(&body, "dry_run", dry_run);
+    json_put_bool(&body, "accept", args_has(c->args, "--accept"));
     json_put_text(&body, "reason", args_get(c->args, "--reason", ""));
     if (args_has(c->args, "--move"))
         json_put_text(&body, "move", args_get(c->args, "--move", NULL));
@@ -78,11 +79,8 @@ static void print_preview(struct time_command *c, int shard)
                 ? arena_printf(&q->arena, "%lld would move back", number(q, &deadlines, "moved"))
                 : "--move says which of them move back");
     for (const struct value *r = reopens.items; r < reopens.items + reopens.n; r++)
-        terminal_printf(stdout,
-                        "  line %lld, %s: %s that were emitted early can be emitted again, with "
-                        "only the later records, and replace their rows\n",
-                        number(q, r, "line"), api_client_text(q, r, "operator"),
-                        api_client_text(q, r, "what"));
+        terminal_printf(stdout, "  line %lld, %s: %s\n", number(q, r, "line"),
+                        api_client_text(q, r, "operator"), api_client_text(q, r, "effect"));
 }
 
 // Asks each shard what a set-back would change.
@@ -98,6 +96,7 @@ static int preview(struct time_command *c, bool sets_back, struct err *e)
         struct value deadlines = json_get(&q->root, "deadlines", &q->arena);
         c->is_ahead = c->is_ahead || number(q, &q->root, "ahead_ms") > 0;
         c->has_deadlines = c->has_deadlines || number(q, &deadlines, "count") > 0;
+        c->reopens = c->reopens || api_client_array(q, &q->root, "reopens").n > 0;
         if (!args_has(c->args, "--json"))
             print_preview(c, shard);
         else if (!sets_back)
@@ -115,6 +114,11 @@ static int set_back(struct time_command *c, struct err *e)
         return err_set(e, LEAT_EUSAGE,
                        "nothing was changed: choose the deadlines that move back, with --move all, "
                        "none or a duration (see `leat docs time-ahead`)");
+    if (c->reopens && !args_has(c->args, "--accept"))
+        return err_set(e, LEAT_EUSAGE,
+                       "nothing was changed: results can lack records afterwards, as `leat time "
+                       "%s` lists. Pass --accept to continue (see `leat docs time-ahead`)",
+                       c->job);
     if (c->is_ahead && output_is_interactive())
         rc = output_confirm(c->args, e, "sets back the time of job %s", c->job);
     for (int shard = 0; shard < c->n_shards && rc == 0; shard++) {
@@ -148,8 +152,9 @@ static int time_run(struct args *a)
         rc = set_back(&c, &e);
     else if (rc == 0 && c.is_ahead && !args_has(a, "--json"))
         terminal_printf(stdout,
-                        "If the server's clock is right: leat time set-back %s%s --reason TEXT\n",
-                        c.job, c.has_deadlines ? " --move all|none|DURATION" : "");
+                        "If the server's clock is right: leat time set-back %s%s%s --reason TEXT\n",
+                        c.job, c.has_deadlines ? " --move all|none|DURATION" : "",
+                        c.reopens ? " --accept" : "");
     api_client_close(&c.client);
     return rc == 0 ? EXIT_OK : command_failed(a, &e);
 }
@@ -169,6 +174,7 @@ const struct command command_time = {
     .min_positional = 1,
     .max_positional = 2,
     .options = {{"--move", 0, "WHICH", "the deadlines to move back: all, none or a duration"},
+                {"--accept", 0, NULL, "set-back: accept that windows and joins can lack records"},
                 {"--reason", 'r', "TEXT", "set-back: the reason, which is stored"},
                 YES_OPTION,
                 SERVER_OPTIONS},
