@@ -237,7 +237,15 @@ struct crowd {
     size_t n;
     struct bytes victim;
     int64_t rank;
+    int64_t changed_ms; // when the victim got its state, or was renewed
 };
+
+static int64_t lifetime_ms(enum shared_state state)
+{
+    return state == SHARED_OFFERED ? SESSION_CODE_MS
+           : state == SHARED_OPEN  ? SESSION_IDLE_MS
+                                   : 2 * SHARED_ARRIVAL_MS;
+}
 
 static void crowd_add(struct crowd *c, struct bytes key, const struct shared_session *s)
 {
@@ -246,12 +254,14 @@ static void crowd_add(struct crowd *c, struct bytes key, const struct shared_ses
     if (c->n++ == 0 || rank < c->rank) {
         c->victim = key;
         c->rank = rank;
+        c->changed_ms = s->expires_ms - lifetime_ms(s->state);
     }
 }
 
 // Removes the expired sessions, and another if there is no room. A principal other than the
-// administrator that has SESSIONS_PER_PRINCIPAL sessions evicts its own.
-static void make_room(const struct shared_change *c, struct authorizer *a,
+// administrator that has SESSIONS_PER_PRINCIPAL sessions evicts its own. Returns false if that one
+// is too new: a flood of offers would make the other nodes' logouts and revocations conflict.
+static bool make_room(const struct shared_change *c, struct authorizer *a,
                       struct access_changes *out)
 {
     struct crowd all = {0}, own = {0};
@@ -269,28 +279,33 @@ static void make_room(const struct shared_change *c, struct authorizer *a,
         if (c->login.kind != SHARED_ADMIN && strcmp(s.login.principal, c->login.principal) == 0)
             crowd_add(&own, entries[i].key, &s);
     }
+    if (own.n >= SESSIONS_PER_PRINCIPAL && llabs(c->now_ms - own.changed_ms) < SHARED_EVICTION_MS)
+        return false;
     if (own.n >= SESSIONS_PER_PRINCIPAL)
         access_changes_add(out, (struct access_entry){own.victim, BYTES_NULL});
     else if (all.n >= SHARED_SESSIONS_MAX)
         access_changes_add(out, (struct access_entry){all.victim, BYTES_NULL});
+    return true;
 }
 
-static void offer(struct shared_change *c, struct authorizer *a, struct access_changes *out)
+static bool offer(struct shared_change *c, struct authorizer *a, struct access_changes *out)
 {
     struct shared_session s = {.id = random_entropy_u64() | (uint64_t)1 << 63,
                                .state = SHARED_OFFERED,
                                .expires_ms = c->now_ms + SESSION_CODE_MS,
                                .login = c->login};
 
-    make_room(c, a, out);
+    if (!make_room(c, a, out))
+        return false;
     issue(c, &s);
     put(out, &s);
+    return true;
 }
 
 static void put_closed(struct access_changes *out, struct shared_session s, int64_t now_ms)
 {
     s.state = SHARED_CLOSED;
-    s.expires_ms = now_ms + 2 * (int64_t)SHARED_ARRIVAL_MS;
+    s.expires_ms = now_ms + lifetime_ms(SHARED_CLOSED);
     put(out, &s);
 }
 
@@ -337,7 +352,8 @@ int shared_session_plan(void *arg, struct authorizer *a, struct access_changes *
         return rc;
     switch (c->event) {
     case SHARED_OFFER:
-        offer(c, a, out);
+        if (!offer(c, a, out))
+            return err_set(e, LEAT_ELIMIT, "it logs in too often");
         break;
     case SHARED_REDEEM:
         if ((rc = redeem(c, a, out)) != 0)

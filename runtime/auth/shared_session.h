@@ -34,6 +34,7 @@ enum {
     SHARED_SECRET_SIZE = 16 + 16 + SECRET_SIZE,
     SHARED_RENEWAL_MS = 5 * 60 * 1000, // the time after which a session in use is renewed
     SHARED_ARRIVAL_MS = 30 * 1000,     // the time in which a secret is expected on every node
+    SHARED_EVICTION_MS = 1000,         // the age from which a principal may evict its own session
 };
 
 enum shared_login_kind { SHARED_ADMIN, SHARED_TOKEN, SHARED_USER };
@@ -94,7 +95,7 @@ struct shared_change {
 };
 
 // Plans the `struct shared_change` at `arg`, as the `plan` of an access update. SHARED_REDEEM fails
-// like shared_session_find.
+// like shared_session_find, and SHARED_OFFER with LEAT_ELIMIT if the principal logs in too often.
 int shared_session_plan(void *arg, struct authorizer *a, struct access_changes *out,
                         struct err *e) LEAT_CHECKED;
 

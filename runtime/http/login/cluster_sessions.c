@@ -97,8 +97,8 @@ bool cluster_sessions_offer(struct http_server *s, const struct http_caller *cal
         err_set(&e, LEAT_EFENCED, "the cluster has no leader");
     else if (commit(s, out, &e) == 0)
         return true;
-    trace(TRACE_WARN, "http", "a console session of %s is valid on this node only: %s",
-          caller->principal.name, e.text);
+    trace(e.code == LEAT_ELIMIT ? TRACE_DEBUG : TRACE_WARN, "http",
+          "a console session of %s is valid on this node only: %s", caller->principal.name, e.text);
     return false;
 }
 

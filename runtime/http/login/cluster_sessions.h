@@ -27,8 +27,8 @@ int cluster_sessions_find(struct http_server *s, const char *cookie, struct http
 // The remaining functions wait for the cluster.
 
 // Creates a code in `out->secret`. Returns false if the session cannot be shared: without a cluster
-// or a leader, below the feature level, and for a client certificate, which each node verifies by
-// its own settings.
+// or a leader, below the feature level, for a principal that logs in too often, and for a client
+// certificate, which each node verifies by its own settings.
 bool cluster_sessions_offer(struct http_server *s, const struct http_caller *caller,
                             struct shared_change *out);
 // Exchanges a code for `out->secret` and `out->token`. `cookie` may be NULL. Fails like

@@ -12,6 +12,7 @@
 #define NOW INT64_C(1000000000)
 
 static const struct shared_login admin = {SHARED_ADMIN, .principal = "User:leat"};
+static const struct shared_login ann = {SHARED_USER, .principal = "User:ann"};
 
 static int setup(void **state)
 {
@@ -118,13 +119,24 @@ static void sessions_are_bounded_and_a_principal_evicts_its_own(void **state)
 {
     struct shared_change open = log_in(*state, NULL, NOW);
 
-    for (int i = 0; i < 2 * SHARED_SESSIONS_MAX; i++)
-        (void)offer(*state, (struct shared_login){SHARED_USER, .principal = "User:ann"}, NOW + i);
+    for (int64_t i = 0; i < 2 * (int64_t)SHARED_SESSIONS_MAX; i++)
+        (void)offer(*state, ann, NOW + i * SHARED_EVICTION_MS);
     assert_int_equal(authorizer_count(*state, ACCESS_SESSION), 1 + SESSIONS_PER_PRINCIPAL);
     for (int i = 0; i < 2 * SHARED_SESSIONS_MAX; i++)
         (void)offer(*state, admin, NOW + i);
     assert_int_equal(authorizer_count(*state, ACCESS_SESSION), SHARED_SESSIONS_MAX);
     assert_int_equal(find(*state, open.secret, NOW), 0);
+}
+
+static void a_principal_cannot_flood_the_log(void **state)
+{
+    int n_shared = 0;
+
+    for (int now = 0; now < 3 * SHARED_EVICTION_MS; now++)
+        n_shared +=
+            commit(*state, &(struct shared_change){SHARED_OFFER, NOW + now, .login = ann}) == 0;
+    assert_int_equal(n_shared, 3 * SESSIONS_PER_PRINCIPAL);
+    (void)offer(*state, ann, NOW - SESSION_CODE_MS); // on a node whose clock is behind
 }
 
 static void the_golden_session_opens(void **state)
@@ -159,6 +171,7 @@ int main(void)
         TEST(tabs_share_a_session),
         TEST(an_unknown_session_is_expected_only_while_it_is_new),
         TEST(sessions_are_bounded_and_a_principal_evicts_its_own),
+        TEST(a_principal_cannot_flood_the_log),
         TEST(the_golden_session_opens),
     };
 
