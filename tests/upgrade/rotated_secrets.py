@@ -11,7 +11,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.cluster.peer_secrets import A, B, Loaded, put_file
 from tests.e2e.security.token_rotation import Case
-from tests.support.server import binary, main
+from tests.support.cluster import Cluster
+from tests.support.server import binary, main, until
 from tests.upgrade.rolling import install
 
 
@@ -30,6 +31,19 @@ class Downgrade(Case):
             install(server, binary())
             server.start()
             self.assertEqual(self.working(old, new, added), [added])
+
+    def test_it_joins_a_server_whose_overlap_has_ended(self):
+        cluster = Cluster()
+        self.addCleanup(cluster.close)
+        first, *others = cluster.nodes
+        self.where = "--data", first.data
+        self.token("add", "shop", "--admin")
+        self.token("rotate", "shop", "--overlap", "50ms")
+        until("the overlap has ended", lambda: self.listed()["overlap_ends"] is None)
+        for node in others:
+            install(node, os.environ["LEAT_BEFORE"])
+        cluster.start()
+        self.assertEqual(self.listed()["name"], "shop")
 
 
 class MixedPeers(Loaded):

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <sys/stat.h>
 
+#include "runtime/base/clock.h"
 #include "runtime/base/heap.h"
 #include "runtime/db/db_query.h"
 
@@ -13,6 +14,22 @@ static int has_overlaps(struct db *db, struct err *e)
 {
     return db_query_exists(db, "select 1 from sqlite_schema where name = 'token_overlaps'", NULL,
                            e);
+}
+
+// Drops the second line of a token whose overlap has ended. Otherwise a server that forms a cluster
+// would send it to nodes of an earlier release, which cannot apply it.
+static struct access_entry without_ended_overlap(struct access_entry row)
+{
+    const uint8_t *end =
+        access_key_kind(row.key) == ACCESS_TOKEN ? memchr(row.value.p, '\n', row.value.n) : NULL;
+    struct token t;
+
+    if (end == NULL)
+        return row;
+    access_entry_token(row, &t);
+    if (!token_overlaps(&t, clock_wall_ms(clock_system())))
+        row.value.n = (size_t)(end - row.value.p);
+    return row;
 }
 
 int access_table_load(struct db *db, struct authorizer *a, struct err *e)
@@ -37,6 +54,7 @@ int access_table_load(struct db *db, struct authorizer *a, struct err *e)
                          "directory from a backup");
             break;
         }
+        row = without_ended_overlap(row);
         if (a != NULL)
             authorizer_apply(a, &row, 1);
         rc = db_next(s, e);

@@ -142,22 +142,22 @@ class Rotation(Case):
         self.token("end-overlap", "shop")
         self.assertEqual(server.get("/v1/topics", cookie).status, 401)
 
-    def rotate_without_a_server(self, overlap, **env):
+    def outlast(self, overlap, **env):
         self.in_directory(**env)
         old = self.secret("add", "shop", "--admin")
-        new = leat("token", "rotate", "shop", "--overlap", overlap, *self.where, env=env)
-        until("the overlap has ended", lambda: self.listed()["overlap_ends"] is None)
         self.server.start()
-        return old, new.out.strip()
+        new = self.secret("rotate", "shop", "--overlap", overlap)
+        until("the overlap has ended", lambda: self.listed()["overlap_ends"] is None)
+        return old, new
 
     def test_an_overlap_ends_by_itself(self):
         for overlap in "0", "50ms":
-            old, new = self.rotate_without_a_server(overlap)
+            old, new = self.outlast(overlap)
             self.assertEqual(self.working(old, new), [new])
 
     @needs_test_build
     def test_control_an_overlap_without_an_end_keeps_the_old_secret(self):
-        old, new = self.rotate_without_a_server("50ms", LEAT_FAIL="token_overlap_never_ends")
+        old, new = self.outlast("50ms", LEAT_FAIL="token_overlap_never_ends")
         self.assertEqual(self.working(old, new), [old, new])
 
     @needs_test_build
