@@ -14,6 +14,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+from tests.e2e.security.hardening import HAS_LANDLOCK
+from tests.support.cluster import Cluster
 from tests.support.failover_cluster import FailoverCluster
 from tests.support.numbered_load import Load
 from tests.support.runner import needs_test_build
@@ -142,6 +144,21 @@ class OneProcess(unittest.TestCase):
         self.assertEqual(accepted(node, A), [A])
         put_file(node, B)
         until("the file is reloaded", lambda: names_of(B) in log_of(node))
+        self.assertEqual(accepted(node, A, B), [B])
+
+
+@unittest.skipUnless(HAS_LANDLOCK, "the kernel has no Landlock")
+class Landlock(unittest.TestCase):
+    def test_a_replaced_file_is_reloaded(self):
+        path = Path(self.enterContext(tempfile.TemporaryDirectory()), "secret")
+        path.write_text(A)
+        cluster = Cluster("--secret", str(path), settings="return { landlock = true }")
+        node = self.enterContext(cluster).nodes[0]
+        self.assertTrue(node.get("/status").json["process"]["landlock"])
+        path.with_name("new").write_text(B)
+        path.with_name("new").replace(path)
+        node.process.send_signal(signal.SIGHUP)
+        until(node.trace, lambda: names_of(B) in log_of(node))
         self.assertEqual(accepted(node, A, B), [B])
 
 
