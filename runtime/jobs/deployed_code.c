@@ -8,6 +8,8 @@
 #include <unistd.h>
 
 #include "projections/inspect/primary_version_reader.h"
+#include "runtime/base/crc32c.h"
+#include "runtime/base/endian.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
@@ -21,7 +23,8 @@
 enum { DEPLOYED_FORMAT = VERSION_OF_DEPLOYED_CODE };
 
 #define PATH_DEPLOYED PATH_JOB "/deployed.db"
-#define SUBMITTED_HEADER "leat submitted code 1\n"
+#define SUBMITTED_HEADER_1 "leat submitted code 1\n"
+#define SUBMITTED_HEADER_2 "leat submitted code 2\n" // the code's CRC-32C follows, in 4 bytes
 
 // --- deployed.db ---
 
@@ -179,7 +182,15 @@ int submitted_code_store(const char *data_dir, const char *instance, struct byte
     struct buf text = BUF_EMPTY;
     int rc = create_parents(path, strlen(data_dir), e);
 
-    buf_append_str(&text, SUBMITTED_HEADER);
+    if (feature_level() >= LEVEL_OF_SUBMITTED_CODE) {
+        uint8_t crc[sizeof(uint32_t)];
+
+        store_be32(crc, crc32c(code));
+        buf_append_str(&text, SUBMITTED_HEADER_2);
+        buf_append(&text, crc, sizeof crc);
+    } else {
+        buf_append_str(&text, SUBMITTED_HEADER_1);
+    }
     buf_append_bytes(&text, code);
     if (rc == 0) {
         rc = plain_store(temporary, buf_bytes(&text), e);
@@ -195,21 +206,37 @@ int submitted_code_store(const char *data_dir, const char *instance, struct byte
     return rc;
 }
 
+static int decode_submitted(const char *path, struct bytes text, struct buf *code, struct err *e)
+{
+    const size_t header = strlen(SUBMITTED_HEADER_1), start = header + sizeof(uint32_t);
+
+    if (text.n >= header && memcmp(text.p, SUBMITTED_HEADER_1, header) == 0) {
+        buf_append(code, text.p + header, text.n - header);
+        return 0;
+    }
+    if (text.n < header || memcmp(text.p, SUBMITTED_HEADER_2, header) != 0) {
+        return err_set(e, LEAT_EUNSUPPORTED,
+                       "%s is damaged, or was written by a newer leat: remove it, and this process "
+                       "treats its job file as already submitted",
+                       path);
+    }
+    if (text.n < start ||
+        load_be32(text.p + header) != crc32c(bytes_of(text.p + start, text.n - start))) {
+        return err_set(e, LEAT_ECORRUPT, "%s does not match its checksum", path);
+    }
+    buf_append(code, text.p + start, text.n - start);
+    return 0;
+}
+
 int submitted_code_load(const char *data_dir, const char *instance, struct buf *code, struct err *e)
 {
-    const size_t header = strlen(SUBMITTED_HEADER);
     char *path = heap_printf(PATH_JOB_SUBMITTED, data_dir, instance);
     struct buf text = BUF_EMPTY;
     int rc = plain_load(path, HTTP_BODY_BYTES_MAX, &text, e);
 
     buf_clear(code);
-    if (rc == 0 && (text.n < header || memcmp(text.p, SUBMITTED_HEADER, header) != 0)) {
-        rc = err_set(e, LEAT_EUNSUPPORTED,
-                     "%s is damaged, or was written by a newer leat: remove it, and this process "
-                     "treats its job file as already submitted",
-                     path);
-    } else if (rc == 0) {
-        buf_append(code, text.p + header, text.n - header);
+    if (rc == 0) {
+        rc = decode_submitted(path, buf_bytes(&text), code, e);
     }
     buf_deinit(&text);
     heap_free(path);

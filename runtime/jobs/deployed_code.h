@@ -41,7 +41,8 @@ int deployed_code_lowest_version(const char *data_dir, const char *instance,
 // Replaces the file `submitted` atomically and durably, and creates its directory if necessary.
 int submitted_code_store(const char *data_dir, const char *instance, struct bytes code,
                          struct err *e) LEAT_CHECKED;
-// Replaces `code` with the contents of `submitted`. Returns LEAT_ENOTFOUND if there is no file.
+// Replaces `code` with the contents of `submitted`. Returns LEAT_ENOTFOUND if there is no file,
+// and LEAT_ECORRUPT if it fails its checksum, which it has from feature level 2.
 int submitted_code_load(const char *data_dir, const char *instance, struct buf *code,
                         struct err *e) LEAT_CHECKED;
 // Like submitted_code_load, for the job whose code came from the job file `file`. Returns whether

@@ -70,6 +70,13 @@ int submission_init(struct replicated_shard *shard, const struct hosted_job *j, 
     int rc = submitted_code_load(data_dir, shard->instance, &code, e);
     const char *directory = arena_printf(&arena, PATH_JOB, data_dir, shard->instance);
 
+    if (rc == LEAT_ECORRUPT) {
+        trace_job(TRACE_WARN, shard->job,
+                  "%s, so the job file is treated as this process's first. If you have changed "
+                  "the job file, deploy it with `leat reload`",
+                  e->text);
+        rc = LEAT_ENOTFOUND;
+    }
     set_file(shard, j);
     shard->saved_state = j->loaded;
     shard->seed = rc != 0 && *job_databases(data_dir, shard->instance, &arena) != 0 &&

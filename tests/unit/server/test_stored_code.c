@@ -3,6 +3,7 @@
 // Reads the files that a server keeps beside a replicated job's databases, as an earlier release
 // wrote them. In tests/golden/replication/code-1, version 1 runs and version 2 is held.
 // `deployed.db`, `submitted` and `versions` are the owner's, and `base` and `owner` a standby's.
+#include "runtime/base/formats.h"
 #include "runtime/base/tmpdir.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/io/file.h"
@@ -14,6 +15,7 @@
 #include <sys/stat.h>
 
 #define GOLDEN "tests/golden/replication/code-1"
+#define GOLDEN_2 "tests/golden/replication/code-2" // the same `submitted`, with a checksum
 
 // Copies the job's directory, since opening a database creates files beside it.
 static const char *copy_golden(struct arena *a)
@@ -49,6 +51,51 @@ static void the_deployed_and_the_submitted_code_are_read(void **state)
     assert_true(bytes_eq_str(script_code_file(buf_bytes(&deployed)), "sums.lua"));
     buf_deinit(&deployed);
     buf_deinit(&submitted);
+    tmpdir_remove(root);
+    arena_deinit(&arena);
+}
+
+static void expect_stored_like(const char *root, struct bytes code, const char *golden)
+{
+    struct arena arena = {0};
+    struct buf stored = BUF_EMPTY, expected = BUF_EMPTY;
+
+    assert_int_equal(submitted_code_store(root, "sums", code, NULL), 0);
+    assert_int_equal(
+        plain_load(arena_printf(&arena, "%s/jobs/sums/submitted", root), 4096, &stored, NULL), 0);
+    assert_int_equal(
+        plain_load(arena_printf(&arena, "%s/jobs/sums/submitted", golden), 4096, &expected, NULL),
+        0);
+    assert_true(bytes_eq(buf_bytes(&stored), buf_bytes(&expected)));
+    buf_deinit(&stored);
+    buf_deinit(&expected);
+    arena_deinit(&arena);
+}
+
+static void the_submitted_code_has_a_checksum_from_level_2(void **state)
+{
+    struct arena arena = {0};
+    struct buf code = BUF_EMPTY, text = BUF_EMPTY;
+    const char *root = copy_golden(&arena);
+    const char *path = arena_printf(&arena, "%s/jobs/sums/submitted", root);
+
+    (void)state;
+    assert_int_equal(submitted_code_load(GOLDEN_2, "sums", &code, NULL), 0);
+    feature_level_set(1);
+    expect_stored_like(root, buf_bytes(&code), GOLDEN);
+    feature_level_set(FEATURE_LEVEL);
+    expect_stored_like(root, buf_bytes(&code), GOLDEN_2);
+    assert_int_equal(plain_load(path, 4096, &text, NULL), 0);
+    for (size_t i = 0; i < text.n; i++) {
+        assert_true(plain_write(path, bytes_of(text.p, i), 0));
+        assert_int_not_equal(submitted_code_load(root, "sums", &code, NULL), 0);
+        text.p[i] ^= 1;
+        assert_true(plain_write(path, buf_bytes(&text), 0));
+        assert_int_not_equal(submitted_code_load(root, "sums", &code, NULL), 0);
+        text.p[i] ^= 1;
+    }
+    buf_deinit(&code);
+    buf_deinit(&text);
     tmpdir_remove(root);
     arena_deinit(&arena);
 }
@@ -91,6 +138,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_deployed_and_the_submitted_code_are_read),
+        cmocka_unit_test(the_submitted_code_has_a_checksum_from_level_2),
         cmocka_unit_test(automatic_submissions_neither_downgrade_nor_undo_a_rollback),
         cmocka_unit_test(a_standby_names_the_noted_owner),
     };
