@@ -15,10 +15,11 @@ enum verify_datadir_subject {
     VERIFY_DATADIR_METADATA,
     VERIFY_DATADIR_STRAY_TOPIC, // a topic directory that is not in meta.db
     VERIFY_DATADIR_JOB,
-    VERIFY_DATADIR_COPY,      // this process's copy of a replicated job
-    VERIFY_DATADIR_VIEW,      // a materialized view that differs from its select
-    VERIFY_DATADIR_OUTDATED,  // results of another SQLite, which the next start recomputes
-    VERIFY_DATADIR_UNCHECKED, // something that could not be checked; the finding says why
+    VERIFY_DATADIR_COPY,       // this process's copy of a replicated job
+    VERIFY_DATADIR_UNCOMPARED, // such a copy, for which there are no checksums
+    VERIFY_DATADIR_VIEW,       // a materialized view that differs from its select
+    VERIFY_DATADIR_OUTDATED,   // results of another SQLite, which the next start recomputes
+    VERIFY_DATADIR_UNCHECKED,  // something that could not be checked; the finding says why
 };
 
 struct verify_datadir_finding {

@@ -59,6 +59,8 @@ static struct verdict verdict_of(const struct verify_datadir_finding *f)
             {"damaged copy", "Check the disk. The state log has the job's state, and the server "
                              "rebuilds a copy in which it finds damage. If the server is stopped, "
                              "move this directory away before you start it."},
+        [VERIFY_DATADIR_UNCOMPARED] = {"not compared", "Run leat verify again while the server "
+                                                       "runs and its copy has caught up."},
         [VERIFY_DATADIR_VIEW] = {"wrong view",
                                  "Give the job a new version with rebuild = { carry = true }, "
                                  "which keeps its tables and recomputes its views."},
@@ -125,10 +127,12 @@ static void on_finding(struct verify_datadir *s, const struct verify_datadir_fin
 {
     struct report *r = container_of(s, struct report, verify);
     bool is_open = f->subject == VERIFY_DATADIR_UNCHECKED || f->subject == VERIFY_DATADIR_OUTDATED;
-    bool is_damage = !is_open && finding_is_damage(f->finding);
+    bool is_uncompared = f->subject == VERIFY_DATADIR_UNCOMPARED;
+    bool is_damage = !is_open && !is_uncompared && finding_is_damage(f->finding);
 
     r->n_damaged += is_damage;
     r->n_unchecked += is_open;
+    r->n_uncompared += is_uncompared;
     if (r->json)
         add_finding(&r->findings, f, is_damage);
     else
@@ -146,14 +150,18 @@ static void check_copies(struct report *r)
         struct err e = {0};
         int rc = copy_check_run(&check, *at, &e);
 
-        r->n_uncompared += rc == LEAT_EAGAIN;
-        if (rc == 0 || rc == LEAT_EAGAIN)
+        if (rc == 0)
             continue;
-        snprintf(what.what, sizeof what.what, "%.*s", (int)sizeof what.what - 1, e.text);
-        on_finding(&r->verify,
-                   &(struct verify_datadir_finding){
-                       rc == LEAT_ECORRUPT ? VERIFY_DATADIR_COPY : VERIFY_DATADIR_UNCHECKED,
-                       arena_printf(&arena, PATH_JOB, check.data_dir, *at), NULL, -1, &what});
+        enum verify_datadir_subject subject = rc == LEAT_ECORRUPT ? VERIFY_DATADIR_COPY
+                                              : rc == LEAT_EAGAIN ? VERIFY_DATADIR_UNCOMPARED
+                                                                  : VERIFY_DATADIR_UNCHECKED;
+
+        snprintf(what.what, sizeof what.what, "%.*s", (int)sizeof what.what - 1,
+                 rc == LEAT_EAGAIN ? "there are no checksums for this copy, so it may be damaged"
+                                   : e.text);
+        on_finding(&r->verify, &(struct verify_datadir_finding){
+                                   subject, arena_printf(&arena, PATH_JOB, check.data_dir, *at),
+                                   NULL, -1, &what});
     }
     copy_check_deinit(&check);
     arena_deinit(&arena);
@@ -186,8 +194,11 @@ static void print_summary(struct report *r)
         json_put_close(&out, ']');
         buf_append_str(&out, "}\n");
     } else {
-        buf_printf(&out, "%s is %s%s. Read", s->dir,
-                   r->n_damaged == 0 && r->n_unchecked > 0 ? "partly " : "", state);
+        bool has_gap = r->n_damaged + r->n_unchecked == 0 && r->n_uncompared > 0;
+
+        buf_printf(&out, "%s is %s%s%s. Read", s->dir,
+                   r->n_damaged == 0 && r->n_unchecked > 0 ? "partly " : "", state,
+                   has_gap ? " only as far as it could be compared" : "");
         for (size_t i = 0; i < ARRAY_LEN(counts); i++)
             buf_printf(&out, " %lld %s%s%s", (long long)counts[i].n, counts[i].noun,
                        counts[i].n == 1 ? "" : "s", i + 1 < ARRAY_LEN(counts) ? "," : ".\n");
@@ -196,11 +207,6 @@ static void print_summary(struct report *r)
                        "%lld of %lld views could not be compared with their SQL: see `leat docs "
                        "repair`.\n",
                        (long long)s->undecided_views, (long long)s->views + s->undecided_views);
-        if (r->n_uncompared > 0)
-            buf_printf(&out,
-                       "%lld of the copies of replicated jobs could not be compared with "
-                       "checksums, and may be damaged: run this command while the server runs.\n",
-                       (long long)r->n_uncompared);
     }
     terminal_write(stdout, buf_bytes(&out));
     buf_deinit(&out);
