@@ -66,6 +66,23 @@ int shard_range_read(const struct args *a, const char *job, struct shard_range *
     return given != NULL ? shard_range_narrow(out, given, e) : 0;
 }
 
+void shard_range_warn_of_damage(const struct shard_range *r)
+{
+    struct arena a = {0};
+
+    for (int shard = r->first; shard < r->end; shard++) {
+        const char *instance = shard_range_instance(r, shard, &a);
+        const char *dir = arena_printf(&a, PATH_JOB, r->data_dir, instance);
+        struct err e = {0};
+
+        if (replicated_directory_check_read(r->data_dir, instance, NULL) == 0 &&
+            replicated_directory_verify(dir, &e) == LEAT_ECORRUPT)
+            terminal_printf(stderr, "warning: %s, so the result may be wrong: see `leat verify`\n",
+                            e.text);
+    }
+    arena_deinit(&a);
+}
+
 int shard_range_require_one(const struct shard_range *r, const char *what, struct err *e)
 {
     if (r->end - r->first == 1)
