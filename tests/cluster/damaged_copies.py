@@ -6,7 +6,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from tests.support.cluster_job_case import ClusterJobCase
+from tests.support.cluster_job_case import ClusterJobCase, job_code
 from tests.support.copy_damage import (
     DAMAGED,
     KEY,
@@ -106,6 +106,54 @@ class DamagedCopies(ClusterJobCase):
         self.assertIsNotNone(file_with(self.victim, KEY.encode()))
         self.assertIsNone(file_with(self.victim, DAMAGED))
         self.victim.data = data
+
+    def test_verify_names_the_copy_of_a_killed_node(self):
+        self.start()
+        self.until("the copy has the row", lambda: file_with(self.victim, KEY.encode()))
+        self.victim.kill()
+        report = verify(self.victim)
+        self.assertEqual(report["copies_not_compared"], 1)
+        self.assertIn(("not compared", False, str(directory(self.victim))),
+                      [(f["kind"], f["damage"], f["file"]) for f in report["findings"]])
+        self.assertIn("only as far as it could be compared",
+                      self.command(self.victim, "verify").out)
+
+    def test_query_and_replay_warn_of_damage_in_a_stopped_owners_copy(self):
+        self.start()
+
+        def has_stopped_as_owner():
+            if not self.victim.is_running():
+                self.victim.start()
+            self.lead(self.victim)
+            self.expect(self.victim)
+            self.victim.terminate()
+            return (verify(self.victim)["copies_not_compared"] == 0 and
+                    self.command(self.victim, "query", "sums", "select 1", code=None).code == 0)
+
+        def warnings():
+            return ["may be wrong" in self.command(self.victim, *command, code=None).err
+                    for command in (["query", "sums", "select * from sums"], ["replay", "sums"])]
+
+        self.until("the owner has stopped with checksums", has_stopped_as_owner)
+        self.assertEqual(warnings(), [False, False])
+        flip(self.victim)
+        self.assertEqual(warnings(), [True, True])
+
+    def test_a_damaged_record_of_the_submitted_code_reverts_nothing(self):
+        self.start()
+        submitted = directory(self.victim) / "submitted"
+        self.until("the file is recorded with a checksum",  # the level may have risen late
+                   lambda: self.command(self.victim, "reload", "sums", code=None).code == 0 and
+                   submitted.read_bytes().startswith(b"leat submitted code 2"))
+        self.victim.terminate()
+        submitted.write_bytes(submitted.read_bytes().replace(b"total", b"tntal"))
+        self.other.file("sums.lua", job_code(more='query "later" { sql = "select 1 as n" }'))
+        self.until("the change is deployed",
+                   lambda: self.command(self.other, "reload", "sums", code=None).code == 0)
+        self.victim.start()
+        self.until("the file is recorded again", lambda: b"tntal" not in submitted.read_bytes())
+        self.lead(self.victim)
+        self.assertEqual(self.query(self.victim, "/q/sums/later"), [{"n": 1}])
 
     def test_the_files_that_are_not_replicated(self):
         self.start()
