@@ -314,12 +314,26 @@ static int next_verified(struct walk *w, bool *crc_bad, struct err *damage)
     return rc;
 }
 
+// No checksum covers a batch's leader epoch, and a raised one would make this copy seem the newest.
+// Either of the two batches may be the wrong one, so nothing is cut.
+static void check_epoch(struct partition *p, const struct walk *w, int32_t previous)
+{
+    struct err why = {0};
+
+    if (!p->config.replicated || p->state != PARTITION_READY || w->h.leader_epoch >= previous)
+        return;
+    err_set(&why, LEAT_ECORRUPT, "%s at position %lld: leader epoch %d follows %d",
+            w->segment->path, (long long)w->at, w->h.leader_epoch, previous);
+    read_only(p, &why);
+}
+
 static int verify(struct partition *p, struct segment *s, struct recovery_damage at,
                   struct partition_recovery *r, struct err *e)
 {
     struct err damage = {0};
     struct walk w;
     bool crc_bad;
+    int32_t epoch = INT32_MIN;
     int rc, more = 0;
 
     walk_init(&w, s, where_it_stands(s), at.end, true);
@@ -327,6 +341,8 @@ static int verify(struct partition *p, struct segment *s, struct recovery_damage
         at.pos = w.at;
         if (crc_bad && (more = damaged(p, s, at, r, &damage, e)) != 0)
             break;
+        check_epoch(p, &w, epoch);
+        epoch = w.h.leader_epoch;
         segment_note(s, &w.h, batch_last_offset(&w.h) + 1);
         r->scanned_bytes += (int64_t)batch_size(&w.h);
         r->batches++;

@@ -76,16 +76,34 @@ class LostRecords(Case):
         self.elect(victim)
         self.expect_all()
 
-    def test_a_leader_epoch_from_the_future(self):
-        self.begin()
+    def raise_the_first_epoch(self, by):
+        """Changes a batch's leader epoch, which its checksum does not cover."""
         self.kill_all()
         victim = self.cluster.nodes[2]
         with open(next(directory(victim, self.topic).glob("*.log")), "r+b") as segment:
-            segment.seek(12)  # the batch's leader epoch, which its checksum does not cover
-            segment.write(b"\x01")
+            epoch = int.from_bytes(segment.read(16)[12:])
+            segment.seek(12)
+            segment.write((epoch + by).to_bytes(4))
+        # Below a checkpoint, which may have been stored, the epochs would come from this file.
+        (directory(victim, self.topic) / "leader-epoch-checkpoint").unlink(missing_ok=True)
+        return victim
+
+    def expect_repair(self, victim):
         self.elect(victim)
         self.expect_all()
+        self.send(b"last")
+
+    def test_a_leader_epoch_from_the_future(self):
+        self.begin()
+        self.expect_repair(self.raise_the_first_epoch(1 << 24))
+
+    def test_leader_epochs_that_decrease(self):
+        self.begin(*STEADY)
         self.send(b"second")
+        self.cluster.leader().kill()  # so that the raised epoch is one of the past
+        self.cluster.leader()
+        self.cluster.start()
+        self.expect_repair(self.raise_the_first_epoch(1))
 
     def leave_one_member(self):
         """Starts a member beside a node that is not in sync, and returns the other member."""
