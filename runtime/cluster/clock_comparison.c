@@ -37,6 +37,8 @@ void clock_comparison_note(struct clock_comparison *c, int32_t node, int64_t wal
 {
     struct node_clock *n = entry_of(c, node, wall_ms - now_ms, now_ms);
 
+    if (now_ms - n->read_ms >= WINDOW_MS) // after a pause, the first readings are old ones
+        n->window_ms = now_ms;
     n->read_ms = now_ms;
     n->best_ms = max_i64(n->best_ms, wall_ms - now_ms);
     if (now_ms - n->window_ms < WINDOW_MS)

@@ -67,6 +67,26 @@ static void a_delayed_reading_changes_nothing_but_a_step_does(void **state)
     assert_int_equal(clock_comparison_skew(&c, &three, 2), -DAY_MS);
 }
 
+static void a_pause_changes_nothing_wherever_it_falls_in_the_window(void **state)
+{
+    (void)state;
+    for (int n_before = 0; n_before < 8; n_before++) {
+        struct clock_comparison c = given(0, 0, 0);
+        int64_t now = START_MS;
+
+        for (int i = 0; i < n_before; i++) {
+            now += 100;
+            clock_comparison_note(&c, 2, now, now);
+            clock_comparison_note(&c, 3, now, now);
+        }
+        for (int64_t sent = now + 100; sent < now + 1000; sent += 100) {
+            clock_comparison_note(&c, 2, sent, now + 60000);
+            clock_comparison_note(&c, 3, sent, now + 60000);
+            assert_int_equal(clock_comparison_skew(&c, &three, 1), 0);
+        }
+    }
+}
+
 static void an_own_step_shows_at_once(void **state)
 {
     struct clock_comparison c = given(0, 0, 0);
@@ -85,6 +105,7 @@ int main(void)
         cmocka_unit_test(the_odd_one_out_is_wrong_in_either_direction),
         cmocka_unit_test(nobody_is_wrong_within_the_limit_or_without_a_majority),
         cmocka_unit_test(a_delayed_reading_changes_nothing_but_a_step_does),
+        cmocka_unit_test(a_pause_changes_nothing_wherever_it_falls_in_the_window),
         cmocka_unit_test(an_own_step_shows_at_once),
     };
 
