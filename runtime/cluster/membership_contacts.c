@@ -62,8 +62,9 @@ static void judge(struct membership *m, const struct membership_hello *hello,
         !fail_switch("recovery_expels_majority")) {
         reply->verdict = VERDICT_REFUSED;
         snprintf(reply->why, sizeof reply->why,
-                 "it was recovered by force, but the other nodes still have a leader. Empty the "
-                 "directory to join them again, or stop them and empty theirs");
+                 "it was recovered by force, but the other nodes still have a leader. If they have "
+                 "only just lost it, try again. Otherwise empty the directory to join them, or "
+                 "stop them and empty theirs");
         return;
     }
     reply->verdict = membership_judge(&view, hello, &reply->number, &why);
