@@ -1,0 +1,15 @@
+# SPDX-License-Identifier: Apache-2.0
+# Generated lives of services. They preload a library, which a build with sanitizers does not allow.
+
+# The tests compile it themselves, so that they need nothing but a binary. This target checks it.
+add_library(lifecycle_faults OBJECT machine_faults.c)
+target_link_libraries(lifecycle_faults PRIVATE leat_flags)
+
+leat_outside_test(lifecycle lives.py --events 2 --seeds 59 58 60 38 113 53 --no-shrink
+                  TIER optimised release)
+leat_outside_test(lifecycle@long lives.py --seed {seed} --minutes 10 TIER faults soak)
+leat_outside_test(lifecycle_controls controls.py --seed 1 TIER faults)
+foreach(part RANGE 1 4)
+    leat_outside_test(lifecycle_damaged_files@${part} damaged_files.py --seed {seed} --part ${part}/4
+                      TIER faults)
+endforeach()

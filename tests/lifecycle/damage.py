@@ -1,0 +1,132 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Storage faults of one node: a file or directory is missing, shortened, stale or flipped.
+
+A file's kind is its path with the names that vary replaced, such as `topics/INPUT/N/N.log`.
+"""
+
+import os
+import random
+import re
+import shutil
+from collections import defaultdict
+from contextlib import suppress
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+from tests.lifecycle.events import RestartAll
+from tests.lifecycle.machines import Unavailable
+
+DAMAGES = ("missing", "shortened", "stale", "flipped")
+
+
+def role_of_topic(directory: Path, service) -> str:
+    metadata = directory / "partition.metadata"
+    name = re.search(r"name: (.*)", metadata.read_text())[1] if metadata.exists() else "UNNAMED"
+    if name.startswith("_"):
+        return name.partition(".")[0]
+    if name.endswith((".events", ".commands")):
+        return name.rpartition(".")[2].upper()
+    return "INPUT" if name in service.inputs else "OUTPUT"
+
+
+def kinds_in(data: Path, service) -> dict[str, list[Path]]:
+    """Returns the relative paths of each kind. A directory's kind ends with a slash."""
+    kinds = defaultdict(list, {"./": [Path()]})
+    for path in sorted(data.rglob("*")):
+        parts = list(path.relative_to(data).parts)
+        if parts[0] == "topics" and parts[1:]:
+            parts[1] = role_of_topic(data / "topics" / parts[1], service)
+        elif parts[0] in ("jobs", "editions") and parts[1:]:
+            parts[1] = "JOB"
+        kind = re.sub(r"\d+", "N", "/".join(parts)) + "/" * path.is_dir()
+        kinds[kind].append(path.relative_to(data))
+    return kinds
+
+
+def remove(path: Path):
+    if path.is_dir():
+        shutil.rmtree(path)
+    else:
+        path.unlink(missing_ok=True)
+
+
+def flip_bit(path: Path, rng: random.Random):
+    """Flips a bit in a byte that is not zero, since most zeros are unused space."""
+    data = bytearray(path.read_bytes())
+    data[rng.choice([i for i, byte in enumerate(data) if byte] or [0])] ^= 1 << rng.randrange(8)
+    path.write_bytes(data)
+
+
+def damage(path: Path, old: Path, how: str, rng: random.Random) -> str:
+    """Damages a path, of which `old` is an earlier copy. Returns what exactly it has done."""
+    files = [p for p in sorted(path.rglob("*")) or [path] if p.is_file() and p.stat().st_size]
+    if how == "missing":
+        remove(path)
+    elif how == "stale":
+        remove(path)
+        if old.exists():
+            (shutil.copytree if old.is_dir() else shutil.copy2)(old, path)
+    elif how == "flipped":
+        for file in files:
+            flip_bit(file, rng)
+    else:
+        for file in files:
+            os.truncate(file, rng.randrange(file.stat().st_size))
+    return f"{path} is {how}"
+
+
+@dataclass
+class Damage(RestartAll):
+    """All machines stop, and the one whose disk is then damaged is favoured in the election.
+
+    In a directory, all files are shortened or flipped. `kind` is a pattern as in the shell.
+    """
+
+    kind: str
+    how: str
+    subject, weight = "everything", 4
+
+    @classmethod
+    def draw(cls, rng, hosting):
+        if hosting.size == 1:  # there is no other copy, except of what can be computed again
+            is_broker = hosting.name != "kafka"
+            return cls("leader", "topics/*.index", rng.choice(DAMAGES)) if is_broker else None
+        kinds = ["jobs/*", "*"]
+        if hosting.name == "cluster":
+            kinds += ["topics/*/", "topics/*.log", "topics/*"]
+        return cls(rng.choice(("leader", "follower")), rng.choice(kinds), rng.choice(DAMAGES))
+
+    def prepare(self, life):
+        super().prepare(life)
+        self.old = life.folder / "snapshot"
+        if self.how == "stale":
+            shutil.rmtree(self.old, ignore_errors=True)
+            self.machine.pause()
+            shutil.copytree(self.machine.data, self.old)
+            self.machine.resume()
+            life.traffic(4)
+            life.check_all()
+
+    def matches(self, kind: str) -> bool:
+        return fnmatchcase(kind, self.kind) and ("/" in self.kind or "/" not in kind)
+
+    def while_down(self, life):
+        data = self.machine.data
+        kinds = kinds_in(data, life.service)
+        matching = sorted(kind for kind in kinds if self.matches(kind))
+        self.hit = life.rng.choice(matching) if matching else None
+        if self.hit:
+            path = max(kinds[self.hit], key=lambda p: size_of(data / p))
+            life.note(f"{self.hit}: " + damage(data / path, self.old / path, self.how, life.rng))
+
+    def afterwards(self, life):
+        """Lets the node lead, which shows whether its repair is complete."""
+        with suppress(Unavailable):
+            life.hosting.hand_over(self.machine, life.clients)
+        life.traffic(2)
+        life.check_all()
+
+
+def size_of(path: Path) -> int:
+    return sum(p.stat().st_size for p in (path, *path.rglob("*")) if p.is_file())

@@ -1,0 +1,8 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Faults of leat whose fix is planned. A life that meets one ends there, and does not fail.
+
+Each entry is a regular expression for the first line of the failure, and what is wrong. Delete it
+with the fix.
+"""
+
+EXPECTED: list[tuple[str, str]] = []

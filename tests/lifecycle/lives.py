@@ -1,0 +1,101 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Generated lives: a seed chooses a service, a hosting and events, and real servers live them."""
+
+import argparse
+import sys
+import time
+from collections import defaultdict
+from contextlib import ExitStack
+from itertools import count
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
+
+from tests.lifecycle import plans
+from tests.lifecycle.hostings import HOSTINGS
+from tests.lifecycle.machines import Site
+from tests.lifecycle.models import SERVICES
+
+
+class Coverage:
+    """The pairs of event and hosting, and of event and feature, that have passed all checks."""
+
+    def __init__(self):
+        self.hostings, self.features = defaultdict(set), defaultdict(set)
+
+    def add(self, plan: plans.Plan, events: list):
+        for event in events:
+            self.hostings[type(event)].add(plan.hosting.name)
+            self.features[type(event)] |= plan.service.features_on(plan.hosting)
+
+    def print(self):
+        features = {f for s in SERVICES.values() for job in s.jobs for f in job.features}
+        for title, found, every in (
+            ("hosting", self.hostings, set(HOSTINGS)),
+            ("feature", self.features, features),
+        ):
+            pairs = sum(map(len, found.values()))
+            print(f"event and {title}: {pairs} of {len(plans.EVENTS) * len(every)} pairs")
+            for event in plans.EVENTS:
+                names = "all" if found[event] == every else " ".join(sorted(found[event]))
+                print(f"  {event.__name__:20} {names or '-'}")
+
+
+def seeds(options):
+    if options.seeds:
+        yield from options.seeds
+        return
+    deadline = time.monotonic() + 60 * options.minutes
+    for seed in count(options.seed):
+        yield seed
+        if time.monotonic() > deadline:
+            return
+
+
+def report(site: Site, plan: plans.Plan, failure: plans.Failure, options):
+    print(f"FAILED {failure.text}", *failure.journal, failure.logs, sep="\n", flush=True)
+    if not options.no_shrink:
+        plan = plans.shrink(plan, failure, lambda smaller: plans.run(site, smaller, options))
+        print(f"shrunk to {plan}")
+    only = " ".join(map(str, plan.numbers()))
+    print(f"repeat: {sys.argv[0]} --seed {plan.seed} --events {options.events} --only {only}")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    add = parser.add_argument
+    add("--seeds", type=int, nargs="+", help="run these seeds")
+    add("--minutes", type=float, default=0, help="begin lives with further seeds for this long")
+    add("--events", type=int, default=6, help="the number of events in a life")
+    add("--only", type=int, nargs="*", help="keep the events with these numbers")
+    add("--no-shrink", action="store_true")
+    add("--list", type=int, metavar="N", help="only print the plans of N seeds")
+    options = plans.parse_options(parser)
+    if options.list:
+        for seed in range(options.seed, options.seed + options.list):
+            print(plans.generate(seed, options.events, options.capabilities))
+        return 0
+    coverage, failed = Coverage(), []
+    with ExitStack() as stack:
+        site = Site(stack)
+        for seed in seeds(options):
+            plan = plans.generate(seed, options.events, options.capabilities)
+            plan = plan if options.only is None else plan.only(options.only)
+            print(plan, flush=True)
+            started = time.monotonic()
+            failure = plans.run(site, plan, options, lambda events: coverage.add(plan, events))
+            if failure is None:
+                print(f"ok, {time.monotonic() - started:.0f} s", flush=True)
+            elif excuse := failure.excuse():
+                print(f"expected failure ({excuse}): {failure.text}", flush=True)
+            else:
+                failed.append(seed)
+                report(site, plan, failure, options)
+    coverage.print()
+    print(f"failed seeds: {failed}" if failed else "no life has failed")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

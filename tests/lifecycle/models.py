@@ -1,0 +1,431 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The services: for each, its jobs in services/NAME, its load, and a model of its outputs.
+
+A method that generates input updates the model, and appends the writes to `self.unsent`.
+"""
+
+import json
+import random
+import sqlite3
+import struct
+from collections import Counter, deque
+from collections.abc import Callable
+from contextlib import closing
+from pathlib import Path
+from typing import NamedTuple
+
+from tests.lifecycle import formats
+from tests.lifecycle.machines import Unavailable
+from tests.lifecycle.oracle import Log, Rows
+from tests.support.postgres_test_server import SqlError
+
+
+class Job(NamedTuple):
+    name: str
+    features: list[str]
+
+
+def job(name: str, features: str) -> Job:
+    return Job(name, features.split())
+
+
+def as_json(record) -> tuple:
+    return record.key.decode(), json.loads(record.value)
+
+
+def as_bytes(record) -> tuple:
+    return record.key.decode(), record.value
+
+
+class Service:
+    name: str
+    jobs: list[Job]
+    topics: dict[str, int]  # the number of partitions of each
+    partitioner = staticmethod(formats.murmur2)
+    strict_input: tuple[str, str]  # a job, and a topic of which it parks undecodable records
+    webhook: tuple[str, str]  # a job, and the path that it calls in every round
+
+    def __init__(self, life, rng: random.Random):
+        self.life, self.rng, self.round = life, rng, 0
+        self.folder = Path(__file__).parent / "services" / self.name
+        self.unsent: deque[Callable[[], None]] = deque()
+        self.outputs: list[Rows | Log] = []
+        self.inputs: dict[str, Log] = {}
+
+    @classmethod
+    def jobs_on(cls, hosting) -> list[Job]:
+        return [j for j in cls.jobs if hosting.refuses.isdisjoint(j.features)]
+
+    @classmethod
+    def features_on(cls, hosting) -> set[str]:
+        features = {feature for j in cls.jobs_on(hosting) for feature in j.features}
+        return features if hosting.has_shards else features - {"shards"}
+
+    def prepare(self):
+        """Creates what the jobs need before they start."""
+
+    def first_inputs(self):
+        """Generates the inputs that all others rely on."""
+
+    def next_inputs(self):
+        """Generates one round, which reaches every job."""
+        raise NotImplementedError
+
+    def produce(self, topic: str, key: str, value: dict | bytes | None):
+        value = json.dumps(value).encode() if isinstance(value, dict) else value
+        partition = self.partitioner(key.encode()) % self.topics[topic]
+        if topic not in self.inputs:
+            self.inputs[topic] = self.topic(topic, as_bytes)
+        self.inputs[topic].append(key, value)
+        producer = self.life.clients.producer
+        self.unsent.append(lambda: producer.produce(topic, partition, key.encode(), value))
+
+    # --- outputs ---
+
+    def output(self, output):
+        self.outputs.append(output)
+        return output
+
+    def table(self, path: str, ordered: bool = True) -> Rows:
+        def read(machine=None):
+            return self.life.clients.query(f"/q/{path}", machine)
+
+        return self.output(Rows(f"query {path}", "table", read, ordered))
+
+    def topic(self, name: str, decode: Callable = as_json) -> Log:
+        def read():
+            return map(decode, self.life.clients.consumer.records(name, self.topics.get(name, 1)))
+
+        return self.output(Log(f"topic {name}", "topic", read))
+
+    def select(self, sql: str) -> list[tuple]:
+        try:
+            rows = self.life.bi.sql(sql)
+        except SqlError as e:  # leat creates the table with its first row
+            if "does not exist" not in str(e):
+                raise Unavailable(str(e)) from None
+            return []
+        return [tuple(int(v) if v and v.isdigit() else v for v in row) for row in rows]
+
+    def mirror(self, table: str, columns: str, of: Rows | None = None, ordered=True) -> Rows:
+        """Declares a table in PostgreSQL, which has the same rows as `of`."""
+        sql = f"select {columns} from {table}"
+        rows = Rows(f"mirror {table}", "postgres", lambda: self.select(sql), ordered)
+        if of:
+            rows.versions, rows.ordered = of.versions, of.ordered
+        return self.output(rows)
+
+    def appended(self, table: str, key: str, value: str) -> Log:
+        sql = f"select {key}, {value} from {table} order by xmin::text::bigint, ctid"
+        return self.output(Log(f"appended {table}", "postgres", lambda: self.select(sql)))
+
+    def hook(self, path: str, key: str) -> Log:
+        def read():
+            return [(body[key], body) for body in self.life.partner.bodies(path)]
+
+        return self.output(Log(f"webhook {path}", "receiver", read))
+
+
+class Shop(Service):
+    name = "shop"
+    jobs = [
+        job("orders", "entity saga deadline view mirror append webhook"),
+        job("reviews", "json changelog lookup-join aggregate webhook validation shards"),
+    ]
+    topics = {"products": 1, "reviews": 2, "reviews.published": 2}
+    strict_input, webhook = ("reviews", "reviews"), ("reviews", "/reviews")
+    ACCOUNTS, PRODUCTS = ("ann", "bob", "cy"), ("fern", "ivy", "moss", "oak")
+
+    def prepare(self):
+        if self.life.hosting.name != "cluster":
+            # Without a majority of clocks, one that jumps ahead rightly expires idempotency keys.
+            self.life.hosting.options += ["-p", "keep_results=30d"]
+        self.accounts = self.table("orders/accounts", ordered=False)
+        self.orders, self.revenue = self.table("orders/orders"), self.table("orders/revenue")
+        self.ratings, self.products = self.table("reviews/ratings"), self.table("reviews/products")
+        self.mirror("orders", "id, account, price, status", self.orders)
+        self.order_log = self.appended("order_log", "id", "type")
+        self.order_hooks = self.hook("/orders", "id")
+        self.review_hooks = self.hook("/reviews", "product")
+        self.published = self.topic("reviews.published")
+        self.events = self.topic("orders.events", self.decode_event)
+
+    @staticmethod
+    def decode_event(record) -> tuple:
+        """Separates the events of clients from those of the saga, which may overtake them."""
+        e = json.loads(record.value)
+        return (e["id"], e["type"] == "Rewarded"), (e["type"], e["data"] or {})
+
+    def command(self, name: str, params: dict, **expected):
+        send = self.life.clients.command("orders", name, params, {"status": 200} | expected)
+        self.unsent.append(send)
+        return send
+
+    def first_inputs(self):
+        for account, cents in zip(self.ACCOUNTS, (200, 2000, 200000), strict=True):
+            self.accounts.put(account, (cents, 0))
+            self.events.append((account, False), ("Opened", {"cents": cents}))
+            self.command("open", {"id": account, "cents": cents}, version=1)
+        for product in self.PRODUCTS:
+            self.add_product(product)
+
+    def add_product(self, product: str):
+        self.products.put(product, (product.upper(),))
+        self.produce("products", product, {"id": product, "name": product.upper()})
+
+    def next_inputs(self):
+        self.place_order(by_transfer=self.round % 2 == 0)
+        if self.round % 3 == 0:
+            self.reward()
+        self.review(self.rng.choice(self.PRODUCTS))
+
+    def reward(self) -> Callable[[], None]:
+        """Returns the call that sends the command, which may be repeated at any time."""
+        account, points = self.rng.choice(self.ACCOUNTS), self.rng.randint(1, 9)
+        self.accounts.add(account, 0, points)
+        self.events.append((account, True), ("Rewarded", {"points": points}))
+        return self.command("reward", {"id": account, "points": points}, id=account)
+
+    def place_order(self, by_transfer: bool):
+        order, account = f"o{self.round}", self.rng.choice(self.ACCOUNTS)
+        price = self.rng.randint(1, 99)
+        params = {"account": account, "price": price, "by_transfer": by_transfer}
+        if by_transfer:
+            outcome = "Expired"
+        elif self.accounts.get(account)[0] < price:
+            outcome = "Refused"
+            self.events.append((account, False), ("Declined", {"order": order}))
+        else:
+            outcome = "Confirmed"
+            self.events.append((account, False), ("Charged", {"order": order, "cents": -price}))
+            self.accounts.add(account, -price, 0)
+            self.revenue.add(account, 1, price)
+        for status, data in (("Placed", params), (outcome, {})):
+            self.orders.put(order, (account, price, status))
+            self.events.append((order, False), (status, data))
+            self.order_log.append(order, status)
+            self.order_hooks.append(order, {"id": order, "type": status})
+        self.command("place", {"id": order, **params}, version=1)
+
+    def review(self, product: str):
+        review = {"id": self.round, "product": product, "stars": self.rng.randint(1, 5)}
+        self.expect_review(review)
+        self.produce("reviews", product, review)
+
+    def expect_review(self, review: dict):
+        self.ratings.add(review["product"], 1, review["stars"])
+        self.published.append(review["product"], review)
+        self.review_hooks.append(review["product"], review)
+
+
+class Grid(Service):
+    name = "grid"
+    jobs = [
+        job("usage", "avro protobuf msgpack window stream-join webhook reply append shards"),
+        job("fleet", "msgpack json-schema protobuf text bytes dedupe changelog view mirror every"),
+    ]
+    FAULT_FORMATS = ("msgpack", "json-schema", "protobuf", "text", "bytes")
+    topics = {"readings": 2, "receipts": 2, "sites": 1}
+    topics |= dict.fromkeys(("bills", "bills.sent", "losses", "peaks", "tickets", "pager"), 1)
+    topics |= {f"faults.{name}": 1 for name in FAULT_FORMATS}
+    partitioner = staticmethod(formats.crc32)
+    strict_input, webhook = ("usage", "readings"), ("usage", "/bills")
+    METERS = ("m1", "m4")  # one in each partition
+    START_MS, ROUND_MS, WINDOW_MS = 1_700_000_040_000, 20_000, 60_000
+    READING = [("meter", "string"), ("seq", "long"), ("wh", "long"), ("at", "long")]
+    SCHEMAS = {
+        "readings": (
+            "AVRO",
+            json.dumps(
+                {
+                    "type": "record",
+                    "name": "Reading",
+                    "fields": [{"name": name, "type": kind} for name, kind in READING],
+                }
+            ),
+        ),
+        "faults.json-schema": ("JSON", '{"type": "object", "required": ["id", "meter", "code"]}'),
+        "faults.protobuf": (
+            "PROTOBUF",
+            'syntax = "proto3"; message Fault { int64 id = 1; string meter = 2; int64 code = 3; }',
+        ),
+    }
+
+    def prepare(self):
+        self.minutes, self.faults = self.table("usage/minutes"), self.table("fleet/faults")
+        self.by_site = self.table("fleet/by_site", ordered=False)
+        self.mirror("faults_by_site", "site, n", self.by_site)
+        self.table("fleet/heartbeat").put(1, (1,))
+        self.bills = self.topic("bills", lambda r: (r.key.decode(), r.value[5:]))
+        self.bill_hooks = self.hook("/bills", "meter")
+        self.sent = self.topic("bills.sent", lambda r: (r.key.decode(), as_json(r)[1]["request"]))
+        self.sent.place = "receiver"
+        self.losses, self.peaks = self.topic("losses", as_bytes), self.topic("peaks", as_bytes)
+        self.loss_log = self.appended("losses", "meter", "seq || ':' || loss")
+        self.tickets = self.topic("tickets", lambda r: (r.key.decode(), json.loads(r.value[5:])))
+        self.pager = self.topic("pager", as_bytes)
+        self.sites, self.fault_counts, self.ids = {}, Counter(), {}
+
+    def first_inputs(self):
+        for topic, (kind, text) in self.SCHEMAS.items():
+            path, body = f"/subjects/{topic}-value/versions", {"schemaType": kind, "schema": text}
+            reply = self.life.wait("progress", lambda: self.life.clients.registry(path, body))
+            self.ids[topic] = reply["id"]
+
+    def next_inputs(self):
+        at = self.START_MS + self.round * self.ROUND_MS + 500
+        for meter in self.METERS:
+            self.measure(meter, at)
+        self.report_fault(self.rng.choice(self.METERS))
+        if self.round % 4 == 1:
+            meter, site = self.rng.choice(self.METERS), self.rng.choice(("north", "south"))
+            self.sites[meter] = site
+            self.produce("sites", meter, {"meter": meter, "site": site})
+        by_site = Counter()
+        for meter, site in self.sites.items():
+            by_site[site] += self.fault_counts[meter]
+        self.by_site.replace({site: (n,) for site, n in by_site.items() if n})
+
+    def measure(self, meter: str, at: int):
+        wh, loss, start = self.rng.randint(10, 99), self.rng.randint(0, 9), at - at % self.WINDOW_MS
+        n, total, peak = self.minutes.get(f"{meter}@{start}") or (0, 0, 0)
+        self.minutes.put(f"{meter}@{start}", (n + 1, total + wh, max(peak, wh)))
+        if n == 0 and (ended := self.minutes.get(f"{meter}@{start - self.WINDOW_MS}")):
+            bill = {"meter": meter, "n": ended[0], "wh": ended[1]}
+            self.bills.append(meter, formats.avro(*bill.values()))
+            self.bill_hooks.append(meter, bill)
+            self.sent.append(meter, bill)
+        self.losses.append(
+            meter, formats.msgpack({"meter": meter, "seq": self.round, "loss": loss})
+        )
+        self.loss_log.append(meter, f"{self.round}:{loss}")
+        if wh > 70:
+            self.peaks.append(meter, formats.protobuf(meter, wh))
+        reading = formats.avro(meter, self.round, wh, at)
+        self.produce("readings", meter, formats.framed(self.ids["readings"], reading))
+        self.produce("receipts", meter, formats.protobuf(meter, wh - loss, at + 1000))
+
+    def report_fault(self, meter: str):
+        """Sends a fault in one format, or in two, of which the job drops the second."""
+        fault = {"id": self.round, "meter": meter, "code": self.rng.randint(1, 99)}
+        self.faults.put(self.round, (meter, fault["code"]))
+        self.fault_counts[meter] += 1
+        self.tickets.append(str(self.round), fault)
+        self.pager.append(str(self.round), f"{meter} {fault['code']}".encode())
+        encoded = {
+            "text": " ".join(map(str, fault.values())).encode(),
+            "bytes": struct.pack(">IBB", self.round, int(meter[1:]), fault["code"]),
+            "msgpack": formats.msgpack(fault),
+            "json-schema": json.dumps(fault).encode(),
+            "protobuf": b"\0" + formats.protobuf(*fault.values()),  # the first message
+        }
+        for name in self.rng.sample(self.FAULT_FORMATS, self.rng.choice((1, 1, 2))):
+            topic, value = f"faults.{name}", encoded[name]
+            value = formats.framed(self.ids[topic], value) if topic in self.ids else value
+            self.produce(topic, meter, value)
+
+
+class Depot(Service):
+    name = "depot"
+    jobs = [
+        job("stock", "cdc debezium aggregate view table-join mirror"),
+        job("relay", "postgres-outbox routing append"),
+        job("carriers", "json aggregate webhook shards"),
+        job("scanners", "sqlite-outbox bytes aggregate"),
+    ]
+    topics = {"erp.suppliers": 1, "depot.outbound": 2, "depot.inbound": 1, "scans": 1}
+    strict_input, webhook = ("stock", "erp.suppliers"), ("carriers", "/parcels")
+    OUTBOX = "id text, aggregatetype text, aggregateid text, type text"
+    INSERT = "insert into outbox (id, aggregatetype, aggregateid, type, payload) values "
+
+    def prepare(self):
+        self.life.app.sql(
+            "create table bins (id int primary key, item text, supplier int, units int);"
+            f"create table outbox (seq bigserial primary key, {self.OUTBOX}, payload jsonb)"
+        )
+        self.bins, self.items = self.table("stock/bins"), self.table("stock/items")
+        self.labels = self.table("stock/labels", ordered=False)
+        self.weights, self.parcel_hooks = (
+            self.table("carriers/weights"),
+            self.hook("/parcels", "parcel"),
+        )
+        self.mirror("items", "item, bins, units", self.items)
+        self.low = self.mirror("low", "id, units")
+        self.dispatched = self.appended("dispatch_log", "parcel", "n")
+        self.routed = {kind: self.topic(f"depot.{kind}") for kind in ("inbound", "outbound")}
+        self.stock, self.suppliers = {}, {}
+        self.scanners = None
+        if "sqlite-outbox" in self.features_on(self.life.hosting):
+            self.scanners = self.life.folder / "scanners.db"
+            self.life.hosting.options += ["-p", f"scans={self.scanners}"]
+            self.gates, self.scans = self.table("scanners/gates"), self.topic("scans", as_bytes)
+            self.sqlite("pragma journal_mode = wal")
+            columns = f"seq integer primary key autoincrement, {self.OUTBOX}, payload text"
+            self.sqlite(f"create table outbox ({columns})")
+
+    def sqlite(self, sql: str):
+        try:
+            with closing(sqlite3.connect(self.scanners, timeout=1)) as db, db:
+                db.execute(sql)
+        except sqlite3.OperationalError as e:  # a paused server may hold the lock
+            raise Unavailable(f"SQLite: {e}") from None
+
+    def next_inputs(self):
+        statements = f"{self.change_bin()}; {self.dispatch('outbound')}; {self.dispatch('inbound')}"
+        self.unsent.append(lambda: self.life.app.sql(statements))
+        if self.round % 2:
+            self.rename_supplier(self.rng.randint(1, 3))
+        self.labels.replace(
+            {
+                number: (item, self.suppliers[supplier])
+                for number, (item, supplier, _) in self.stock.items()
+                if supplier in self.suppliers
+            }
+        )
+        if self.scanners:
+            gate, n = self.rng.choice(("east", "west")), self.round
+            self.gates.add(gate, 1)
+            self.scans.append(gate, str(n).encode())
+            row = f"""('{n}', 'scan', '{gate}', 'Scanned', '{{"n": {n}}}')"""
+            self.unsent.append(lambda: self.sqlite(self.INSERT + row))
+
+    def change_bin(self) -> str:
+        number = self.rng.randint(1, 8)
+        if number in self.stock and self.rng.random() < 0.25:
+            del self.stock[number]
+            sql = f"delete from bins where id = {number}"
+        else:
+            row = (self.rng.choice(("bolt", "nut", "pin")), *map(self.rng.randint, (1, 0), (3, 99)))
+            self.stock[number] = row
+            sql = (
+                f"insert into bins values {(number, *row)} "
+                f"on conflict (id) do update set (item, supplier, units) = {row}"
+            )
+        items = {}
+        for item, _, units in self.stock.values():
+            bins, total = items.get(item, (0, 0))
+            items[item] = (bins + 1, total + units)
+        self.bins.replace(self.stock)
+        self.items.replace(items)
+        self.low.replace({n: (units,) for n, (_, _, units) in self.stock.items() if units < 30})
+        return sql
+
+    def dispatch(self, kind: str) -> str:
+        parcel = f"{kind}{self.rng.randint(1, 4)}"
+        payload = {"n": self.round, "grams": self.rng.randint(1, 999)}
+        self.routed[kind].append(parcel, {"aggregatetype": kind, "parcel": parcel, **payload})
+        self.dispatched.append(parcel, self.round)
+        if kind == "outbound":
+            self.weights.add(parcel, 1, payload["grams"])
+            self.parcel_hooks.append(parcel, {"parcel": parcel, "n": self.round})
+        return self.INSERT + str(
+            (f"{kind}{self.round}", kind, parcel, "Moved", json.dumps(payload))
+        )
+
+    def rename_supplier(self, number: int):
+        op, self.suppliers[number] = "u" if number in self.suppliers else "c", f"name{self.round}"
+        change = {"op": op, "after": {"id": number, "name": self.suppliers[number]}}
+        self.produce("erp.suppliers", json.dumps({"id": number}), change)
+
+
+SERVICES = {s.name: s for s in (Shop, Grid, Depot)}

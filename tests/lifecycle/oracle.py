@@ -1,0 +1,124 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The oracle: what each output must contain, and what it may contain on the way there.
+
+Clients repeat every input until it is acknowledged, so a service's model knows all inputs. It
+updates the outputs below before an input is sent. A comparison has three outcomes: equal, `Behind`,
+or a `Violation` that no waiting can cure.
+"""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable
+
+from tests.lifecycle.machines import Unavailable
+
+INVARIANTS = {
+    "durable": "Nothing that was acknowledged or served is lost.",
+    "correct": "No output has a value that no prefix of the inputs gives, and none repeats.",
+    "reply": "A command's reply is that of its only execution.",
+    "progress": "All outputs become complete, also during a fault that the hosting survives.",
+    "fresh": "No node keeps answering with old rows.",
+    "status": "The status reports a fault while it lasts, and no longer.",
+    "probe": "A node passes the load balancer's probe if and only if it serves.",
+    "login": "A valid secret is never refused, and a removed one is.",
+    "alive": "No server crashes, and one that exits says what to do.",
+}
+
+
+class Violation(Exception):
+    def __init__(self, invariant: str, detail: str):
+        assert invariant in INVARIANTS
+        super().__init__(f"{invariant}: {detail}")
+        self.invariant = invariant
+
+
+class Behind(Unavailable):
+    """An output is not complete. If it stays so, that violates `invariant`, where one is given."""
+
+    def __init__(self, detail: str, invariant: str | None = None):
+        super().__init__(detail)
+        self.invariant = invariant
+
+
+class Rows:
+    """A keyed output. `read` returns rows, whose first column is the key.
+
+    With `ordered`, the row of a key goes through known versions. Otherwise it depends on the order
+    in which several inputs are read, and only its last version is known.
+    """
+
+    def __init__(self, name: str, place: str, read: Callable, ordered: bool = True):
+        self.name, self.place, self.read, self.ordered = name, place, read, ordered
+        self.versions: dict[object, list[tuple | None]] = defaultdict(lambda: [None])
+        self.floor: dict[object, int] = {}  # the oldest version that may still be served
+
+    def get(self, key) -> tuple | None:
+        return self.versions[key][-1] if key in self.versions else None
+
+    def put(self, key, row: tuple | None):
+        if row != self.get(key):
+            self.versions[key].append(row)
+
+    def add(self, key, *amounts: int):
+        old = self.get(key) or (0,) * len(amounts)
+        self.put(key, tuple(a + b for a, b in zip(old, amounts, strict=True)))
+
+    def replace(self, rows: dict):
+        for key in [*self.versions, *rows]:
+            self.put(key, rows.get(key))
+
+    def raise_floor(self):
+        self.floor = {key: len(versions) - 1 for key, versions in self.versions.items()}
+
+    def compare(self, rows: Iterable[tuple]):
+        rows = list(rows)
+        found = {row[0]: tuple(row[1:]) for row in rows}
+        if len(found) != len(rows):
+            raise Violation("correct", f"{self.name} has a key twice: {rows}")
+        behind = None
+        for key in [*found, *self.versions]:
+            row, versions = found.get(key), self.versions.get(key, [None])
+            if row == versions[-1]:
+                continue
+            detail = f"{self.name}[{key}] is {row} instead of {versions[-1]}"
+            if self.ordered and row not in versions:
+                raise Violation("correct", detail)
+            if self.ordered and row not in versions[self.floor.get(key, 0) :]:
+                raise Violation("durable", f"{detail}, although a later version was served")
+            behind = behind or Behind(detail)
+        if behind:
+            raise behind
+
+
+class Log:
+    """An output that only grows, in order for each key. `read` returns pairs of key and value."""
+
+    def __init__(self, name: str, place: str, read: Callable):
+        self.name, self.place, self.read = name, place, read
+        self.values: dict[object, list] = defaultdict(list)
+        self.floor: dict[object, int] = {}
+
+    def append(self, key, value):
+        self.values[key].append(value)
+
+    def raise_floor(self):
+        self.floor = {key: len(values) for key, values in self.values.items()}
+
+    def compare(self, pairs: Iterable[tuple]):
+        found = defaultdict(list)
+        for key, value in pairs:
+            found[key].append(value)
+        behind = []
+        for key in [*found, *self.values]:
+            got, expected = found.get(key, []), self.values.get(key, [])
+            for i, value in enumerate(got):
+                if expected[i : i + 1] != [value]:
+                    detail = f"{self.name}[{key}] has {value} at {i}, not {expected[i : i + 1]}"
+                    is_gap = value in expected[i:] and i < self.floor.get(key, 0)
+                    raise Violation("durable" if is_gap else "correct", detail)
+            if len(got) < len(expected):
+                detail = f"{self.name}[{key}] has {len(got)} of {len(expected)} entries"
+                if len(got) < self.floor.get(key, 0):
+                    raise Behind(f"{detail}, and had more before", "durable")
+                behind.append(Behind(detail))
+        if behind:
+            raise behind[0]
