@@ -5,6 +5,7 @@
 
 #include <stdatomic.h>
 
+#include "runtime/base/assert.h"
 #include "runtime/base/clock.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
@@ -112,7 +113,7 @@ static void publish(struct lease *l)
     enum disk_health disk = atomic_exchange(&l->disk, m->disk);
     bool was_expired = atomic_exchange(&l->is_expired, m->is_expired);
 
-    if (disk != m->disk || was_expired != m->is_expired) {
+    if (l->config.changed != NULL && (disk != m->disk || was_expired != m->is_expired)) {
         l->config.changed(l->config.arg);
     }
 }
@@ -124,7 +125,8 @@ static void tick(struct lease *l, int64_t elapsed_ms)
                                 .disk = disk_observer_look(&l->observer, elapsed_ms),
                                 .has_probed = atomic_exchange(&l->has_probed, false)};
 
-    facts.disk.was_full &= !l->config.ignores_full;
+    facts.disk.was_full &= !l->config.ignores_full && !l->config.ignores_errors;
+    facts.disk.has_failed &= !l->config.ignores_errors;
     l->is_slow = facts.disk.waited_ms >= SLOW_MS;
     if (lease_step(&l->machine, &facts)) {
         l->wants_probe = true;
@@ -154,6 +156,7 @@ struct lease *lease_new(const struct lease_config *config)
 {
     struct lease *l = heap_zalloc(sizeof *l);
 
+    ASSERT(config->data_dir != NULL || config->ignores_errors); // only a probe ends an error
     l->config = *config;
     l->never_lapses = fail_switch("lease_never_lapses");
     l->until_ms = LEASE_FOREVER;
@@ -185,7 +188,7 @@ int lease_start(struct lease *l, struct err *e)
 {
     int rc = start_thread(l, &l->watcher, run_watcher, e);
 
-    return rc == 0 ? start_thread(l, &l->prober, run_prober, e) : rc;
+    return rc == 0 && l->config.data_dir != NULL ? start_thread(l, &l->prober, run_prober, e) : rc;
 }
 
 void lease_stop(struct lease *l)

@@ -3,6 +3,8 @@
 // The lease of a process that replicates jobs or is a node; base/lease_step.h has its rules. The
 // lease lapses by the monotonic clock alone. A thread that never touches a disk, `lease`, decides
 // the rest. Any thread may call these functions, and only lease_stop and lease_free block.
+//
+// A single server has nobody to give way to, and uses its lease only to report a hanging disk.
 #ifndef LEAT_IO_LEASE_H
 #define LEAT_IO_LEASE_H
 
@@ -14,10 +16,12 @@
 struct lease;
 
 struct lease_config {
-    const char *data_dir; // the directory in which the disk is probed; it outlives the lease
+    const char *data_dir; // the directory for test writes, which outlives the lease, or NULL
     int64_t overdue_ms;   // how long one write or sync may take; at least LEASE_OVERDUE_MS applies
     bool ignores_full;    // whether the backend deals with a full disk itself
-    // Reports a new result of lease_disk or lease_is_expired. It must not wait for a disk.
+    bool ignores_errors;  // whether only a hang counts; it must be set without `data_dir`
+    // Reports a new result of lease_disk or lease_is_expired, or is NULL. It must not wait for a
+    // disk.
     void (*changed)(void *arg);
     void *arg;
 };

@@ -108,7 +108,7 @@ struct backend {
     // The node and its state logs. Both are NULL in a server without peers.
     struct cluster *cluster;
     struct partition_logs *logs;
-    struct lease *lease; // NULL unless the server is a node, or replicates jobs
+    struct lease *lease; // NULL until the start, except on a node
 };
 
 // Open a backend. `c` must outlive it. The caller frees *out after a failure too.

@@ -15,6 +15,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/connect/embedded_broker_adapter.h"
 #include "runtime/io/fs_gate_write_freeze.h"
+#include "runtime/io/lease.h"
 #include "runtime/log/flusher.h"
 #include "runtime/record/json_put.h"
 #include "runtime/broker/api/api_handlers.h"
@@ -198,6 +199,10 @@ static int backend_start(struct backend *h, struct err *e)
     struct embedded_backend *own = container_of(h, struct embedded_backend, backend);
     int rc = topics_ensure(h->broker, own->config->topics, own->config->n_topics, e);
 
+    // The broker and the jobs report failed writes themselves, and each append tests the disk.
+    h->lease = lease_new(&(struct lease_config){.ignores_errors = true});
+    if (rc == 0)
+        rc = lease_start(h->lease, e);
     return rc == 0 ? embedded_backend_listen(own, e) : rc;
 }
 
@@ -214,6 +219,7 @@ static void backend_free(struct backend *h)
     struct embedded_backend *own = container_of(h, struct embedded_backend, backend);
 
     embedded_backend_deinit(own);
+    lease_free(h->lease);
     heap_free(own);
 }
 

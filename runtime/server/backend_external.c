@@ -184,7 +184,8 @@ static void on_lease_changed(void *arg)
     pthread_mutex_unlock(&own->lock);
 }
 
-// Starts the lease. The session in each job's group is its other half (connect/kafka/election.h).
+// Starts the lease. With --replicate, the session in each job's group is its other half
+// (connect/kafka/election.h).
 static int start_lease(struct external_backend *own, struct err *e)
 {
     const struct server_config *c = own->config;
@@ -192,6 +193,7 @@ static int start_lease(struct external_backend *own, struct err *e)
     own->backend.lease =
         lease_new(&(struct lease_config){.data_dir = c->data_dir,
                                          .overdue_ms = c->replication.session_timeout_ms,
+                                         .ignores_errors = !c->replication.enabled,
                                          .changed = on_lease_changed,
                                          .arg = own});
     return lease_start(own->backend.lease, e);
@@ -314,7 +316,7 @@ static int backend_start(struct backend *h, struct err *e)
     struct external_backend *own = own_of(h);
 
     h->address = own->config->cluster->access.brokers;
-    int rc = own->config->replication.enabled ? start_lease(own, e) : 0;
+    int rc = start_lease(own, e);
     return rc == 0 ? external_open(&own->external, own->config->cluster, e) : rc;
 }
 

@@ -3,6 +3,7 @@
 
 #include "runtime/base/failpoint.h"
 #include "runtime/broker/metadata/metadata_log.h"
+#include "runtime/io/lease.h"
 #include "runtime/server/failover/failover_internal.h"
 #include "runtime/server/failover/job_location.h"
 #include "runtime/server/failover/partition_state_log.h"
@@ -18,7 +19,8 @@ static const struct {
     [NODE_SERVING] = {"serving", "the server answers requests"},
     [NODE_CUT_OFF] = {"cut-off", "the server does not reach a leader with a majority, its Kafka "
                                  "cluster, or the owner of any job"},
-    [NODE_STALLED] = {"stalled", "this node cannot store the cluster's metadata"},
+    [NODE_STALLED] = {"stalled", "a write to the disk hangs, or this node cannot store the "
+                                 "cluster's metadata"},
     [NODE_STOPPING] = {"stopping", "the server is shutting down"},
 };
 
@@ -63,11 +65,23 @@ static enum node_state state_in_cluster(const struct node_facts *f)
     return has_working_leader(c) ? NODE_SERVING : NODE_CUT_OFF;
 }
 
+// Returns whether other processes do all the work, so that requests do not need this one's disk.
+static bool only_forwards(const struct node_facts *f)
+{
+    if (f->cluster != NULL) {
+        return f->cluster->role.leader != 0 && f->cluster->role.leader != f->cluster->role.node;
+    }
+    return f->n_shards > 0 && f->n_here == 0;
+}
+
 enum node_state node_state_of(const struct node_facts *f)
 {
     ASSERT(f->n_reachable <= f->n_shards && (f->cluster != NULL || !f->is_admitted));
     if (f->is_stopping || !f->has_started) {
         return f->is_stopping ? NODE_STOPPING : NODE_STARTING;
+    }
+    if (f->disk_hangs && !only_forwards(f)) {
+        return NODE_STALLED;
     }
     if (f->cluster != NULL) {
         return fail_switch("serving_without_leader") ? NODE_SERVING : state_in_cluster(f);
@@ -103,6 +117,7 @@ static void count_shards(struct server *s, struct node_facts *f)
             server_peers_visit(s, note_owner, &search);
         }
         f->n_shards++;
+        f->n_here += at.place == JOB_PLACE_HERE;
         f->n_reachable += search.responds;
     }
 }
@@ -115,6 +130,7 @@ enum node_state server_node_state(struct server *s)
     struct cluster_status cluster;
     struct err why;
 
+    f.disk_hangs = lease_disk(home->lease) == DISK_HANGING;
     if (home->cluster != NULL) {
         cluster_status(home->cluster, &cluster);
         f.cluster = &cluster;

@@ -6,7 +6,8 @@
 //   state         condition
 //   stopping      the shutdown has begun
 //   starting      some port is not open yet
-//   stalled       a node that does not lead cannot store metadata
+//   stalled       a write hangs, unless the server leaves all work to another process; or a node
+//                 that does not lead cannot store metadata
 //   catching-up   a node lacks metadata that was committed when it made contact with its leader
 //   cut-off       a node knows no leader with a majority in sync; the external Kafka cluster does
 //                 not respond; or no replicated shard runs here or on a process that responds
@@ -36,8 +37,10 @@ struct node_facts {
     const struct cluster_status *cluster; // NULL unless the server is a node of a cluster
     bool is_admitted;                     // the node leads, and answers requests itself
     bool cannot_apply;                    // a committed metadata entry cannot be stored
+    bool disk_hangs;                      // a write or sync is overdue (base/lease_step.h)
     bool lacks_kafka;                     // the external cluster does not respond
     int n_shards, n_reachable;            // with --replicate: all shards, and those that respond
+    int n_here;                           // the shards among those that this process runs
 };
 
 enum node_state node_state_of(const struct node_facts *f);

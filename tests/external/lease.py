@@ -1,16 +1,19 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that an owner whose disk hangs or is full gives its job to a healthy process."""
+"""Tests that an owner with a sick disk gives its job away, and that a single server reports it."""
 
 import sys
 import time
 import unittest
+from contextlib import suppress
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support.disk import Disk, no_disk_here
-from tests.support.failover_case import FailoverCase, main
+from tests.support.failover_case import FailoverCase, as_json, main
+from tests.support.raw_kafka import batch
+from tests.support.server import Server, until
 from tests.support.sick_disk import HangingSyncs, frozen, full, has_problem
 
 
@@ -88,6 +91,38 @@ class HangingDisks(Case):
             self.await_report(sick)
             time.sleep(4)  # longer than a rebalance
             self.assertFalse(standby.owns("sums"))
+
+
+class SingleServers(Case):
+    def expect_outage(self, server, syncs, write):
+        def probes():
+            return [server.get(f"/healthz{p}").status for p in ("", "/serving", "/jobs")]
+
+        def fails_after_a_write():
+            write()
+            return probes() == [200, 503, 503]
+
+        server.args.append(server.file("sums.lua", self.code()))
+        self.enterContext(server).settled("sums")
+        until("the server is healthy", lambda: probes() == [200, 200, 200])
+        with syncs.hang(server):
+            until("the probes fail", fails_after_a_write)
+            self.assertTrue(has_problem(server, "disk-failing"))
+        until("the server is healthy again", lambda: probes() == [200, 200, 200])
+
+    def test_the_embedded_broker_reports_a_hanging_disk(self):
+        def append():
+            with suppress(OSError), server.connect(timeout=1) as c:
+                c.produce(f"{self.tag}.in", 0, batch([(b"a", as_json(1))]))
+
+        syncs = HangingSyncs(self)
+        server = Server("--topic", f"{self.tag}.in=1", env=syncs.env)
+        self.expect_outage(server, syncs, append)
+
+    def test_a_server_with_kafka_reports_a_hanging_disk(self):
+        syncs = HangingSyncs(self)
+        server = Server("--kafka", self.kafka.address, env=syncs.env)
+        self.expect_outage(server, syncs, lambda: self.send(1))
 
 
 @unittest.skipIf(no_disk_here(), no_disk_here())
