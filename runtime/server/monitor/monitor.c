@@ -194,6 +194,7 @@ static void refresh(struct monitor *m)
         struct node_snapshot *node = arena_alloc(&m->arena, sizeof *node);
 
         node_snapshot_take(node, backend->cluster, backend->broker);
+        node->lacks_lease = !lease_is_held(backend->lease);
         job_coverage_take(m->server, &m->arena, &node->jobs);
         f->node = node;
     }

@@ -16,6 +16,7 @@ struct node_snapshot {
     struct replica_thread_status replica;
     struct job_coverage jobs;
     struct err stall; // the reason why the node cannot store metadata; code 0: it can
+    bool lacks_lease; // whether its lease has lapsed, so that `cluster` shows no leader
     struct {
         int32_t node; // a running node whose clock differs, or 0
         int64_t ms;   // its lead over the majority if `is_certain`, and otherwise over this node

@@ -240,6 +240,15 @@ static void find_in_clocks(struct search *s, const struct node_snapshot *n)
             n->skew.node, amount, direction, n->cluster.role.node);
 }
 
+// Returns the number of another node that reports that it leads and serves, or 0.
+static int32_t serving_leader(const struct server_snapshot *f)
+{
+    for (const struct peer_snapshot *peer = f->peers; peer != NULL; peer = peer->next)
+        if (peer->serves && peer->leads)
+            return peer->node;
+    return 0;
+}
+
 static void find_in_nodes(struct search *s, const struct node_snapshot *n)
 {
     const struct cluster_status *c = &n->cluster;
@@ -252,7 +261,12 @@ static void find_in_nodes(struct search *s, const struct node_snapshot *n)
         mark_outage_if_active(s, "the leader cannot store metadata; see `leat status`");
     }
     find_in_clocks(s, n);
-    if (tolerated < 0) {
+    int32_t leader = n->stall.code != 0 || n->lacks_lease ? serving_leader(s->snapshot) : 0;
+    if (tolerated < 0 && leader != 0) { // only this node is out of service
+        add(s, PROBLEM_NO_LEADER, "Node %d cannot follow node %d, which leads the others",
+            c->role.node, leader)
+            ->next = "leat nodes status";
+    } else if (tolerated < 0) {
         struct problem *p =
             n->replica.awaited != 0
                 ? add(s, PROBLEM_NO_LEADER,
@@ -275,19 +289,33 @@ static void find_in_nodes(struct search *s, const struct node_snapshot *n)
             ->next = "leat nodes status";
 }
 
+// The other processes show this problem too, so its sentence names the one that has it.
+static void find_in_disk(struct search *s)
+{
+    const struct server_snapshot *f = s->snapshot;
+
+    if (f->disk_fault == NULL)
+        return;
+    if (f->node != NULL)
+        add(s, PROBLEM_DISK_FAILING,
+            "Node %d leads only while no healthy node can take over, because %s",
+            f->node->cluster.role.node, f->disk_fault);
+    else if (f->address != NULL)
+        add(s, PROBLEM_DISK_FAILING,
+            "The process at %s keeps its jobs only while no healthy one can take over, because %s",
+            f->address, f->disk_fault);
+    else
+        add(s, PROBLEM_DISK_FAILING, "Records and jobs have to wait, because %s", f->disk_fault);
+    mark_outage_if_active(s, "the disk hangs or fails; see `leat status`");
+}
+
 static void find_in_server(struct search *s)
 {
     const struct server_snapshot *f = s->snapshot;
     char lasts[32];
 
     find_in_partitions(s);
-    if (f->disk_fault != NULL) {
-        add(s, PROBLEM_DISK_FAILING,
-            "This process keeps its jobs only while no healthy one can take over, because %s",
-            f->disk_fault);
-        mark_outage_if_active(s,
-                              "the disk of a process with jobs hangs or fails; see `leat status`");
-    }
+    find_in_disk(s);
     if (f->node != NULL)
         find_in_nodes(s, f->node);
     if (f->other_version != NULL)

@@ -95,6 +95,7 @@ struct peer_snapshot {
     const char *address;
     int32_t node;          // its number in a cluster, or 0
     bool serves;           // its state is serving, and it has responded to the last poll
+    bool leads;            // it is the leader of a cluster
     struct value problems; // the array of those that it has detected
 };
 

@@ -53,6 +53,8 @@ static void write_report(const struct monitor *m, struct buf *json)
                   server_snapshot_disk_is_full(&m->snapshot) ||
                       (m->snapshot.node != NULL && m->snapshot.node->stall.code == LEAT_ENOSPC));
     json_put_text(json, "state", node_state_name(m->snapshot.state));
+    json_put_bool(json, "leads",
+                  m->snapshot.node != NULL && server_snapshot_is_active(&m->snapshot));
     service_problems_report(&m->problems, json);
     json_put_open(json, "shards", '[');
     for (size_t i = 0; i < m->snapshot.n_jobs; i++) {
@@ -174,7 +176,8 @@ static void add_peer(struct monitor *m, const struct peer_report *report, const 
         .node = node_at(m->snapshot.node, report->address),
         .serves = report->error == NULL && report->age_ms <= REPORT_MS_MAX &&
                   strcmp(json_get_text(root, "state", serving, a), serving) == 0,
-        .problems = json_get(root, "problems", a)};
+        .problems = json_get(root, "problems", a),
+        .leads = json_get_flag(root, "leads", a)};
     m->snapshot.peers = peer;
 }
 

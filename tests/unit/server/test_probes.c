@@ -46,8 +46,8 @@ static void given_node(struct process *p, int32_t number)
     for (int32_t i = 0; i < N_NODES; i++) {
         c->state.nodes[i].id.number = c->state.in_sync.members[i].number = i + 1;
         c->raft.members.at[i] = (struct raft_member){.node = i + 1, .is_voter = true};
-        p->peers[i] =
-            (struct peer_snapshot){p->facts.peers, addresses[i], i + 1, true, VALUE_OF_MISSING};
+        p->peers[i] = (struct peer_snapshot){p->facts.peers, addresses[i], i + 1,
+                                             true,           i == 0,       VALUE_OF_MISSING};
         p->facts.peers = i + 1 != number ? &p->peers[i] : p->facts.peers;
     }
 }
@@ -132,6 +132,27 @@ static void a_process_needs_its_kafka_cluster_and_one_shard(void **state)
     assert_int_equal(node_state_of(&f), NODE_SERVING);
     f.lacks_kafka = true;
     assert_int_equal(node_state_of(&f), NODE_CUT_OFF);
+}
+
+static void a_hanging_disk_stalls_a_server_unless_it_only_forwards(void **state)
+{
+    struct fixture *x = *state;
+    struct node_facts f = {.has_started = true, .disk_hangs = true};
+
+    assert_int_equal(node_state_of(&f), NODE_STALLED);
+    f.n_shards = f.n_reachable = 2;
+    assert_int_equal(node_state_of(&f), NODE_SERVING);
+    f.n_here = 1;
+    assert_int_equal(node_state_of(&f), NODE_STALLED);
+
+    f = (struct node_facts){.has_started = true, .disk_hangs = true};
+    f.cluster = &x->at[1].node.cluster;
+    assert_int_equal(node_state_of(&f), NODE_SERVING);
+    x->at[1].node.cluster.role.leader = 0; // its lease has lapsed
+    assert_int_equal(node_state_of(&f), NODE_STALLED);
+    f.cluster = &x->at[0].node.cluster;
+    f.is_admitted = true;
+    assert_int_equal(node_state_of(&f), NODE_STALLED);
 }
 
 // --- the problems ---
@@ -248,6 +269,30 @@ static void a_node_without_a_leader_does_not_alarm_the_others(void **state)
     expect_list(&x->at[2].all, "no-leader@0!");
 }
 
+static void a_lapsed_lease_is_an_outage_only_while_no_other_node_leads(void **state)
+{
+    struct fixture *x = *state;
+    struct process *sick = &x->at[2];
+
+    sick->node.cluster.role.leader = 0;
+    sick->node.lacks_lease = true;
+    exchange_reports(x, 0);
+    exchange_reports(x, MINUTE_MS);
+    expect_list(&sick->all, "no-leader@0");
+    sick->peers[0].serves = false; // the other follower has not noticed that
+    exchange_reports(x, 1);
+    expect_list(&sick->all, "no-leader@0!");
+}
+
+static void a_failing_disk_is_named_after_its_node(void **state)
+{
+    struct fixture *x = *state;
+
+    x->at[0].facts.disk_fault = x->at[2].facts.disk_fault = "a write to the disk hangs";
+    expect_everywhere(x, 0, "disk-failing@1! disk-failing@3");
+    assert_non_null(strstr(x->at[1].all.list[1].sentence, "Node 3 "));
+}
+
 static void unknown_codes_and_malformed_entries_are_skipped(void **state)
 {
     struct fixture *x = *state;
@@ -289,12 +334,15 @@ int main(void)
         TEST(a_follower_serves_only_with_a_working_leader_and_current_metadata),
         TEST(a_leader_serves_from_its_admission_until_it_stops),
         TEST(a_process_needs_its_kafka_cluster_and_one_shard),
+        TEST(a_hanging_disk_stalls_a_server_unless_it_only_forwards),
         TEST(a_job_that_waits_for_a_minute_is_an_outage_everywhere),
         TEST(a_blocked_output_is_an_outage_before_it_is_listed),
         TEST(a_full_disk_is_an_outage_only_on_the_leader),
         TEST(a_node_is_not_told_to_verify_and_restore_a_damaged_partition),
         TEST(equal_findings_about_a_job_are_one_problem),
         TEST(a_node_without_a_leader_does_not_alarm_the_others),
+        TEST(a_lapsed_lease_is_an_outage_only_while_no_other_node_leads),
+        TEST(a_failing_disk_is_named_after_its_node),
         TEST(unknown_codes_and_malformed_entries_are_skipped),
         TEST(a_node_may_stop_if_a_majority_remains_in_sync),
     };
