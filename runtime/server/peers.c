@@ -25,6 +25,7 @@ enum {
     POLL_MS = 1000,
     POLL_TIMEOUT_MS = 5000,
     FORGET_MS = 10 * 1000,
+    REPORT_STUCK_MS = 3000,
     WARN_AFTER_FAILURES = 15, // more than a session timeout, after which a dead process is unlisted
     PEERS_MAX = 1024,
     REPORT_BYTES_MAX = 1024 * 1024,
@@ -50,6 +51,7 @@ struct peers {
     struct peer **known;  // ordered by address
     size_t n_known, known_cap;
     struct buf report; // this process's latest one
+    int64_t reported_ms;
 };
 
 static int64_t now_ms(void)
@@ -208,6 +210,7 @@ void server_peers_tick(struct server *s)
     pthread_mutex_lock(&all->lock);
     buf_deinit(&all->report);
     all->report = report;
+    all->reported_ms = now;
     for (size_t at = 0; at < listed.n; at += strlen((const char *)listed.p + at) + 1)
         poll_peer(all, (const char *)listed.p + at, now);
     sweep_peers(all, now);
@@ -378,8 +381,13 @@ void server_peers_write_report(struct server *s, struct buf *json)
 {
     if (s->peers == NULL)
         return;
+    // If the main thread waits for the disk, its last report would go on saying that all is well.
+    const struct lease *lease = s->backend->lease;
+    bool is_sick = !lease_is_held(lease) || lease_disk(lease) == DISK_HANGING;
+
     pthread_mutex_lock(&s->peers->lock);
-    buf_append_bytes(json, buf_bytes(&s->peers->report));
+    bool is_stuck = is_sick && now_ms() - s->peers->reported_ms > REPORT_STUCK_MS;
+    buf_append_bytes(json, is_stuck ? BYTES_LIT("{}") : buf_bytes(&s->peers->report));
     pthread_mutex_unlock(&s->peers->lock);
 }
 

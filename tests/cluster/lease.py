@@ -27,13 +27,15 @@ def leads(node):
 
 
 class Case(ClusterJobCase):
-    def start(self, switch=None, disk=None):
+    def start(self, switch=None, disk=None, logs_there=False):
         """Starts a cluster whose job has state, and returns its leader, which has `disk`."""
         self.syncs = HangingSyncs(self)
         self.create(env=self.syncs.env | ({"LEAT_FAIL": switch} if switch else {}))
         sick, *self.others = self.cluster.nodes
         if disk:
             sick.data = f"{disk.mount}/data"
+        if logs_there:
+            sick.trace_path = f"{disk.mount}/trace"
         self.cluster.start()
         self.send(sick, 1)
         self.query(sick)
@@ -89,7 +91,12 @@ class HangingDisks(Case):
             self.assertTrue(idle.is_closed())
             self.assertIsNone(sick.view())
             self.assertIsNone(sick.request("GET", "/v1/nodes").json["leader"])
-            self.until("the node reports its disk", lambda: has_problem(sick, "disk-failing"))
+            self.assertEqual(sick.get("/healthz/serving").status, 503)
+            for node in self.cluster.nodes:
+                self.until("the disk is reported", lambda n=node: has_problem(n, "disk-failing"))
+            self.until("the node has missed its leader", lambda: has_problem(sick, "no-leader"))
+            for node in self.cluster.nodes:
+                self.until("nobody is paged", lambda n=node: n.get("/healthz/jobs").status == 200)
         self.expect_return(sick)
 
     def test_control_without_a_lease_the_old_leader_serves_old_rows(self):
@@ -166,6 +173,19 @@ class RealDisks(Case):
             self.until("the node no longer claims to lead", lambda: not leads(sick))
             self.assertEqual(sick.get(TOTAL).status, 503)
         self.expect_return(sick)
+
+    def test_a_node_that_waits_for_its_log_does_not_repeat_an_old_report(self):
+        def state():
+            nodes = self.others[0].request("GET", "/v1/nodes?local=1").json["nodes"]
+            return next(n["state"] for n in nodes if n["node"] == number)
+
+        disk = self.enterContext(Disk("ext4", 64))
+        sick = self.start(disk=disk, logs_there=True)
+        number = sick.number
+        self.until("the node reports", lambda: state() == "serving")
+        with frozen(disk):
+            self.until("the state is unknown", lambda: state() is None)
+        self.until("the node reports again", lambda: state() == "serving")
 
     def test_a_leader_with_a_full_disk_is_replaced(self):
         def is_closed_after_a_change():
