@@ -406,7 +406,8 @@ static bool is_own_disk_slow(struct lead *l)
     return slow;
 }
 
-// Returns the healthy member that is most current, among all or with the given number; or NULL.
+// Returns the healthy member that is most current, among all or with the given number; or NULL. One
+// with a wrong clock does not serve, so it is chosen only to fill others with what is damaged here.
 static const struct lead_peer *find_successor(const struct lead *l, int32_t number)
 {
     const struct lead_peer *best = NULL;
@@ -418,10 +419,11 @@ static const struct lead_peer *find_successor(const struct lead *l, int32_t numb
         if (p->awaits_trust && l->n_damaged == 0)
             continue;
         if (!stays || !p->node.heard || p->state != LINK_COPYING || p->damaged ||
-            p->node.has_wrong_clock || lateness(l, p) != NOT_LATE ||
-            (number != 0 && number != p->node.id.number))
+            lateness(l, p) != NOT_LATE || (number != 0 && number != p->node.id.number))
             continue;
-        if (best == NULL || p->complete_ms > best->complete_ms)
+        if (p->node.has_wrong_clock && (l->n_damaged == 0 || best != NULL))
+            continue;
+        if (best == NULL || best->node.has_wrong_clock || p->complete_ms > best->complete_ms)
             best = p;
     }
     return best;

@@ -391,7 +391,7 @@ static void an_untrusted_node_fills_a_member_that_is_ahead_and_hands_over(void *
     assert_int_equal(r->cut[3] + r->n_resets[3] + r->hw[1] + r->proposal.epoch, 0);
     assert_int_equal(lead_state(r->lead), LEAD_COMPARING);
     run(r, 3000); // the handover keeps failing, and node 2 has shown that nothing is lost
-    assert_int_equal(lead_state(r->lead), LEAD_LEADING);
+    assert_int_equal(lead_state(r->lead), LEAD_SERVING);
 }
 
 static void an_untrusted_node_waits_for_a_member_and_not_for_others(void **state)
