@@ -41,7 +41,10 @@ static int version_parse(const struct datadir *d, struct bytes text, struct err 
         number_parse_int(
             bytes_of(text.p + sizeof VERSION_PREFIX - 1, text.n - (sizeof VERSION_PREFIX - 1)),
             &v) != 0)
-        return err_set(e, LEAT_ECORRUPT, "%s/VERSION is not that of a leat data directory",
+        return err_set(e, LEAT_ECORRUPT,
+                       "%s/VERSION is not that of a leat data directory. If the path is right, the "
+                       "file is damaged: restore it from a backup, or in a cluster empty the "
+                       "directory, which the other nodes fill again",
                        d->path);
     if (v > DATADIR_NODE)
         return err_set(e, LEAT_EUNSUPPORTED,

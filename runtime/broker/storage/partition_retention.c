@@ -8,6 +8,8 @@
 
 #define CLOCK_AHEAD_MS (5 * 60 * 1000)
 
+static void check_clock(struct slots *s);
+
 static void retain(struct slots *s, struct partition *p)
 {
     int64_t freed = 0;
@@ -29,6 +31,7 @@ static int64_t visit_to_retain(void *arg, struct slot *slot, const struct topic_
     const int64_t *producer_expire_ms = arg;
 
     (void)config;
+    check_clock(slot->slots); // a pass can take long, and the clock may jump meanwhile
     partition_expire_producers(slot->partition, *producer_expire_ms);
     retain(slot->slots, slot->partition);
     return partition_retain_at(slot->partition);
