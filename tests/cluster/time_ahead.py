@@ -326,7 +326,9 @@ class Hostings(Case):
 
     def test_three_nodes(self):
         jobs = {"job.lua": (CARTS % 1).replace(", edition = 4", "")}
-        cluster = self.enterContext(Cluster(*TOPICS, "--hold-level", jobs=jobs, env=self.env()))
+        settings = 'return { topics = { expired = { retention = "forever" } } }'
+        cluster = self.enterContext(
+            Cluster("--hold-level", jobs=jobs, settings=settings, env=self.env()))
         self.server = cluster.followers()[0]
         self.run_ahead()
         self.until("the leader reports it", lambda: self.problems(cluster.leader()))

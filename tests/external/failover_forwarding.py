@@ -32,7 +32,7 @@ NOBODY = 65534
 LOCAL = {"reload_job", "switch_job", "get_job_changes"}
 # The routes without a job. Each concerns only its process or the Kafka cluster, or asks the owners.
 WITHOUT_JOB = re.compile(r"/v1/(status|events|live|topics|groups|schemas|users|acls|tokens|session|"
-                         r"storage|tasks|nodes|level|topology|jobs$)|"
+                         r"storage|tasks|nodes|level|scrub|topology|jobs$)|"
                          r"/(status|metrics|health|ready|openapi)")
 SAMPLES = {"string": "x", "integer": 1, "number": 1, "boolean": True, "object": {}, "array": []}
 

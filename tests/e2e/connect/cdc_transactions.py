@@ -196,9 +196,12 @@ class Books(unittest.TestCase):
         self.assertEqual(self.read(SUMS), (60, 60))
         self.start(job, "commit = { bytes = 100 }", fail="after_spill=enospc@5")
         self.await_sums(120)
-        self.server.settled("books")
-        changes = [(row["id"], row["n"]) for row in self.server.consume("out")]
-        self.assertEqual(dict(changes), dict.fromkeys(range(1, 61), 4))
+
+        def published() -> list[tuple[int, int]]:
+            found = [(row["id"], row["n"]) for row in self.server.consume("out")]
+            return found if dict(found) == dict.fromkeys(range(1, 61), 4) else []
+
+        changes = until("all changes are published", published)
         self.assertEqual(len(changes), len(set(changes)))
 
     def test_a_value_that_recurs_in_a_transaction_gets_a_new_delivery_id(self) -> None:

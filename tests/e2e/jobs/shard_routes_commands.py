@@ -23,7 +23,8 @@ ROUTES_WITHOUT_SHARDS = """list_users add_user change_password remove_user list_
     append_records search_records get_record get_record_value list_schemas get_schema check_schema
     create_topic change_topic delete_topic get_openapi create_session_code open_session get_session
     close_session count_live_queries list_nodes add_node remove_node make_node_leader raise_level
-    list_entities get_entity send_command get_command_result""".split()
+    list_entities get_entity send_command get_command_result rotate_token
+    end_token_overlap""".split()
 # Routes that need ?shard=N, each with a valid body.
 ROUTES_FOR_ONE = {
     "get_job": None, "list_late_records": None, "list_steps": None, "get_job_source": None,
@@ -38,6 +39,8 @@ ROUTES_FOR_ALL = {
     "list_parked_causes": "test_parked_lists", "get_parked": "test_parked_lists",
     "decide_parked": "test_decisions", "list_tasks": "test_decisions", "get_task": "test_decisions",
     "stop_task": "test_decisions", "get_topology": "test_listings",
+    "set_back_job_time": "../../cluster/time_ahead.py",
+    **dict.fromkeys(["get_scrub", "start_scrub"], "../../cluster/damaged_copies.py"),
     **dict.fromkeys(["get_status", "get_status_unversioned", "follow_status", "get_metrics",
                      "get_history", "get_health", "get_health_of_jobs", "get_readiness",
                      "get_serving", "get_stoppable"],
@@ -56,7 +59,7 @@ COMMANDS_FOR_ALL = {
     "top": "test_listings", "inputs": "test_listings", "plan": "test_listings",
     "produce": "test_listings", "try": "test_try", "outbox": "test_outbox",
     "dlq": "test_dlq_command", "backup": "test_backup", "restore": "test_backup",
-    "verify": "test_backup",
+    "verify": "test_backup", "time": "../../cluster/time_ahead.py",
 }
 
 # One record for each customer fails, and blocks one more.
@@ -132,7 +135,7 @@ class Reading(Fixture):
         self.assertCountEqual(re.findall(r"^COMMAND\((\w+)\)", table, re.MULTILINE),
                               [*COMMANDS_WITHOUT_SHARDS, *COMMANDS_FOR_ONE, *COMMANDS_FOR_ALL])
         for place in {*COMMANDS_FOR_ALL.values(), *ROUTES_FOR_ALL.values()}:
-            self.assertTrue(Path(__file__).with_name(place).exists() or hasattr(Reading, place)
+            self.assertTrue((Path(__file__).parent / place).exists() or hasattr(Reading, place)
                             or hasattr(Changing, place), place)
         home = next(str(i) for i in range(SHARDS)
                     if {"id": 1} in ask(self.server, f"plain?shard={i}").json)
