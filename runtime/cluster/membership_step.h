@@ -18,15 +18,15 @@
 #include "runtime/cluster/node_file.h"
 #include "runtime/peer/nodes_config.h"
 
-// A server of Raft's newest configuration. Only a leader knows the last three fields.
+// A server of Raft's newest configuration. Only a leader knows the fields after `is_voter`.
 struct membership_server {
     int32_t node;
     const char *address; // "host:port" of its peer port
     bool is_voter;
-    bool has_wrong_clock;
-    bool is_heard;   // it is the leader, or has answered within an election timeout
-    bool has_log;    // it has stored the entry of the newest configuration
-    bool is_current; // it is the leader, or has copied enough records to enter the in-sync set
+    bool is_heard;        // it is the leader, or has answered within an election timeout
+    bool has_log;         // it has stored the entry of the newest configuration
+    bool is_current;      // it is the leader, or has copied enough records to enter the in-sync set
+    bool has_wrong_clock; // its wall clock differs from a majority's
 };
 
 // The state of Raft on this node. It is valid during membership_tick.

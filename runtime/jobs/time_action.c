@@ -68,7 +68,7 @@ static int check(const struct call *c, struct err *e)
     if (feature_level() < LEVEL_OF_TIME_SET_BACK)
         return err_set(e, LEAT_EBUSY,
                        "the previous release could not rebuild job %s after a set-back: raise the "
-                       "feature level to %d first (see `leat docs upgrading`)",
+                       "feature level to %d with `leat nodes raise` (see `leat docs upgrading`)",
                        c->name, LEVEL_OF_TIME_SET_BACK);
     if (deadlines->n_found > 0 && c->action->move == NULL)
         return err_set(e, LEAT_EINVAL,

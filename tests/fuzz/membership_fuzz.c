@@ -18,7 +18,7 @@ static void act_on(const struct membership_hello *hello)
     struct membership_raft raft = {.leader = 1,
                                    .is_leading = true,
                                    .state = &state,
-                                   .servers = {{1, "a:1", true, true, true, true}},
+                                   .servers = {{1, "a:1", true, true, true, true, false}},
                                    .n_servers = 1};
     struct membership_effect effect;
 

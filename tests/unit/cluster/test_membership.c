@@ -150,7 +150,7 @@ static int form(void **state)
                                       .leader = 1,
                                       .is_leading = true,
                                       .state = &w.state,
-                                      .servers = {{1, "a:9094", true, true, true, true}},
+                                      .servers = {{1, "a:9094", true, true, true, true, false}},
                                       .n_servers = 1};
     assert_int_equal(membership_count_founders(&w.state, 3), 3);
     set_in_sync("1");
