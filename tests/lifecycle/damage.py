@@ -18,11 +18,16 @@ from tests.lifecycle.events import RestartAll
 from tests.lifecycle.machines import Unavailable
 
 DAMAGES = ("missing", "shortened", "stale", "flipped")
+# By topic id. Only people read partition.metadata, so nothing repairs a damaged one.
+TOPIC_NAMES: dict[str, str] = {}
 
 
 def role_of_topic(directory: Path, service) -> str:
     metadata = directory / "partition.metadata"
-    name = re.search(r"name: (.*)", metadata.read_text())[1] if metadata.exists() else "UNNAMED"
+    if directory.name not in TOPIC_NAMES and metadata.exists():
+        if found := re.search(r"name: (.*)", metadata.read_text(errors="replace")):
+            TOPIC_NAMES[directory.name] = found[1]
+    name = TOPIC_NAMES.get(directory.name, "UNNAMED")
     if name.startswith("_"):
         return name.partition(".")[0]
     if name.endswith((".events", ".commands")):

@@ -118,7 +118,8 @@ class FullDisk(MachineFault):
 
     def check(self, life):
         if self.role != "broker":
-            life.await_problem(on=life.hosting.nodes)
+            # A former owner deletes its WALs, which frees enough space for this load.
+            life.await_problem(on=life.hosting.nodes, sustain=self.machine.fill_disk)
 
     def cure(self, life, m):
         m.free_disk()

@@ -244,10 +244,12 @@ class Life:
         for output in self.service.outputs:
             output.raise_floor()
 
-    def await_problem(self, *codes: str, on: list[Machine] | None = None):
-        """Waits until a node reports one of the problems, or without codes any problem."""
+    def await_problem(self, *codes: str, on: list[Machine] | None = None, sustain=lambda: None):
+        """Waits until a node reports one of the problems, or without codes any problem.
+        `sustain` runs before each attempt, for a fault that can end by itself."""
 
         def check():
+            sustain()
             found = set()
             for m in on or self.healthy():
                 with suppress(Unavailable):

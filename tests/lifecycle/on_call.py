@@ -61,8 +61,15 @@ class Operator:
     def set_time_back(self, m: Machine, job: str):
         """Follows the runbook. The services' timeouts are far shorter than 10 minutes."""
         self.admit_future_records(m)
-        if self.may_try(m, f"set the time of {job} back"):
-            m.admin("time", "set-back", job, "--move", "10m", "--reason", "a wrong clock")
+        if not self.may_try(m, f"set the time of {job} back"):
+            return
+        accept = ["--accept"] if "--accept" in m.admin("time", job) else []
+        try:
+            m.admin("time", "set-back", job, "--move", "10m", *accept, "--reason", "a wrong clock")
+        except Unavailable as refusal:
+            if "leat nodes raise" in str(refusal):
+                m.admin("nodes", "raise")
+            raise
 
     def admit_future_records(self, m: Machine):
         advice = r"(message\.timestamp\.after\.max\.ms) of topic ([\w.-]+)"
