@@ -157,6 +157,9 @@ int datadir_expect_no_topics(const struct datadir *d, struct err *e)
     heap_free(topics);
     if (rc <= 0)
         return rc;
+    if (d->format == DATADIR_NODE) // a backup's meta.db would not fit
+        return err_set(e, LEAT_ECORRUPT, "%s/meta.db is missing or empty, but topics/ has data",
+                       d->path);
     return err_set(e, LEAT_ECORRUPT,
                    "%s/meta.db is missing or empty, but topics/ has data that cannot be served "
                    "without it. Restore meta.db from a backup, with meta.db-wal if the backup has "

@@ -129,6 +129,18 @@ static void extend_ops(struct cluster_backend *own)
     own->embedded.backend.ops = &own->ops;
 }
 
+static int open_broker(struct backend *h, const struct broker_config *config, struct err *e)
+{
+    int rc = broker_open(&h->broker, config, e);
+
+    if (rc != LEAT_ECORRUPT) {
+        return rc;
+    }
+    return err_wrap(e, rc,
+                    "this node cannot start. If the other nodes work, empty its data directory, "
+                    "and they fill it again");
+}
+
 int backend_open_cluster(struct backend **out, const struct server_config *c,
                          struct peer_port *port, struct err *e)
 {
@@ -159,7 +171,7 @@ int backend_open_cluster(struct backend **out, const struct server_config *c,
         broker.uses_state_log = uses_state_log;
         broker.uses_state_log_arg = h->logs;
         broker.node_id = cluster_node(h->cluster);
-        rc = broker_open(&h->broker, &broker, e);
+        rc = open_broker(h, &broker, e);
     }
     if (rc == 0 && membership_identity(cluster_membership(h->cluster)).is_founder) {
         rc = job_state_topics_seed(h->broker, c->data_dir, e);

@@ -105,6 +105,22 @@ class LostRecords(Case):
         self.cluster.start()
         self.expect_repair(self.raise_the_first_epoch(1))
 
+    def test_a_damaged_metadata_database_gets_the_advice_for_a_node(self):
+        self.begin()
+        victim = self.stop_a_follower()
+        meta = Path(victim.data, "meta.db")
+        for suffix in ("-wal", "-shm"):
+            Path(f"{meta}{suffix}").unlink(missing_ok=True)
+        for size in (4096, 0):
+            meta.write_bytes(meta.read_bytes()[:size])
+            said = victim.refused().splitlines()[-1]
+            self.assertIn("empty its data directory", said)
+            self.assertNotIn("backup", said)
+        victim.erase()
+        victim.process = None
+        self.cluster.start()
+        self.expect_all()
+
     def leave_one_member(self):
         """Starts a member beside a node that is not in sync, and returns the other member."""
         self.begin()
