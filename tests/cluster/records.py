@@ -131,6 +131,8 @@ class Copies(Case):
         with leader.connect() as c:
             c.list_offsets(topic, 1)  # opens the partition, on this node only
             for follower in followers:
+                follower.pause()  # both stay in the set, so they can compare after their restart
+            for follower in followers:
                 follower.kill()
             written = [c.produce(topic, p, batch([(None, b"lost")]), acks=1)[0] for p in (0, 1)]
             body = produce_body(topic, 0, batch([(None, b"lost")]), timeout_ms=50)
