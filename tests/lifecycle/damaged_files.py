@@ -3,7 +3,8 @@
 """Enumerates storage faults: each kind of file and directory of one node of three, as missing,
 shortened, stale and flipped, each followed by a restart of all nodes that favours this node.
 
-The kinds are those that the nodes have. A life continues from case to case until one fails.
+The kinds are those that the nodes have. A life continues from case to case until one fails,
+for at most 40 cases.
 """
 
 import argparse
@@ -21,6 +22,8 @@ from tests.lifecycle.hostings import ThreeNodes
 from tests.lifecycle.machines import Site
 from tests.lifecycle.models import SERVICES
 from tests.lifecycle.oracle import Violation
+
+CASES_PER_LIFE = 40  # a query returns at most 1,000 rows, which the tables reach after about 80
 
 
 def find_kinds(site: Site, plan: plans.Plan, options) -> set[tuple[str, str]]:
@@ -44,7 +47,7 @@ def run_cases(site: Site, plan: plans.Plan, cases: list[Damage], options) -> int
     while cases:
         with plans.new_life(site, plan, options) as life:
             life.start()
-            while cases:
+            for _ in range(min(len(cases), CASES_PER_LIFE)):
                 case, life.journal, before = cases.pop(0), [], life.operator.followed.copy()
                 title = f"{plan.service.name}: {case.role}'s {case.kind} {case.how}"
                 try:
