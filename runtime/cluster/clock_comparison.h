@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Detects a wrong wall clock by majority, as CockroachDB's remote clock monitor does, without I/O.
+// Detects a wrong wall clock by a majority vote of the nodes, without I/O.
 // Each node's wall time is stored as its lead over this node's monotonic clock. So a step of this
 // node's own clock shows at once, and a node that has stopped still has its vote.
 //

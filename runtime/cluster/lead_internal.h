@@ -74,10 +74,10 @@ struct lead_peer {
     uint32_t read_slot;
     int64_t release_ms; // the time at which the holds of its last link end, or 0
 
-    bool is_ahead;       // whether any of its copies is, and none needs a reset
-    uint32_t n_diverged; // the number of its copies that are
+    bool is_ahead;       // whether one of its copies is ahead, and none needs a reset
+    uint32_t n_diverged; // the number of its copies that have `is_diverged`
     bool awaits_trust;   // whether `trust` is yet to be sent on this link
-    uint32_t n_trusted;  // the slots in which it is known to have enough for that
+    uint32_t n_trusted;  // the slots in which the node is known to have enough for `trust`
 
     bool damaged, disk_full;
     bool unfit;                // whether it lacks records that a member must have
@@ -191,7 +191,7 @@ bool lead_set_has_wrong_clock(const struct lead *l);
 // Transfers the leadership, unless an earlier attempt may still be running.
 void lead_set_transfer(struct lead *l, int32_t node, const char *reason);
 // Returns whether the node has all that may have been acknowledged. `n_slots` counts the slots that
-// are known to, so that a repeated call continues there.
+// have passed, so that a repeated call continues after them.
 bool lead_set_has_acknowledged(const struct lead *l, const struct lead_peer *p, uint32_t *n_slots);
 void lead_set_move_hw(struct lead *l, uint32_t slot);
 void lead_set_move_all_hw(struct lead *l);
