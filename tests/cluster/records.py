@@ -286,8 +286,7 @@ class FailingDisks(Case):
             slow = self.stop_a_follower()
             slow.env = {"LEAT_FAIL": "before_log_fsync=sleep"}
             self.cluster.start()
-            self.cluster.leader().request("POST", f"/v1/nodes/{slow.number}/lead", {})
-            self.cluster.until("the slow node leads", lambda: self.cluster.find_leader() is slow)
+            self.cluster.hand_over(slow)
             offset = self.produce(topic, b"record")
             self.assertIsNot(self.cluster.leader(), slow)
             self.assertEqual(self.values(topic)[offset], b"record")

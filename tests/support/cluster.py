@@ -182,15 +182,31 @@ class Cluster:
         return [node for node in self.awake() if node is not leader]
 
     def in_sync(self, seconds: int = 60) -> Node:
-        """Waits until all nodes that are awake are in the in-sync set, and returns the leader."""
+        """Waits until all nodes that are awake are in the in-sync set, and returns the leader.
+
+        A node that has just restarted still finds itself in the set as it last knew it, so all
+        nodes must also have applied the same changes of the set.
+        """
         def find() -> Node | None:
             leader = self.find_leader()
             try:
-                return leader if leader and all(n.is_in_sync() for n in self.awake()) else None
+                changes = {n.metric("leat_node_set_changes_total") for n in self.awake()}
+                is_agreed = len(changes) == 1 and all(n.is_in_sync() for n in self.awake())
+                return leader if is_agreed else None
             except OSError:  # an HTTP port is not open yet
                 return None
 
         return self.until("all nodes are in sync", find, seconds)
+
+    def hand_over(self, successor: Node) -> None:
+        """Makes a node the leader. It asks again, since the node may be out of sync at first."""
+        def leads() -> bool:
+            leader = self.find_leader()
+            if leader not in (None, successor):
+                leader.request("POST", f"/v1/nodes/{successor.number}/lead", {})
+            return leader is successor
+
+        self.until(f"{successor.peer} leads", leads)
 
     def traces(self) -> str:
         """Returns the end of each started node's log, for the message of a failure."""
