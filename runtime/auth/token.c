@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "runtime/base/bytes_split.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/hex.h"
 #include "runtime/base/random.h"
@@ -28,24 +29,14 @@ const char *token_scope_name(enum token_scope scope)
     return scope_names[scope];
 }
 
-// Removes the text up to the next separator, and that separator, from `rest`. Returns the text.
-static struct bytes take_until(struct bytes *rest, char separator)
-{
-    const uint8_t *end = rest->n > 0 ? memchr(rest->p, separator, rest->n) : NULL;
-    struct bytes taken = bytes_of(rest->p, end != NULL ? (size_t)(end - rest->p) : rest->n);
-
-    *rest = end != NULL ? bytes_of(end + 1, rest->n - taken.n - 1) : BYTES_NULL;
-    return taken;
-}
-
 // --- grants ---
 
 bool token_next_grant(struct bytes *rest, enum token_scope *scope, struct bytes *pattern)
 {
     if (rest->n == 0)
         return false;
-    *pattern = take_until(rest, ',');
-    struct bytes name = take_until(pattern, '=');
+    *pattern = bytes_take_until(rest, ',');
+    struct bytes name = bytes_take_until(pattern, '=');
 
     for (*scope = 0; *scope < TOKEN_SCOPES && !bytes_eq_str(name, scope_names[*scope]);)
         (*scope)++;
@@ -228,15 +219,15 @@ static int parse_first_line(struct bytes line, struct token *out, struct err *e)
     enum token_scope scope;
     struct bytes pattern;
 
-    if (token_init(out, take_until(&line, ' '), NULL) != 0 ||
-        !parse_hex(take_until(&line, ' '), id, sizeof id) ||
-        !parse_hex(take_until(&line, ' '), out->hash, sizeof out->hash) ||
-        !parse_time(take_until(&line, ' '), &out->created_ms))
+    if (token_init(out, bytes_take_until(&line, ' '), NULL) != 0 ||
+        !parse_hex(bytes_take_until(&line, ' '), id, sizeof id) ||
+        !parse_hex(bytes_take_until(&line, ' '), out->hash, sizeof out->hash) ||
+        !parse_time(bytes_take_until(&line, ' '), &out->created_ms))
         return err_set(e, LEAT_EINVAL,
                        "expected NAME ID HASH CREATED EXPIRES GRANTS, as `leat token add --file` "
                        "writes it");
     hex_write(bytes_of(id, sizeof id), out->id);
-    struct bytes expires = take_until(&line, ' ');
+    struct bytes expires = bytes_take_until(&line, ' ');
 
     if (!bytes_eq_str(expires, NEVER) && !parse_time(expires, &out->expires_ms))
         return err_set(e, LEAT_EINVAL, "the expiry must be a time such as 2030-01-01, or " NEVER);
@@ -260,14 +251,14 @@ static int parse_previous(struct bytes line, struct token *t, struct err *e)
     struct token_previous previous;
     bool has_prefix = bytes_starts(line, BYTES_LIT(TOKEN_PREVIOUS_PREFIX));
 
-    (void)take_until(&line, ' ');
-    bool has_name = bytes_eq_str(take_until(&line, ' '), t->name);
-    bool has_id = bytes_eq_str(take_until(&line, ' '), t->id);
+    (void)bytes_take_until(&line, ' ');
+    bool has_name = bytes_eq_str(bytes_take_until(&line, ' '), t->name);
+    bool has_id = bytes_eq_str(bytes_take_until(&line, ' '), t->id);
 
     if (has_prefix && !(has_name && has_id))
         return 0;
-    if (!has_prefix || !parse_hex(take_until(&line, ' '), id, sizeof id) ||
-        !parse_hex(take_until(&line, ' '), previous.hash, sizeof previous.hash) ||
+    if (!has_prefix || !parse_hex(bytes_take_until(&line, ' '), id, sizeof id) ||
+        !parse_hex(bytes_take_until(&line, ' '), previous.hash, sizeof previous.hash) ||
         !parse_time(line, &previous.expires_ms))
         return err_set(e, LEAT_EINVAL,
                        "the previous secret of the token %s is not as `leat token rotate` writes "
@@ -280,7 +271,7 @@ static int parse_previous(struct bytes line, struct token *t, struct err *e)
 
 int token_parse(struct bytes text, struct token *out, struct err *e)
 {
-    int rc = parse_first_line(take_until(&text, '\n'), out, e);
+    int rc = parse_first_line(bytes_take_until(&text, '\n'), out, e);
 
     return rc != 0 || bytes_is_null(text) ? rc : parse_previous(text, out, e);
 }

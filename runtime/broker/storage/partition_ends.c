@@ -2,6 +2,7 @@
 #include "runtime/broker/storage/partition_ends.h"
 
 #include "runtime/base/array.h"
+#include "runtime/base/bytes_split.h"
 #include "runtime/base/crc32c.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
@@ -15,29 +16,19 @@ enum { SAVE_EVERY_MS = 10000 };
 
 // --- reading ---
 
-// Removes the text up to the separator from `rest`, and returns it.
-static struct bytes take_until(struct bytes *rest, char separator)
-{
-    const uint8_t *at = rest->n > 0 ? memchr(rest->p, separator, rest->n) : NULL;
-    struct bytes taken = bytes_of(rest->p, at != NULL ? (size_t)(at - rest->p) : rest->n);
-
-    *rest = at != NULL ? bytes_of(at + 1, rest->n - taken.n - 1) : BYTES_NULL;
-    return taken;
-}
-
 static bool has_value(struct bytes line, const char *name, int64_t expected)
 {
     int64_t value;
 
-    return bytes_eq(take_until(&line, ' '), bytes_str(name)) &&
+    return bytes_eq(bytes_take_until(&line, ' '), bytes_str(name)) &&
            number_parse_int(line, &value) == 0 && value == expected;
 }
 
 static bool parse_entry(struct bytes line, struct partition_end *out)
 {
     int64_t partition = -1;
-    bool is_valid = uuid_parse(take_until(&line, ' '), &out->topic) == 0 &&
-                    number_parse_int(take_until(&line, ' '), &partition) == 0 &&
+    bool is_valid = uuid_parse(bytes_take_until(&line, ' '), &out->topic) == 0 &&
+                    number_parse_int(bytes_take_until(&line, ' '), &partition) == 0 &&
                     number_parse_int(line, &out->end) == 0;
 
     out->partition = (int32_t)partition;
@@ -48,10 +39,11 @@ static bool parse(struct bytes text, struct partition_ends *out)
 {
     struct bytes rest = text;
 
-    if (!has_value(take_until(&rest, '\n'), "format", VERSION_OF_PARTITION_ENDS))
+    if (!has_value(bytes_take_until(&rest, '\n'), "format", VERSION_OF_PARTITION_ENDS))
         return false;
     while (rest.n > 0) {
-        struct bytes before = bytes_of(text.p, text.n - rest.n), line = take_until(&rest, '\n');
+        struct bytes before = bytes_of(text.p, text.n - rest.n),
+                     line = bytes_take_until(&rest, '\n');
         struct partition_end entry;
 
         if (rest.n == 0)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/engine/deadlines/round_offsets.h"
 
+#include "runtime/base/bytes_split.h"
 #include "runtime/base/number.h"
 
 void round_offsets_write(const struct inputs *in, struct buf *out)
@@ -21,17 +22,6 @@ void round_offsets_write(const struct inputs *in, struct buf *out)
     }
 }
 
-// Removes the text up to the separator, and the separator, from `rest`. Returns that text.
-static struct bytes take_until(struct bytes *rest, uint8_t separator)
-{
-    const uint8_t *at = rest->n > 0 ? memchr(rest->p, separator, rest->n) : NULL;
-    struct bytes head = bytes_of(rest->p, at != NULL ? (size_t)(at - rest->p) : rest->n);
-    size_t taken = head.n + (at != NULL);
-
-    *rest = bytes_of(rest->p + taken, rest->n - taken);
-    return head;
-}
-
 // Reads a source's list. Both it and the source's parts are in the order of the partitions.
 static bool read_source(const struct inputs *in, int source, struct bytes list, int64_t *offsets)
 {
@@ -41,8 +31,8 @@ static bool read_source(const struct inputs *in, int source, struct bytes list, 
         if (in->parts[i].source != source)
             continue;
         while (partition < in->parts[i].partition && list.n > 0)
-            if (number_parse_int(take_until(&list, '@'), &partition) != 0 ||
-                number_parse_int(take_until(&list, ','), &next) != 0 || next < 0)
+            if (number_parse_int(bytes_take_until(&list, '@'), &partition) != 0 ||
+                number_parse_int(bytes_take_until(&list, ','), &next) != 0 || next < 0)
                 return false;
         offsets[i] = partition == in->parts[i].partition ? next : 0;
     }
@@ -56,11 +46,11 @@ int round_offsets_read(const struct inputs *in, struct bytes text, int64_t *offs
     for (int i = 0; i < in->n_parts; i++)
         offsets[i] = ROUND_OFFSET_UNKNOWN;
     while (valid && text.n > 0) {
-        struct bytes line = take_until(&text, '\n');
+        struct bytes line = bytes_take_until(&text, '\n');
         struct uuid id;
 
-        valid = uuid_parse(take_until(&line, ' '), &id) == 0;
-        struct bytes list = take_until(&line, ' ');
+        valid = uuid_parse(bytes_take_until(&line, ' '), &id) == 0;
+        struct bytes list = bytes_take_until(&line, ' ');
         for (int i = 0; valid && i < in->n_sources; i++)
             if (bytes_eq(line, in->sources[i].topic_name) &&
                 input_is_same_topic(id, &in->sources[i].topic))

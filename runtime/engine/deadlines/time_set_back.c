@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "runtime/base/bytes_split.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/number.h"
@@ -137,36 +138,22 @@ void time_set_back_write(const struct time_set_back *s, const char *note, struct
     buf_append_byte(out, '\n');
 }
 
-// Removes the text up to and including the separator, and gives it without the separator.
-static bool take_until(struct bytes *text, uint8_t separator, struct bytes *out)
-{
-    const uint8_t *at = memchr(text->p, separator, text->n);
-
-    if (at == NULL)
-        return false;
-    *out = bytes_of(text->p, (size_t)(at - text->p));
-    *text = bytes_of(at + 1, text->n - out->n - 1);
-    return true;
-}
-
+// Takes a number that a space follows.
 static bool take_number(struct bytes *line, int64_t *out)
 {
-    struct bytes word;
-
-    return take_until(line, ' ', &word) && number_parse_int(word, out) == 0;
+    return number_parse_int(bytes_take_until(line, ' '), out) == 0 && !bytes_is_null(*line);
 }
 
 int time_set_back_read(struct bytes *text, struct time_set_back *out, struct err *e)
 {
-    struct bytes line;
-    struct bytes start;
-
     if (!bytes_starts(*text, BYTES_LIT(LINE_START)))
         return 0;
-    if (take_until(text, '\n', &line) && take_until(&line, ' ', &start) &&
-        take_number(&line, &out->clock) && take_number(&line, &out->from) &&
-        take_number(&line, &out->within_ms) && out->clock >= DATETIME_MIN &&
-        out->clock <= DATETIME_MAX && out->from > out->clock)
+    struct bytes line = bytes_take_until(text, '\n');
+
+    (void)bytes_take_until(&line, ' ');
+    if (!bytes_is_null(*text) && take_number(&line, &out->clock) &&
+        take_number(&line, &out->from) && take_number(&line, &out->within_ms) &&
+        out->clock >= DATETIME_MIN && out->clock <= DATETIME_MAX && out->from > out->clock)
         return 1;
     return err_set(e, LEAT_ECORRUPT,
                    "the row of a set-back in the job's journal is damaged: restore the job "
