@@ -20,11 +20,13 @@ struct node_report {
     struct address peer;
     bool is_current;     // whether it is this node, or has reported lately
     struct value shards; // the array of another node's last report, however old
+    // Whether it can run a shard that the leader cannot, and the other way round.
+    bool runs_more, runs_less;
 };
 
 // One node's copy of a shard.
 struct shard_copy {
-    bool exists, has_snapshot, holds_seed;
+    bool exists, has_snapshot, holds_seed, is_stopped;
     const char *obstacle; // the reason why the node could not run the shard as the leader, or NULL
 };
 
@@ -69,8 +71,9 @@ static struct shard_copy own_copy(struct reconciliation *r, const struct known_s
         return (struct shard_copy){0};
     }
     replica_status(found->replica, &is);
-    bool is_held_up = is.reason == REPLICA_WAITS_FOR_SEED || is.role == REPLICA_STOPPED;
-    return (struct shard_copy){true, is.has_snapshot, is.holds_seed,
+    bool is_stopped = is.role == REPLICA_STOPPED;
+    bool is_held_up = is_stopped || is.reason == REPLICA_WAITS_FOR_SEED;
+    return (struct shard_copy){true, is.has_snapshot, is.holds_seed, is_stopped,
                                is_held_up ? arena_strdup(r->arena, is.message) : NULL};
 }
 
@@ -90,13 +93,13 @@ static struct shard_copy reported_copy(struct arena *a, const struct node_report
             continue;
         }
         struct value copy = json_get(&entry, "copy", a);
-        bool is_held_up =
-            strcmp(json_get_text(&copy, "reason", "", a),
-                   replica_reason_name(REPLICA_WAITS_FOR_SEED)) == 0 ||
+        bool is_stopped =
             strcmp(json_get_text(&copy, "role", "", a), replica_role_name(REPLICA_STOPPED)) == 0;
+        bool is_held_up = is_stopped || strcmp(json_get_text(&copy, "reason", "", a),
+                                               replica_reason_name(REPLICA_WAITS_FOR_SEED)) == 0;
 
         return (struct shard_copy){true, json_get_flag(&entry, "has_snapshot", a),
-                                   json_get_flag(&entry, "holds_seed", a),
+                                   json_get_flag(&entry, "holds_seed", a), is_stopped,
                                    is_held_up ? json_get_text(&copy, "why", "", a) : NULL};
     }
     return (struct shard_copy){0};
@@ -150,6 +153,7 @@ static void check_shard(struct reconciliation *r, const struct known_shard *shar
 {
     const struct node_report *holder = NULL, *without_file = NULL;
     bool has_snapshot = false, is_awaited = shard->is_seeded;
+    bool can_run[CLUSTER_NODES_MAX] = {0}, is_blocked = false;
 
     for (const struct node_report *n = r->nodes; n < r->nodes + r->cluster.state.n_nodes; n++) {
         struct shard_copy copy = n->number == r->cluster.role.node
@@ -163,10 +167,17 @@ static void check_shard(struct reconciliation *r, const struct known_shard *shar
         has_snapshot = has_snapshot || copy.has_snapshot;
         is_awaited = is_awaited || copy.obstacle != NULL;
         without_file = copy.exists ? without_file : n;
-        if (n->number == r->cluster.role.leader && (!copy.exists || copy.obstacle != NULL)) {
+        can_run[n - r->nodes] = copy.exists && copy.obstacle == NULL;
+        if (n->number == r->cluster.role.leader && !can_run[n - r->nodes]) {
+            is_blocked = true;
+            r->out->has_stopped_copy |= copy.is_stopped;
             note_blocked(r, shard->job,
                          copy.exists ? copy.obstacle : explain_missing_file(r, shard->job));
         }
+    }
+    for (int32_t i = 0; i < r->cluster.state.n_nodes; i++) {
+        r->nodes[i].runs_more |= is_blocked && can_run[i];
+        r->nodes[i].runs_less |= !is_blocked && !can_run[i];
     }
     if (!has_snapshot && (is_awaited || holder != NULL)) {
         note_unreplicated(r, shard, holder);
@@ -208,6 +219,16 @@ static void check_topics(struct reconciliation *r)
     }
 }
 
+static void list_successors(struct reconciliation *r)
+{
+    for (const struct node_report *n = r->nodes; n < r->nodes + r->cluster.state.n_nodes; n++) {
+        if (n->runs_more && !n->runs_less &&
+            cluster_state_is_in_sync(&r->cluster.state, n->number)) {
+            r->out->successors[r->out->n_successors++] = n->number;
+        }
+    }
+}
+
 // Fills `out`, and returns the reason why the node `leaving` must stay, or NULL.
 static const char *reconcile(struct server *s, int32_t leaving, struct arena *a,
                              struct job_coverage *out)
@@ -232,6 +253,8 @@ static const char *reconcile(struct server *s, int32_t leaving, struct arena *a,
     check_topics(r);
     if (r->holds_seed) { // two holders would otherwise pass the leadership back and forth
         out->better_leader = 0;
+    } else {
+        list_successors(r);
     }
     return r->refusal;
 }

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Reconciles the jobs that a cluster knows, which are those with a state log, with what its nodes
-// report (peers.h). It finds the jobs that the leader cannot run, and those that the failure of one
-// node would stop. Any thread may call these functions, in a server with peers.
+// report (peers.h). It finds the jobs that the leader cannot run, the nodes that could, and the jobs
+// that the failure of one node would stop. Any thread may call these functions, in a server with
+// peers.
 #ifndef LEAT_SERVER_JOB_COVERAGE_H
 #define LEAT_SERVER_JOB_COVERAGE_H
 
 #include "runtime/base/arena.h"
 #include "runtime/base/err.h"
+#include "runtime/broker/metadata/cluster_state.h"
 
 struct server;
 
@@ -22,6 +24,11 @@ struct job_coverage {
     struct blocked_job *blocked;
     const char *risk;      // the reason why one failure could stop a job, or NULL
     int32_t better_leader; // a node in sync that must lead to ship a job's state, or 0
+    bool has_stopped_copy; // whether one of the leader's replicas has stopped
+    // The nodes in sync that can run every shard that the leader can, and more. Each handover to
+    // one of them adds a shard, so the leadership never goes round in a circle.
+    int32_t successors[CLUSTER_NODES_MAX];
+    int n_successors;
 };
 
 // Fills `out` with memory from the arena.

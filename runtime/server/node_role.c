@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "runtime/base/failpoint.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/metadata/metadata_log.h"
 #include "runtime/cluster/cluster.h"
@@ -19,7 +20,7 @@
 #include "runtime/server/registry/embedded_schema_registry.h"
 #include "runtime/server/server_internal.h"
 
-enum { RETRY_MS = 500, SUBMIT_RETRY_MS = 10000, SEED_CHECK_MS = 1000, SEED_RETRY_MS = 10000 };
+enum { RETRY_MS = 500, SUBMIT_RETRY_MS = 10000, JOBS_CHECK_MS = 1000, SEED_RETRY_MS = 10000 };
 
 static int64_t now_ms(void)
 {
@@ -89,6 +90,7 @@ static void begin_serving(struct server *s, int32_t epoch)
     if (node_began_serving(s, epoch, &e) == 0) {
         role->is_serving = true;
         role->epoch = epoch;
+        role->n_handovers = 0;
         partition_logs_admit(s->backend->logs, epoch);
     } else {
         node_stopped_serving(s);
@@ -150,21 +152,45 @@ static void hand_over_if_stalled(struct server *s)
     }
 }
 
-// Hands over to a node that has the only copy of a job's state, since only a leader can ship it.
-static void hand_over_to_seed(struct server *s)
+// Returns whether some job file has got no replica, because it or the job's directory is unusable.
+static bool has_failed_file(const struct server *s)
 {
+    for (size_t i = 0; i < s->n_jobs; i++) {
+        if (s->jobs[i]->state == HOSTED_STOPPED && !failover_hosts(s, i)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// Hands over to a node that has the only copy of a job's state, since only a leader can ship it, or
+// else to one that can run a job which a fault of this node stops. A job whose file this node was
+// never given is no fault: that is how a job is retired.
+static void hand_over_for_jobs(struct server *s)
+{
+    struct replica_thread *replicas = cluster_replicas(s->backend->cluster);
+    struct node_role *role = &s->role;
     struct job_coverage jobs;
     struct arena arena = {0};
 
-    if (now_ms() < s->role.seed_check_ms) {
+    if (now_ms() < role->jobs_check_ms) {
         return;
     }
     job_coverage_take(s, &arena, &jobs);
-    s->role.seed_check_ms = now_ms() + (jobs.better_leader != 0 ? SEED_RETRY_MS : SEED_CHECK_MS);
+    role->jobs_check_ms = now_ms() + (jobs.better_leader != 0 ? SEED_RETRY_MS : JOBS_CHECK_MS);
     if (jobs.better_leader != 0) {
         trace(TRACE_INFO, "nodes", "handing over to node %d, which alone has the state of a job",
               jobs.better_leader);
-        replica_thread_hand_over(cluster_replicas(s->backend->cluster), jobs.better_leader);
+        replica_thread_hand_over(replicas, jobs.better_leader);
+    } else if (jobs.n_successors > 0 && (jobs.has_stopped_copy || has_failed_file(s)) &&
+               !fail_switch("sick_owner_stays")) {
+        if (role->n_handovers == 0) {
+            trace(TRACE_WARN, "nodes", "handing over, because this node cannot run job %s",
+                  jobs.blocked->job);
+        }
+        // They take turns, since one may be unfit to lead for a reason that its report lacks.
+        replica_thread_hand_over(replicas,
+                                 jobs.successors[role->n_handovers++ % jobs.n_successors]);
     }
     arena_deinit(&arena);
 }
@@ -194,7 +220,7 @@ void node_role_tick(struct server *s)
         (void)rc; // requests get the reason, and the next tick tries again
     }
     if (s->role.is_serving) {
-        hand_over_to_seed(s);
+        hand_over_for_jobs(s);
     }
     if (role.kind == BROKER_SERVING && !s->role.is_serving && now_ms() >= s->role.retry_ms) {
         begin_serving(s, role.epoch);

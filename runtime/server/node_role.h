@@ -29,7 +29,8 @@ struct node_role {
     char said[ERR_TEXT_MAX];     // the last logged reason why an attempt has failed
     bool has_submitted;          // whether the cluster has the topics and settings of leat.lua
     int64_t submit_ms;           // the earliest time of the next attempt to submit them
-    int64_t seed_check_ms;       // the time of the next search for state that is not replicated
+    int64_t jobs_check_ms;       // the time of the next search for a node that runs more jobs
+    int64_t n_handovers;         // the attempts in this epoch to hand over to such a node
     _Atomic int32_t pause_epoch; // the epoch in which a backup's pause began, for HTTP's workers
 };
 

@@ -5,9 +5,4 @@ Each entry is a regular expression for the first line of the failure, and what i
 with the fix.
 """
 
-EXPECTED: list[tuple[str, str]] = [
-    (
-        r"has no file for this job that loads",
-        "a flipped bit in editions/JOB stops the job, since the leader does not hand over",
-    ),
-]
+EXPECTED: list[tuple[str, str]] = []
