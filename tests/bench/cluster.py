@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measures three leat nodes beside three Apache Kafka nodes, all on this machine.
 
-    tests/bench/cluster.py [--only rate,failover,single] [--pairs N] [--mib N] [--kills N]
+    tests/bench/cluster.py [--only rate,failover,single,three] [--pairs N] [--mib N] [--kills N]
                            [--kafka-kills N] [--partitions N,N] [--no-kafka] [--before LEAT]
 
 rate      librdkafka produces with acks=all to three replicas, in alternating runs: on leat, on
@@ -12,6 +12,7 @@ failover  The node that leads partition 0 is killed. The time ends when every pa
           acknowledged a record again. The client polls Metadata and has no backoff, so this is the
           servers' share of the delay. Both systems have their default timeouts.
 single    One node without peers, beside the build named by --before.
+three     The same for three nodes.
 
 The exit code is 1 if a target is missed.
 """
@@ -21,7 +22,7 @@ import sys
 import tempfile
 import time
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -47,10 +48,10 @@ from tests.support.raw_kafka import (
 )
 from tests.support.server import free_port, until
 
-PARTS = ["rate", "failover", "single"]
+PARTS = ["rate", "failover", "single", "three"]
 PATIENCE_S = 300
 POLL_S = 0.01
-MEDIAN_TARGET_S, LONGEST_TARGET_S, SINGLE_TARGET = 1, 3, 0.98
+MEDIAN_TARGET_S, LONGEST_TARGET_S, SINGLE_TARGET, THREE_TARGET = 1, 3, 0.98, 0.95
 # Kafka's defaults for the settings that the test cluster changes.
 KAFKA_DEFAULTS = {"broker.heartbeat.interval.ms": 2000, "broker.session.timeout.ms": 9000,
                   "replica.fetch.backoff.ms": 1000, "num.network.threads": 3, "num.io.threads": 8,
@@ -79,11 +80,11 @@ class Partition(NamedTuple):
 class LeatNodes(Cluster):
     """Nodes of `leat serve` without jobs. A single one has no peers."""
 
-    def __init__(self, size: int):
+    def __init__(self, size: int, binary: str = LEAT):
         super().__init__("leat", [free_port() for _ in range(size)])
         peers = [f"127.0.0.1:{free_port()}" for _ in self.nodes]
         for node, own in zip(self.nodes, peers, strict=True):
-            node.command = [LEAT, "serve", "--data", f"{node.folder}/data", "--kafka-listen",
+            node.command = [binary, "serve", "--data", f"{node.folder}/data", "--kafka-listen",
                             node.address, "--http-listen", "127.0.0.1:0"]
             if size > 1:
                 node.command += ["--peer-listen", own, *(w for p in peers for w in ("--peer", p))]
@@ -231,20 +232,26 @@ class Bench(Table):
             if is_leat:
                 self.row(name + ", longest", "s", [max(seconds)], less=True, gate=LONGEST_TARGET_S)
 
-    def single(self) -> None:
+    def on_one_node(self, load: Load, binary: str) -> float:
+        with Leat(self, self.fresh("single"), "--topic", f"bench={load.partitions}",
+                  binary=binary) as server:
+            return self.client(load, server.kafka, "bench")
+
+    def on_three_nodes(self, load: Load, binary: str) -> float:
+        with LeatNodes(3, binary) as cluster:
+            return self.run(load, cluster, {})
+
+    def beside_before(self, title: str, run: Callable[[Load, str], float], target: float) -> None:
         builds = [("now", LEAT), ("before", self.args.before)]
         for load in LOADS:
             runs: dict[str, list[float]] = {"now": [], "before": []}
             for _ in range(self.args.single_pairs):
                 builds.reverse()  # the builds take turns at going first
                 for name, binary in builds:
-                    with Leat(self, self.fresh("single"), "--topic", f"bench={load.partitions}",
-                              binary=binary) as server:
-                        runs[name].append(self.client(load, server.kafka, "bench"))
+                    runs[name].append(run(load, binary))
             is_latency = load.verb == "latency"
-            self.row(f"one node, {load.name} / before", "µs" if is_latency else "MB/s", runs["now"],
-                     runs["before"], less=is_latency,
-                     gate=1 / SINGLE_TARGET if is_latency else SINGLE_TARGET)
+            self.row(f"{title}, {load.name} / before", "µs" if is_latency else "MB/s", runs["now"],
+                     runs["before"], less=is_latency, gate=1 / target if is_latency else target)
         self.fresh("single")
 
     def clusters(self) -> None:
@@ -280,7 +287,7 @@ def arguments() -> argparse.Namespace:
     p.add_argument("--partitions", type=lambda s: [int(n) for n in s.split(",")],
                    default=[1, 1000], help="the sizes of the topic in failovers (1,1000)")
     p.add_argument("--no-kafka", action="store_true", help="leave Apache Kafka out")
-    p.add_argument("--before", metavar="LEAT", help="an earlier build, for the part `single`")
+    p.add_argument("--before", metavar="LEAT", help="an earlier build, for `single` and `three`")
     p.add_argument("--dir", default=os.path.join(ROOT, "build/bench"),
                    help="the directory for topics, on the disk to be measured")
     args = p.parse_args()
@@ -288,8 +295,8 @@ def arguments() -> argparse.Namespace:
         p.error(f"--only takes some of {', '.join(PARTS)}")
     if min(args.pairs, args.single_pairs, args.mib, args.kills, *args.partitions) < 1:
         p.error("counts and sizes must be at least 1")
-    if args.only == ["single"] and not args.before:
-        p.error("--only single needs --before LEAT")
+    if set(args.only) <= {"single", "three"} and not args.before:
+        p.error(f"--only {','.join(args.only)} needs --before LEAT")
     return args
 
 
@@ -299,7 +306,9 @@ def main() -> int:
         build_programs()
     bench = Bench(args)
     if "single" in args.only and args.before:
-        bench.single()
+        bench.beside_before("one node", bench.on_one_node, SINGLE_TARGET)
+    if "three" in args.only and args.before:
+        bench.beside_before("three nodes", bench.on_three_nodes, THREE_TARGET)
     if {"rate", "failover"} & set(args.only):
         bench.clusters()
     return int(bench.finish("cluster.json"))
