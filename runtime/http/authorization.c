@@ -347,6 +347,14 @@ void access_check(struct http_call *c)
         check_route(c);
 }
 
+bool access_check_again(struct http_call *c)
+{
+    if (!caller_has_logged_in(c->caller) || caller_is_valid(c->caller))
+        return true;
+    refuse_stranger(c);
+    return false;
+}
+
 bool access_check_fields(struct http_call *c)
 {
     const struct http_route *route = c->route;

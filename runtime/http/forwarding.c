@@ -346,16 +346,15 @@ static void copy_headers(const struct http_call *c, struct buf *out)
         peer_header_add(out, FORWARD_REGISTRY_HEADER, "true");
 }
 
-static void ask_owner(struct forward *f)
+static void ask_owner(struct forward *f, struct bytes caller)
 {
     static const struct peer_handler handler = {on_done, on_head, on_data};
     struct http_call *c = f->call;
     struct http_server *s = c->server;
-    struct buf headers = BUF_EMPTY, caller = BUF_EMPTY;
+    struct buf headers = BUF_EMPTY;
 
     f->asked_ms = http_now_ms(s);
     copy_headers(c, &headers);
-    http_caller_encode(c->caller, &caller);
 
     struct peer_request request = {
         .address = f->owner,
@@ -363,7 +362,7 @@ static void ask_owner(struct forward *f)
         .target = buf_cstr(&request_of(c)->target),
         .headers = buf_bytes(&headers),
         .body = buf_bytes(&request_of(c)->body),
-        .caller = buf_bytes(&caller),
+        .caller = caller,
         .accept_ms = is_repeatable(c)
                          ? MAX(ACCEPT_MS_MIN, MIN(PEER_SILENCE_MS, f->deadline_ms - f->asked_ms))
                          : PEER_SILENCE_MS};
@@ -377,7 +376,6 @@ static void ask_owner(struct forward *f)
     if (!asks)
         http_call_continue(c, respond, NULL);
     buf_deinit(&headers);
-    buf_deinit(&caller);
 }
 
 static struct forward *forward_of(struct http_call *c, const char *job, int shard)
@@ -404,8 +402,8 @@ bool http_forward(struct http_call *c, const char *job, int shard)
     char owner[PEER_ADDRESS_SIZE];
     enum http_place place = http_locate(c->server, job, shard, owner);
 
-    if (place == HTTP_PLACE_HERE)
-        return false;
+    if (place == HTTP_PLACE_HERE) // a request that has waited may have outlasted its credential
+        return request_of(c)->forward != NULL && !access_check_again(c);
     request_of(c)->is_relayed = true;
     if (http_is_forwarded(c) && !fail_switch("forward_again")) {
         if (job == NULL)
@@ -419,14 +417,21 @@ bool http_forward(struct http_call *c, const char *job, int shard)
     if (!ticker_start(c))
         return true;
 
-    struct forward *f = forward_of(c, job, shard);
-    http_call_defer(c);
-    if (place == HTTP_PLACE_NOWHERE) {
-        wait_for_owner(f);
-        return true;
+    struct buf caller = BUF_EMPTY;
+    http_caller_encode(c->caller, &caller);
+    http_caller_encode_check(c->caller, &caller);
+    if (access_check_again(c)) {
+        struct forward *f = forward_of(c, job, shard);
+
+        http_call_defer(c);
+        if (place == HTTP_PLACE_NOWHERE) {
+            wait_for_owner(f);
+        } else {
+            memcpy(f->owner, owner, sizeof owner);
+            ask_owner(f, buf_bytes(&caller));
+        }
     }
-    memcpy(f->owner, owner, sizeof owner);
-    ask_owner(f);
+    buf_deinit(&caller);
     return true;
 }
 

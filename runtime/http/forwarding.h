@@ -30,6 +30,9 @@ struct http_peers {
     // Returns whether this process may have missed changes of the credentials, or else of the
     // shard, because it has lost its lease. `job` and the function may be NULL. It must not block.
     bool (*is_outdated)(void *app, const char *job, int shard);
+    // Returns a number that grows with each change of the cluster's credentials, and is the same on
+    // all nodes that have applied that change. It is NULL unless `has_leader` is set.
+    int32_t (*access_version)(void *app);
 };
 
 // Turns forwarding on, before http_start. The server answers on the port from then until http_stop.
@@ -61,6 +64,9 @@ bool http_is_forwarded(const struct http_call *c);
 bool http_may_scatter(const struct http_call *c);
 // Appends the caller's identity for peer_request.caller.
 void http_caller_encode(const struct http_caller *caller, struct buf *out);
+// Appends what a cluster's leader needs to tell whether the caller's credential has been checked
+// with current metadata and a right clock. Call it before that check.
+void http_caller_encode_check(const struct http_caller *caller, struct buf *out);
 // Handles a request in this process as if a peer had sent it, also in a server without a peer port.
 // Its address and timeouts are ignored, and a stream is refused. `done` is called exactly once, on
 // any thread and possibly within this call. Only a handler's call may start one.

@@ -245,6 +245,8 @@ bool access_host(struct http_call *c, const char *authority, const char *version
 void access_check(struct http_call *c);
 // Checks the permission on the resource that the request's fields name, after call_prepare.
 bool access_check_fields(struct http_call *c);
+// Checks that the credential with which the caller has logged in, if any, is still valid.
+bool access_check_again(struct http_call *c);
 // Checks the permission to run the named queries of a job.
 bool access_query(struct http_call *c, const char *job);
 bool access_is_cross_origin(const struct http_call *c);

@@ -6,13 +6,19 @@
 // The sender has authenticated the caller, and passes on who that is. This server decides what the
 // caller may do. It believes the identity only from an authenticated peer, and a caller without a
 // credential gets no more than it would on this server's own HTTP port.
+//
+// A node that was paused, or is slow, may not know yet that a credential has been removed. The
+// leader therefore returns a request whose sender lacked a change of the credentials, and the
+// sender checks the caller again.
 #include <stdio.h>
 #include <sys/param.h>
 
 #include "runtime/auth/authorizer.h"
+#include "runtime/base/bytes_split.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/http_escape.h"
+#include "runtime/base/number.h"
 #include "runtime/http/http_internal.h"
 
 enum { PIECE_BYTES = 256 * 1024 }; // the most bytes of a complete body in one frame
@@ -43,22 +49,11 @@ bool origin_is_local(const struct request_origin *o)
     return o->exchange == NULL;
 }
 
-// Takes the bytes before the first `separator` from `rest`, and drops the separator.
-static struct bytes take_until(struct bytes *rest, char separator)
-{
-    const uint8_t *end = rest->n > 0 ? memchr(rest->p, separator, rest->n) : NULL;
-    struct bytes taken = bytes_of(rest->p, end != NULL ? (size_t)(end - rest->p) : rest->n);
-    size_t used = taken.n + (end != NULL);
-
-    *rest = bytes_of(rest->p + used, rest->n - used);
-    return taken;
-}
-
 void origin_each_parameter(struct request *r, MHD_KeyValueIteratorN visit)
 {
     for (struct bytes rest = r->origin->query; rest.n > 0;) {
-        struct bytes pair = take_until(&rest, '&');
-        struct bytes name = http_unescape(take_until(&pair, '='), true, &r->call.arena);
+        struct bytes pair = bytes_take_until(&rest, '&');
+        struct bytes name = http_unescape(bytes_take_until(&pair, '='), true, &r->call.arena);
         struct bytes value = http_unescape(pair, true, &r->call.arena);
 
         if (visit(&r->call, MHD_GET_ARGUMENT_KIND, (const char *)name.p, name.n,
@@ -91,6 +86,28 @@ void http_caller_encode(const struct http_caller *caller, struct buf *out)
     }
 }
 
+static void add_number(struct buf *identity, const char *name, int64_t n)
+{
+    char text[NUMBER_TEXT_SIZE];
+
+    number_format_int(n, text);
+    peer_header_add(identity, name, text);
+}
+
+void http_caller_encode_check(const struct http_caller *caller, struct buf *out)
+{
+    const struct http_server *s = caller->server;
+    const struct token *t = &caller->token;
+    int64_t expires_ms = t->is_by_previous ? t->previous.expires_ms : t->expires_ms;
+
+    if (s == NULL || s->peers.access_version == NULL ||
+        (caller->principal.credential == 0 && caller->session == 0))
+        return;
+    add_number(out, "access", s->peers.access_version(s->config.app));
+    if (caller->kind == CALLER_TOKEN && expires_ms != 0)
+        add_number(out, "expires", expires_ms);
+}
+
 static const char *field_of(struct bytes identity, const char *name)
 {
     const char *value = peer_header_find(identity, name);
@@ -101,6 +118,21 @@ static const char *field_of(struct bytes identity, const char *name)
 static bool has_kind(struct bytes identity, enum caller_kind kind)
 {
     return strcmp(field_of(identity, "kind"), kind_names[kind]) == 0;
+}
+
+// Returns whether the identity has this field, and its value is less than `n`.
+static bool is_below(struct bytes identity, const char *name, int64_t n)
+{
+    int64_t value;
+
+    return number_parse_int(bytes_str(field_of(identity, name)), &value) == 0 && value < n;
+}
+
+static bool was_checked_with_old_metadata(const struct http_server *s, struct bytes identity)
+{
+    return s->peers.access_version != NULL &&
+           is_below(identity, "access", s->peers.access_version(s->config.app)) &&
+           !fail_switch("peer_believes_old_check");
 }
 
 // Returns whether some listener serves requests that have no credential.
@@ -152,6 +184,9 @@ static void set_caller(struct request *r, struct bytes identity)
     if (identity.n == 0 || has_kind(identity, CALLER_ADMIN)) {
         caller->kind = CALLER_ADMIN;
         principal_init_local_admin(&caller->principal, r->address);
+    } else if (is_below(identity, "expires", clock_wall_ms(r->call.server->config.clock))) {
+        caller->kind = CALLER_NOBODY; // the sender's clock is slow
+        r->login_error = "the token has expired; `leat token add` creates a new one";
     } else if (has_kind(identity, CALLER_TOKEN) && decode_token(identity, &caller->token)) {
         caller->kind = CALLER_TOKEN;
         principal_init_token(&caller->principal, &caller->token, r->address);
@@ -185,7 +220,7 @@ static struct request *begin(struct http_server *s, const struct request_origin 
     o->query = arena_copy(&o->arena, bytes_str(sent->target));
     request_begin_reading(
         r, arena_strdup(&o->arena, sent->verb),
-        (const char *)http_unescape(take_until(&o->query, '?'), false, &o->arena).p);
+        (const char *)http_unescape(bytes_take_until(&o->query, '?'), false, &o->arena).p);
     if (r->registry != NULL)
         registry_route_find(c);
     else if (is_for_registry)
@@ -207,6 +242,9 @@ static struct request *begin(struct http_server *s, const struct request_origin 
                          "with the same --secret FILE instead of --insecure";
     }
     access_check(c);
+    if (!c->answer.problem && was_checked_with_old_metadata(s, sent->caller))
+        http_answer_problem(&c->answer, PEER_STATUS_NOT_OWNER, "not-owner",
+                            "the node that has checked the credential has outdated metadata");
     if (sent->body.n > 0)
         request_add_body(r, (const char *)sent->body.p, sent->body.n);
     return r;

@@ -9,6 +9,7 @@
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
+#include "runtime/broker/metadata/metadata_log.h"
 #include "runtime/http/forwarding.h"
 #include "runtime/http/server.h"
 #include "runtime/io/lease.h"
@@ -257,6 +258,11 @@ static bool is_outdated(void *app, const char *job, int shard)
                                        server_locate(app, job, shard).place != JOB_PLACE_HERE);
 }
 
+static int32_t access_version(void *app)
+{
+    return metadata_log_access_version(server_home(app)->broker);
+}
+
 static int check_job(void *app, const char *job, struct err *e)
 {
     return server_home(app)->cluster != NULL ? job_coverage_check_job(app, job, e) : 0;
@@ -338,7 +344,9 @@ int server_peers_open(struct server *s, struct err *e)
                                                  .locate = locate,
                                                  .has_leader = nodes->n_peers > 0,
                                                  .check_job = check_job,
-                                                 .is_outdated = is_outdated});
+                                                 .is_outdated = is_outdated,
+                                                 .access_version =
+                                                     nodes->n_peers > 0 ? access_version : NULL});
     log_port(s, broker);
     return 0;
 }

@@ -403,6 +403,9 @@ class RevokeToken(Event):
                 status = m.request(path, self.login, 10).status
             except Unavailable:
                 return
+            # A leader that is cut off serves until its lease ends, and a file is read with a delay.
+            if status == 200 and isinstance(life.hosting, ThreeNodes) and m not in life.sick:
+                raise Violation("login", f"{m} has accepted a token after its removal")
             if status == 200:
                 raise Unavailable(f"{m} accepts a removed token")
 

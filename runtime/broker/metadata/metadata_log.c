@@ -373,6 +373,11 @@ int64_t metadata_log_applied(struct broker *b)
     return b->metadata.log_index;
 }
 
+int32_t metadata_log_access_version(struct broker *b)
+{
+    return b->metadata.access_version;
+}
+
 int64_t metadata_log_state(struct broker *b, struct cluster_state *out)
 {
     struct metadata *m = &b->metadata;

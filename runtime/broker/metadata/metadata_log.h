@@ -70,6 +70,8 @@ void metadata_log_request_snapshot(struct broker *b);
 // Returns the index of the last applied entry. After a restart it may be lower by the entries that
 // changed nothing, so delivery resumes after this index, or with the snapshot if that is later.
 int64_t metadata_log_applied(struct broker *b);
+// Returns the number of the changes of users, ACLs, tokens and sessions that have been applied.
+int32_t metadata_log_access_version(struct broker *b);
 // Copies the state as of the last applied entry, and returns that entry's index.
 int64_t metadata_log_state(struct broker *b, struct cluster_state *out);
 // Returns whether a committed entry cannot be applied, as on a full disk, and sets the reason.
