@@ -80,9 +80,7 @@ static int parse(char *text, const char *path, struct base_file *out, struct err
             "its directory to copy the state from the state log",
             path, (long long)format, BASE_FORMAT);
     if (!has_format || format != BASE_FORMAT || !take_fields(text, out))
-        return err_set(e, LEAT_ECORRUPT,
-                       "%s is damaged; remove its directory to copy the state from the state log",
-                       path);
+        return err_set(e, LEAT_ECORRUPT, "%s" BASE_DAMAGED_ADVICE, path);
     return 0;
 }
 

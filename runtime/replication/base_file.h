@@ -15,6 +15,9 @@
 #include "runtime/io/fs.h"
 #include "runtime/replication/state_log.h"
 
+// What follows the path of a damaged `base` in a message.
+#define BASE_DAMAGED_ADVICE " is damaged; remove its directory to copy the state from the state log"
+
 enum base_state {
     BASE_ABSENT,  // there is no such file
     BASE_SEED,    // the files are the only copy of the state, and their WALs count

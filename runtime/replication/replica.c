@@ -150,10 +150,10 @@ static enum replica_outcome wait_for_log_to_reach_base(struct replica *r)
     r->problem.reason = REPLICA_WAITS_FOR_BACKEND;
     err_set(&r->problem.err, LEAT_EAGAIN,
             "the state log (%s) does not show the confirmed shipment at offset %lld yet: check "
-            "that it has a leader and enough replicas in sync. If the job runs elsewhere, this "
-            "copy's `base` is damaged: move the copy away. Only if the cluster has lost "
+            "that it has a leader and enough replicas in sync. If the job runs elsewhere, "
+            "%s/base is damaged; remove its directory. Only if the cluster has lost "
             "acknowledged writes, restore the log from the last owner's directory or a backup",
-            r->place.log->name, (long long)r->survey.base.offset);
+            r->place.log->name, (long long)r->survey.base.offset, r->directory);
     return wait_for_log(r);
 }
 
@@ -578,6 +578,7 @@ static bool publish(struct replica *r, const struct state_log_assignment *assign
 
     s.role = replica_machine_role(r->state);
     s.holds_seed = r->survey.is_seed && !s.has_snapshot && s.role != REPLICA_STOPPED;
+    s.is_ahead_of_log = r->behind_ms >= 0 && r->now_ms - r->behind_ms >= BEHIND_MAX_MS;
     if (s.role == REPLICA_STANDBY && !r->answered)
         s.role = REPLICA_STARTING;
     s.reason = waits_for_election ? REPLICA_WAITS_FOR_BACKEND : r->problem.reason;

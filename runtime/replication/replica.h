@@ -59,6 +59,7 @@ struct replica_status {
     bool has_state;                  // whether the log or a seed is known to hold a database
     bool has_snapshot;               // whether the log is known to have a complete snapshot
     bool holds_seed;                 // whether the directory has state that the log still lacks
+    bool is_ahead_of_log;            // whether the log has ended before `base` for some seconds
     bool caught_up;                  // whether a standby has a verified copy, and follows the log
     int64_t lag_ms;         // a standby: the time since it last had applied all of the log, or 0
     int64_t unconfirmed_ms; // the owner: the age of the oldest unconfirmed commit, or 0

@@ -6,7 +6,8 @@
 //   seed               no trailer                            SEED
 //   seed               another origin                        stop: foreign state
 //   seed               no complete snapshot                  SEED
-//   replicated         missing, or another id or origin      stop
+//   replicated         another id or origin, but not both    stop: `base` is damaged
+//   replicated         missing, or another id and origin     stop
 //   any                starts after its last snapshot began  stop
 //   replicated         ends before `base`                    BEHIND
 //   replicated         has the trailer that `base` names     REDO
@@ -35,6 +36,14 @@ static enum replica_outcome stop_for_foreign_state(const struct replica_place *p
             "the topic, move this directory's copies on the other hosts away, and start again. "
             "Remove this directory only to discard it",
             place->directory, place->log->name, s->tail.trailer.peer);
+    return REPLICA_OUTCOME_STOP;
+}
+
+static enum replica_outcome stop_for_damaged_base(const struct replica_place *place,
+                                                  struct replica_problem *p)
+{
+    p->reason = REPLICA_BASE_DAMAGED;
+    err_set(&p->err, LEAT_ECORRUPT, "%s/base" BASE_DAMAGED_ADVICE, place->directory);
     return REPLICA_OUTCOME_STOP;
 }
 
@@ -110,9 +119,8 @@ static enum replica_outcome decide(const struct replica_place *place, struct sur
         s->verdict = SURVEY_SEED;
         return REPLICA_OUTCOME_DONE;
     }
-    if (has_redo_point && !same_origin)
-        return replica_problem_lost(p, REPLICA_LOG_REPLACED, place->log,
-                                    "holds the state of another directory");
+    if (has_redo_point && !same_origin) // a log keeps its origin
+        return stop_for_damaged_base(place, p);
     if (has_snapshot ? last->snapshot_offset < s->bounds.start
                      : last == NULL && s->bounds.start > 0)
         return replica_problem_lost(p, REPLICA_LOG_DAMAGED, place->log,
@@ -169,12 +177,16 @@ static enum replica_outcome read_log(const struct replica_place *place,
         rc = log->describe(log, !replicated, &s->bounds, &p->err);
     if (rc == LEAT_ENOTFOUND && replicated)
         return replica_problem_lost(p, REPLICA_LOG_MISSING, log, "does not exist");
-    if (rc == 0 && replicated && !uuid_eq(s->bounds.id, s->base.log_id))
-        return replica_problem_lost(p, REPLICA_LOG_REPLACED, log,
-                                    "has another id: it was deleted and created again");
     if (rc == 0)
         rc = state_log_tail_find(log, s->bounds.start, s->bounds.end, &s->tail, &p->err);
-    return rc != 0 ? replica_problem_of_log(p, log) : decide(place, s, p);
+    if (rc != 0)
+        return replica_problem_of_log(p, log);
+    if (!replicated || uuid_eq(s->bounds.id, s->base.log_id))
+        return decide(place, s, p);
+    if (s->tail.offset >= 0 && uuid_eq(s->tail.trailer.origin, s->base.origin))
+        return stop_for_damaged_base(place, p); // a new log would have a new origin
+    return replica_problem_lost(p, REPLICA_LOG_REPLACED, log,
+                                "has another id: it was deleted and created again");
 }
 
 enum replica_outcome survey_take(const struct replica_place *place,

@@ -71,7 +71,8 @@ static struct shard_copy own_copy(struct reconciliation *r, const struct known_s
         return (struct shard_copy){0};
     }
     replica_status(found->replica, &is);
-    bool is_stopped = is.role == REPLICA_STOPPED;
+    // A leader has all of the log, so waiting for more of it is in vain.
+    bool is_stopped = is.role == REPLICA_STOPPED || is.is_ahead_of_log;
     bool is_held_up = is_stopped || is.reason == REPLICA_WAITS_FOR_SEED;
     return (struct shard_copy){true, is.has_snapshot, is.holds_seed, is_stopped,
                                is_held_up ? arena_strdup(r->arena, is.message) : NULL};

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that a node's own damaged files do not stop a job that another node can run."""
 
+import re
 import sys
 from pathlib import Path
 
@@ -15,6 +16,11 @@ HANDS_OVER = "handing over, because this node cannot run job sums"
 
 def damage_base(node):
     Path(node.data, "jobs", "sums", "base").write_text("format 1\nstate stindby\n")
+
+
+def raise_base(node):
+    path = Path(node.data, "jobs", "sums", "base")
+    path.write_text(re.sub(r"offset .*", "offset 1000000", path.read_text()))
 
 
 def damage_submitted(node):
@@ -57,6 +63,10 @@ class UnfitLeader(ClusterJobCase):
         first, _ = self.restart_followers(2, damage_base)
         self.expect_handover(first)
         self.assertIn("base is damaged", self.command(first, "status", code=None).out)
+
+    def test_a_leader_whose_base_is_beyond_the_log_hands_over(self):
+        (node,) = self.restart_followers(1, raise_base)
+        self.expect_handover(node)
 
     def test_a_leader_whose_job_file_does_not_load_hands_over(self):
         (node,) = self.restart_followers(1, damage_job_file)

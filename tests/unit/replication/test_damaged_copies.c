@@ -13,7 +13,7 @@ enum fault { MISSING, EMPTIED, SHORTENED, STALE, FLIPPED, N_FAULTS };
 enum victim { RUNNING_OWNER, STOPPED_OWNER, KILLED_OWNER, RUNNING_STANDBY, STOPPED_STANDBY };
 
 static const char *const databases[] = {"1.db", "deployed.db", "postgres.db"};
-static size_t n_databases = 1; // the argument `all` selects all of them
+static size_t n_databases = 1; // the argument `all` selects all of them, and all bytes of `base`
 static const char versions[] = "answers 1\nruns 1\n";
 
 // Overwrites a file in place, and keeps its modification time, as a failing disk does.
@@ -176,7 +176,8 @@ static void expect_recovery(struct node *n, const char *name)
         const char *message = arena_strdup(&rig.arena, status_of(n).message);
 
         assert_string_equal(name, "base");
-        if (strcasestr(message, "remove") == NULL && strstr(message, "copy away") == NULL)
+        assert_true(status_of(n).reason != REPLICA_LOG_REPLACED);
+        if (strcasestr(message, "remove") == NULL)
             fail_msg("no advice: %s", message);
         end(n);
         tmpdir_remove(n->directory);
@@ -194,6 +195,21 @@ static void restart_rig(void)
 {
     tear_down(NULL);
     assert_int_equal(set_up(NULL), 0);
+}
+
+static void each_byte_of_base_is_harmless_or_reported(void **state)
+{
+    (void)state;
+    for (size_t at = 0, n_bytes = 1; at < n_bytes; at += n_databases > 1 ? 1 : 7) {
+        struct node *n = prepare(STOPPED_STANDBY);
+        struct bytes base = arena_copy(&rig.arena, load(path_of(n, "base")));
+
+        n_bytes = base.n;
+        ((uint8_t *)base.p)[at % base.n] ^= 1 + at % 2;
+        store(path_of(n, "base"), base);
+        expect_recovery(n, "base");
+        restart_rig();
+    }
 }
 
 static void damage_each_file(enum victim victim)
@@ -446,6 +462,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         RIG_TEST(a_takeover_scans_nothing_and_the_first_read_finds_the_damage),
         RIG_TEST(control_without_the_guard_a_wrong_value_is_read),
+        RIG_TEST(each_byte_of_base_is_harmless_or_reported),
         RIG_TEST(a_damaged_page_is_not_the_base_of_a_change),
         RIG_TEST(control_without_the_guard_it_fails_every_copy),
         RIG_TEST(a_log_that_does_not_verify_does_not_replace_the_discarded_copy),
