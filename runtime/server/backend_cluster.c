@@ -136,6 +136,12 @@ static int open_broker(struct backend *h, const struct broker_config *config, st
     if (rc != LEAT_ECORRUPT) {
         return rc;
     }
+    struct node_file self = membership_identity(cluster_membership(h->cluster));
+    if (self.is_founder && !self.has_log) {
+        return err_wrap(e, rc,
+                        "this node cannot form the cluster. No other node has its data, so do not "
+                        "empty the directory, but restore it from a backup");
+    }
     return err_wrap(e, rc,
                     "this node cannot start. If the other nodes work, empty its data directory, "
                     "and they fill it again");

@@ -233,6 +233,19 @@ class Forming(ClusterTest):
         os.rename(f"{b.data}.own", b.data)
         self.assertIn("has data of its own", refused(b))
 
+    def test_a_damaged_server_that_forms_a_cluster_is_not_advised_to_start_empty(self):
+        cluster = create()
+        self.addCleanup(cluster.close)
+        node, *others = cluster.nodes
+        peers, node.peers = node.peers, []
+        send(node.start(), range(2))
+        node.terminate()
+        node.peers = peers
+        os.truncate(Path(node.data, "meta.db"), 5000)
+        for other in others:
+            other.launch()
+        self.assertNotIn("empty its data directory", refused(node))
+
     def test_a_directory_without_its_votes_does_not_start(self):
         with create() as cluster:
             node = cluster.followers()[0]
