@@ -76,7 +76,7 @@ static int begin_log(struct cluster *c, struct err *e)
     if (rc < 0 || stored.snapshot.index > 0)
         return rc;
     snprintf(first.members.at[0].address, sizeof first.members.at[0].address, "%s", own_address(c));
-    metadata_snapshot(m, &data);
+    metadata_first_snapshot(m, &data);
     rc = raft_driver_bootstrap(&raft_db_ops, c->db, &first, buf_bytes(&data), e);
     buf_deinit(&data);
     return rc;

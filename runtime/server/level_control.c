@@ -3,14 +3,36 @@
 // The feature level of a cluster's nodes and of the processes with --replicate.
 #include "runtime/server/level_control.h"
 
+#include "runtime/auth/token.h"
+#include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/metadata/metadata_command_queue.h"
 #include "runtime/broker/metadata/metadata_log.h"
+#include "runtime/broker/metadata/metadata_peek.h"
+#include "runtime/datadir/datadir.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/datadir/marker_file.h"
 
 // The time after which a new deployment begins without heartbeats, which ACLs may forbid.
 enum { HEARTBEAT_WAIT_MS = 10000 };
+
+// A single server with an overlap would form its cluster at a higher level. It must be refused
+// before its directory becomes a node's, which `leat token` changes only through a running cluster.
+static int check_can_hold(const char *data_dir, struct err *e)
+{
+    char *path = heap_printf(PATH_META, data_dir);
+    struct token rotated;
+    bool has_overlap = datadir_check(fs_posix(), data_dir, NULL) == DATADIR_EMBEDDED &&
+                       metadata_peek_overlap(path, &rotated);
+
+    heap_free(path);
+    if (!has_overlap)
+        return 0;
+    return err_set(e, LEAT_EUNSUPPORTED,
+                   "token %s has two secrets, which a cluster can store only at feature level %d: "
+                   "run `leat token end-overlap %s`, or start without --hold-level",
+                   rotated.name, LEVEL_OF_TOKEN_OVERLAP, rotated.name);
+}
 
 int level_control_start(const struct server_config *c, struct err *e)
 {
@@ -27,7 +49,7 @@ int level_control_start(const struct server_config *c, struct err *e)
         feature_level_hold();
     if (c->replication.enabled)
         feature_level_set(stored > 0 ? stored : FEATURE_LEVEL_FIRST);
-    return 0;
+    return c->holds_level && c->nodes.n_peers > 0 ? check_can_hold(c->data_dir, e) : 0;
 }
 
 // --- with --replicate ---

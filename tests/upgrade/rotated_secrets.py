@@ -45,6 +45,37 @@ class Downgrade(Case):
         cluster.start()
         self.assertEqual(self.listed()["name"], "shop")
 
+    def create_cluster_with_overlap(self):
+        cluster = Cluster()
+        self.addCleanup(cluster.close)
+        self.where = "--data", cluster.nodes[0].data
+        self.token("add", "shop", "--admin")
+        self.token("rotate", "shop")
+        for node in cluster.nodes[1:]:
+            install(node, os.environ["LEAT_BEFORE"])
+        return cluster
+
+    def test_it_is_refused_by_a_server_with_an_overlap(self):
+        cluster = self.create_cluster_with_overlap()
+        first, second, third = cluster.nodes
+        first.launch()
+        second.launch()
+        self.assertIn("uses feature level 2", third.refused())
+        for node in second, third:
+            node.kill()
+            install(node, binary())
+        cluster.start()
+        self.assertIsNotNone(self.listed()["overlap_ends"])
+
+    def test_a_server_with_an_overlap_cannot_hold_the_level(self):
+        cluster = self.create_cluster_with_overlap()
+        first = cluster.nodes[0]
+        first.args = [*first.args, "--hold-level"]
+        self.assertIn("leat token end-overlap shop", first.refused())
+        self.token("end-overlap", "shop")
+        cluster.start()
+        self.assertEqual(first.request("GET", "/v1/status").json["level"], 1)
+
 
 class MixedPeers(Loaded):
     def test_a_file_of_two_lines_serves_both_releases(self):

@@ -77,6 +77,22 @@ struct access_counts access_table_count(struct authorizer *a, struct arena *scra
     return counts;
 }
 
+static void note_overlap(void *found, struct access_entry entry)
+{
+    struct token t;
+
+    access_entry_token(entry, &t);
+    if (t.previous.id[0] != 0)
+        *(struct token *)found = t;
+}
+
+bool access_table_find_overlap(struct authorizer *a, struct token *out)
+{
+    *out = (struct token){0};
+    authorizer_each(a, ACCESS_TOKEN, note_overlap, out);
+    return out->name[0] != 0;
+}
+
 // Stores or removes the second line of a token, and removes that line from `change`.
 static int write_overlap(struct db *db, struct access_entry *change, struct err *e)
 {

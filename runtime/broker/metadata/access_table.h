@@ -28,5 +28,7 @@ struct access_counts {
 
 // Counts the entries that have been loaded into `a`. `scratch` is for temporary memory.
 struct access_counts access_table_count(struct authorizer *a, struct arena *scratch);
+// Gets a token of `a` that is stored with a previous secret. Returns false if there is none.
+bool access_table_find_overlap(struct authorizer *a, struct token *out);
 
 #endif

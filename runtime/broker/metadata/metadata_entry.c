@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/broker/metadata/metadata_entry.h"
 
+#include <stdio.h>
+
 #include "runtime/auth/authorizer_entries.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
+#include "runtime/base/trace.h"
+#include "runtime/broker/metadata/access_table.h"
 #include "runtime/broker/metadata/metadata_log.h"
 #include "runtime/broker/metadata/tagged_fields.h"
 
@@ -48,15 +52,15 @@ static void put_snapshot_command(void *out, struct bytes encoded)
     tagged_put(out, TAG_SNAPSHOT, encoded);
 }
 
-void metadata_snapshot(struct metadata *m, struct buf *out)
+static void put_snapshot(struct metadata *m, const struct cluster_state *cluster, struct buf *out)
 {
     struct topic_setting id = {BYTES_LIT("cluster_id"), bytes_str(m->cluster_id)};
     struct buf state = BUF_EMPTY;
 
     buf_append_byte(out, ENTRY_FORMAT);
     metadata_as_commands(m, put_snapshot_command, out);
-    if (m->cluster != NULL)
-        cluster_state_encode(m->cluster, &state);
+    if (cluster != NULL)
+        cluster_state_encode(cluster, &state);
     put_command(out, TAG_SNAPSHOT,
                 &(struct metadata_command){.kind = METADATA_RESTORED,
                                            .name = buf_bytes(&state),
@@ -66,6 +70,30 @@ void metadata_snapshot(struct metadata *m, struct buf *out)
                                            .epoch = m->leader_epoch,
                                            .partition = m->access_version});
     buf_deinit(&state);
+}
+
+void metadata_snapshot(struct metadata *m, struct buf *out)
+{
+    put_snapshot(m, m->cluster, out);
+}
+
+void metadata_first_snapshot(struct metadata *m, struct buf *out)
+{
+    struct cluster_state state = m->cluster != NULL ? *m->cluster : (struct cluster_state){0};
+    struct token rotated;
+
+    if (!access_table_find_overlap(m->authorizer, &rotated) ||
+        cluster_state_level(&state) >= LEVEL_OF_TOKEN_OVERLAP) {
+        metadata_snapshot(m, out);
+        return;
+    }
+    trace(TRACE_WARN, "metadata",
+          "token %s has two secrets, so the cluster begins at feature level %d, and refuses nodes "
+          "of an earlier release",
+          rotated.name, LEVEL_OF_TOKEN_OVERLAP);
+    state.level = LEVEL_OF_TOKEN_OVERLAP;
+    snprintf(state.level_version, sizeof state.level_version, "%s", LEAT_VERSION);
+    put_snapshot(m, &state, out);
 }
 
 // --- decoding ---

@@ -85,6 +85,8 @@ int metadata_entry_decode_cluster(struct bytes entry, struct cluster_command *ou
 // Appends a snapshot of metadata that no running broker changes. The node that forms a cluster
 // begins the log with one, which gives the others its topics, users and cluster id.
 void metadata_snapshot(struct metadata *m, struct buf *out);
+// Appends the snapshot with which a cluster begins, at the feature level that its contents need.
+void metadata_first_snapshot(struct metadata *m, struct buf *out);
 // Applies an entry or a snapshot like metadata_log_deliver, but at once. A command that is rejected
 // counts as applied.
 int metadata_apply_entry(struct metadata *m, int64_t index, struct bytes entry,

@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "runtime/auth/authorizer.h"
+#include "runtime/broker/metadata/access_table.h"
 #include "runtime/db/db.h"
 #include "runtime/db/db_query.h"
 
@@ -25,6 +27,22 @@ int metadata_peek_topic(const char *path, const char *name, struct uuid *id, str
     db_stmt_free(s);
     db_close(db);
     return rc;
+}
+
+bool metadata_peek_overlap(const char *path, struct token *out)
+{
+    struct db *db;
+    struct err e = {0};
+
+    if (db_open(&db, path, &(struct db_options){.mode = DB_READER}, &e) < 0)
+        return false;
+    db_set_policy(db, NULL);
+
+    struct authorizer *a = authorizer_new();
+    bool found = access_table_load(db, a, &e) == 0 && access_table_find_overlap(a, out);
+    authorizer_free(a);
+    db_close(db);
+    return found;
 }
 
 int metadata_peek_partition(struct db *db, struct uuid topic, int32_t partition,

@@ -13,6 +13,11 @@
 int metadata_peek_topic(const char *path, const char *name, struct uuid *id,
                         struct err *e) LEAT_CHECKED;
 
+struct token;
+
+// Gets a token whose previous secret still works. Returns false if there is none, or on an error.
+bool metadata_peek_overlap(const char *path, struct token *out);
+
 struct db;
 
 struct peeked_partition {
