@@ -56,6 +56,8 @@ struct backend_health {
     char deployment[ERR_TEXT_MAX];     // a name that only processes with the same jobs' state have
     char error[ERR_TEXT_MAX];          // why the topics cannot be reached
     char missing_checks[ERR_TEXT_MAX]; // checks disabled by an outdated librdkafka
+    int64_t clock_skew_ms;             // this clock minus other processes', if they differ; or 0
+    bool is_clock_wrong;               // a majority of the processes shows that this one is off
 };
 
 // The shard whose state log is opened. A job without shards is shard 0 of 1.

@@ -252,6 +252,17 @@ static bool is_reachable(const struct external_status *s)
     return s->reached && s->why[0] == 0;
 }
 
+static struct process_clocks compare_clocks(struct external_backend *own)
+{
+    struct process_clocks clocks = {0};
+
+    pthread_mutex_lock(&own->lock);
+    if (own->election != NULL)
+        clocks = election_clocks(own->election);
+    pthread_mutex_unlock(&own->lock);
+    return clocks;
+}
+
 static void backend_health(struct backend *h, struct backend_health *out)
 {
     struct external_status s;
@@ -267,6 +278,10 @@ static void backend_health(struct backend *h, struct backend_health *out)
     out->no_response = !s.reached;
     snprintf(out->error, sizeof out->error, "%s", s.why);
     snprintf(out->missing_checks, sizeof out->missing_checks, "%s", s.limitation);
+
+    struct process_clocks clocks = compare_clocks(own_of(h));
+    out->clock_skew_ms = process_clocks_skew(&clocks);
+    out->is_clock_wrong = process_clocks_is_wrong(&clocks);
 }
 
 static void backend_status(struct backend *h, struct buf *json)

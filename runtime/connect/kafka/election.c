@@ -63,6 +63,14 @@ struct peer_levels election_peer_levels(struct election *election)
     return levels;
 }
 
+struct process_clocks election_clocks(struct election *election)
+{
+    pthread_mutex_lock(&election->lock);
+    struct process_clocks clocks = election->clocks;
+    pthread_mutex_unlock(&election->lock);
+    return clocks;
+}
+
 size_t election_list_peers(struct election *election, struct buf *addresses)
 {
     pthread_mutex_lock(&election->lock);
@@ -101,6 +109,7 @@ static const struct announcement *idle_successor(const struct owner_group *g)
         const struct announced_job *job = job_of(other, g->job);
 
         if (job != NULL && job->member && job->n_shards == 0 && !other->has_bad_disk &&
+            !other->has_wrong_clock &&
             (best == NULL ||
              election_rank(g->job, other->peer) < election_rank(g->job, best->peer)))
             best = other;
@@ -157,6 +166,9 @@ struct membership_view owner_group_view(const struct owner_group *g)
             continue;
         view.alone = false;
         view.has_successor = view.has_successor || !election->others[i]->has_bad_disk;
+        view.has_better_clock |= process_clocks_is_wrong(&election->clocks) &&
+                                 !election->others[i]->has_bad_disk &&
+                                 !election->others[i]->has_wrong_clock;
         view.first = view.first && election_rank(g->job, election->peer) <
                                        election_rank(g->job, election->others[i]->peer);
     }

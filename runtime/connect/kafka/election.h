@@ -14,6 +14,7 @@
 #include "runtime/base/formats.h"
 #include "runtime/base/lease_step.h"
 #include "runtime/connect/kafka/external_cluster.h"
+#include "runtime/connect/kafka/process_clocks.h"
 #include "runtime/replication/state_log.h"
 
 struct candidate;
@@ -27,6 +28,7 @@ void election_free(struct election *election);
 // Appends the peer address of each other live process with its NUL, and returns their number.
 size_t election_list_peers(struct election *election, struct buf *addresses);
 struct peer_levels election_peer_levels(struct election *election);
+struct process_clocks election_clocks(struct election *election);
 
 // Reports the health of this process's disk (base/lease_step.h). With a sick one, the process
 // gives up its shards without waiting for their replicas, if another member is healthy.

@@ -51,6 +51,9 @@ struct announcement {
     int64_t known_level, used_level;
     bool holds_level;
     bool has_bad_disk; // whether its disk is sick, or on probation
+    bool has_clock, has_wrong_clock;
+    int64_t later_ms;   // by how much its clock was ahead of this process's on arrival
+    int64_t earlier_ms; // by how much it has found this process's clock ahead of its own, or 0
     int64_t received_at;
 };
 
@@ -70,6 +73,7 @@ struct election {
     int64_t heard_since, heard_at; // the first and the last heartbeat since the last gap
     bool must_announce;
     enum disk_health disk;
+    struct process_clocks clocks; // the comparison with `others`
 };
 
 // --- election.c ---

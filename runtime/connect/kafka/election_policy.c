@@ -7,6 +7,8 @@ static bool may_join(const struct membership *m, const struct membership_view *v
 {
     if (disk_is_sick(view->disk) || (view->disk == DISK_RECOVERING && view->has_successor))
         return false;
+    if (view->has_better_clock)
+        return false;
     return now >= m->join_at && view->preparing == 0 && view->willing > 0 && !view->unable_runs;
 }
 

@@ -9,9 +9,11 @@
 //                   one is unable, and another process runs that shard      stays out
 //                   its disk is sick                                        stays out
 //                   its disk is on probation, and a member is healthy       stays out
+//                   its clock is wrong, and a member is healthy             stays out
 //                   otherwise, unless it has left less than AWAY_MS ago     joins
 //   is a member     all are unable                                          leaves
 //                   its disk is sick, and another member is healthy         leaves at once
+//                   its clock is wrong, and another member is healthy       leaves at once
 //                   one is unable and assigned, and there are other members leaves after a delay
 //                   another member has far less to do                       leaves after a delay
 //
@@ -44,12 +46,14 @@ struct membership_view {
     bool overloaded;        // whether leaving would move a shard to a process with far fewer
     bool has_successor;     // whether another member has a healthy disk
     enum disk_health disk;  // the health of this process's disk
+    bool has_better_clock;  // whether this clock is wrong, and a healthy member's is not
 };
 
-// Returns whether the process must give up its shards without waiting for them to stop.
+// Returns whether the process must give up its shards without waiting for them to stop. With a
+// wrong clock they may never stop, because Kafka refuses the timestamps of their last commits.
 static inline bool membership_is_forfeited(const struct membership_view *view)
 {
-    return disk_is_sick(view->disk) && view->has_successor;
+    return (disk_is_sick(view->disk) && view->has_successor) || view->has_better_clock;
 }
 
 // The state of the machine. Initialize it to zero.

@@ -328,6 +328,9 @@ static bool wants_membership(struct member *m)
     bool was_member = m->membership.member;
     bool member = election_step(&m->membership, &view, now_ms());
 
+    if (was_member && view.has_better_clock)
+        trace_job(TRACE_WARN, m->group->job,
+                  "is left to another process, because the clock of this one is wrong");
     if (was_member && !member && view.willing > 0 && !membership_is_forfeited(&view))
         trace_job(TRACE_INFO, m->group->job, "hands over to another process, %s",
                   view.overloaded ? "which runs fewer shards"

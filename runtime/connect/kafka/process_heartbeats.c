@@ -4,9 +4,11 @@
 // whenever its shards change, and at a fixed interval, and follows the end of that topic:
 //
 //   {"format":1,"peer":"a:7072","knows_level":2,"level":1,"holds_level":true,
+//    "time_ms":1790000000000,"clocks_ahead":{"b:7072":60000},
 //    "jobs":[{"job":"weather","member":true,"shards":[0,3]}]}
 //
-// While its disk is not healthy, a process adds "bad_disk":true.
+// While its disk is not healthy, a process adds "bad_disk":true, and while its clock is wrong
+// (process_clocks.h), "wrong_clock":true. Releases up to 0.2.0 send no time, and have no vote.
 //
 // A process counts as gone a session timeout after its last record. The records are hints: they
 // give the owners' addresses, and the load of the other processes. Without them jobs still fail
@@ -14,6 +16,7 @@
 // abort when that request times out.
 #include "runtime/base/array.h"
 #include "runtime/base/clock.h"
+#include "runtime/base/datetime.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
@@ -54,6 +57,18 @@ static int64_t now_ms(void)
 
 // --- records ---
 
+static void write_clocks(const struct election *election, struct buf *out)
+{
+    json_put_int(out, "time_ms", clock_wall_ms(clock_system()));
+    if (process_clocks_is_wrong(&election->clocks))
+        json_put_bool(out, "wrong_clock", true);
+    json_put_open(out, "clocks_ahead", '{');
+    for (size_t i = 0; i < election->n_others; i++)
+        if (election->others[i]->later_ms > PROCESS_CLOCK_SKEW_MS_MAX)
+            json_put_int(out, election->others[i]->peer, election->others[i]->later_ms);
+    json_put_close(out, '}');
+}
+
 static void write_record(const struct election *election, struct buf *out)
 {
     json_put_open(out, NULL, '{');
@@ -64,6 +79,7 @@ static void write_record(const struct election *election, struct buf *out)
     json_put_bool(out, "holds_level", feature_level_is_held());
     if (election->disk != DISK_HEALTHY)
         json_put_bool(out, "bad_disk", true);
+    write_clocks(election, out);
     json_put_open(out, "jobs", '[');
     for (size_t i = 0; i < election->n_groups; i++) {
         const struct owner_group *g = election->groups[i];
@@ -101,7 +117,21 @@ static struct announced_job read_job(const struct value *entry, struct arena *a)
     return job;
 }
 
-static bool read_record(struct bytes json, struct announcement *out)
+static void read_clocks(const struct value *root, const char *own_peer, struct announcement *out)
+{
+    struct arena *a = &out->arena;
+    struct value ahead = json_get(root, "clocks_ahead", a);
+    int64_t time_ms = json_get_int(root, "time_ms", -1, a);
+
+    out->has_clock = time_ms >= 0 && time_ms <= DATETIME_MAX;
+    if (!out->has_clock)
+        return;
+    out->has_wrong_clock = json_get_flag(root, "wrong_clock", a);
+    out->later_ms = time_ms - clock_wall_ms(clock_system());
+    out->earlier_ms = min_i64(json_get_int(&ahead, own_peer, 0, a), DATETIME_MAX);
+}
+
+static bool read_record(struct bytes json, const char *own_peer, struct announcement *out)
 {
     struct arena *a = &out->arena;
     struct value root, entry;
@@ -117,6 +147,7 @@ static bool read_record(struct bytes json, struct announcement *out)
     out->used_level = json_get_int(&root, "level", FEATURE_LEVEL_FIRST, a);
     out->holds_level = json_get_flag(&root, "holds_level", a);
     out->has_bad_disk = json_get_flag(&root, "bad_disk", a);
+    read_clocks(&root, own_peer, out);
     if (!value_is_array(&jobs) || out->peer[0] == 0 || strlen(out->peer) >= STATE_LOG_PEER_SIZE)
         return false;
     size_t n = value_count(&jobs);
@@ -125,6 +156,22 @@ static bool read_record(struct bytes json, struct announcement *out)
     while (out->n_jobs < n && value_iter_next(&each, &name, &entry, NULL) == 1)
         out->jobs[out->n_jobs++] = read_job(&entry, a);
     return true;
+}
+
+// Compares the clocks again, and announces a new result at once. The caller holds the lock.
+static void update_clocks(struct election *election)
+{
+    struct process_clocks clocks = {0};
+
+    for (size_t i = 0; i < election->n_others; i++) {
+        const struct announcement *other = election->others[i];
+
+        if (other->has_clock)
+            process_clocks_add(&clocks, other->later_ms, other->earlier_ms);
+    }
+    election->must_announce |= clocks.n_later != election->clocks.n_later ||
+                               clocks.n_earlier != election->clocks.n_earlier;
+    election->clocks = clocks;
 }
 
 // Forgets the processes that are gone. Stores `fresh`, unless it is NULL, and takes it over.
@@ -151,8 +198,10 @@ static void update_others(struct election *election, struct announcement *fresh)
         ARRAY_PUSH(election->others, election->n_others, election->others_cap, fresh);
         election->must_announce = election->must_announce || !known; // introduces this process
     }
-    if (changed)
+    if (changed) {
+        update_clocks(election);
         election_update_owners(election);
+    }
     pthread_mutex_unlock(&election->lock);
 }
 
@@ -162,7 +211,7 @@ static void receive(struct election *election, struct bytes json)
 
     arena_init(&fresh->arena);
     fresh->received_at = now_ms();
-    if (read_record(json, fresh) && strcmp(fresh->peer, election->peer) != 0)
+    if (read_record(json, election->peer, fresh) && strcmp(fresh->peer, election->peer) != 0)
         update_others(election, fresh);
     else
         announcement_free(fresh);

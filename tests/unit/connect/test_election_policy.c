@@ -3,6 +3,7 @@
 // Tests when a process joins and leaves a job's owners' group.
 #include "runtime/base/assert.h"
 #include "runtime/connect/kafka/election_policy.h"
+#include "runtime/connect/kafka/process_clocks.h"
 #include "tests/support/unit.h"
 
 enum { START_MS = 1000, STEP_MS = 100, HOUR_MS = 3600 * 1000 };
@@ -122,6 +123,29 @@ static void a_sick_member_leaves_only_for_a_successor_and_returns_when_it_is_hea
     assert_int_equal(until_change(&m, view, &now), HOUR_MS);
 }
 
+static void only_a_majority_shows_that_a_clock_is_wrong(void **state)
+{
+    enum { FAR_MS = PROCESS_CLOCK_SKEW_MS_MAX + 1 };
+    struct process_clocks c = {0};
+
+    (void)state;
+    process_clocks_add(&c, 0, FAR_MS);
+    assert_false(process_clocks_is_wrong(&c));
+    assert_int_equal(process_clocks_skew(&c), FAR_MS);
+    process_clocks_add(&c, -HOUR_MS, 0); // a heartbeat that was read late
+    assert_int_equal(process_clocks_skew(&c), 0);
+    process_clocks_add(&c, 0, FAR_MS);
+    assert_false(process_clocks_is_wrong(&c));
+    process_clocks_add(&c, 0, FAR_MS);
+    assert_true(process_clocks_is_wrong(&c));
+
+    c = (struct process_clocks){0};
+    process_clocks_add(&c, FAR_MS, 0);
+    process_clocks_add(&c, FAR_MS, 0);
+    assert_true(process_clocks_is_wrong(&c));
+    assert_int_equal(process_clocks_skew(&c), -FAR_MS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -132,6 +156,7 @@ int main(void)
         cmocka_unit_test(members_that_hold_each_others_shards_do_not_leave_together),
         cmocka_unit_test(a_brief_imbalance_moves_nothing),
         cmocka_unit_test(a_sick_member_leaves_only_for_a_successor_and_returns_when_it_is_healthy),
+        cmocka_unit_test(only_a_majority_shows_that_a_clock_is_wrong),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
