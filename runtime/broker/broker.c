@@ -442,6 +442,7 @@ void broker_storage(struct broker *b, struct broker_storage *out)
 {
     *out = (struct broker_storage){0};
     out->unopened = slots_unopened(&b->slots, &out->unopened_why);
+    out->clock_jump_ms = slots_doubted_jump(&b->slots, &out->kept_ms);
     out->full = disk_space_is_full(&b->storage, &out->refused, &out->why);
     pthread_mutex_lock(&b->slots.lock);
     for (struct link *l = b->slots.open.next; l != &b->slots.open; l = l->next) {

@@ -140,6 +140,8 @@ struct broker_storage {
     struct err why;  // why the disk is full, or else why the first of those partitions stopped
     int unopened;    // partitions whose last opening failed
     struct err unopened_why;
+    int64_t clock_jump_ms; // a jump ahead in spite of which records are kept, or 0
+    int64_t kept_ms;       // the time for which they are still kept
 };
 void broker_storage(struct broker *b, struct broker_storage *out);
 

@@ -9,6 +9,7 @@
 // remaining segment wrote.
 //
 // A follower does not apply the limits of age and size. Its start follows the leader's.
+#include "runtime/base/clock_jump.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/log/disk_space.h"
@@ -38,6 +39,8 @@ static size_t count_expired(struct partition *p, int64_t start)
 
     if (p->following)
         rule.retention_ms = rule.retention_bytes = -1;
+    if (p->config.jump != NULL && clock_jump_unrecorded(p->config.jump, p->config.clock) > 0)
+        rule.retention_ms = -1;
     pthread_mutex_lock(&p->lock);
     n = p->n_segments;
     list = heap_alloc(sizeof *list * (n + 1));
@@ -45,7 +48,8 @@ static size_t count_expired(struct partition *p, int64_t start)
         struct segment *s = p->segments[i];
         correct_appended(s, rule.now_ms);
         list[i] =
-            (struct retention_segment){s->end_offset, s->size, s->max_timestamp, s->appended_ms};
+            (struct retention_segment){s->end_offset, s->size, s->max_timestamp,
+                                       clock_jump_append_time(p->config.jump, s->appended_ms)};
     }
     pthread_mutex_unlock(&p->lock);
     n = retention_count(&rule, list, n);

@@ -1,18 +1,21 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""A node whose clock differs from the others' is reported, and does not lead.
+"""A node whose clock differs from the others' is reported, and does not lead. A single
+server whose clock jumps ahead keeps its records.
 
 FAST_CLOCK_LIBRARY is the path of fast_clock.c as a library.
 """
 import os
 import sys
+import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.cluster.records import Case
 from tests.support.cluster import Cluster
-from tests.support.server import leat, main
+from tests.support.raw_kafka import EARLIEST, batch
+from tests.support.server import Server, leat, main, until
 
 
 def switch(node):
@@ -82,6 +85,53 @@ class WrongClock(Case):
         self.cluster.until("the others have read its clock", lambda: all(
             reports(node) for node in self.cluster.nodes))
         self.cluster.until("it serves", lambda: self.lead(wrong).code == 0 and wrong.is_serving())
+
+
+class SingleServer(unittest.TestCase):
+    def begin(self, check_ms):
+        """Starts a server with two records from before its start, and one from after it."""
+        setting = f'["log.retention.check.interval.ms"] = {check_ms}'
+        self.server = server = Server(settings=f"return {{ broker = {{ {setting} }} }}")
+        server.env = {"LD_PRELOAD": os.environ["FAST_CLOCK_LIBRARY"],
+                      "FAST_CLOCK": str(switch(server))}
+        self.enterContext(server)
+        with server.connect() as c:
+            c.create_topics({"old": 1, "new": 1})
+            c.produce("old", 0, batch([(None, b"1"), (None, b"2")]))
+        server.terminate()
+        server.start()
+        with server.connect() as c:
+            c.produce("new", 0, batch([(None, b"1"), (None, b"2")]))
+        return server
+
+    def start_of(self, topic):
+        with self.server.connect() as c:
+            return c.list_offsets(topic, 0, EARLIEST)[-1]
+
+    def test_records_are_kept_and_reported_until_the_clock_returns(self):
+        server = self.begin(20)
+        switch(server).touch()
+        until("the jump is noticed", lambda: reports(server) or self.start_of("old") > 0)
+        self.assertEqual((self.start_of("old"), self.start_of("new")), (0, 0))
+        self.assertIn("has jumped ahead", reports(server)[0])
+        switch(server).unlink()
+        until("the problem clears", lambda: not reports(server))
+        self.assertEqual((self.start_of("old"), self.start_of("new")), (0, 0))
+
+    def test_delete_records_does_not_apply_a_jump_that_retention_has_not_seen(self):
+        server = self.begin(3600000)
+        switch(server).touch()
+        with server.connect() as c:
+            c.delete_records("new", 0, 1)
+        self.assertEqual(self.start_of("new"), 1)
+
+    def test_a_long_downtime_expires_records_and_is_logged(self):
+        server = self.begin(20)
+        server.terminate()
+        switch(server).touch()
+        server.start()
+        until("it is logged", lambda: "retention has deleted records" in server.trace())
+        self.assertEqual((self.start_of("old"), self.start_of("new")), (2, 2))
 
 
 if __name__ == "__main__":

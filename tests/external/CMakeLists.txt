@@ -39,3 +39,7 @@ endforeach()
 set(replay state_log_examples.py --replay $<TARGET_FILE:sim_state_log_replay>)
 leat_outside_test(external_state_log_examples ${replay} weather --stride 3 TIER optimised)
 leat_outside_test(external_state_log_examples@long ${replay} --stride 7 TIER kafka)
+
+# A preloaded library cannot precede the sanitizers' runtime.
+leat_outside_test(external_wrong_clock wrong_clock.py TIER optimised
+                  ENV FAST_CLOCK_LIBRARY=$<TARGET_FILE:fast_clock>)

@@ -6,7 +6,10 @@
 #include "runtime/broker/storage/partition_slots_scan.h"
 #include "runtime/log/disk_space.h"
 
-#define CLOCK_AHEAD_MS (5 * 60 * 1000)
+struct pass {
+    int64_t producer_expire_ms;
+    int n_shortened; // the partitions from which records have been deleted
+};
 
 static void check_clock(struct slots *s);
 
@@ -28,13 +31,20 @@ static void retain(struct slots *s, struct partition *p)
 
 static int64_t visit_to_retain(void *arg, struct slot *slot, const struct topic_config *config)
 {
-    const int64_t *producer_expire_ms = arg;
+    struct pass *pass = arg;
+    struct slots *s = slot->slots;
+    int64_t start = partition_start(slot->partition);
 
     (void)config;
-    check_clock(slot->slots); // a pass can take long, and the clock may jump meanwhile
-    partition_expire_producers(slot->partition, *producer_expire_ms);
-    retain(slot->slots, slot->partition);
-    return partition_retain_at(slot->partition);
+    check_clock(s); // a pass can take long, and the clock may jump meanwhile
+    partition_expire_producers(slot->partition, pass->producer_expire_ms);
+    retain(s, slot->partition);
+    pass->n_shortened += partition_start(slot->partition) > start;
+
+    int64_t due_ms = partition_retain_at(slot->partition);
+    if (s->jump.ahead_ms >= CLOCK_JUMP_MS_MIN && due_ms <= clock_wall_ms(s->clock))
+        s->has_spared = true;
+    return due_ms;
 }
 
 static int64_t visit_to_move(void *arg, struct slot *slot, const struct topic_config *config)
@@ -42,7 +52,7 @@ static int64_t visit_to_move(void *arg, struct slot *slot, const struct topic_co
     const int64_t *ahead_ms = arg;
 
     (void)config;
-    partition_clock_moved(slot->partition, slot->slots->wall_start, *ahead_ms);
+    partition_clock_moved(slot->partition, slot->slots->jump.start_ms, *ahead_ms);
     return 0;
 }
 
@@ -51,25 +61,55 @@ static int64_t visit_to_move(void *arg, struct slot *slot, const struct topic_co
 static void check_clock(struct slots *s)
 {
     const atomic_bool never = false;
-    int64_t ahead = clock_wall_ms(s->clock) - clock_mono_ms(s->clock) - s->wall_ahead;
+    struct clock_jump *j = &s->jump;
+    int64_t ahead = clock_jump_unrecorded(j, s->clock);
     char text[32];
 
-    if (ahead < CLOCK_AHEAD_MS && ahead > -CLOCK_AHEAD_MS)
+    if (clock_mono_ms(s->clock) >= j->until_ms)
+        j->ahead_ms = 0;
+    if (j->ahead_ms < CLOCK_JUMP_MS_MIN)
+        s->has_spared = false;
+    if (ahead == 0)
         return;
     if (ahead > 0)
         slots_scan(s, &(struct visitor){VISIT_OPEN, visit_to_move, &ahead}, &never);
     duration_format(ahead > 0 ? ahead : -ahead, text);
-    trace(
-        TRACE_WARN, "broker",
-        "the clock has jumped %s by %s (it was set, or the machine slept); records keep their age",
-        ahead > 0 ? "ahead" : "back", text);
-    s->wall_start += ahead;
-    s->wall_ahead += ahead;
+    trace(TRACE_WARN, "broker",
+          "the clock has jumped %s by %s (it was set, or the machine slept); records keep their "
+          "age%s",
+          ahead > 0 ? "ahead" : "back", text,
+          j->ahead_ms + ahead >= CLOCK_JUMP_MS_MIN ? ", those from before the start for a day"
+                                                   : "");
+    j->until_ms = clock_mono_ms(s->clock) + CLOCK_JUMP_HOLD_MS;
+    j->ahead_ms += ahead;
+    j->start_ms += ahead;
+    j->lead_ms += ahead;
 }
 
 int slots_retain(struct slots *s, int64_t producer_expire_ms, const atomic_bool *stop)
 {
+    struct pass pass = {producer_expire_ms, 0};
+    char now[DATETIME_TEXT_SIZE];
+
     check_clock(s);
-    return slots_scan(s, &(struct visitor){VISIT_RETAIN, visit_to_retain, &producer_expire_ms},
-                      stop);
+
+    int n = slots_scan(s, &(struct visitor){VISIT_RETAIN, visit_to_retain, &pass}, stop);
+    // A wrong clock at the start looks like a long downtime, so it can only be made visible.
+    if (!s->has_retained && pass.n_shortened > 0) {
+        datetime_format(clock_wall_ms(s->clock), now);
+        trace(
+            TRACE_INFO, "broker",
+            "retention has deleted records of %d partition%s at the start; the clock shows %.19sZ",
+            pass.n_shortened, pass.n_shortened == 1 ? "" : "s", now);
+    }
+    s->has_retained = true;
+    return n;
+}
+
+int64_t slots_doubted_jump(struct slots *s, int64_t *left_ms)
+{
+    int64_t ahead_ms = s->jump.ahead_ms + clock_jump_unrecorded(&s->jump, s->clock);
+
+    *left_ms = s->jump.until_ms - clock_mono_ms(s->clock);
+    return s->has_spared && *left_ms > 0 && ahead_ms >= CLOCK_JUMP_MS_MIN ? ahead_ms : 0;
 }

@@ -38,8 +38,8 @@ void slots_init(struct slots *s)
     pthread_rwlock_init(&s->replica.watch_lock, NULL);
     s->replica.epoch = -1;
     s->replica.damaged_dir = heap_printf(PATH_DAMAGED, s->data_dir);
-    s->wall_start = clock_wall_ms(s->clock);
-    s->wall_ahead = s->wall_start - clock_mono_ms(s->clock);
+    s->jump.start_ms = clock_wall_ms(s->clock);
+    s->jump.lead_ms = s->jump.start_ms - clock_mono_ms(s->clock);
 }
 
 // The count matches the list, and a slot loses its last reference only after its topic's deletion.
@@ -296,6 +296,7 @@ static struct opening *begin_opening(struct slots *s, const struct topic *t, int
     o->config = (struct partition_config){
         .fs = s->fs,
         .clock = s->clock,
+        .jump = &s->jump,
         .flusher = s->flusher,
         .storage = s->storage,
         .topic = o->name,

@@ -240,6 +240,36 @@ static void find_in_clocks(struct search *s, const struct node_snapshot *n)
             n->skew.node, amount, direction, n->cluster.role.node);
 }
 
+static void find_in_own_clock(struct search *s)
+{
+    const struct server_snapshot *f = s->snapshot;
+    int64_t skew_ms = f->health.clock_skew_ms;
+    const char *direction = skew_ms > 0 ? "ahead of" : "behind";
+    char amount[32], left[32];
+
+    if (f->storage.clock_jump_ms > 0 && (f->node == NULL || f->node->skew.node == 0)) {
+        duration_format((f->storage.clock_jump_ms + 500) / 1000 * 1000, amount);
+        duration_format((f->storage.kept_ms + MINUTE_MS - 1) / MINUTE_MS * MINUTE_MS, left);
+        add(s, PROBLEM_CLOCK_SKEW,
+            "The clock has jumped ahead by %s. Records that have expired only because of that are "
+            "deleted in %s, or at a restart, unless the clock is set back",
+            amount, left);
+    }
+    if (skew_ms == 0)
+        return;
+    duration_format((llabs(skew_ms) + 500) / 1000 * 1000, amount);
+    if (f->health.is_clock_wrong)
+        add(s, PROBLEM_CLOCK_SKEW,
+            "The clock of the process at %s is %s %s the other processes', so it leaves its jobs "
+            "to them",
+            f->address, amount, direction);
+    else
+        add(s, PROBLEM_CLOCK_SKEW,
+            "The clock of the process at %s is %s %s another's, and no majority shows which is "
+            "right",
+            f->address, amount, direction);
+}
+
 // Returns the number of another node that reports that it leads and serves, or 0.
 static int32_t serving_leader(const struct server_snapshot *f)
 {
@@ -316,6 +346,7 @@ static void find_in_server(struct search *s)
 
     find_in_partitions(s);
     find_in_disk(s);
+    find_in_own_clock(s);
     if (f->node != NULL)
         find_in_nodes(s, f->node);
     if (f->other_version != NULL)

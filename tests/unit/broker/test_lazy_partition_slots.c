@@ -132,6 +132,29 @@ static void retention_applies_to_unused_partitions(void **state)
     assert_int_equal(start_of(f, PARTITIONS - 2), 1);
 }
 
+static void a_jump_of_the_clock_is_doubted_for_a_day(void **state)
+{
+    struct fixture *f = *state;
+    int64_t left_ms = 0;
+
+    append(f, 0);
+    close_all(f);
+    clock_fake_advance(&f->clock, 1);
+    open_all(f);
+    f->clock.wall += 8 * (int64_t)CLOCK_JUMP_HOLD_MS;
+    retain_all(f);
+    assert_int_equal(start_of(f, 0), 0);
+    assert_int_equal(slots_doubted_jump(&f->s, &left_ms), 8 * (int64_t)CLOCK_JUMP_HOLD_MS);
+    assert_int_equal(left_ms, CLOCK_JUMP_HOLD_MS);
+    clock_fake_advance(&f->clock, KEPT_MS); // the earlier clock still applies
+    retain_all(f);
+    assert_int_equal(start_of(f, 0), 1);
+    clock_fake_advance(&f->clock, CLOCK_JUMP_HOLD_MS);
+    retain_all(f);
+    assert_int_equal(slots_doubted_jump(&f->s, &left_ms), 0);
+    assert_int_equal(clock_jump_append_time(&f->s.jump, 5), 5);
+}
+
 static void try_get_opens_the_partition_in_the_background(void **state)
 {
     struct fixture *f = *state;
@@ -148,6 +171,7 @@ int slot_tests(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(retention_applies_to_unused_partitions, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_jump_of_the_clock_is_doubted_for_a_day, setup, teardown),
         cmocka_unit_test_setup_teardown(try_get_opens_the_partition_in_the_background, setup,
                                         teardown),
     };
