@@ -18,6 +18,7 @@
 #include <strings.h>
 
 #include "runtime/auth/authorizer.h"
+#include "runtime/auth/shared_session.h"
 #include "runtime/auth/state_log_access.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
@@ -311,6 +312,14 @@ static void check_route(struct http_call *c)
                             c->route->uploads ? ", application/x-ndjson or text/csv" : "");
 }
 
+// Returns whether another node may have revoked the caller's credential, or granted a missing one.
+static bool depends_on_metadata(const struct http_caller *caller)
+{
+    if (caller->kind == CALLER_ADMIN)
+        return is_shared_session_id(caller->session);
+    return caller->kind != CALLER_ANONYMOUS || !caller->open;
+}
+
 static void refuse_outdated(struct http_call *c)
 {
     http_answer_problem(&c->answer, 503, "no-leader",
@@ -334,7 +343,7 @@ void access_check(struct http_call *c)
                             "this route does not accept changes from a browser");
     else if (access_is_cross_origin(c))
         http_answer_problem(&c->answer, 403, NULL, "cross-origin requests are not allowed");
-    else if (scope != SCOPE_NONE && !open && c->caller->kind != CALLER_ADMIN &&
+    else if (scope != SCOPE_NONE && depends_on_metadata(c->caller) &&
              http_is_outdated(c->server, NULL, 0))
         refuse_outdated(c);
     else if (scope != SCOPE_NONE && c->caller->kind == CALLER_NOBODY)

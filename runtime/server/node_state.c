@@ -62,7 +62,7 @@ static enum node_state state_in_cluster(const struct node_facts *f)
     if (c->role.leader != 0 && c->applied_index < c->raft.catch_up_index) {
         return NODE_CATCHING_UP; // what it knows about the leader is outdated too
     }
-    return has_working_leader(c) ? NODE_SERVING : NODE_CUT_OFF;
+    return has_working_leader(c) && !f->leader_lacks_lease ? NODE_SERVING : NODE_CUT_OFF;
 }
 
 // Returns whether other processes do all the work, so that requests do not need this one's disk.
@@ -93,7 +93,7 @@ enum node_state node_state_of(const struct node_facts *f)
 
 struct owner_search {
     const char *address;
-    bool responds;
+    bool responds, lacks_lease;
 };
 
 static void note_owner(void *arg, const struct peer_report *report)
@@ -102,6 +102,7 @@ static void note_owner(void *arg, const struct peer_report *report)
 
     if (strcmp(report->address, search->address) == 0) {
         search->responds = report->age_ms >= 0 && report->error == NULL;
+        search->lacks_lease = search->responds && report->lacks_lease;
     }
 }
 
@@ -111,7 +112,7 @@ static void count_shards(struct server *s, struct node_facts *f)
 
     for (; shard != NULL; shard = shard->next) {
         struct job_location at = server_locate(s, shard->job, shard->shard.index);
-        struct owner_search search = {at.peer.text, at.place == JOB_PLACE_HERE};
+        struct owner_search search = {at.peer.text, at.place == JOB_PLACE_HERE, false};
 
         if (at.place == JOB_PLACE_PEER) {
             server_peers_visit(s, note_owner, &search);
@@ -136,6 +137,10 @@ enum node_state server_node_state(struct server *s)
         f.cluster = &cluster;
         f.is_admitted = partition_logs_leadership(home->logs).own_epoch >= 0;
         f.cannot_apply = metadata_log_is_stalled(home->broker, &why);
+
+        struct owner_search leader = {.address = cluster.role.leader_peer};
+        server_peers_visit(s, note_owner, &leader);
+        f.leader_lacks_lease = leader.lacks_lease;
     } else if (home->ops->health != NULL) {
         home->ops->health(home, &health);
         f.lacks_kafka = health.no_response || health.error[0] != 0;

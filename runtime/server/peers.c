@@ -40,6 +40,7 @@ struct peer {
     int n_failures;   // the failed polls in a row
     struct err failure;
     struct buf status;
+    bool lacks_lease;
 };
 
 struct peers {
@@ -74,6 +75,7 @@ static int read_report(struct peer *p, const struct peer_response *response, str
     if (rc == 0) {
         struct value status = json_get(&report, "status", &a);
 
+        p->lacks_lease = json_get_flag(&report, "lacks_lease", &a);
         buf_clear(&p->status);
         if (value_is_object(&status) && (rc = value_write_json(&status, &p->status, e)) != 0)
             buf_clear(&p->status);
@@ -173,6 +175,8 @@ static void sweep_peers(struct peers *all, int64_t now)
 static void write_report(struct server *s, struct buf *report)
 {
     json_put_open(report, NULL, '{');
+    if (!lease_is_held(s->backend->lease))
+        json_put_bool(report, "lacks_lease", true);
     if (s->peers->write_status != NULL) {
         struct buf status = BUF_EMPTY;
 
@@ -387,7 +391,9 @@ void server_peers_write_report(struct server *s, struct buf *json)
 
     pthread_mutex_lock(&s->peers->lock);
     bool is_stuck = is_sick && now_ms() - s->peers->reported_ms > REPORT_STUCK_MS;
-    buf_append_bytes(json, is_stuck ? BYTES_LIT("{}") : buf_bytes(&s->peers->report));
+    buf_append_bytes(json, !is_stuck              ? buf_bytes(&s->peers->report)
+                           : lease_is_held(lease) ? BYTES_LIT("{}")
+                                                  : BYTES_LIT("{\"lacks_lease\":true}"));
     pthread_mutex_unlock(&s->peers->lock);
 }
 
@@ -405,6 +411,7 @@ void server_peers_visit(struct server *s, void (*visit)(void *arg, const struct 
         visit(arg, &(struct peer_report){.address = p->address,
                                          .age_ms = p->heard_ms != 0 ? now_ms() - p->heard_ms : -1,
                                          .status = buf_bytes(&p->status),
+                                         .lacks_lease = p->lacks_lease,
                                          .error = p->n_failures > 0 ? p->failure.text : NULL});
     }
     pthread_mutex_unlock(&all->lock);

@@ -28,6 +28,7 @@ struct peer_report {
     int64_t age_ms;      // the time since its last report; -1: there has been none
     struct bytes status; // the JSON object of that report; empty without one
     const char *error;   // the reason why the last attempt to reach it failed, or NULL
+    bool lacks_lease;    // whether its lease had lapsed or expired at that report
 };
 
 // Calls `visit` for each process, ordered by address, under a lock. A process is forgotten ten

@@ -12,6 +12,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+from tests.cluster import sessions
 from tests.cluster.metadata import secured_cluster
 from tests.support import runner
 from tests.support.cluster_job_case import ClusterJobCase
@@ -153,6 +154,56 @@ class HangingDisks(Case):
             self.until("the follower refuses to decide", lambda: responds(503))
             self.assertEqual(sick.request("GET", "/v1/status").status, 200)
         self.until("the follower has applied the removal", lambda: responds(401))
+
+    def test_a_follower_that_cannot_apply_metadata_accepts_no_ended_admin_session(self):
+        syncs = HangingSyncs(self)
+        self.cluster = secured_cluster()
+        for node in self.cluster.nodes:
+            node.env = syncs.env
+        self.enterContext(self.cluster)
+        leader, sick = self.cluster.leader(), self.cluster.followers()[0]
+
+        def login(node):
+            code = node.request("POST", "/v1/session/codes", {}).json.get("code", "")
+            answer = node.request("POST", "/v1/session", {"code": code})
+            return answer.status == 200 and sessions.session_of(answer)
+
+        def shared_login():
+            session = login(leader)
+            return session and sick.get("/v1/status", session).status == 200 and session
+
+        def log_out():
+            headers = shared | {"Origin": f"http://{leader.http}"}
+            return leader.request("DELETE", "/v1/session", None, headers, False).status != 503
+
+        shared = self.until("the follower knows a session", shared_login)
+        with syncs.hang(sick, "meta.db"):
+            self.until("the session is ended", log_out)
+            self.until("it is refused", lambda: sick.get("/v1/status", shared).status == 503)
+            own = self.until("the node opens a session of its own", lambda: login(sick))
+            self.assertEqual(sick.get("/v1/status", own).status, 200)
+        self.until("the end is applied", lambda: sick.get("/v1/status", shared).status == 401)
+
+    def test_followers_do_not_claim_to_serve_while_the_lease_of_their_leader_has_lapsed(self):
+        def is_noticed():  # an election may come first, and then proves nothing
+            def outcome():
+                state = follower.get("/healthz/serving").body
+                if follower.request("GET", "/v1/nodes?local=1").json["leader"] != number:
+                    return "election"
+                return state.startswith("cut-off") and "noticed"
+
+            sick, follower = self.cluster.in_sync(), self.cluster.followers()[0]
+            number = sick.number
+            with syncs.hang(sick, "meta.db"):
+                self.change_metadata(sick)
+                return self.until("the follower reacts", outcome) == "noticed"
+
+        syncs = HangingSyncs(self)
+        self.create(env=syncs.env)
+        self.cluster.start()
+        self.until("a follower is cut off", is_noticed)
+        for node in self.cluster.nodes:
+            self.until("it serves again", lambda n=node: n.get("/healthz/serving").status == 200)
 
 
 @unittest.skipIf(no_disk_here(), no_disk_here())
