@@ -222,18 +222,30 @@ static int decode(const struct input_source *s, const struct input_raw *raw, str
     return rc == 0 ? event_time_check(ev->time, raw->now, s->plan->ahead_ms, e) : rc;
 }
 
+// A row of an SQLite outbox is dated when it is read. If that time is too far ahead, the server's
+// clock has been corrected since, which is no fault of the row.
+static int64_t timestamp_of(const struct input_source *s, const struct input_raw *raw)
+{
+    const struct plan_source *p = s->plan;
+    int64_t t = raw->record->timestamp;
+    bool is_dated_here = p->outbox.table != NULL && p->postgres.address == NULL;
+
+    return is_dated_here && t > raw->now && t - raw->now > p->ahead_ms ? raw->now : t;
+}
+
 int input_decode(const struct input_source *s, const struct input_raw *raw, struct event *ev,
                  struct err *e)
 {
     const struct batch_record *r = raw->record;
+    int64_t timestamp = timestamp_of(s, raw);
     int rc;
 
     *ev = (struct event){
         .topic = s->topic_name,
         .partition = raw->partition,
         .offset = r->offset,
-        .timestamp = r->timestamp,
-        .time = r->timestamp,
+        .timestamp = timestamp,
+        .time = timestamp,
         .key = value_of_key(r->key),
         .key_raw = r->key,
     };

@@ -2,6 +2,7 @@ set(rig rig.c ${CMAKE_SOURCE_DIR}/tests/support/fake_store.c
     ${CMAKE_SOURCE_DIR}/tests/support/plan_build.c)
 leat_test(engine_deadline_machine SOURCES test_deadline_machine.c USES engine)
 leat_test(engine_event_log SOURCES test_event_log.c USES engine)
+leat_test(engine_outbox_time SOURCES test_outbox_time.c USES engine)
 leat_test(engine_merge SOURCES test_merge.c USES engine)
 leat_test(engine_step SOURCES test_step.c USES engine)
 leat_test(engine_sink_scheduler SOURCES test_sink_scheduler.c USES engine)
