@@ -159,5 +159,6 @@ const struct http_route route_readiness = {
     .arg = (const bool[NODE_STATES]){[NODE_CATCHING_UP] = true,
                                      [NODE_SERVING] = true,
                                      [NODE_CUT_OFF] = true,
+                                     [NODE_CLOCK_SKEW] = true,
                                      [NODE_STALLED] = true},
 };

@@ -126,9 +126,10 @@ static bool refuse_for_now(struct http_call *c)
 {
     if (!authorizer_may_be_stale(c->server->config.authorizer))
         return false;
-    http_answer_problem(&c->answer, 503, "no-leader",
-                        "this node cannot check the credential until it has the cluster's current "
-                        "users, tokens and ACLs: try again, or ask another node");
+    http_answer_problem(
+        &c->answer, 503, "no-leader",
+        "this node cannot check the credential until it has the cluster's current "
+        "users, tokens and ACLs, and the right time: try again, or ask another node");
     http_answer_header(&c->answer, "Retry-After", "1");
     return true;
 }

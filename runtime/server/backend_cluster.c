@@ -46,12 +46,14 @@ static bool uses_state_log(void *logs, const char *topic)
     return partition_logs_use(logs, topic);
 }
 
-static bool has_current_metadata(void *cluster)
+// A wrong clock makes tokens and sessions seem expired.
+static bool can_judge_credentials(void *cluster)
 {
     struct cluster_status status;
 
     cluster_status(cluster, &status);
-    return node_has_current_metadata(&status) || fail_switch("refuse_with_stale_metadata");
+    return (node_has_current_metadata(&status) && !node_has_wrong_clock(&status)) ||
+           fail_switch("refuse_with_stale_metadata");
 }
 
 static int backend_open_state_log(struct backend *h, const struct backend_shard *shard,
@@ -194,7 +196,7 @@ int backend_open_cluster(struct backend **out, const struct server_config *c,
     }
     if (rc == 0) {
         partition_logs_attach(h->logs, h->broker, h->cluster, port);
-        authorizer_set_freshness_check(broker_authorizer(h->broker), has_current_metadata,
+        authorizer_set_freshness_check(broker_authorizer(h->broker), can_judge_credentials,
                                        h->cluster);
     }
     return rc;

@@ -19,6 +19,7 @@ static const struct {
     [NODE_SERVING] = {"serving", "the server answers requests"},
     [NODE_CUT_OFF] = {"cut-off", "the server does not reach a leader with a majority, its Kafka "
                                  "cluster, or the owner of any job"},
+    [NODE_CLOCK_SKEW] = {"clock-skew", "this node's clock differs from the other nodes'"},
     [NODE_STALLED] = {"stalled", "a write to the disk hangs, or this node cannot store the "
                                  "cluster's metadata"},
     [NODE_STOPPING] = {"stopping", "the server is shutting down"},
@@ -39,6 +40,11 @@ const char *node_state_text(enum node_state state)
 bool node_has_current_metadata(const struct cluster_status *c)
 {
     return node_has_leader(c) && c->applied_index >= c->raft.catch_up_index;
+}
+
+bool node_has_wrong_clock(const struct cluster_status *c)
+{
+    return clock_comparison_skew(&c->clocks, &c->raft.members, c->role.node) != 0;
 }
 
 // Returns whether a follower can expect its leader to answer forwarded requests. A cluster that is
@@ -62,7 +68,10 @@ static enum node_state state_in_cluster(const struct node_facts *f)
     if (c->role.leader != 0 && c->applied_index < c->raft.catch_up_index) {
         return NODE_CATCHING_UP; // what it knows about the leader is outdated too
     }
-    return has_working_leader(c) && !f->leader_lacks_lease ? NODE_SERVING : NODE_CUT_OFF;
+    if (!has_working_leader(c) || f->leader_lacks_lease) {
+        return NODE_CUT_OFF;
+    }
+    return node_has_wrong_clock(c) ? NODE_CLOCK_SKEW : NODE_SERVING;
 }
 
 // Returns whether other processes do all the work, so that requests do not need this one's disk.

@@ -12,6 +12,7 @@
 //   cut-off       a node knows no leader with a majority in sync and a lease; the external Kafka
 //                 cluster does not respond; or no replicated shard runs here or on a process that
 //                 responds
+//   clock-skew    a follower's clock differs from the majority's, so it would misjudge expiry
 //   serving       otherwise
 //
 // A stopped job or a full disk does not change the state, because the other requests still work.
@@ -28,6 +29,7 @@ enum node_state {
     NODE_CATCHING_UP,
     NODE_SERVING,
     NODE_CUT_OFF,
+    NODE_CLOCK_SKEW,
     NODE_STALLED,
     NODE_STOPPING,
     NODE_STATES
@@ -49,6 +51,8 @@ enum node_state node_state_of(const struct node_facts *f);
 // Returns whether a node is in contact with a leader, and has applied the metadata that was
 // committed when that contact began. Otherwise it may lack users, tokens and ACLs.
 bool node_has_current_metadata(const struct cluster_status *c);
+// Returns whether a majority of the nodes shows that this one's clock is wrong.
+bool node_has_wrong_clock(const struct cluster_status *c);
 
 // Collects the facts and returns the state. Any thread may call it while the HTTP port is open. It
 // takes no lock that is held while a disk or another process is awaited.

@@ -5,6 +5,7 @@ server whose clock jumps ahead keeps its records.
 
 FAST_CLOCK_LIBRARY is the path of fast_clock.c as a library.
 """
+import json
 import os
 import sys
 import unittest
@@ -77,6 +78,21 @@ class WrongClock(Case):
         self.cluster.start()
         self.await_reports(wrong)
         self.expect_another_leader(wrong)
+
+    def test_a_follower_leaves_the_load_balancer_and_calls_no_token_expired(self):
+        self.begin()
+        added = leat("token", "add", "app", "--admin", "--expires", "2d", "--json",
+                     "--data", self.cluster.leader().data)
+        login = {"Authorization": f"Bearer {json.loads(added.out)['token']}"}
+        wrong = self.cluster.followers()[0]
+        switch(wrong).touch()
+        self.cluster.until("the probe fails",
+                           lambda: wrong.get("/healthz/serving").body.startswith("clock-skew"))
+        self.assertEqual(wrong.get("/readyz").status, 200)
+        self.assertEqual(wrong.get("/v1/tokens", login).status, 503)
+        switch(wrong).unlink()
+        self.cluster.until("the probe passes", lambda: wrong.get("/healthz/serving").status == 200)
+        self.cluster.until("the token works", lambda: wrong.get("/v1/tokens", login).status == 200)
 
     def test_control_without_the_comparison_it_leads(self):
         self.begin(fail="trust_any_clock")
