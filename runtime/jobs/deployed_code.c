@@ -243,6 +243,18 @@ int submitted_code_load(const char *data_dir, const char *instance, struct buf *
     return rc;
 }
 
+bool submitted_code_has_checksum(const char *data_dir, const char *instance)
+{
+    char *path = heap_printf(PATH_JOB_SUBMITTED, data_dir, instance);
+    struct buf text = BUF_EMPTY;
+    bool has = plain_load(path, HTTP_BODY_BYTES_MAX, &text, NULL) == 0 &&
+               bytes_starts(buf_bytes(&text), BYTES_LIT(SUBMITTED_HEADER_2));
+
+    buf_deinit(&text);
+    heap_free(path);
+    return has;
+}
+
 bool submitted_code_find(const char *data_dir, const char *file, struct buf *code)
 {
     struct arena arena = {0};

@@ -45,6 +45,7 @@ int submitted_code_store(const char *data_dir, const char *instance, struct byte
 // and LEAT_ECORRUPT if it fails its checksum, which it has from feature level 2.
 int submitted_code_load(const char *data_dir, const char *instance, struct buf *code,
                         struct err *e) LEAT_CHECKED;
+bool submitted_code_has_checksum(const char *data_dir, const char *instance);
 // Like submitted_code_load, for the job whose code came from the job file `file`. Returns whether
 // there is one.
 bool submitted_code_find(const char *data_dir, const char *file, struct buf *code);

@@ -20,6 +20,7 @@
 #include "runtime/base/limits.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/schema/message_choice.h"
+#include "scripts/code_size.h"
 #include "scripts/host/script_host.h"
 
 enum { KIND, NAME, PATH, CONTENT, TEXTS };
@@ -110,19 +111,48 @@ static bool take_item(struct bytes *rest, struct arena *a, struct bytes texts[TE
     return true;
 }
 
+static bool is_schema_kind(struct bytes kind)
+{
+    return bytes_eq_str(kind, "subject") || bytes_eq_str(kind, "part");
+}
+
 uint64_t script_code_digest(struct bytes code, bool with_schemas)
 {
     struct bytes t[TEXTS];
     uint64_t sum = 0; // a sum, because the order of the parameters is arbitrary
 
     while (view_item(&code, t)) {
-        bool is_schema = bytes_eq_str(t[KIND], "subject") || bytes_eq_str(t[KIND], "part");
+        bool is_schema = is_schema_kind(t[KIND]);
         uint64_t seed = bytes_hash(t[NAME], bytes_hash(t[KIND], 0));
 
         if (!is_schema || with_schemas)
             sum += bytes_hash(t[CONTENT], is_schema ? bytes_hash(t[PATH], seed) : seed);
     }
     return sum | 1;
+}
+
+static bool is_known_kind(struct bytes kind)
+{
+    static const char *const kinds[] = {"job",    "module", "param", "proto",
+                                        "import", "values", "keys"};
+
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+        if (bytes_eq_str(kind, kinds[i]))
+            return true;
+    return is_schema_kind(kind);
+}
+
+size_t script_code_size(struct bytes code)
+{
+    struct bytes t[TEXTS];
+    size_t size = 0;
+
+    while (code.n > 0) {
+        if (!view_item(&code, t) || !is_known_kind(t[KIND]))
+            return 0;
+        size += is_schema_kind(t[KIND]) ? 0 : t[KIND].n + t[NAME].n + t[CONTENT].n;
+    }
+    return size;
 }
 
 struct bytes script_code_file(struct bytes code)

@@ -20,6 +20,7 @@
 #include "runtime/server/deploy_report.h"
 #include "runtime/server/failover/failover_internal.h"
 #include "runtime/server/peers.h"
+#include "scripts/code_size.h"
 
 enum {
     REQUEST_MS = 3 * SUBMISSION_CONFIRM_MS, // the owner also loads the code, and ends a step
@@ -62,6 +63,58 @@ static bool is_due(const struct replicated_shard *shard)
     return !shard->outlined && (submission_file_has_changed(shard) || !shard->recorded);
 }
 
+// Tests whether `submitted`, which holds `code`, may differ from the job file only by damage.
+static bool is_suspect(const struct replicated_shard *shard, struct bytes code,
+                       const struct hosted_job *j)
+{
+    size_t size = script_code_size(code);
+
+    return shard->submitted_digest != shard->file_digest &&
+           (size == 0 || size == script_code_size(j->plan->code)) &&
+           !submitted_code_has_checksum(shard->server->config.data_dir, shard->instance);
+}
+
+// Decides about a suspect `submitted`, once the deployed code is known. If the two are equal, it is
+// intact, and the job file has changed. Otherwise the job file's age is unknown.
+static void settle_suspect(struct replicated_shard *shard, uint64_t deployed)
+{
+    uint64_t suspect = deployed != 0 ? atomic_exchange(&shard->suspect_digest, 0) : 0;
+
+    if (suspect == 0) {
+        return;
+    }
+    if (suspect == deployed) {
+        shard->submitted_digest = suspect;
+    } else {
+        shard->recorded = false;
+    }
+    if (suspect != deployed && shard->file_digest != deployed) {
+        trace_job(TRACE_WARN, shard->job,
+                  PATH_JOB_SUBMITTED
+                  " has no checksum and may be damaged, so the job file is treated as this "
+                  "process's first. If you have changed the job file, deploy it with `leat reload`",
+                  shard->server->config.data_dir, shard->instance);
+    }
+    shard->pending = shard->pending || is_due(shard);
+}
+
+void submission_settle_as_owner(struct replicated_shard *shard)
+{
+    const char *data_dir = shard->server->config.data_dir;
+    struct buf code = BUF_EMPTY;
+    struct err ignored = {0};
+
+    if (shard->suspect_digest == 0) {
+        return;
+    }
+    int version = deployed_code_load(data_dir, shard->instance, &code, &ignored);
+    if (version > 0 ||
+        (version == 0 && running_code_load(data_dir, shard->instance, &code, &ignored) == 0)) {
+        settle_suspect(shard, script_code_digest(buf_bytes(&code), false));
+    }
+    buf_deinit(&code);
+}
+
 int submission_init(struct replicated_shard *shard, const struct hosted_job *j, struct err *e)
 {
     const char *data_dir = shard->server->config.data_dir;
@@ -85,6 +138,10 @@ int submission_init(struct replicated_shard *shard, const struct hosted_job *j, 
     shard->recorded = rc == 0;
     shard->submitted_digest =
         rc == 0 ? script_code_digest(buf_bytes(&code), false) : shard->file_digest;
+    if (is_suspect(shard, buf_bytes(&code), j)) { // the job file counts as unchanged for now
+        shard->suspect_digest = shard->submitted_digest;
+        shard->submitted_digest = shard->file_digest;
+    }
     shard->pending = is_due(shard);
     if (shard->outlined) {
         (void)err_set(&shard->missing, LEAT_EBUSY, "%s", j->note);
@@ -100,6 +157,7 @@ static int record(struct replicated_shard *shard, struct bytes code, struct err 
     int rc = submitted_code_store(shard->server->config.data_dir, shard->instance, code, e);
 
     if (rc == 0) {
+        shard->suspect_digest = 0;
         shard->submitted_digest = script_code_digest(code, false);
         shard->recorded = true;
     }
@@ -436,6 +494,19 @@ static bool may_submit(struct replicated_shard *shard)
            server_locate(shard->server, shard->job, shard->shard.index).place != JOB_PLACE_NOWHERE;
 }
 
+// Settles a suspect `submitted` by the owner's last response. Returns whether none is left.
+static bool try_settle(struct replicated_shard *shard)
+{
+    static const char *const waits = "the job file is not submitted until the deployed code runs";
+
+    settle_suspect(shard, shard->deployed_digest);
+    if (shard->suspect_digest != 0 && shard->poll_ms != 0 && strcmp(shard->said, waits) != 0) {
+        trace_job(TRACE_WARN, shard->instance, "%s; `leat reload` submits it at once", waits);
+        snprintf(shard->said, sizeof shard->said, "%s", waits);
+    }
+    return shard->suspect_digest == 0;
+}
+
 void submission_send_pending(struct replicated_shard *first)
 {
     struct server *s = first->server;
@@ -447,6 +518,7 @@ void submission_send_pending(struct replicated_shard *first)
 
     pthread_mutex_lock(&s->failover->submit_lock);
     for (struct replicated_shard *shard = first; shard != NULL; shard = next_of_job(shard)) {
+        reachable = try_settle(shard) && reachable; // all shards are asked together
         if (shard->pending) {
             b.shards[b.n_shards++] = shard;
             reachable = reachable && may_submit(shard);

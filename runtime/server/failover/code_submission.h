@@ -10,6 +10,9 @@
 //   startup or SIGHUP    is this process's first                 DEPLOY_IF_NEWEST
 //   startup or SIGHUP    equals this process's last one          it is not submitted
 //
+// At feature level 1 the record of the last file has no checksum. If it may differ from the job
+// file by damage alone, it counts only if it equals the deployed code. Else the file is the first.
+//
 // A request between processes consists of four bytes (the format, the action, the flags and the
 // condition), the 32-bit job version, and the code. The response has one byte for the outcome, an
 // error message with its 32-bit length, and the result.

@@ -41,6 +41,7 @@ struct replicated_shard {
     _Atomic uint64_t file_digest;      // the job file as of the last start or reload
     _Atomic uint64_t submitted_digest; // the code that this process last submitted
     _Atomic uint64_t deployed_digest;  // the deployed code; 0 while that is unknown
+    _Atomic uint64_t suspect_digest;   // a `submitted` that may be damaged; 0 once that is settled
     atomic_bool pending;  // whether the job file is yet to be submitted in the background
     atomic_bool recorded; // whether the file `submitted` exists
     atomic_bool outlined; // whether the job file has not loaded yet, for lack of a schema
@@ -99,6 +100,8 @@ int submission_init(struct replicated_shard *shard, const struct hosted_job *j,
                     struct err *e) LEAT_CHECKED;
 // Tries to load the file of a job that has only an outline. It is for the main thread.
 void submission_load_outlined(struct replicated_shard *shard);
+// Settles a suspect `submitted` from the files of an acquired shard. It is for the main thread.
+void submission_settle_as_owner(struct replicated_shard *shard);
 // Returns whether the job file differs from the one that this process last submitted.
 bool submission_file_has_changed(const struct replicated_shard *shard);
 // Records a new process's job file as submitted, once the replica has found its state log in order.

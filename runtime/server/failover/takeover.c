@@ -167,6 +167,7 @@ void takeover_open(struct replicated_shard *shard)
     if (shard->server->leader_catalog != NULL) { // the registry has only just been loaded
         submission_load_outlined(shard);
     }
+    submission_settle_as_owner(shard);
     bool has_changed = shard->pending && submission_file_has_changed(shard);
     bool prefers_file =
         !shard->outlined && (has_changed || shard->seed || fail_switch("takeover_runs_file"));
