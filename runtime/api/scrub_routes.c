@@ -2,6 +2,7 @@
 //
 // /v1/scrub: comparing this process's copies of replicated jobs with their checksums.
 #include "runtime/api/route_helpers.h"
+#include "runtime/base/minmax.h"
 #include "runtime/server/failover/copy_scrubs.h"
 
 static void get_scrub(struct http_call *c)
@@ -13,6 +14,15 @@ static void start_scrub(struct http_call *c)
 {
     copy_scrubs_start(api_server(c));
     get_scrub(c);
+}
+
+static void get_checksums(struct http_call *c)
+{
+    const char *instance = http_text(c, "instance"), *file = http_text(c, "file");
+    int64_t page = max_i64(1, min_i64(http_int(c, "page", 1), UINT32_MAX));
+
+    copy_scrubs_write_checksums(api_server(c), instance != NULL ? instance : "",
+                                file != NULL ? file : "", (uint32_t)page, &c->answer.body);
 }
 
 const struct http_route route_scrub = {
@@ -37,4 +47,21 @@ const struct http_route route_scrub_start = {
     .summary = "Starts to compare this process's copies of replicated jobs with their checksums, "
                "at full speed. A damaged copy is rebuilt.",
     .handle = start_scrub,
+};
+
+// A checksum can reveal a page's values, so this needs more than the permission to describe.
+const struct http_route route_scrub_checksums = {
+    .verb = "GET",
+    .path = "/v1/scrub/checksums",
+    .name = "get_page_checksums",
+    .local = true,
+    .quick = true,
+    .scope = SCOPE_ADMIN,
+    .permission = PERMIT_ALTER_SERVER,
+    .summary = "The checksums of up to 4096 pages of a replicated job's database, in base64, or "
+               "null if this process does not own it. Commands compare what they read with them.",
+    .params = {{"instance", HTTP_TEXT, "the job or shard, as in /v1/scrub", HTTP_OPTIONAL},
+               {"file", HTTP_TEXT, "the database's name, such as 1.db", HTTP_OPTIONAL},
+               {"page", HTTP_INT, "the first page (1)", HTTP_OPTIONAL}},
+    .handle = get_checksums,
 };

@@ -29,6 +29,10 @@ bool db_capture_rename_versions(const char *from, const char *path, struct bytes
 // Captures a database that was moved to `path`, and waits up to `ms` until the state log holds all
 // of it. Returns LEAT_EAGAIN if it does not yet, and LEAT_EFENCED if the gate has failed.
 int db_capture_adopt(const char *path, int64_t ms, struct err *e) LEAT_CHECKED;
+// Appends the checksums of up to `n` pages of the database file at `path`, from page `first` on, as
+// big-endian numbers of 4 bytes. Returns false if the file is not captured.
+bool db_capture_page_checksums(const char *path, uint32_t first, uint32_t n,
+                               struct buf *out) LEAT_CHECKED;
 
 // --- for the shipper ---
 

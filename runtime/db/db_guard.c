@@ -20,6 +20,7 @@
 #include <time.h>
 
 #include "runtime/db/db_internal.h"
+#include "runtime/db/db_page_observer.h"
 
 // Sorted: looked up by bsearch.
 static const char *const functions[] = {
@@ -215,7 +216,8 @@ bool db_is_past_deadline(struct db *db)
     // Reading the CPU time is a system call, which short statements never get to.
     if (db->cpu_limit_ns != 0 && db->cpu_end_ns == 0)
         db->cpu_end_ns = thread_cpu_ns() + db->cpu_limit_ns;
-    return db->deadline_ns != 0 && clock_mono_ns(db->clock) > db->deadline_ns &&
+    return db->deadline_ns != 0 &&
+           clock_mono_ns(db->clock) - page_observer_time_ns() > db->deadline_ns &&
            (db->cpu_limit_ns == 0 || thread_cpu_ns() > db->cpu_end_ns);
 }
 
@@ -227,6 +229,7 @@ static int on_progress(void *db)
 static void set_deadline(struct db *db, int64_t mono_ns, int operations_per_check)
 {
     db->deadline_ns = mono_ns;
+    page_observer_reset_time();
     db->cpu_limit_ns = db->cpu_end_ns = 0;
     sqlite3_progress_handler(db->h, operations_per_check, mono_ns != 0 ? on_progress : NULL, db);
 }

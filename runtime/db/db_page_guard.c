@@ -11,7 +11,8 @@
 //   WAL        this process, or another program     the checksum of its last write, or else the
 //                                                   frame's own checksum and the current salt
 //
-// SQLite itself checks a frame only during recovery, and a page of the database never.
+// SQLite itself checks a frame only during recovery, and a page of the database never. The same VFS
+// serves the observer of a process that only reads (db_page_observer.h).
 #include "runtime/db/db_page_guard.h"
 
 #include <errno.h>
@@ -21,8 +22,10 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/db/db_capture_internal.h"
+#include "runtime/db/db_page_observer.h"
 
-enum { PAGE = CHANGE_PAGE_BYTES, WAL_AT_CHECKSUM = 24, FRAME_AT_CHECKSUM = 16, SALT_BYTES = 8 };
+enum { PAGE = CHANGE_PAGE_BYTES, WAL_AT_CHECKSUM = 24, FRAME_AT_CHECKSUM = 16 };
+enum { WAL_AT_SALT = 16, SALT_BYTES = 8 };
 
 struct page_guard {
     struct db_capture *capture;
@@ -49,11 +52,14 @@ struct guarded_file {
     sqlite3_io_methods methods;
     const sqlite3_io_methods *system;
     struct page_guard *guard;
+    void *observed; // the observer's state, in a file without a guard
 };
 
 static pthread_mutex_t registry_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct link registry = {&registry, &registry};
 static sqlite3_vfs *system_vfs;
+static const struct page_observer *observer;
+static _Thread_local int64_t observer_ns;
 
 // --- guards; the callers of the static functions hold `registry_lock` ---
 
@@ -171,6 +177,25 @@ void page_guard_export(struct page_guard *g, struct page_checksums *out)
     pthread_mutex_lock(&g->lock);
     page_checksums_copy(out, &g->database);
     pthread_mutex_unlock(&g->lock);
+}
+
+bool db_capture_page_checksums(const char *path, uint32_t first, uint32_t n, struct buf *out)
+{
+    struct db_capture *c = capture_of_database(path);
+
+    pthread_mutex_lock(&registry_lock);
+    struct page_guard *g = c != NULL ? find_listed(c, strrchr(path, '/') + 1) : NULL;
+    bool is_claimed = g != NULL && g->is_claimed;
+
+    if (is_claimed) {
+        pthread_mutex_lock(&g->lock);
+        for (int64_t page = first; page < (int64_t)first + n && page <= g->database.pages; page++)
+            buf_append_be32(out, page_checksums_get(&g->database, (uint32_t)page));
+        pthread_mutex_unlock(&g->lock);
+    }
+    pthread_mutex_unlock(&registry_lock);
+    capture_release(c);
+    return is_claimed;
 }
 
 static uint32_t look_up(struct page_guard *g, const struct page_checksums *table, uint32_t page)
@@ -357,23 +382,26 @@ static bool has_current_salt(struct page_guard *g, const uint8_t *frame_header)
 }
 
 // Checks a committed frame as SQLite's recovery does. Its checksum continues that of the last one.
+// Without a guard, the current salt is that of the WAL's header.
 static bool is_valid_frame(struct page_guard *g, sqlite3_file *wal, uint32_t frame,
                            const uint8_t *page)
 {
     int64_t at_previous =
         frame == 1 ? WAL_AT_CHECKSUM : frame_position(frame - 1) + FRAME_AT_CHECKSUM;
-    uint8_t magic[4], previous[8], header[FRAME_HEADER_BYTES];
+    uint8_t first[WAL_HEADER_BYTES], previous[8], header[FRAME_HEADER_BYTES];
 
-    if (wal->pMethods->xRead(wal, magic, sizeof magic, 0) != SQLITE_OK ||
+    if (wal->pMethods->xRead(wal, first, sizeof first, 0) != SQLITE_OK ||
         wal->pMethods->xRead(wal, previous, sizeof previous, at_previous) != SQLITE_OK ||
         wal->pMethods->xRead(wal, header, sizeof header, frame_position(frame)) != SQLITE_OK)
         return false;
     uint32_t sums[2] = {load_be32(previous), load_be32(previous + 4)};
 
-    add_words(header, FRAME_AT_SALT, magic[3] & 1, sums);
-    add_words(page, PAGE, magic[3] & 1, sums);
+    add_words(header, FRAME_AT_SALT, first[3] & 1, sums);
+    add_words(page, PAGE, first[3] & 1, sums);
     return load_be32(header) != 0 && sums[0] == load_be32(header + FRAME_AT_CHECKSUM) &&
-           sums[1] == load_be32(header + FRAME_AT_CHECKSUM + 4) && has_current_salt(g, header);
+           sums[1] == load_be32(header + FRAME_AT_CHECKSUM + 4) &&
+           (g != NULL ? has_current_salt(g, header)
+                      : memcmp(header + FRAME_AT_SALT, first + WAL_AT_SALT, SALT_BYTES) == 0);
 }
 
 int page_guard_check_frame(struct page_guard *g, sqlite3_file *wal, uint32_t frame,
@@ -415,6 +443,79 @@ static int wal_write(sqlite3_file *file, const void *bytes, int n, sqlite3_int64
     return rc;
 }
 
+// --- observed files ---
+
+void page_observer_set(const struct page_observer *o)
+{
+    observer = o;
+}
+
+int64_t page_observer_time_ns(void)
+{
+    return observer_ns;
+}
+
+void page_observer_reset_time(void)
+{
+    observer_ns = 0;
+}
+
+static int observed_database_read(sqlite3_file *file, void *bytes, int n, sqlite3_int64 at)
+{
+    struct guarded_file *f = guarded(file);
+    uint32_t page = (uint32_t)(at / PAGE + 1);
+    int rc = f->system->xRead(file, bytes, n, at);
+
+    if (n != PAGE || at % PAGE != 0 || !has_read(rc))
+        return rc;
+    int64_t began_ns = clock_mono_ns(clock_system());
+
+    observer->page_read(f->observed, page, page_checksum(page, bytes));
+    observer_ns += clock_mono_ns(clock_system()) - began_ns;
+    return rc;
+}
+
+static int observed_wal_read(sqlite3_file *file, void *bytes, int n, sqlite3_int64 at)
+{
+    struct guarded_file *f = guarded(file);
+    uint32_t frame = (uint32_t)((at - WAL_HEADER_BYTES) / FRAME_BYTES + 1);
+    int rc = f->system->xRead(file, bytes, n, at);
+
+    if (n == PAGE && at == frame_position(frame) + FRAME_HEADER_BYTES && has_read(rc) &&
+        !is_valid_frame(NULL, file, frame, bytes))
+        observer->frame_damaged(f->observed, frame);
+    return rc;
+}
+
+// Before SQLite has opened the WAL, it may read page 1 without a lock against checkpoints. It reads
+// that page again afterwards, so the observer begins when the WAL's index is mapped.
+static int observed_map(sqlite3_file *file, int region, int size, int extends, volatile void **out)
+{
+    guarded(file)->methods.xRead = observed_database_read;
+    return guarded(file)->system->xShmMap(file, region, size, extends, out);
+}
+
+static int observed_close(sqlite3_file *file)
+{
+    observer->close(guarded(file)->observed);
+    return guarded(file)->system->xClose(file);
+}
+
+static void observe(sqlite3_file *file, const char *database, bool is_wal)
+{
+    struct guarded_file *f = guarded(file);
+
+    *f = (struct guarded_file){
+        .methods = *file->pMethods, .system = file->pMethods, .observed = observer->open(database)};
+    f->methods.xClose = observed_close;
+    if (is_wal)
+        f->methods.xRead = observed_wal_read;
+    else
+        f->methods.xShmMap = observed_map;
+    if (f->observed != NULL)
+        file->pMethods = &f->methods;
+}
+
 // --- the VFS ---
 
 static int guarded_close(sqlite3_file *file)
@@ -453,6 +554,8 @@ static int guarded_open(sqlite3_vfs *vfs, const char *path, sqlite3_file *file, 
 
     (void)vfs;
     if (c == NULL) {
+        if (observer != NULL && may_guard && rc == SQLITE_OK)
+            observe(file, database, is_wal);
         errno = reason;
         return rc;
     }

@@ -6,6 +6,10 @@
 #include <limits.h>
 #include <stdlib.h>
 
+#include "runtime/base/base64.h"
+#include "runtime/base/heap.h"
+#include "runtime/datadir/layout.h"
+#include "runtime/db/db_capture.h"
 #include "runtime/record/json_put.h"
 #include "runtime/server/failover/failover_internal.h"
 
@@ -47,4 +51,25 @@ void copy_scrubs_write(struct server *s, struct buf *out)
     }
     json_put_close(out, ']');
     json_put_close(out, '}');
+}
+
+void copy_scrubs_write_checksums(struct server *s, const char *instance, const char *file,
+                                 uint32_t page, struct buf *out)
+{
+    struct replicated_shard *shard = first_copy(s);
+    struct buf values = BUF_EMPTY, text = BUF_EMPTY;
+
+    while (shard != NULL && strcmp(shard->instance, instance) != 0)
+        shard = shard->next;
+    char *path = heap_printf(PATH_JOB "/%s", s->config.data_dir, instance, file);
+    bool is_owned = shard != NULL && db_capture_is_file_name(file) &&
+                    db_capture_page_checksums(path, page, COPY_CHECKSUMS_MAX, &values);
+
+    base64_append(&text, buf_bytes(&values));
+    json_put_open(out, NULL, '{');
+    json_put_text(out, "checksums", is_owned ? buf_cstr(&text) : NULL);
+    json_put_close(out, '}');
+    heap_free(path);
+    buf_deinit(&text);
+    buf_deinit(&values);
 }

@@ -76,6 +76,7 @@ WALK: list[tuple[str, Any]] = [
     ("DELETE /v1/session", None),
     ("POST /v1/scrub", {}),
     ("GET /v1/scrub", None),
+    ("GET /v1/scrub/checksums?instance=shop&file=1.db&page=1", None),
     ("POST /v1/storage/pause", {"ms": 8000}),
     ("POST /v1/jobs/shop/switch", {}),
     ("GET /v1/jobs/shop/versions", None),
