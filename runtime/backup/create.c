@@ -157,6 +157,8 @@ int backup_create_run(struct backup_create *t, struct err *e)
         if (s->files[i].db != NULL)
             rc = copy_to_temp(t, &s->files[i], e);
     }
+    if (rc == 0 && t->check_databases != NULL)
+        rc = t->check_databases(t, e);
     repository_begin(t->repo, "backup", bytes);
     for (size_t i = 0; i < s->n_files && rc == 0; i++)
         rc = add_file(t, &s->files[i], e);

@@ -16,6 +16,8 @@ struct backup_create {
     struct backup_snapshot *snapshot;
     const char *scratch; // the directory for temporary database copies
     bool rereads;        // read and verify all data, even if the last backup has it
+    // Called when the databases have been read; may be NULL. An error cancels the backup.
+    int (*check_databases)(struct backup_create *t, struct err *e);
     struct manifest last, created;
 };
 

@@ -16,6 +16,7 @@
 #include "runtime/record/json_put.h"
 #include "runtime/base/number.h"
 #include "runtime/base/plural.h"
+#include "runtime/cli/page_check.h"
 #include "runtime/cli/server/copy_check.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/datadir/job_path.h"
@@ -169,55 +170,104 @@ static int refuse_incomplete(const char *left_out, struct err *e)
                    left_out);
 }
 
-// Fails if a replicated job that the backup would contain is damaged.
-static int refuse_damaged_copies(const char *data_dir, struct err *e)
+static int refuse_damage(const struct err *why, struct err *e)
 {
-    struct copy_check check = {.data_dir = data_dir};
-    struct arena arena = {0};
+    return err_set(e, LEAT_ECORRUPT,
+                   "%.300s: back up the job's owner once its copy is rebuilt. Older backups are "
+                   "kept",
+                   why->text);
+}
+
+// A backup, and the comparison of its replicated jobs with their checksums.
+struct checked_backup {
+    struct backup_create create;
+    const char *data_dir;
+    const char **uncompared; // the jobs and shards that are left to compare; NULL-terminated
+};
+
+// Fails if a copy that the backup would contain is damaged, and removes the intact ones from
+// `uncompared`. Those of standbys stay in it only with `keeps_standbys`.
+static int compare_copies(struct checked_backup *b, bool keeps_standbys, struct err *e)
+{
+    struct copy_check check = {.data_dir = b->data_dir};
+    const char **kept = b->uncompared;
     struct err why = {0};
     int rc = 0;
 
-    for (const char **at = job_instances(data_dir, &arena); *at != NULL && rc == 0; at++)
-        if (replicated_directory_check_read(data_dir, *at, &why) == 0 &&
-            copy_check_run(&check, *at, &why) == LEAT_ECORRUPT)
-            rc = err_set(e, LEAT_ECORRUPT,
-                         "%.300s: back up the job's owner once its copy is rebuilt. Older backups "
-                         "are kept",
-                         why.text);
+    for (const char **at = b->uncompared; *at != NULL && rc != LEAT_ECORRUPT; at++) {
+        bool is_standby = replicated_directory_check_read(b->data_dir, *at, &why) != 0;
+
+        rc = is_standby ? 0 : copy_check_run(&check, *at, &why);
+        if (rc != 0 || (is_standby && keeps_standbys))
+            *kept++ = *at;
+    }
+    *kept = NULL;
     copy_check_deinit(&check);
-    arena_deinit(&arena);
-    return rc;
+    return rc == LEAT_ECORRUPT ? refuse_damage(&why, e) : 0;
+}
+
+// Compares the remaining copies, since this process's server may have taken them over meanwhile.
+static int check_databases(struct backup_create *t, struct err *e)
+{
+    struct err why = {0};
+
+    if (page_check_damage(&why) != 0)
+        return refuse_damage(&why, e);
+    return compare_copies(container_of(t, struct checked_backup, create), false, e);
+}
+
+static void report_uncompared(const struct args *a, const struct checked_backup *b, struct buf *out)
+{
+    for (const char **at = b->uncompared; *at != NULL; at++)
+        terminal_printf(stderr,
+                        "warning: " PATH_JOB " could not be compared with its checksums, so the "
+                        "backup may contain damage: back it up again while its server runs the "
+                        "job\n",
+                        b->data_dir, *at);
+    if (*b->uncompared == NULL || !args_has(a, "--json"))
+        return;
+    json_put_open(out, "not_compared", '[');
+    for (const char **at = b->uncompared; *at != NULL; at++)
+        json_put_text(out, NULL, *at);
+    json_put_close(out, ']');
 }
 
 static int create(const struct args *a, struct repository *s, struct buf *out, struct err *e)
 {
     struct backup_snapshot snapshot;
-    struct backup_create t = {.repo = s,
-                              .snapshot = &snapshot,
-                              .scratch = args_get(a, "--scratch", endpoint_data(a)),
-                              .rereads = args_has(a, "--reread")};
-    int rc = refuse_damaged_copies(endpoint_data(a), e);
+    struct checked_backup b = {.create = {.repo = s,
+                                          .snapshot = &snapshot,
+                                          .scratch = args_get(a, "--scratch", endpoint_data(a)),
+                                          .rereads = args_has(a, "--reread"),
+                                          .check_databases = check_databases},
+                               .data_dir = endpoint_data(a),
+                               .uncompared = job_instances(endpoint_data(a), &s->arena)};
+    const struct manifest *created = &b.create.created;
+    int rc = compare_copies(&b, true, e);
 
     if (rc != 0)
         return rc;
+    page_check_start_wals(endpoint_data(a));
     rc = backup_snapshot_open(&snapshot, endpoint_data(a), e);
     if (rc == 0 && snapshot.is_of_node && snapshot.left_out.n > 0)
         rc = refuse_incomplete(buf_cstr(&snapshot.left_out), e);
     if (rc == 0)
-        rc = backup_create_run(&t, e);
-    if (rc == 0 && snapshot.is_of_node && t.created.n_left_out > 0) // a shard has no directory
+        rc = backup_create_run(&b.create, e);
+    if (rc == 0 && snapshot.is_of_node && created->n_left_out > 0) // a shard has no directory
         rc = err_set(e, LEAT_EINVAL,
                      "backup %lld lacks %s, which the leader does not run: see `leat status`. "
                      "Older backups are kept",
-                     (long long)t.created.number, t.created.left_out[0]);
+                     (long long)created->number, created->left_out[0]);
     if (rc == 0)
-        append_summary(a, s, &t.created, out);
+        append_summary(a, s, created, out);
     if (rc == 0 && args_has(a, "--json")) {
         json_put_int(out, "new_bytes", s->added_bytes);
         json_put_int(out, "paused_ms", snapshot.paused_ms);
     } else if (rc == 0) {
         buf_printf(out, ", of which %s are new\n", size_text(s, s->added_bytes));
     }
+    if (rc == 0)
+        report_uncompared(a, &b, out);
     if (rc == 0 && snapshot.left_out.n > 0)
         terminal_printf(stderr,
                         "warning: the backup lacks%s which other processes own: back those up "
