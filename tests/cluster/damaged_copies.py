@@ -1,7 +1,9 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
 """Damages one node's files of a job. No wrong total is served, and the node repairs its copy."""
+import sqlite3
 import sys
+from contextlib import closing
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
@@ -9,6 +11,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 from tests.support.cluster_job_case import ClusterJobCase, job_code
 from tests.support.copy_damage import (
     DAMAGED,
+    INTACT,
     KEY,
     TOTAL,
     directory,
@@ -20,10 +23,12 @@ from tests.support.copy_damage import (
 from tests.support.runner import needs_test_build
 from tests.support.server import main
 
+READS = (["query", "sums", "select total from sums"], ["replay", "sums"])
+
 
 class DamagedCopies(ClusterJobCase):
-    def start(self, switches=None):
-        self.create(env={"LEAT_FAIL": switches} if switches else None).start()
+    def start(self, switches=None, args=()):
+        self.create(*args, env={"LEAT_FAIL": switches} if switches else None).start()
         self.victim, self.other = self.cluster.followers()
         self.send(self.other, TOTAL, key=KEY)
         self.expect(self.other)
@@ -138,6 +143,122 @@ class DamagedCopies(ClusterJobCase):
         self.assertEqual(warnings(), [False, False])
         flip(self.victim)
         self.assertEqual(warnings(), [True, True])
+
+    def own_the_row(self):
+        """Lets the victim take over, so that the row is in its database and not in its WAL."""
+        self.until("the copy has the row", lambda: file_with(self.victim, INTACT))
+        self.lead(self.victim)
+        self.expect(self.victim)
+
+    def expect_reads_warn(self, warning):
+        for read in READS:
+            self.until(f"{read} warns: {warning}", lambda r=read: warning in self.command(
+                self.victim, *r, code=None).err)
+
+    def expect_reads_are_silent(self):
+        for read in READS:
+            self.until(f"{read} is silent", lambda r=read: (
+                done := self.command(self.victim, *r, code=None)).code == 0 and not done.err)
+
+    @needs_test_build
+    def test_query_and_replay_check_the_pages_of_a_running_owner(self):
+        self.start("no_page_guard")  # the server's own scrub would race with the commands
+        self.own_the_row()
+        self.expect_reads_are_silent()
+        flip(self.victim)
+        self.expect_reads_warn("1.db did not match the checksum in page")
+
+    @needs_test_build
+    def test_commands_check_the_wal_of_a_running_owner(self):
+        self.create(env={"LEAT_FAIL": "no_page_guard"}).start()
+        self.victim = self.cluster.leader()
+        self.send(self.victim, 1)
+        self.expect(self.victim)
+        with closing(sqlite3.connect(f"file:{directory(self.victim)}/1.db?mode=ro",
+                                     uri=True)) as reader:
+            reader.execute("begin")  # a reader keeps later commits in the WAL
+            reader.execute("select * from sums").fetchall()
+            self.send(self.victim, TOTAL, key=KEY)
+            self.query(self.victim)
+            self.expect_reads_are_silent()
+            flip(self.victim, ["1.db-wal"])
+            self.expect_reads_warn("did not match the checksum in the WAL's frame")
+            backups = str(Path(self.victim.folder, "backups"))
+            self.until("a backup is refused", lambda: "the WAL's frame" in self.command(
+                self.victim, "backup", backups, code=1).err)
+
+    def test_query_and_replay_warn_that_a_killed_owners_copy_is_not_compared(self):
+        self.start()
+        self.own_the_row()
+        self.victim.kill()
+        self.expect_reads_warn("could not be compared with its checksums")
+        self.assertIn(str(TOTAL), self.command(self.victim, *READS[0]).out)
+
+    def test_the_copies_of_shards_are_scrubbed_and_repaired(self):
+        self.create("--shards", "sums=2").start()
+        victim = self.cluster.followers()[0]
+        self.send(victim, TOTAL, key=KEY)
+
+        def is_sound():
+            report = verify(victim)
+            return report["state"] == "sound" and report["copies_not_compared"] == 0
+
+        def has_found(shard):  # the periodic scrub may come first
+            if (shard / "1.db.discarded").exists():
+                return True
+            damage = [(f["kind"], f["file"]) for f in verify(victim)["findings"] if f["damage"]]
+            self.assertIn(damage, ([], [("damaged copy", str(shard))]))
+            return damage
+
+        for leads in (False, True):
+            shard = self.until("the copy has the row", lambda: file_with(victim, INTACT)).parent
+            if leads:
+                self.lead(victim)
+            self.assertEqual(self.query(victim), [{"total": TOTAL}])
+            self.until("both copies are compared", is_sound)
+            self.assertEqual(sorted(c["instance"] for c in victim.get("/v1/scrub").json["copies"]),
+                             ["sums/0of2", "sums/1of2"])
+            if leads:
+                self.until("a query checks the pages of both shards", lambda: (
+                    done := self.command(victim, "query", "sums", "total", code=None)
+                ).code == 0 and not done.err)
+            (shard / "1.db.discarded").unlink(missing_ok=True)
+            flip(victim)
+            self.until("the damage is found", lambda s=shard: has_found(s))
+            self.until("the copy is repaired", lambda: is_repaired(victim) and is_sound())
+            self.assertEqual(self.query(victim), [{"total": TOTAL}])
+            self.assertEqual([path.parent for path in directory(victim).rglob("1.db.discarded")],
+                             [shard])
+
+    def stop_with_unchecked_record(self):
+        """Stops the victim at feature level 1, and returns its file `submitted`."""
+        self.start(args=["--hold-level"])
+        submitted = directory(self.victim) / "submitted"
+        self.until("the file is recorded", submitted.exists)
+        self.victim.terminate()
+        self.assertTrue(submitted.read_bytes().startswith(b"leat submitted code 1"))
+        return submitted
+
+    def test_a_damaged_record_without_a_checksum_reverts_nothing(self):
+        submitted = self.stop_with_unchecked_record()
+        intact = submitted.read_bytes()
+        self.other.file("sums.lua", job_code(more='query "later" { sql = "select 1 as n" }'))
+        self.until("the change is deployed",
+                   lambda: self.command(self.other, "reload", "sums", code=None).code == 0)
+        for damaged in (intact.replace(b"total", b"tntal", 1), intact[:-20]):
+            submitted.write_bytes(damaged)
+            self.victim.start()
+            self.until("the file is recorded again", lambda: submitted.read_bytes() == intact)
+            self.assertEqual(self.query(self.victim, "/q/sums/later"), [{"n": 1}])
+            self.victim.terminate()
+        self.assertIn("has no checksum and may be damaged",
+                      Path(self.victim.trace_path).read_text())
+
+    def test_an_edit_of_one_bit_is_deployed_at_feature_level_1(self):
+        self.stop_with_unchecked_record()
+        self.victim.file("sums.lua", job_code().replace('"live"', '"hive"'))
+        self.victim.start()
+        self.assertEqual(self.query(self.victim, "/q/sums/hive"), [{"total": TOTAL}])
 
     def test_a_damaged_record_of_the_submitted_code_reverts_nothing(self):
         self.start()

@@ -4,6 +4,7 @@
 import contextlib
 import json
 import os
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -12,25 +13,27 @@ from tests.support.server import Server, leat, until
 KEY, TOTAL = "marker", 5_000_000
 INTACT = KEY.encode() + TOTAL.to_bytes(3, "big")  # as SQLite stores the row
 DAMAGED = KEY.encode() + (TOTAL ^ 1).to_bytes(3, "big")
+DATABASES = ("1.db.standby", "1.db")  # of a standby, and of an owner
 
 
 def directory(process: Server) -> Path:
     return Path(process.data, "jobs", "sums")
 
 
-def file_with(process: Server, row: bytes) -> Path | None:
-    """Returns the database file, of an owner or a standby, if it contains the row."""
-    for name in ("1.db.standby", "1.db"):
+def file_with(process: Server, row: bytes, names: Sequence[str] = DATABASES) -> Path | None:
+    """Returns the first file that contains the row, in the job's directory or in a shard's."""
+    for name in names:
         with contextlib.suppress(FileNotFoundError):
-            if row in (directory(process) / name).read_bytes():
-                return directory(process) / name
+            for path in directory(process).rglob(name):
+                if row in path.read_bytes():
+                    return path
     return None
 
 
-def flip(process: Server) -> None:
+def flip(process: Server, names: Sequence[str] = DATABASES) -> None:
     """Waits for the row, and changes its total. The modification time stays, as on a bad disk."""
     def attempt() -> bool:
-        path = file_with(process, INTACT)
+        path = file_with(process, INTACT, names)
         with contextlib.suppress(FileNotFoundError):
             if path:
                 with path.open("r+b", buffering=0) as file:
@@ -46,8 +49,8 @@ def flip(process: Server) -> None:
 
 
 def is_repaired(process: Server) -> bool:
-    aside = directory(process) / "1.db.discarded"
-    return aside.exists() and file_with(process, INTACT) is not None
+    path = file_with(process, INTACT)
+    return path is not None and path.with_name("1.db.discarded").exists()
 
 
 def verify(process: Server) -> dict[str, Any]:
