@@ -165,6 +165,10 @@ class DamagedCopies(ClusterJobCase):
         self.start("no_page_guard")  # the server's own scrub would race with the commands
         self.own_the_row()
         self.expect_reads_are_silent()
+        for query in ("instance=../jobs/sums&file=1.db", "instance=sums&file=../sums/1.db",
+                      "instance=sums&file=9.db&page=-1"):
+            self.assertEqual(self.victim.request("GET", f"/v1/scrub/checksums?{query}").json,
+                             {"checksums": None})
         flip(self.victim)
         self.expect_reads_warn("1.db did not match the checksum in page")
 
@@ -204,11 +208,9 @@ class DamagedCopies(ClusterJobCase):
             return report["state"] == "sound" and report["copies_not_compared"] == 0
 
         def has_found(shard):  # the periodic scrub may come first
-            if (shard / "1.db.discarded").exists():
-                return True
-            damage = [(f["kind"], f["file"]) for f in verify(victim)["findings"] if f["damage"]]
-            self.assertIn(damage, ([], [("damaged copy", str(shard))]))
-            return damage
+            named = [f["file"] for f in verify(victim)["findings"] if f["kind"] == "damaged copy"]
+            self.assertIn(named, ([], [str(shard)]))
+            return named or (shard / "1.db.discarded").exists()
 
         for leads in (False, True):
             shard = self.until("the copy has the row", lambda: file_with(victim, INTACT)).parent
