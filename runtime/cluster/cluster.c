@@ -135,6 +135,8 @@ int cluster_attach(struct cluster *c, struct broker *broker, struct err *e)
     int rc = cluster_state_check_level(&c->state, e);
     if (rc == 0)
         rc = open_raft(c, e);
+    // A founder's batches are older than its log, until it has led once.
+    replicas.stored_term = c->self.is_founder && !c->self.has_log ? 0 : (int32_t)c->view.term;
     if (rc == 0)
         rc = replica_thread_open(&c->replicas, &replicas, e);
     if (rc < 0)

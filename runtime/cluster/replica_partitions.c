@@ -178,7 +178,7 @@ void replica_partition_check(struct replica_partition *part, int32_t epoch)
 
     if (p != NULL && partition_leader_epoch(p) > epoch) {
         err_set(&why, LEAT_ECORRUPT,
-                "it has the leader epoch %d, but the cluster has reached only %d",
+                "it has the leader epoch %d, but this node has reached only %d",
                 partition_leader_epoch(p), epoch);
         partition_mark_damaged(p, &why);
     }
@@ -217,6 +217,11 @@ void replica_partitions_init(struct replica_thread *t)
     if (slots_open_stored(t->slots, &e) != 0) // each failure has been logged
         find_unopened(t);
     replica_partitions_update(t);
+    // A node stores a term before it writes a batch of that epoch. Once it has learned later terms,
+    // a raised epoch could pass for that of the records which have replaced the batch.
+    for (size_t i = 0; i < all->n && t->config.stored_term > 0; i++)
+        if (all->items[i] != NULL)
+            replica_partition_check(all->items[i], t->config.stored_term);
 }
 
 void replica_partitions_deinit(struct replica_thread *t)

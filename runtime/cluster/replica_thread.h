@@ -31,6 +31,7 @@ struct replica_thread_config {
     struct peer_port *port;
     struct uuid cluster; // the id that nodes compare; connections that name another one are closed
     int64_t timeout_ms, lag_timeout_ms;
+    int32_t stored_term; // Raft's term at the start, which no stored batch exceeds; 0: unknown
     const struct replica_hooks *hooks;
     void *arg;
 };

@@ -16,6 +16,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/lock_assertions.h"
 #include "runtime/base/minmax.h"
+#include "runtime/base/trace.h"
 #include "runtime/log/partition_impl.h"
 #include "runtime/log/partition_replication.h"
 
@@ -110,14 +111,65 @@ static int read_epochs(struct partition *p, struct segment *s, int64_t from, str
     return rc;
 }
 
+// Finds the epoch in the header of the batch that contains `offset`. Without such a batch, it
+// leaves `epoch` alone.
+static int read_epoch_at(struct partition *p, int64_t offset, int32_t *epoch, struct err *e)
+{
+    size_t i = p->n_segments;
+    struct walk w;
+
+    while (i > 0 && p->segments[i - 1]->base_offset > offset)
+        i--;
+    if (i == 0)
+        return 0;
+    struct segment *s = p->segments[i - 1];
+    pthread_mutex_lock(&p->lock);
+    int rc = partition_load_index(p, s, e);
+    struct index_entry at = index_find_offset(&s->index, offset);
+    pthread_mutex_unlock(&p->lock);
+    if (rc != 0)
+        return rc;
+    walk_init(&w, s, at, s->size, false);
+    while ((rc = walk_next(&w, e)) == 1 && batch_last_offset(&w.h) < offset) {
+    }
+    if (rc == 1)
+        *epoch = w.h.leader_epoch;
+    walk_deinit(&w);
+    return rc == 1 ? 0 : rc;
+}
+
+// Discards the file's entries if they give the last batch that they cover a later epoch than its
+// header does. Neither has a checksum, and only the later epoch could make other replicas truncate.
+static int check_stored_epochs(struct partition *p, struct err *e)
+{
+    int64_t last = p->checkpoint.offset - 1;
+    size_t n = p->epochs.n;
+
+    while (n > 0 && p->epochs.list[n - 1].start_offset > last)
+        n--;
+    if (n == 0 || !p->config.replicated)
+        return 0;
+    int32_t stored = p->epochs.list[n - 1].epoch, found = stored;
+    int rc = read_epoch_at(p, last, &found, e);
+    if (found < stored) {
+        trace(TRACE_WARN, "log",
+              "%s/" EPOCHS_FILE " has the leader epoch %d for offset %lld, but the batch has %d; "
+              "the file is rebuilt from the batches",
+              p->config.dir, stored, (long long)last, found);
+        p->epochs.n = 0;
+        p->epochs_unsaved = true;
+    }
+    return rc;
+}
+
 int partition_complete_epochs(struct partition *p, struct err *e)
 {
     struct epochs *es = &p->epochs;
     struct err why = {0};
-    int rc = 0;
 
     if (p->state != PARTITION_READY || fail_switch("epochs_only_from_file"))
         return 0;
+    int rc = check_stored_epochs(p, &why);
     int64_t from = max_i64(es->n > 0 ? p->checkpoint.offset : 0, p->segments[0]->base_offset);
     for (; es->n > 0 && es->list[es->n - 1].start_offset >= from; es->n--)
         p->epochs_unsaved = true;
