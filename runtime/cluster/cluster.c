@@ -130,7 +130,8 @@ int cluster_attach(struct cluster *c, struct broker *broker, struct err *e)
                                              .arg = c};
 
     c->broker = broker;
-    c->applied_index = metadata_log_state(broker, &c->state);
+    c->applied_index = c->ticked_index = metadata_log_state(broker, &c->state);
+    c->ticked_state = c->state;
 
     int rc = cluster_state_check_level(&c->state, e);
     if (rc == 0)

@@ -24,8 +24,11 @@
 #include "runtime/peer/peer_client.h"
 
 // Credentials are the cluster's id (16), the disk's id (16), the starts (8) and the process (8). A
-// later release may append to them. Since 0.3.0, the wall time in milliseconds (8) follows.
-enum { CREDENTIALS_BYTES = 48, WALL_TIME_BYTES = 8 };
+// later release may append to them. Since 0.3.0, the wall time in milliseconds (8) follows,
+// and then a report: the index (8), term (8) and checksum (4) of the last committed entry, the
+// starts that the sender's metadata records for it (8), and a count (1) of the nodes (4 each) whose
+// logs have diverged from the sender's.
+enum { CREDENTIALS_BYTES = 48, WALL_TIME_BYTES = 8, REPORT_FIXED_BYTES = 29 };
 
 _Static_assert((int)RAFT_MEMBERS_MAX == (int)CLUSTER_NODES_MAX, "each member is a node");
 _Static_assert((int)RAFT_COMMAND_BYTES_MAX >= (int)METADATA_ENTRY_BYTES_MAX, "an entry fits");
@@ -444,6 +447,26 @@ const struct raft_listener cluster_raft_listener = {.changed = on_view,
 
 // --- credentials ---
 
+static void write_report(struct cluster *c, struct buf *out)
+{
+    struct raft_driver *driver = raft_thread_driver(c->raft);
+    const struct raft_view *v = raft_driver_view(driver);
+    const struct node_record *record = cluster_state_node(&c->ticked_state, c->self.id.number);
+    struct raft_commit commit = raft_driver_commit(driver);
+    uint8_t n_diverged = 0;
+
+    buf_append_be64(out, (uint64_t)commit.index);
+    buf_append_be64(out, (uint64_t)commit.term);
+    buf_append_be32(out, commit.checksum);
+    buf_append_be64(out, record != NULL ? (uint64_t)record->starts : 0);
+    for (int i = 0; i < v->members.n; i++)
+        n_diverged += v->progress[i].has_diverged;
+    buf_append_byte(out, n_diverged);
+    for (int i = 0; i < v->members.n; i++)
+        if (v->progress[i].has_diverged)
+            buf_append_be32(out, (uint32_t)v->members.at[i].node);
+}
+
 static void write_credentials(void *arg, struct buf *out)
 {
     struct cluster *c = arg;
@@ -454,6 +477,28 @@ static void write_credentials(void *arg, struct buf *out)
     buf_append_be64(out, (uint64_t)self.starts);
     buf_append_be64(out, self.process);
     buf_append_be64(out, (uint64_t)clock_wall_ms(clock_system()));
+    write_report(c, out);
+}
+
+// Passes the report to Raft. A greeting without one has an empty report, to which no rule applies.
+static void note_report(struct cluster *c, int32_t node, struct bytes credentials)
+{
+    const struct node_record *record = cluster_state_node(&c->ticked_state, node);
+    size_t at = CREDENTIALS_BYTES + WALL_TIME_BYTES, end = at + REPORT_FIXED_BYTES;
+    struct raft_report report = {0};
+
+    if (credentials.n >= end && credentials.n - end >= sizeof(int32_t) * credentials.p[end - 1]) {
+        const uint8_t *p = credentials.p + at;
+
+        report.commit = (struct raft_commit){(int64_t)load_be64(p), (int64_t)load_be64(p + 8),
+                                             load_be32(p + 16)};
+        report.has_unknown_start = record != NULL && report.commit.index <= c->ticked_index &&
+                                   (int64_t)load_be64(p + 20) > record->starts;
+        for (size_t i = 0; i < credentials.p[end - 1]; i++)
+            report.has_diverged |=
+                load_be32(credentials.p + end + sizeof(int32_t) * i) == (uint32_t)c->self.id.number;
+    }
+    raft_driver_compare(raft_thread_driver(c->raft), node, &report, now_ms());
 }
 
 static void note_clock(struct cluster *c, int32_t node, struct bytes credentials)
@@ -480,8 +525,10 @@ static int check_credentials(void *arg, int32_t node, struct bytes credentials, 
     other.process = load_be64(credentials.p + 40);
 
     int rc = membership_admit(c->membership, &other, e);
-    if (rc == 0)
+    if (rc == 0) {
         note_clock(c, node, credentials);
+        note_report(c, node, credentials);
+    }
     return rc;
 }
 

@@ -93,7 +93,7 @@ static void review_link(struct follow *f, struct follow_effects *out)
     if (refusal != NULL) {
         close_link(f, refusal, out);
     } else if (f->state == FOLLOW_WAITING && f->open.link.epoch == f->term &&
-               f->applied >= f->open.metadata_index) {
+               f->open.leader == f->leader && f->applied >= f->open.metadata_index) {
         f->state = FOLLOW_COPYING;
         emit(out, (struct follow_effect){.kind = FOLLOW_DO_DESCRIBE, .link = f->open.link});
     }

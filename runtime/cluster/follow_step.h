@@ -5,7 +5,8 @@
 //
 //   state    frames   ends when                                                next
 //   IDLE     none     `open` arrives for this node, in no older term           WAITING
-//   WAITING  none     the view has that term, and the metadata is applied      COPYING
+//   WAITING  none     the view has that term and leader, and the metadata      COPYING
+//                     is applied
 //   COPYING  written
 //
 // A newer `open` replaces the connection. A newer term, or a failure, leads to IDLE.

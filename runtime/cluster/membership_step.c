@@ -368,6 +368,13 @@ static bool handle_hello(const struct membership_view *v, const struct membershi
     if (judged != VERDICT_ACCEPTED || !h->is_complete || membership_is_recorded(s, &h->record)) {
         return false;
     }
+    // A count that skips one shows a commit that this leader lacks. Recording it would hide that
+    // from the comparison of logs, so Raft must have accepted the node first.
+    const struct node_record *known = cluster_state_node(s, h->file.id.number);
+    if (known != NULL && h->file.starts - 1 > known->starts &&
+        !is_heard(v->raft, known->id.number)) {
+        return false;
+    }
     out->kind = MEMBERSHIP_DO_PROPOSE;
     out->node = h->record.id.number;
     out->address = text_of(&h->record.peer);

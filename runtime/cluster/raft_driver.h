@@ -91,11 +91,29 @@ struct raft_storage_ops {
 
 // --- the driver ---
 
-// What the leader knows about a member. Other nodes know only `heard_ms`.
+// What the leader knows about a member. Other nodes know only `heard_ms` and the divergence.
 struct raft_progress_view {
     int64_t heard_ms;    // the time of its last message; -1: none since the driver was opened
     int64_t match_index; // the last entry that it is known to have stored
     bool is_rolled_back; // it keeps denying entries that it has confirmed in this term
+    // This node has found, or the member has reported, that each of the two has committed entries
+    // which the other lacks. They exchange no messages.
+    bool has_diverged, reports_divergence;
+};
+
+// A node's last committed entry. All fields are 0 without a log.
+struct raft_commit {
+    int64_t index, term;
+    uint32_t checksum; // that of the entry's data; 0: only a snapshot has the entry
+};
+
+// What another node's greeting shows about its log.
+struct raft_report {
+    struct raft_commit commit;
+    // Its metadata records a start of that node which this node's lacks, although this node has
+    // applied `commit.index`.
+    bool has_unknown_start;
+    bool has_diverged; // it has found that its log and this node's have diverged
 };
 
 struct raft_view {
@@ -113,7 +131,17 @@ struct raft_view {
     struct raft_progress_view progress[RAFT_MEMBERS_MAX]; // in the order of `members`
     int64_t n_elections; // the terms with a known leader since the driver was opened
     bool is_failing;     // the storage has failed, and no write has succeeded since
+    int32_t ahead;       // the member whose commits keep this node from asking for votes, or 0
 };
+
+// Returns a member whose log has diverged from this node's, or 0.
+static inline int32_t raft_view_diverged(const struct raft_view *v)
+{
+    for (int i = 0; i < v->members.n; i++)
+        if (v->progress[i].has_diverged || v->progress[i].reports_divergence)
+            return v->members.at[i].node;
+    return 0;
+}
 
 // The hooks run inside the driver's functions, and must not call any of them but raft_driver_view.
 // Bytes are valid during the call.
@@ -171,6 +199,12 @@ int raft_driver_receive(struct raft_driver *d, int32_t from, struct bytes messag
 void raft_driver_node_gone(struct raft_driver *d, int32_t node, int64_t now);
 // Reports that messages can now pass to and from a node. A leader contacts it at once.
 void raft_driver_node_connected(struct raft_driver *d, int32_t node, int64_t now);
+// Returns this node's last committed entry, for its greetings. The hook `send` may call it.
+struct raft_commit raft_driver_commit(struct raft_driver *d);
+// Compares this node's log with a greeting (raft_comparing.c), before any message that follows the
+// greeting is handled. No hook runs.
+void raft_driver_compare(struct raft_driver *d, int32_t node, const struct raft_report *report,
+                         int64_t now);
 
 // The next three fail with LEAT_EFENCED unless this node leads in `term` (0: in any term), and with
 // LEAT_EBUSY while it hands over. After these errors nothing has happened.

@@ -68,6 +68,17 @@ int raft_driver_transfer(struct raft_driver *d, int64_t term, int32_t to, int64_
     NO_DRIVER();
 }
 
+struct raft_commit raft_driver_commit(struct raft_driver *d)
+{
+    NO_DRIVER();
+}
+
+void raft_driver_compare(struct raft_driver *d, int32_t node, const struct raft_report *report,
+                         int64_t now)
+{
+    NO_DRIVER();
+}
+
 void raft_driver_applied(struct raft_driver *d, int64_t index, int64_t now)
 {
     NO_DRIVER();

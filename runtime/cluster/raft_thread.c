@@ -64,6 +64,7 @@ struct raft_thread {
     struct request *proposing; // the proposal that is in the driver, or NULL
     int32_t logged_leader;
     int64_t logged_term;
+    int32_t logged_ahead, logged_diverged;
     bool was_failing;
 };
 
@@ -144,6 +145,24 @@ static void log_change(struct raft_thread *t, const struct raft_view *v)
         t->logged_leader = v->leader;
         t->logged_term = v->term;
     }
+}
+
+static void log_comparison(struct raft_thread *t, const struct raft_view *v)
+{
+    int32_t diverged = raft_view_diverged(v);
+
+    if (v->ahead != 0 && t->logged_ahead == 0)
+        trace(TRACE_INFO, "raft",
+              "this node asks for no votes, because node %d has committed metadata that it lacks",
+              v->ahead);
+    if (diverged != 0 && diverged != t->logged_diverged)
+        trace(TRACE_ERROR, "raft",
+              "this node has committed metadata that node %d lacks, and the reverse, as after a "
+              "restore of an old data directory. Neither follows the other. To keep this node's "
+              "data, stop all nodes and run `leat nodes recover` here; see `leat status`",
+              diverged);
+    t->logged_ahead = v->ahead;
+    t->logged_diverged = diverged;
 }
 
 static void on_changed(void *arg, const struct raft_view *view)
@@ -342,6 +361,7 @@ static void on_tick(void *arg)
         t->caught_up_ms = now + CATCH_UP_MS;
     t->ticked_ms = now;
     raft_network_tick(t->network, &view->members);
+    log_comparison(t, view);
     NOTIFY(t, tick, view, now);
     if (raft_driver_wants_snapshot(t->driver) && now >= t->snapshot_ms) {
         t->snapshot_ms = now + SNAPSHOT_AGAIN_MS;

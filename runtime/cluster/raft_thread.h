@@ -85,7 +85,7 @@ void raft_thread_snapshot(struct raft_thread *t, int64_t index, struct bytes dat
 // Copies the latest view. Its times are those of clock_mono_ms(clock_system()).
 void raft_thread_view(struct raft_thread *t, struct raft_view *out);
 
-// --- inside `tick` ---
+// --- inside `tick` and the functions of the credentials ---
 
 struct raft_driver *raft_thread_driver(struct raft_thread *t);
 

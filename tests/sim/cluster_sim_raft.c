@@ -318,11 +318,19 @@ static void on_changed(void *arg, const struct raft_view *view)
 
 // --- messages ---
 
+// Handles a message, and the greeting that precedes it.
 static void on_message(struct sim *s, struct event *e)
 {
     struct machine *m = e->machine;
+    struct raft_report report = {0};
+    struct bytes message =
+        bytes_of(e->data.p + sizeof report.commit, e->data.n - sizeof report.commit);
 
-    ASSERT(raft_driver_receive(m->driver, (int32_t)e->a, buf_bytes(&e->data), s->now) == 0);
+    memcpy(&report.commit, e->data.p, sizeof report.commit);
+    raft_driver_compare(m->driver, (int32_t)e->a, &report, s->now);
+    ASSERT(raft_driver_receive(m->driver, (int32_t)e->a, message, s->now) == 0);
+    if (raft_view_diverged(raft_driver_view(m->driver)) != 0)
+        sim_fail(s, "node %d takes another node's log for diverged", m->id.number);
     after_driver(m);
 }
 
@@ -344,8 +352,11 @@ static void on_send(void *arg, int32_t node, struct bytes message)
     struct machine *from = arg, *to = &from->sim->machines[from->sim->machine_of[node]];
     struct event *e = to->id.number == node ? send_to(from, to, on_message) : NULL;
 
-    if (e != NULL)
-        buf_append(&e->data, message.p, message.n);
+    if (e == NULL)
+        return;
+    struct raft_commit commit = raft_driver_commit(from->driver);
+    buf_append(&e->data, &commit, sizeof commit);
+    buf_append(&e->data, message.p, message.n);
 }
 
 static void on_gone(struct sim *s, struct event *e)

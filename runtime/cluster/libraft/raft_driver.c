@@ -55,7 +55,7 @@ static void stop(struct raft_driver *d)
 
 // --- the view ---
 
-static void update_progress(struct raft_driver *d)
+void raft_update_progress(struct raft_driver *d)
 {
     struct raft_view *v = &d->view;
 
@@ -71,6 +71,8 @@ static void update_progress(struct raft_driver *d)
         v->progress[i].is_rolled_back =
             is_leader(d) && peer != NULL && peer->denial_term == v->term &&
             peer->last_denial_ms - peer->first_denial_ms >= d->config.timeout_ms;
+        v->progress[i].has_diverged = peer != NULL && peer->has_diverged;
+        v->progress[i].reports_divergence = peer != NULL && peer->report.has_diverged;
     }
 }
 
@@ -106,6 +108,7 @@ static void publish_view(struct raft_driver *d)
     if (d->is_running) // otherwise the log may be loaded only in part
         has_changed |= update_log_view(d);
     v->leader = leader;
+    v->ahead = leader != 0 ? 0 : v->ahead;
     v->ready_index = ready;
     v->transferee = transferee;
     v->is_failing = is_failing;
@@ -113,7 +116,7 @@ static void publish_view(struct raft_driver *d)
         d->counted_term = v->term;
         v->n_elections++;
     }
-    update_progress(d);
+    raft_update_progress(d);
     if (has_changed)
         d->config.hooks->changed(d->config.arg, v);
 }
@@ -234,7 +237,7 @@ int raft_driver_open(struct raft_driver **out, const struct raft_driver_config *
     d->commit_index = d->delivered_index = d->applied_index = c->applied_index;
     d->view.node = c->node;
     (void)update_log_view(d);
-    update_progress(d);
+    raft_update_progress(d);
     *out = d;
     return 0;
 }
@@ -312,7 +315,7 @@ int raft_driver_receive(struct raft_driver *d, int32_t from, struct bytes messag
 
     if (from <= 0 || from == d->config.node || raft_packet_decode(message, &p) < 0)
         return LEAT_EPROTO;
-    if (!d->is_running)
+    if (!d->is_running || !raft_comparing_admits(d, from))
         return 0;
     begin_call(d, now);
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The state of the Raft driver, shared by its public functions (raft_driver.c) and by the code that
-// steps the library (raft_stepping.c).
+// The state of the Raft driver, shared by its public functions (raft_driver.c), the code that steps
+// the library (raft_stepping.c) and the comparison with other nodes' logs (raft_comparing.c).
 #ifndef LEAT_CLUSTER_LIBRAFT_RAFT_DRIVER_INTERNAL_H
 #define LEAT_CLUSTER_LIBRAFT_RAFT_DRIVER_INTERNAL_H
 
@@ -16,6 +16,11 @@ struct raft_peer {
     // The term in which its latest replies have denied entries that it had confirmed, or 0, and
     // the times of the first and the last of those replies.
     int64_t denial_term, first_denial_ms, last_denial_ms;
+
+    struct raft_report report; // that of its latest greeting, or all zeros
+    int64_t report_ms;
+    bool may_be_ahead; // the entry of `report` has not been found in this node's log
+    bool has_diverged; // the logs have diverged, which lasts until this process ends
 };
 
 // An entry or snapshot that has been delivered, and not yet applied.
@@ -35,7 +40,8 @@ struct raft_driver {
     struct err failure;
     struct buf message; // the message that is being sent
 
-    int64_t commit_index; // the highest that was ever known; the library's can decrease
+    int64_t commit_index;      // the highest that was ever known; the library's can decrease
+    struct raft_commit commit; // the last result of raft_driver_commit
     int64_t delivered_index, applied_index;
     QUEUE_OF(struct raft_delivery) unapplied; // empty without config.window_bytes
     int64_t unapplied_bytes;
@@ -65,6 +71,12 @@ static inline unsigned raft_heartbeat_ms(const struct raft_driver *d)
 
 // Returns the record of a member of the newest configuration, or NULL for another node.
 struct raft_peer *raft_peer_of(struct raft_driver *d, int32_t node);
+// Copies what is known about the members into the view.
+void raft_update_progress(struct raft_driver *d);
+
+// These two return whether the comparison of logs lets a message pass. They may read an entry.
+bool raft_comparing_admits(struct raft_driver *d, int32_t from);
+bool raft_comparing_may_send(struct raft_driver *d, int32_t to, enum raft_packet_type type);
 
 // All but the last of these fail if the storage does. The driver must then be stopped.
 

@@ -139,6 +139,8 @@ static int send_message(struct raft_driver *d, const struct raft_message *m,
         p.term = term;
     if (p.term == 0) // a node without a log has denied a vote
         return 0;
+    if (!raft_comparing_may_send(d, to, p.type))
+        return 0;
     if (p.has_entry)
         rc = raft_log_read(&d->log, p.index + 1, &p.entry, &d->failure);
     else if (p.type == RAFT_PACKET_SNAPSHOT)

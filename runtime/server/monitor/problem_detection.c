@@ -249,6 +249,27 @@ static int32_t serving_leader(const struct server_snapshot *f)
     return 0;
 }
 
+// Reports logs of Raft that have diverged. The node that has no leader is the one that is left out.
+// Returns whether that replaces the other problems of the nodes. It never hides an outage.
+static bool find_in_logs(struct search *s, const struct cluster_status *c)
+{
+    int32_t other = raft_view_diverged(&c->raft);
+    bool is_left_out = c->role.leader == 0;
+    int32_t outsider = is_left_out ? c->role.node : other;
+
+    if (other == 0)
+        return false;
+    struct problem *p =
+        add(s, is_left_out ? PROBLEM_NO_LEADER : PROBLEM_UNDER_REPLICATED,
+            "Node %d has committed data that node %d lacks, and the reverse: to keep its data, "
+            "stop all nodes and run `leat nodes recover` on node %d; to discard it, empty its data "
+            "directory",
+            outsider, is_left_out ? other : c->role.leader, outsider);
+    if (is_left_out)
+        p->outage = "no job runs without a leader and a majority; see `leat status`";
+    return is_left_out || node_tolerated_failures(c) >= 0;
+}
+
 static void find_in_nodes(struct search *s, const struct node_snapshot *n)
 {
     const struct cluster_status *c = &n->cluster;
@@ -261,6 +282,8 @@ static void find_in_nodes(struct search *s, const struct node_snapshot *n)
         mark_outage_if_active(s, "the leader cannot store metadata; see `leat status`");
     }
     find_in_clocks(s, n);
+    if (find_in_logs(s, c))
+        return;
     int32_t leader = n->stall.code != 0 || n->lacks_lease ? serving_leader(s->snapshot) : 0;
     if (tolerated < 0 && leader != 0) { // only this node is out of service
         add(s, PROBLEM_NO_LEADER, "Node %d cannot follow node %d, which leads the others",

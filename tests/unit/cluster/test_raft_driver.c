@@ -628,6 +628,126 @@ static void the_leader_notices_a_log_that_was_rolled_back(void **state)
     assert_string_equal(state_of(2), ">xy");
 }
 
+static void greet(int32_t from, int32_t to, bool has_unknown_start)
+{
+    struct raft_report report = {
+        .commit = raft_driver_commit(w.nodes[from].driver),
+        .has_unknown_start = has_unknown_start,
+        .has_diverged = view(from)->progress[to - 1].has_diverged,
+    };
+
+    raft_driver_compare(w.nodes[to].driver, from, &report, w.now);
+}
+
+static void run_with_greetings(int64_t ms)
+{
+    for (; ms > 0; ms -= 100) {
+        for (int32_t from = 1; from <= 3; from++)
+            for (int32_t to = 1; to <= 3; to++)
+                if (from != to && is_reachable(from) && is_reachable(to))
+                    greet(from, to, false);
+        run(100);
+    }
+}
+
+// Stops three nodes, of which only node 3 still has the committed command "x".
+static void lose_a_commit(void)
+{
+    start_three();
+    stop(2);
+
+    struct raft_stored old = w.nodes[1].stored;
+    int64_t delivered = w.nodes[1].delivered;
+    assert_int_equal(propose(1, "x"), 0);
+    stop(1);
+    stop(3);
+    w.nodes[1].stored = old;
+    w.nodes[1].delivered = delivered;
+    w.nodes[1].state.n--;
+}
+
+static void an_outdated_majority_elects_the_node_that_has_the_commits(void **state)
+{
+    (void)state;
+    lose_a_commit();
+    start(1);
+    start(2);
+    start(3);
+    greet(3, 1, false);
+    greet(3, 2, false);
+    w.nodes[3].is_cut = true;
+    run(6 * TIMEOUT_MS);
+    assert_int_equal(leader(), 0);
+    assert_int_equal(view(1)->ahead, 3);
+    w.nodes[3].is_cut = false;
+    run_with_greetings(6 * TIMEOUT_MS);
+    assert_int_equal(leader(), 3);
+    assert_string_equal(state_of(1), ">x");
+}
+
+static void serve_without_node_3(void)
+{
+    lose_a_commit();
+    start(1);
+    start(2);
+    run(6 * TIMEOUT_MS);
+    assert_int_equal(propose(leader(), "y"), 0);
+    start(3);
+}
+
+static void expect_node_3_to_stay_outside(void)
+{
+    run_with_greetings(6 * TIMEOUT_MS);
+    assert_int_equal(raft_view_diverged(view(1)), 3);
+    assert_int_equal(raft_view_diverged(view(3)), 1);
+    assert_int_equal(view(3)->leader, 0);
+    assert_string_equal(state_of(3), ">x");
+    assert_int_equal(propose(leader(), "z"), 0);
+    assert_string_equal(state_of(2), ">yz");
+}
+
+static void a_log_that_has_diverged_is_kept(void **state)
+{
+    (void)state;
+    serve_without_node_3();
+    expect_node_3_to_stay_outside();
+}
+
+static void a_compacted_log_is_compared_by_the_starts(void **state)
+{
+    (void)state;
+    serve_without_node_3();
+    w.nodes[3].is_cut = true;
+    for (int i = 0; i < 3; i++) { // each handover adds an entry
+        assert_int_equal(
+            raft_driver_transfer(w.nodes[leader()].driver, 0, 3 - leader(), w.now, NULL), 0);
+        run(TIMEOUT_MS / 2);
+    }
+    for (int32_t i = 1; i <= 2; i++) {
+        struct node *n = &w.nodes[i];
+
+        assert_int_equal(
+            raft_driver_snapshot(n->driver, n->delivered, buf_bytes(&n->state), w.now, NULL), 0);
+        greet(3, i, false);
+        assert_int_equal(raft_view_diverged(view(i)), 0);
+        greet(3, i, true);
+    }
+    w.nodes[3].is_cut = false;
+    expect_node_3_to_stay_outside();
+}
+
+static void other_data_under_the_same_term_has_diverged(void **state)
+{
+    (void)state;
+    start_three();
+    assert_int_equal(propose(1, "x"), 0);
+    w.nodes[3].data[view(3)->commit_index].p[0] = 'y';
+    greet(2, 1, false);
+    assert_int_equal(raft_view_diverged(view(1)), 0);
+    greet(3, 1, false);
+    assert_int_equal(raft_view_diverged(view(1)), 3);
+}
+
 static void a_log_that_does_not_fit_is_refused(void **state)
 {
     struct err e = {0};
@@ -663,6 +783,10 @@ int main(void)
         TEST(delivery_is_bounded_in_bytes),
         TEST(what_is_not_stored_is_not_acknowledged),
         TEST(the_leader_notices_a_log_that_was_rolled_back),
+        TEST(an_outdated_majority_elects_the_node_that_has_the_commits),
+        TEST(a_log_that_has_diverged_is_kept),
+        TEST(a_compacted_log_is_compared_by_the_starts),
+        TEST(other_data_under_the_same_term_has_diverged),
         TEST(a_log_that_does_not_fit_is_refused),
     };
 
