@@ -158,8 +158,8 @@ static void log_comparison(struct raft_thread *t, const struct raft_view *v)
     if (diverged != 0 && diverged != t->logged_diverged)
         trace(TRACE_ERROR, "raft",
               "this node has committed metadata that node %d lacks, and the reverse, as after a "
-              "restore of an old data directory. Neither follows the other. To keep this node's "
-              "data, stop all nodes and run `leat nodes recover` here; see `leat status`",
+              "restore of an old data directory. Neither follows the other; `leat status` says "
+              "what to do",
               diverged);
     t->logged_ahead = v->ahead;
     t->logged_diverged = diverged;

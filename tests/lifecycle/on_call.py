@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The operator, who does only what leat says: the advice in a message, or a problem's runbook."""
 
+import json
 import re
 import shutil
 from collections import Counter
@@ -79,8 +80,8 @@ class Operator:
                 raise Unavailable("the status may name a further topic")
 
     def follow(self, m: Machine, message: str) -> bool:
-        """Follows advice on the machine whose files it names, or else on the one that gave it."""
-        m = next((n for n in self.life.hosting.nodes if str(n.data) in message), m)
+        """Follows advice on the machine that it names, or else on the one that gave it."""
+        m = next((n for n in self.life.hosting.nodes if is_named(n, message)), m)
         for pattern, action in ADVICE:
             if (match := re.search(pattern, message, re.I)) and self.may_try(m, match[0]):
                 m.kill()
@@ -92,6 +93,13 @@ class Operator:
     def restart(self, m: Machine):
         m.kill()
         self.life.hosting.start(m)
+
+
+def is_named(m: Machine, message: str) -> bool:
+    if found := re.search(r"data directory of node (\d+)", message):
+        with suppress(OSError, ValueError):
+            return json.loads((m.data / "node").read_text())["node"] == int(found[1])
+    return str(m.data) in message
 
 
 def empty_directory(m: Machine, _: re.Match):

@@ -291,10 +291,10 @@ static bool find_in_logs(struct search *s, const struct cluster_status *c)
         return false;
     struct problem *p =
         add(s, is_left_out ? PROBLEM_NO_LEADER : PROBLEM_UNDER_REPLICATED,
-            "Node %d has committed data that node %d lacks, and the reverse: to keep its data, "
-            "stop all nodes and run `leat nodes recover` on node %d; to discard it, empty its data "
-            "directory",
-            outsider, is_left_out ? other : c->role.leader, outsider);
+            "Node %d has committed data that node %d lacks, and the reverse. If an old data "
+            "directory was put back on another node, stop all nodes and run `leat nodes recover` "
+            "on node %d. Otherwise, or to discard that data, empty the data directory of node %d",
+            outsider, is_left_out ? other : c->role.leader, outsider, outsider);
     if (is_left_out)
         p->outage = "no job runs without a leader and a majority; see `leat status`";
     return is_left_out || node_tolerated_failures(c) >= 0;
