@@ -3,6 +3,7 @@
 // A preloaded library that puts the wall clock 8 days ahead while the file $FAST_CLOCK exists.
 #include <stdlib.h>
 #include <sys/syscall.h>
+#include <sys/time.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -17,4 +18,17 @@ __attribute__((visibility("default"))) int clock_gettime(clockid_t id, struct ti
     if (rc == 0 && path != NULL && access(path, F_OK) == 0)
         out->tv_sec += AHEAD_S;
     return (int)rc;
+}
+
+// librdkafka dates records with this one.
+// NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name)
+__attribute__((visibility("default"))) int gettimeofday(struct timeval *restrict out,
+                                                        void *restrict zone)
+{
+    struct timespec now;
+    int rc = clock_gettime(CLOCK_REALTIME, &now);
+
+    (void)zone;
+    *out = (struct timeval){now.tv_sec, now.tv_nsec / 1000};
+    return rc;
 }

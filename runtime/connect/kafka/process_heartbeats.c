@@ -325,6 +325,19 @@ static void close_clients(struct heartbeats *h)
     h->write_denied = false;
 }
 
+// Returns a heartbeat's timestamp. Kafka refuses one that is far ahead, so if this clock is ahead
+// of all the others, it is that of the latest one among them. The caller holds the lock.
+static int64_t timestamp_of_heartbeat(const struct election *election)
+{
+    int64_t later_ms = INT64_MIN;
+
+    for (size_t i = 0; i < election->n_others; i++)
+        if (election->others[i]->has_clock)
+            later_ms = max_i64(later_ms, election->others[i]->later_ms);
+    bool is_ahead = later_ms != INT64_MIN && later_ms < -PROCESS_CLOCK_SKEW_MS_MAX;
+    return max_i64(1, clock_wall_ms(clock_system()) + (is_ahead ? later_ms : 0));
+}
+
 // Sends a heartbeat if one is due. A lost heartbeat is replaced by the next.
 static void announce(struct heartbeats *h, bool at_once)
 {
@@ -336,6 +349,7 @@ static void announce(struct heartbeats *h, bool at_once)
         now_ms() - h->sent_at >= min_i64(EVERY_MS, election->session_ms / 4))
         write_record(election, &record);
     election->must_announce = false;
+    int64_t timestamp = timestamp_of_heartbeat(election);
     pthread_mutex_unlock(&election->lock);
     struct bytes value = buf_bytes(&record);
     if (value.n > 0) {
@@ -343,7 +357,7 @@ static void announce(struct heartbeats *h, bool at_once)
         h->rdk->rd_kafka_producev(h->producer, RD_KAFKA_VTYPE_RKT, h->output,
                                   RD_KAFKA_VTYPE_PARTITION, 0, RD_KAFKA_VTYPE_MSGFLAGS,
                                   RD_KAFKA_MSG_F_COPY, RD_KAFKA_VTYPE_VALUE, value.p, value.n,
-                                  RD_KAFKA_VTYPE_END);
+                                  RD_KAFKA_VTYPE_TIMESTAMP, timestamp, RD_KAFKA_VTYPE_END);
     }
     buf_deinit(&record);
 }
