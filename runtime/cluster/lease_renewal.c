@@ -36,14 +36,21 @@ bool lease_renewal_step(struct lease_renewal *r, const struct renewal_facts *f)
     bool is_stuck = f->is_disk_slow && f->applied_index < v->commit_index &&
                     f->applied_index == r->applied_index;
     bool is_failing = f->is_apply_failing || (v->is_failing && disk_is_sick(f->disk));
+    int64_t heard_ms = leads ? majority_heard_ms(v, f->now_ms) : f->now_ms;
 
+    if (r->stepped_ms != 0 && f->now_ms - r->stepped_ms >= length_ms) {
+        r->backlog_end_ms = f->now_ms + f->timeout_ms / 2;
+    }
+    bool is_heard_late = leads && heard_ms < r->backlog_end_ms;
+
+    r->stepped_ms = f->now_ms;
     r->applied_index = f->applied_index;
     if (leads && raft_members_count_voters(&v->members) == 1) {
         r->until_ms = LEASE_FOREVER;
-    } else if (is_stuck || (is_failing && !leads)) {
+    } else if (is_stuck || (is_failing && !leads) || is_heard_late) {
         r->until_ms = min_i64(r->until_ms, f->now_ms + length_ms);
     } else {
-        r->until_ms = (leads ? majority_heard_ms(v, f->now_ms) : f->now_ms) + length_ms;
+        r->until_ms = heard_ms + length_ms;
     }
     if (leads && r->led_term != v->term) {
         r->led_term = v->term;

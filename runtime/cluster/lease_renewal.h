@@ -7,6 +7,7 @@
 //   is the only voter, and leads                for ever, since no other node can succeed it
 //   waits for its disk to apply an entry        as long as before
 //   does not lead, and fails to store an entry  as long as before
+//   leads, and has just resumed after a pause   as long as before, since replies may be old
 //   leads                                       two timeouts from the last contact with a majority
 //   follows, or knows no leader                 two timeouts from now
 //
@@ -28,6 +29,8 @@ enum { LEASE_TIMEOUTS = 2, LEASE_TENURE_MS = 3000 };
 struct lease_renewal {
     int64_t until_ms;      // the end of the lease
     int64_t applied_index; // the one of the last step
+    int64_t stepped_ms;
+    int64_t backlog_end_ms; // until then, replies may have been sent before a pause
     int64_t led_term, led_since_ms;
 };
 

@@ -45,6 +45,22 @@ static void a_leader_counts_from_its_last_majority_of_voters(void **unused)
     assert_int_equal(renew(&r, &f), LEASE_FOREVER);
 }
 
+static void replies_that_have_waited_during_a_pause_renew_nothing(void **unused)
+{
+    struct raft_view v = given_view(3, 1);
+    struct renewal_facts f = facts_of(&v);
+    struct lease_renewal r = {0};
+
+    (void)unused;
+    assert_int_equal(renew(&r, &f), NOW_MS + LENGTH_MS);
+    v.progress[1].heard_ms = f.now_ms += LENGTH_MS;
+    assert_int_equal(renew(&r, &f), NOW_MS + LENGTH_MS);
+    f.now_ms += TIMEOUT_MS / 2;
+    assert_int_equal(renew(&r, &f), NOW_MS + LENGTH_MS);
+    v.progress[1].heard_ms = f.now_ms;
+    assert_int_equal(renew(&r, &f), f.now_ms + LENGTH_MS);
+}
+
 static void a_node_is_not_renewed_while_its_disk_holds_up_an_entry(void **unused)
 {
     (void)unused;
@@ -99,6 +115,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_leader_counts_from_its_last_majority_of_voters),
+        cmocka_unit_test(replies_that_have_waited_during_a_pause_renew_nothing),
         cmocka_unit_test(a_node_is_not_renewed_while_its_disk_holds_up_an_entry),
         cmocka_unit_test(failing_metadata_ends_only_the_renewals_of_a_follower),
         cmocka_unit_test(a_leader_with_a_sick_disk_hands_over_after_its_tenure),
