@@ -151,7 +151,7 @@ static enum replica_outcome wait_for_log_to_reach_base(struct replica *r)
     err_set(&r->problem.err, LEAT_EAGAIN,
             "the state log (%s) does not show the confirmed shipment at offset %lld yet: check "
             "that it has a leader and enough replicas in sync. If the job runs elsewhere, "
-            "%s/base is damaged; remove its directory. Only if the cluster has lost "
+            "`base` may be damaged: move %s away. Only if the cluster has lost "
             "acknowledged writes, restore the log from the last owner's directory or a backup",
             r->place.log->name, (long long)r->survey.base.offset, r->directory);
     return wait_for_log(r);

@@ -95,6 +95,7 @@ static struct shard_copy reported_copy(struct arena *a, const struct node_report
         }
         struct value copy = json_get(&entry, "copy", a);
         bool is_stopped =
+            json_get_flag(&entry, "is_ahead_of_log", a) ||
             strcmp(json_get_text(&copy, "role", "", a), replica_role_name(REPLICA_STOPPED)) == 0;
         bool is_held_up = is_stopped || strcmp(json_get_text(&copy, "reason", "", a),
                                                replica_reason_name(REPLICA_WAITS_FOR_SEED)) == 0;

@@ -37,11 +37,13 @@ def damage_job_file(node):
 class UnfitLeader(ClusterJobCase):
     def restart_followers(self, count, damage, env=None):
         """Damages the files of some followers while they are stopped, and returns those nodes."""
-        leader = self.create(env=env).start().leader()
+        leader = self.create("--node-timeout", "20s", env=env).start().leader()
         self.send(leader, 1, 2)
         self.expect(leader)
         self.await_standbys()
-        damaged = self.cluster.followers()[:count]
+        self.cluster.hand_over(max(self.cluster.nodes, key=lambda node: node.number))
+        self.expect(leader)
+        damaged = self.cluster.followers()[:count]  # as successors, they would come first
         for node in damaged:
             self.until("the node has recorded its job file",
                        Path(node.data, "jobs", "sums", "submitted").exists)
@@ -64,9 +66,9 @@ class UnfitLeader(ClusterJobCase):
         self.expect_handover(first)
         self.assertIn("base is damaged", self.command(first, "status", code=None).out)
 
-    def test_a_leader_whose_base_is_beyond_the_log_hands_over(self):
-        (node,) = self.restart_followers(1, raise_base)
-        self.expect_handover(node)
+    def test_leaders_whose_bases_are_beyond_the_log_do_not_take_turns(self):
+        first, _ = self.restart_followers(2, raise_base)
+        self.expect_handover(first)
 
     def test_a_leader_whose_job_file_does_not_load_hands_over(self):
         (node,) = self.restart_followers(1, damage_job_file)

@@ -66,6 +66,7 @@ static void write_report(const struct monitor *m, struct buf *json)
         json_put_text(json, "instance", job_snapshot_instance(j));
         json_put_bool(json, "has_snapshot", j->replication.replica.has_snapshot);
         json_put_bool(json, "holds_seed", j->replication.replica.holds_seed);
+        json_put_bool(json, "is_ahead_of_log", j->replication.replica.is_ahead_of_log);
         json_put_open(json, "copy", '{');
         write_copy(m, j, json);
         if (job_snapshot_owns(j) && json->n < DETAILS_BYTES_MAX) {

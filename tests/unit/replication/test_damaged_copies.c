@@ -177,7 +177,7 @@ static void expect_recovery(struct node *n, const char *name)
 
         assert_string_equal(name, "base");
         assert_true(status_of(n).reason != REPLICA_LOG_REPLACED);
-        if (strcasestr(message, "remove") == NULL)
+        if (strcasestr(message, "remove") == NULL && strstr(message, " away") == NULL)
             fail_msg("no advice: %s", message);
         end(n);
         tmpdir_remove(n->directory);
