@@ -318,8 +318,10 @@ static void on_done(void *arg, int rc, struct peer_response *response, const str
     } else if (rc < 0) {
         on_failure(f, e);
     } else if (response->status == PEER_STATUS_NOT_OWNER) {
-        err_set(&f->failure, LEAT_ECONNECT, "the process at %s does not %s", f->owner,
-                f->job != NULL ? "own it" : "serve this request");
+        err_set(&f->failure, LEAT_ECONNECT, "the process at %s does not %s%s", f->owner,
+                f->job != NULL ? "own it" : "serve this request",
+                f->call->server->peers.has_leader ? ", or this node's credentials are outdated"
+                                                  : "");
         wait_for_owner(f);
     } else {
         take_head(f, response);
