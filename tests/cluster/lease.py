@@ -187,6 +187,7 @@ class HangingDisks(Case):
     def test_followers_do_not_claim_to_serve_while_the_lease_of_their_leader_has_lapsed(self):
         def is_noticed():  # an election may come first, and then proves nothing
             def outcome():
+                self.change_metadata(sick)
                 state = follower.get("/healthz/serving").body
                 if follower.request("GET", "/v1/nodes?local=1").json["leader"] != number:
                     return "election"
@@ -195,7 +196,6 @@ class HangingDisks(Case):
             sick, follower = self.cluster.in_sync(), self.cluster.followers()[0]
             number = sick.number
             with syncs.hang(sick, "meta.db"):
-                self.change_metadata(sick)
                 return self.until("the follower reacts", outcome) == "noticed"
 
         syncs = HangingSyncs(self)

@@ -3,7 +3,6 @@
 """Tests that a node which has missed the removal of a token forwards no request that has it."""
 
 import http.client
-import json
 import sys
 import time
 from contextlib import closing
@@ -22,14 +21,13 @@ RECORDS = "/v1/topics/orders/records"
 
 class RemovedTokens(ClusterJobCase):
     def start(self, timeout, env=None):
-        """Starts a cluster whose nodes all accept the token `app`, and returns the leader."""
+        """Starts a cluster whose nodes all accept a new token, and returns the leader."""
         self.cluster = Cluster(
             "--node-timeout", timeout, settings=settings(), kind=SecuredNode, env=env
         )
         leader = self.enterContext(self.cluster).leader()
         self.succeed(leader, "GET", "/v1/topics/orders")
-        added = self.command(leader, "token", "add", "app", "--read", "*", "--json")
-        self.login = {"Authorization": f"Bearer {json.loads(added.out)['token']}"}
+        self.name, self.login = self.cluster.add_token("--read", "*")
         for node in self.cluster.nodes:
             self.succeed(node, "GET", RECORDS, headers=self.login)
         return self.cluster.leader()
@@ -38,7 +36,11 @@ class RemovedTokens(ClusterJobCase):
         paused = self.start("2s")
         paused.pause()
         time.sleep(4.1)  # it may answer reads itself until its lease ends, after two timeouts
-        self.succeed(self.cluster.leader(), "DELETE", "/v1/tokens/app")
+        other = self.cluster.leader()
+        self.until(
+            "the token is removed",
+            lambda: other.request("DELETE", f"/v1/tokens/{self.name}").status in (200, 204, 404),
+        )
         with closing(http.client.HTTPConnection(paused.http, timeout=120)) as connection:
             connection.request("GET", RECORDS, headers=self.login)
             paused.resume()
@@ -50,7 +52,7 @@ class RemovedTokens(ClusterJobCase):
         leader = self.start("20s", syncs.env | {"LEAT_FAIL": switches})
         slow = self.cluster.followers()[0]
         with syncs.hang(slow, "meta.db"):
-            self.command(leader, "token", "remove", "app")
+            self.command(leader, "token", "remove", self.name)
             return slow.get(RECORDS, self.login).status
 
     def test_the_leader_returns_what_a_slow_follower_forwards(self):

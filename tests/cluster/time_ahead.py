@@ -59,6 +59,8 @@ clicks:join(from "quiet" { idle = "200ms" } :by "$key", { as = "q", within = { "
 LENIENT = BROKER_SETTINGS | {"log.message.timestamp.after.max.ms": 100 * DAY_MS}
 BROKER = "return { broker = { %s } }" % ", ".join(
     f'["{name}"] = "{value}"' for name, value in LENIENT.items())
+# A server that starts with a fast clock would apply retention.
+KEEPS_RECORDS = 'return { broker = { ["log.retention.hours"] = 2400 } }'
 TOPICS = ("--topic", "expired=1")
 
 
@@ -76,8 +78,8 @@ class Case(unittest.TestCase):
         return {"LD_PRELOAD": os.environ["FAST_CLOCK_LIBRARY"], "FAST_CLOCK": str(self.fast),
                 "LEAT_FAIL": fail}
 
-    def single(self, *args, code=CARTS % 1, fail=""):
-        self.server = Server(*args, env=self.env(fail))
+    def single(self, *args, code=CARTS % 1, fail="", settings=None):
+        self.server = Server(*args, env=self.env(fail), settings=settings)
         self.server.args.append(self.server.file("job.lua", code))
         self.enterContext(self.server)
 
@@ -264,7 +266,7 @@ class Windows(Case):
 
     def check(self, shards, code=CLICKS, listed=("aggregate",)):
         self.single("--topic", "clicks=2", "--topic", "quiet=1", "--shards", f"clicks={shards}",
-                    code=code)
+                    code=code, settings=KEEPS_RECORDS)
         self.click()
         self.until("they are counted", lambda: self.counted() == 8)
         self.fast.touch()

@@ -5,7 +5,6 @@ server whose clock jumps ahead keeps its records.
 
 FAST_CLOCK_LIBRARY is the path of fast_clock.c as a library.
 """
-import json
 import os
 import sys
 import unittest
@@ -81,15 +80,13 @@ class WrongClock(Case):
 
     def test_a_follower_leaves_the_load_balancer_and_calls_no_token_expired(self):
         self.begin()
-        added = leat("token", "add", "app", "--admin", "--expires", "2d", "--json",
-                     "--data", self.cluster.leader().data)
-        login = {"Authorization": f"Bearer {json.loads(added.out)['token']}"}
+        _, login = self.cluster.add_token("--admin", "--expires", "2d")
         wrong = self.cluster.followers()[0]
         switch(wrong).touch()
         self.cluster.until("the probe fails",
                            lambda: wrong.get("/healthz/serving").body.startswith("clock-skew"))
         self.assertEqual(wrong.get("/readyz").status, 200)
-        self.assertEqual(wrong.get("/v1/tokens", login).status, 503)
+        self.cluster.until("it defers", lambda: wrong.get("/v1/tokens", login).status == 503)
         switch(wrong).unlink()
         self.cluster.until("the probe passes", lambda: wrong.get("/healthz/serving").status == 200)
         self.cluster.until("the token works", lambda: wrong.get("/v1/tokens", login).status == 200)

@@ -11,13 +11,15 @@ Each node is a `Server` with its own data directory, ports and copy of the job f
 leader is read from Kafka's Metadata response, as a client sees it.
 """
 
+import json
 import shutil
 import signal
+import uuid
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple, Self, TypeVar
 
 from tests.support.raw_kafka import METADATA, Closed, i32, string
-from tests.support.server import Server, await_stop, free_port, until
+from tests.support.server import Server, await_stop, free_port, leat, until
 
 T = TypeVar("T")
 
@@ -207,6 +209,18 @@ class Cluster:
             return leader is successor
 
         self.until(f"{successor.peer} leads", leads)
+
+    def add_token(self, *options: str) -> tuple[str, dict[str, str]]:
+        """Returns the name of a new token, and the header that logs in with it."""
+        def add() -> tuple[str, dict[str, str]] | None:
+            name = f"app{uuid.uuid4().hex}"  # an attempt that fails may have taken its name
+            done = leat("token", "add", name, *options, "--json", "--data", self.leader().data,
+                        code=None)
+            if done.code != 0:
+                return None
+            return name, {"Authorization": f"Bearer {json.loads(done.out)['token']}"}
+
+        return self.until("a token is added", add)
 
     def traces(self) -> str:
         """Returns the end of each started node's log, for the message of a failure."""
