@@ -76,6 +76,8 @@ int role_open(struct broker *b, struct err *e)
     init_coordinators(b);
     int rc = replay_coordinators(b, e);
 
+    if (rc == 0 && b->slots.ends.were_lost)
+        groups_warn_past_end(&b->groups);
     if (rc == 0)
         start_coordinators(b);
     return rc;

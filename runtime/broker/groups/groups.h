@@ -118,6 +118,10 @@ struct committed **committed_of_topic(const struct groups *gs, struct bytes topi
 // Returns the group of an offset that one of the functions above has returned.
 struct group_entry *committed_group(const struct committed *c);
 
+// --- offsets_past_end.c ---
+// Logs each committed offset that lies beyond its partition's end. It opens those partitions.
+void groups_warn_past_end(struct groups *gs);
+
 // --- offset_commit_fencing.c ---
 // The sender of an OffsetCommit or TxnOffsetCommit, as identified in the request.
 struct group_committer {

@@ -55,8 +55,7 @@ static bool parse(struct bytes text, struct partition_ends *out)
     return false;
 }
 
-int partition_ends_read(struct fs *fs, const char *data_dir, struct partition_ends *out,
-                        struct err *e)
+static int read_file(struct fs *fs, const char *data_dir, struct partition_ends *out, struct err *e)
 {
     struct buf text = BUF_EMPTY;
     int rc = file_read(fs, data_dir, DATADIR_PARTITION_ENDS, &text, e);
@@ -67,6 +66,14 @@ int partition_ends_read(struct fs *fs, const char *data_dir, struct partition_en
         rc = err_set(e, LEAT_ECORRUPT, PATH_PARTITION_ENDS " is damaged", data_dir);
     }
     buf_deinit(&text);
+    return rc;
+}
+
+int partition_ends_read(struct fs *fs, const char *data_dir, struct partition_ends *out,
+                        struct err *e)
+{
+    int rc = read_file(fs, data_dir, out, e);
+
     return rc == LEAT_ENOTFOUND ? 0 : rc;
 }
 
@@ -83,6 +90,26 @@ static struct topic_partition *find(struct slots *s, struct uuid topic, int32_t 
     return t != NULL && partition < t->n_partitions ? &t->partitions[partition] : NULL;
 }
 
+// Raises the leader epoch, if there are topics, and only then writes a new file.
+static void start_over(struct slots *s)
+{
+    struct metadata_command raise = {.kind = METADATA_LEADER_EPOCH,
+                                     .epoch = s->metadata->leader_epoch + 1};
+    struct err e = {0};
+
+    s->ends.were_lost = s->metadata->by_id.n > 0;
+    if (s->ends.were_lost && metadata_apply(s->metadata, &raise, &e) != 0) {
+        trace(TRACE_WARN, "broker",
+              "cannot raise the leader epoch, so readers may not notice if a partition has lost "
+              "records: %s",
+              e.text);
+        return;
+    }
+    s->ends.has_changed = true;
+    partition_ends_save(s, true);
+    (void)s->fs->sync_dir(s->fs, s->data_dir, NULL); // a lost file only raises the epoch again
+}
+
 void partition_ends_load(struct slots *s)
 {
     struct partition_ends all;
@@ -90,10 +117,11 @@ void partition_ends_load(struct slots *s)
 
     if (!is_kept(s) || fail_switch("forget_partition_ends"))
         return;
-    if (partition_ends_read(s->fs, s->data_dir, &all, &e) != 0) {
+    int rc = read_file(s->fs, s->data_dir, &all, &e);
+    if (rc != 0 && rc != LEAT_ENOTFOUND)
         trace(TRACE_WARN, "broker", "%s, so partitions that are missing now go unnoticed", e.text);
-        s->ends.has_changed = true;
-    }
+    if (rc != 0)
+        start_over(s);
     pthread_mutex_lock(&s->lock);
     for (size_t i = 0; i < all.n; i++) {
         struct topic_partition *tp = find(s, all.items[i].topic, all.items[i].partition);

@@ -7,6 +7,9 @@
 // The file `partition-ends` is text: the line "format 1", a line "TOPIC_ID PARTITION END" for each
 // partition that has had records, and the line "crc N" with the CRC-32C of all before it. Each end
 // is a lower bound, so an older version of the file is valid too.
+//
+// Without the file, any partition may have lost records, whose offsets new records then get. So the
+// server begins a new leader epoch, by which jobs and consumers detect the truncation (KIP-320).
 #ifndef LEAT_BROKER_STORAGE_PARTITION_ENDS_H
 #define LEAT_BROKER_STORAGE_PARTITION_ENDS_H
 
@@ -26,7 +29,8 @@ struct partition_ends {
 // Reads the file. A missing file has no entries, and a damaged one is LEAT_ECORRUPT.
 int partition_ends_read(struct fs *fs, const char *data_dir, struct partition_ends *out,
                         struct err *e) LEAT_CHECKED;
-// Sets topic_partition.durable_end from the file, before any partition is opened.
+// Sets topic_partition.durable_end from the file, before any partition is opened. Raises the leader
+// epoch if the file is missing or damaged.
 void partition_ends_load(struct slots *s);
 // Takes the end of an open partition. The caller holds the lock.
 void partition_ends_note(struct slots *s, const struct slot *slot);

@@ -59,6 +59,7 @@ struct slots {
     } unopened;         // the last opening that failed
     struct {
         bool has_changed;
+        bool were_lost; // the server has started with topics, and without a valid file
         int64_t due_ms;
     } ends; // the state of partition_ends.h, under `lock`
     // The wall time at the start, and the wall clock's lead over the monotonic clock: by them
