@@ -42,7 +42,8 @@ static const struct system_column offsets[] = {
      "The offset or the row number of the record that `mark` belongs to."},
     {"mark", "INTEGER", "",
      "A number by which leat recognizes the last record that it read from an application's outbox "
-     "or an external cluster. Null for a topic of the embedded broker."},
+     "or an external cluster. For a topic of the embedded broker it is null, or -1 if the "
+     "partition was found to end at `mark_offset`, before `next`."},
 };
 
 static const struct system_column commits[] = {

@@ -219,6 +219,14 @@ static int64_t reader_forked_at(struct source_partition *p, int32_t epoch, int64
     return next;
 }
 
+static int32_t reader_epoch(struct source_partition *p, bool *is_writable)
+{
+    struct handle *h = container_of(p, struct handle, reader);
+
+    *is_writable = h->slot != NULL && partition_state(log_of(h), NULL) == PARTITION_READY;
+    return h->slot != NULL ? partition_leader_epoch(log_of(h)) : -1;
+}
+
 static void reader_close(struct source_partition *p)
 {
     handle_free(container_of(p, struct handle, reader));
@@ -228,6 +236,7 @@ static const struct source_partition_ops reader_ops = {.bounds = reader_bounds,
                                                        .fetch = reader_fetch,
                                                        .past_damage = reader_past_damage,
                                                        .forked_at = reader_forked_at,
+                                                       .epoch = reader_epoch,
                                                        .cleaned = reader_cleaned,
                                                        .hold = reader_hold,
                                                        .in_process = true,

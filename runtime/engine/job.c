@@ -17,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
@@ -177,6 +178,18 @@ static int find_debts(struct job *j, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
+static int open_inputs(struct job *j, struct err *e)
+{
+    struct err why = {0};
+    int rc = inputs_open(&j->in, e);
+
+    if (rc == LEAT_ESTOPPED && inputs_mark_truncated(&j->in, j->now, &why) != 0)
+        trace_about(TRACE_WARN, (struct trace_subject){"engine", .job = j->plan->job},
+                    "%s: cannot store where its inputs end, so resume them before they grow: %s",
+                    j->plan->job, why.text);
+    return rc;
+}
+
 // Topics, positions, held keys. Again at every turn until all is there.
 static int get_ready(struct job *j, struct err *e)
 {
@@ -200,7 +213,7 @@ static int get_ready(struct job *j, struct err *e)
     if (j->suspect.counted != was_counted)
         job_gate_raise_barrier(j);
     if (rc == 0)
-        rc = inputs_open(&j->in, e);
+        rc = open_inputs(j, e);
     if (rc == 0)
         rc = job_sinks_load(j, e);
     if (rc == 0 && suspect_wants_care(&j->suspect))
@@ -493,6 +506,8 @@ static void publish_status(struct job *j)
                            .blocked_keys = parking_worst_blocker(&j->parking).keys,
                            .claim_refused = j->state == JOB_STOPPED && j->relay.unclaimed &&
                                             j->why.code == LEAT_ESTOPPED,
+                           .awaits_resume = j->state == JOB_STOPPED &&
+                                            (j->why.tag == ERR_TAG_INPUT_LOST || j->in.damaged),
                            .unread_ms = job_counters_inputs(j),
                            .late = number(j, j->run.late, j->status.late),
                            .skipped = number(j, j->run.skipped, j->status.skipped),

@@ -44,6 +44,10 @@ struct source_mark {
     int64_t sign; // a hash of what tells the record from others
 };
 
+// The `sign` of a mark that is no record's: a partition without `mark` has ended at that offset,
+// below the job's position (input_truncation.c).
+#define SOURCE_MARK_TRUNCATED (-1)
+
 // Where a job stands in a partition.
 struct source_place {
     int64_t next;
@@ -94,6 +98,9 @@ struct source_partition_ops {
     // The offset of the first record below `next` with a higher leader epoch, or else `next`. A job
     // whose last record had `epoch` has not read it: the log was cut back there. May be NULL.
     int64_t (*forked_at)(struct source_partition *p, int32_t epoch, int64_t next);
+    // The current leader epoch, which no record exceeds, and whether the partition accepts records.
+    // NULL if `forked_at` is.
+    int32_t (*epoch)(struct source_partition *p, bool *is_writable);
     // The offset up to which compaction has cleaned the partition, or 0.
     int64_t (*cleaned)(struct source_partition *p);
     // Set if records come in transactions that the job must apply whole (job_whole_transactions.h).

@@ -199,6 +199,7 @@ struct outbox_alignment {
 };
 
 #define REPEATS_LEFT "repeats"    // the number of repeats that the file has
+#define RULING_NO_EFFECT "nothing to do" // the stored result of a `resume` that moved no offset
 #define PASSED_OVER "passed over" // the number of records that were gone before they were read
 
 struct store;

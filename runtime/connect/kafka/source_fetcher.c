@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #include "runtime/base/array.h"
+#include "runtime/base/err_tag.h"
 
 enum {
     ALL_BYTES = 16 << 20, // memory for all of librdkafka's queues; our buffers get half as much
@@ -80,8 +81,8 @@ static void fail(struct fetcher *f, struct assigned *t, const struct err *why)
     } else if (state != NULL && why->code == LEAT_ERANGE) {
         state->out_of_range_ms = kafka_source_now();
     } else if (state != NULL && (why->code == LEAT_ECORRUPT || why->code == LEAT_ETOOBIG)) {
-        (void)err_set(
-            &state->fault, LEAT_ESTOPPED,
+        (void)err_set_tagged(
+            &state->fault, LEAT_ESTOPPED, ERR_TAG_INPUT_LOST,
             "input %s/%d cannot be read at offset %lld: %.200s. Make an intact replica the leader, "
             "and start the job again; or skip the damage with `leat inputs resume %s %s --from "
             "OFFSET --reason ...`, which moves every partition of the topic",

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/engine/entities/job_entities.h"
 
+#include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
@@ -280,6 +281,7 @@ static int stop_at_foreign(struct job *j, const struct input_part *p)
                   "%s --from %lld --reason ...` then continues after that offset",
                   topic, (long long)p->record.offset, j->plan->job, j->plan->job, topic,
                   (long long)p->record.offset + 1);
+    j->stop_err.tag = ERR_TAG_INPUT_LOST;
     return 1;
 }
 

@@ -89,6 +89,13 @@ static int mark_is_valid(struct source *s, struct source_partition *log,
     return rc == LEAT_ESTOPPED ? 0 : rc != 0 && log->ops->remote != NULL ? rc : 1;
 }
 
+static int64_t truncated_at(struct source_partition *log, const struct store_offset *was,
+                            int64_t next)
+{
+    return input_truncated_at(
+        log, &(struct source_place){.next = next, .epoch = was->epoch, .mark = was->mark});
+}
+
 struct repositioning {
     const struct override_context *c;
     const struct ruling *ruling; // the administrator's override; NULL for on_gap = "skip"
@@ -150,18 +157,18 @@ static int reposition(struct repositioning *p, int32_t partition, struct source_
     if (p->ruling == NULL && (!b.same || was.next >= b.start))
         return 0;
     next = resume_offset(p->ruling != NULL ? p->ruling->from : RULING_FROM_HERE, &was, &b);
-    if (p->ruling != NULL && p->ruling->from == RULING_FROM_HERE && log->ops->forked_at != NULL)
-        next = log->ops->forked_at(log, was.epoch, next);
+    if (p->ruling != NULL && p->ruling->from == RULING_FROM_HERE && b.same)
+        next = resume_offset(truncated_at(log, &was, next), &was, &b);
     if (p->ruling != NULL && p->ruling->from == RULING_FROM_HERE && log->ops->past_damage != NULL)
         next = resume_offset(log->ops->past_damage(log, next), &was, &b);
-    if (holds && same_id && next == was.next)
+    if (holds && same_id && next == was.next && truncated_at(log, &was, next) == next)
         return 0;
     describe_resume(&p->result, &was, &b, next);
     if (b.same && next > was.next)
         p->n_skipped += next - was.next;
     was.topic_id = p->topic.id;
     was.next = next;
-    was.epoch = -1;
+    was.epoch = input_current_epoch(log);
     was.mark = (struct source_mark){0};
     p->is[p->n++] = was;
     return 0;
@@ -187,7 +194,7 @@ static int write_offsets(struct repositioning *p, struct err *e)
     for (int32_t k = 0; k < p->topic.n_partitions && rc == 0; k++)
         rc = compaction_gaps_write(&p->compacted[k], s, e);
     if (rc == 0)
-        rc = s->ops->ruling_done(s, id, p->result.n ? buf_cstr(&p->result) : "nothing to do", e);
+        rc = s->ops->ruling_done(s, id, p->result.n ? buf_cstr(&p->result) : RULING_NO_EFFECT, e);
     if (rc == 0)
         rc = s->ops->number_get(s, PASSED_OVER, &n_skipped, e);
     if (rc >= 0 && p->n_skipped > 0)

@@ -124,8 +124,8 @@ static int stop(struct err *e, const char *topic, int32_t partition, const char 
 static int ask(const struct inputs *in, const char *topic, int32_t partition, const char *why,
                struct err *e)
 {
-    return err_set(
-        e, LEAT_ESTOPPED,
+    return err_set_tagged(
+        e, LEAT_ESTOPPED, ERR_TAG_INPUT_LOST,
         "input %s/%d: %s. `leat inputs resume %s %s --reason ...` continues with the available "
         "records and keeps the job's results; a new version of the job starts from scratch",
         topic, partition, why, in->plan->job, topic);
@@ -267,8 +267,8 @@ static int start_compacted(struct inputs *in, struct input_part *p, struct err *
 
 static int check_end(struct inputs *in, const struct input_part *p, int64_t stable, struct err *e)
 {
-    int64_t fork =
-        p->log->ops->forked_at ? p->log->ops->forked_at(p->log, p->epoch, p->next) : p->next;
+    int64_t fork = input_truncated_at(
+        p->log, &(struct source_place){.next = p->next, .epoch = p->epoch, .mark = p->resumed});
     struct err why;
 
     if (in->sources[p->source].is_events) // the position includes events that are not published
@@ -316,6 +316,8 @@ static int start_new(struct inputs *in, struct input_part *p, bool known, struct
     // All records of a new partition are news, and so are those of a topic that the job waited for.
     bool is_new = known || (in->sources[p->source].was_absent && in->lead == NULL);
     p->next = p->first = s->from_latest && !is_new ? stable : start;
+    if (p->next > 0)
+        p->epoch = p->stored_epoch = input_current_epoch(p->log);
     p->stored = *wm_of(in, p);
     return 0;
 }

@@ -282,6 +282,15 @@ void input_report_committed(const struct inputs *in, struct input_part *p);
 // Tells the sources of the offsets that have been confirmed. Call it at the end of each turn.
 void inputs_report_confirmed(struct inputs *in);
 
+// --- input_truncation.c ---
+
+// Returns the leader epoch for a position that follows no record which the job has read, or -1.
+int32_t input_current_epoch(struct source_partition *log);
+// Returns the first offset below at->next that another record has now, or else at->next.
+int64_t input_truncated_at(struct source_partition *log, const struct source_place *at);
+// Stores the ends of the partitions that are too short, after inputs_open has stopped the job.
+int inputs_mark_truncated(struct inputs *in, int64_t now, struct err *e) LEAT_CHECKED;
+
 // --- input_skipped_count.c: for a partition without a committed offset ---
 
 void input_note_lost(const struct inputs *in, struct input_part *p);
