@@ -367,7 +367,8 @@ struct record_trace report_record(struct report *r, const char *topic, int32_t p
                         with, -1);
     t.gaps = select_int(r,
                         "SELECT 1 FROM _leat_numbers WHERE name = :b AND value > 0 UNION"
-                        " SELECT 1 FROM _leat_rulings WHERE topic = :a AND what = 'resume'",
+                        " SELECT 1 FROM _leat_rulings WHERE topic = :a AND what = 'resume'"
+                        " AND result IS NOT '" RULING_NO_EFFECT "'",
                         with, 0);
     t.changed = select_int(r, "SELECT 1 FROM _leat_upgrades WHERE what = 'operator'", with, 0);
     find_parked(r, with, &t);

@@ -21,7 +21,8 @@
     "o.next > 0 AND o.topic_id <> n.topic_id AND zeroblob(16) NOT IN (o.topic_id, n.topic_id)"
 // SQL that tests whether a user made the job resume the topic o.topic after records were lost.
 #define WAS_RESUMED(file)                                                                          \
-    "EXISTS (SELECT 1 FROM " file "._leat_rulings r WHERE what = 'resume' AND r.topic = o.topic)"
+    "EXISTS (SELECT 1 FROM " file "._leat_rulings r WHERE what = 'resume' AND r.topic = o.topic"   \
+    " AND result IS NOT '" RULING_NO_EFFECT "')"
 
 enum { KEYS_SHOWN = 3 };
 
