@@ -6,6 +6,7 @@
 #include "runtime/api/shard_fanout.h"
 #include "runtime/jobs/dlq/admin_override_action.h"
 #include "runtime/jobs/dlq/decisions.h"
+#include "runtime/jobs/rebuild/rebuild.h"
 #include "runtime/record/json_text.h"
 #include "runtime/jobs/dlq/edit_parked_records.h"
 #include "runtime/record/json_get.h"
@@ -358,10 +359,44 @@ static void describe_actions(struct http_call *c, const struct decision *all, si
     c->audit_reason = reason.n > 0 ? (const char *)arena_copy(&c->arena, reason).p : NULL;
 }
 
+// Holds the version that is being built if the actions resume inputs, and only that version has
+// stopped at one. Otherwise returns NULL.
+static struct hosted_job *hold_stopped_build(struct http_call *c, struct hosted_job *j,
+                                             const struct decision *all, size_t n)
+{
+    struct hosted_job **jobs;
+    struct job_status running;
+
+    for (size_t i = 0; i < n; i++)
+        if (all[i].kind != DECISION_RULING || all[i].ruling.kind != RULING_RESUME)
+            return NULL;
+    (void)server_jobs_lock(api_server(c), &jobs);
+    hosted_job_read(j, &running);
+    struct hosted_job *current = jobs[server_slot(api_server(c), j->file, j->shard)];
+    struct hosted_job *built =
+        n > 0 && !running.awaits_resume ? rebuild_hold_resumable(current->rebuild) : NULL;
+    server_jobs_unlock(api_server(c));
+    return built;
+}
+
+// Sets *version if the actions have gone to a version that is being built.
+static int submit_raw_actions(struct http_call *c, struct hosted_job *j, const struct decision *all,
+                              size_t n, int *version, struct err *e)
+{
+    struct hosted_job *built = hold_stopped_build(c, j, all, n);
+    int rc = built != NULL ? job_submit_actions(built, all, n, e) : LEAT_ENOTFOUND;
+
+    *version = built != NULL && rc == 0 ? built->plan->version : 0;
+    hosted_job_release(built);
+    // The running version may have an input that the other one lacks.
+    return rc == LEAT_ENOTFOUND ? job_submit_actions(j, all, n, e) : rc;
+}
+
 static int on_raw_actions(struct http_call *c, struct hosted_job *j, struct err *e)
 {
     struct decision *decisions = NULL;
     size_t n = 0;
+    int version = 0;
     int rc = decisions_read(c->raw, &c->arena, &decisions, &n, e);
 
     for (size_t i = 0; i < n && rc == 0; i++)
@@ -370,11 +405,13 @@ static int on_raw_actions(struct http_call *c, struct hosted_job *j, struct err 
                 override_check_shards(decisions[i].ruling.kind, hosted_job_name(j), c->n_shards, e);
     if (rc == 0) {
         describe_actions(c, decisions, n);
-        rc = job_submit_actions(j, decisions, n, e);
+        rc = submit_raw_actions(c, j, decisions, n, &version, e);
     }
     if (rc == 0) {
         json_put_open(&c->answer.body, NULL, '{');
         json_put_int(&c->answer.body, "decided", (int64_t)n);
+        if (version != 0)
+            json_put_int(&c->answer.body, "version", version);
         buf_append_str(&c->answer.body, "}\n");
     } else if (rc != LEAT_ENOTFOUND && rc != LEAT_ECLOSED) {
         http_answer_problem(&c->answer, rc == LEAT_EAGAIN ? 503 : 400, NULL, "%s", e->text);

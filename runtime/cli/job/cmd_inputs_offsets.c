@@ -143,8 +143,9 @@ const struct command command_inputs = {
                "deleted before it read them, when its topic was deleted and recreated, when an "
                "outbox has reused its row numbers, or when PostgreSQL no longer has all changes. "
                "`resume` lets the job continue with the available records, and keeps its results. "
-               "The reason and the skipped range are stored in the job database. With on_gap = "
-               "\"skip\" in its `from`, a job skips deleted records without stopping.",
+               "The reason and the skipped range are stored in the job database. If only a version "
+               "that is being built has stopped at an input, `resume` acts on that version. With "
+               "on_gap = \"skip\" in its `from`, a job skips deleted records without stopping.",
     .examples = "  leat inputs totals\n"
                 "  leat inputs resume totals moves --reason \"the server was off for a month\"\n"
                 "  leat inputs resume letters desk --from 2 --reason \"desk.db is from a backup\"",

@@ -17,6 +17,7 @@ struct dlq {
     struct parked_set all;
     size_t ids_end; // positional arguments [2, ids_end) are ids
     bool by_server; // a running server applies the changes, rather than this process
+    int built;      // the server applied them to this version, which is being built; or 0
     int64_t now;
 };
 

@@ -40,6 +40,7 @@ static int in_file(struct dlq *d, const struct decision_batch *b, struct err *e)
 static int in_server(struct dlq *d, const struct decision_batch *b, struct err *e)
 {
     struct buf json = BUF_EMPTY, body = BUF_EMPTY;
+    struct value answer;
     struct api_client q;
     int rc = api_client_open_data(&q, d->data, e);
 
@@ -55,6 +56,8 @@ static int in_server(struct dlq *d, const struct decision_batch *b, struct err *
             e, LEAT_ELOCKED,
             "%s is in use, but not by a server of this data directory (%s has no admin.json)",
             b->path, d->data);
+    if (rc == 0 && value_decode(FORMAT_JSON, buf_bytes(&body), &q.arena, &answer, NULL) == 0)
+        d->built = (int)json_get_int(&answer, "version", 0, &q.arena);
     api_client_close(&q);
     buf_deinit(&json);
     buf_deinit(&body);

@@ -12,6 +12,8 @@
 #include "runtime/cli/job/dlq.h"
 #include "runtime/cli/job/outbox_sinks.h"
 #include "runtime/cli/output.h"
+#include "runtime/datadir/job_path.h"
+#include "runtime/datadir/layout.h"
 #include "runtime/engine/job_stall_reason.h"
 #include "runtime/record/json_put.h"
 #include "runtime/replication/replicated_directory.h"
@@ -52,9 +54,13 @@ static int submit(struct override_request *r, const struct override_result *resu
     c->is_submitted = true;
     c->dlq.path = r->db;
     c->dlq.by_server = false;
+    c->dlq.built = 0;
     c->dlq.now = clock_wall_ms(clock_system());
     if (rc == 0)
         rc = dlq_decide(&c->dlq, decisions, result->n, e);
+    if (c->dlq.built != 0) // the outcome is stored there
+        r->db =
+            arena_printf(&c->dlq.arena, PATH_JOB_FILE, r->data_dir, c->name, c->dlq.built, "db");
     if (c->dlq.by_server && terminal_width(stdout) > 0 && !args_has(a, "--json"))
         c->deadline_ms = clock_mono_ms(clock_system()) + MIN_POSITION_WAIT_MS;
     return rc;
@@ -89,11 +95,13 @@ static void put_stored(const struct override_command *c, const struct override_r
             json_put_text(out, NULL, result->outcomes[i]);
         json_put_close(out, ']');
     }
+    if (c->dlq.built != 0)
+        json_put_int(out, "version", c->dlq.built);
     json_put_text(out, "by", c->dlq.by_server ? "server" : "file");
     buf_append_str(out, "}\n");
 }
 
-static void print_stored(const struct override_command *c, const struct override_result *result)
+static void print_stored(struct override_command *c, const struct override_result *result)
 {
     static const char *const effects[] = {
         [RULING_RESUME] = "the job continues with the available records",
@@ -102,9 +110,14 @@ static void print_stored(const struct override_command *c, const struct override
         [RULING_ACCEPT] = "publishing is retried from the state in the job database",
         [RULING_MATCH] = "records that are already in the topics are not published again"};
     const struct override_request *r = &c->request;
+    const char *effect = effects[r->kind];
 
+    if (c->dlq.built != 0)
+        effect = arena_printf(
+            &c->dlq.arena, "version %d, which is being built, continues with the available records",
+            c->dlq.built);
     for (size_t i = 0; i < result->n; i++) {
-        printf("%s: %s%s\n", subject(r, result, i), effects[r->kind],
+        printf("%s: %s%s\n", subject(r, result, i), effect,
                c->dlq.by_server ? "" : ", when the job runs again");
         if (r->kind == RULING_RESUME || (c->deadline_ms != 0 && result->outcomes[i] != NULL))
             terminal_printf(stdout, "  %s\n", result->outcomes[i]);
@@ -124,7 +137,7 @@ static void print_sinks(const struct override_request *r, const struct override_
                r->kind == RULING_SINK_DROP ? "" : ", with", COUNTED(result->records));
 }
 
-static void print(const struct override_command *c, const struct override_result *result)
+static void print(struct override_command *c, const struct override_result *result)
 {
     const struct override_request *r = &c->request;
     bool json = args_has(c->dlq.args, "--json");
@@ -223,7 +236,8 @@ static int run_at_owner(struct override_command *c, struct override_result *resu
         int rc = override_run(r, &c->dlq.arena, result, e);
 
         for (size_t i = 0; i < result->n; i++)
-            result->outcomes[i] = "`leat inputs` shows where it resumes";
+            result->outcomes[i] = c->dlq.built != 0 ? "`leat status` shows its progress"
+                                                    : "`leat inputs` shows where it resumes";
         return rc;
     }
     int rc = post_actions(c, true, result, e);
@@ -303,6 +317,21 @@ static int run_here(struct override_command *c, struct override_result *result, 
     return rc;
 }
 
+// Warns that an action in the running version's file does not reach a version that is being built.
+static void warn_about_build(const struct override_command *c)
+{
+    struct job_roles roles;
+
+    if (c->request.kind != RULING_RESUME || c->dlq.by_server)
+        return;
+    job_roles_read(c->dlq.data, c->name, &roles);
+    if (roles.of[JOB_BUILDS] != 0)
+        terminal_printf(stderr,
+                        "warning: this applies to version %d. If version %d, which is being built, "
+                        "has stopped, resume it while the server runs\n",
+                        roles.of[JOB_RUNS], roles.of[JOB_BUILDS]);
+}
+
 // Runs the action in each selected shard. It is no error if only some have blocked records.
 static int run_in_shards(struct override_command *c, struct err *e)
 {
@@ -330,6 +359,7 @@ static int run_in_shards(struct override_command *c, struct err *e)
         if (rc == 0) {
             print(c, &result);
             warn_about_views(c, &result);
+            warn_about_build(c);
         }
         has_run = has_run || rc == 0;
         if (rc == LEAT_ENOTFOUND && result.n == 0 && (has_run || i + 1 < all.end))

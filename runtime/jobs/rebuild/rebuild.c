@@ -47,6 +47,7 @@ struct rebuild {
 
     pthread_mutex_t lock; // held while the fields below are written, or read by another thread
     const char *state;
+    struct hosted_job *resumable; // `next` while it awaits `leat inputs resume`, or NULL
     struct buf sentence;
     int64_t records, lag;
     bool has_report;
@@ -135,6 +136,7 @@ static void update_status(struct rebuild *r)
     r->lag = r->status.lag;
     buf_clear(&r->sentence);
     r->state = describe(r, &r->sentence);
+    r->resumable = r->status.awaits_resume && !r->old_paused ? r->next : NULL;
     if (r->old_paused && !r->switched && strcmp(r->state, "building") != 0)
         buf_printf(&r->sentence, ". Version %d reads nothing meanwhile; `leat %s %s` resumes it",
                    r->from, r->back ? "switch" : "rollback", plan_of(r)->job);
@@ -157,6 +159,18 @@ bool rebuild_is_stuck(struct rebuild *r, struct err *why)
         (void)err_set(why, LEAT_ESTOPPED, "%.*s", BYTES_FMT(buf_bytes(&r->sentence)));
     pthread_mutex_unlock(&r->lock);
     return stuck;
+}
+
+struct hosted_job *rebuild_hold_resumable(struct rebuild *r)
+{
+    if (r == NULL)
+        return NULL;
+    pthread_mutex_lock(&r->lock);
+    struct hosted_job *j = r->resumable;
+    if (j != NULL)
+        (void)http_job_hold(&j->http);
+    pthread_mutex_unlock(&r->lock);
+    return j;
 }
 
 bool rebuild_has_stopped(const struct rebuild *r)
@@ -560,6 +574,9 @@ struct rebuild *rebuild_new(struct hosted_job *next, int from, bool back,
 void rebuild_suspend(struct rebuild *r)
 {
     drop_check(r);
+    pthread_mutex_lock(&r->lock);
+    r->resumable = NULL;
+    pthread_mutex_unlock(&r->lock);
     if (r->next != NULL)
         hosted_job_end(r->next);
     hosted_job_release(r->next);

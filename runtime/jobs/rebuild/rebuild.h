@@ -54,6 +54,9 @@ bool rebuild_has_stopped(const struct rebuild *r);
 const struct hosted_job *rebuild_wanted(const struct rebuild *r);
 // Returns whether the switchover requires intervention, and why. Thread-safe; `r` may be NULL.
 bool rebuild_is_stuck(struct rebuild *r, struct err *why);
+// Returns the new version if it has stopped at an input, and holds it until hosted_job_release.
+// Otherwise returns NULL. Thread-safe; `r` may be NULL.
+struct hosted_job *rebuild_hold_resumable(struct rebuild *r);
 // Appends the rebuild's progress as the JSON field "rebuild". Thread-safe. If `whole` is false,
 // examples of differences are left out, and a finished rebuild appends nothing.
 void rebuild_write(struct rebuild *r, bool whole, struct buf *json);

@@ -1,0 +1,221 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""A job reads every record that gets a lost one's offset, and `leat inputs resume` reaches the
+version that has stopped."""
+import json
+import shutil
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.e2e.operate.verify_datadir import flip
+from tests.support.raw_kafka import batch
+from tests.support.server import Result, Server, leat, main, until
+
+JOB = """job "j" { version = %d }
+from "t" %s :by "k" :aggregate { n = count() } :into "counts"
+query "n" { sql = "select coalesce(sum(n), 0) as n from counts", one = true }
+"""
+RECORD = batch([(None, b'{"k":"a"}')])
+
+
+class Case(unittest.TestCase):
+    def setUp(self) -> None:
+        self.server = self.enterContext(Server("--topic", "t=2"))
+        self.data = Path(self.server.data)
+        self.put(0)
+        [self.topic] = [path.parent for path in self.data.glob("topics/*/partition.metadata")
+                        if "name: t\n" in path.read_text()]
+
+    def put(self, partition: int, n: int = 1) -> None:
+        with self.server.connect() as c:
+            for _ in range(n):
+                self.assertEqual(c.produce("t", partition, RECORD)[0], 0)
+
+    def save(self, version: int, options: str = "") -> str:
+        return str(self.server.file("j.lua", JOB % (version, options)))
+
+    def start_job(self, options: str = "") -> None:
+        self.server.args.insert(0, self.save(1, options))
+        self.server.start()
+
+    def restart(self) -> None:
+        self.server.terminate()
+        self.server.start()
+
+    def run_leat(self, *args: str, code: int = 0) -> Result:
+        return leat(*args, "--data", self.server.data, code=code)
+
+    def resume(self, *args: str) -> Result:
+        return self.run_leat("inputs", "resume", "j", "t", "--reason", "a test", *args)
+
+    def expect_count(self, n: int) -> None:
+        self.server.settled("j")
+        self.assertEqual(self.server.get("/q/j/n").json, {"n": n})
+
+    def expect_stop(self, words: str) -> None:
+        self.assertIn(words, self.server.wait_job("j", lambda j: j["state"] == "stopped")["why"])
+
+
+class ReusedOffsets(Case):
+    def setUp(self) -> None:
+        """Copies the directory with one record in each partition, and lets the job read three."""
+        super().setUp()
+        self.put(1)
+        self.server.terminate()
+        self.old = Path(shutil.copytree(self.data, Path(self.server.folder, "old")))
+        self.start_job()
+        self.put(0, 2)
+        self.put(1, 2)
+        self.expect_count(6)
+        self.server.terminate()
+
+    def outdate(self) -> None:
+        shutil.rmtree(self.topic)
+        shutil.copytree(self.old / "topics" / self.topic.name, self.topic)
+
+    def lose_partition(self) -> None:
+        shutil.rmtree(self.topic / "0")
+        (self.data / "partition-ends").unlink()
+
+    def grow_without_the_job(self, n: int) -> None:
+        job = self.server.args.pop(0)
+        self.server.start()
+        self.put(0, n)
+        self.server.terminate()
+        self.server.args.insert(0, job)
+        self.server.start()
+
+    def test_a_missing_directory_that_grows_past_the_stopped_job(self) -> None:
+        self.lose_partition()
+        self.server.start()
+        self.expect_stop("ends before the job's position (at offset 0, and the job is at 3)")
+        self.put(0, 5)
+        self.restart()
+        self.expect_stop("truncated before the job's position (at offset 0, and the job is at 3)")
+        self.assertIn("t/0 resumes at 0, not at 3", self.resume().out)
+        self.expect_count(11)
+
+    def test_an_outdated_directory_that_grows_before_the_job_looks(self) -> None:
+        self.outdate()
+        (self.data / "partition-ends").write_text("damaged")
+        self.grow_without_the_job(4)
+        self.expect_stop("truncated before the job's position (at offset 1, and the job is at 3)")
+        self.resume()
+        self.expect_count(10)
+
+    def test_a_second_loss_before_the_resumed_job_has_read_anything(self) -> None:
+        self.outdate()
+        (self.data / "partition-ends").unlink()
+        self.server.start()
+        self.expect_stop("ends before the job's position")
+        self.resume()
+        self.expect_count(6)
+        self.server.terminate()
+        self.lose_partition()
+        self.grow_without_the_job(2)
+        self.expect_stop("truncated before the job's position (at offset 0, and the job is at 1)")
+
+    def test_the_job_remembers_a_loss_that_the_broker_cannot_know_of(self) -> None:
+        self.outdate()
+        shutil.copy(self.old / "partition-ends", self.data)
+        self.server.start()
+        self.expect_stop("ends before the job's position")
+        self.put(0, 4)
+        self.put(1, 2)
+        self.restart()
+        self.expect_stop("truncated before the job's position (at offset 1, and the job is at 3)")
+        self.resume()
+        self.expect_count(12)
+        self.restart()
+        self.expect_count(12)
+
+    def test_the_job_continues_when_the_right_directory_is_put_back(self) -> None:
+        whole = shutil.copytree(self.topic, Path(self.server.folder, "whole"))
+        self.outdate()
+        for _ in ("read-only", "writable"):
+            self.server.start()
+            self.expect_stop("ends before the job's position")
+            self.server.terminate()
+            (self.data / "partition-ends").unlink()
+        shutil.rmtree(self.topic)
+        shutil.copytree(whole, self.topic)
+        self.grow_without_the_job(1)
+        self.expect_count(7)
+
+    def test_a_group_beyond_the_end_is_reported(self) -> None:
+        self.server.start()
+        with self.server.connect() as c:
+            for partition in (0, 1):
+                until("a commit", lambda p=partition: c.offset_commit("g", "t", p, 3) == 0)
+        self.server.terminate()
+        self.lose_partition()
+        self.server.start()
+        [line] = [x for x in self.server.trace().splitlines() if "group g has committed" in x]
+        self.run_leat(*line.split("`")[1].split()[1:], "--yes")
+        with self.server.connect() as c:
+            self.assertEqual(c.offset_fetch("g", "t", 0)[:2], (0, 0))
+
+
+class Versions(Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.put(0, 2)
+        self.server.terminate()
+
+    def test_a_job_that_began_at_the_end_notices_a_loss(self) -> None:
+        self.start_job('{ from = "latest" }')
+        self.put(1)
+        until("the job has stored its position",
+              lambda: '"next":3' in self.run_leat("inputs", "j", "--format", "ndjson").out)
+        self.server.terminate()
+        shutil.rmtree(self.topic / "0")
+        (self.data / "partition-ends").unlink()
+        job = self.server.args.pop(0)
+        self.server.start()
+        self.put(0, 4)
+        self.server.args.insert(0, job)
+        self.restart()
+        self.expect_stop("truncated before the job's position (at offset 0, and the job is at 3)")
+
+    def test_a_resume_without_effect_does_not_hold_a_switch(self) -> None:
+        self.start_job()
+        self.expect_count(3)
+        self.assertIn("nothing to do", self.resume().out)
+        self.save(2)
+        self.run_leat("switch", "j")
+
+    def stop_version_2(self) -> None:
+        """Damages offset 1, which version 1 has read."""
+        self.start_job()
+        self.expect_count(3)
+        self.server.terminate()
+        [segment] = self.topic.glob("0/*.log")
+        flip(segment, 2 * len(RECORD) - 3)
+        self.server.start()
+        self.save(2)
+        done = self.run_leat("switch", "j", code=1)
+        self.assertIn("`leat inputs resume j t --reason ...`", done.out + done.err)
+
+    def test_a_stopped_new_version_is_resumed(self) -> None:
+        self.stop_version_2()
+        said = self.resume().out
+        self.assertIn("version 2, which is being built, continues", said)
+        self.assertIn("t/0 resumes at 2, not at 1", said)
+        self.assertIn("missing from table counts", self.run_leat("switch", "j", code=4).out)
+        self.run_leat("switch", "j", "--accept")
+        self.expect_count(2)
+
+    def test_an_offset_for_the_new_version_does_not_move_the_running_one(self) -> None:
+        self.stop_version_2()
+        self.assertEqual(json.loads(self.resume("--from", "2", "--json").out)["version"], 2)
+        self.run_leat("switch", "j", code=4)
+        self.expect_count(3)
+        self.server.terminate()
+        self.assertIn("this applies to version 1", self.resume().err)
+
+
+if __name__ == "__main__":
+    main()
