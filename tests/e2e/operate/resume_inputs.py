@@ -52,6 +52,7 @@ class Case(unittest.TestCase):
         return self.run_leat("inputs", "resume", "j", "t", "--reason", "a test", *args)
 
     def expect_count(self, n: int) -> None:
+        until(f"the job counts {n}", lambda: self.server.get("/q/j/n").json == {"n": n})
         self.server.settled("j")
         self.assertEqual(self.server.get("/q/j/n").json, {"n": n})
 
