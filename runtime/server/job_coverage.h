@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Reconciles the jobs that a cluster knows, which are those with a state log, with what its nodes
-// report (peers.h). It finds the jobs that the leader cannot run, the nodes that could, and the jobs
-// that the failure of one node would stop. Any thread may call these functions, in a server with
-// peers.
+// report (peers.h). It finds the jobs that the leader cannot run, the nodes that could, and the
+// jobs that the failure of one node would stop. Any thread may call these functions, in a server
+// with peers.
 #ifndef LEAT_SERVER_JOB_COVERAGE_H
 #define LEAT_SERVER_JOB_COVERAGE_H
 
