@@ -37,10 +37,13 @@ static int cut(struct replica_thread *t, struct partition *p, int64_t offset, st
     return 0;
 }
 
-static int reset(struct replica_thread *t, struct partition *p, struct bytes point, struct err *e)
+static int reset(struct replica_thread *t, struct slot *slot, struct bytes point, struct err *e)
 {
-    int rc = partition_reset(p, point, e);
+    struct partition *p = slot->partition;
+    int rc = slot_restore_dir(slot, e);
 
+    if (rc == 0)
+        rc = partition_reset(p, point, e);
     if (rc != 0)
         return rc;
     t->n_resets++;
@@ -95,7 +98,7 @@ int replica_write(struct replica_thread *t, struct replica_frame *f, struct err 
     if (f->type == REPLICA_CUT)
         rc = cut(t, slot->partition, f->offset, e);
     else if (f->type == REPLICA_RESET)
-        rc = reset(t, slot->partition, f->body, e);
+        rc = reset(t, slot, f->body, e);
     else
         rc = write_records(slot->partition, f, true, e);
     slot_unref(slot);

@@ -209,6 +209,18 @@ static char *make_dirs(struct slots *s, const struct partition_config *c, struct
     return NULL;
 }
 
+int slot_restore_dir(struct slot *slot, struct err *e)
+{
+    struct partition_config c = {.topic = partition_topic(slot->partition),
+                                 .partition = partition_index(slot->partition),
+                                 .topic_id = slot->topic_id};
+    char *dir = make_dirs(slot->slots, &c, e);
+    int rc = dir != NULL ? 0 : e->code;
+
+    heap_free(dir);
+    return rc;
+}
+
 static void say_recovery(const struct partition_config *c, const struct partition_recovery *r)
 {
     if (r->cut_bytes > 0)

@@ -97,6 +97,8 @@ int slots_unopened(struct slots *s, struct err *why);
 
 // The path of the partition's folder, which the caller frees.
 char *slot_dir(const struct slots *s, struct uuid topic, int32_t partition);
+// Creates the directories of an open partition again if they were removed. Waits for the disk.
+int slot_restore_dir(struct slot *slot, struct err *e) LEAT_CHECKED;
 // Whether the partition was ever opened, even if its files are lost now. Asks the disk.
 bool slot_has_files(struct slots *s, struct uuid topic, int32_t partition);
 // Returns whether the partition exists and is not open.
