@@ -5,9 +5,9 @@
 #include "runtime/broker/owned_topics.h"
 #include "runtime/broker/describe_topics_groups.h"
 #include "runtime/log/cleaner.h"
-#include "runtime/log/corruption_skip.h"
 #include "runtime/log/deferred_sync.h"
 #include "runtime/log/partition_replication.h"
+#include "runtime/log/read_damage.h"
 #include "runtime/log/transactions.h"
 
 // An open partition of the embedded broker, which a job uses as either `reader` or `writer`.
@@ -183,6 +183,13 @@ static int64_t reader_past_damage(struct source_partition *p, int64_t offset)
     return h->slot != NULL ? partition_past_damage(log_of(h), offset) : offset;
 }
 
+static bool reader_is_replica(struct source_partition *p)
+{
+    struct handle *h = container_of(p, struct handle, reader);
+
+    return h->slot != NULL && partition_is_replica(log_of(h));
+}
+
 static int64_t reader_cleaned(struct source_partition *p)
 {
     struct handle *h = container_of(p, struct handle, reader);
@@ -227,6 +234,7 @@ static void reader_close(struct source_partition *p)
 static const struct source_partition_ops reader_ops = {.bounds = reader_bounds,
                                                        .fetch = reader_fetch,
                                                        .past_damage = reader_past_damage,
+                                                       .is_replica = reader_is_replica,
                                                        .forked_at = reader_forked_at,
                                                        .cleaned = reader_cleaned,
                                                        .hold = reader_hold,

@@ -91,6 +91,8 @@ struct source_partition_ops {
     // The first offset from `offset` on that is neither damaged nor missing. NULL, as `cleaned` is,
     // unless the partition is a log.
     int64_t (*past_damage)(struct source_partition *p, int64_t offset);
+    // Whether other nodes have copies, from which damage is repaired. May be NULL.
+    bool (*is_replica)(struct source_partition *p);
     // The offset of the first record below `next` with a higher leader epoch, or else `next`. A job
     // whose last record had `epoch` has not read it: the log was cut back there. May be NULL.
     int64_t (*forked_at)(struct source_partition *p, int32_t epoch, int64_t next);

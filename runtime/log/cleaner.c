@@ -144,6 +144,8 @@ static int each_batch(struct pass *c, struct segment *s, batch_cb *each, struct 
                      (long long)w.expect, (long long)s->end_offset);
     if (rc < 0 && s->end_offset <= c->p->start)
         rc = LEAT_ERANGE;
+    if (rc == LEAT_ECORRUPT || rc == LEAT_ETORN || rc == LEAT_EIO || rc == LEAT_ENOTFOUND)
+        partition_check_segment(c->p, s, (struct index_entry){0});
     walk_deinit(&w);
     aborted_list_deinit(&aborted);
     return rc == LEAT_ETORN ? LEAT_ECORRUPT : rc;

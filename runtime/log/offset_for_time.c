@@ -221,6 +221,8 @@ static int find_time(struct partition *p, int64_t timestamp, int64_t limit, int6
             rc = find_in_segment(&g, &q, e);
         if (rc == LEAT_ENOTFOUND && g.end_offset <= p->start) // retention deleted the segment
             rc = 0;
+        if (rc < 0)
+            partition_check_segment(p, g.segment, g.from);
         segment_unref(g.segment);
     }
     if (rc == 1 && *offset >= limit)
@@ -291,6 +293,8 @@ static int max_time(struct partition *p, int64_t limit, int64_t *offset, int64_t
         rc = segment_max_time(&g, start, limit, &max, e);
         if (rc == 0 && max > best)
             best = max;
+        if (rc < 0)
+            partition_check_segment(p, g.segment, (struct index_entry){0});
         segment_unref(g.segment);
     }
     if (rc != 0 || best == INT64_MIN)

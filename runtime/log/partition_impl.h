@@ -89,6 +89,9 @@ struct partition {
     struct err why;                        // the reason for the state READ_ONLY or FAILED
     struct read_place places[READ_PLACES];
     unsigned place_next;
+    bool has_damage;               // see partition_take_damage
+    int64_t damaged_base;          // the base offset of the segment with that damage
+    _Atomic int64_t repair_due_ms; // see partition_expects_repair
 
     _Atomic int state;
     _Atomic int64_t start, end, flushed, hw;
@@ -103,6 +106,12 @@ static inline struct segment *partition_active(const struct partition *p)
 
 // Moves to `state` if that is worse than the present one, and keeps `why` as the reason.
 void partition_degrade(struct partition *p, enum partition_state state, const struct err *why);
+// Verifies a segment from an index entry on, and records the first damage. It is for readers whose
+// errors may have other causes. It waits for the disk.
+void partition_check_segment(struct partition *p, struct segment *s, struct index_entry from);
+// Reads like partition_read_run, but verifies no checksums, even in a replica.
+int partition_read_unverified(struct partition *p, struct batch_run *run,
+                              struct err *e) LEAT_CHECKED;
 // Adds a segment at the end and takes the reference. Needs `lock`, except during recovery.
 void partition_push(struct partition *p, struct segment *s);
 // Whether an error is temporary and has broken nothing: a full disk or too many open files.

@@ -13,9 +13,12 @@
 #include "runtime/log/partition_impl.h"
 
 enum { WRITE_BYTES_MAX = 1024 * 1024 }; // the most that several copied batches share in one write
+enum { REPAIR_MS = 30 * 1000 };         // see partition_expects_repair
 
 void partition_mark_damaged(struct partition *p, const struct err *why)
 {
+    if (p->state == PARTITION_READY)
+        p->repair_due_ms = clock_mono_ms(p->config.clock) + REPAIR_MS;
     partition_degrade(p, PARTITION_READ_ONLY, why);
 }
 
@@ -142,7 +145,7 @@ int partition_read_for_follower(struct partition *p, struct batch_run *run, stru
 
     run->next = run->offset;
     from_start.offset = h.base_offset;
-    int rc = partition_read_run(p, &from_start, e);
+    int rc = partition_read_unverified(p, &from_start, e);
     if (rc == 0 && run->out->n > before)
         rc = batch_read_header(bytes_of(run->out->p + before, run->out->n - before), &h, e);
     if (rc == 0 && h.base_offset != run->offset)

@@ -12,7 +12,8 @@
 // for want of room: then its offsets are as gone as they will be for the next reader.
 #include "runtime/log/partition_impl.h"
 #include "runtime/base/lock_assertions.h"
-#include "runtime/log/corruption_skip.h"
+#include "runtime/log/partition_replication.h"
+#include "runtime/log/read_damage.h"
 #include "runtime/log/segment_swap.h"
 
 // A segment as seen at one moment.
@@ -22,6 +23,7 @@ struct glimpse {
     int64_t size, end_offset;
     bool has_record;  // what was read surely holds a record at or above the offset
     bool cached_only; // the reader does not wait for the disk
+    bool verifies;    // the run ends before a batch with a wrong checksum
 };
 
 // The last segment whose base is at or below the offset. Under lock.
@@ -91,6 +93,41 @@ static int glimpse(struct partition *p, int64_t offset, struct glimpse *g, struc
     return rc;
 }
 
+// --- recording damage ---
+
+static bool is_damage(int rc)
+{
+    return rc == LEAT_ECORRUPT || rc == LEAT_ETORN || rc == LEAT_EIO || rc == LEAT_ENOTFOUND;
+}
+
+// Records the error of a read of `s` (read_damage.h), unless it does not mean damage, or the files
+// have been changed since p->swaps was `swaps`.
+static void note_damage(struct partition *p, const struct segment *s, int64_t swaps,
+                        const struct err *why)
+{
+    if (!is_damage(why->code))
+        return;
+    pthread_mutex_lock(&p->lock);
+    bool is_current = swaps % 2 == 0 && swaps == p->swaps && s->end_offset > p->start;
+    if (is_current && !p->config.replicated) {
+        p->has_damage = true;
+        p->damaged_base = s->base_offset;
+    }
+    pthread_mutex_unlock(&p->lock);
+    if (is_current && p->config.replicated)
+        partition_mark_damaged(p, why);
+}
+
+// Verifies the checksum of the batch that was read at `pos`.
+static int check_batch(const struct segment *s, int64_t pos, struct bytes batch, struct err *e)
+{
+    struct batch_header h;
+
+    if (batch_read(batch, &h, e) == 0 && batch_check_crc(batch, &h, e) == 0)
+        return 0;
+    return err_wrap(e, LEAT_ECORRUPT, "%s at position %lld", s->path, (long long)pos);
+}
+
 // --- runs of batches ---
 
 static int locate(struct glimpse *g, int64_t offset, int64_t *pos, size_t *size, struct err *e)
@@ -118,7 +155,7 @@ static int locate(struct glimpse *g, int64_t offset, int64_t *pos, size_t *size,
 }
 
 // The bytes at the front of b that are whole batches below the limit; run->next follows the last.
-static size_t whole_batches(struct bytes b, struct batch_run *run, bool *has_record)
+static size_t whole_batches(struct bytes b, struct batch_run *run, struct glimpse *g)
 {
     struct batch_header h;
     size_t n = 0;
@@ -126,10 +163,12 @@ static size_t whole_batches(struct bytes b, struct batch_run *run, bool *has_rec
     while (batch_read_header(bytes_of(b.p + n, b.n - n), &h, NULL) == 0 &&
            batch_size(&h) <= b.n - n && batch_last_offset(&h) < run->limit &&
            (n == 0 || h.base_offset == run->next)) {
+        if (g->verifies && batch_check_crc(bytes_of(b.p + n, b.n - n), &h, NULL) != 0)
+            break;
         n += batch_size(&h);
         run->next = batch_last_offset(&h) + 1;
         if (h.n_records > 0 && h.n_records > run->offset - h.base_offset)
-            *has_record = true;
+            g->has_record = true;
     }
     return n;
 }
@@ -152,25 +191,29 @@ static int read_run(struct partition *p, struct glimpse *g, struct batch_run *ru
     got = segment_read(s, out->p + out->n, n, pos, g->cached_only, e);
     if (got < 0)
         return (int)got;
-    n = whole_batches(bytes_of(out->p + out->n, (size_t)got), run, &g->has_record);
+    struct bytes read = bytes_of(out->p + out->n, (size_t)got);
+    n = whole_batches(read, run, g);
+    if (n == 0) // the first batch is damaged, or extends beyond the limit
+        return g->verifies || read.n < first ? check_batch(s, pos, read, e) : 0;
     out->n += n;
-    if (n > 0)
-        keep_place(p, s, (struct read_place){run->next, s->base_offset, pos + (int64_t)n});
+    keep_place(p, s, (struct read_place){run->next, s->base_offset, pos + (int64_t)n});
     return 0;
 }
 
 // Reads one run, and then single batches for as long as compaction has left no record in them.
-static int read_to_record(struct partition *p, struct batch_run *run, struct err *e)
+static int read_to_record(struct partition *p, struct batch_run *run, bool verifies, struct err *e)
 {
-    int64_t first = run->next;
+    int64_t first = run->next, swaps = p->swaps;
     struct glimpse g;
 
     do {
-        g = (struct glimpse){.cached_only = run->cached_only};
+        g = (struct glimpse){.cached_only = run->cached_only, .verifies = verifies};
         run->offset = run->next;
         int rc = glimpse(p, run->offset, &g, e);
         if (rc == 0)
             rc = read_run(p, &g, run, e);
+        if (rc != 0 && run->offset >= p->start && run->offset < p->end)
+            note_damage(p, g.segment, swaps, e);
         segment_unref(g.segment);
         if (rc == LEAT_ECORRUPT && run->next > first)
             return 0; // the next read begins at the damage and reports it
@@ -182,14 +225,15 @@ static int read_to_record(struct partition *p, struct batch_run *run, struct err
 }
 
 // The batches of one read all come from before a swap of segments, or all from after it.
-static int read_undisturbed(struct partition *p, struct batch_run *asked, struct err *e)
+static int read_undisturbed(struct partition *p, struct batch_run *asked, bool verifies,
+                            struct err *e)
 {
     size_t before = asked->out->n;
 
     for (;;) {
         struct batch_run run = *asked;
         int64_t swaps = p->swaps;
-        int rc = read_to_record(p, &run, e);
+        int rc = read_to_record(p, &run, verifies, e);
         if (rc != 0 && run.cached_only && swap_is_running(p))
             rc = err_set(e, LEAT_EBUSY, "segments of %s are being replaced", p->config.dir);
         bool again = swap_disturbed(p, swaps, rc);
@@ -206,9 +250,10 @@ static int read_undisturbed(struct partition *p, struct batch_run *asked, struct
     }
 }
 
-int partition_read_run(struct partition *p, struct batch_run *run, struct err *e)
+static int read_in_range(struct partition *p, struct batch_run *run, bool verifies, struct err *e)
 {
     int64_t offset = run->offset, start = partition_start(p), end = p->end;
+    struct err why; // damage is recorded even if the caller wants no error text
 
     run->next = offset;
     if (offset < start || offset > end)
@@ -219,7 +264,17 @@ int partition_read_run(struct partition *p, struct batch_run *run, struct err *e
         run->limit = end;
     if (offset >= run->limit)
         return 0;
-    return read_undisturbed(p, run, e);
+    return read_undisturbed(p, run, verifies, e != NULL ? e : &why);
+}
+
+int partition_read_run(struct partition *p, struct batch_run *run, struct err *e)
+{
+    return read_in_range(p, run, p->config.replicated, e);
+}
+
+int partition_read_unverified(struct partition *p, struct batch_run *run, struct err *e)
+{
+    return read_in_range(p, run, false, e);
 }
 
 int partition_read(struct partition *p, int64_t offset, int64_t limit, size_t bytes_max,
@@ -230,6 +285,52 @@ int partition_read(struct partition *p, int64_t offset, int64_t limit, size_t by
 
     *next = run.next;
     return rc;
+}
+
+// --- findings ---
+
+void partition_check_segment(struct partition *p, struct segment *s, struct index_entry from)
+{
+    int64_t swaps = p->swaps;
+    struct err why = {0};
+    struct walk w;
+    int rc;
+
+    pthread_mutex_lock(&p->lock);
+    int64_t size = s->size, end_offset = s->end_offset;
+    pthread_mutex_unlock(&p->lock);
+    if (s->replaced || from.pos >= size)
+        return;
+    walk_init(&w, s, from, size, true);
+    while ((rc = walk_next(&w, &why)) == 1)
+        if ((rc = check_batch(s, w.at, w.bytes, &why)) != 0)
+            break;
+    if (rc == 0 && w.expect != end_offset)
+        rc = err_set(&why, LEAT_ECORRUPT, "%s ends at offset %lld, not at %lld", s->path,
+                     (long long)w.expect, (long long)end_offset);
+    walk_deinit(&w);
+    if (rc != 0)
+        note_damage(p, s, swaps, &why);
+}
+
+bool partition_is_replica(const struct partition *p)
+{
+    return p->config.replicated;
+}
+
+bool partition_take_damage(struct partition *p, int64_t *base_offset)
+{
+    pthread_mutex_lock(&p->lock);
+    bool has_damage = p->has_damage;
+    *base_offset = p->damaged_base;
+    p->has_damage = false;
+    pthread_mutex_unlock(&p->lock);
+    return has_damage;
+}
+
+bool partition_expects_repair(const struct partition *p)
+{
+    return p->repair_due_ms != 0 && clock_mono_ms(p->config.clock) < p->repair_due_ms;
 }
 
 // --- after damage ---
@@ -256,14 +357,14 @@ int64_t partition_past_damage(struct partition *p, int64_t offset)
     struct err e = {0};
 
     while (offset < p->end) {
-        int64_t next;
+        struct batch_run run = {.offset = offset, .limit = INT64_MAX, .out = &batch};
 
         buf_clear(&batch);
-        int rc = partition_read(p, offset, INT64_MAX, 0, &batch, &next, &e);
-        bool framed = rc == 0 && batch_read(buf_bytes(&batch), &h, &e) == 0;
-        if (framed ? batch_check_crc(buf_bytes(&batch), &h, &e) == 0 : rc != LEAT_ECORRUPT)
+        if (read_in_range(p, &run, true, &e) != LEAT_ECORRUPT)
             break;
-        next = next_entry(p, offset);
+        bool framed = partition_read_unverified(p, &run, &e) == 0 &&
+                      batch_read(buf_bytes(&batch), &h, &e) == 0;
+        int64_t next = next_entry(p, offset);
         offset = framed && batch_last_offset(&h) < next ? batch_last_offset(&h) + 1 : next;
     }
     buf_deinit(&batch);

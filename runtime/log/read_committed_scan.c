@@ -2,7 +2,7 @@
 #include "runtime/log/read_committed_scan.h"
 
 #include "runtime/base/limits.h"
-#include "runtime/log/corruption_skip.h"
+#include "runtime/log/read_damage.h"
 
 enum { READ_BYTES_MAX = 256 * 1024 };
 

@@ -7,6 +7,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/broker/api/api_handlers.h"
 #include "runtime/log/partition_replication.h"
+#include "runtime/log/read_damage.h"
 
 #define STORAGE_ERROR_SINCE 6 // first Fetch version that knows KAFKA_STORAGE_ERROR
 #define SLACK_BYTES 4096
@@ -37,7 +38,8 @@ void gather_fail(struct gather *g, struct fetch_part *part, int16_t error)
 }
 
 // Logs a read error and sets the partition's error code. Corrupt data gets CORRUPT_MESSAGE, which
-// clients report to the application; they would silently retry STORAGE_ERROR.
+// clients report to the application; they would silently retry STORAGE_ERROR. That is wanted only
+// while another node is about to take over.
 static void fail_unreadable(struct gather *g, struct fetch_part *part, int rc, const struct err *e)
 {
     struct slot *s = part->slot;
@@ -51,7 +53,8 @@ static void fail_unreadable(struct gather *g, struct fetch_part *part, int rc, c
         trace_about(TRACE_WARN, about, "%s/%d: %s", partition_topic(s->partition),
                     partition_index(s->partition), e->text);
     }
-    gather_fail(g, part, rc == LEAT_ECORRUPT ? KAFKA_CORRUPT_MESSAGE : KAFKA_STORAGE_ERROR);
+    bool is_final = rc == LEAT_ECORRUPT && !partition_expects_repair(s->partition);
+    gather_fail(g, part, is_final ? KAFKA_CORRUPT_MESSAGE : KAFKA_STORAGE_ERROR);
 }
 
 static int16_t slot_error(const struct gather *g, const struct fetch_part *part)

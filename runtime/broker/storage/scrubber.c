@@ -12,13 +12,24 @@
 #include "runtime/broker/token_bucket.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/log/partition_replication.h"
+#include "runtime/log/read_damage.h"
+#include "runtime/log/segment.h"
 #include "runtime/log/verify_partition.h"
 
-enum { SLEEP_MS_MAX = 1000 }; // the scrubber rereads its settings at least this often
+enum {
+    SLEEP_MS_MAX = 1000, // the scrubber rereads its settings at least this often
+    COLLECTED_MAX = 100, // limit on the findings of reads that are collected at a time
+};
 
 struct damaged_file {
     char *path, *why;
     int64_t pass; // number of the last scrub pass that found the file damaged
+    struct uuid topic_id;
+};
+
+struct scrub_request {
+    struct uuid topic_id;
+    int32_t partition;
 };
 
 struct pace {
@@ -33,6 +44,7 @@ struct scrub_target {
     char *dir;
     struct slot *replica; // in a cluster: the open partition
     uint64_t swaps;       // its partition_swap_count before the scrub
+    bool is_requested;    // whether it is scrubbed at full speed, outside of a pass
 };
 
 struct scrubber {
@@ -42,13 +54,19 @@ struct scrubber {
     struct verify verify;
     struct token_bucket bucket;
     struct scrub_target scrub_target;
+    int64_t collect_ms; // when to look for the findings of reads next
 
     struct wakeup wakeup;
     pthread_mutex_t lock; // guards the fields below
     int64_t bytes, passes;
     struct damaged_file *damaged;
     size_t n_damaged, damaged_cap;
+    struct scrub_request *requests;
+    size_t n_requests, requests_cap;
 };
+
+static void collect_from_reads(struct scrubber *s);
+static void serve_requests(struct scrubber *s);
 
 // --- rate limiting ---
 
@@ -62,6 +80,7 @@ static struct pace pace_of(struct broker *b)
 
 static bool sleep_ms(struct scrubber *s, int64_t ms)
 {
+    collect_from_reads(s);
     return wakeup_wait(&s->wakeup, ms < SLEEP_MS_MAX ? ms : SLEEP_MS_MAX);
 }
 
@@ -75,6 +94,8 @@ static bool throttle(struct verify *v, int64_t bytes)
     pthread_mutex_lock(&s->lock);
     s->bytes += bytes;
     pthread_mutex_unlock(&s->lock);
+    if (s->scrub_target.is_requested)
+        return sleep_ms(s, 0);
     do {
         int64_t rate = pace_of(s->broker).bytes_per_second;
         if (rate == 0)
@@ -93,6 +114,7 @@ static bool wait_interval(struct scrubber *s, int64_t ms_max)
     int64_t since = clock_mono_ms(clock_system()), left;
 
     do {
+        serve_requests(s);
         struct pace pace = pace_of(s->broker);
         left = (pace.interval_ms < ms_max ? pace.interval_ms : ms_max) -
                (clock_mono_ms(clock_system()) - since);
@@ -133,14 +155,15 @@ static bool mark_replica(const struct scrub_target *at, const char *file, const 
     return true;
 }
 
-static void note_damage(struct scrubber *s, const char *file, const char *what)
+static void note_damage(struct scrubber *s, struct scrub_target *at, const char *file,
+                        const char *what)
 {
-    struct scrub_target *at = &s->scrub_target;
     size_t i = 0;
 
     if (!look_up(s->broker, at)) // the topic was deleted, so missing files are not damage
         return;
-    if (at->replica != NULL && !mark_replica(at, file, what))
+    // No pass follows a request, so the replica's state alone shows the damage, until its repair.
+    if (at->replica != NULL && (!mark_replica(at, file, what) || at->is_requested))
         return;
     char *path = heap_printf("%s/%s", at->dir, file);
     while (i < s->n_damaged && strcmp(s->damaged[i].path, path) != 0)
@@ -148,7 +171,7 @@ static void note_damage(struct scrubber *s, const char *file, const char *what)
     if (i == s->n_damaged && i < SCRUB_DAMAGED_MAX) {
         char *why = heap_printf("partition %s/%d: %s: %s; see `leat verify`", at->topic,
                                 at->partition, path, what);
-        struct damaged_file found = {heap_strdup(path), why, s->passes};
+        struct damaged_file found = {heap_strdup(path), why, s->passes, at->topic_id};
 
         trace(TRACE_ERROR, "scrub", "damage in %s", why);
         pthread_mutex_lock(&s->lock);
@@ -162,12 +185,13 @@ static void note_damage(struct scrubber *s, const char *file, const char *what)
 
 static void on_finding(struct verify *v, const struct verify_finding *f)
 {
+    struct scrubber *s = container_of(v, struct scrubber, verify);
     struct buf what = BUF_EMPTY;
 
     if (!finding_is_damage(f))
         return;
     finding_describe(f, &what);
-    note_damage(container_of(v, struct scrubber, verify), f->file, buf_cstr(&what));
+    note_damage(s, &s->scrub_target, f->file, buf_cstr(&what));
     buf_deinit(&what);
 }
 
@@ -186,24 +210,78 @@ static void forget_damage_before(struct scrubber *s, int64_t pass)
     s->n_damaged = n;
 }
 
+static void forget_deleted_topics(struct scrubber *s)
+{
+    for (size_t i = 0; i < s->n_damaged; i++)
+        if (!look_up(s->broker, &(struct scrub_target){.topic_id = s->damaged[i].topic_id}))
+            s->damaged[i].pass = -1;
+    pthread_mutex_lock(&s->lock);
+    forget_damage_before(s, 0);
+    pthread_mutex_unlock(&s->lock);
+}
+
+// Finds an open partition in which a read has met damage. Returns false if there is none.
+static bool take_from_reads(struct slots *slots, struct scrub_target *at, int64_t *base_offset)
+{
+    bool has_found = false;
+
+    pthread_mutex_lock(&slots->lock);
+    for (struct link *l = slots->open.next; l != &slots->open && !has_found; l = l->next) {
+        struct slot *slot = container_of(l, struct slot, link);
+
+        has_found = partition_take_damage(slot->partition, base_offset);
+        at->topic_id = slot->topic_id;
+        at->partition = partition_index(slot->partition);
+    }
+    pthread_mutex_unlock(&slots->lock);
+    return has_found;
+}
+
+static void collect_from_reads(struct scrubber *s)
+{
+    struct slots *slots = &s->broker->slots;
+    int64_t now = clock_mono_ms(clock_system());
+    struct scrub_target at = {0};
+    int64_t base;
+    char file[SEGMENT_NAME_SIZE];
+
+    if (now < s->collect_ms)
+        return;
+    s->collect_ms = now + SLEEP_MS_MAX;
+    forget_deleted_topics(s);
+    // The limit ends the loop although readers may meet the same damage again at once.
+    for (int n = 0; n < COLLECTED_MAX && !slots->replicated && take_from_reads(slots, &at, &base);
+         n++) {
+        at.dir = slot_dir(slots, at.topic_id, at.partition);
+        segment_name(file, base, ".log");
+        note_damage(s, &at, file, "a read has found damage");
+        heap_free(at.dir);
+    }
+}
+
 // --- passes ---
 
 static void hold_replica(struct slots *slots, struct scrub_target *at)
 {
-    if (!slots->replicated || !slot_has_files(slots, at->topic_id, at->partition) ||
-        slot_get_by_id(slots, at->topic_id, at->partition, &at->replica, NULL) != 0)
+    if (!slots->replicated)
+        return;
+    bool is_unused = slot_is_closed(slots, bytes_str(at->topic), at->partition) &&
+                     !slot_has_files(slots, at->topic_id, at->partition);
+    if (is_unused || slot_get_by_id(slots, at->topic_id, at->partition, &at->replica, NULL) != 0)
         return;
     at->swaps = partition_swap_count(at->replica->partition);
     at->start = partition_start(at->replica->partition); // a follower may lag behind the metadata
 }
 
 // Verifies a partition. Fails with LEAT_ECANCELED, or for lack of memory or file descriptors.
-static int scrub_partition(struct scrubber *s, struct uuid topic, int32_t partition)
+static int scrub_partition(struct scrubber *s, struct uuid topic, int32_t partition,
+                           bool is_requested)
 {
     char id[UUID_TEXT_SIZE];
     struct err e = {0};
 
-    s->scrub_target = (struct scrub_target){.topic_id = topic, .partition = partition};
+    s->scrub_target = (struct scrub_target){
+        .topic_id = topic, .partition = partition, .is_requested = is_requested};
     if (!throttle(&s->verify, 0))
         return LEAT_ECANCELED;
     if (!look_up(s->broker, &s->scrub_target))
@@ -211,13 +289,30 @@ static int scrub_partition(struct scrubber *s, struct uuid topic, int32_t partit
     uuid_text(topic, id);
     s->scrub_target.dir = heap_printf(PATH_PARTITION, s->broker->data_path, id, partition);
     hold_replica(&s->broker->slots, &s->scrub_target);
+    struct slot *replica = s->scrub_target.replica;
+    s->verify.durable_end = replica != NULL ? partition_flushed(replica->partition) : 0;
     int rc = verify_partition(&s->verify, s->scrub_target.dir, s->scrub_target.start, &e);
-    if (rc == LEAT_EIO)
-        note_damage(s, "", e.text);
-    if (s->scrub_target.replica != NULL)
-        slot_unref(s->scrub_target.replica);
+    bool is_removed = rc == LEAT_ENOTFOUND && replica != NULL &&
+                      !slot_has_files(&s->broker->slots, topic, partition);
+    if (rc == LEAT_EIO || is_removed)
+        note_damage(s, &s->scrub_target, "", e.text);
+    if (replica != NULL)
+        slot_unref(replica);
     heap_free(s->scrub_target.dir);
     return rc == LEAT_EIO || rc == LEAT_ENOTFOUND ? 0 : rc; // an unused partition has no files
+}
+
+static void serve_requests(struct scrubber *s)
+{
+    pthread_mutex_lock(&s->lock);
+    struct scrub_request *requests = s->requests;
+    size_t n = s->n_requests;
+    s->requests = NULL;
+    s->n_requests = s->requests_cap = 0;
+    pthread_mutex_unlock(&s->lock);
+    for (size_t i = 0; i < n; i++)
+        (void)scrub_partition(s, requests[i].topic_id, requests[i].partition, true);
+    heap_free(requests);
 }
 
 static void scrub_all(struct scrubber *s)
@@ -234,7 +329,10 @@ static void scrub_all(struct scrubber *s)
         const struct broker_topic *t = &topics[(shift + i) % n];
 
         for (size_t k = 0; rc != LEAT_ECANCELED && k < (size_t)t->n_partitions; k++) {
-            rc = scrub_partition(s, t->id, (int32_t)((shift / n + k) % (size_t)t->n_partitions));
+            int32_t partition = (int32_t)((shift / n + k) % (size_t)t->n_partitions);
+
+            serve_requests(s);
+            rc = scrub_partition(s, t->id, partition, false);
             complete = complete && rc == 0;
         }
     }
@@ -284,7 +382,24 @@ void scrubber_free(struct scrubber *s)
     pthread_mutex_destroy(&s->lock);
     wakeup_deinit(&s->wakeup);
     heap_free(s->damaged);
+    heap_free(s->requests);
     heap_free(s);
+}
+
+void scrubber_request(struct broker *b, struct uuid topic, int32_t partition)
+{
+    struct scrubber *s = b->scrubber;
+    bool is_queued = false;
+
+    pthread_mutex_lock(&s->lock);
+    for (size_t i = 0; i < s->n_requests && !is_queued; i++)
+        is_queued =
+            uuid_eq(s->requests[i].topic_id, topic) && s->requests[i].partition == partition;
+    if (!is_queued)
+        ARRAY_PUSH(s->requests, s->n_requests, s->requests_cap,
+                   ((struct scrub_request){topic, partition}));
+    pthread_mutex_unlock(&s->lock);
+    wakeup_signal(&s->wakeup);
 }
 
 void scrubber_status(struct broker *b, struct scrub_status *out)

@@ -10,6 +10,8 @@
 // A damaged file is logged when first found, and counts as damaged until a complete pass no longer
 // finds it so. Nothing is persisted: each pass starts at a random partition, so that a frequently
 // restarted server does not always read the same ones.
+//
+// Every second, the thread also collects the damage that reads have found (log/read_damage.h).
 #ifndef LEAT_BROKER_STORAGE_SCRUBBER_H
 #define LEAT_BROKER_STORAGE_SCRUBBER_H
 
@@ -29,6 +31,8 @@ struct scrub_status {
 struct scrubber *scrubber_new(struct broker *b);
 int scrubber_start(struct scrubber *s, struct err *e) LEAT_CHECKED;
 void scrubber_free(struct scrubber *s);
+// Has the partition scrubbed at full speed, before the next partition of a pass.
+void scrubber_request(struct broker *b, struct uuid topic, int32_t partition);
 void scrubber_status(struct broker *b, struct scrub_status *out);
 
 #endif

@@ -607,6 +607,12 @@ static int explain_damage(struct inputs *in, const struct input_part *p, int rc,
     if (sound == p->next)
         return rc;
     in->damaged = true;
+    if (p->log->ops->is_replica != NULL && p->log->ops->is_replica(p->log))
+        return err_set(e, LEAT_ESTOPPED,
+                       "input %s/%d: offsets %lld to %lld are damaged or missing on this node. The "
+                       "job continues on a node that has them. If none takes over, see `leat docs "
+                       "partition-damaged`",
+                       topic_of(in, p), p->partition, (long long)p->next, (long long)sound - 1);
     return err_set(e, LEAT_ESTOPPED,
                    "input %s/%d: offsets %lld to %lld are damaged or missing (`leat verify` names "
                    "the file). Restore them from a backup, or skip them: `leat inputs resume %s %s "
