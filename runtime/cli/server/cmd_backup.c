@@ -17,6 +17,7 @@
 #include "runtime/base/number.h"
 #include "runtime/base/plural.h"
 #include "runtime/cli/server/copy_check.h"
+#include "runtime/cli/server/partition_damage.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/replication/replicated_directory.h"
@@ -197,6 +198,7 @@ static int create(const struct args *a, struct repository *s, struct buf *out, s
                               .scratch = args_get(a, "--scratch", endpoint_data(a)),
                               .rereads = args_has(a, "--reread")};
     int rc = refuse_damaged_copies(endpoint_data(a), e);
+    bool was_damaged = partition_damage_warn(endpoint_data(a));
 
     if (rc != 0)
         return rc;
@@ -228,6 +230,8 @@ static int create(const struct args *a, struct repository *s, struct buf *out, s
         terminal_printf(stderr,
                         "warning: %s is inside the data directory, and would be lost with it\n",
                         s->dir);
+    if (rc == 0 && (was_damaged || partition_damage_warn(endpoint_data(a))))
+        return 0;
     return rc == 0 && args_has(a, "--keep") ? remove_marked(a, s, false, out, e) : rc;
 }
 

@@ -6,7 +6,9 @@
 #include "runtime/cli/command.h"
 #include "runtime/backup/verify_datadir.h"
 #include "runtime/cli/server/copy_check.h"
+#include "runtime/cli/server/partition_damage.h"
 #include "runtime/cli/term/terminal.h"
+#include "runtime/datadir/datadir.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/jobs/verify_job_database.h"
@@ -20,6 +22,8 @@ struct verdict {
 struct report {
     struct verify_datadir verify;
     bool json;
+    bool is_of_node;     // whether the directory belongs to a node of a cluster
+    struct buf reported; // the last partition that the server was told about, as TOPIC/N
     struct buf findings; // with --json: the findings so far, as comma-separated objects
     int64_t n_damaged, n_unchecked;
     int64_t n_uncompared; // the copies of replicated jobs for which there were no checksums
@@ -30,7 +34,12 @@ static const char restore_records[] =
     "these offsets (for a job: leat inputs resume JOB INPUT --from OFFSET --reason TEXT), or copy "
     "the readable records to a new topic.";
 
-static struct verdict verdict_of(const struct verify_datadir_finding *f)
+static const char copy_records[] =
+    "Do not skip records: the other nodes have their own copies. A running node now copies the "
+    "partition again. If this node is stopped, start it and run leat verify again. If the damage "
+    "remains, see leat docs partition-damaged.";
+
+static struct verdict general_verdict_of(const struct verify_datadir_finding *f)
 {
     static const struct verdict of_partition[] = {
         [FINDING_CORRUPT] = {"corrupt", restore_records},
@@ -80,6 +89,15 @@ static struct verdict verdict_of(const struct verify_datadir_finding *f)
     return of_partition[f->finding->kind];
 }
 
+static struct verdict verdict_of(const struct report *r, const struct verify_datadir_finding *f)
+{
+    struct verdict verdict = general_verdict_of(f);
+
+    if (r->is_of_node && f->subject == VERIFY_DATADIR_PARTITION && finding_is_damage(f->finding))
+        verdict.advice = copy_records;
+    return verdict;
+}
+
 static void add_text(struct buf *json, const char *name, const char *text)
 {
     if (text != NULL)
@@ -92,11 +110,13 @@ static void add_number(struct buf *json, const char *name, int64_t number)
         json_put_int(json, name, number);
 }
 
-static void add_finding(struct buf *json, const struct verify_datadir_finding *f, bool is_damage)
+static void add_finding(struct report *r, const struct verify_datadir_finding *f, bool is_damage)
 {
+    struct buf *json = &r->findings;
+
     json_put_open(json, NULL, '{');
     json_put_bool(json, "damage", is_damage);
-    add_text(json, "kind", verdict_of(f).kind);
+    add_text(json, "kind", verdict_of(r, f).kind);
     add_text(json, "file", f->path);
     add_text(json, "topic", f->topic);
     add_number(json, "partition", f->partition);
@@ -105,11 +125,11 @@ static void add_finding(struct buf *json, const struct verify_datadir_finding *f
     add_number(json, "first_offset", f->finding->offset);
     add_number(json, "next_offset", f->finding->end_offset);
     add_text(json, "why", f->finding->what);
-    add_text(json, "advice", verdict_of(f).advice);
+    add_text(json, "advice", verdict_of(r, f).advice);
     json_put_close(json, '}');
 }
 
-static void print_finding(const struct verify_datadir_finding *f)
+static void print_finding(const struct report *r, const struct verify_datadir_finding *f)
 {
     struct buf what = BUF_EMPTY, lines = BUF_EMPTY;
 
@@ -117,10 +137,22 @@ static void print_finding(const struct verify_datadir_finding *f)
         buf_printf(&what, "partition %s/%d: ", f->topic, f->partition);
     finding_describe(f->finding, &what);
     wrap_append(&lines, stdout, 2, "%s", buf_cstr(&what));
-    wrap_append(&lines, stdout, 2, "%s", verdict_of(f).advice);
-    terminal_printf(stdout, "%s: %s\n%s\n", verdict_of(f).kind, f->path, buf_cstr(&lines));
+    wrap_append(&lines, stdout, 2, "%s", verdict_of(r, f).advice);
+    terminal_printf(stdout, "%s: %s\n%s\n", verdict_of(r, f).kind, f->path, buf_cstr(&lines));
     buf_deinit(&what);
     buf_deinit(&lines);
+}
+
+// Tells the server about a damaged partition. The findings of one partition are consecutive.
+static void report_once(struct report *r, const struct verify_datadir_finding *f)
+{
+    struct buf name = BUF_EMPTY;
+
+    buf_printf(&name, "%s/%d", f->topic, f->partition);
+    if (!bytes_eq(buf_bytes(&name), buf_bytes(&r->reported)))
+        partition_damage_report(r->verify.dir, f->topic, f->partition);
+    buf_deinit(&r->reported);
+    r->reported = name;
 }
 
 static void on_finding(struct verify_datadir *s, const struct verify_datadir_finding *f)
@@ -134,9 +166,13 @@ static void on_finding(struct verify_datadir *s, const struct verify_datadir_fin
     r->n_unchecked += is_open;
     r->n_uncompared += is_uncompared;
     if (r->json)
-        add_finding(&r->findings, f, is_damage);
+        add_finding(r, f, is_damage);
     else
-        print_finding(f);
+        print_finding(r, f);
+    // A running node knows how far it has synced, so it can tell a torn tail from damage.
+    bool is_suspect = is_damage || (r->is_of_node && f->finding->kind == FINDING_TORN);
+    if (is_suspect && f->subject == VERIFY_DATADIR_PARTITION && f->topic != NULL)
+        report_once(r, f);
 }
 
 static void check_copies(struct report *r)
@@ -220,6 +256,7 @@ static int verify_run(struct args *a)
     if (a->n_positional > 0 && args_has(a, "--data"))
         return usage_error(a, "give the directory once, as DIR or with --data");
     r.verify.dir = a->n_positional > 0 ? a->positional[0] : endpoint_data(a);
+    r.is_of_node = datadir_check(fs_posix(), r.verify.dir, NULL) == DATADIR_NODE;
     r.verify.records = args_has(a, "--records");
     r.verify.check_job = verify_job_database;
     r.verify.found = on_finding;
@@ -229,6 +266,7 @@ static int verify_run(struct args *a)
     check_copies(&r);
     print_summary(&r);
     buf_deinit(&r.findings);
+    buf_deinit(&r.reported);
     return r.n_damaged + r.n_unchecked > 0 ? EXIT_FAILED : EXIT_OK;
 }
 
@@ -243,7 +281,8 @@ const struct command command_verify = {
                "which any crash may leave, is shown but does not count as damage. The command "
                "changes nothing, and the server may be running. Copies of replicated jobs, also a "
                "standby's, are compared with their checksums. A running server does that, and "
-               "rebuilds a damaged copy.",
+               "rebuilds a damaged copy. A running server is also told about damaged partitions, "
+               "which a node of a cluster then copies from another node.",
     .examples = "  leat verify\n"
                 "  leat verify /var/lib/leat --json\n"
                 "  leat verify /mnt/snapshot/leat --records",

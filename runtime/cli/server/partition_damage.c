@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/cli/server/partition_damage.h"
+
+#include <limits.h>
+#include <stdlib.h>
+
+#include "runtime/cli/api_client.h"
+#include "runtime/cli/term/terminal.h"
+#include "runtime/record/json_put.h"
+
+enum { SILENCE_MS = 30 * 1000 };
+
+// Returns false if no server responds. A copy of a data directory names the server of the original,
+// which does not count. Close `q` in any case.
+static bool open_server(struct api_client *q, const char *data_dir)
+{
+    char resolved[PATH_MAX];
+    struct err e = {0};
+
+    if (api_client_open_data(q, data_dir, &e) != 0 || realpath(data_dir, resolved) == NULL)
+        return false;
+    q->timeout_ms = SILENCE_MS;
+    return api_client_request(q, "/v1/scrub", BYTES_LIT(""), &e) == 0 &&
+           strcmp(api_client_text(q, &q->root, "data"), resolved) == 0;
+}
+
+void partition_damage_report(const char *data_dir, const char *topic, int32_t partition)
+{
+    struct buf body = BUF_EMPTY;
+    struct api_client q;
+    struct err e = {0};
+
+    json_put_open(&body, NULL, '{');
+    json_put_text(&body, "topic", topic);
+    json_put_int(&body, "partition", partition);
+    json_put_close(&body, '}');
+    if (open_server(&q, data_dir) && api_client_request(&q, "/v1/scrub", buf_bytes(&body), &e) != 0)
+        terminal_printf(stderr, "warning: cannot tell the server about the damage in %s/%d: %s\n",
+                        topic, partition, e.text);
+    api_client_close(&q);
+    buf_deinit(&body);
+}
+
+// Returns why the server's status in `q` shows damage, or NULL.
+static const char *damage_in_status(struct api_client *q)
+{
+    struct value storage = json_get(&q->root, "storage", &q->arena);
+    const char *state = api_client_text(q, &storage, "state");
+    struct value_array problems = api_client_array(q, &q->root, "problems");
+
+    if (strcmp(state, "damaged") == 0 || strcmp(state, "failed") == 0)
+        return api_client_text(q, &storage, "why");
+    // A full disk hides the other states. Otherwise the problem may be that of another node.
+    for (size_t i = 0; strcmp(state, "full") == 0 && i < problems.n; i++)
+        if (strcmp(api_client_text(q, &problems.items[i], "code"), "partition-damaged") == 0)
+            return api_client_text(q, &problems.items[i], "sentence");
+    return NULL;
+}
+
+bool partition_damage_warn(const char *data_dir)
+{
+    struct api_client q;
+    struct err e = {0};
+    bool has_status =
+        open_server(&q, data_dir) && api_client_request(&q, "/v1/status", BYTES_LIT(""), &e) == 0;
+    const char *why = has_status ? damage_in_status(&q) : NULL;
+    bool is_damaged = why != NULL;
+
+    if (is_damaged)
+        terminal_printf(stderr,
+                        "warning: the backup may contain a damaged partition, so older backups are "
+                        "kept: %s. See `leat docs partition-damaged`\n",
+                        why);
+    api_client_close(&q);
+    return is_damaged;
+}
