@@ -9,12 +9,14 @@ import random
 import re
 import shutil
 from collections import defaultdict
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from tests.lifecycle.events import RestartAll
+from tests.lifecycle.clients import Kafka, committed
+from tests.lifecycle.events import Event, RestartAll
+from tests.lifecycle.hostings import ThreeNodes
 from tests.lifecycle.machines import Unavailable
 
 DAMAGES = ("missing", "shortened", "stale", "flipped")
@@ -126,11 +128,90 @@ class Damage(RestartAll):
             life.note(f"{self.hit}: " + damage(data / path, self.old / path, self.how, life.rng))
 
     def afterwards(self, life):
-        """Lets the node lead, which shows whether its repair is complete."""
-        with suppress(Unavailable):
-            life.hosting.hand_over(self.machine, life.clients)
-        life.traffic(2)
-        life.check_all()
+        lead_and_check(life, self.machine)
+
+
+@dataclass
+class DamageWhileRunning(Event):
+    """A segment of a running node is flipped or removed, and the node is made to read it.
+
+    The reader is a consumer, for which the node must lead, or `leat verify`.
+    """
+
+    role: str
+    how: str
+    reader: str
+    needs, weight = frozenset({"read-repair"}), 3
+
+    @classmethod
+    def draw(cls, rng, hosting):
+        if not issubclass(hosting, ThreeNodes):
+            return None
+        how = rng.choice(("flipped", "missing"))
+        # A removed file stays readable through its descriptor, so a consumer would find nothing.
+        reader = rng.choice(("consumer", "verify")) if how == "flipped" else "verify"
+        return cls(rng.choice(("leader", "follower")), how, reader)
+
+    def prepare(self, life):
+        self.machine = life.choose(self.role)
+        data = self.machine.data
+        segments = [
+            path
+            for kind, paths in kinds_in(data, life.service).items()
+            if fnmatchcase(kind, "topics/[A-Z]*/N/N.log")
+            for path in paths
+            if size_of(data / path)
+        ]
+        self.segment = data / life.rng.choice(segments)
+        self.size = size_of(self.segment)  # the load rests, so these bytes are committed
+        self.set_aside = set(data.glob("damaged/*"))
+
+    def begin(self, life):
+        life.note(f"{self.segment} is {self.how}")
+        if self.how == "missing":
+            self.segment.unlink()
+        else:
+            flip_checked_bit(self.segment, self.size, life.rng)
+        life.wait("status", lambda: self.read_until_replaced(life))
+
+    def read_until_replaced(self, life):
+        m, partition = self.machine, self.segment.parent
+        prefix = f"{partition.parent.name}-{partition.name}-"
+        if any(p.name.startswith(prefix) for p in set(m.data.glob("damaged/*")) - self.set_aside):
+            return
+        if self.reader == "verify":
+            m.admin("verify")
+        else:
+            life.hosting.hand_over(m, life.clients)
+            with closing(Kafka([m])) as consumer:
+                topic = TOPIC_NAMES[partition.parent.name]
+                consumer.call(lambda c: list(committed(c, topic, int(partition.name))))
+        raise Unavailable(f"{m} has not replaced its copy")
+
+    def afterwards(self, life):
+        lead_and_check(life, self.machine)
+
+
+def flip_checked_bit(segment: Path, size: int, rng: random.Random):
+    """Flips a bit in place, below `size`. No checksum covers a batch's leader epoch, so a read
+    cannot notice a change there."""
+    with segment.open("r+b", buffering=0) as file:
+        data, positions, start = file.read(size), [], 0
+        while start < size:
+            end = start + 12 + int.from_bytes(data[start + 8 : start + 12])
+            positions += [*range(start, start + 12), *range(start + 16, min(end, size))]
+            start = end
+        position = rng.choice(positions)
+        file.seek(position)
+        file.write(bytes([data[position] ^ 1 << rng.randrange(8)]))
+
+
+def lead_and_check(life, m):
+    """Lets the node lead, which shows whether its repair is complete."""
+    with suppress(Unavailable):
+        life.hosting.hand_over(m, life.clients)
+    life.traffic(2)
+    life.check_all()
 
 
 def size_of(path: Path) -> int:

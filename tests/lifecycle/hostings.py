@@ -241,7 +241,7 @@ HOSTINGS = {h.name: h for h in (Hosting, LocalShards, External, Replicated, Thre
 
 # The release that introduced each interface which events and checks use.
 CAPABILITIES = dict.fromkeys(
-    ("serving-probe", "clock-skew", "token-rotation", "peer-secrets"), (0, 3, 0)
+    ("serving-probe", "clock-skew", "token-rotation", "peer-secrets", "read-repair"), (0, 3, 0)
 )
 
 

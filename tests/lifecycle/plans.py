@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from tests.lifecycle import events
-from tests.lifecycle.damage import Damage
+from tests.lifecycle.damage import Damage, DamageWhileRunning
 from tests.lifecycle.expected_failures import EXPECTED
 from tests.lifecycle.hostings import CAPABILITIES, HOSTINGS, capabilities
 from tests.lifecycle.life import Life
@@ -29,6 +29,7 @@ EVENTS = [
     events.HangingDisk,
     events.FullDisk,
     Damage,
+    DamageWhileRunning,
     events.WrongClock,
     events.Undecodable,
     events.InvalidReview,
