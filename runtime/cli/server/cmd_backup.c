@@ -18,6 +18,7 @@
 #include "runtime/base/plural.h"
 #include "runtime/cli/page_check.h"
 #include "runtime/cli/server/copy_check.h"
+#include "runtime/cli/server/partition_damage.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/replication/replicated_directory.h"
@@ -244,6 +245,7 @@ static int create(const struct args *a, struct repository *s, struct buf *out, s
                                .uncompared = job_instances(endpoint_data(a), &s->arena)};
     const struct manifest *created = &b.create.created;
     int rc = compare_copies(&b, true, e);
+    bool was_damaged = partition_damage_warn(endpoint_data(a));
 
     if (rc != 0)
         return rc;
@@ -278,6 +280,8 @@ static int create(const struct args *a, struct repository *s, struct buf *out, s
         terminal_printf(stderr,
                         "warning: %s is inside the data directory, and would be lost with it\n",
                         s->dir);
+    if (rc == 0 && (was_damaged || partition_damage_warn(endpoint_data(a))))
+        return 0;
     return rc == 0 && args_has(a, "--keep") ? remove_marked(a, s, false, out, e) : rc;
 }
 
