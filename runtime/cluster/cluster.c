@@ -21,6 +21,16 @@ static const char *own_address(const struct cluster *c)
 
 // --- opening ---
 
+// Adds the advice for a damaged raft.db. LEAT_ESQL means that the damage is in its schema.
+static int advise(const struct cluster *c, int rc, struct err *e)
+{
+    return rc == LEAT_ECORRUPT || rc == LEAT_ESQL
+               ? err_wrap(e, rc,
+                          "%s cannot be used; empty it, and the other nodes will fill it again",
+                          c->config.data_dir)
+               : rc;
+}
+
 int cluster_open(struct cluster **out, const struct cluster_config *config, struct err *e)
 {
     if (!raft_driver_is_available())
@@ -47,6 +57,7 @@ int cluster_open(struct cluster **out, const struct cluster_config *config, stru
                                                    .disk = c->self.id.disk,
                                                    .create = !c->self.has_log},
                           e);
+        rc = advise(c, rc, e);
     }
     if (rc < 0) {
         cluster_free(c);
@@ -107,12 +118,8 @@ static int open_raft(struct cluster *c, struct err *e)
 
     if (rc == 0)
         rc = raft_thread_open(&c->raft, &config, e);
-    if (rc == LEAT_ECORRUPT)
-        return err_wrap(e, rc,
-                        "%s cannot be used; empty it, and the other nodes will fill it again",
-                        c->config.data_dir);
     if (rc < 0)
-        return rc;
+        return advise(c, rc, e);
     raft_thread_listen(c->raft, &cluster_raft_listener, c);
     raft_thread_view(c->raft, &c->view);
     c->role.epoch = (int32_t)c->view.term;

@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 
+#include "runtime/base/crc32c.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
@@ -25,6 +26,7 @@ struct raft_db {
     char *path;
     int64_t term; // the stored term, or -1 if it is not known
     int32_t vote;
+    bool has_checksums; // whether that table exists, which a full disk may have prevented
 };
 
 static const char schema[] =
@@ -55,6 +57,36 @@ static int get_number(struct raft_db *r, const char *name, int64_t *out, struct 
                              DB_ARGS(db_str(name)), out, e);
 
     return rc == 0 ? damaged(e, name) : rc < 0 ? rc : 0;
+}
+
+// --- checksums ---
+
+static uint32_t crc_of(int64_t type_or_index, struct bytes members, struct bytes data)
+{
+    return crc32c_more(crc32c_more((uint32_t)type_or_index, members), data);
+}
+
+// `is_unique` says that no other term has the same contents there, so the term is checked too.
+static int check_crc(struct raft_db *r, int64_t key, int64_t term, uint32_t crc, bool is_unique,
+                     struct err *e)
+{
+    const struct db_arg *args = DB_ARGS(db_int(key), db_int(term), db_int(crc), db_int(is_unique));
+    int rc = r->has_checksums ? db_query_exists(r->db,
+                                                "SELECT 1 FROM checksums WHERE log_index = ?1 AND "
+                                                "iif(term = ?2, crc <> ?3, ?4 AND crc = ?3)",
+                                                args, e)
+                              : 0;
+
+    return rc != 1 ? rc
+                   : err_set(e, LEAT_ECORRUPT, "%s %" PRId64 " does not match its checksum",
+                             key < 0 ? "the snapshot at" : "entry", key < 0 ? -key : key);
+}
+
+static int write_crc(struct raft_db *r, int64_t key, int64_t term, uint32_t crc, struct err *e)
+{
+    return r->has_checksums ? db_query_run(r->db, "REPLACE INTO checksums VALUES(?1, ?2, ?3)",
+                                           DB_ARGS(db_int(key), db_int(term), db_int(crc)), e)
+                            : 0;
 }
 
 // --- reading ---
@@ -113,6 +145,8 @@ static int read_entry(void *storage, int64_t index, struct raft_log_entry *out, 
         out->term = db_column_int(s, 0);
         out->type = (enum raft_log_type)db_column_int(s, 1);
         buf_append_bytes(data, db_column_blob(s, 2));
+        rc = check_crc(r, index, out->term, crc_of(out->type, BYTES_NULL, db_column_blob(s, 2)),
+                       out->type == RAFT_LOG_COMMAND, e);
     } else if (rc == 0) {
         rc = err_set(e, LEAT_ECORRUPT, "entry %" PRId64 " is missing or damaged", index);
     }
@@ -120,10 +154,29 @@ static int read_entry(void *storage, int64_t index, struct raft_log_entry *out, 
     return in_file(r, rc, e);
 }
 
+// Returns 1 if there is a snapshot, and 0 if not. `data` may be NULL.
+static int read_checked_snapshot(struct raft_db *r, struct buf *data, struct err *e)
+{
+    struct db_stmt *s = NULL;
+    int rc = db_query_first(
+        r->db, "SELECT log_index, term, members_index, members, data FROM snapshot", NULL, &s, e);
+
+    if (rc == 1) {
+        uint32_t crc = crc_of(db_column_int(s, 2), db_column_blob(s, 3), db_column_blob(s, 4));
+
+        if (data != NULL)
+            buf_append_bytes(data, db_column_blob(s, 4));
+        rc = check_crc(r, -db_column_int(s, 0), db_column_int(s, 1), crc, true, e);
+        rc = rc == 0 ? 1 : rc;
+    }
+    db_stmt_free(s);
+    return rc;
+}
+
 static int read_snapshot(void *storage, struct buf *data, struct err *e)
 {
     struct raft_db *r = storage;
-    int rc = db_query_append(r->db, "SELECT data FROM snapshot", NULL, data, e);
+    int rc = read_checked_snapshot(r, data, e);
 
     return in_file(r, rc == 0 ? damaged(e, "the snapshot") : rc, e);
 }
@@ -142,6 +195,13 @@ static int write_snapshot(struct raft_db *r, const struct raft_write *w, struct 
                           DB_ARGS(db_int(s->index), db_int(s->term), db_blob(buf_bytes(&members)),
                                   db_int(s->members_index), blob_arg(w->snapshot_data)),
                           e);
+    if (rc == 0 && r->has_checksums) // those of earlier snapshots, and of deleted entries
+        rc = db_exec(r->db,
+                     "DELETE FROM checksums WHERE log_index NOT IN (SELECT log_index FROM entries)",
+                     e);
+    if (rc == 0)
+        rc = write_crc(r, -s->index, s->term,
+                       crc_of(s->members_index, buf_bytes(&members), w->snapshot_data), e);
     buf_deinit(&members);
     return rc;
 }
@@ -152,7 +212,11 @@ static int write_entry(struct raft_db *r, const struct raft_log_entry *entry, st
                                         db_int(entry->type), blob_arg(entry->data));
     int rc = db_query_run(r->db, "DELETE FROM entries WHERE log_index >= ?1", args, e);
 
-    return rc < 0 ? rc : db_query_run(r->db, "INSERT INTO entries VALUES(?1, ?2, ?3, ?4)", args, e);
+    if (rc == 0)
+        rc = db_query_run(r->db, "INSERT INTO entries VALUES(?1, ?2, ?3, ?4)", args, e);
+    return rc < 0 ? rc
+                  : write_crc(r, entry->index, entry->term,
+                              crc_of(entry->type, BYTES_NULL, entry->data), e);
 }
 
 // Commits the transaction, or rolls it back if `rc` is an error.
@@ -238,7 +302,9 @@ static int check_owner(struct raft_db *r, const struct raft_db_config *c, struct
 
     if (rc == 0 && format != FORMAT)
         return err_set(e, LEAT_EUNSUPPORTED,
-                       "it has format %" PRId64 ", and this release knows format %d: upgrade leat",
+                       "it has format %" PRId64
+                       ", and this release knows format %d: upgrade leat. If no newer release has "
+                       "run here, the file is damaged: empty the data directory",
                        format, FORMAT);
     if (rc == 0)
         rc = get_number(r, "node", &node, e);
@@ -251,6 +317,19 @@ static int check_owner(struct raft_db *r, const struct raft_db_config *c, struct
                        ": empty this directory, and the other nodes will fill it again",
                        node);
     return rc < 0 ? rc : 0;
+}
+
+// Adds the table of checksums if it is missing, and verifies the snapshot. Loading the log reads,
+// and so verifies, every entry.
+static int open_checksums(struct raft_db *r, struct err *e)
+{
+    int rc = db_exec(r->db,
+                     "CREATE TABLE IF NOT EXISTS checksums(log_index INTEGER PRIMARY KEY,"
+                     " term INTEGER NOT NULL, crc INTEGER NOT NULL) STRICT",
+                     e);
+
+    r->has_checksums = rc == 0;
+    return rc == 0 ? read_checked_snapshot(r, NULL, e) : rc == LEAT_ENOSPC ? 0 : rc;
 }
 
 int raft_db_open(struct raft_db **out, const struct raft_db_config *config, struct err *e)
@@ -268,7 +347,9 @@ int raft_db_open(struct raft_db **out, const struct raft_db_config *config, stru
         if (rc == 0)
             rc = config->create ? create_tables(r, config, e)
                                 : err_set(e, LEAT_ENOTFOUND, "the file is empty");
-        rc = in_file(r, rc < 0 ? rc : check_owner(r, config, e), e);
+        if (rc >= 0)
+            rc = check_owner(r, config, e);
+        rc = in_file(r, rc < 0 ? rc : open_checksums(r, e), e);
     }
     if (rc < 0) {
         raft_db_close(r);

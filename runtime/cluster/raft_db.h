@@ -5,6 +5,10 @@
 //   state(name, value)                   format, node, disk_id, term, vote
 //   entries(log_index, term, type, data) the log since shortly before the snapshot
 //   snapshot(log_index, term, members, members_index, data)      at most one row
+//   checksums(log_index, term, crc)      of the entries, and at the negated index of the snapshot
+//
+// Releases up to 0.2.0 do not know `checksums`, so a row there counts only for the term that it
+// names, which with the index identifies an entry.
 //
 // The file and its WAL keep spare room, so that elections and changes of the in-sync set still
 // succeed on a full disk. One thread at a time may use it.

@@ -5,6 +5,8 @@ leat_outside_tests(cluster membership.py elections.py metadata.py jobs.py record
 leat_outside_tests(cluster probes.py deployment.py lost_records.py peer_secrets.py sessions.py)
 leat_outside_tests(cluster damaged_copies.py unfit_leader.py removed_tokens.py)
 leat_outside_tests(cluster outdated_majority.py raised_epochs.py)
+leat_outside_tests(cluster flipped_metadata.py)
+leat_outside_tests(cluster flipped_metadata.py VARIANT long WITH ENV LEAT_LONG=1 TIER faults)
 leat_outside_tests(cluster postgres_sessions.py)
 leat_outside_tests(cluster elections.py jobs.py VARIANT long WITH ENV LEAT_LONG=1 TIER soak)
 leat_outside_tests(cluster lease.py)

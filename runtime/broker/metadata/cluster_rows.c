@@ -168,7 +168,9 @@ int metadata_leave_cluster(struct metadata *m, struct err *e)
 
     if (rc == 0)
         rc = db_exec(m->db,
-                     "delete from meta where key in ('log_index', 'cluster', 'access_version')", e);
+                     "delete from meta where key in "
+                     "('log_index', 'cluster', 'access_version', 'checksum')",
+                     e);
     if (rc != 0)
         return rc;
     resources_apply(&m->resources, &declared);

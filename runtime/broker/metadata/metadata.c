@@ -11,6 +11,7 @@
 #include "runtime/base/lock_assertions.h"
 #include "runtime/broker/metadata/access_table.h"
 #include "runtime/broker/metadata/cluster_rows.h"
+#include "runtime/broker/metadata/rows_checksum.h"
 #include "runtime/broker/reserved_topics.h"
 #include "runtime/db/db_query.h"
 
@@ -291,6 +292,8 @@ static int load(struct metadata *m, struct err *e)
     if (rc < 0)
         return rc;
     rc = db_exec(m->db, schema, e);
+    if (rc == 0)
+        rc = rows_checksum_verify(m->db, e);
     if (rc == 0)
         rc = load_meta(m, e);
     if (rc == 0)
@@ -643,6 +646,8 @@ static int store(struct metadata *m, const struct metadata_commit *commit, struc
     if (rc == 0)
         rc = db_query_run(m->db, "replace into meta values('applied', ?)",
                           DB_ARGS(db_int(m->applied + 1)), e);
+    if (rc == 0 && (m->cluster != NULL || commit->cluster != NULL))
+        rc = rows_checksum_write(m, e);
     if (rc == 0)
         rc = db_commit(m->db, e);
     else
