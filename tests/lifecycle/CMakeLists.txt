@@ -7,8 +7,8 @@ target_link_libraries(lifecycle_faults PRIVATE leat_flags)
 
 leat_outside_test(lifecycle lives.py --events 2 --seeds 59 58 60 38 113 53 --no-shrink
                   TIER optimised release)
-# A lost partition, a hanging disk and a fast clock, each on the leader of three nodes.
-leat_outside_test(lifecycle_bad_machines lives.py --events 1 --seeds 166 111 28 --no-shrink
+# A lost partition, a hanging disk, a fast clock and a flipped record, each on the leader of three nodes.
+leat_outside_test(lifecycle_bad_machines lives.py --events 1 --seeds 166 296 1426 28 --no-shrink
                   TIER optimised release)
 leat_outside_test(lifecycle@long lives.py --seed {seed} --minutes 10 TIER faults soak)
 leat_outside_test(lifecycle_controls controls.py --seed 1 TIER faults)
