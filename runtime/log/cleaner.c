@@ -145,7 +145,7 @@ static int each_batch(struct pass *c, struct segment *s, batch_cb *each, struct 
     if (rc < 0 && s->end_offset <= c->p->start)
         rc = LEAT_ERANGE;
     if (rc == LEAT_ECORRUPT || rc == LEAT_ETORN || rc == LEAT_EIO || rc == LEAT_ENOTFOUND)
-        partition_check_segment(c->p, s, (struct index_entry){0});
+        partition_check_segment(c->p, s, (struct index_entry){0}, c->p->swaps);
     walk_deinit(&w);
     aborted_list_deinit(&aborted);
     return rc == LEAT_ETORN ? LEAT_ECORRUPT : rc;

@@ -206,7 +206,7 @@ static int find_time(struct partition *p, int64_t timestamp, int64_t limit, int6
 {
     struct time_query q = {timestamp, p->start,       limit, p->checkpoint.true_from,
                            offset,    found_timestamp};
-    int64_t budget = TIMES_READ_BYTES_MAX;
+    int64_t budget = TIMES_READ_BYTES_MAX, swaps = p->swaps;
     struct segment_view g;
     int rc = 0;
 
@@ -222,7 +222,7 @@ static int find_time(struct partition *p, int64_t timestamp, int64_t limit, int6
         if (rc == LEAT_ENOTFOUND && g.end_offset <= p->start) // retention deleted the segment
             rc = 0;
         if (rc < 0)
-            partition_check_segment(p, g.segment, g.from);
+            partition_check_segment(p, g.segment, g.from, swaps);
         segment_unref(g.segment);
     }
     if (rc == 1 && *offset >= limit)
@@ -278,7 +278,7 @@ static int segment_max_time(const struct segment_view *g, int64_t start, int64_t
 static int max_time(struct partition *p, int64_t limit, int64_t *offset, int64_t *timestamp,
                     struct err *e)
 {
-    int64_t start = p->start, best = INT64_MIN, budget = TIMES_READ_BYTES_MAX;
+    int64_t start = p->start, best = INT64_MIN, budget = TIMES_READ_BYTES_MAX, swaps = p->swaps;
     int rc = 0;
 
     *offset = *timestamp = -1;
@@ -294,7 +294,7 @@ static int max_time(struct partition *p, int64_t limit, int64_t *offset, int64_t
         if (rc == 0 && max > best)
             best = max;
         if (rc < 0)
-            partition_check_segment(p, g.segment, (struct index_entry){0});
+            partition_check_segment(p, g.segment, (struct index_entry){0}, swaps);
         segment_unref(g.segment);
     }
     if (rc != 0 || best == INT64_MIN)

@@ -107,8 +107,10 @@ static inline struct segment *partition_active(const struct partition *p)
 // Moves to `state` if that is worse than the present one, and keeps `why` as the reason.
 void partition_degrade(struct partition *p, enum partition_state state, const struct err *why);
 // Verifies a segment from an index entry on, and records the first damage. It is for readers whose
-// errors may have other causes. It waits for the disk.
-void partition_check_segment(struct partition *p, struct segment *s, struct index_entry from);
+// errors may have other causes. `swaps` is p->swaps from before they found `s`. It waits
+// for the disk.
+void partition_check_segment(struct partition *p, struct segment *s, struct index_entry from,
+                             int64_t swaps);
 // Reads like partition_read_run, but verifies no checksums, even in a replica.
 int partition_read_unverified(struct partition *p, struct batch_run *run,
                               struct err *e) LEAT_CHECKED;

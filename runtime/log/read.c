@@ -21,6 +21,7 @@ struct glimpse {
     struct segment *segment;
     struct index_entry from;
     int64_t size, end_offset;
+    int64_t swaps;    // p->swaps at that moment
     bool has_record;  // what was read surely holds a record at or above the offset
     bool cached_only; // the reader does not wait for the disk
     bool verifies;    // the run ends before a batch with a wrong checksum
@@ -56,10 +57,10 @@ static bool find_place(const struct partition *p, int64_t base, int64_t offset,
     return false;
 }
 
-static void keep_place(struct partition *p, const struct segment *s, struct read_place place)
+static void keep_place(struct partition *p, const struct glimpse *g, struct read_place place)
 {
     pthread_mutex_lock(&p->lock);
-    if (!s->replaced)
+    if (!g->segment->replaced && g->swaps == p->swaps && g->swaps % 2 == 0)
         p->places[p->place_next++ % READ_PLACES] = place;
     pthread_mutex_unlock(&p->lock);
 }
@@ -87,6 +88,7 @@ static int glimpse(struct partition *p, int64_t offset, struct glimpse *g, struc
                  : partition_load_index(p, s, e);
         g->from = index_find_offset(&s->index, offset);
     }
+    g->swaps = p->swaps;
     g->size = s->size;
     g->end_offset = s->end_offset;
     pthread_mutex_unlock(&p->lock);
@@ -196,7 +198,7 @@ static int read_run(struct partition *p, struct glimpse *g, struct batch_run *ru
     if (n == 0) // the first batch is damaged, or extends beyond the limit
         return g->verifies || read.n < first ? check_batch(s, pos, read, e) : 0;
     out->n += n;
-    keep_place(p, s, (struct read_place){run->next, s->base_offset, pos + (int64_t)n});
+    keep_place(p, g, (struct read_place){run->next, s->base_offset, pos + (int64_t)n});
     return 0;
 }
 
@@ -289,9 +291,9 @@ int partition_read(struct partition *p, int64_t offset, int64_t limit, size_t by
 
 // --- findings ---
 
-void partition_check_segment(struct partition *p, struct segment *s, struct index_entry from)
+void partition_check_segment(struct partition *p, struct segment *s, struct index_entry from,
+                             int64_t swaps)
 {
-    int64_t swaps = p->swaps;
     struct err why = {0};
     struct walk w;
     int rc;

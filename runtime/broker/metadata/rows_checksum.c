@@ -62,7 +62,10 @@ int rows_checksum_write(struct metadata *m, struct err *e)
 {
     struct sum sum = {0};
 
-    if (m->by_id.n > CHECKSUM_TOPICS_MAX) {
+    pthread_mutex_lock(&m->lock);
+    size_t n_topics = m->by_id.n;
+    pthread_mutex_unlock(&m->lock);
+    if (n_topics > CHECKSUM_TOPICS_MAX) {
         return 0;
     }
     int rc = add_tables(m->db, &sum, e);
