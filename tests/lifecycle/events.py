@@ -367,8 +367,17 @@ class RotateToken(Event):
             life.check_outputs()
 
     def begin(self, life):
+        def rotate():
+            try:
+                return life.hosting.token("rotate", life.token_name)
+            except (Unavailable, AssertionError) as refusal:  # the latter with a file of tokens
+                if "`leat token end-overlap` first" not in str(refusal):
+                    raise
+                life.hosting.token("end-overlap", life.token_name)
+                raise Unavailable("an earlier overlap has been ended") from None
+
         life.clients.token_is_known = False
-        life.use_token(life.wait("login", lambda: life.hosting.token("rotate", life.token_name)))
+        life.use_token(life.wait("login", rotate))
 
     def afterwards(self, life):
         if self.repeat:
