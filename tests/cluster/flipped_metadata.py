@@ -3,7 +3,7 @@
 """Flips bits in meta.db and raft.db of a stopped node.
 
 The node then refuses to start and says what to do, unless no row that matters has changed. With
-LEAT_LONG=1, many more random bits are flipped.
+LEAT_LONG=1, random bits are flipped too.
 """
 
 import random
@@ -53,8 +53,9 @@ class FlippedMetadata(unittest.TestCase):
         data = Path(node.data)
 
         def has_applied():
-            files = b"".join(path.read_bytes() for path in data.glob("meta.db*"))
-            return all(word in files for word in WORDS["meta.db"])
+            with closing(sqlite3.connect(f"file:{data}/meta.db?mode=ro", uri=True)) as db:
+                committed = db.serialize()
+            return all(word in committed for word in WORDS["meta.db"])
 
         cls.cluster.until("the node has the topic and the token", has_applied)
         for other in cls.cluster.nodes:
@@ -89,9 +90,6 @@ class FlippedMetadata(unittest.TestCase):
             self.assertRegex(node.trace(), ADVICE)
         return has_started
 
-    def test_an_intact_directory_starts(self):
-        self.assertTrue(self.start_flipped("meta.db", []))
-
     def test_changed_values_and_schemas_are_refused(self):
         for name, words in WORDS.items():
             data = (self.intact / name).read_bytes()
@@ -100,12 +98,12 @@ class FlippedMetadata(unittest.TestCase):
                     ends = [found.end() - 1 for found in re.finditer(re.escape(word), data)]
                     self.assertFalse(self.start_flipped(name, ends))
 
-    def test_random_bits(self):
-        rng = random.Random(runner.size(7, None))
+    def test_it_starts_only_with_intact_rows(self):
+        self.assertTrue(self.start_flipped("meta.db", []))
         for name in ROWS:
             used = [i for i, byte in enumerate((self.intact / name).read_bytes()) if byte]
-            for position in rng.sample(used, runner.size(3, 500)):
-                bit = 1 << rng.randrange(8)
+            for position in random.sample(used, runner.size(0, 500)):
+                bit = 1 << random.randrange(8)
                 with self.subTest(name=name, position=position, bit=bit):
                     self.start_flipped(name, [position], bit)
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+from tests.cluster.metadata import PATIENT
 from tests.cluster.records import Case, stored
 from tests.support.cluster import Cluster
 from tests.support.server import leat, main
@@ -27,7 +28,7 @@ class OutdatedMajority(Case):
 
     def begin(self, **env):
         """Leaves all nodes stopped. Only `current` has what was committed after the copy."""
-        self.cluster = self.enterContext(Cluster("--node-timeout", "3s", env=env))
+        self.cluster = self.enterContext(Cluster(*PATIENT, env=env))
         self.restored, self.stopped, self.current = self.cluster.nodes
         self.old_topic = self.create()
         self.produce(self.old_topic, b"first")

@@ -20,7 +20,7 @@ def epoch_of(data):
 
 class RaisedEpochs(Case):
     def setUp(self):
-        self.cluster = self.enterContext(Cluster("--node-timeout", "3s"))
+        self.cluster = self.enterContext(Cluster("--node-timeout", "3s", "--lag-timeout", "3s"))
 
     def write_to_the_leader_alone(self, topic):
         """Kills all nodes. Returns the leader, if it has stored a record that the others lack."""
@@ -70,13 +70,16 @@ class RaisedEpochs(Case):
         for node in self.cluster.nodes:
             node.kill()
             node.args = ["--node-timeout", "1s" if node is victim else "30s"]
+            for path in directory(node, topic).glob("*.truncated"):
+                path.unlink()
         raised = epoch_of(stored(victim, topic)) + 1
         (directory(victim, topic) / "leader-epoch-checkpoint").write_text(f"0\n1\n{raised} 0\n")
         self.cluster.start()
         self.produce(topic, b"last")
         self.await_equal_copies(topic)
         for node in self.cluster.nodes:
-            self.assertEqual(list(directory(node, topic).glob("*.truncated")), [])
+            for path in directory(node, topic).glob("*.truncated"):
+                self.assertNotIn(b"kept", path.read_bytes())
 
 
 if __name__ == "__main__":

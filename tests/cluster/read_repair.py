@@ -169,8 +169,12 @@ class Jobs(ClusterJobCase):
         flip_a_bit(first_segment(leader, "in", partition), IN_FIRST_VALUE)
         for node in self.cluster.nodes:
             Path(node.folder, "sums.lua").write_text(job_code(2, "2 * n"))
-        self.command(leader, "switch", "sums", code=None)
-        self.until("version 2 has all records", lambda: self.query(leader) == [{"total": 6}])
+
+        def has_switched():
+            self.command(leader, "switch", "sums", code=None)
+            return self.query(leader) == [{"total": 6}]
+
+        self.until("version 2 has all records", has_switched)
         self.assertNotIn("inputs resume", leader.trace())
 
         def is_repaired():

@@ -53,6 +53,8 @@ class RemovedTokens(ClusterJobCase):
         slow = self.cluster.followers()[0]
         with syncs.hang(slow, "meta.db"):
             self.command(leader, "token", "remove", self.name)
+            if switches:  # a stall of the leader may fail an attempt
+                return self.succeed(slow, "GET", RECORDS, headers=self.login).status
             return slow.get(RECORDS, self.login).status
 
     def test_the_leader_returns_what_a_slow_follower_forwards(self):

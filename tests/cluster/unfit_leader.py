@@ -64,7 +64,10 @@ class UnfitLeader(ClusterJobCase):
     def test_a_leader_with_a_damaged_base_hands_over_to_the_only_good_node(self):
         first, _ = self.restart_followers(2, damage_base)
         self.expect_handover(first)
-        self.assertIn("base is damaged", self.command(first, "status", code=None).out)
+        self.until(
+            "the status names the file",
+            lambda: "base is damaged" in self.command(first, "status", code=None).out,
+        )
 
     def test_leaders_whose_bases_are_beyond_the_log_do_not_take_turns(self):
         first, _ = self.restart_followers(2, raise_base)

@@ -168,9 +168,12 @@ class Versions(Case):
 
     def test_a_job_that_began_at_the_end_notices_a_loss(self) -> None:
         self.start_job('{ from = "latest" }')
-        self.put(1)
-        until("the job has stored its position",
-              lambda: '"next":3' in self.run_leat("inputs", "j", "--format", "ndjson").out)
+
+        def has_position() -> bool:
+            self.put(1)  # the job may find the end only after an earlier one
+            return '"next":3' in self.run_leat("inputs", "j", "--format", "ndjson").out
+
+        until("the job has stored its position", has_position)
         self.server.terminate()
         shutil.rmtree(self.topic / "0")
         (self.data / "partition-ends").unlink()
@@ -200,19 +203,27 @@ class Versions(Case):
         done = self.run_leat("switch", "j", code=1)
         self.assertIn("`leat inputs resume j t --reason ...`", done.out + done.err)
 
+    def held_switch(self) -> Result:
+        """Repeats the switch, since the status may still say that the version has stopped."""
+        def attempt() -> Result | None:
+            done = leat("switch", "j", "--data", self.server.data, code=None)
+            return done if done.code == 4 else None
+
+        return until("the switch is held", attempt)
+
     def test_a_stopped_new_version_is_resumed(self) -> None:
         self.stop_version_2()
         said = self.resume().out
         self.assertIn("version 2, which is being built, continues", said)
         self.assertIn("t/0 resumes at 2, not at 1", said)
-        self.assertIn("missing from table counts", self.run_leat("switch", "j", code=4).out)
+        self.assertIn("missing from table counts", self.held_switch().out)
         self.run_leat("switch", "j", "--accept")
         self.expect_count(2)
 
     def test_an_offset_for_the_new_version_does_not_move_the_running_one(self) -> None:
         self.stop_version_2()
         self.assertEqual(json.loads(self.resume("--from", "2", "--json").out)["version"], 2)
-        self.run_leat("switch", "j", code=4)
+        self.held_switch()
         self.expect_count(3)
         self.server.terminate()
         self.assertIn("this applies to version 1", self.resume().err)
