@@ -15,6 +15,7 @@
 #include "runtime/datadir/datadir.h"
 #include "runtime/broker/metadata/access_table.h"
 #include "runtime/broker/metadata/metadata_peek.h"
+#include "runtime/broker/metadata/rows_checksum.h"
 #include "runtime/broker/storage/partition_ends.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/db/db_inspect.h"
@@ -123,6 +124,16 @@ static int check_integrity(struct walker *s, const char *path, struct job_verdic
     return rc;
 }
 
+// Compares the rows of a node's meta.db with their checksum, as of one commit.
+static int check_rows(struct db *db, struct err *e)
+{
+    int rc = db_exec(db, "begin", e);
+
+    if (rc == 0)
+        rc = rows_checksum_verify(db, e);
+    return rc == 0 ? db_exec(db, "commit", e) : rc;
+}
+
 // Checks meta.db, and returns it open if it is intact.
 static struct db *check_metadata(struct walker *s, const char *path)
 {
@@ -136,6 +147,8 @@ static struct db *check_metadata(struct walker *s, const char *path)
         rc = metadata_peek_partition(db, (struct uuid){{0}}, 0, &(struct peeked_partition){0}, &e);
     if (rc == 0)
         rc = access_table_load(db, NULL, &e);
+    if (rc == 0)
+        rc = check_rows(db, &e);
     s->check->databases++;
     if (rc == 0)
         return db;

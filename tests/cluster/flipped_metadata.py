@@ -19,7 +19,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.support import runner
 from tests.support.cluster import Cluster
-from tests.support.server import until
+from tests.support.server import leat, until
 
 ADVICE = r"empty (it\b|(its|the|this) (data )?directory)|set it back with PRAGMA"
 # The other rows are counters and checksums, and the terms that Raft's own rules check.
@@ -97,6 +97,11 @@ class FlippedMetadata(unittest.TestCase):
                 with self.subTest(name=name, word=word):
                     ends = [found.end() - 1 for found in re.finditer(re.escape(word), data)]
                     self.assertFalse(self.start_flipped(name, ends))
+
+    def test_verify_finds_a_changed_value(self):
+        data = (self.intact / "meta.db").read_bytes()
+        self.start_flipped("meta.db", [data.index(b"retention.ms")])
+        self.assertIn("match their checksum", leat("verify", self.node.data, code=1).out)
 
     def test_it_starts_only_with_intact_rows(self):
         self.assertTrue(self.start_flipped("meta.db", []))
