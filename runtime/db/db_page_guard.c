@@ -221,7 +221,7 @@ static int report_file(struct page_guard *g, const char *what)
 {
     struct err e;
 
-    if (fail_switch("no_page_guard"))
+    if (fail_switch("no_page_guard") || fail_switch("keeps_damaged_pages"))
         return SQLITE_OK;
     err_set(&e, LEAT_ECORRUPT, "%s %s", g->path, what);
     capture_report_damage(g->capture, e.text);

@@ -163,7 +163,7 @@ class DamagedCopies(ClusterJobCase):
 
     @needs_test_build
     def test_query_and_replay_check_the_pages_of_a_running_owner(self):
-        self.start("no_page_guard", STEADY)  # the server's own scrub would race with the commands
+        self.start("keeps_damaged_pages", STEADY)  # or its scrub would race with the commands
         self.own_the_row()
         self.expect_reads_are_silent()
         for query in ("instance=../jobs/sums&file=1.db", "instance=sums&file=../sums/1.db",
@@ -175,7 +175,7 @@ class DamagedCopies(ClusterJobCase):
 
     @needs_test_build
     def test_commands_check_the_wal_of_a_running_owner(self):
-        self.create(*STEADY, env={"LEAT_FAIL": "no_page_guard"}).start()
+        self.create(*STEADY, env={"LEAT_FAIL": "keeps_damaged_pages"}).start()
         self.victim = self.cluster.leader()
         self.send(self.victim, 1)
         self.expect(self.victim)
