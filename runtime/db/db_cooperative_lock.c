@@ -243,9 +243,9 @@ int db_guest_lock(struct db_guest *g, int level)
     return SQLITE_BUSY;
 }
 
-// Called when SQLite maps the first region of the WAL index, having found the database in WAL mode.
-// From then on the shared lock on the file is held permanently, which keeps the application from
-// deleting the WAL while we use it.
+// Called before SQLite opens the WAL. From then on the shared lock on the file is held permanently,
+// which keeps the application from deleting the WAL that we have open. We would otherwise write to
+// the deleted file, and the shared index would name frames that the application cannot read.
 int db_guest_meets_wal(struct db_guest *g)
 {
     uint8_t version = 0;

@@ -307,10 +307,8 @@ static int file_traits(sqlite3_file *f)
 
 static int file_shm_map(sqlite3_file *f, int i, int n, int extend, void volatile **out)
 {
-    int rc = guest(f) != NULL ? db_guest_meets_wal(guest(f)) : SQLITE_OK;
+    int rc = real(f)->pMethods->xShmMap(real(f), i, n, extend, out);
 
-    if (rc == SQLITE_OK)
-        rc = real(f)->pMethods->xShmMap(real(f), i, n, extend, out);
     if (rc == SQLITE_IOERR_SHMSIZE) // the WAL's index could not grow
         (void)end_call(self(f), disk_call_begin(), rc);
     if (i != 0 || rc != SQLITE_OK)
@@ -393,7 +391,12 @@ static int vfs_open(sqlite3_vfs *v, const char *path, sqlite3_file *file, int fl
     *f = (struct db_file){.vfs = vfs_self(v), .real = (sqlite3_file *)(f + 1)};
     f->path = f->vfs->hints_disk ? path : NULL;
     f->is_temporary = path == NULL || (flags & SQLITE_OPEN_DELETEONCLOSE) != 0;
+    bool is_hosts_wal = f->vfs->guest != NULL && (flags & SQLITE_OPEN_WAL) != 0;
+    if (is_hosts_wal && (rc = db_guest_meets_wal(f->vfs->guest)) != SQLITE_OK)
+        return rc;
     rc = base->xOpen(base, path, f->real, flags, out);
+    if (is_hosts_wal)
+        (void)!failpoint("guest_wal_opened");
     // With methods set, SQLite closes the file even after a failed open.
     if (f->real->pMethods != NULL)
         f->base.pMethods = &file_methods;
