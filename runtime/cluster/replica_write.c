@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/cluster/replica_write.h"
 
+#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/cluster/replica_internal.h"
@@ -40,8 +41,9 @@ static int cut(struct replica_thread *t, struct partition *p, int64_t offset, st
 static int reset(struct replica_thread *t, struct slot *slot, struct bytes point, struct err *e)
 {
     struct partition *p = slot->partition;
-    int rc = slot_restore_dir(slot, e);
+    int rc = failpoint("replica_reset");
 
+    rc = rc != 0 ? err_set(e, rc, "failpoint replica_reset") : slot_restore_dir(slot, e);
     if (rc == 0)
         rc = partition_reset(p, point, e);
     if (rc != 0)

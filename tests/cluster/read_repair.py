@@ -158,6 +158,23 @@ class Readers(Case):
 
 
 class Jobs(ClusterJobCase):
+    def test_a_standby_does_not_take_its_lost_segments_for_a_damaged_state_log(self):
+        leader = self.create("--node-timeout", "20s").start().leader()
+        self.send(leader, 1, 2)
+        self.expect(leader)
+        self.await_standbys()
+        node = self.cluster.followers()[0]
+        node.terminate()
+        first_segment(node, "__job_state.sums").unlink()
+        node.env = {"LEAT_FAIL": "replica_reset=eio,report"}
+        node.start().await_failpoint("replica_reset")
+        self.until("it waits", lambda: "awaits its repair" in node.get("/v1/status").body)
+        node.terminate()
+        node.env = {}
+        node.start()
+        self.cluster.hand_over(node)
+        self.expect(node)
+
     def test_a_new_version_that_meets_damage_is_built_on_another_node(self):
         leader = self.create().start().leader()
         self.send(leader, 1, 2)

@@ -369,8 +369,12 @@ static int describe_remotely(struct partition_log *l, const char *leader,
         if (held != 0) {
             return held;
         }
+        bool is_intact = partition_state(broker_slot_partition(slot), NULL) == PARTITION_READY;
         start = partition_start(broker_slot_partition(slot));
         let_go(l, slot);
+        if (!is_intact) { // its start may lie beyond the last snapshot
+            return err_set(e, LEAT_EAGAIN, "this node's copy of the topic awaits its repair");
+        }
     }
     int rc = ask(l, leader, out, e);
     if (rc != 0 || !out->exists) {
