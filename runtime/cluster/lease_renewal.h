@@ -27,10 +27,10 @@ enum { LEASE_TIMEOUTS = 2, LEASE_TENURE_MS = 3000 };
 
 // A zeroed struct is the initial state.
 struct lease_renewal {
-    int64_t until_ms;      // the end of the lease
-    int64_t applied_index; // the one of the last step
-    int64_t stepped_ms;
-    int64_t backlog_end_ms; // until then, replies may have been sent before a pause
+    int64_t until_ms;       // the end of the lease
+    int64_t applied_index;  // the one of the last step
+    int64_t stepped_ms;     // the time of the last step
+    int64_t backlog_end_ms; // the time until which replies may date from before a pause
     int64_t led_term, led_since_ms;
 };
 

@@ -26,7 +26,7 @@ struct raft_db {
     char *path;
     int64_t term; // the stored term, or -1 if it is not known
     int32_t vote;
-    bool has_checksums; // whether that table exists, which a full disk may have prevented
+    bool has_checksums; // whether the table `checksums` exists; a full disk may prevent that
 };
 
 static const char schema[] =
@@ -66,7 +66,8 @@ static uint32_t crc_of(int64_t type_or_index, struct bytes members, struct bytes
     return crc32c_more(crc32c_more((uint32_t)type_or_index, members), data);
 }
 
-// `is_unique` says that no other term has the same contents there, so the term is checked too.
+// Returns LEAT_ECORRUPT if the checksum that is stored for `key` differs. With `is_unique`, no
+// other term has the same contents at that index, so a changed term is noticed too.
 static int check_crc(struct raft_db *r, int64_t key, int64_t term, uint32_t crc, bool is_unique,
                      struct err *e)
 {
@@ -195,7 +196,7 @@ static int write_snapshot(struct raft_db *r, const struct raft_write *w, struct 
                           DB_ARGS(db_int(s->index), db_int(s->term), db_blob(buf_bytes(&members)),
                                   db_int(s->members_index), blob_arg(w->snapshot_data)),
                           e);
-    if (rc == 0 && r->has_checksums) // those of earlier snapshots, and of deleted entries
+    if (rc == 0 && r->has_checksums) // drops the checksums of old snapshots and entries
         rc = db_exec(r->db,
                      "DELETE FROM checksums WHERE log_index NOT IN (SELECT log_index FROM entries)",
                      e);

@@ -5,7 +5,7 @@
 //   state(name, value)                   format, node, disk_id, term, vote
 //   entries(log_index, term, type, data) the log since shortly before the snapshot
 //   snapshot(log_index, term, members, members_index, data)      at most one row
-//   checksums(log_index, term, crc)      of the entries, and at the negated index of the snapshot
+//   checksums(log_index, term, crc)      one row per entry, and one at the snapshot's negated index
 //
 // Releases up to 0.2.0 do not know `checksums`, so a row there counts only for the term that it
 // names, which with the index identifies an entry.

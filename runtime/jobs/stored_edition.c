@@ -59,7 +59,7 @@ int stored_edition_of_owner(const char *data_dir, const struct plan *p)
         gate != NULL || replicated_directory_check_write(data_dir, plan_instance(p), NULL) == 0;
     int edition = may_read ? stored_edition(data_dir, p) : of_marker(data_dir, p, &a);
 
-    // The marker may be damaged. The plan is only a placeholder's, and a takeover asks again.
+    // A placeholder ignores an impossible editions/JOB, since its takeover reads the database.
     if (!may_read && (edition < EDITION_OLDEST || edition > EDITION_NEWEST))
         edition = 0;
     commit_gate_release(gate);

@@ -135,7 +135,7 @@ static int open_broker(struct backend *h, const struct broker_config *config, st
 {
     int rc = broker_open(&h->broker, config, e);
 
-    if (rc != LEAT_ECORRUPT && rc != LEAT_ESQL) { // the latter means a damaged schema
+    if (rc != LEAT_ECORRUPT && rc != LEAT_ESQL) { // LEAT_ESQL means a damaged schema
         return rc;
     }
     struct node_file self = membership_identity(cluster_membership(h->cluster));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The checksum is the sum of each row's CRC-32C, so neither the order of the rows nor an empty
-// table changes it.
+// The checksum of a node's meta.db is the sum of each row's CRC-32C, so neither the order of the
+// rows nor an empty table changes it.
 #include "runtime/broker/metadata/rows_checksum.h"
 
 #include "runtime/base/crc32c.h"

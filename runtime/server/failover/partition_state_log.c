@@ -372,7 +372,7 @@ static int describe_remotely(struct partition_log *l, const char *leader,
         bool is_intact = partition_state(broker_slot_partition(slot), NULL) == PARTITION_READY;
         start = partition_start(broker_slot_partition(slot));
         let_go(l, slot);
-        if (!is_intact) { // its start may lie beyond the last snapshot
+        if (!is_intact) { // a damaged copy may start beyond the last snapshot
             return err_set(e, LEAT_EAGAIN, "this node's copy of the topic awaits its repair");
         }
     }
