@@ -24,11 +24,13 @@ static const char *own_address(const struct cluster *c)
 // Adds the advice for a damaged raft.db. LEAT_ESQL means that the damage is in its schema.
 static int advise(const struct cluster *c, int rc, struct err *e)
 {
-    return rc == LEAT_ECORRUPT || rc == LEAT_ESQL
-               ? err_wrap(e, rc,
-                          "%s cannot be used; empty it, and the other nodes will fill it again",
-                          c->config.data_dir)
-               : rc;
+    if (rc != LEAT_ECORRUPT && rc != LEAT_ESQL)
+        return rc;
+    if (c->self.is_founder && !c->self.has_log) // no other node has this directory's data yet
+        return err_wrap(e, rc, "the cluster has not formed yet: delete only %s/" RAFT_DB_NAME,
+                        c->config.data_dir);
+    return err_wrap(e, rc, "%s cannot be used; empty it, and the other nodes will fill it again",
+                    c->config.data_dir);
 }
 
 int cluster_open(struct cluster **out, const struct cluster_config *config, struct err *e)

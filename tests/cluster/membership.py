@@ -233,7 +233,8 @@ class Forming(ClusterTest):
         os.rename(f"{b.data}.own", b.data)
         self.assertIn("has data of its own", refused(b))
 
-    def test_a_damaged_server_that_forms_a_cluster_is_not_advised_to_start_empty(self):
+    def prepare_founder(self):
+        """Returns a stopped single server with records, whose future peers are running."""
         cluster = create()
         self.addCleanup(cluster.close)
         node, *others = cluster.nodes
@@ -241,10 +242,26 @@ class Forming(ClusterTest):
         send(node.start(), range(2))
         node.terminate()
         node.peers = peers
-        os.truncate(Path(node.data, "meta.db"), 5000)
         for other in others:
             other.launch()
+        return node
+
+    def test_a_damaged_server_that_forms_a_cluster_is_not_advised_to_start_empty(self):
+        node = self.prepare_founder()
+        os.truncate(Path(node.data, "meta.db"), 5000)
         self.assertNotIn("empty its data directory", refused(node))
+
+    def test_a_founder_with_a_damaged_log_is_advised_to_delete_only_that(self):
+        node = self.prepare_founder()
+        meta = Path(node.data, "meta.db")
+        intact = meta.read_bytes()
+        os.truncate(meta, 5000)  # ends the first attempt to form, after raft.db has been created
+        refused(node)
+        meta.write_bytes(intact)
+        Path(node.data, "raft.db").write_bytes(b"damaged" * 1000)
+        self.assertIn(f"delete only {node.data}/raft.db", refused(node))
+        Path(node.data, "raft.db").unlink()
+        node.start()
 
     def test_a_directory_without_its_votes_does_not_start(self):
         with create() as cluster:
