@@ -68,7 +68,7 @@ static enum node_state state_in_cluster(const struct node_facts *f)
     if (c->role.leader != 0 && c->applied_index < c->raft.catch_up_index) {
         return NODE_CATCHING_UP; // what it knows about the leader is outdated too
     }
-    if (!has_working_leader(c) || f->leader_lacks_lease) {
+    if (!has_working_leader(c) || f->leader_is_stuck) {
         return NODE_CUT_OFF;
     }
     return node_has_wrong_clock(c) ? NODE_CLOCK_SKEW : NODE_SERVING;
@@ -103,6 +103,7 @@ enum node_state node_state_of(const struct node_facts *f)
 struct owner_search {
     const char *address;
     bool responds, lacks_lease;
+    int64_t stuck_epoch;
 };
 
 static void note_owner(void *arg, const struct peer_report *report)
@@ -112,6 +113,7 @@ static void note_owner(void *arg, const struct peer_report *report)
     if (strcmp(report->address, search->address) == 0) {
         search->responds = report->age_ms >= 0 && report->error == NULL;
         search->lacks_lease = search->responds && report->lacks_lease;
+        search->stuck_epoch = search->responds ? report->stuck_epoch : 0;
     }
 }
 
@@ -121,7 +123,8 @@ static void count_shards(struct server *s, struct node_facts *f)
 
     for (; shard != NULL; shard = shard->next) {
         struct job_location at = server_locate(s, shard->job, shard->shard.index);
-        struct owner_search search = {at.peer.text, at.place == JOB_PLACE_HERE, false};
+        struct owner_search search = {.address = at.peer.text,
+                                      .responds = at.place == JOB_PLACE_HERE};
 
         if (at.place == JOB_PLACE_PEER) {
             server_peers_visit(s, note_owner, &search);
@@ -149,7 +152,8 @@ enum node_state server_node_state(struct server *s)
 
         struct owner_search leader = {.address = cluster.role.leader_peer};
         server_peers_visit(s, note_owner, &leader);
-        f.leader_lacks_lease = leader.lacks_lease;
+        f.leader_is_stuck = leader.lacks_lease ||
+                            (leader.stuck_epoch != 0 && leader.stuck_epoch == cluster.role.epoch);
     } else if (home->ops->health != NULL) {
         home->ops->health(home, &health);
         f.lacks_kafka = health.no_response || health.error[0] != 0;

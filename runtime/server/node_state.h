@@ -9,9 +9,9 @@
 //   stalled       a write hangs, unless the server leaves all work to another process; or a node
 //                 that does not lead cannot store metadata
 //   catching-up   a node lacks metadata that was committed when it made contact with its leader
-//   cut-off       a node knows no leader with a majority in sync and a lease; the external Kafka
-//                 cluster does not respond; or no replicated shard runs here or on a process that
-//                 responds
+//   cut-off       a node knows no leader that serves, with a majority in sync and a lease; the
+//                 external Kafka cluster does not respond; or no replicated shard runs here or on a
+//                 process that responds
 //   clock-skew    a follower's clock differs from the majority's, so it would misjudge expiry
 //   serving       otherwise
 //
@@ -44,7 +44,7 @@ struct node_facts {
     bool lacks_kafka;                     // the external cluster does not respond
     int n_shards, n_reachable;            // with --replicate: all shards, and those that respond
     int n_here;                           // the shards among those that this process runs
-    bool leader_lacks_lease;              // the leader has reported that, so requests wait
+    bool leader_is_stuck; // it reports that it lacks its lease, or cannot begin to serve
 };
 
 enum node_state node_state_of(const struct node_facts *f);

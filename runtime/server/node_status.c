@@ -8,6 +8,7 @@
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 #include "runtime/server/job_coverage.h"
+#include "runtime/server/monitor/problem_detection.h"
 #include "runtime/server/peers.h"
 #include "runtime/server/server.h"
 
@@ -126,7 +127,25 @@ static bool is_silent(const struct node_survey *s, int32_t node)
                        clock_mono_ms(clock_system()) - raft->progress[at].heard_ms > timeout_ms);
 }
 
-// A full disk also interrupts copying and Raft, so the node's own report is consulted first.
+static bool reports_problem(struct node_survey *s, enum problem_kind kind)
+{
+    struct value problems = json_get(&s->report, "problems", &s->arena), problem;
+    struct value_iter it;
+    struct bytes name;
+
+    if (!value_is_array(&problems)) {
+        return false;
+    }
+    value_iter_init(&it, &problems, &s->arena);
+    while (value_iter_next(&it, &name, &problem, NULL) == 1) {
+        if (strcmp(json_get_text(&problem, "code", "", &s->arena), problem_codes[kind]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// A full disk or a failing repair also interrupts copying, so the node's own report is consulted.
 static const char *reason_of(struct node_survey *s, const struct lead_follower_status *f)
 {
     if (json_get_flag(&s->report, "disk_full", &s->arena)) {
@@ -138,7 +157,13 @@ static const char *reason_of(struct node_survey *s, const struct lead_follower_s
     if (f->disk_full || f->damaged) {
         return f->disk_full ? "disk-full" : "damaged";
     }
-    return !f->connected ? "unreachable" : !f->member ? "catching-up" : NULL;
+    if (f->connected && f->member) {
+        return NULL;
+    }
+    if (reports_problem(s, PROBLEM_PARTITION_DAMAGED)) {
+        return "damaged";
+    }
+    return f->connected ? "catching-up" : "unreachable";
 }
 
 static void write_progress(struct node_survey *s, int32_t node, struct buf *json)

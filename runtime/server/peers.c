@@ -10,6 +10,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/metadata/metadata_log.h"
+#include "runtime/cluster/cluster.h"
 #include "runtime/http/forwarding.h"
 #include "runtime/http/server.h"
 #include "runtime/io/lease.h"
@@ -42,12 +43,14 @@ struct peer {
     struct err failure;
     struct buf status;
     bool lacks_lease;
+    int64_t stuck_epoch;
 };
 
 struct peers {
     struct peer_port *port;
     void (*write_status)(struct server *s, struct buf *json); // for the main thread; may be NULL
-    bool is_named; // the port has the name of its cluster
+    bool is_named;                     // the port has the name of its cluster
+    int64_t idle_epoch, idle_since_ms; // the epoch in which this node leads without serving, or 0
 
     pthread_mutex_t lock; // guards the fields below, and every struct peer
     struct peer **known;  // ordered by address
@@ -77,6 +80,7 @@ static int read_report(struct peer *p, const struct peer_response *response, str
         struct value status = json_get(&report, "status", &a);
 
         p->lacks_lease = json_get_flag(&report, "lacks_lease", &a);
+        p->stuck_epoch = json_get_int(&report, "stuck_epoch", 0, &a);
         buf_clear(&p->status);
         if (value_is_object(&status) && (rc = value_write_json(&status, &p->status, e)) != 0)
             buf_clear(&p->status);
@@ -173,9 +177,30 @@ static void sweep_peers(struct peers *all, int64_t now)
 
 // --- the main thread ---
 
+// Returns the epoch in which this node has been the leader for a while without serving, or 0. An
+// ordinary takeover is not reported, since the report would outlast it.
+static int64_t stuck_epoch(struct server *s)
+{
+    struct cluster_role role = {0};
+    struct peers *all = s->peers;
+
+    if (s->backend->cluster != NULL)
+        cluster_role(s->backend->cluster, &role);
+    int64_t epoch = role.leader == role.node && role.kind != BROKER_SERVING ? role.epoch : 0;
+    if (epoch != all->idle_epoch) {
+        all->idle_epoch = epoch;
+        all->idle_since_ms = now_ms();
+    }
+    return now_ms() - all->idle_since_ms >= POLL_MS ? epoch : 0;
+}
+
 static void write_report(struct server *s, struct buf *report)
 {
+    int64_t epoch = stuck_epoch(s);
+
     json_put_open(report, NULL, '{');
+    if (epoch != 0)
+        json_put_int(report, "stuck_epoch", epoch);
     if (!lease_is_held(s->backend->lease))
         json_put_bool(report, "lacks_lease", true);
     if (s->peers->write_status != NULL) {
@@ -420,6 +445,7 @@ void server_peers_visit(struct server *s, void (*visit)(void *arg, const struct 
                                          .age_ms = p->heard_ms != 0 ? now_ms() - p->heard_ms : -1,
                                          .status = buf_bytes(&p->status),
                                          .lacks_lease = p->lacks_lease,
+                                         .stuck_epoch = p->stuck_epoch,
                                          .error = p->n_failures > 0 ? p->failure.text : NULL});
     }
     pthread_mutex_unlock(&all->lock);

@@ -29,6 +29,7 @@ struct peer_report {
     struct bytes status; // the JSON object of that report; empty without one
     const char *error;   // the reason why the last attempt to reach it failed, or NULL
     bool lacks_lease;    // whether its lease had lapsed or expired at that report
+    int64_t stuck_epoch; // the epoch in which it leads a cluster but cannot begin to serve, or 0
 };
 
 // Calls `visit` for each process, ordered by address, under a lock. A process is forgotten ten

@@ -12,6 +12,8 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.cluster.metadata import SecuredNode
+from tests.cluster.read_repair import has_problem
+from tests.cluster.records import directory, stored
 from tests.support.cluster import Cluster
 from tests.support.cluster_job_case import ClusterJobCase
 from tests.support.disk import Disk, no_disk_here
@@ -138,6 +140,39 @@ class Serving(Case):
         self.cluster.start()
         for path in PROBES:
             self.await_probe(survivor, path, 200)
+
+    def test_followers_do_not_pass_while_their_leader_cannot_begin_to_serve(self):
+        """Both followers lose a partition each and cannot copy it, so nothing is acknowledged."""
+        topics = ("--topic", "a=1", "--topic", "b=1")
+        self.cluster = self.enterContext(Cluster(*topics, env={"LEAT_FAIL": "replica_reset=eio"}))
+
+        def write(topic):
+            with contextlib.suppress(OSError, Closed), self.cluster.leader().connect() as c:
+                return c.produce(topic, 0, batch([(None, b"value")]))[0] == 0
+            return False
+
+        def lose(node, topic):
+            path = directory(node, topic)
+            path.rename(Path(node.folder, topic))
+            self.until("the loss is found", lambda: node.request(
+                "POST", "/v1/scrub", {"topic": topic}) and has_problem(node))  # fmt: skip
+
+        def reasons():
+            return [n["reason"] for n in self.cluster.nodes[0].get("/v1/nodes").json["nodes"]]
+
+        for topic in "ab":
+            self.until("a record is stored", lambda t=topic: write(t) and all(
+                stored(node, t) for node in self.cluster.nodes))  # fmt: skip
+        self.cluster.in_sync()
+        lose(self.cluster.followers()[0], "a")
+        self.until("it is called damaged", lambda: "damaged" in reasons())
+        lose(self.cluster.leader(), "b")
+
+        def statuses(path):
+            return {node.get(path).status for node in self.cluster.nodes}
+
+        self.until("all report the outage, and agree on whether they serve", lambda: statuses(
+            "/healthz/jobs") == {503} and len(statuses("/healthz/serving")) == 1)  # fmt: skip
 
     def test_control_a_node_that_ignores_its_leader_passes_while_requests_fail(self):
         survivor, *others = self.create(env={"LEAT_FAIL": "serving_without_leader"}).start().nodes

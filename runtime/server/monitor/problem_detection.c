@@ -303,7 +303,8 @@ static bool find_in_logs(struct search *s, const struct cluster_status *c)
 static void find_in_nodes(struct search *s, const struct node_snapshot *n)
 {
     const struct cluster_status *c = &n->cluster;
-    int tolerated = node_tolerated_failures(c);
+    // A follower's view of the set does not show whether its leader serves. Its state does.
+    int tolerated = s->snapshot->state == NODE_CUT_OFF ? -1 : node_tolerated_failures(c);
     int n_in_sync = node_count_in_sync(c);
 
     if (n->stall.code != 0) {
