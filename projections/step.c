@@ -21,6 +21,7 @@
 #include "projections/tables/write_back.h"
 #include "projections/shadow_version_outputs.h"
 #include "projections/views/view_maintenance.h"
+#include "runtime/base/clock_jump.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/limits.h"
@@ -246,7 +247,7 @@ static int add_commit_row(struct jobfile *jf, const struct store_commit *c, int6
     rc = jf_own(jf, JF_COMMIT_TRIM, &s, e);
     if (rc < 0)
         return rc;
-    db_bind_int(s, 1, c->now - COMMIT_LOG_KEEP_MS);
+    db_bind_int(s, 1, clock_jump_expiry_time(clock_jump_of_process(), c->now) - COMMIT_LOG_KEEP_MS);
     return db_run(s, e);
 }
 

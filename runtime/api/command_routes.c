@@ -6,6 +6,7 @@
 
 #include "runtime/api/command_waiters.h"
 #include "runtime/api/route_helpers.h"
+#include "runtime/base/clock_jump.h"
 #include "runtime/base/http_escape.h"
 #include "runtime/base/number.h"
 #include "runtime/base/suggest.h"
@@ -363,17 +364,16 @@ static int prepare(struct command_call *x, const struct plan *plan, struct err *
     if (wait_ms < 0 || wait_ms > WAIT_MS_MAX) {
         return err_set(e, LEAT_EINVAL, "parameter wait must be 0 to %d milliseconds", WAIT_MS_MAX);
     }
+    int64_t now = clock_jump_expiry_time(clock_jump_of_process(), clock_wall_ms(clock_system()));
     x->events_topic = arena_strdup(&c->arena, all->events_topic);
-    x->waiter =
-        (struct command_waiter){.job = arena_strdup(&c->arena, plan->job),
-                                .arena = &c->arena,
-                                .append.topic = arena_strdup(&c->arena, all->commands_topic),
-                                .lookup = {.user = bytes_str(c->caller->principal.name),
-                                           .offset = -1,
-                                           .now = clock_wall_ms(clock_system())},
-                                .wait.deadline_ms = clock_mono_ms(clock_system()) + wait_ms,
-                                .last_event = -1,
-                                .done = on_done};
+    x->waiter = (struct command_waiter){
+        .job = arena_strdup(&c->arena, plan->job),
+        .arena = &c->arena,
+        .append.topic = arena_strdup(&c->arena, all->commands_topic),
+        .lookup = {.user = bytes_str(c->caller->principal.name), .offset = -1, .now = now},
+        .wait.deadline_ms = clock_mono_ms(clock_system()) + wait_ms,
+        .last_event = -1,
+        .done = on_done};
     int rc = handler->read(x, all, e);
     return rc == 0 ? command_waiters_admit(api_server(c), &x->waiter, e) : rc;
 }

@@ -93,9 +93,11 @@ static void open_slots(struct broker *b)
                               .keeper = &b->keeper.notifier,
                               .storage = &b->storage,
                               .data_dir = b->data_path,
+                              .downtime_ms = b->config.downtime_ms,
                               .durable = b->config.durable,
                               .replicated = b->config.replicated};
     slots_init(&b->slots);
+    clock_jump_resume(&b->slots.jump, b->config.clock_doubt);
     partition_ends_load(&b->slots);
 }
 
@@ -442,7 +444,8 @@ void broker_storage(struct broker *b, struct broker_storage *out)
 {
     *out = (struct broker_storage){0};
     out->unopened = slots_unopened(&b->slots, &out->unopened_why);
-    out->clock_jump_ms = slots_doubted_jump(&b->slots, &out->kept_ms);
+    if (slots_doubted_jump(&b->slots, &(int64_t){0}) > 0)
+        out->clock = clock_jump_doubt(&b->slots.jump);
     out->full = disk_space_is_full(&b->storage, &out->refused, &out->why);
     pthread_mutex_lock(&b->slots.lock);
     for (struct link *l = b->slots.open.next; l != &b->slots.open; l = l->next) {

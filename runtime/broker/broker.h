@@ -11,6 +11,7 @@
 #define LEAT_BROKER_BROKER_H
 
 #include "runtime/base/clock.h"
+#include "runtime/base/clock_jump.h"
 #include "runtime/base/listener_config.h"
 #include "runtime/base/uuid.h"
 #include "runtime/broker/metadata/topic_config.h"
@@ -63,6 +64,8 @@ struct broker_config {
     int32_t transaction_max_timeout_ms;
     int32_t transactional_id_expiration_ms;
     int32_t producer_id_expiration_ms;
+    struct clock_doubt clock_doubt; // what is in doubt about the wall clock at the start
+    int64_t downtime_ms;            // the time since the directory was last served, or 0
     int64_t cleaner_backoff_ms; // the pause of the cleaner when it finds nothing to compact
     int64_t retention_check_interval_ms;
     int32_t groups_max, connections_max, connections_per_address_max;
@@ -140,8 +143,7 @@ struct broker_storage {
     struct err why;  // why the disk is full, or else why the first of those partitions stopped
     int unopened;    // partitions whose last opening failed
     struct err unopened_why;
-    int64_t clock_jump_ms; // a jump ahead in spite of which records are kept, or 0
-    int64_t kept_ms;       // the time for which they are still kept
+    struct clock_doubt clock; // a jump ahead in spite of which data is kept; all 0 if none is
 };
 void broker_storage(struct broker *b, struct broker_storage *out);
 

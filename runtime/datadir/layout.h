@@ -20,6 +20,7 @@
 #define PATH_META "%s/" DATADIR_META
 #define PATH_PARTITION_ENDS "%s/" DATADIR_PARTITION_ENDS
 #define PATH_RELEASE "%s/release"
+#define PATH_CLOCK "%s/clock"
 #define PATH_LEVEL "%s/level"
 #define PATH_EDITIONS "%s/editions"
 #define PATH_EDITION PATH_EDITIONS "/%s" // takes the job's name

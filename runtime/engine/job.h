@@ -12,6 +12,7 @@
 #include <pthread.h>
 
 #include "runtime/base/clock.h"
+#include "runtime/base/clock_jump.h"
 #include "runtime/engine/errors/decision.h"
 #include "runtime/engine/errors/flight.h"
 #include "runtime/engine/run/operator_stats.h"
@@ -66,6 +67,7 @@ struct job_config {
     // An operator for each node, to run in the place of its word's. NULL: the words' own.
     const struct operator_type *const *operators;
     struct clock *clock; // mono_ns for the step's time cap and statistics only
+    struct clock_jump *jump; // guards the expiry of command results; NULL with a simulated clock
     int64_t gap_ms; // a drained input does not commit more often; 0: STEP_GAP_MS_MIN, -1: no gap
     struct flight *flight; // a page of memory that outlives the process; NULL: none
     // Shared by all jobs of the process (suspect.c); NULL for a job that is alone.

@@ -137,6 +137,12 @@ static inline int64_t job_clock(const struct job *j)
     return j->mode.now != NULL ? *j->mode.now : j->now;
 }
 
+// Returns the time by which the results of commands expire.
+static inline int64_t job_expiry_time(const struct job *j)
+{
+    return clock_jump_expiry_time(j->config.jump, job_clock(j));
+}
+
 // Before each of the entries that may have to run with a flush after it: what comes before the
 // records is one.
 static inline void job_set_careful(struct job *j)

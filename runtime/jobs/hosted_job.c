@@ -434,6 +434,7 @@ static int start_instance(struct hosted_job *j, const struct job_host *host, str
     worker_init(&in->worker, host->committed, host->listener);
     in->io = host->home->ops->attach(
         host->home, &(struct job_io_owner){j->plan, in->store, worker_wake, &in->worker});
+    c.jump = clock_jump_of_process();
     c.store = in->store;
     c.source = in->sources = sources_new(
         j->plan, in->io->source,

@@ -27,6 +27,7 @@ void clean_filter_init(struct clean_filter *s, const struct clean_request *q, in
 
     *s = (struct clean_filter){
         .request = q, .now_ms = now_ms, .clean = clean, .mapped = clean, .due_ms = INT64_MAX};
+    s->expiry_ms = now_ms;
     s->losses = heap_zalloc((q->n_readers + 1) * sizeof *s->losses);
     key_map_init(&s->keys, q->key_bytes_max, seed);
     hashmap_init(&s->open_txns, seed);
@@ -73,7 +74,7 @@ int clean_filter_map(struct clean_filter *s, const struct clean_filter_batch *b,
 static enum verdict classify(const struct clean_filter *s, const struct batch_filter *t,
                              const struct batch_record *r)
 {
-    bool expired = t->stamped && t->horizon_ms <= s->now_ms;
+    bool expired = t->stamped && t->horizon_ms <= s->expiry_ms;
 
     if (r->offset >= s->mapped)
         return KEEP;

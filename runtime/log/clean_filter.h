@@ -26,8 +26,9 @@
 struct clean_filter {
     const struct clean_request *request;
     int64_t now_ms;
-    int64_t clean;  // end offset of the last compaction; delete horizons above it are ignored
-    int64_t mapped; // the key map covers the offsets from `clean` up to this one
+    int64_t expiry_ms; // delete horizons up to this time have passed (base/clock_jump.h)
+    int64_t clean;     // end offset of the last compaction; delete horizons above it are ignored
+    int64_t mapped;    // the key map covers the offsets from `clean` up to this one
     struct key_map keys;
     struct hashmap open_txns; // producers whose current transaction still has a batch in the log
     int64_t due_ms;           // the earliest delete horizon of the kept records

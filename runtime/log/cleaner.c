@@ -16,6 +16,7 @@
 // not synced. Without it everything counts as dirty, and the retention of tombstones starts again.
 #include "runtime/log/cleaner.h"
 
+#include "runtime/base/clock_jump.h"
 #include "runtime/base/crc32c.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/heap.h"
@@ -87,10 +88,15 @@ static int point_store(struct partition *p, struct clean_point point, struct err
     return file_write(p->fs, p->config.dir, POINT_FILE, bytes_of(out, sizeof out), e);
 }
 
+static int64_t expiry_time(const struct partition *p)
+{
+    return clock_jump_expiry_time(p->config.jump, clock_wall_ms(p->config.clock));
+}
+
 static struct clean_plan plan_now(struct partition *p, const struct clean_rule *rule,
                                   int64_t unread)
 {
-    struct clean_view v = {.unread = unread, .now_ms = clock_wall_ms(p->config.clock)};
+    struct clean_view v = {.unread = unread, .now_ms = expiry_time(p)};
 
     if (p->state != PARTITION_READY || !partition_may_rewrite(p, 0))
         return (struct clean_plan){0, INT64_MAX, INT64_MAX};
@@ -311,6 +317,7 @@ static int clean_below(struct partition *p, int64_t end, const struct clean_requ
         c.segments[c.n_segments++] = segment_ref(p->segments[i]);
     pthread_mutex_unlock(&p->lock);
     clean_filter_init(&c.filter, q, p->clean_point.offset, clock_wall_ms(p->config.clock));
+    c.filter.expiry_ms = clock_jump_expiry_time(p->config.jump, c.filter.now_ms);
     batch_builder_init(&c.filler);
     int rc = pass_run(&c, e);
     batch_builder_deinit(&c.filler);
@@ -343,6 +350,7 @@ int partition_clean(struct partition *p, const struct clean_request *q, struct c
                     struct err *e)
 {
     int64_t now = clock_wall_ms(p->config.clock);
+    int64_t expiry_ms = clock_jump_expiry_time(p->config.jump, now);
     struct err why = {0};
 
     pthread_mutex_lock(&p->clean_lock);
@@ -350,9 +358,11 @@ int partition_clean(struct partition *p, const struct clean_request *q, struct c
     struct clean_plan alone = plan_now(p, &q->rule, INT64_MAX);
     struct clean_plan plan = plan_now(p, &q->rule, first_unread(q));
 
-    *r = (struct clean_result){.held = alone.pass_ms <= now && plan.end < alone.end};
-    if (rc == 0 && plan.pass_ms <= now)
+    *r = (struct clean_result){.held = alone.pass_ms <= expiry_ms && plan.end < alone.end};
+    if (rc == 0 && plan.pass_ms <= expiry_ms)
         rc = clean_below(p, plan.end, q, r, &why);
+    else if (rc == 0 && plan.pass_ms <= now)
+        clock_jump_note_held(p->config.jump, HELD_TOMBSTONES);
     pthread_mutex_unlock(&p->clean_lock);
     return rc == 0 ? 0 : err_set(e, rc, "%s", why.text);
 }

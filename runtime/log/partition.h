@@ -51,7 +51,7 @@ static inline void nudge(struct nudge *n)
 struct partition_config {
     struct fs *fs;
     struct clock *clock;
-    const struct clock_jump *jump; // the steps of that clock; may be NULL
+    struct clock_jump *jump;    // the steps of that clock; may be NULL
     struct disk_space *storage; // is told when the disk is full; may be NULL
     struct flusher *flusher; // syncs this partition; NULL only in tests that call partition_sync
     const char *dir;         // the partition's folder, which exists; copied

@@ -225,21 +225,26 @@ struct producer *producers_note(struct producers *ps, const struct batch_header 
     return p;
 }
 
-void producers_expire(struct producers *ps, int64_t before_ms, const struct open_txns *txns)
+int64_t producers_expire(struct producers *ps, int64_t before_ms, const struct open_txns *txns)
 {
     struct buf silent = BUF_EMPTY; // keys first: the map must not change inside its loop
+    int64_t oldest_ms = INT64_MAX;
     struct bytes key;
     void *value;
 
     for (size_t i = 0; hashmap_next(&ps->map, &i, &key, &value);) {
         const struct producer *p = value;
-        if (p->id < PRODUCER_ID_RESERVED && p->seen_ms < before_ms &&
-            open_txns_first_offset(txns, p->id) < 0)
+        if (p->id >= PRODUCER_ID_RESERVED || open_txns_first_offset(txns, p->id) >= 0)
+            continue;
+        if (p->seen_ms < before_ms)
             buf_append_be64(&silent, (uint64_t)p->id);
+        else if (p->seen_ms < oldest_ms)
+            oldest_ms = p->seen_ms;
     }
     for (size_t at = 0; at < silent.n; at += 8)
         heap_free(hashmap_remove(&ps->map, bytes_of(silent.p + at, 8)));
     buf_deinit(&silent);
+    return oldest_ms;
 }
 
 static bool producer_is_sound(const struct producer *p, int64_t end)

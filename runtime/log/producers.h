@@ -60,7 +60,8 @@ struct producer *producers_note(struct producers *ps, const struct batch_header 
                                 int64_t base_offset, int64_t now_ms);
 const struct producer *producers_get(const struct producers *ps, int64_t id);
 // Forgets the clients that last appended before that time and have no open transaction.
-void producers_expire(struct producers *ps, int64_t before_ms, const struct open_txns *txns);
+// Returns when the oldest of the others that can expire was last seen, or INT64_MAX.
+int64_t producers_expire(struct producers *ps, int64_t before_ms, const struct open_txns *txns);
 
 void producers_encode(const struct producers *ps, struct buf *out);
 // Takes the producers of a snapshot of that version from the front of `in`; false when they do not

@@ -39,7 +39,7 @@ static size_t count_expired(struct partition *p, int64_t start)
 
     if (p->following)
         rule.retention_ms = rule.retention_bytes = -1;
-    if (p->config.jump != NULL && clock_jump_unrecorded(p->config.jump, p->config.clock) > 0)
+    if (p->config.jump != NULL && clock_jump_unrecorded(p->config.jump) > 0)
         rule.retention_ms = -1;
     pthread_mutex_lock(&p->lock);
     n = p->n_segments;

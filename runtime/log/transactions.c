@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "runtime/base/blocking_assert.h"
+#include "runtime/base/clock_jump.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
@@ -63,14 +64,18 @@ void partition_note_batch(struct partition *p, const uint8_t *batch, const struc
 
 void partition_expire_producers(struct partition *p, int64_t expire_ms)
 {
-    int64_t before_ms = clock_wall_ms(p->config.clock) - expire_ms;
+    int64_t now = clock_wall_ms(p->config.clock);
+    int64_t expiry_ms = clock_jump_expiry_time(p->config.jump, now);
 
     pthread_mutex_lock(&p->append_lock);
     pthread_mutex_lock(&p->roster_lock);
-    producers_expire(&p->roster->producers, before_ms, &p->roster->undecided);
+    int64_t oldest_ms =
+        producers_expire(&p->roster->producers, expiry_ms - expire_ms, &p->roster->undecided);
     pthread_mutex_unlock(&p->roster_lock);
     DEBUG_ASSERT(p->state != PARTITION_READY || producer_state_is_valid(p->roster, p->end));
     pthread_mutex_unlock(&p->append_lock);
+    if (oldest_ms < now - expire_ms)
+        clock_jump_note_held(p->config.jump, HELD_PRODUCERS);
 }
 
 void partition_trim_aborted(struct partition *p, struct producer_tracker *l)

@@ -340,6 +340,7 @@ static int announce(struct server *s, struct err *e)
     int rc = privileges_settle(e); // every port is bound
 
     s->has_started = true;
+    last_known_time_tick(&s->known_time);
     first_start_finish(s, s->is_from_unnamed_release);
     server_log_listeners(s);
     node_role_announce(s);
@@ -388,6 +389,8 @@ int server_start(struct server **out, const struct server_config *c, struct err 
     s->config.script.editions.stored = stored_edition_of_owner;
     s->config.script.editions.data_dir = c->data_dir;
     s->is_from_unnamed_release = first_start_begin(c->data_dir);
+    last_known_time_load(&s->known_time, c->data_dir);
+    s->config.downtime_ms = s->known_time.downtime_ms;
     secret_generate(s->token);
     s->config.auth.admin_token = s->token;
     s->config.audit = c->auth.enabled ? audit_new(clock_system()) : NULL;
@@ -458,6 +461,7 @@ void server_stop(struct server *s)
     leader_catalog_free(s->leader_catalog);
     remote_registry_close(&s->remote_registry);
     embedded_registry_free(s->registry);
+    last_known_time_close(&s->known_time);
     if (s->backend != NULL)
         s->backend->ops->free(s->backend);
     audit_free(s->config.audit);
@@ -642,6 +646,7 @@ static void change_answers(struct server *s, struct hosted_job *j)
 
 void server_tick(struct server *s)
 {
+    last_known_time_tick(&s->known_time);
     level_control_tick(s);
     failover_tick(s);
     node_role_tick(s);

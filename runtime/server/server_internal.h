@@ -8,6 +8,7 @@
 #include "runtime/jobs/rebuild/version_files.h"
 #include "runtime/jobs/rebuild/rebuild.h"
 #include "runtime/server/http_logins.h"
+#include "runtime/server/last_known_time.h"
 #include "runtime/server/node_role.h"
 #include "runtime/server/registry/remote_schema_registry.h"
 #include "runtime/server/server.h"
@@ -17,6 +18,7 @@
 struct server {
     struct server_config config;
     struct backend *backend;
+    struct last_known_time known_time;
     struct embedded_registry *registry;
     struct remote_registry remote_registry;
     struct catalog *leader_catalog;    // NULL except on a node with the embedded registry

@@ -114,13 +114,21 @@ static size_t expire_group(struct group_entry *entry, int64_t now)
     struct group_topics subscribed = {.entry = entry};
     struct journal_batch b;
     struct err e;
+    struct clock_jump *jump = &gs->broker->slots.jump;
+    int64_t keep_ms = gs->broker->config.offsets_retention_ms;
+    int64_t expiry_ms = clock_jump_expiry_time(jump, now);
     size_t n, gone = 0;
 
     struct committed **all = committed_all(entry, &n);
-    for (size_t i = 0; i < n; i++)
-        if (is_old(entry, all[i], now, gs->broker->config.offsets_retention_ms) &&
-            !is_in_use(&subscribed, all[i]) && !is_being_committed(entry, all[i]))
+    for (size_t i = 0; i < n; i++) {
+        if (!is_old(entry, all[i], now, keep_ms) || is_in_use(&subscribed, all[i]) ||
+            is_being_committed(entry, all[i]))
+            continue;
+        if (is_old(entry, all[i], expiry_ms, keep_ms))
             all[gone++] = all[i];
+        else
+            clock_jump_note_held(jump, HELD_OFFSETS);
+    }
     group_topics_deinit(&subscribed);
     journal_batch_init(&b, now);
     for (size_t i = 0; i < gone; i++)

@@ -6,6 +6,8 @@
 #include "runtime/broker/storage/partition_slots_scan.h"
 #include "runtime/log/disk_space.h"
 
+enum { LONG_WEEKEND_MS = 4 * 24 * 3600 * 1000 };
+
 struct pass {
     int64_t producer_expire_ms;
     int n_shortened; // the partitions from which records have been deleted
@@ -43,7 +45,7 @@ static int64_t visit_to_retain(void *arg, struct slot *slot, const struct topic_
 
     int64_t due_ms = partition_retain_at(slot->partition);
     if (s->jump.ahead_ms >= CLOCK_JUMP_MS_MIN && due_ms <= clock_wall_ms(s->clock))
-        s->has_spared = true;
+        clock_jump_note_held(&s->jump, HELD_RECORDS);
     return due_ms;
 }
 
@@ -62,28 +64,20 @@ static void check_clock(struct slots *s)
 {
     const atomic_bool never = false;
     struct clock_jump *j = &s->jump;
-    int64_t ahead = clock_jump_unrecorded(j, s->clock);
+    int64_t ahead = clock_jump_unrecorded(j);
     char text[32];
 
-    if (clock_mono_ms(s->clock) >= j->until_ms)
-        j->ahead_ms = 0;
-    if (j->ahead_ms < CLOCK_JUMP_MS_MIN)
-        s->has_spared = false;
-    if (ahead == 0)
-        return;
     if (ahead > 0)
         slots_scan(s, &(struct visitor){VISIT_OPEN, visit_to_move, &ahead}, &never);
+    clock_jump_record(j, ahead);
+    if (ahead == 0)
+        return;
     duration_format(ahead > 0 ? ahead : -ahead, text);
     trace(TRACE_WARN, "broker",
           "the clock has jumped %s by %s (it was set, or the machine slept); records keep their "
           "age%s",
           ahead > 0 ? "ahead" : "back", text,
-          j->ahead_ms + ahead >= CLOCK_JUMP_MS_MIN ? ", those from before the start for a day"
-                                                   : "");
-    j->until_ms = clock_mono_ms(s->clock) + CLOCK_JUMP_HOLD_MS;
-    j->ahead_ms += ahead;
-    j->start_ms += ahead;
-    j->lead_ms += ahead;
+          j->ahead_ms >= CLOCK_JUMP_MS_MIN ? ", those from before the start for a day" : "");
 }
 
 int slots_retain(struct slots *s, int64_t producer_expire_ms, const atomic_bool *stop)
@@ -94,11 +88,11 @@ int slots_retain(struct slots *s, int64_t producer_expire_ms, const atomic_bool 
     check_clock(s);
 
     int n = slots_scan(s, &(struct visitor){VISIT_RETAIN, visit_to_retain, &pass}, stop);
-    // A wrong clock at the start looks like a long downtime, so it can only be made visible.
+    // A gap that is too short for a hold can come from a wrong clock too, so it is made visible.
     if (!s->has_retained && pass.n_shortened > 0) {
         datetime_format(clock_wall_ms(s->clock), now);
         trace(
-            TRACE_INFO, "broker",
+            s->downtime_ms > LONG_WEEKEND_MS ? TRACE_WARN : TRACE_INFO, "broker",
             "retention has deleted records of %d partition%s at the start; the clock shows %.19sZ",
             pass.n_shortened, pass.n_shortened == 1 ? "" : "s", now);
     }
@@ -108,8 +102,8 @@ int slots_retain(struct slots *s, int64_t producer_expire_ms, const atomic_bool 
 
 int64_t slots_doubted_jump(struct slots *s, int64_t *left_ms)
 {
-    int64_t ahead_ms = s->jump.ahead_ms + clock_jump_unrecorded(&s->jump, s->clock);
+    struct clock_doubt doubt = clock_jump_doubt(&s->jump);
 
-    *left_ms = s->jump.until_ms - clock_mono_ms(s->clock);
-    return s->has_spared && *left_ms > 0 && ahead_ms >= CLOCK_JUMP_MS_MIN ? ahead_ms : 0;
+    *left_ms = doubt.left_ms;
+    return doubt.held != 0 ? doubt.ahead_ms : 0;
 }

@@ -38,8 +38,7 @@ void slots_init(struct slots *s)
     pthread_rwlock_init(&s->replica.watch_lock, NULL);
     s->replica.epoch = -1;
     s->replica.damaged_dir = heap_printf(PATH_DAMAGED, s->data_dir);
-    s->jump.start_ms = clock_wall_ms(s->clock);
-    s->jump.lead_ms = s->jump.start_ms - clock_mono_ms(s->clock);
+    clock_jump_init(&s->jump, s->clock);
 }
 
 // The count matches the list, and a slot loses its last reference only after its topic's deletion.

@@ -64,8 +64,8 @@ struct slots {
         int64_t due_ms;
     } ends; // the state of partition_ends.h, under `lock`
     struct clock_jump jump;
-    atomic_bool has_spared; // `jump` has kept records that have expired by the present clock
-    bool has_retained;      // retention has made its first pass
+    int64_t downtime_ms; // as in broker_config
+    bool has_retained;   // retention has made its first pass
 };
 
 void slots_init(struct slots *s);
@@ -94,8 +94,8 @@ void slots_sweep(struct slots *s);
 // Applies retention and forgets producers that have been silent for too long. Any thread; ends
 // early when `stop` is set. Returns how many partitions it looked at.
 int slots_retain(struct slots *s, int64_t producer_expire_ms, const atomic_bool *stop);
-// Returns by how much the clock has jumped ahead, if records are kept in spite of that; or 0. Sets
-// the time for which they are still kept.
+// Returns by how much the clock has jumped ahead, if data is kept in spite of that; or 0. Sets
+// the time for which it is still kept.
 int64_t slots_doubted_jump(struct slots *s, int64_t *left_ms);
 // How many partitions failed to open when that was last tried, and the reason for one of them.
 int slots_unopened(struct slots *s, struct err *why);

@@ -353,15 +353,21 @@ static bool step_on_timer(struct txn_entry *x, enum txn_kind kind)
 // Expires up to FORGET_AT_ONCE unused transactional ids. Returns false if more may be left.
 static bool forget_unused(struct txns *ts)
 {
-    int64_t before = wall_ms(ts) - ts->broker->config.transactional_id_expiration_ms;
+    struct clock_jump *jump = &ts->broker->slots.jump;
+    int64_t keep_ms = ts->broker->config.transactional_id_expiration_ms;
+    int64_t now = wall_ms(ts), expiry_ms = clock_jump_expiry_time(jump, now);
     int n = 0;
     void *value;
 
     for (size_t i = 0; n < FORGET_AT_ONCE && hashmap_next(&ts->by_id, &i, NULL, &value);) {
         struct txn_entry *x = value;
-        if (x->txn.updated_ms <= before && list_empty(&x->open)) {
+        if (x->txn.updated_ms > now - keep_ms || !list_empty(&x->open))
+            continue;
+        if (x->txn.updated_ms <= expiry_ms - keep_ms) {
             step_on_timer(x, TXN_FORGET);
             n++;
+        } else {
+            clock_jump_note_held(jump, HELD_TRANSACTIONAL_IDS);
         }
     }
     return n < FORGET_AT_ONCE;

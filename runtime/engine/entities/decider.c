@@ -33,7 +33,8 @@ struct operator *decider_operator(const struct decider *d, int node)
 int decider_has_result(const struct decider *d, struct bytes user, struct bytes key, struct err *e)
 {
     struct run *r = d->op.run;
-    struct command_lookup q = {.user = user, .key = key, .now = r->now};
+    struct command_lookup q = {
+        .user = user, .key = key, .now = clock_jump_expiry_time(d->jump, r->now)};
     struct stored_result found;
 
     return r->store->results->get(r->store, &q, r->arena, &found, e);

@@ -4,6 +4,7 @@
 #ifndef LEAT_ENGINE_ENTITIES_DECIDER_H
 #define LEAT_ENGINE_ENTITIES_DECIDER_H
 
+#include "runtime/base/clock_jump.h"
 #include "runtime/base/uuid.h"
 #include "runtime/engine/entities/result_store.h"
 #include "runtime/engine/operator.h"
@@ -36,6 +37,7 @@ struct decider {
     int64_t earliest;        // the time of the newest event, before which no decision is dated
     int64_t sequence;        // the sequence number of the next event
     struct uuid commands_id; // the id of the topic JOB.commands
+    struct clock_jump *jump; // as in job_config
 
     // These fields are set by the operator. If the record fails, `decided` is false again.
     bool would_emit;

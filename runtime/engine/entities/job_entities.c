@@ -53,6 +53,7 @@ struct job_entities *job_entities_new(struct job *j)
     ASSERT(j->store->results != NULL);
     struct job_entities *x = heap_zalloc(sizeof *x);
     x->decider = container_of(j->run.ops[node], struct decider, op);
+    x->decider->jump = j->config.jump;
     return x;
 }
 
@@ -432,9 +433,13 @@ int job_entities_write(struct job *j, struct err *e)
         rc = put_changed(s, SENT_UNTIL_NUMBER, x->now.sent_until, &x->stored.sent_until, e);
     if (rc == 0 && x->now.sent_until != 0)
         rc = outputs_sift(&j->run.out, is_sent_command, &x->now.sent_until, e);
-    if (rc == 0 && x->expires_at <= job_clock(j))
-        rc = s->results->expire(s, job_clock(j), EXPIRE_AT_LEAST + 2 * x->new_results,
-                                &x->expires_at, e);
+
+    int64_t expiry_ms = job_expiry_time(j);
+    if (rc == 0 && x->expires_at <= expiry_ms)
+        rc = s->results->expire(s, expiry_ms, EXPIRE_AT_LEAST + 2 * x->new_results, &x->expires_at,
+                                e);
+    if (x->expires_at > expiry_ms && x->expires_at <= job_clock(j))
+        clock_jump_note_held(j->config.jump, HELD_COMMAND_RESULTS);
     return rc;
 }
 

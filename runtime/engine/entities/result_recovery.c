@@ -77,7 +77,7 @@ int64_t recovery_command_offset(const struct event *ev, struct uuid commands_id)
 // Stores the result with the event as its last. Earlier events of the same command are kept.
 static int put_event(struct job *j, struct stored_result *r, struct bytes event, struct err *e)
 {
-    struct command_lookup q = {.user = r->user, .key = r->key, .now = job_clock(j)};
+    struct command_lookup q = {.user = r->user, .key = r->key, .now = job_expiry_time(j)};
     struct buf events = BUF_EMPTY;
     struct stored_result was;
     int rc = j->store->results->get(j->store, &q, j->run.arena, &was, e);
@@ -125,5 +125,5 @@ int recovery_restore_result(struct job *j, const struct event *ev, int64_t seque
     if (__builtin_add_overflow(ev->time, plan_node_entity(&j->plan->nodes[node])->keep_ms,
                                &r.expires_at))
         r.expires_at = INT64_MAX;
-    return rc == 0 && r.expires_at > job_clock(j) ? put_event(j, &r, ev->view.raw, e) : rc;
+    return rc == 0 && r.expires_at > job_expiry_time(j) ? put_event(j, &r, ev->view.raw, e) : rc;
 }

@@ -6,6 +6,7 @@
 
 #include "projections/jobfile.h"
 #include "runtime/base/clock.h"
+#include "runtime/base/clock_jump.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
 #include "runtime/datadir/layout.h"
@@ -120,6 +121,7 @@ int version_files_end_build(const char *data_dir, const char *job, int declined,
 
 int version_files_prune(const char *data_dir, const struct plan *p, int64_t now, struct err *e)
 {
+    struct clock_jump *jump = clock_jump_of_process();
     struct job_roles roles;
 
     job_roles_read(data_dir, plan_instance(p), &roles);
@@ -128,6 +130,10 @@ int version_files_prune(const char *data_dir, const struct plan *p, int64_t now,
 
         if (now - roles.kept[i].since < p->rebuild.keep_ms || job_roles_name(&roles, version))
             continue;
+        if (clock_jump_expiry_time(jump, now) - roles.kept[i].since < p->rebuild.keep_ms) {
+            clock_jump_note_held(jump, HELD_VERSIONS);
+            continue;
+        }
         int rc = delete_version(data_dir, plan_instance(p), version, e);
         if (rc != 0)
             return rc;

@@ -187,6 +187,8 @@ static void refresh(struct monitor *m)
         broker_storage(backend->broker, &f->storage);
         scrubber_status(backend->broker, &f->scrub);
     }
+    f->clock = clock_jump_doubt(clock_jump_of_process());
+    f->clock.held |= f->storage.clock.held;
     if (backend->ops->health != NULL)
         backend->ops->health(backend, &f->health);
     f->disk_fault = lease_disk_fault(lease_disk(backend->lease));

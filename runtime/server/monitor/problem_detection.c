@@ -245,15 +245,12 @@ static void find_in_own_clock(struct search *s)
     const struct server_snapshot *f = s->snapshot;
     int64_t skew_ms = f->health.clock_skew_ms;
     const char *direction = skew_ms > 0 ? "ahead of" : "behind";
-    char amount[32], left[32];
+    char amount[32], held[CLOCK_DOUBT_TEXT_SIZE];
 
-    if (f->storage.clock_jump_ms > 0 && (f->node == NULL || f->node->skew.node == 0)) {
-        duration_format((f->storage.clock_jump_ms + 500) / 1000 * 1000, amount);
-        duration_format((f->storage.kept_ms + MINUTE_MS - 1) / MINUTE_MS * MINUTE_MS, left);
-        add(s, PROBLEM_CLOCK_SKEW,
-            "The clock has jumped ahead by %s. Records that have expired only because of that are "
-            "deleted in %s, or at a restart, unless the clock is set back",
-            amount, left);
+    if (f->clock.ahead_ms > 0 && f->clock.held != 0 &&
+        (f->node == NULL || f->node->skew.node == 0)) {
+        clock_doubt_describe(&f->clock, held);
+        add(s, PROBLEM_CLOCK_SKEW, "%s", held);
     }
     if (skew_ms == 0)
         return;

@@ -109,6 +109,7 @@ struct server_snapshot {
     bool open_host_authenticates; // that address lacks only TLS
     const char *other_version;    // a sentence about a peer with another leat or SQLite, or NULL
     struct broker_storage storage;
+    struct clock_doubt clock; // with the data that the broker and the jobs hold
     struct scrub_status scrub;
     struct backend_health health;
     const char *disk_fault;           // a clause about a disk that forfeits the lease, or NULL

@@ -31,7 +31,7 @@ START = 1_600_000_000_000
 TOPICS = ("fares", "departures", "arrivals")
 OUTPUTS = ("ferry.seen", "ferry.quiet", "ferry.arrived", "ferry.due", "ferry.rejected",
            "ferry.decks", "ferry.boats", "ferry.shifts")
-LEFT_OUT = (".lock", "/reserve", "/admin.json", "-shm")
+LEFT_OUT = (".lock", "/reserve", "/admin.json", "/clock", "-shm")
 Records = dict[str, list[dict[str, object]]]
 
 

@@ -162,6 +162,30 @@ static void unused_offsets_expire(void **state)
     assert_false(group_is_listed(f, BYTES_LIT("old")));
 }
 
+static bool run_expiry(struct broker *b, void *arg)
+{
+    (void)arg;
+    groups_expire(&b->groups);
+    return true;
+}
+
+static void offsets_outlive_a_jump_of_the_clock(void **state)
+{
+    struct fixture *f = *state;
+    struct broker_storage storage;
+
+    atomic_store(&ahead_ms, 0);
+    when_connected(f);
+    assert_int_equal(create_topic(f, BYTES_LIT("t")), 0);
+    when_days_later(f, 0);
+    assert_int_equal(commit(f, BYTES_LIT("g"), BYTES_LIT("t"), 1), 0);
+    atomic_store(&ahead_ms, 365 * DAY_MS);
+    wait_until(f, run_expiry, NULL);
+    assert_int_equal(committed(f, BYTES_LIT("g")), 1);
+    broker_storage(f->b, &storage);
+    assert_true(storage.clock.ahead_ms > 364 * DAY_MS);
+}
+
 // Checks that the offset of group "g" expires a week from now. The group must have just become
 // empty, and its offset must be 1.
 static void expect_kept_for_a_week_from_now(struct fixture *f)
@@ -443,6 +467,7 @@ int offset_tests(void)
         T(offsets_of_a_deleted_topic_are_forgotten),
         T(any_offset_is_kept),
         T(unused_offsets_expire),
+        T(offsets_outlive_a_jump_of_the_clock),
         T(offsets_from_before_expiry_support_age_from_startup),
         T(offsets_of_active_groups_are_kept),
         T(offsets_of_a_deleted_topic_are_removed_at_startup),

@@ -147,6 +147,31 @@ static void unused_ids_are_forgotten(void **state)
     assert_int_equal(offset_of(f, G), 1);
 }
 
+static bool run_forgetting(struct broker *b, void *arg)
+{
+    (void)arg;
+    b->txns.forgot_ms = INT64_MIN / 2;
+    txns_tick(&b->txns);
+    return true;
+}
+
+static void ids_outlive_a_jump_of_the_clock(void **state)
+{
+    static struct shifted_clock clock = {{shifted_wall_ms, shifted_mono_ns}, 0};
+    struct fixture *f = *state;
+    struct broker_storage storage;
+
+    clock.clock.mono_ns = clock_system()->mono_ns;
+    f->config.clock = &clock.clock;
+    when_restarted(f);
+    struct client idle = begin(f, BYTES_LIT("idle"));
+    clock.ahead_ms = INT64_C(365) * 24 * 60 * MINUTE_MS;
+    wait_until(f, run_forgetting, NULL);
+    broker_storage(f->b, &storage);
+    assert_true((storage.clock.held & (1U << HELD_TRANSACTIONAL_IDS)) != 0);
+    assert_int_equal(begin(f, idle.id).producer.id, idle.producer.id);
+}
+
 static bool all_end_without_a_tick(struct broker *b, void *arg)
 {
     (void)arg;
@@ -322,6 +347,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, rig_teardown)
         TEST(unused_ids_are_forgotten),
+        TEST(ids_outlive_a_jump_of_the_clock),
         TEST(markers_are_written_at_startup),
         TEST(a_marker_waits_for_unavailable_files),
         TEST(compacted_journals_replay_to_the_same_state),
