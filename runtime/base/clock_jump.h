@@ -25,7 +25,7 @@
 enum {
     CLOCK_JUMP_MS_MIN = 5 * 60 * 1000,
     CLOCK_JUMP_HOLD_MS = 24 * 3600 * 1000,
-    CLOCK_GAP_MS_MIN = 10 * 24 * 3600 * 1000, // a week's holiday with both weekends is shorter
+    CLOCK_GAP_MS_MIN = 4 * 24 * 3600 * 1000, // below the default retention, above a long weekend
     CLOCK_DOUBT_TEXT_SIZE = 512,
 };
 

@@ -93,7 +93,6 @@ static void open_slots(struct broker *b)
                               .keeper = &b->keeper.notifier,
                               .storage = &b->storage,
                               .data_dir = b->data_path,
-                              .downtime_ms = b->config.downtime_ms,
                               .durable = b->config.durable,
                               .replicated = b->config.replicated};
     slots_init(&b->slots);

@@ -65,7 +65,6 @@ struct broker_config {
     int32_t transactional_id_expiration_ms;
     int32_t producer_id_expiration_ms;
     struct clock_doubt clock_doubt; // what is in doubt about the wall clock at the start
-    int64_t downtime_ms;            // the time since the directory was last served, or 0
     int64_t cleaner_backoff_ms; // the pause of the cleaner when it finds nothing to compact
     int64_t retention_check_interval_ms;
     int32_t groups_max, connections_max, connections_per_address_max;

@@ -241,7 +241,6 @@ void embedded_backend_init(struct embedded_backend *own, const struct server_con
     b->fs = own->backend.gate = fs_gate_new();
     b->clock = clock_system();
     b->clock_doubt = clock_jump_doubt(clock_jump_of_process());
-    b->downtime_ms = c->downtime_ms;
     b->audit = c->audit;
     b->data_dir = c->data_dir;
     b->list_jobs = job_positions_list;

@@ -46,10 +46,11 @@ void last_known_time_load(struct last_known_time *t, const char *data_dir)
 
     const char *line = marker_read(arena_printf(&a, PATH_CLOCK, data_dir), &a);
     if (parse(bytes_str(line), &time_ms, &stored) && time_ms <= j->start_ms) {
-        t->downtime_ms = j->start_ms - time_ms;
+        int64_t downtime_ms = j->start_ms - time_ms;
+
         t->ahead_ms = stored.ahead_ms;
-        t->due_ms = clock_mono_ms(j->clock) + SAVE_EVERY_MS - t->downtime_ms;
-        clock_jump_resume(j, doubt_after(t->downtime_ms, stored));
+        t->due_ms = clock_mono_ms(j->clock) + SAVE_EVERY_MS - downtime_ms;
+        clock_jump_resume(j, doubt_after(downtime_ms, stored));
     }
     arena_deinit(&a);
 }

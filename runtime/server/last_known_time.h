@@ -14,10 +14,9 @@
 
 struct last_known_time {
     const char *data_dir;
-    int64_t downtime_ms; // the time from the stored one to the start; 0 if it is not known
-    int64_t ahead_ms;    // the jump that the file has
-    int64_t due_ms;      // the monotonic time of the next write
-    bool is_kept;        // the server has started, and keeps the file up to date
+    int64_t ahead_ms; // the jump that the file has
+    int64_t due_ms;   // the monotonic time of the next write
+    bool is_kept;     // the server has started, and keeps the file up to date
 };
 
 // Reads the file, and starts clock_jump_of_process.

@@ -390,7 +390,6 @@ int server_start(struct server **out, const struct server_config *c, struct err 
     s->config.script.editions.data_dir = c->data_dir;
     s->is_from_unnamed_release = first_start_begin(c->data_dir);
     last_known_time_load(&s->known_time, c->data_dir);
-    s->config.downtime_ms = s->known_time.downtime_ms;
     secret_generate(s->token);
     s->config.auth.admin_token = s->token;
     s->config.audit = c->auth.enabled ? audit_new(clock_system()) : NULL;

@@ -83,7 +83,6 @@ struct server_config {
     struct replication_options replication;
     struct peer_config peer; // used only if replication.enabled
     struct nodes_config nodes; // with peers, the server is a node of a cluster
-    int64_t downtime_ms;       // set by the server (last_known_time.h)
     bool holds_level;          // only an operator raises the feature level
     bool durable;
     bool second_core; // lagging jobs decode and commit on other threads

@@ -141,6 +141,7 @@ class SingleServer(unittest.TestCase):
     def test_a_long_downtime_expires_records_and_is_logged(self):
         server = self.begin(20)
         server.terminate()
+        Path(server.data, "clock").unlink()  # which ends the hold
         switch(server).touch()
         server.start()
         until("it is logged", lambda: "retention has deleted records" in server.trace())

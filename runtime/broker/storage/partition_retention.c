@@ -6,8 +6,6 @@
 #include "runtime/broker/storage/partition_slots_scan.h"
 #include "runtime/log/disk_space.h"
 
-enum { LONG_WEEKEND_MS = 4 * 24 * 3600 * 1000 };
-
 struct pass {
     int64_t producer_expire_ms;
     int n_shortened; // the partitions from which records have been deleted
@@ -92,7 +90,7 @@ int slots_retain(struct slots *s, int64_t producer_expire_ms, const atomic_bool 
     if (!s->has_retained && pass.n_shortened > 0) {
         datetime_format(clock_wall_ms(s->clock), now);
         trace(
-            s->downtime_ms > LONG_WEEKEND_MS ? TRACE_WARN : TRACE_INFO, "broker",
+            TRACE_INFO, "broker",
             "retention has deleted records of %d partition%s at the start; the clock shows %.19sZ",
             pass.n_shortened, pass.n_shortened == 1 ? "" : "s", now);
     }

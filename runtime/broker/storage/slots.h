@@ -44,10 +44,10 @@ struct slots {
         pthread_rwlock_t watch_lock;
         struct slot_watch *watch; // under watch_lock; may be NULL
         char *damaged_dir;
-    } replica; // `epoch` and `leads` are under `lock`
+    } replica;                 // `epoch` and `leads` are under `lock`
     struct flush_watch *watch; // is told when an opening or a closing has ended; may be NULL
     struct nudge *keeper;      // is told when there may be something to compact; may be NULL
-    struct thread_pool crew;          // opens and closes partitions for those who cannot wait
+    struct thread_pool crew;   // opens and closes partitions for those who cannot wait
     // Guards the lists, and keeps topics from being changed. Nobody holds it over a disk's work.
     pthread_mutex_t lock;
     pthread_cond_t settled;
@@ -64,8 +64,7 @@ struct slots {
         int64_t due_ms;
     } ends; // the state of partition_ends.h, under `lock`
     struct clock_jump jump;
-    int64_t downtime_ms; // as in broker_config
-    bool has_retained;   // retention has made its first pass
+    bool has_retained; // retention has made its first pass
 };
 
 void slots_init(struct slots *s);
