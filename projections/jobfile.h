@@ -97,6 +97,7 @@ struct jobfile_input {
     struct uuid topic_id; // the id that the topic had when it was read; an outbox has none
     int32_t partition;
     int64_t next;
+    int32_t epoch;      // the leader epoch of the last record that was read, or -1
     bool dropped;       // the job has changed, and no longer reads a topic of this name
     const char *ruled;  // the last ruling, such as "ann: the server was off (...)", or ""
     const char *result; // what that ruling did; NULL until it has been carried out

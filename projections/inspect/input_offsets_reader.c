@@ -12,12 +12,13 @@
     " FROM _leat_rulings r WHERE r.topic = o.topic AND what = 'resume' ORDER BY id DESC LIMIT 1"
 
 static const char positions[] =
-    "SELECT topic, partition, next, topic_id, NULL, " DROPPED ", NULL FROM _leat_offsets o"
+    "SELECT topic, partition, next, topic_id, NULL, " DROPPED ", NULL, epoch"
+    " FROM _leat_offsets o"
     " ORDER BY topic, partition";
 static const char ruled[] =
     "SELECT topic, partition, next, topic_id, (SELECT coalesce(who || ': ', '') || reason || ' ('"
     " || coalesce(result, 'when the job runs again') || ')'" LAST_OVERRIDE "), " DROPPED
-    ", (SELECT result" LAST_OVERRIDE ") FROM _leat_offsets o ORDER BY topic, partition";
+    ", (SELECT result" LAST_OVERRIDE "), epoch FROM _leat_offsets o ORDER BY topic, partition";
 
 int jobfile_inputs(const char *path, int (*each)(void *arg, const struct jobfile_input *in),
                    void *arg, struct err *e)
@@ -36,6 +37,7 @@ int jobfile_inputs(const char *path, int (*each)(void *arg, const struct jobfile
         struct jobfile_input in = {.topic = (const char *)db_column_text(s, 0).p,
                                    .partition = (int32_t)db_column_int(s, 1),
                                    .next = db_column_int(s, 2),
+                                   .epoch = (int32_t)db_column_int(s, 7),
                                    .dropped = db_column_int(s, 5) != 0,
                                    .result = (const char *)db_column_text(s, 6).p,
                                    .ruled = bytes_is_null(text) ? "" : (const char *)text.p};

@@ -20,6 +20,7 @@
 #include "runtime/broker/lease_check.h"
 #include "runtime/broker/login.h"
 #include "runtime/broker/schema_validation_hook.h"
+#include "runtime/broker/storage/jobs_past_end.h"
 #include "runtime/broker/storage/partition_ends.h"
 #include "runtime/broker/storage/scrubber.h"
 #include "runtime/broker/session.h"
@@ -127,6 +128,7 @@ int broker_open(struct broker **out, const struct broker_config *c, struct err *
     workers_init(&b->changes.writer, b->loop, 1);
     list_init(&b->changes.queue);
     workers_init(&b->chores, b->loop, CHORE_THREADS);
+    jobs_past_end_check(b);
     rc = logins_open(b, e);
     if (rc == 0)
         rc = role_open(b, e);

@@ -28,8 +28,8 @@ struct broker_setting {
 
 struct positions;
 
-// Adds how far the jobs of the data folder have read (compaction_reader_positions.h). Called on the
-// keeper's thread.
+// Adds how far the jobs of the data folder have read (compaction_reader_positions.h). Called by
+// broker_open, and on the keeper's thread.
 typedef int list_jobs_cb(const char *data_dir, struct positions *out, struct err *e);
 
 struct api_table;

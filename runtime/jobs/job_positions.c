@@ -24,7 +24,7 @@ static int add_input(void *arg, const struct jobfile_input *in)
     struct listing *l = arg;
 
     if (!in->dropped)
-        positions_add_job(l->out, l->job, in->topic_id, in->partition, in->next);
+        positions_add_job(l->out, l->job, in->topic_id, in->partition, in->next, in->epoch);
     return 0;
 }
 

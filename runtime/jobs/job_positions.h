@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Reports to log compaction how far the jobs of a data directory have read. The offsets come from
+// Reports to the broker how far the jobs of a data directory have read. The offsets come from
 // the job databases, so they include jobs that have stopped, that fail to load, or that this server
 // was started without.
 #ifndef LEAT_JOBS_JOB_POSITIONS_H

@@ -9,9 +9,10 @@
 enum { VALID_MS = 1000, NAME_BYTES_MAX = 200 };
 
 void positions_add_job(struct positions *ps, const char *job, struct uuid topic, int32_t partition,
-                       int64_t next)
+                       int64_t next, int32_t epoch)
 {
-    struct position at = {topic, partition, next, arena_printf(&ps->names, "job %s", job), true};
+    const char *reader = arena_printf(&ps->names, "job %s", job);
+    struct position at = {topic, partition, next, reader, true, epoch};
 
     ARRAY_PUSH(ps->list, ps->n, ps->cap, at);
 }
@@ -36,7 +37,7 @@ static void add_group(struct positions *ps, struct bytes id, const struct group_
         if (t == NULL || c->offset < 0 || !(t->config.cleanup_policy & CLEANUP_COMPACT))
             continue;
         name = name != NULL ? name : group_name(ps, id);
-        struct position at = {t->id, c->partition, c->offset, name, false};
+        struct position at = {t->id, c->partition, c->offset, name, false, -1};
         ARRAY_PUSH(ps->list, ps->n, ps->cap, at);
     }
 }

@@ -22,6 +22,7 @@ struct position {
     int64_t next;       // committed offset: the first one not yet read
     const char *reader; // "job NAME" or "group NAME"
     bool holds;         // compaction waits for this reader
+    int32_t epoch;      // the leader epoch of a job's last record, or -1
 };
 
 struct positions {
@@ -44,6 +45,6 @@ int positions_of(struct positions *ps, struct uuid topic, int32_t partition,
                  const struct position **out, size_t *n, struct err *e) LEAT_CHECKED;
 void positions_expire(struct positions *ps);
 void positions_add_job(struct positions *ps, const char *job, struct uuid topic, int32_t partition,
-                       int64_t next);
+                       int64_t next, int32_t epoch);
 
 #endif

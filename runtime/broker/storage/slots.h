@@ -60,7 +60,7 @@ struct slots {
     } unopened;         // the last opening that failed
     struct {
         bool has_changed;
-        bool were_lost; // the server has started with topics, and without a valid file
+        bool were_lost; // records may be lost: the file was not valid, or a job is past an end
         int64_t due_ms;
     } ends; // the state of partition_ends.h, under `lock`
     struct clock_jump jump;

@@ -3,8 +3,8 @@
 // Truncation detection for the partitions of the embedded broker. A partition that has lost records
 // gives their offsets to new ones, which a job with a later position would never read.
 //
-// Usually the new records have a higher leader epoch than the job's position (KIP-320). They do not
-// after a plain copy of older files, or if `partition-ends` did not have the lost records yet. A
+// Usually the new records have a higher leader epoch than the job's position (KIP-320; see
+// jobs_past_end.h). They do not if the position has no epoch, or the server could not raise it. A
 // job that finds such a partition too short stores its end as the mark of the position, so it stays
 // stopped when the partition has grown again. `leat inputs resume` continues there, and clears the
 // mark.

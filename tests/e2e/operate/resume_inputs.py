@@ -81,10 +81,11 @@ class ReusedOffsets(Case):
         shutil.rmtree(self.topic / "0")
         (self.data / "partition-ends").unlink()
 
-    def grow_without_the_job(self, n: int) -> None:
+    def grow_without_the_job(self, n: int, n_in_second: int = 0) -> None:
         job = self.server.args.pop(0)
         self.server.start()
         self.put(0, n)
+        self.put(1, n_in_second)
         self.server.terminate()
         self.server.args.insert(0, job)
         self.server.start()
@@ -133,6 +134,37 @@ class ReusedOffsets(Case):
         self.restart()
         self.expect_count(12)
 
+    def copy_back(self, *names: str) -> None:
+        self.outdate()
+        for name in ("partition-ends", *names):
+            shutil.copy(self.old / name, self.data)
+
+    def test_an_older_copy_with_its_ends_that_grows_before_the_job_looks(self) -> None:
+        self.copy_back()
+        self.grow_without_the_job(4, 2)
+        self.expect_stop("truncated before the job's position (at offset 1, and the job is at 3)")
+        self.assertIn("job j is at offset 3 of t/0, which ends at 1", self.server.trace())
+        self.resume()
+        self.expect_count(12)
+
+    def test_an_older_copy_whose_metadata_is_behind_the_epoch_of_the_job(self) -> None:
+        (self.data / "partition-ends").unlink()  # the next start raises the epoch
+        self.server.start()
+        self.put(0)
+        self.expect_count(7)
+        self.server.terminate()
+        self.copy_back("meta.db")
+        self.grow_without_the_job(4, 2)
+        self.expect_stop("truncated before the job's position (at offset 1, and the job is at 4)")
+        self.resume()
+        self.expect_count(13)
+
+    def test_a_crash_is_not_taken_for_a_loss(self) -> None:
+        shutil.copy(self.old / "partition-ends", self.data)  # a crash leaves it behind too
+        self.grow_without_the_job(1)
+        self.expect_count(7)
+        self.assertNotIn("which ends at", self.server.trace())
+
     def test_the_job_continues_when_the_right_directory_is_put_back(self) -> None:
         whole = shutil.copytree(self.topic, Path(self.server.folder, "whole"))
         self.outdate()
@@ -158,6 +190,43 @@ class ReusedOffsets(Case):
         self.run_leat(*line.split("`")[1].split()[1:], "--yes")
         with self.server.connect() as c:
             self.assertEqual(c.offset_fetch("g", "t", 0)[:2], (0, 0))
+
+
+class Shards(unittest.TestCase):
+    def test_an_older_copy_that_grows_before_a_shard_looks(self) -> None:
+        server = Server("--topic", "t=2", "--shards", "j=2")
+        job = server.file("j.lua", 'job "j" { version = 1 }\nfrom "t" :to "out"')
+        self.addCleanup(server.close)
+        old = Path(server.folder, "old")
+
+        def put(n: int) -> None:
+            with server.connect() as c:
+                for _ in range(n):
+                    self.assertEqual(c.produce("t", 1, RECORD)[0], 0)
+
+        server.args.insert(0, job)
+        server.start()
+        put(1)
+        server.terminate()
+        shutil.copytree(server.data, old)
+        server.start()
+        put(2)
+        until("the shard has read them", lambda: len(server.consume("out")) == 3)
+        server.terminate()
+        [topic] = [path.parent for path in old.glob("topics/*/partition.metadata")
+                   if "name: t\n" in path.read_text()]
+        shutil.rmtree(Path(server.data, "topics", topic.name))
+        shutil.copytree(topic, Path(server.data, "topics", topic.name))
+        shutil.copy(old / "partition-ends", server.data)
+        server.args[:] = []
+        server.start()
+        put(4)
+        server.terminate()
+        server.args[:] = [job, "--shards", "j=2"]
+        server.start()
+        [why] = until("a shard stops", lambda: [
+            j["why"] for j in server.get("/status").json["jobs"] if j["state"] == "stopped"])
+        self.assertIn("truncated before the job's position (at offset 1, and the job is at 3)", why)
 
 
 class Versions(Case):
