@@ -2,7 +2,7 @@
 //
 // Typed access to the old and the new row inside SQLite's preupdate hook. A value has the storage
 // class and the digits that a SELECT would return, on every supported version of SQLite. No other
-// module calls sqlite3_preupdate_old or sqlite3_preupdate_new.
+// module calls sqlite3_preupdate_old or sqlite3_preupdate_new on a job's database.
 #ifndef LEAT_PROJECTIONS_TABLES_PREUPDATE_ROW_H
 #define LEAT_PROJECTIONS_TABLES_PREUPDATE_ROW_H
 

@@ -124,13 +124,18 @@ static int check_integrity(struct walker *s, const char *path, struct job_verdic
     return rc;
 }
 
-// Compares the rows of a node's meta.db with their checksum, as of one commit.
-static int check_rows(struct db *db, struct err *e)
+// Compares the rows of meta.db with their checksum, as of one commit. A single server uses rows
+// that differ, so that is reported here, and is no failure.
+static int check_rows(struct walker *s, struct db *db, const char *path, struct err *e)
 {
     int rc = db_exec(db, "begin", e);
 
     if (rc == 0)
         rc = rows_checksum_verify(db, e);
+    if (rc == LEAT_ECORRUPT && rows_checksum_is_of_node(db, NULL) == 0) {
+        report_file(s, VERIFY_DATADIR_CHANGED_ROWS, path, e->text);
+        rc = 0;
+    }
     return rc == 0 ? db_exec(db, "commit", e) : rc;
 }
 
@@ -148,7 +153,7 @@ static struct db *check_metadata(struct walker *s, const char *path)
     if (rc == 0)
         rc = access_table_load(db, NULL, &e);
     if (rc == 0)
-        rc = check_rows(db, &e);
+        rc = check_rows(s, db, path, &e);
     s->check->databases++;
     if (rc == 0)
         return db;

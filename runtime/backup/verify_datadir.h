@@ -13,7 +13,8 @@
 enum verify_datadir_subject {
     VERIFY_DATADIR_PARTITION,
     VERIFY_DATADIR_METADATA,
-    VERIFY_DATADIR_STRAY_TOPIC, // a topic directory that is not in meta.db
+    VERIFY_DATADIR_CHANGED_ROWS, // a single server's meta.db does not match its checksum
+    VERIFY_DATADIR_STRAY_TOPIC,  // a topic directory that is not in meta.db
     VERIFY_DATADIR_JOB,
     VERIFY_DATADIR_COPY,       // this process's copy of a replicated job
     VERIFY_DATADIR_UNCOMPARED, // such a copy, for which there are no checksums

@@ -222,7 +222,7 @@ static void housekeep(void *arg)
     if (!broker_coordinates(b))
         return;
     txns_tick(&b->txns);
-    if (broker_now(b) - b->expired_ms >= EXPIRE_MS) {
+    if (broker_now(b) - b->expired_ms >= EXPIRE_MS && !b->metadata.is_suspect) {
         b->expired_ms = broker_now(b);
         groups_expire(&b->groups);
     }
@@ -442,7 +442,7 @@ void broker_stats(struct broker *b, struct broker_stats *out)
 
 void broker_storage(struct broker *b, struct broker_storage *out)
 {
-    *out = (struct broker_storage){0};
+    *out = (struct broker_storage){.suspect = b->metadata.is_suspect ? METADATA_SUSPECT : NULL};
     out->unopened = slots_unopened(&b->slots, &out->unopened_why);
     out->clock_jump_ms = slots_doubted_jump(&b->slots, &out->kept_ms);
     out->full = disk_space_is_full(&b->storage, &out->refused, &out->why);

@@ -142,6 +142,7 @@ struct broker_storage {
     struct err unopened_why;
     int64_t clock_jump_ms; // a jump ahead in spite of which records are kept, or 0
     int64_t kept_ms;       // the time for which they are still kept
+    const char *suspect;   // a static warning if meta.db does not match its checksum, or NULL
 };
 void broker_storage(struct broker *b, struct broker_storage *out);
 

@@ -136,7 +136,8 @@ static void put_compaction(struct broker *b, struct buf *json)
 }
 
 // Writes {"state":"ok"}, or a state with a "why": "full" (records are rejected until there is
-// space), "failed" (partitions reject writes until a restart) or "damaged" (found by the scrubber).
+// space), "failed" (partitions reject writes until a restart) or "damaged" (found by the scrubber,
+// or by the checksum of meta.db).
 static void put_storage(struct broker *b, struct buf *json)
 {
     struct broker_storage s;
@@ -144,8 +145,9 @@ static void put_storage(struct broker *b, struct buf *json)
 
     broker_storage(b, &s);
     scrubber_status(b, &scrub);
-    const char *why = s.full || s.stopped > 0 ? s.why.text : scrub.why;
-    const char *working = scrub.damaged_files > 0 ? "damaged" : "ok";
+    const char *damage = s.suspect != NULL ? s.suspect : scrub.why;
+    const char *why = s.full || s.stopped > 0 ? s.why.text : damage;
+    const char *working = scrub.damaged_files > 0 || s.suspect != NULL ? "damaged" : "ok";
     json_put_open(json, "storage", '{');
     json_put_text(json, "state", s.full ? "full" : s.stopped > 0 ? "failed" : working);
     if (why[0] != 0)

@@ -6,7 +6,6 @@
 //   log_index        the last entry of the replicated log that has changed meta.db
 //   cluster          the encoded struct cluster_state
 //   access_version   a count of the changes of users, ACLs and tokens, for optimistic concurrency
-//   checksum         see rows_checksum.h
 #ifndef LEAT_BROKER_METADATA_CLUSTER_ROWS_H
 #define LEAT_BROKER_METADATA_CLUSTER_ROWS_H
 

@@ -285,6 +285,20 @@ static int load_counters(struct metadata *m, struct err *e)
     return rc;
 }
 
+// A node can get intact metadata from the others, so it refuses its own. A single server cannot.
+static int check_rows(struct metadata *m, struct err *e)
+{
+    struct err why = {0};
+    int rc = rows_checksum_verify(m->db, &why);
+
+    if (rc == 0)
+        return 0;
+    if (rc != LEAT_ECORRUPT || rows_checksum_is_of_node(m->db, NULL) != 0)
+        return err_set(e, rc, "%s", why.text);
+    m->is_suspect = true;
+    return 0;
+}
+
 static int load(struct metadata *m, struct err *e)
 {
     int rc = db_begin(m->db, e);
@@ -293,7 +307,7 @@ static int load(struct metadata *m, struct err *e)
         return rc;
     rc = db_exec(m->db, schema, e);
     if (rc == 0)
-        rc = rows_checksum_verify(m->db, e);
+        rc = check_rows(m, e);
     if (rc == 0)
         rc = load_meta(m, e);
     if (rc == 0)
@@ -336,6 +350,8 @@ int metadata_open(struct metadata *m, const char *path, const struct topic_confi
     rc = db_open(&m->db, path, &o, e);
     if (rc == 0)
         rc = load(m, e);
+    if (rc == 0 && !m->is_suspect) // on a full disk, the next commit stores the checksum
+        (void)!rows_checksum_ensure(m->db, NULL);
     return rc < 0 ? err_wrap(e, rc, "%s", path) : 0;
 }
 
@@ -637,21 +653,14 @@ static void publish(struct metadata *m, const struct metadata_commit *commit)
 
 static int store(struct metadata *m, const struct metadata_commit *commit, struct err *e)
 {
-    int rc = db_begin(m->db, e);
+    struct rows_checksum checksum;
+    int rc = rows_checksum_begin(&checksum, m->db, e);
 
     if (rc == 0)
         rc = write_command(m, &commit->command, commit->topic, e);
     if (rc == 0)
         rc = cluster_rows_write(m, commit, e);
-    if (rc == 0)
-        rc = db_query_run(m->db, "replace into meta values('applied', ?)",
-                          DB_ARGS(db_int(m->applied + 1)), e);
-    if (rc == 0 && (m->cluster != NULL || commit->cluster != NULL))
-        rc = rows_checksum_write(m, e);
-    if (rc == 0)
-        rc = db_commit(m->db, e);
-    else
-        db_rollback(m->db);
+    rc = rows_checksum_end(&checksum, m->db, m->applied, rc, e);
     if (rc < 0)
         return rc;
     m->applied++;

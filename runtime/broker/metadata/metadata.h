@@ -6,7 +6,8 @@
 // counts the commands, in the same transaction.
 //
 //   meta(key, value)                                      format, cluster_id, next_producer_id,
-//                                                         applied, leader_epoch; cluster_rows.h
+//                                                         applied, leader_epoch; cluster_rows.h;
+//                                                         rows_checksum.h
 //   topics(id, name, n_partitions, internal, deleted)     deleted: its files remain to be removed
 //   configs(topic_id, name, value)                        what was set, not the defaults
 //   partitions(topic_id, partition, leader_epoch, start)  only where epoch or start is not 0
@@ -39,6 +40,12 @@
 // At least the last 1,000 deleted topics are remembered in the table `meta`, under this prefix and
 // their name. The value is "COMMAND PARTITIONS", followed by a line NAME=VALUE per setting.
 #define METADATA_DELETED "deleted:"
+
+// What a server says while metadata.is_suspect is set.
+#define METADATA_SUSPECT                                                                           \
+    "meta.db is damaged or was edited, so no records are deleted or compacted. Check the topics, " \
+    "settings, users and ACLs. Then stop the server, and restore meta.db or run `leat verify "     \
+    "--accept-metadata`"
 
 struct access_entry;
 struct authorizer;
@@ -144,6 +151,9 @@ struct metadata {
     _Atomic int32_t access_version; // see cluster_rows.h
     struct db *db;
     char *path;
+    // A single server's rows did not match their checksum when it opened them. It then deletes
+    // nothing on the strength of them.
+    bool is_suspect;
     struct topic_config defaults;
     char cluster_id[UUID_BASE64_SIZE];
     int64_t next_producer_id; // first id of the next block
@@ -165,6 +175,9 @@ int metadata_open(struct metadata *m, const char *path, const struct topic_confi
 // After a failure there is nothing to close.
 int metadata_open_in(struct metadata *m, const struct datadir *dir,
                      const struct topic_config *defaults, struct err *e) LEAT_CHECKED;
+// Gives the meta.db of a stopped single server the checksum of its present rows. Returns 1 if they
+// did not match, and 0 if there was nothing to do.
+int metadata_accept_in(const char *data_dir, struct err *e) LEAT_CHECKED;
 // Also to be called after a failed metadata_open.
 void metadata_close(struct metadata *m);
 

@@ -1,21 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A checksum of the rows of a node's meta.db. SQLite does not notice a changed value, which the
-// node would serve as the leader, and send to the others in a snapshot.
+// A checksum of the rows of meta.db. SQLite does not notice a changed value, which a server would
+// apply, and a node of a cluster would send to the others in a snapshot.
 //
 // The row `checksum` of the table `meta` holds the count `applied` above the 32 bits of the sum. A
-// release that does not know the row leaves it behind that count, and it is then ignored. Each
-// commit reads all rows, so metadata beyond the limits below has no checksum.
+// release that does not know the row leaves it behind that count, and it is then computed again.
+// Otherwise a commit adds only its own changes to the stored sum, so a mismatch outlasts it.
 #ifndef LEAT_BROKER_METADATA_ROWS_CHECKSUM_H
 #define LEAT_BROKER_METADATA_ROWS_CHECKSUM_H
 
-#include "runtime/broker/metadata/metadata.h"
+#include "runtime/db/db_row_watch.h"
 
-enum { CHECKSUM_TOPICS_MAX = 1000, CHECKSUM_ROWS_MAX = 10000 };
+// The change of the sum in one transaction.
+struct rows_checksum {
+    struct db_row_watch watch;
+    uint32_t change;
+};
 
-// Stores the checksum, as the last write of the transaction that raises `applied`.
-int rows_checksum_write(struct metadata *m, struct err *e) LEAT_CHECKED;
-// Returns LEAT_ECORRUPT if a node's file has a current checksum, and its rows differ from that.
+// Begins a transaction. rows_checksum_end must follow, even after a failure.
+int rows_checksum_begin(struct rows_checksum *c, struct db *db, struct err *e) LEAT_CHECKED;
+// If `rc` is 0, raises the stored count from `applied`, stores the sum and commits. Otherwise rolls
+// back and returns `rc`.
+int rows_checksum_end(struct rows_checksum *c, struct db *db, int64_t applied, int rc,
+                      struct err *e) LEAT_CHECKED;
+// Stores a checksum, in a transaction of its own, unless the file has a current one.
+int rows_checksum_ensure(struct db *db, struct err *e) LEAT_CHECKED;
+// Returns LEAT_ECORRUPT if the file has a current checksum, and its rows differ from that.
 int rows_checksum_verify(struct db *db, struct err *e) LEAT_CHECKED;
+// Returns 1 if the file belongs to a node of a cluster, 0 if not, or an error.
+int rows_checksum_is_of_node(struct db *db, struct err *e) LEAT_CHECKED;
+// Replaces the checksum with that of the present rows, in a transaction of its own.
+int rows_checksum_accept(struct db *db, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -79,7 +79,7 @@ static void *maintenance_run(void *arg)
             retention = (struct periodic_task){clock_mono_ms(clock_system()), true};
         }
         if (clean_in <= 0) {
-            more = compaction_round(&k->compaction);
+            more = !b->metadata.is_suspect && compaction_round(&k->compaction);
             cleaning = (struct periodic_task){clock_mono_ms(clock_system()), true};
         }
         if (retain_in > 0 && clean_in > 0)

@@ -232,7 +232,7 @@ static void say_recovery(const struct partition_config *c, const struct partitio
 // Copies the settings that the log acts on.
 static void take_limits(const struct slots *s, const struct topic *t, struct partition_config *c)
 {
-    bool deletes = t->config.cleanup_policy & CLEANUP_DELETE;
+    bool deletes = (t->config.cleanup_policy & CLEANUP_DELETE) && !s->metadata->is_suspect;
 
     c->rolled = t->config.cleanup_policy & CLEANUP_COMPACT ? s->keeper : NULL;
     c->segment_bytes = t->config.segment_bytes;
@@ -316,7 +316,7 @@ static struct opening *begin_opening(struct slots *s, const struct topic *t, int
         .topic_id = t->id,
         .leader_epoch = tp->leader_epoch,
         .durable = s->durable,
-        .start_offset = tp->start,
+        .start_offset = s->metadata->is_suspect ? 0 : tp->start, // the checkpoint has a start too
         .durable_end = tp->durable_end,
         .replicated = s->replicated,
         .damaged_dir = s->replica.damaged_dir,
@@ -664,7 +664,7 @@ void slots_sweep(struct slots *s)
     // The graves are counted first: a topic that is deleted later may get a slot before that.
     for (struct topic *t = first; t != NULL; t = grave_after(s->metadata, &t->grave))
         n++;
-    if (n == 0)
+    if (n == 0 || s->metadata->is_suspect)
         return;
     hashmap_init(&held, 0); // seed 0 is safe: clients cannot choose topic ids
     pthread_mutex_lock(&s->lock);

@@ -5,6 +5,8 @@
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/command.h"
 #include "runtime/backup/verify_datadir.h"
+#include "runtime/broker/metadata/metadata.h"
+#include "runtime/cli/access/access_client.h"
 #include "runtime/cli/server/copy_check.h"
 #include "runtime/cli/server/partition_damage.h"
 #include "runtime/cli/term/terminal.h"
@@ -57,6 +59,10 @@ static struct verdict general_verdict_of(const struct verify_datadir_finding *f)
         [VERIFY_DATADIR_METADATA] =
             {"corrupt", "Stop the server and restore meta.db from a backup. Leave topics/ as it "
                         "is: partition.metadata in each of its directories names the topic."},
+        [VERIFY_DATADIR_CHANGED_ROWS] =
+            {"corrupt", "It is damaged or was edited. Check the topics, settings, users and ACLs. "
+                        "Then stop the server, and restore meta.db from a backup or run leat "
+                        "verify --accept-metadata."},
         [VERIFY_DATADIR_STRAY_TOPIC] =
             {"stray", "Its records are not served. Restore a meta.db that contains the topic, or "
                       "remove the directory; its partition.metadata has the name."},
@@ -248,6 +254,18 @@ static void print_summary(struct report *r)
     buf_deinit(&out);
 }
 
+static int accept_metadata(const char *dir, struct err *e)
+{
+    int rc = access_become_owner(dir, e);
+
+    if (rc == 0)
+        rc = metadata_accept_in(dir, e);
+    if (rc >= 0)
+        terminal_printf(stderr, "note: " PATH_META " %s\n", dir,
+                        rc == 1 ? "is accepted as it is" : "has no changes to accept");
+    return rc < 0 ? rc : 0;
+}
+
 static int verify_run(struct args *a)
 {
     struct report r = {.json = args_has(a, "--json")};
@@ -256,6 +274,8 @@ static int verify_run(struct args *a)
     if (a->n_positional > 0 && args_has(a, "--data"))
         return usage_error(a, "give the directory once, as DIR or with --data");
     r.verify.dir = a->n_positional > 0 ? a->positional[0] : endpoint_data(a);
+    if (args_has(a, "--accept-metadata") && accept_metadata(r.verify.dir, &e) != 0)
+        return command_failed(a, &e);
     r.is_of_node = datadir_check(fs_posix(), r.verify.dir, NULL) == DATADIR_NODE;
     r.verify.records = args_has(a, "--records");
     r.verify.check_job = verify_job_database;
@@ -278,8 +298,9 @@ const struct command command_verify = {
                "offsets, then checks indexes, snapshots, meta.db and the job databases, and "
                "compares materialized views with their SQL. Each "
                "finding names the file, the position, the offsets and what to do. A torn tail, "
-               "which any crash may leave, is shown but does not count as damage. The command "
-               "changes nothing, and the server may be running. Copies of replicated jobs, also a "
+               "which any crash may leave, is shown but does not count as damage. Without "
+               "--accept-metadata, the command changes nothing, and the server may be running. "
+               "Copies of replicated jobs, also a "
                "standby's, are compared with their checksums. A running server does that, and "
                "rebuilds a damaged copy. A running server is also told about damaged partitions, "
                "which a node of a cluster then copies from another node.",
@@ -289,6 +310,8 @@ const struct command command_verify = {
     .exits = "0 the directory is sound, 1 it is damaged or could not be checked, 2 usage error.",
     .max_positional = 1,
     .options = {{"--data", 'd', "DIR", "the data directory, if DIR is not given (data)"},
-                {"--records", 0, NULL, "also decompress every batch and decode its records"}},
+                {"--records", 0, NULL, "also decompress every batch and decode its records"},
+                {"--accept-metadata", 0, NULL,
+                 "first accept a stopped single server's meta.db that fails its checksum"}},
     .run = verify_run,
 };

@@ -170,6 +170,8 @@ static void find_in_partitions(struct search *s)
             mark_outage_if_active(s, "a partition accepts no records; see `leat status`");
         show_at(s, p, "topics", "", "");
     }
+    if (f->storage.suspect != NULL)
+        add(s, PROBLEM_PARTITION_DAMAGED, "%s", f->storage.suspect)->subject = "meta.db";
     if (f->storage.unopened > 0) {
         p = add(s, PROBLEM_PARTITION_UNOPENED, "%s cannot be opened: %s",
                 count(s, f->storage.unopened, "partition"), f->storage.unopened_why.text);

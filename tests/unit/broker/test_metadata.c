@@ -389,6 +389,35 @@ static void the_state_as_commands_makes_an_equal_copy(void **state)
     teardown(&other);
 }
 
+static void the_checksum_covers_many_rows_and_its_mismatch_outlasts_commits(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_int_equal(db_exec(f->m.db,
+                             "with k(i) as (select 1 union select i + 1 from k where i < 6000)"
+                             " insert into topics select randomblob(16), 'n' || i, 1, 0, 0 from k;"
+                             "insert into partitions select id, 0, 0, 1 from topics;"
+                             "delete from meta where key = 'checksum'",
+                             NULL),
+                     0);
+    when_reopened(f);
+    for (int64_t n = 0; n < 4; n++) {
+        char name[] = {(char)('a' + n), 0};
+
+        db_fault_arm(f->m.db, n, LEAT_EIO, false);
+        (void)create(f, name, 1, NULL);
+    }
+    db_fault_arm(f->m.db, -1, 0, false);
+    assert_int_equal(create(f, "kept", 1, NULL), 0);
+    when_reopened(f);
+    assert_false(f->m.is_suspect);
+
+    assert_int_equal(db_exec(f->m.db, "update configs set value = '4'", NULL), 0);
+    assert_int_equal(create(f, "later", 1, NULL), 0);
+    when_reopened(f);
+    assert_true(f->m.is_suspect);
+}
+
 int metadata_tests(void)
 {
     const struct CMUnitTest tests[] = {
@@ -403,6 +432,7 @@ int metadata_tests(void)
         T(settings_are_taken_as_kafka_takes_them),
         T(settings_change),
         T(a_resource_exists_while_something_is_set),
+        T(the_checksum_covers_many_rows_and_its_mismatch_outlasts_commits),
         T(a_newer_format_is_refused),
         T(one_server_per_directory),
 #undef T
