@@ -5,10 +5,12 @@ import json
 import os
 import shutil
 import signal
+import sqlite3
 import subprocess
 import sys
 import tempfile
 import unittest
+from contextlib import closing
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
@@ -250,6 +252,14 @@ class Forming(ClusterTest):
         node = self.prepare_founder()
         os.truncate(Path(node.data, "meta.db"), 5000)
         self.assertNotIn("empty its data directory", refused(node))
+
+    def test_a_server_with_changed_metadata_forms_a_cluster_only_once_that_is_accepted(self):
+        node = self.prepare_founder()
+        with closing(sqlite3.connect(Path(node.data, "meta.db"))) as db:
+            db.executescript("insert into configs select id, 'segment.ms', '999999' from topics")
+        self.assertIn("--accept-metadata", refused(node))
+        leat("verify", node.data, "--accept-metadata")
+        node.start()
 
     def test_a_founder_with_a_damaged_log_is_advised_to_delete_only_that(self):
         node = self.prepare_founder()

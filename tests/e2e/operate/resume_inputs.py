@@ -194,7 +194,7 @@ class ReusedOffsets(Case):
 
 class Shards(unittest.TestCase):
     def test_an_older_copy_that_grows_before_a_shard_looks(self) -> None:
-        server = Server("--topic", "t=2", "--shards", "j=2")
+        server = Server("--topic", "t=2", "--topic", "out=1", "--shards", "j=2")
         job = server.file("j.lua", 'job "j" { version = 1 }\nfrom "t" :to "out"')
         self.addCleanup(server.close)
         old = Path(server.folder, "old")
