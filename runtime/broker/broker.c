@@ -20,6 +20,7 @@
 #include "runtime/broker/lease_check.h"
 #include "runtime/broker/login.h"
 #include "runtime/broker/schema_validation_hook.h"
+#include "runtime/broker/storage/jobs_past_end.h"
 #include "runtime/broker/storage/partition_ends.h"
 #include "runtime/broker/storage/scrubber.h"
 #include "runtime/broker/session.h"
@@ -128,6 +129,7 @@ int broker_open(struct broker **out, const struct broker_config *c, struct err *
     workers_init(&b->changes.writer, b->loop, 1);
     list_init(&b->changes.queue);
     workers_init(&b->chores, b->loop, CHORE_THREADS);
+    jobs_past_end_check(b);
     rc = logins_open(b, e);
     if (rc == 0)
         rc = role_open(b, e);
@@ -221,7 +223,7 @@ static void housekeep(void *arg)
     if (!broker_coordinates(b))
         return;
     txns_tick(&b->txns);
-    if (broker_now(b) - b->expired_ms >= EXPIRE_MS) {
+    if (broker_now(b) - b->expired_ms >= EXPIRE_MS && !b->metadata.is_suspect) {
         b->expired_ms = broker_now(b);
         groups_expire(&b->groups);
     }
@@ -441,7 +443,7 @@ void broker_stats(struct broker *b, struct broker_stats *out)
 
 void broker_storage(struct broker *b, struct broker_storage *out)
 {
-    *out = (struct broker_storage){0};
+    *out = (struct broker_storage){.suspect = b->metadata.is_suspect ? METADATA_SUSPECT : NULL};
     out->unopened = slots_unopened(&b->slots, &out->unopened_why);
     if (slots_doubted_jump(&b->slots, &(int64_t){0}) > 0)
         out->clock = clock_jump_doubt(&b->slots.jump);

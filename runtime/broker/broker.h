@@ -29,8 +29,8 @@ struct broker_setting {
 
 struct positions;
 
-// Adds how far the jobs of the data folder have read (compaction_reader_positions.h). Called on the
-// keeper's thread.
+// Adds how far the jobs of the data folder have read (compaction_reader_positions.h). Called by
+// broker_open, and on the keeper's thread.
 typedef int list_jobs_cb(const char *data_dir, struct positions *out, struct err *e);
 
 struct api_table;
@@ -50,9 +50,9 @@ struct broker_config {
     void *uses_state_log_arg;
     struct listener_list listeners;
     struct auth_config auth;
-    bool auto_create; // an unknown topic is made when a client asks for its metadata
-    bool durable;     // acks wait for the disk
-    bool replicated;  // the broker is a node of a cluster (broker_role.h)
+    bool auto_create;          // an unknown topic is made when a client asks for its metadata
+    bool durable;              // acks wait for the disk
+    bool replicated;           // the broker is a node of a cluster (broker_role.h)
     const struct lease *lease; // the node's lease (lease_check.h), or NULL
     int32_t default_partitions;
     int32_t initial_rebalance_delay_ms;
@@ -65,7 +65,7 @@ struct broker_config {
     int32_t transactional_id_expiration_ms;
     int32_t producer_id_expiration_ms;
     struct clock_doubt clock_doubt; // what is in doubt about the wall clock at the start
-    int64_t cleaner_backoff_ms; // the pause of the cleaner when it finds nothing to compact
+    int64_t cleaner_backoff_ms;     // the pause of the cleaner when it finds nothing to compact
     int64_t retention_check_interval_ms;
     int32_t groups_max, connections_max, connections_per_address_max;
     int64_t connection_idle_ms;
@@ -143,6 +143,7 @@ struct broker_storage {
     int unopened;    // partitions whose last opening failed
     struct err unopened_why;
     struct clock_doubt clock; // a jump ahead in spite of which data is kept; all 0 if none is
+    const char *suspect;      // a static warning if meta.db does not match its checksum, or NULL
 };
 void broker_storage(struct broker *b, struct broker_storage *out);
 
