@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/backup/create.h"
 
-#include <fnmatch.h>
-
+#include "runtime/backup/segment_check.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/io/file.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/base/heap.h"
 #include "runtime/db/db_copy.h"
+#include "runtime/log/segment.h"
 
 enum { SPARE_BYTES = 64 << 20 }; // disk space that temporary copies must leave free
 
@@ -70,16 +71,19 @@ static bool reuse_pieces(struct backup_create *t, struct backup_snapshot_file *f
 {
     const struct manifest_file *was = t->rereads ? NULL : manifest_file(&t->last, f->entry.path);
 
-    if (was == NULL || !repository_trust(t->repo, was) ||
-        fnmatch(DATADIR_TOPICS "/*.log", f->entry.path, 0) != 0 || was->inode != f->entry.inode ||
-        was->bytes != f->entry.bytes || was->modified_ms != f->entry.modified_ms)
+    if (was == NULL || !repository_trust(t->repo, was) || was->batches != BATCHES_INTACT ||
+        was->inode != f->entry.inode || was->bytes != f->entry.bytes ||
+        was->modified_ms != f->entry.modified_ms)
         return false;
+    f->entry.batches = was->batches;
     f->entry.pieces = was->pieces;
     repository_advance(t->repo, f->entry.bytes);
     return true;
 }
 
-static int add_pieces(struct backup_create *t, struct backup_snapshot_file *f, struct err *e)
+// Stores the file's chunks, and passes them to `check` unless that is NULL.
+static int add_pieces(struct backup_create *t, struct backup_snapshot_file *f,
+                      struct segment_check *check, struct err *e)
 {
     struct buf *buffer = &t->snapshot->buffer;
     int rc = 0;
@@ -91,6 +95,8 @@ static int add_pieces(struct backup_create *t, struct backup_snapshot_file *f, s
 
         if (f->kind != BACKUP_SNAPSHOT_SMALL)
             rc = plain_read(f->fd, (int64_t)pos, n, buffer, e);
+        if (rc == 0 && check != NULL)
+            segment_check_add(check, bytes_of(buffer->p, n));
         if (rc == 0)
             rc = repository_add_piece(
                 t->repo,
@@ -100,9 +106,61 @@ static int add_pieces(struct backup_create *t, struct backup_snapshot_file *f, s
     return rc;
 }
 
+// Returns the position below which a segment can have no torn tail.
+static int64_t durable_pos(const struct backup_snapshot_file *f, int64_t base)
+{
+    if (f->kind != BACKUP_SNAPSHOT_LAST_SEGMENT || f->point.base > base)
+        return INT64_MAX;
+    return f->point.base == base ? f->point.pos : 0;
+}
+
+// Stores a file. If it is a damaged segment, `damage` says why.
+static int copy_file(struct backup_create *t, struct backup_snapshot_file *f, struct err *damage,
+                     struct err *e)
+{
+    int64_t base;
+
+    if (!bytes_starts(bytes_str(f->entry.path), BYTES_LIT(DATADIR_TOPICS "/")) ||
+        !segment_name_parse(strrchr(f->entry.path, '/') + 1, ".log", &base))
+        return add_pieces(t, f, NULL, e);
+    struct segment_check check = {.offset = base};
+    int rc = add_pieces(t, f, &check, e);
+    bool is_intact = segment_check_end(&check, durable_pos(f, base), damage) == 0;
+
+    f->entry.batches = is_intact ? BATCHES_INTACT : BATCHES_DAMAGED;
+    return rc;
+}
+
+// Returns the partition that has the file at `path`, or NULL if its topic has been deleted.
+static const struct manifest_range *partition_of(struct backup_create *t, const char *path)
+{
+    for (size_t i = 0; i < t->created.partitions.n; i++) {
+        const struct manifest_range *p = &t->created.partitions.list[i];
+        char *dir = heap_printf(DATADIR_TOPICS "/%s/%lld/", p->topic_id, (long long)p->partition);
+        bool has_file = bytes_starts(bytes_str(path), bytes_str(dir));
+
+        heap_free(dir);
+        if (has_file)
+            return p;
+    }
+    return NULL;
+}
+
+static void report_damage(struct backup_create *t, struct manifest_file *f, struct err *why)
+{
+    const struct manifest_range *partition = partition_of(t, f->path);
+
+    err_wrap(why, LEAT_ECORRUPT, "%s", f->path);
+    if (partition == NULL) // no server will read these records
+        f->batches = BATCHES_UNCHECKED;
+    else if (t->found_damage != NULL)
+        t->found_damage(t, partition, why);
+}
+
 static int add_file(struct backup_create *t, struct backup_snapshot_file *f, struct err *e)
 {
-    int rc = reuse_pieces(t, f) ? 0 : add_pieces(t, f, e);
+    struct err damage = {0};
+    int rc = reuse_pieces(t, f) ? 0 : copy_file(t, f, &damage, e);
 
     if (rc == LEAT_ETORN || (rc == 0 && backup_snapshot_has_changed(t->snapshot, f))) {
         if (f->kind == BACKUP_SNAPSHOT_INDEX) // skip a changed index; the server rebuilds it
@@ -111,6 +169,8 @@ static int add_file(struct backup_create *t, struct backup_snapshot_file *f, str
     }
     if (rc != 0)
         return err_wrap(e, rc, "%s", f->entry.path);
+    if (f->entry.batches == BATCHES_DAMAGED)
+        report_damage(t, &f->entry, &damage);
     t->created.files[t->created.n_files++] = f->entry;
     return 0;
 }

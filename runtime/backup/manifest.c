@@ -19,6 +19,9 @@ static const struct range_names partitions = {"partitions", "start", "end"},
                                 inputs = {"inputs", NULL, "next"},
                                 outputs = {"outputs", "published", "made"};
 
+static const char *const batches_words[] = {
+    [BATCHES_UNCHECKED] = "", [BATCHES_INTACT] = "intact", [BATCHES_DAMAGED] = "damaged"};
+
 static void put_ranges(struct buf *out, const struct range_names *names, struct manifest_ranges r)
 {
     json_put_open(out, names->list, '[');
@@ -58,6 +61,8 @@ static void put_file(struct buf *out, const struct manifest_file *f)
     json_put_int(out, "mode", f->mode);
     json_put_int(out, "modified_ms", f->modified_ms);
     json_put_int(out, "inode", f->inode);
+    if (f->batches != BATCHES_UNCHECKED)
+        json_put_text(out, "batches", batches_words[f->batches]);
     json_put_open(out, "pieces", '[');
     for (size_t i = 0; i < manifest_pieces(f); i++)
         json_put_text(out, NULL, f->pieces[i]);
@@ -175,6 +180,9 @@ static struct manifest_file get_file(struct reader *r, const struct value *v)
     size_t n;
     const struct value *pieces = get_list(r, v, "pieces", &n);
 
+    for (size_t i = 0; i < ARRAY_LEN(batches_words); i++)
+        if (strcmp(json_get_text(v, "batches", "", r->arena), batches_words[i]) == 0)
+            f.batches = (enum manifest_batches)i;
     expect(r, is_datadir_path(f.path), "path");
     expect(r, f.bytes >= 0 && n == manifest_pieces(&f), "bytes");
     f.pieces = arena_alloc(r->arena, n * sizeof *f.pieces);

@@ -14,10 +14,14 @@
 // older releases can restore.
 enum { MANIFEST_FORMAT = VERSION_OF_BACKUP_MANIFEST, PIECE_BYTES = 4 * 1024 * 1024 };
 
+// What a backup has found in the batches of a segment. Older releases neither check nor read this.
+enum manifest_batches { BATCHES_UNCHECKED, BATCHES_INTACT, BATCHES_DAMAGED };
+
 struct manifest_file {
     const char *path; // relative to the data directory
     int64_t bytes, mode, modified_ms, inode;
     const char **pieces; // the digests of the file's chunks, of PIECE_BYTES each but the last
+    enum manifest_batches batches;
 };
 
 // A range of offsets or sequence numbers in one partition.

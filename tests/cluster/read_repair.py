@@ -72,6 +72,17 @@ class Readers(Case):
 
         return read
 
+    def test_a_backup_has_the_damage_that_it_finds_repaired(self):
+        leader = self.fill()
+        flip_a_bit(first_segment(leader, self.topic), IN_FIRST_VALUE)
+        let_lead = self.on(leader, lambda c: None)
+
+        def back_up():
+            let_lead()
+            leat("backup", f"{leader.folder}/backups", "--data", leader.data, code=None)
+
+        self.expect_repair(leader, back_up)
+
     def fetch(self, c):
         """Checks that a consumer gets neither a damaged batch nor an error that it would report."""
         for offset in range(3):

@@ -76,6 +76,17 @@ static void append_summary(const struct args *a, struct repository *s, const str
     }
 }
 
+// Warns of the segments that were already damaged when the backup copied them.
+static void warn_of_damaged_segments(const struct manifest *m)
+{
+    for (const struct manifest_file *f = m->files; f < m->files + m->n_files; f++)
+        if (f->batches == BATCHES_DAMAGED)
+            terminal_printf(stderr,
+                            "warning: backup %lld has damaged records in %s; an older backup may "
+                            "have them intact\n",
+                            (long long)m->number, f->path);
+}
+
 static int with_repository(const struct args *a, const char *dir, enum repository_mode use,
                            repository_fn *work)
 {
@@ -184,7 +195,23 @@ struct checked_backup {
     struct backup_create create;
     const char *data_dir;
     const char **uncompared; // the jobs and shards that are left to compare; NULL-terminated
+    const struct manifest_range *damaged; // the last partition with a damaged segment, or NULL
 };
+
+// Warns once for each partition, whose segments are consecutive, and tells the server.
+static void found_damage(struct backup_create *t, const struct manifest_range *partition,
+                         const struct err *why)
+{
+    struct checked_backup *b = container_of(t, struct checked_backup, create);
+
+    if (b->damaged == partition)
+        return;
+    b->damaged = partition;
+    partition_damage_print_warning(arena_printf(&t->repo->arena, "partition %s/%lld: %s",
+                                                partition->topic, (long long)partition->partition,
+                                                why->text));
+    partition_damage_report(b->data_dir, partition->topic, (int32_t)partition->partition);
+}
 
 // Fails if a copy that the backup would contain is damaged, and removes the intact ones from
 // `uncompared`. Those of standbys stay in it only with `keeps_standbys`.
@@ -240,7 +267,8 @@ static int create(const struct args *a, struct repository *s, struct buf *out, s
                                           .snapshot = &snapshot,
                                           .scratch = args_get(a, "--scratch", endpoint_data(a)),
                                           .rereads = args_has(a, "--reread"),
-                                          .check_databases = check_databases},
+                                          .check_databases = check_databases,
+                                          .found_damage = found_damage},
                                .data_dir = endpoint_data(a),
                                .uncompared = job_instances(endpoint_data(a), &s->arena)};
     const struct manifest *created = &b.create.created;
@@ -280,7 +308,7 @@ static int create(const struct args *a, struct repository *s, struct buf *out, s
         terminal_printf(stderr,
                         "warning: %s is inside the data directory, and would be lost with it\n",
                         s->dir);
-    if (rc == 0 && (was_damaged || partition_damage_warn(endpoint_data(a))))
+    if (rc == 0 && (was_damaged || b.damaged != NULL || partition_damage_warn(endpoint_data(a))))
         return 0;
     return rc == 0 && args_has(a, "--keep") ? remove_marked(a, s, false, out, e) : rc;
 }
@@ -316,6 +344,8 @@ static bool add_row(struct repository *s, const struct repository_seal *seal, bo
     for (size_t i = 0; rc == 0 && i < m.n_left_out; i++)
         terminal_printf(stderr, "warning: backup %lld lacks %s\n", (long long)m.number,
                         m.left_out[i]);
+    if (rc == 0)
+        warn_of_damaged_segments(&m);
     arena_deinit(&arena);
     return rc == 0;
 }
@@ -384,7 +414,8 @@ const struct command command_backup = {
     .details = "Copies a consistent snapshot of topics, groups, transactions and job databases "
                "into DIR, which may be a mounted bucket. Backups are incremental: only what DIR "
                "lacks is written, but each backup can be restored or removed on its own. The "
-               "command runs on the server's machine and may be killed at any time.\n"
+               "command runs on the server's machine and may be killed at any time. If it copies "
+               "damaged records, it warns and removes no older backups.\n"
                "  list   shows the backups with their numbers\n"
                "  verify reads all backups, or backup N, and checks the checksums\n"
                "  remove removes the given backups, or with --keep all but the newest",
@@ -482,6 +513,8 @@ static int restore(const struct args *a, struct repository *s, struct buf *out, 
             e, rc, "the backup is damaged (`leat backup verify %s` finds an intact one)", s->dir);
     if (rc != 0)
         return rc;
+    if (r.job == NULL)
+        warn_of_damaged_segments(&m);
     if (r.missing != NULL)
         terminal_printf(stderr,
                         "warning: %s still lacks %s, which the backup's server did not run. "

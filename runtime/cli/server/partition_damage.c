@@ -57,6 +57,14 @@ static const char *damage_in_status(struct api_client *q)
     return NULL;
 }
 
+void partition_damage_print_warning(const char *why)
+{
+    terminal_printf(stderr,
+                    "warning: the backup may contain a damaged partition, so older backups are "
+                    "kept: %s. See `leat docs partition-damaged`\n",
+                    why);
+}
+
 bool partition_damage_warn(const char *data_dir)
 {
     struct api_client q;
@@ -67,10 +75,7 @@ bool partition_damage_warn(const char *data_dir)
     bool is_damaged = why != NULL;
 
     if (is_damaged)
-        terminal_printf(stderr,
-                        "warning: the backup may contain a damaged partition, so older backups are "
-                        "kept: %s. See `leat docs partition-damaged`\n",
-                        why);
+        partition_damage_print_warning(why);
     api_client_close(&q);
     return is_damaged;
 }
