@@ -379,17 +379,24 @@ static struct hosted_job *hold_stopped_build(struct http_call *c, struct hosted_
     return built;
 }
 
-// Sets *version if the actions have gone to a version that is being built.
+// Sets *version if the actions have gone to a version that is being built, and clears *n if they
+// are only for a stopped version and there is none.
 static int submit_raw_actions(struct http_call *c, struct hosted_job *j, const struct decision *all,
-                              size_t n, int *version, struct err *e)
+                              size_t *n, int *version, struct err *e)
 {
-    struct hosted_job *built = hold_stopped_build(c, j, all, n);
-    int rc = built != NULL ? job_submit_actions(built, all, n, e) : LEAT_ENOTFOUND;
+    struct hosted_job *built = hold_stopped_build(c, j, all, *n);
+    int rc = built != NULL ? job_submit_actions(built, all, *n, e) : LEAT_ENOTFOUND;
+    struct job_status running;
 
     *version = built != NULL && rc == 0 ? built->plan->version : 0;
     hosted_job_release(built);
-    // The running version may have an input that the other one lacks.
-    return rc == LEAT_ENOTFOUND ? job_submit_actions(j, all, n, e) : rc;
+    if (rc != LEAT_ENOTFOUND) // the running version may have an input that the other one lacks
+        return rc;
+    hosted_job_read(j, &running);
+    if (running.awaits_resume || !http_bool(c, "only_stopped"))
+        return job_submit_actions(j, all, *n, e);
+    *n = 0;
+    return 0;
 }
 
 static int on_raw_actions(struct http_call *c, struct hosted_job *j, struct err *e)
@@ -405,7 +412,7 @@ static int on_raw_actions(struct http_call *c, struct hosted_job *j, struct err 
                 override_check_shards(decisions[i].ruling.kind, hosted_job_name(j), c->n_shards, e);
     if (rc == 0) {
         describe_actions(c, decisions, n);
-        rc = submit_raw_actions(c, j, decisions, n, &version, e);
+        rc = submit_raw_actions(c, j, decisions, &n, &version, e);
     }
     if (rc == 0) {
         json_put_open(&c->answer.body, NULL, '{');
@@ -426,6 +433,8 @@ const struct http_route route_decide_unversioned = {
     .scope = SCOPE_ADMIN,
     .permission = PERMIT_READ_JOB,
     .summary = "Stores operator actions on parked records, without waiting for their outcomes.",
+    .params = {{"only_stopped", HTTP_BOOL, "store nothing unless a version has stopped at an input",
+                HTTP_OPTIONAL}},
     .raw_body = true,
     .unversioned = true,
     JOB_HANDLER(on_raw_actions),

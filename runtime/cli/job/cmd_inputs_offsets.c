@@ -144,7 +144,9 @@ const struct command command_inputs = {
                "outbox has reused its row numbers, or when PostgreSQL no longer has all changes. "
                "`resume` lets the job continue with the available records, and keeps its results. "
                "The reason and the skipped range are stored in the job database. If only a version "
-               "that is being built has stopped at an input, `resume` acts on that version. With "
+               "that is being built has stopped at an input, `resume` acts on that version. "
+               "During such a build, --from leaves out the shards that have not stopped, unless "
+               "--shard names one. With "
                "on_gap = \"skip\" in its `from`, a job skips deleted records without stopping.",
     .examples = "  leat inputs totals\n"
                 "  leat inputs resume totals moves --reason \"the server was off for a month\"\n"

@@ -15,9 +15,11 @@ struct dlq {
     struct shard_range shards;     // the shards that the command covers
     struct read_guard guard;       // checked before anything that was read is shown or acted on
     struct parked_set all;
-    size_t ids_end; // positional arguments [2, ids_end) are ids
-    bool by_server; // a running server applies the changes, rather than this process
-    int built;      // the server applied them to this version, which is being built; or 0
+    size_t ids_end;    // positional arguments [2, ids_end) are ids
+    bool by_server;    // a running server applies the changes, rather than this process
+    int built;         // the server applied them to this version, which is being built; or 0
+    bool only_stopped; // the server is to apply them only to a version that has stopped at an input
+    bool is_declined;  // the server has found no such version, and has applied nothing
     int64_t now;
 };
 

@@ -46,7 +46,8 @@ static int in_server(struct dlq *d, const struct decision_batch *b, struct err *
 
     q.timeout_ms = SERVER_MS;
     const char *route = d->shards.count > 1
-                            ? arena_printf(&q.arena, "/jobs/%s/parked?shard=%d", d->job, b->shard)
+                            ? arena_printf(&q.arena, "/jobs/%s/parked?shard=%d%s", d->job, b->shard,
+                                           d->only_stopped ? "&only_stopped=true" : "")
                             : arena_printf(&q.arena, "/jobs/%s/parked", d->job);
     decisions_write(b->list, b->n, &json);
     if (rc == 0)
@@ -56,8 +57,10 @@ static int in_server(struct dlq *d, const struct decision_batch *b, struct err *
             e, LEAT_ELOCKED,
             "%s is in use, but not by a server of this data directory (%s has no admin.json)",
             b->path, d->data);
-    if (rc == 0 && value_decode(FORMAT_JSON, buf_bytes(&body), &q.arena, &answer, NULL) == 0)
+    if (rc == 0 && value_decode(FORMAT_JSON, buf_bytes(&body), &q.arena, &answer, NULL) == 0) {
         d->built = (int)json_get_int(&answer, "version", 0, &q.arena);
+        d->is_declined = json_get_int(&answer, "decided", -1, &q.arena) == 0;
+    }
     api_client_close(&q);
     buf_deinit(&json);
     buf_deinit(&body);

@@ -53,7 +53,8 @@ static int submit(struct override_request *r, const struct override_result *resu
 
     c->is_submitted = true;
     c->dlq.path = r->db;
-    c->dlq.by_server = false;
+    c->dlq.by_server = c->dlq.only_stopped;
+    c->dlq.is_declined = false;
     c->dlq.built = 0;
     c->dlq.now = clock_wall_ms(clock_system());
     if (rc == 0)
@@ -149,6 +150,8 @@ static void print(struct override_command *c, const struct override_result *resu
         override_json(r, result, NULL, &out);
     else if (json)
         put_stored(c, result, &out);
+    else if (c->dlq.is_declined)
+        puts("unchanged, because no version has stopped at an input");
     else if (override_is_for_sinks(r->kind))
         print_sinks(r, result);
     else if (!r->dry_run)
@@ -293,6 +296,55 @@ static int check_reads(const struct override_request *r, struct err *e)
     return rc;
 }
 
+// Returns 1 if a version is being built in the one shard of the range, 0 if not, or an error.
+static int has_build(const struct shard_range *one, struct arena *a, struct err *e)
+{
+    struct job_roles roles;
+    struct api_client q;
+
+    if (!shard_range_is_forwarded(one)) {
+        job_roles_read(one->data_dir, shard_range_instance(one, one->first, a), &roles);
+        return roles.of[JOB_BUILDS] != 0;
+    }
+    int rc = api_client_open_data(&q, one->data_dir, e);
+    const char *path = api_client_path(&q, "/v1/jobs/", bytes_str(one->job),
+                                       arena_printf(a, "/versions?shard=%d", one->first));
+
+    if (rc == 0)
+        rc = api_client_request(&q, path, BYTES_NULL, e);
+    struct value rebuild = json_get(&q.root, "rebuild", &q.arena);
+    if (rc == 0)
+        rc = strcmp(json_get_text(&rebuild, "state", "switched", &q.arena), "switched") != 0;
+    api_client_close(&q);
+    return rc;
+}
+
+// Limits --from to the versions that have stopped, if it would go to all shards during a rebuild.
+// Each shard builds and switches by itself, so the offset is not meant for a healthy one.
+static int limit_to_stopped(struct override_command *c, struct err *e)
+{
+    const struct shard_range *all = &c->dlq.shards;
+    int rc = 0;
+
+    if (c->request.from == RULING_FROM_HERE || all->end - all->first == 1)
+        return 0;
+    for (int i = all->first; i < all->end && rc == 0; i++) {
+        struct shard_range one = shard_range_only(all, i);
+
+        rc = has_build(&one, &c->dlq.arena, e);
+    }
+    if (rc <= 0)
+        return rc;
+    c->dlq.only_stopped = true;
+    if (dlq_ping_server(&c->dlq, &(struct err){0}) == 0)
+        return 0;
+    return err_set(e, LEAT_EBUSY,
+                   "nothing was changed: a new version of job %s is being built, and only its "
+                   "server knows which shards have stopped. Start the server, or add --shard N to "
+                   "move the running version of that shard",
+                   all->job);
+}
+
 // --- all shards ---
 
 // Runs the action on this directory's files. A stored action does not fail if the job moves
@@ -340,7 +392,7 @@ static int run_in_shards(struct override_command *c, struct err *e)
     const char **paths = arena_zalloc(arena, (size_t)all.count * sizeof *paths);
     bool *forwarded = arena_zalloc(arena, (size_t)all.count * sizeof *forwarded);
     struct override_result result;
-    bool has_run = false;
+    bool has_run = false, has_changed = false;
     int rc = override_check_shards(c->request.kind, all.job, all.count, e);
 
     for (int i = all.first; i < all.end && rc == 0; i++) {
@@ -356,6 +408,9 @@ static int run_in_shards(struct override_command *c, struct err *e)
         c->request.db = paths[i];
         c->request.shard = (struct plan_shard){i, all.count};
         rc = forwarded[i] ? run_at_owner(c, &result, e) : run_here(c, &result, e);
+        if (rc == 0 && c->dlq.is_declined)
+            result.n = 0;
+        has_changed = has_changed || !c->dlq.is_declined;
         if (rc == 0) {
             print(c, &result);
             warn_about_views(c, &result);
@@ -367,7 +422,12 @@ static int run_in_shards(struct override_command *c, struct err *e)
         else if (all.count > 1 && rc != LEAT_EUSAGE && rc != LEAT_ENOTFOUND)
             rc = err_wrap(e, rc, "shard %d", i);
     }
-    return rc;
+    if (rc != 0 || has_changed)
+        return rc;
+    return err_set(e, LEAT_EBUSY,
+                   "nothing was changed: a new version of job %s is being built, and no shard has "
+                   "stopped at an input. Add --shard N to move the running version of that shard",
+                   all.job);
 }
 
 // Makes `drop` and `accept` act on sinks if the arguments name sinks. --topic always means a topic.
@@ -433,6 +493,8 @@ int override_command_run(struct args *a, enum ruling_kind kind, int64_t from, st
         rc = choose_sinks(&c, e);
     if (rc == 0 && kind == RULING_RESUME)
         rc = check_reads(&c.request, e);
+    if (rc == 0 && kind == RULING_RESUME)
+        rc = limit_to_stopped(&c, e);
     if (rc == 0)
         rc = run_in_shards(&c, e);
     arena_deinit(arena);

@@ -18,10 +18,16 @@ JOB = """job "j" { version = %d }
 from "t" %s :by "k" :aggregate { n = count() } :into "counts"
 query "n" { sql = "select coalesce(sum(n), 0) as n from counts", one = true }
 """
+SHARDED_JOB = """job "j" { version = %d }
+from "t" :by "$key" :aggregate { n = count() } :into "counts"
+query "n" { sql = "select coalesce(sum(n), 0) as n from counts", one = true }
+"""
 RECORD = batch([(None, b'{"k":"a"}')])
 
 
 class Case(unittest.TestCase):
+    records = (RECORD, RECORD)  # for each partition
+
     def setUp(self) -> None:
         self.server = self.enterContext(Server("--topic", "t=2"))
         self.data = Path(self.server.data)
@@ -32,7 +38,7 @@ class Case(unittest.TestCase):
     def put(self, partition: int, n: int = 1) -> None:
         with self.server.connect() as c:
             for _ in range(n):
-                self.assertEqual(c.produce("t", partition, RECORD)[0], 0)
+                self.assertEqual(c.produce("t", partition, self.records[partition])[0], 0)
 
     def save(self, version: int, options: str = "") -> str:
         return str(self.server.file("j.lua", JOB % (version, options)))
@@ -227,6 +233,63 @@ class Versions(Case):
         self.expect_count(3)
         self.server.terminate()
         self.assertIn("this applies to version 1", self.resume().err)
+
+
+class Shards(Case):
+    records = (batch([(b"a", b'{"k":"a"}')]), batch([(b"d", b'{"k":"a"}')]))
+
+    def setUp(self) -> None:
+        """Damages offset 1 of shard 0 after version 1 has read it. Shard 1 has four records."""
+        super().setUp()
+        self.put(0, 2)
+        self.put(1, 4)
+        self.server.terminate()
+        self.server.args[:0] = [self.save(1), "--shards", "j=2"]
+        self.server.start()
+        self.expect_counts(3, 4)
+        self.server.terminate()
+        flip(next(self.topic.glob("0/*.log")), 2 * len(self.records[0]) - 3)
+        self.server.start()
+
+    def save(self, version: int, options: str = "") -> str:
+        return str(self.server.file("j.lua", SHARDED_JOB % version))
+
+    def await_builds(self, *states: str) -> None:
+        until(f"the builds are {states}", lambda: states == tuple(
+            self.server.get(f"/v1/jobs/j/versions?shard={shard}").json.get("rebuild", {})
+            .get("state") for shard in (0, 1)))
+
+    def expect_counts(self, *counts: int) -> None:
+        until(f"the shards count {counts}", lambda: counts == tuple(
+            self.server.get(f"/q/j/n?shard={shard}").json.get("n") for shard in (0, 1)))
+
+    def expect_only_the_stopped_version_moves(self) -> None:
+        first, second = map(json.loads, self.resume("--from", "2", "--json").out.splitlines())
+        self.assertEqual((first["version"], first["resume"], second["resume"]), (2, ["t"], []))
+        self.expect_counts(3, 4)
+
+    def expect_refusal(self, why: str) -> None:
+        self.assertIn(why, self.run_leat("inputs", "resume", "j", "t", "--reason", "a test",
+                                         "--from", "2", code=1).err)
+
+    def test_an_offset_does_not_move_a_shard_that_has_switched(self) -> None:
+        self.save(2)
+        self.run_leat("switch", "j", code=1)
+        self.await_builds("stopped", "switched")
+        self.expect_only_the_stopped_version_moves()
+
+    def test_an_offset_moves_a_running_version_only_in_a_named_shard(self) -> None:
+        self.save(2)
+        self.run_leat("switch", "j", "--hold", code=None)
+        self.await_builds("stopped", "held")
+        self.expect_only_the_stopped_version_moves()
+        self.await_builds("held", "held")
+        self.expect_refusal("no shard has stopped")
+        self.server.terminate()
+        self.expect_refusal("only its server knows")
+        self.resume("--from", "2", "--shard", "1")
+        self.server.start()
+        self.expect_counts(3, 6)
 
 
 if __name__ == "__main__":
