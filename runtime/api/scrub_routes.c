@@ -88,7 +88,7 @@ const struct http_route route_scrub_checksums = {
     .summary = "The checksums of up to 4096 pages of a replicated job's database, in base64, or "
                "null if this process does not own it. Commands compare what they read with them.",
     .params = {{"instance", HTTP_TEXT, "the job or shard, as in /v1/scrub", HTTP_OPTIONAL},
-               {"file", HTTP_TEXT, "the database's name, such as 1.db", HTTP_OPTIONAL},
+               {"file", HTTP_TEXT, "the database's name, such as 1.db; or versions", HTTP_OPTIONAL},
                {"page", HTTP_INT, "the first page (1)", HTTP_OPTIONAL}},
     .handle = get_checksums,
 };

@@ -255,4 +255,5 @@ const struct command command_completion = {
     .options = {{"--words", 0, NULL,
                  "used by the scripts: print completions for the last argument"}},
     .run = completion_run,
+    .checks_jobs_itself = true,
 };

@@ -9,6 +9,7 @@
 #include "runtime/datadir/admin.h"
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/output.h"
+#include "runtime/cli/page_check.h"
 #include "runtime/cli/usage_synopsis_parser.h"
 #include "runtime/cli/term/escape_untrusted_text.h"
 #include "runtime/cli/term/terminal.h"
@@ -260,6 +261,8 @@ static int run(const struct command *c, int argc, char **argv)
 
     a.positional = heap_alloc((size_t)(argc + 1) * sizeof *a.positional);
     rc = parse(&a, argc, argv);
+    if (!c->checks_jobs_itself)
+        page_check_start(&a);
     if (rc == EXIT_OK && args_has(&a, "--help"))
         help_command(c);
     else if (rc == EXIT_OK)

@@ -50,6 +50,7 @@ struct command {
     struct option options[COMMAND_OPTIONS_MAX];
     const struct verb *verbs;   // ends with a NULL name; the first is the default; may be NULL
     int (*run)(struct args *a); // returns an exit code
+    bool checks_jobs_itself;    // whether the command runs without page_check.h
 };
 
 struct args {

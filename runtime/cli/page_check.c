@@ -6,6 +6,7 @@
 #include "runtime/cli/page_check.h"
 
 #include <limits.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
@@ -33,22 +34,34 @@ struct checked_file {
     struct page_checksums cache;
 };
 
+// A job or a shard of which this process has opened a database.
+struct opened_copy {
+    struct opened_copy *next;
+    const char *instance;
+    int64_t versions; // the checksum of the file `versions` when it was last compared, or -1
+};
+
 // SQLite's VFS belongs to the process, and so does this state.
 static struct {
-    char data_dir[PATH_MAX];
+    const struct args *args;
+    pthread_mutex_t opening; // held while a file is opened; it guards `arena` and `copies`
+    struct arena arena;
+    struct opened_copy *copies;
+    char data_dir[PATH_MAX]; // empty until a replicated database is opened
     bool only_wals;
     atomic_bool had_server, is_server_silent, has_warned, is_damaged;
     struct err damage;
-} check;
+} check = {.opening = PTHREAD_MUTEX_INITIALIZER};
 
-void page_check_warn_uncompared(const char *data_dir, const char *instance, const char *why)
+// Warns, once in a process, that a copy could not be compared. `why` completes the sentence.
+static void warn_uncompared(const char *instance, const char *why)
 {
     if (!atomic_exchange(&check.has_warned, true))
         terminal_printf(stderr,
                         "warning: " PATH_JOB " could not be compared with its checksums, because "
                         "%s. Damage would go unnoticed: repeat this command while the server runs "
-                        "the job, or query over HTTP\n",
-                        data_dir, instance, why);
+                        "the job, or use the HTTP API\n",
+                        check.data_dir, instance, why);
 }
 
 // Tests whether a standby may be rewriting the file. The command then discards what it has read.
@@ -58,15 +71,22 @@ static bool has_moved(const struct checked_file *f)
            (f->generation > 0 && f->generation != replicated_directory_generation(f->path));
 }
 
-static void report_damage(const struct checked_file *f, const char *unit, uint32_t number)
+static void report_damage(const struct checked_file *f, const char *what)
 {
     if (check.is_damaged || has_moved(f) || atomic_exchange(&check.is_damaged, true))
         return;
-    err_set(&check.damage, LEAT_ECORRUPT, "%s did not match the checksum in %s %u", f->path, unit,
-            number);
+    err_set(&check.damage, LEAT_ECORRUPT, "%s", what);
     if (!check.only_wals)
         terminal_printf(stderr, "warning: %s, so the result may be wrong: see `leat verify`\n",
                         check.damage.text);
+}
+
+static void report_mismatch(const struct checked_file *f, const char *unit, uint32_t number)
+{
+    struct err e;
+
+    err_set(&e, LEAT_ECORRUPT, "%s did not match the checksum in %s %u", f->path, unit, number);
+    report_damage(f, e.text);
 }
 
 // Pages beyond `values` may yet be appended, and are then fetched. If the page that was read is one
@@ -82,29 +102,53 @@ static void cache_range(struct checked_file *f, uint32_t first, struct bytes val
     }
 }
 
+// Asks the server for a file's checksums from page `first` on. Returns false if it gives none.
+static bool ask_server(const char *instance, const char *name, uint32_t first, struct arena *a,
+                       struct bytes *values)
+{
+    struct api_client q;
+    struct err e = {0};
+
+    if (admin_is_stale(check.data_dir))
+        return false;
+    check.had_server = true;
+    if (check.is_server_silent)
+        return false;
+    int rc = api_client_open_data(&q, check.data_dir, &e);
+    const char *query = arena_printf(&q.arena, "&file=%s&page=%u", name, first);
+
+    q.timeout_ms = SILENCE_MS;
+    if (rc == 0)
+        rc = api_client_request(
+            &q, api_client_path(&q, "/v1/scrub/checksums?instance=", bytes_str(instance), query),
+            BYTES_LIT(""), &e);
+    if (rc == LEAT_ECONNECT)
+        check.is_server_silent = true;
+    const char *text = rc == 0 ? json_get_text(&q.root, "checksums", NULL, &q.arena) : NULL;
+    bool has_values = text != NULL && base64_read(bytes_str(text), a, values);
+
+    api_client_close(&q);
+    return has_values;
+}
+
+// If no server has run since the copy was opened, it has been compared as a whole, or warned of.
+static void warn_of_missing_checksums(const struct checked_file *f)
+{
+    if (check.had_server && !has_moved(f))
+        warn_uncompared(f->instance, "the server has not supplied them");
+}
+
 // Caches the range of checksums that contains `page`. Returns false if the server gives none.
 static bool fetch(struct checked_file *f, uint32_t page)
 {
     uint32_t first = page - (page - 1) % COPY_CHECKSUMS_MAX;
     struct bytes values = BYTES_NULL;
-    struct api_client q;
-    struct err e = {0};
-    int rc = api_client_open_data(&q, check.data_dir, &e);
-    const char *query = arena_printf(&q.arena, "&file=%s&page=%u", f->name, first);
-
-    q.timeout_ms = SILENCE_MS;
-    if (rc == 0)
-        rc = api_client_request(
-            &q, api_client_path(&q, "/v1/scrub/checksums?instance=", bytes_str(f->instance), query),
-            BYTES_LIT(""), &e);
-    if (rc == LEAT_ECONNECT)
-        check.is_server_silent = true;
-    const char *text = rc == 0 ? json_get_text(&q.root, "checksums", NULL, &q.arena) : NULL;
-    bool has_values = text != NULL && base64_read(bytes_str(text), &q.arena, &values);
+    struct arena a = {0};
+    bool has_values = ask_server(f->instance, f->name, first, &a, &values);
 
     if (has_values)
         cache_range(f, first, values, page);
-    api_client_close(&q);
+    arena_deinit(&a);
     return has_values;
 }
 
@@ -115,7 +159,6 @@ static bool matches(const struct checked_file *f, uint32_t page, uint32_t checks
     return expected == checksum || expected == UNKNOWN_TO_SERVER;
 }
 
-// If no server has run since the start, the copy has been compared as a whole, or warned of.
 static void on_page_read(void *file, uint32_t page, uint32_t checksum)
 {
     struct checked_file *f = file;
@@ -124,20 +167,16 @@ static void on_page_read(void *file, uint32_t page, uint32_t checksum)
         return;
     if (f->generation == 0)
         f->generation = replicated_directory_generation(f->path);
-    bool has_server = !admin_is_stale(check.data_dir);
-
-    if (has_server)
-        check.had_server = true;
-    f->is_unchecked = !has_server || check.is_server_silent || !fetch(f, page);
-    if (!f->is_unchecked && !matches(f, page, checksum))
-        report_damage(f, "page", page);
-    else if (f->is_unchecked && check.had_server && !has_moved(f))
-        page_check_warn_uncompared(check.data_dir, f->instance, "the server has not supplied them");
+    f->is_unchecked = !fetch(f, page);
+    if (f->is_unchecked)
+        warn_of_missing_checksums(f);
+    else if (!matches(f, page, checksum))
+        report_mismatch(f, "page", page);
 }
 
 static void on_frame_damaged(void *file, uint32_t frame)
 {
-    report_damage(file, "the WAL's frame", frame);
+    report_mismatch(file, "the WAL's frame", frame);
 }
 
 static void on_close(void *file)
@@ -162,6 +201,56 @@ static const char *instance_of(const char *path, const char *name, struct arena 
     return NULL;
 }
 
+// Compares a copy that was closed in order. Closing its files drops the process's locks on them, so
+// this is only safe before the first connection takes one.
+static void compare_whole_copy(struct checked_file *f)
+{
+    const char *directory = arena_printf(&f->arena, PATH_JOB, check.data_dir, f->instance);
+    struct err e = {0};
+    int rc = has_moved(f) ? 0 : replicated_directory_verify(directory, &e);
+
+    if (rc == LEAT_ECORRUPT)
+        report_damage(f, e.text);
+    else if (rc != 0 && admin_is_stale(check.data_dir))
+        warn_uncompared(f->instance, rc == LEAT_EAGAIN ? "its server has not stored them" : e.text);
+}
+
+// Compares the file `versions` with the server's text, unless it is unchanged since the last time.
+// If it changes during the request, the server has just written it.
+static void compare_versions(struct checked_file *f, struct opened_copy *copy)
+{
+    const char *path = arena_printf(&f->arena, PATH_JOB_ROLES, check.data_dir, f->instance);
+    uint32_t checksum = replicated_directory_versions_checksum(path);
+    struct bytes expected = BYTES_NULL;
+
+    if (checksum == copy->versions || has_moved(f))
+        return;
+    copy->versions = checksum;
+    if (!ask_server(f->instance, CAPTURE_VERSIONS, 1, &f->arena, &expected) ||
+        expected.n != sizeof checksum)
+        warn_of_missing_checksums(f);
+    else if (load_be32(expected.p) != checksum &&
+             replicated_directory_versions_checksum(path) == checksum)
+        report_damage(f, arena_printf(&f->arena, "%s was changed or removed", path));
+}
+
+static void check_copy(struct checked_file *f)
+{
+    struct opened_copy *copy = check.copies;
+
+    while (copy != NULL && strcmp(copy->instance, f->instance) != 0)
+        copy = copy->next;
+    if (copy == NULL) {
+        copy = arena_alloc(&check.arena, sizeof *copy);
+        *copy = (struct opened_copy){check.copies, arena_strdup(&check.arena, f->instance), -1};
+        check.copies = copy;
+        if (!admin_is_stale(check.data_dir))
+            check.had_server = true;
+        compare_whole_copy(f);
+    }
+    compare_versions(f, copy);
+}
+
 static void *on_open(const char *database)
 {
     const char *slash = strrchr(database, '/');
@@ -173,27 +262,32 @@ static void *on_open(const char *database)
 
     f->path = arena_strdup(&f->arena, database);
     f->name = strrchr(f->path, '/') + 1;
+    pthread_mutex_lock(&check.opening);
+    if (check.data_dir[0] == 0) // finding it may evaluate leat.lua, which most commands do not need
+        snprintf(check.data_dir, sizeof check.data_dir, "%s", endpoint_data(check.args));
     f->instance = instance_of(f->path, f->name, &f->arena);
+    if (f->instance != NULL && !check.only_wals)
+        check_copy(f);
+    pthread_mutex_unlock(&check.opening);
     if (f->instance != NULL)
         return f;
     on_close(f);
     return NULL;
 }
 
-void page_check_start(const char *data_dir)
+void page_check_start(const struct args *a)
 {
     static const struct page_observer observer = {on_open, on_page_read, on_frame_damaged,
                                                   on_close};
 
-    snprintf(check.data_dir, sizeof check.data_dir, "%s", data_dir);
-    check.had_server = !admin_is_stale(data_dir);
+    check.args = a;
     page_observer_set(&observer);
 }
 
-void page_check_start_wals(const char *data_dir)
+void page_check_start_wals(const struct args *a)
 {
     check.only_wals = true;
-    page_check_start(data_dir);
+    page_check_start(a);
 }
 
 int page_check_damage(struct err *e)

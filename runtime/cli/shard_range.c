@@ -7,7 +7,6 @@
 #include "projections/jobfile.h"
 #include "projections/query/sharded_reader.h"
 #include "runtime/base/number.h"
-#include "runtime/cli/page_check.h"
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/term/terminal.h"
 #include "runtime/datadir/admin.h"
@@ -65,29 +64,6 @@ int shard_range_read(const struct args *a, const char *job, struct shard_range *
     *out = shard_range_all(endpoint_data(a), job);
     warn_if_unattended(out);
     return given != NULL ? shard_range_narrow(out, given, e) : 0;
-}
-
-void shard_range_warn_of_damage(const struct shard_range *r)
-{
-    struct arena a = {0};
-
-    for (int shard = r->first; shard < r->end; shard++) {
-        const char *instance = shard_range_instance(r, shard, &a);
-        const char *dir = arena_printf(&a, PATH_JOB, r->data_dir, instance);
-        struct err e = {0};
-        bool is_readable = replicated_directory_check_read(r->data_dir, instance, NULL) == 0;
-        int rc = is_readable ? replicated_directory_verify(dir, &e) : 0;
-
-        if (rc == LEAT_ECORRUPT)
-            terminal_printf(stderr, "warning: %s, so the result may be wrong: see `leat verify`\n",
-                            e.text);
-        else if (rc != 0 && admin_is_stale(r->data_dir))
-            page_check_warn_uncompared(r->data_dir, instance,
-                                       rc == LEAT_EAGAIN ? "its server has not stored them"
-                                                         : e.text);
-    }
-    page_check_start(r->data_dir);
-    arena_deinit(&a);
 }
 
 int shard_range_require_one(const struct shard_range *r, const char *what, struct err *e)

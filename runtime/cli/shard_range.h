@@ -28,10 +28,6 @@ int shard_range_narrow(struct shard_range *r, const char *text, struct err *e) L
 // Selects the shard of --shard, or else all shards, in the command's data directory.
 int shard_range_read(const struct args *a, const char *job, struct shard_range *out,
                      struct err *e) LEAT_CHECKED;
-// Warns of damage in the copies of a replicated job, or that they cannot be checked. A copy that
-// was closed in order is compared now, and a running owner's while it is read (page_check.h).
-// Call it before a database is opened, since closing a file drops the process's locks on it.
-void shard_range_warn_of_damage(const struct shard_range *r);
 // Returns LEAT_EUSAGE if the range has more than one shard. `what` is the thing that needs one.
 int shard_range_require_one(const struct shard_range *r, const char *what,
                             struct err *e) LEAT_CHECKED;

@@ -14,6 +14,8 @@
 
 #include "runtime/base/array.h"
 #include "runtime/base/cond_timed_wait.h"
+#include "runtime/base/crc32c.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
 #include "runtime/db/commit_gate.h"
 #include "runtime/db/db_capture_internal.h"
@@ -564,7 +566,7 @@ static void scrub_versions(struct db_capture *c)
     pthread_mutex_lock(&c->lock);
     differs = differs && file_differs(path, buf_bytes(&c->versions));
     pthread_mutex_unlock(&c->lock);
-    if (differs) {
+    if (differs && !fail_switch("keeps_damaged_pages")) {
         err_set(&e, LEAT_ECORRUPT, "%s was changed or removed", path);
         capture_report_damage(c, e.text);
     }
@@ -595,5 +597,7 @@ void db_capture_checksums(struct db_capture *c, struct directory_checksums *out)
     pthread_mutex_lock(&c->lock);
     for (size_t i = 0; i < c->n_files; i++)
         page_guard_export(c->files[i]->guard, directory_checksums_add(out, c->files[i]->name));
+    page_checksums_set(directory_checksums_add(out, CAPTURE_VERSIONS), 1,
+                       crc32c(buf_bytes(&c->versions)));
     pthread_mutex_unlock(&c->lock);
 }

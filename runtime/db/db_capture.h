@@ -20,6 +20,8 @@ bool db_capture_is_file_name(const char *name);
 
 // Reports that the database at `path` is about to be deleted. Any other deletion is damage.
 void db_capture_forget(const char *path);
+// Among tables of checksums, this file counts as one page, whose checksum is its CRC-32C.
+#define CAPTURE_VERSIONS "versions"
 // Appends the captured text of `path`, the directory's file `versions`, which damage to the file
 // does not change. Returns false if the directory is not captured.
 bool db_capture_read_versions(const char *path, struct buf *text) LEAT_CHECKED;
@@ -75,7 +77,7 @@ void db_capture_checkpoint(struct db_capture *c);
 bool db_capture_scrub(struct db_capture *c, bool restart);
 // Returns LEAT_ECORRUPT with the first damage that was found, or 0.
 int db_capture_damage(struct db_capture *c, struct err *e) LEAT_CHECKED;
-// Adds the checksums of the database files, without their WALs, to `out`.
+// Adds the checksums of the database files, without their WALs, and that of `versions` to `out`.
 void db_capture_checksums(struct db_capture *c, struct directory_checksums *out);
 
 #endif

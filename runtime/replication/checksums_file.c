@@ -7,6 +7,7 @@
 #include "runtime/base/crc32c.h"
 #include "runtime/base/endian.h"
 #include "runtime/base/heap.h"
+#include "runtime/db/db_capture.h"
 #include "runtime/replication/base_file.h"
 #include "runtime/replication/shipment.h"
 
@@ -53,7 +54,8 @@ static bool decode(const uint8_t *at, size_t size, uint64_t stamp, struct direct
         uint32_t pages = load_be32(at + CHANGE_NAME_SIZE);
 
         at += ENTRY_BYTES;
-        if (name[CHANGE_NAME_SIZE - 1] != 0 || !shipment_is_file_name(name) ||
+        if (name[CHANGE_NAME_SIZE - 1] != 0 ||
+            (!shipment_is_file_name(name) && strcmp(name, CAPTURE_VERSIONS) != 0) ||
             pages > (end - at) / 4)
             return false;
         struct page_checksums *table = directory_checksums_add(out, name);

@@ -6,7 +6,7 @@
 //
 //   4 bytes   the format
 //   8         the stamp
-//   for each database:
+//   for each database, and for an owner's `versions` (see CAPTURE_VERSIONS):
 //     32      its name, padded with zeros
 //     4       the number of its pages
 //     4 each  the pages' checksums; 0: unknown

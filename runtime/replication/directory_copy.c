@@ -574,6 +574,8 @@ int directory_copy_compare(struct fs *fs, const char *directory,
         const struct file_checksums *f = &expected->files[i];
         const char *path = path_of(&c, f->name, STANDBY_SUFFIX);
 
+        if (!shipment_is_file_name(f->name))
+            continue;
         if (fs->look(fs, path, &(struct fs_stat){0}, NULL) == LEAT_ENOTFOUND)
             path = path_of(&c, f->name, "");
         rc = compare_pages(fs, path, &f->table, 0, f->table.pages, e);

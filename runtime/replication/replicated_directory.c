@@ -6,14 +6,17 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "runtime/base/crc32c.h"
 #include "runtime/base/heap.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/datadir/layout.h"
+#include "runtime/db/db_capture.h"
 #include "runtime/io/file.h"
 #include "runtime/replication/base_file.h"
 #include "runtime/replication/checksums_file.h"
 #include "runtime/replication/directory_copy.h"
 #include "runtime/replication/replica.h"
+#include "runtime/replication/shipment.h"
 
 #define PATH_OWNER PATH_JOB "/owner"
 
@@ -129,7 +132,33 @@ int replicated_directory_check_write(const char *data_dir, const char *instance,
                    instance);
 }
 
-// A replica removes the stamp before it writes a page.
+uint32_t replicated_directory_versions_checksum(const char *path)
+{
+    struct buf text = BUF_EMPTY;
+    int rc = plain_load(path, SHIPMENT_VERSIONS_BYTES + 1, &text, NULL);
+    uint32_t checksum = rc == 0 ? crc32c(buf_bytes(&text)) : 0;
+
+    buf_deinit(&text);
+    return checksum;
+}
+
+static int compare_versions(const char *directory, const struct directory_checksums *checksums,
+                            struct err *e)
+{
+    const struct page_checksums *expected = directory_checksums_find(checksums, CAPTURE_VERSIONS);
+    char *path = heap_printf("%s/" CAPTURE_VERSIONS, directory);
+    int rc = 0;
+
+    if (expected != NULL &&
+        page_checksums_get(expected, 1) != replicated_directory_versions_checksum(path)) {
+        rc = err_set(e, LEAT_ECORRUPT, "%s was changed or removed", path);
+    }
+    heap_free(path);
+    return rc;
+}
+
+// A replica removes the stamp before it writes a page, and becomes a standby before it deletes
+// `versions`.
 int replicated_directory_verify(const char *directory, struct err *e)
 {
     struct directory_checksums checksums = {0};
@@ -147,8 +176,12 @@ int replicated_directory_verify(const char *directory, struct err *e)
     if (rc != 0) { // a server that starts may have been renaming the file
         rc = directory_copy_compare(fs_posix(), directory, &checksums, e);
     }
+    if (rc == 0 && before.state != BASE_STANDBY) {
+        rc = compare_versions(directory, &checksums, e);
+    }
     directory_checksums_deinit(&checksums);
-    if (base_file_read(fs_posix(), directory, &after, NULL) != 0 || after.stamp != before.stamp) {
+    if (base_file_read(fs_posix(), directory, &after, NULL) != 0 || after.stamp != before.stamp ||
+        (rc != 0 && after.state != before.state)) {
         return LEAT_EAGAIN;
     }
     return rc;

@@ -27,6 +27,8 @@ int replicated_directory_check_write(const char *data_dir, const char *instance,
 // of any directory. Returns LEAT_ECORRUPT for damage, LEAT_EAGAIN for a replicated directory
 // without current checksums, and 0 for an intact one or one that is not replicated.
 int replicated_directory_verify(const char *directory, struct err *e) LEAT_CHECKED;
+// Returns the CRC-32C of the file `versions` at `path`. One that cannot be read counts as empty.
+uint32_t replicated_directory_versions_checksum(const char *path);
 // Returns a number that changes when the replica rewrites the database at `path`, as long as the
 // caller has a connection to it. What the connection reads is then invalid. The number is 0 if the
 // database is not replicated, and -1 if it has no WAL. Commands use it through read_guard.h.

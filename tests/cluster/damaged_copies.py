@@ -8,6 +8,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
+from tests.cluster.records import flip_a_bit
 from tests.support.cluster_job_case import ClusterJobCase, job_code
 from tests.support.copy_damage import (
     DAMAGED,
@@ -24,7 +25,9 @@ from tests.support.runner import needs_test_build
 from tests.support.server import main
 
 STEADY = ("--node-timeout", "20s")  # for the tests in which a stall must not change the owner
+PAGE_BYTES = 4096
 READS = (["query", "sums", "select total from sums"], ["replay", "sums"])
+OTHER_READS = (["dlq", "list", "sums"], ["inputs", "sums"], ["outbox", "sums"])
 
 
 class DamagedCopies(ClusterJobCase):
@@ -124,26 +127,69 @@ class DamagedCopies(ClusterJobCase):
         self.assertIn("only as far as it could be compared",
                       self.command(self.victim, "verify").out)
 
-    def test_query_and_replay_warn_of_damage_in_a_stopped_owners_copy(self):
-        self.start()
-
+    def stop_as_owner(self, factor=1):
         def has_stopped_as_owner():
             if not self.victim.is_running():
                 self.victim.start()
             self.lead(self.victim)
-            self.expect(self.victim)
+            self.expect(self.victim, factor)
             self.victim.terminate()
             return (verify(self.victim)["copies_not_compared"] == 0 and
                     self.command(self.victim, "query", "sums", "select 1", code=None).code == 0)
+
+        self.until("the owner has stopped with checksums", has_stopped_as_owner)
+
+    def test_query_and_replay_warn_of_damage_in_a_stopped_owners_copy(self):
+        self.start()
 
         def warnings():
             return ["may be wrong" in self.command(self.victim, *command, code=None).err
                     for command in (["query", "sums", "select * from sums"], ["replay", "sums"])]
 
-        self.until("the owner has stopped with checksums", has_stopped_as_owner)
+        self.stop_as_owner()
         self.assertEqual(warnings(), [False, False])
         flip(self.victim)
         self.assertEqual(warnings(), [True, True])
+        self.expect_reads_warn("did not match the checksum in page", self.all_reads())
+
+    @needs_test_build
+    def test_all_commands_check_the_pages_of_a_running_owner(self):
+        self.start("keeps_damaged_pages", STEADY)
+        self.own_the_row()
+        path = directory(self.victim) / "1.db"
+        with closing(sqlite3.connect(f"file:{path}?mode=ro", uri=True)) as db:
+            [[page]] = db.execute("select max(pageno) from dbstat where name = 'sqlite_schema'")
+        flip_a_bit(path, page * PAGE_BYTES - 3)  # every connection reads the schema
+        self.expect_reads_warn(f"1.db did not match the checksum in page {page}", self.all_reads())
+
+    @needs_test_build
+    def test_commands_check_the_file_versions(self):
+        self.start("keeps_damaged_pages", STEADY)
+        for node in self.cluster.nodes:
+            node.file("sums.lua", job_code(3, "2 * n"))
+
+        def has_switched():
+            self.command(self.other, "switch", "sums", "--accept", code=None)
+            return self.query(self.other) == [{"total": 2 * TOTAL}]
+
+        def expect_checks():
+            versions = directory(self.victim) / "versions"
+            intact = versions.read_text()
+            self.until("a query is silent", lambda: (
+                done := self.command(self.victim, *READS[0], code=None)).code == 0 and
+                "warning: " + self.victim.data not in done.err)
+            versions.write_text(intact.replace("answers 3", "answers 1"))
+            self.expect_reads_warn("versions was changed or removed", self.all_reads())
+            versions.unlink()
+            self.expect_reads_warn("versions was changed or removed")
+            versions.write_text(intact)
+
+        self.until("version 3 runs", has_switched)
+        self.lead(self.victim)
+        self.query(self.victim)
+        expect_checks()
+        self.stop_as_owner(factor=2)
+        expect_checks()
 
     def own_the_row(self):
         """Lets the victim take over, so that the row is in its database and not in its WAL."""
@@ -151,13 +197,16 @@ class DamagedCopies(ClusterJobCase):
         self.lead(self.victim)
         self.expect(self.victim)
 
-    def expect_reads_warn(self, warning):
-        for read in READS:
+    def expect_reads_warn(self, warning, reads=READS):
+        for read in reads:
             self.until(f"{read} warns: {warning}", lambda r=read: warning in self.command(
                 self.victim, *r, code=None).err)
 
+    def all_reads(self):
+        return (*READS, *OTHER_READS, ["plan", str(Path(self.victim.folder, "sums.lua"))])
+
     def expect_reads_are_silent(self):
-        for read in READS:
+        for read in (*READS, *OTHER_READS):
             self.until(f"{read} is silent", lambda r=read: (
                 done := self.command(self.victim, *r, code=None)).code == 0 and not done.err)
 
@@ -196,7 +245,7 @@ class DamagedCopies(ClusterJobCase):
         self.start(args=STEADY)
         self.own_the_row()
         self.victim.kill()
-        self.expect_reads_warn("could not be compared with its checksums")
+        self.expect_reads_warn("could not be compared with its checksums", self.all_reads())
         self.assertIn(str(TOTAL), self.command(self.victim, *READS[0]).out)
 
     def test_the_copies_of_shards_are_scrubbed_and_repaired(self):

@@ -155,10 +155,8 @@ static int query_run(struct args *a)
                      "--json-columns is for SQL in an argument; a named query has the option json");
     if (rc == 0)
         rc = shard_range_read(a, in.job, &in.shards, &e);
-    if (rc == 0) {
-        shard_range_warn_of_damage(&in.shards);
+    if (rc == 0)
         query_run_route(&in, &q);
-    }
     if (rc == 0 && query_needs_server(&in, &q)) {
         rc = query_via_server(&in, &q, &e);
         arena_deinit(&arena);

@@ -45,8 +45,6 @@ int replay_begin(struct replay_session *p, const struct args *a, const struct sh
     *p = (struct replay_session){0};
     if (rc == 0)
         rc = shard_range_require_one(shards, "a replay", e);
-    if (rc == 0 && shards == &given)
-        shard_range_warn_of_damage(shards);
     if (rc == 0)
         rc = replay_open(p, &o, shard_range_instance(shards, shards->first, &arena), e);
     arena_deinit(&arena);

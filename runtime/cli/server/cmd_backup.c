@@ -277,7 +277,7 @@ static int create(const struct args *a, struct repository *s, struct buf *out, s
 
     if (rc != 0)
         return rc;
-    page_check_start_wals(endpoint_data(a));
+    page_check_start_wals(a);
     rc = backup_snapshot_open(&snapshot, endpoint_data(a), e);
     if (rc == 0 && snapshot.is_of_node && snapshot.left_out.n > 0)
         rc = refuse_incomplete(buf_cstr(&snapshot.left_out), e);
@@ -435,6 +435,7 @@ const struct command command_backup = {
                 FORMAT_OPTIONS},
     .verbs = verbs,
     .run = backup_run,
+    .checks_jobs_itself = true,
 };
 
 // --- restoring ---
@@ -570,4 +571,5 @@ const struct command command_restore = {
     .options = {{"--data", 'd', "DIR", "the data directory to create (data)"},
                 {"--job", 0, "JOB", "restore only this job, and move its current files aside"}},
     .run = restore_run,
+    .checks_jobs_itself = true,
 };

@@ -400,6 +400,7 @@ const struct command command_serve = {
                 REPLICATION_OPTIONS,
                 {"--auto-create", 0, NULL, "create topics when clients first use them"}},
     .run = serve_run,
+    .checks_jobs_itself = true,
 };
 
 const struct command command_run = {
@@ -426,4 +427,5 @@ const struct command command_run = {
                 {"--until", 0, "end", "stop when all input is processed"},
                 {"--exec", 0, "COMMAND", "run a shell command against an empty server, then exit"}},
     .run = run_run,
+    .checks_jobs_itself = true,
 };

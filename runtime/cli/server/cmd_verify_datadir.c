@@ -291,4 +291,5 @@ const struct command command_verify = {
     .options = {{"--data", 'd', "DIR", "the data directory, if DIR is not given (data)"},
                 {"--records", 0, NULL, "also decompress every batch and decode its records"}},
     .run = verify_run,
+    .checks_jobs_itself = true,
 };

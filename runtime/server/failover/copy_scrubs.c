@@ -7,6 +7,8 @@
 #include <stdlib.h>
 
 #include "runtime/base/base64.h"
+#include "runtime/base/crc32c.h"
+#include "runtime/base/endian.h"
 #include "runtime/base/heap.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/db/db_capture.h"
@@ -53,6 +55,23 @@ void copy_scrubs_write(struct server *s, struct buf *out)
     json_put_close(out, '}');
 }
 
+// Appends the checksums of a database or of `versions`. Returns false if the file is not captured.
+static bool append_checksums(const char *path, const char *file, uint32_t page, struct buf *out)
+{
+    struct buf text = BUF_EMPTY;
+    uint8_t checksum[sizeof(uint32_t)];
+
+    if (db_capture_is_file_name(file))
+        return db_capture_page_checksums(path, page, COPY_CHECKSUMS_MAX, out);
+    bool is_captured = strcmp(file, CAPTURE_VERSIONS) == 0 && db_capture_read_versions(path, &text);
+
+    store_be32(checksum, crc32c(buf_bytes(&text)));
+    if (is_captured && page == 1)
+        buf_append(out, checksum, sizeof checksum);
+    buf_deinit(&text);
+    return is_captured;
+}
+
 void copy_scrubs_write_checksums(struct server *s, const char *instance, const char *file,
                                  uint32_t page, struct buf *out)
 {
@@ -62,8 +81,7 @@ void copy_scrubs_write_checksums(struct server *s, const char *instance, const c
     while (shard != NULL && strcmp(shard->instance, instance) != 0)
         shard = shard->next;
     char *path = heap_printf(PATH_JOB "/%s", s->config.data_dir, instance, file);
-    bool is_owned = shard != NULL && db_capture_is_file_name(file) &&
-                    db_capture_page_checksums(path, page, COPY_CHECKSUMS_MAX, &values);
+    bool is_owned = shard != NULL && append_checksums(path, file, page, &values);
 
     base64_append(&text, buf_bytes(&values));
     json_put_open(out, NULL, '{');

@@ -14,7 +14,7 @@ void copy_scrubs_start(struct server *s);
 // Writes the data directory, and the result of each shard's last scrub on request.
 void copy_scrubs_write(struct server *s, struct buf *out);
 // Writes the checksums of a database's pages from `page` on, or null if this process does not own
-// such a database.
+// such a database. The file `versions` counts as a database of one page.
 void copy_scrubs_write_checksums(struct server *s, const char *instance, const char *file,
                                  uint32_t page, struct buf *out);
 
