@@ -314,4 +314,5 @@ const struct command command_verify = {
                 {"--accept-metadata", 0, NULL,
                  "first accept a stopped single server's meta.db that fails its checksum"}},
     .run = verify_run,
+    .checks_jobs_itself = true,
 };
