@@ -47,7 +47,7 @@ static struct {
     pthread_mutex_t opening; // held while a file is opened; it guards `arena` and `copies`
     struct arena arena;
     struct opened_copy *copies;
-    char data_dir[PATH_MAX]; // empty until a replicated database is opened
+    char data_dir[PATH_MAX]; // empty until it is set, or a replicated database is opened
     bool only_wals;
     atomic_bool had_server, is_server_silent, has_warned, is_damaged;
     struct err damage;
@@ -264,7 +264,7 @@ static void *on_open(const char *database)
     f->name = strrchr(f->path, '/') + 1;
     pthread_mutex_lock(&check.opening);
     if (check.data_dir[0] == 0) // finding it may evaluate leat.lua, which most commands do not need
-        snprintf(check.data_dir, sizeof check.data_dir, "%s", endpoint_data(check.args));
+        page_check_set_data_dir(endpoint_data(check.args));
     f->instance = instance_of(f->path, f->name, &f->arena);
     if (f->instance != NULL && !check.only_wals)
         check_copy(f);
@@ -282,6 +282,11 @@ void page_check_start(const struct args *a)
 
     check.args = a;
     page_observer_set(&observer);
+}
+
+void page_check_set_data_dir(const char *data_dir)
+{
+    snprintf(check.data_dir, sizeof check.data_dir, "%s", data_dir);
 }
 
 void page_check_start_wals(const struct args *a)

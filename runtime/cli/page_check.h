@@ -16,6 +16,8 @@ struct args;
 // damage, and the first file that has no checksums, are each reported by a warning. `a` must stay
 // valid while databases are opened.
 void page_check_start(const struct args *a);
+// Names the data directory, for a command that does not take it from endpoint_data.
+void page_check_set_data_dir(const char *data_dir);
 // Begins to check only the WALs, which a scrub leaves out. This is silent, and needs no server.
 void page_check_start_wals(const struct args *a);
 // Returns LEAT_ECORRUPT with the first damage that was found, or 0.

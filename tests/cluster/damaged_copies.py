@@ -22,7 +22,7 @@ from tests.support.copy_damage import (
     verify,
 )
 from tests.support.runner import needs_test_build
-from tests.support.server import main
+from tests.support.server import leat, main
 
 STEADY = ("--node-timeout", "20s")  # for the tests in which a stall must not change the owner
 PAGE_BYTES = 4096
@@ -151,6 +151,10 @@ class DamagedCopies(ClusterJobCase):
         flip(self.victim)
         self.assertEqual(warnings(), [True, True])
         self.expect_reads_warn("did not match the checksum in page", self.all_reads())
+        settings = self.victim.file("plan.lua", f"""return {{ data = "{self.victim.data}",
+                                                kafka = {{ "{self.other.address}" }} }}""")
+        self.assertIn("may be wrong", leat(*self.all_reads()[-1], "--settings", settings, code=None,
+                                           env={"LEAT_DATA": self.other.data}).err)
 
     @needs_test_build
     def test_all_commands_check_the_pages_of_a_running_owner(self):

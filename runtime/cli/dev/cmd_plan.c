@@ -8,6 +8,7 @@
 #include "projections/jobfile.h"
 #include "runtime/cli/api_client.h"
 #include "runtime/cli/edition_option.h"
+#include "runtime/cli/page_check.h"
 #include "runtime/cli/server_endpoint.h"
 #include "runtime/cli/external_cluster_config.h"
 #include "runtime/cli/shard_range.h"
@@ -238,6 +239,7 @@ static int site_read(const struct args *a, struct site *site, struct err *e)
     int rc = file != NULL ? client_settings_load(s, file, e) : 0;
 
     site->data_dir = args_get(a, "--data", s->data != NULL ? s->data : endpoint_data(a));
+    page_check_set_data_dir(site->data_dir);
     site->external = file != NULL || args_has(a, "--kafka") || args_has(a, "--client-file") ||
                      args_has(a, "--client") || args_has(a, "--prefix") ||
                      args_has(a, "--replicate");
