@@ -6,6 +6,8 @@
 #include "runtime/io/file.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/minmax.h"
+#include "runtime/broker/metadata/rows_checksum.h"
 #include "runtime/db/db_copy.h"
 #include "runtime/log/segment.h"
 
@@ -67,6 +69,15 @@ static int copy_to_temp(const struct backup_create *t, struct backup_snapshot_fi
     return f->fd >= 0 ? 0 : err_wrap(e, f->fd, "%s", f->entry.path);
 }
 
+static void check_rows(struct backup_create *t, struct db *meta)
+{
+    struct err why = {0};
+
+    if (rows_checksum_verify(meta, &why) == LEAT_ECORRUPT)
+        err_set(&t->changed_rows, LEAT_ECORRUPT, DATADIR_META " is damaged or was edited: %.100s",
+                why.text);
+}
+
 static bool reuse_pieces(struct backup_create *t, struct backup_snapshot_file *f)
 {
     const struct manifest_file *was = t->rereads ? NULL : manifest_file(&t->last, f->entry.path);
@@ -76,6 +87,7 @@ static bool reuse_pieces(struct backup_create *t, struct backup_snapshot_file *f
         was->modified_ms != f->entry.modified_ms)
         return false;
     f->entry.batches = was->batches;
+    f->entry.end = was->end;
     f->entry.pieces = was->pieces;
     repository_advance(t->repo, f->entry.bytes);
     return true;
@@ -128,6 +140,7 @@ static int copy_file(struct backup_create *t, struct backup_snapshot_file *f, st
     bool is_intact = segment_check_end(&check, durable_pos(f, base), damage) == 0;
 
     f->entry.batches = is_intact ? BATCHES_INTACT : BATCHES_DAMAGED;
+    f->entry.end = check.offset;
     return rc;
 }
 
@@ -157,6 +170,48 @@ static void report_damage(struct backup_create *t, struct manifest_file *f, stru
         t->found_damage(t, partition, why);
 }
 
+static void report_gap(struct backup_create *t, struct manifest_file *next_to, int64_t from,
+                       int64_t to)
+{
+    struct err why = {0};
+
+    if (from < to)
+        err_set(&why, LEAT_ECORRUPT, "no segment has the offsets %lld to %lld", (long long)from,
+                (long long)to - 1);
+    else
+        err_set(&why, LEAT_ECORRUPT, "the segment after it is gone");
+    next_to->batches = BATCHES_DAMAGED;
+    report_damage(t, next_to, &why);
+}
+
+// Checks that a partition's segments cover its offsets. `last` has just been added to the manifest.
+// They may overlap, because compaction installs a segment before it removes those that it replaces.
+static void check_coverage(struct backup_create *t, const struct backup_snapshot_file *last)
+{
+    struct manifest_file *end = t->created.files + t->created.n_files, *f = end - 1;
+    size_t dir = (size_t)(strrchr(f->path, '/') + 1 - f->path);
+    int64_t covered = last->partition->from, base = INT64_MAX;
+    bool knows_covered = last->point.generation > 0;
+
+    while (f > t->created.files && strncmp(f[-1].path, f->path, dir) == 0)
+        f--;
+    for (int64_t next; f < end; f++) {
+        if (!segment_name_parse(f->path + dir, ".log", &next))
+            continue;
+        if (f->batches != BATCHES_INTACT) // this has been reported
+            return;
+        if (knows_covered && next > covered) {
+            report_gap(t, f, covered, next);
+            return;
+        }
+        base = next;
+        covered = max_i64(covered, f->end);
+        knows_covered = true;
+    }
+    if (covered < last->durable_end || base < last->point.base)
+        report_gap(t, end - 1, covered, last->durable_end);
+}
+
 static int add_file(struct backup_create *t, struct backup_snapshot_file *f, struct err *e)
 {
     struct err damage = {0};
@@ -172,6 +227,8 @@ static int add_file(struct backup_create *t, struct backup_snapshot_file *f, str
     if (f->entry.batches == BATCHES_DAMAGED)
         report_damage(t, &f->entry, &damage);
     t->created.files[t->created.n_files++] = f->entry;
+    if (f->partition != NULL)
+        check_coverage(t, f);
     return 0;
 }
 
@@ -214,6 +271,8 @@ int backup_create_run(struct backup_create *t, struct err *e)
     }
     for (size_t i = 0; i < s->n_files && rc == 0; i++) {
         bytes += s->files[i].entry.bytes;
+        if (strcmp(s->files[i].entry.path, DATADIR_META) == 0)
+            check_rows(t, s->files[i].db);
         if (s->files[i].db != NULL)
             rc = copy_to_temp(t, &s->files[i], e);
     }

@@ -19,10 +19,11 @@ struct backup_create {
     bool rereads;        // read and verify all data, even if the last backup has it
     // Called when the databases have been read; may be NULL. An error cancels the backup.
     int (*check_databases)(struct backup_create *t, struct err *e);
-    // Called for each damaged segment, which is stored nevertheless; may be NULL.
+    // Called for each damaged segment, which is stored nevertheless, and for a gap; may be NULL.
     void (*found_damage)(struct backup_create *t, const struct manifest_range *partition,
                          const struct err *why);
     struct manifest last, created;
+    struct err changed_rows; // set if meta.db fails its checksum; it is stored nevertheless
 };
 
 // Fills t->created. LEAT_ESTOPPED: the repository holds backups of a different data directory.

@@ -63,6 +63,8 @@ static void put_file(struct buf *out, const struct manifest_file *f)
     json_put_int(out, "inode", f->inode);
     if (f->batches != BATCHES_UNCHECKED)
         json_put_text(out, "batches", batches_words[f->batches]);
+    if (f->batches == BATCHES_INTACT)
+        json_put_int(out, "end", f->end);
     json_put_open(out, "pieces", '[');
     for (size_t i = 0; i < manifest_pieces(f); i++)
         json_put_text(out, NULL, f->pieces[i]);
@@ -183,6 +185,9 @@ static struct manifest_file get_file(struct reader *r, const struct value *v)
     for (size_t i = 0; i < ARRAY_LEN(batches_words); i++)
         if (strcmp(json_get_text(v, "batches", "", r->arena), batches_words[i]) == 0)
             f.batches = (enum manifest_batches)i;
+    f.end = json_get_int(v, "end", -1, r->arena);
+    if (f.batches == BATCHES_INTACT && f.end < 0)
+        f.batches = BATCHES_UNCHECKED;
     expect(r, is_datadir_path(f.path), "path");
     expect(r, f.bytes >= 0 && n == manifest_pieces(&f), "bytes");
     f.pieces = arena_alloc(r->arena, n * sizeof *f.pieces);

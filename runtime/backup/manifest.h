@@ -22,6 +22,7 @@ struct manifest_file {
     int64_t bytes, mode, modified_ms, inode;
     const char **pieces; // the digests of the file's chunks, of PIECE_BYTES each but the last
     enum manifest_batches batches;
+    int64_t end; // for an intact segment: the offset after its last batch
 };
 
 // A range of offsets or sequence numbers in one partition.

@@ -290,19 +290,36 @@ static int keep_tail(struct backup_snapshot *s, struct backup_snapshot_file *f, 
     return rc;
 }
 
-static int mark_last_segment(struct backup_snapshot *s, struct backup_snapshot_file *f,
-                             struct bytes dir, struct err *e)
+static int load_point(struct backup_snapshot *s, struct backup_snapshot_file *f, struct bytes dir,
+                      struct err *e)
 {
     const char *point = arena_printf(&s->arena, "%s/%.*s/recovery-point", s->dir, BYTES_FMT(dir));
     struct fs_file *file;
-    int rc = keep_tail(s, f, e);
+    int rc = 0;
 
-    f->kind = BACKUP_SNAPSHOT_LAST_SEGMENT;
-    if (rc == 0 && fs_posix()->open(fs_posix(), point, FS_READ, &file, NULL) == 0) {
+    if (fs_posix()->open(fs_posix(), point, FS_READ, &file, NULL) == 0) {
         rc = checkpoint_load(fs_posix(), file, &f->point, e);
         fs_posix()->close(fs_posix(), file);
     }
     return rc < 0 ? err_wrap(e, rc, "%s", f->entry.path) : 0;
+}
+
+static int mark_last_segment(struct backup_snapshot *s, struct backup_snapshot_file *f,
+                             struct bytes dir, struct err *e)
+{
+    int rc = keep_tail(s, f, e);
+
+    f->kind = BACKUP_SNAPSHOT_LAST_SEGMENT;
+    return rc == 0 ? load_point(s, f, dir, e) : err_wrap(e, rc, "%s", f->entry.path);
+}
+
+// Returns whether a segment of the directory `dir` is sorted before s->files[i].
+static bool follows_segment(const struct backup_snapshot *s, size_t i, struct bytes dir)
+{
+    while (i-- > 0 && strncmp(s->files[i].entry.path, s->files[i + 1].entry.path, dir.n + 1) == 0)
+        if (segment_name_parse(s->files[i].entry.path + dir.n + 1, ".log", &(int64_t){0}))
+            return true;
+    return false;
 }
 
 static int mark_last_segments(struct backup_snapshot *s, struct err *e)
@@ -313,10 +330,13 @@ static int mark_last_segments(struct backup_snapshot *s, struct err *e)
     for (size_t i = s->n_files; i-- > 0 && rc == 0;) {
         const char *path = s->files[i].entry.path, *slash = strrchr(path, '/');
 
-        if (!bytes_starts(bytes_str(path), BYTES_LIT(DATADIR_TOPICS "/")) ||
-            !segment_name_parse(slash + 1, ".log", &(int64_t){0}))
+        if (!bytes_starts(bytes_str(path), BYTES_LIT(DATADIR_TOPICS "/")))
             continue;
         struct bytes dir = bytes_of(path, (size_t)(slash - path));
+        if (strcmp(slash, "/recovery-point") == 0 && !follows_segment(s, i, dir))
+            rc = load_point(s, &s->files[i], dir, e);
+        if (!segment_name_parse(slash + 1, ".log", &(int64_t){0}))
+            continue;
         if (!bytes_eq(dir, previous))
             rc = mark_last_segment(s, &s->files[i], dir, e);
         else if (s->is_of_node)
@@ -508,6 +528,9 @@ int backup_snapshot_open(struct backup_snapshot *s, const char *data_dir, struct
     arena_init(&s->arena);
     if (format != DATADIR_EMBEDDED && !s->is_of_node)
         return format < 0 ? format : hold_all(s, e);
+    if (!s->is_of_node && partition_ends_read(fs_posix(), data_dir, &s->ends, NULL) != 0)
+        s->ends.n = 0; // the server does without a damaged file too
+    partition_ends_sort(&s->ends);
     if (getrlimit(RLIMIT_NOFILE, &files) == 0)
         (void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max});
     int rc = db_lock_acquire(&lock, full_path(s, DATADIR_LOCK), e);
@@ -529,6 +552,7 @@ void backup_snapshot_close(struct backup_snapshot *s)
 {
     release_from(s, 0);
     heap_free(s->files);
+    heap_free(s->ends.items);
     buf_deinit(&s->buffer);
     buf_deinit(&s->left_out);
     buf_deinit(&s->state_logs);

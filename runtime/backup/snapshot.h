@@ -24,6 +24,7 @@
 #define LEAT_BACKUP_SNAPSHOT_H
 
 #include "runtime/backup/manifest.h"
+#include "runtime/broker/storage/partition_ends.h"
 #include "runtime/db/db.h"
 #include "runtime/log/checkpoint.h"
 
@@ -44,7 +45,10 @@ struct backup_snapshot_file {
     struct db *db;           // for a database: a connection with an open read transaction
     int64_t generation;      // for a database: its replicated_directory_generation
     struct bytes bytes;      // a small file's contents, or a checked segment's last bytes
-    struct checkpoint point; // for an active segment: its partition's recovery point
+    // The rest is set in one file of a partition: the active segment, or else `recovery-point`.
+    struct checkpoint point;
+    const struct manifest_range *partition; // NULL if its topic has been deleted
+    int64_t durable_end;                    // the offset that its segments must reach
 };
 
 struct backup_snapshot {
@@ -54,6 +58,7 @@ struct backup_snapshot {
     size_t n_files, files_cap;
     int64_t taken_ms, paused_ms;
     bool is_of_node; // the directory belongs to a node of a cluster
+    struct partition_ends ends; // a single server's, from before the snapshot; sorted
     struct buf
         state_logs; // the directories of a node's state logs, which are left out, each with ";"
     struct buf buffer;

@@ -3,6 +3,7 @@
 // Reads the offsets of partitions and jobs from a backup snapshot.
 #include "runtime/io/file.h"
 #include "runtime/backup/snapshot.h"
+#include "runtime/base/minmax.h"
 #include "runtime/base/number.h"
 #include "runtime/broker/metadata/metadata_peek.h"
 #include "runtime/datadir/layout.h"
@@ -127,8 +128,8 @@ static int64_t segment_end(struct backup_snapshot *s, const struct backup_snapsh
     return end;
 }
 
-static int add_partition(struct backup_snapshot *s, const struct backup_snapshot_file *f,
-                         struct db *meta, struct manifest *m, struct err *e)
+static int add_partition(struct backup_snapshot *s, struct backup_snapshot_file *f, struct db *meta,
+                         struct manifest *m, struct err *e)
 {
     int64_t partition = path_number(f->entry.path, 2, "");
     struct bytes id = path_part(f->entry.path, 1);
@@ -140,12 +141,17 @@ static int add_partition(struct backup_snapshot *s, const struct backup_snapshot
     if (partition < 0 || uuid_parse(id, &topic) != 0)
         return 0;
     int rc = metadata_peek_partition(meta, topic, (int32_t)partition, &known, e);
-    if (rc == 1 && !known.deleted)
-        m->partitions.list[m->partitions.n++] = (struct manifest_range){
-            copy_text(s, bytes_str(known.topic)), copy_text(s, id), partition,
-            known.start > f->point.start_offset ? known.start : f->point.start_offset,
-            segment_end(s, f)};
-    return rc < 0 ? rc : 0;
+    if (rc != 1 || known.deleted)
+        return rc < 0 ? rc : 0;
+    int64_t start = max_i64(known.start, f->point.start_offset);
+
+    f->durable_end =
+        max_i64(f->point.offset, partition_ends_find(&s->ends, topic, (int32_t)partition));
+    f->partition = &m->partitions.list[m->partitions.n];
+    m->partitions.list[m->partitions.n++] = (struct manifest_range){
+        copy_text(s, bytes_str(known.topic)), copy_text(s, id), partition, start,
+        f->kind == BACKUP_SNAPSHOT_LAST_SEGMENT ? segment_end(s, f) : start};
+    return 0;
 }
 
 int backup_snapshot_positions(struct backup_snapshot *s, struct manifest *m, struct err *e)
@@ -156,7 +162,7 @@ int backup_snapshot_positions(struct backup_snapshot *s, struct manifest *m, str
     m->jobs = arena_alloc(&s->arena, s->n_files * sizeof *m->jobs);
     m->partitions.list = arena_alloc(&s->arena, s->n_files * sizeof *m->partitions.list);
     for (size_t i = 0; i < s->n_files; i++) {
-        const struct backup_snapshot_file *f = &s->files[i];
+        struct backup_snapshot_file *f = &s->files[i];
         int rc = 0;
 
         if (strcmp(f->entry.path, DATADIR_META) == 0) {
@@ -165,7 +171,7 @@ int backup_snapshot_positions(struct backup_snapshot *s, struct manifest *m, str
                              &m->cluster, e);
         } else if (f->db != NULL && parse_job_path(f->entry.path, &(struct manifest_job){0}) > 0) {
             rc = add_job(s, f, m, e);
-        } else if (f->kind == BACKUP_SNAPSHOT_LAST_SEGMENT) {
+        } else if (f->kind == BACKUP_SNAPSHOT_LAST_SEGMENT || f->point.generation > 0) {
             rc = add_partition(s, f, meta, m, e);
         }
         if (rc != 0)

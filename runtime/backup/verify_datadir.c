@@ -239,14 +239,6 @@ static void add_topic(struct walker *s, const char *path, const char *name)
     s->at = NULL;
 }
 
-static int by_partition(const void *left, const void *right)
-{
-    const struct partition_end *a = left, *b = right;
-    int order = memcmp(a->topic.b, b->topic.b, sizeof a->topic.b);
-
-    return order != 0 ? order : a->partition - b->partition;
-}
-
 static void report_if_lost(struct walker *s, const struct partition_end *entry)
 {
     struct partition_dir p = {.topic = entry->topic, .partition = entry->partition};
@@ -280,15 +272,9 @@ static void check_ends(struct walker *s)
         snprintf(f.what, sizeof f.what, "%s", e.text);
         report(s, &(struct verify_datadir_finding){VERIFY_DATADIR_PARTITION, path, NULL, -1, &f});
     }
-    if (all.n > 0)
-        qsort(all.items, all.n, sizeof *all.items, by_partition);
-    for (size_t i = 0; i < s->n_dirs && all.n > 0; i++) {
-        struct partition_end key = {s->dirs[i].topic, s->dirs[i].partition, 0};
-        const struct partition_end *found =
-            bsearch(&key, all.items, all.n, sizeof key, by_partition);
-
-        s->dirs[i].durable_end = found != NULL ? found->end : 0;
-    }
+    partition_ends_sort(&all);
+    for (size_t i = 0; i < s->n_dirs; i++)
+        s->dirs[i].durable_end = partition_ends_find(&all, s->dirs[i].topic, s->dirs[i].partition);
     for (size_t i = 0; i < all.n; i++)
         report_if_lost(s, &all.items[i]);
     heap_free(all.items);

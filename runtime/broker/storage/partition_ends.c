@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/broker/storage/partition_ends.h"
 
+#include <stdlib.h>
+
 #include "runtime/base/array.h"
 #include "runtime/base/bytes_split.h"
 #include "runtime/base/crc32c.h"
@@ -206,4 +208,27 @@ void partition_ends_save(struct slots *s, bool is_final)
         pthread_mutex_unlock(&s->lock);
     }
     heap_free(all.items);
+}
+
+static int by_partition(const void *left, const void *right)
+{
+    const struct partition_end *a = left, *b = right;
+    int order = memcmp(a->topic.b, b->topic.b, sizeof a->topic.b);
+
+    return order != 0 ? order : a->partition - b->partition;
+}
+
+void partition_ends_sort(struct partition_ends *all)
+{
+    if (all->n > 0)
+        qsort(all->items, all->n, sizeof *all->items, by_partition);
+}
+
+int64_t partition_ends_find(const struct partition_ends *all, struct uuid topic, int32_t partition)
+{
+    struct partition_end key = {topic, partition, 0};
+    const struct partition_end *found =
+        all->n > 0 ? bsearch(&key, all->items, all->n, sizeof key, by_partition) : NULL;
+
+    return found != NULL ? found->end : 0;
 }

@@ -29,6 +29,9 @@ struct partition_ends {
 // Reads the file. A missing file has no entries, and a damaged one is LEAT_ECORRUPT.
 int partition_ends_read(struct fs *fs, const char *data_dir, struct partition_ends *out,
                         struct err *e) LEAT_CHECKED;
+void partition_ends_sort(struct partition_ends *all);
+// Returns a partition's end among sorted entries, or 0 if it has none.
+int64_t partition_ends_find(const struct partition_ends *all, struct uuid topic, int32_t partition);
 // Sets topic_partition.durable_end from the file, before any partition is opened. Raises the leader
 // epoch if the file is missing or damaged.
 void partition_ends_load(struct slots *s);

@@ -82,8 +82,8 @@ static void warn_of_damaged_segments(const struct manifest *m)
     for (const struct manifest_file *f = m->files; f < m->files + m->n_files; f++)
         if (f->batches == BATCHES_DAMAGED)
             terminal_printf(stderr,
-                            "warning: backup %lld has damaged records in %s; an older backup may "
-                            "have them intact\n",
+                            "warning: backup %lld has damaged records in %s, or lacks records next "
+                            "to it; an older backup may have them intact\n",
                             (long long)m->number, f->path);
 }
 
@@ -303,6 +303,10 @@ static int create(const struct args *a, struct repository *s, struct buf *out, s
                         "warning: the backup lacks%s which other processes own: back those up "
                         "too, each into its own directory. `leat restore --job` combines them\n",
                         buf_cstr(&snapshot.left_out));
+    if (rc == 0 && !was_damaged && b.create.changed_rows.code != 0) {
+        partition_damage_print_warning(b.create.changed_rows.text);
+        was_damaged = true;
+    }
     backup_snapshot_close(&snapshot);
     if (rc == 0 && is_inside(s->dir, endpoint_data(a)))
         terminal_printf(stderr,

@@ -82,6 +82,33 @@ class DamagedSegments(unittest.TestCase):
         os.truncate(self.segment, 3 * len(RECORD) - 1)
         self.expect_warning()
 
+    def test_missing_segments(self) -> None:
+        self.given(LARGE, 19)
+        self.server.terminate()
+        self.expect_silence()
+        segments = sorted(self.segment.parent.glob("*.log"))
+        self.assertEqual(len(segments), 3)
+        for lost in (*([s] for s in segments), segments):
+            with self.subTest(lost=lost):
+                for path in lost:
+                    path.rename(Path(self.server.folder, path.name))
+                self.expect_warning()
+                self.assertIn("lacks records", leat("backup", "list", self.vault.path).err)
+                for path in lost:
+                    Path(self.server.folder, path.name).rename(path)
+                self.expect_silence()
+        for path in segments[:2]:
+            os.truncate(path, len(LARGE))
+        self.expect_warning()
+
+    def test_a_last_segment_that_ends_between_two_batches(self) -> None:
+        self.given()
+        self.server.terminate()
+        os.truncate(self.segment, 2 * len(RECORD))
+        self.expect_warning()
+        self.segment.with_name("recovery-point").unlink()  # partition-ends has the end too
+        self.expect_warning()
+
     def test_a_stored_copy_is_reused_only_if_it_was_found_intact(self) -> None:
         self.given()
         intact = self.segment.read_bytes()

@@ -12,6 +12,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
+from tests.support.backup_repository_helper import Vault
 from tests.support.server import Server, leat, main, until
 
 SETTINGS = 'return { broker = { ["log.retention.check.interval.ms"] = 100 } }'
@@ -89,6 +90,16 @@ class ChangedMetadata(unittest.TestCase):
         self.server.terminate()
         self.verify("--accept-metadata")
         self.expect_no_problem()
+
+    def test_a_backup_of_the_stopped_server_keeps_the_older_ones(self):
+        vault = Vault(self.server)
+        self.assertEqual(vault.backup().err, "")
+        self.edit("update topics set n_partitions = 2 where name = 't'")
+        self.assertIn(WARNING, vault.backup("--keep", "1").err)
+        self.assertEqual(len(vault.states()), 2)
+        restored = Path(self.server.folder, "restored")
+        leat("restore", vault.path, "--data", restored)
+        self.assertIn("match their checksum", leat("verify", restored, code=1).out)
 
     def test_a_commit_of_an_older_release_is_no_damage(self):
         self.edit(
