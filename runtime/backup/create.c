@@ -74,8 +74,8 @@ static void check_rows(struct backup_create *t, struct db *meta)
     struct err why = {0};
 
     if (rows_checksum_verify(meta, &why) == LEAT_ECORRUPT)
-        err_set(&t->changed_rows, LEAT_ECORRUPT, DATADIR_META " is damaged or was edited: %.100s",
-                why.text);
+        err_set(&t->snapshot->damage, LEAT_ECORRUPT,
+                DATADIR_META " is damaged or was edited: %.100s", why.text);
 }
 
 static bool reuse_pieces(struct backup_create *t, struct backup_snapshot_file *f)

@@ -23,7 +23,6 @@ struct backup_create {
     void (*found_damage)(struct backup_create *t, const struct manifest_range *partition,
                          const struct err *why);
     struct manifest last, created;
-    struct err changed_rows; // set if meta.db fails its checksum; it is stored nevertheless
 };
 
 // Fills t->created. LEAT_ESTOPPED: the repository holds backups of a different data directory.

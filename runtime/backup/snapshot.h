@@ -41,10 +41,10 @@ enum backup_snapshot_kind {
 struct backup_snapshot_file {
     struct manifest_file entry; // the file's path, size and mtime; `pieces` is set later
     enum backup_snapshot_kind kind;
-    int fd;                  // -1 for a file held in memory, or a database not yet copied
-    struct db *db;           // for a database: a connection with an open read transaction
-    int64_t generation;      // for a database: its replicated_directory_generation
-    struct bytes bytes;      // a small file's contents, or a checked segment's last bytes
+    int fd;             // -1 for a file held in memory, or a database not yet copied
+    struct db *db;      // for a database: a connection with an open read transaction
+    int64_t generation; // for a database: its replicated_directory_generation
+    struct bytes bytes; // a small file's contents, or a checked segment's last bytes
     // The rest is set in one file of a partition: the active segment, or else `recovery-point`.
     struct checkpoint point;
     const struct manifest_range *partition; // NULL if its topic has been deleted
@@ -57,8 +57,9 @@ struct backup_snapshot {
     struct backup_snapshot_file *files; // sorted by path
     size_t n_files, files_cap;
     int64_t taken_ms, paused_ms;
-    bool is_of_node; // the directory belongs to a node of a cluster
+    bool is_of_node;            // the directory belongs to a node of a cluster
     struct partition_ends ends; // a single server's, from before the snapshot; sorted
+    struct err damage;          // set if a partition is gone, or if meta.db fails its checksum
     struct buf
         state_logs; // the directories of a node's state logs, which are left out, each with ";"
     struct buf buffer;

@@ -154,6 +154,37 @@ static int add_partition(struct backup_snapshot *s, struct backup_snapshot_file 
     return 0;
 }
 
+static bool has_partition(const struct manifest *m, const char *id, int32_t partition)
+{
+    for (size_t i = 0; i < m->partitions.n; i++)
+        if (m->partitions.list[i].partition == partition &&
+            strcmp(m->partitions.list[i].topic_id, id) == 0)
+            return true;
+    return false;
+}
+
+// Sets s->damage if a partition had records, and the snapshot has none of its files.
+static int find_lost(struct backup_snapshot *s, struct db *meta, const struct manifest *m,
+                     struct err *e)
+{
+    for (size_t i = 0; i < s->ends.n && meta != NULL && s->damage.code == 0; i++) {
+        const struct partition_end *entry = &s->ends.items[i];
+        struct peeked_partition known;
+        char id[UUID_TEXT_SIZE];
+
+        uuid_text(entry->topic, id);
+        if (has_partition(m, id, entry->partition))
+            continue;
+        int rc = metadata_peek_partition(meta, entry->topic, entry->partition, &known, e);
+        if (rc < 0)
+            return rc;
+        if (rc == 1 && !known.deleted && known.start < entry->end)
+            err_set(&s->damage, LEAT_ECORRUPT, "partition %s/%d: its files are gone", known.topic,
+                    entry->partition);
+    }
+    return 0;
+}
+
 int backup_snapshot_positions(struct backup_snapshot *s, struct manifest *m, struct err *e)
 {
     struct db *meta = NULL; // meta.db, which the loop reaches before any topic file
@@ -177,5 +208,5 @@ int backup_snapshot_positions(struct backup_snapshot *s, struct manifest *m, str
         if (rc != 0)
             return err_wrap(e, rc, "%s", f->entry.path);
     }
-    return 0;
+    return find_lost(s, meta, m, e);
 }

@@ -303,8 +303,8 @@ static int create(const struct args *a, struct repository *s, struct buf *out, s
                         "warning: the backup lacks%s which other processes own: back those up "
                         "too, each into its own directory. `leat restore --job` combines them\n",
                         buf_cstr(&snapshot.left_out));
-    if (rc == 0 && !was_damaged && b.create.changed_rows.code != 0) {
-        partition_damage_print_warning(b.create.changed_rows.text);
+    if (rc == 0 && !was_damaged && snapshot.damage.code != 0) {
+        partition_damage_print_warning(snapshot.damage.text);
         was_damaged = true;
     }
     backup_snapshot_close(&snapshot);

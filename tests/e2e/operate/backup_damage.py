@@ -101,6 +101,12 @@ class DamagedSegments(unittest.TestCase):
             os.truncate(path, len(LARGE))
         self.expect_warning()
 
+    def test_a_missing_partition(self) -> None:
+        self.given()
+        self.server.terminate()
+        self.segment.parent.rename(Path(self.server.folder, "lost"))
+        self.expect_warning()
+
     def test_a_last_segment_that_ends_between_two_batches(self) -> None:
         self.given()
         self.server.terminate()
