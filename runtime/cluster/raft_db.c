@@ -19,6 +19,7 @@ enum {
     CHECKPOINT_BYTES = SPARE_BYTES / 2,
     LARGE_BYTES = SPARE_BYTES / 8, // an entry of this size may have used up the spare room
     CACHE_BYTES = 1024 * 1024,
+    HISTORY_ENTRIES = 100 * 1000, // about 2 MB
 };
 
 struct raft_db {
@@ -27,6 +28,7 @@ struct raft_db {
     int64_t term; // the stored term, or -1 if it is not known
     int32_t vote;
     bool has_checksums; // whether the table `checksums` exists; a full disk may prevent that
+    bool has_history;   // whether the table `history` exists
 };
 
 static const char schema[] =
@@ -182,6 +184,48 @@ static int read_snapshot(void *storage, struct buf *data, struct err *e)
     return in_file(r, rc == 0 ? damaged(e, "the snapshot") : rc, e);
 }
 
+// --- history ---
+
+static struct raft_commit recall(void *storage, int64_t index)
+{
+    struct raft_db *r = storage;
+    struct raft_commit found = {0};
+    struct db_stmt *s = NULL;
+
+    if (r->has_history &&
+        db_query_first(r->db,
+                       "SELECT log_index, term, crc FROM history WHERE log_index <= ?1 AND "
+                       "sum = log_index + term + crc ORDER BY log_index DESC LIMIT 1",
+                       DB_ARGS(db_int(index)), &s, NULL) == 1)
+        found = (struct raft_commit){db_column_int(s, 0), db_column_int(s, 1),
+                                     (uint32_t)db_column_int(s, 2)};
+    db_stmt_free(s);
+    return found;
+}
+
+// Remembers the entries that a snapshot of this node's own log is about to delete. A snapshot that
+// replaces the log may differ from its entries.
+static int write_history(struct raft_db *r, const struct raft_write *w, struct err *e)
+{
+    if (!r->has_history || w->snapshot == NULL)
+        return 0;
+    if (w->delete_through > w->snapshot->index)
+        return db_query_run(r->db, "DELETE FROM history WHERE log_index >= ?1",
+                            DB_ARGS(db_int(w->snapshot->index)), e);
+
+    int rc = db_query_run(r->db,
+                          "REPLACE INTO history SELECT *, log_index + term + crc FROM ("
+                          "SELECT log_index, term, coalesce(crc | 1, 0) AS crc FROM entries "
+                          "LEFT JOIN checksums USING (log_index, term) WHERE log_index <= ?1)",
+                          DB_ARGS(db_int(w->delete_through)), e);
+    return rc < 0 ? rc
+                  : db_query_run(r->db,
+                                 "DELETE FROM history WHERE log_index <= ?1 AND log_index NOT IN ("
+                                 "SELECT min(log_index) FROM history WHERE log_index <= ?1 "
+                                 "GROUP BY term)",
+                                 DB_ARGS(db_int(w->delete_through - HISTORY_ENTRIES)), e);
+}
+
 // --- writing ---
 
 static int write_snapshot(struct raft_db *r, const struct raft_write *w, struct err *e)
@@ -215,9 +259,7 @@ static int write_entry(struct raft_db *r, const struct raft_log_entry *entry, st
 
     if (rc == 0)
         rc = db_query_run(r->db, "INSERT INTO entries VALUES(?1, ?2, ?3, ?4)", args, e);
-    return rc < 0 ? rc
-                  : write_crc(r, entry->index, entry->term,
-                              crc_of(entry->type, BYTES_NULL, entry->data), e);
+    return rc < 0 ? rc : write_crc(r, entry->index, entry->term, raft_entry_crc(entry), e);
 }
 
 // Commits the transaction, or rolls it back if `rc` is an error.
@@ -260,6 +302,8 @@ static int write_change(void *storage, const struct raft_write *w, struct err *e
     if (rc == 0 && (w->term != r->term || w->vote != r->vote))
         rc = db_query_run(r->db, "REPLACE INTO state VALUES('term', ?1), ('vote', ?2)",
                           DB_ARGS(db_int(w->term), db_int(w->vote)), e);
+    if (rc == 0)
+        rc = write_history(r, w, e);
     if (rc == 0 && w->delete_through > 0)
         rc = db_query_run(r->db, "DELETE FROM entries WHERE log_index <= ?1",
                           DB_ARGS(db_int(w->delete_through)), e);
@@ -275,7 +319,7 @@ static int write_change(void *storage, const struct raft_write *w, struct err *e
     return in_file(r, rc, e);
 }
 
-const struct raft_storage_ops raft_db_ops = {load, read_entry, read_snapshot, write_change};
+const struct raft_storage_ops raft_db_ops = {load, read_entry, read_snapshot, write_change, recall};
 
 // --- opening ---
 
@@ -333,6 +377,19 @@ static int open_checksums(struct raft_db *r, struct err *e)
     return rc == 0 ? read_checked_snapshot(r, NULL, e) : rc == LEAT_ENOSPC ? 0 : rc;
 }
 
+static int open_history(struct raft_db *r, struct err *e)
+{
+    if (!r->has_checksums)
+        return 0;
+
+    int rc = db_exec(r->db,
+                     "CREATE TABLE IF NOT EXISTS history(log_index INTEGER PRIMARY KEY,"
+                     " term INTEGER NOT NULL, crc INTEGER NOT NULL, sum INTEGER NOT NULL) STRICT",
+                     e);
+    r->has_history = rc == 0;
+    return rc == LEAT_ENOSPC ? 0 : rc;
+}
+
 int raft_db_open(struct raft_db **out, const struct raft_db_config *config, struct err *e)
 {
     struct raft_db *r = heap_zalloc(sizeof *r);
@@ -350,7 +407,9 @@ int raft_db_open(struct raft_db **out, const struct raft_db_config *config, stru
                                 : err_set(e, LEAT_ENOTFOUND, "the file is empty");
         if (rc >= 0)
             rc = check_owner(r, config, e);
-        rc = in_file(r, rc < 0 ? rc : open_checksums(r, e), e);
+        if (rc >= 0)
+            rc = open_checksums(r, e);
+        rc = in_file(r, rc < 0 ? rc : open_history(r, e), e);
     }
     if (rc < 0) {
         raft_db_close(r);

@@ -6,9 +6,12 @@
 //   entries(log_index, term, type, data) the log since shortly before the snapshot
 //   snapshot(log_index, term, members, members_index, data)      at most one row
 //   checksums(log_index, term, crc)      one row per entry, and one at the snapshot's negated index
+//   history(log_index, term, crc, sum)   the last 100,000 compacted entries, and before those the
+//                                        first of each term; `sum` adds up the other columns
 //
 // Releases up to 0.2.0 do not know `checksums`, so a row there counts only for the term that it
-// names, which with the index identifies an entry.
+// names, which with the index identifies an entry. `history` has only committed entries, so it
+// stays true under those releases, and merely gets a gap.
 //
 // The file and its WAL keep spare room, so that elections and changes of the in-sync set still
 // succeed on a full disk. One thread at a time may use it.

@@ -13,6 +13,7 @@
 #define LEAT_CLUSTER_RAFT_DRIVER_H
 
 #include "runtime/base/buf.h"
+#include "runtime/base/crc32c.h"
 #include "runtime/base/err.h"
 
 enum {
@@ -54,6 +55,17 @@ struct raft_log_entry {
     struct bytes data;
 };
 
+// A committed entry, as nodes compare it. All fields are 0 if there is none.
+struct raft_commit {
+    int64_t index, term;
+    uint32_t checksum; // that of raft_entry_crc, with the lowest bit set; 0: unknown
+};
+
+static inline uint32_t raft_entry_crc(const struct raft_log_entry *entry)
+{
+    return crc32c_more(entry->type, entry->data);
+}
+
 struct raft_log_snapshot {
     int64_t index, term;   // those of the last entry that it covers; index 0: there is none
     int64_t members_index; // the index of the configuration
@@ -87,6 +99,9 @@ struct raft_storage_ops {
     int (*read_snapshot)(void *storage, struct buf *data, struct err *e);
     // Returns once the change is on disk. After a failure, all or none of it has happened.
     int (*write)(void *storage, const struct raft_write *w, struct err *e);
+    // Returns the last entry up to `index` that the storage remembers of those that it has
+    // compacted. It may be NULL.
+    struct raft_commit (*recall)(void *storage, int64_t index);
 };
 
 // --- the driver ---
@@ -99,17 +114,12 @@ struct raft_progress_view {
     // This node has found, or the member has reported, that each of the two has committed entries
     // which the other lacks. They exchange no messages.
     bool has_diverged, reports_divergence;
-};
-
-// A node's last committed entry. All fields are 0 without a log.
-struct raft_commit {
-    int64_t index, term;
-    uint32_t checksum; // that of the entry's data; 0: only a snapshot has the entry
+    bool is_uncompared; // it was sent a snapshot, although its last commit could not be looked up
 };
 
 // What another node's greeting shows about its log.
 struct raft_report {
-    struct raft_commit commit;
+    struct raft_commit commit; // its last committed entry
     // Its metadata records a start of that node which this node's lacks, although this node has
     // applied `commit.index`.
     bool has_unknown_start;

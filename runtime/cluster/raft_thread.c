@@ -65,6 +65,7 @@ struct raft_thread {
     int32_t logged_leader;
     int64_t logged_term;
     int32_t logged_ahead, logged_diverged;
+    bool logged_uncompared[RAFT_MEMBERS_MAX];
     bool was_failing;
 };
 
@@ -161,6 +162,15 @@ static void log_comparison(struct raft_thread *t, const struct raft_view *v)
               "restore of an old data directory. Neither follows the other; `leat status` says "
               "what to do",
               diverged);
+    for (int i = 0; i < v->members.n; i++) {
+        if (v->progress[i].is_uncompared && !t->logged_uncompared[i])
+            trace(TRACE_WARN, "raft",
+                  "node %d gets a snapshot, and its metadata is too old to be compared with this "
+                  "node's. If another node's data directory was restored from a copy meanwhile, "
+                  "changes that only node %d had are lost",
+                  v->members.at[i].node, v->members.at[i].node);
+        t->logged_uncompared[i] = v->progress[i].is_uncompared;
+    }
     t->logged_ahead = v->ahead;
     t->logged_diverged = diverged;
 }

@@ -125,6 +125,20 @@ class OutdatedMajority(Case):
         self.cluster.until("the problem has ended",
                            lambda: not self.stopped.get("/v1/status").json["problems"])
 
+    def test_a_compacted_log_is_compared_although_no_start_is_missing(self):
+        self.begin(LEAT_FAIL="raft_snapshot_often")
+        self.serve_without_the_current_node(40)
+        self.expect_reports()
+
+    def test_control_without_a_history_the_leader_warns(self):
+        self.begin(LEAT_FAIL="raft_snapshot_often,raft_no_history")
+        for _ in range(40):
+            self.create()
+        self.cluster.start()
+        self.cluster.in_sync()
+        self.cluster.until("the leader warns", lambda: any(
+            "too old to be compared" in node.trace() for node in self.cluster.nodes), 10)
+
 
 if __name__ == "__main__":
     main()

@@ -3,13 +3,14 @@
 // A check of Raft's leader completeness across nodes. Raft assumes that a disk keeps its log, so a
 // majority with an outdated directory would elect a leader that lacks committed entries, and might
 // even repeat a term. Each node therefore names its last committed entry in every greeting, and the
-// receiver looks it up in its own log. The first row applies:
+// receiver looks it up in its own log, or in what its storage remembers of compacted entries. The
+// first row applies:
 //
 //   the own log at that index                                 the own log    and this node
 //   ends before it                                            is behind      asks for no votes, and
 //   has another term there, which is not committed            is behind      sends it no entries
 //   has another term, or other data                           has diverged   exchanges no message
-//   is compacted, and the snapshot has an earlier term        has diverged   with the other node
+//   is forgotten, and the terms around it exclude that term   has diverged   with the other node
 //   cannot compare the data, and the metadata lacks a start   has diverged
 //     of the other node that was recorded by then
 //   otherwise                                                 contains it    follows Raft
@@ -17,7 +18,7 @@
 // While all disks keep their logs, no row changes an outcome: committed entries are equal on all
 // nodes, and a node that lacks one can neither win a later term nor be accepted as the leader by a
 // node that has it.
-#include "runtime/base/crc32c.h"
+#include "runtime/base/failpoint.h"
 #include "runtime/base/minmax.h"
 #include "runtime/cluster/libraft/raft_driver_internal.h"
 
@@ -38,35 +39,45 @@ static int64_t last_committed(const struct raft_driver *d)
     return max_i64(d->commit_index, d->log.stored.snapshot.index);
 }
 
-// Returns the checksum of an entry's data, or 0 if the entry is compacted or cannot be read.
-static uint32_t checksum_at(struct raft_driver *d, int64_t index)
+// Returns the entry at `index`, which the log reaches. If that entry is forgotten, it returns the
+// last earlier one that is not, or all zeros.
+static struct raft_commit look_up(struct raft_driver *d, int64_t index)
 {
+    struct raft_log_cache *log = &d->log;
+    struct raft_commit found = {index, raft_log_term(log, index), 0};
     struct raft_log_entry entry;
     struct err ignored = {0};
 
     if (index == d->commit.index && d->commit.checksum != 0)
-        return d->commit.checksum;
-    if (index < d->log.stored.first_index || index > raft_log_last_index(&d->log) ||
-        raft_log_read(&d->log, index, &entry, &ignored) < 0)
-        return 0;
-    return crc32c(entry.data) | 1U;
+        return d->commit;
+    if (index >= log->stored.first_index) {
+        if (raft_log_read(log, index, &entry, &ignored) == 0)
+            found.checksum = raft_entry_crc(&entry) | 1U;
+        return found;
+    }
+    struct raft_commit recalled = {0};
+    if (log->ops->recall != NULL && !fail_switch("raft_no_history"))
+        recalled = log->ops->recall(log->storage, index);
+    return recalled.index == index || found.term == 0 ? recalled : found;
 }
 
-static enum relation relate(struct raft_driver *d, const struct raft_peer *peer)
+static enum relation relate(struct raft_driver *d, struct raft_peer *peer)
 {
     const struct raft_commit *theirs = &peer->report.commit;
-    int64_t term = raft_log_term(&d->log, theirs->index);
 
     if (theirs->index > raft_log_last_index(&d->log))
         return LOG_IS_BEHIND;
-    if (term != 0 && term != theirs->term)
-        return theirs->index > last_committed(d) ? LOG_IS_BEHIND : LOG_HAS_DIVERGED;
-    if (term == 0 && theirs->term > d->log.stored.snapshot.term)
-        return LOG_HAS_DIVERGED;
 
-    uint32_t checksum = theirs->checksum != 0 ? checksum_at(d, theirs->index) : 0;
-    if (checksum != 0)
-        return checksum == theirs->checksum ? LOG_CONTAINS : LOG_HAS_DIVERGED;
+    struct raft_commit ours = look_up(d, theirs->index);
+    if (ours.index == theirs->index && ours.term != theirs->term)
+        return theirs->index > last_committed(d) ? LOG_IS_BEHIND : LOG_HAS_DIVERGED;
+    if (ours.index != theirs->index) {
+        if (theirs->term < ours.term || theirs->term > d->log.stored.snapshot.term)
+            return LOG_HAS_DIVERGED;
+        peer->is_forgotten = true;
+    } else if (ours.checksum != 0 && theirs->checksum != 0) {
+        return ours.checksum == theirs->checksum ? LOG_CONTAINS : LOG_HAS_DIVERGED;
+    }
     return peer->report.has_unknown_start ? LOG_HAS_DIVERGED : LOG_CONTAINS;
 }
 
@@ -127,8 +138,7 @@ struct raft_commit raft_driver_commit(struct raft_driver *d)
     if (!has_log(d))
         return (struct raft_commit){0};
     if (index != d->commit.index)
-        d->commit =
-            (struct raft_commit){index, raft_log_term(&d->log, index), checksum_at(d, index)};
+        d->commit = look_up(d, index);
     return d->commit;
 }
 
@@ -142,8 +152,10 @@ void raft_driver_compare(struct raft_driver *d, int32_t node, const struct raft_
     if (peer == NULL || node == d->config.node)
         return;
     if (commit->index != peer->report.commit.index || commit->term != peer->report.commit.term ||
-        commit->checksum != peer->report.commit.checksum || report->has_unknown_start)
+        commit->checksum != peer->report.commit.checksum || report->has_unknown_start) {
         peer->may_be_ahead = commit->index > 0;
+        peer->is_forgotten = false;
+    }
     peer->report = *report;
     peer->report_ms = now;
     compare(d, peer);

@@ -93,7 +93,8 @@ static int write_change(void *storage, const struct raft_write *change, struct e
     return 0;
 }
 
-static const struct raft_storage_ops storage_ops = {load, read_entry, read_snapshot, write_change};
+static const struct raft_storage_ops storage_ops = {load, read_entry, read_snapshot, write_change,
+                                                    NULL};
 
 // --- the network and the state machine ---
 

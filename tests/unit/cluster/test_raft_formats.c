@@ -193,6 +193,41 @@ static void a_foreign_newer_or_damaged_file_is_refused(void **state)
     assert_non_null(strstr(e.text, "upgrade leat"));
 }
 
+static void compact(struct raft_db *db, int64_t index, int64_t through)
+{
+    struct raft_log_snapshot s = {index, 4, 2, one};
+
+    assert_int_equal(
+        raft_db_ops.write(db, &(struct raft_write){5, 2, &s, bytes_str("s"), through, NULL}, NULL),
+        0);
+}
+
+static void compacted_entries_are_remembered_within_a_bound(void **state)
+{
+    struct raft_log_entry deleted = {3, 4, RAFT_LOG_COMMAND, bytes_str("deleted")};
+
+    (void)state;
+    write_log();
+
+    struct raft_db *db = open_db(false);
+    struct raft_commit found = raft_db_ops.recall(db, 3);
+    assert_true(found.index == 3 && found.term == 4);
+    assert_int_equal(found.checksum, raft_entry_crc(&deleted) | 1U);
+    assert_int_equal(raft_db_ops.recall(db, 2).index, 0);
+    compact(db, 5, 5);
+    compact(db, 9, INT64_MAX); // entry 6 may never have been committed
+    assert_int_equal(raft_db_ops.recall(db, 8).index, 5);
+    compact(db, 100004, 100004);
+    assert_int_equal(raft_db_ops.recall(db, 5).index, 5);
+    assert_int_equal(raft_db_ops.recall(db, 4).index, 3); // the first of its term
+    raft_db_close(db);
+
+    run_sql("UPDATE history SET crc = crc + 2 WHERE log_index = 5");
+    db = open_db(false);
+    assert_int_equal(raft_db_ops.recall(db, 5).index, 3);
+    raft_db_close(db);
+}
+
 static int64_t bytes_on_disk(void)
 {
     struct stat file, wal;
@@ -324,6 +359,7 @@ int main(int argc, char **argv)
         TEST(a_log_is_read_as_it_was_written),
         TEST(the_first_format_opens),
         TEST(a_foreign_newer_or_damaged_file_is_refused),
+        TEST(compacted_entries_are_remembered_within_a_bound),
         TEST(small_entries_need_no_new_space),
         TEST(messages_keep_their_bytes),
         TEST(contradictory_messages_are_refused),
