@@ -23,7 +23,15 @@
 //  108  crc of 0..108  uint32
 //
 // The fields after the first checksum were added later; slots of older versions lack them. Only a
-// replicated partition writes the last two.
+// replicated partition writes the last two, and the witness of its epochs in a third sector:
+//
+//     0  magic "LTEW"                  uint32
+//     4  version                       uint32
+//     8  number of older entries       uint32
+//    12  crc of the older entries      uint32, of their text in `leader-epoch-checkpoint`
+//    16  number of entries             uint32, at most 40
+//    20  entries: epoch, first offset  int32, int64
+//   508  crc of 0..508                 uint32
 #include "runtime/log/checkpoint.h"
 
 #include "runtime/base/crc32c.h"
@@ -217,6 +225,91 @@ int epochs_decode(struct epochs *es, struct bytes text, struct err *e)
 damaged:
     epochs_deinit(es);
     return err_set(e, LEAT_ECORRUPT, "leader-epoch-checkpoint is damaged");
+}
+
+// --- the witness of the epochs ---
+
+enum { WITNESS_MAGIC = 0x4c544557, WITNESS_ENTRIES_AT = 20, WITNESS_ENTRY_BYTES = 12 };
+enum { WITNESS_CRC_AT = WITNESS_BYTES - 4 };
+
+_Static_assert(WITNESS_ENTRIES_AT + WITNESS_ENTRIES_MAX * WITNESS_ENTRY_BYTES <= WITNESS_CRC_AT,
+               "the entries fit");
+
+static uint32_t crc_of_first(const struct epochs *es, size_t n)
+{
+    struct buf text = BUF_EMPTY;
+
+    epochs_encode(&(struct epochs){es->list, n}, &text);
+    uint32_t crc = crc32c(buf_bytes(&text));
+    buf_deinit(&text);
+    return crc;
+}
+
+void epoch_witness_encode(const struct epochs *es, uint8_t out[WITNESS_BYTES])
+{
+    size_t n_older = es->n > WITNESS_ENTRIES_MAX ? es->n - WITNESS_ENTRIES_MAX : 0;
+    uint8_t *at = out + WITNESS_ENTRIES_AT;
+
+    memset(out, 0, WITNESS_BYTES);
+    store_be32(out, WITNESS_MAGIC);
+    store_be32(out + 4, VERSION_OF_EPOCH_WITNESS);
+    store_be32(out + 8, (uint32_t)n_older);
+    store_be32(out + 12, crc_of_first(es, n_older));
+    store_be32(out + 16, (uint32_t)(es->n - n_older));
+    for (size_t i = n_older; i < es->n; i++, at += WITNESS_ENTRY_BYTES) {
+        store_be32(at, (uint32_t)es->list[i].epoch);
+        store_be64(at + 4, (uint64_t)es->list[i].start_offset);
+    }
+    store_be32(out + WITNESS_CRC_AT, crc32c(bytes_of(out, WITNESS_CRC_AT)));
+}
+
+bool epoch_witness_decode(const uint8_t in[WITNESS_BYTES], struct epoch_witness *out)
+{
+    const uint8_t *at = in + WITNESS_ENTRIES_AT;
+
+    *out = (struct epoch_witness){
+        .n_older = load_be32(in + 8), .older_crc = load_be32(in + 12), .n = load_be32(in + 16)};
+    if (load_be32(in) != WITNESS_MAGIC || load_be32(in + 4) != VERSION_OF_EPOCH_WITNESS ||
+        load_be32(in + WITNESS_CRC_AT) != crc32c(bytes_of(in, WITNESS_CRC_AT)) ||
+        out->n > WITNESS_ENTRIES_MAX)
+        return false;
+    for (size_t i = 0; i < out->n; i++, at += WITNESS_ENTRY_BYTES)
+        out->list[i] = (struct epoch_start){(int32_t)load_be32(at), (int64_t)load_be64(at + 4)};
+    return true;
+}
+
+bool epoch_witness_covers(const struct epoch_witness *w, int64_t offset)
+{
+    return w->n_older == 0 || offset >= w->list[0].start_offset;
+}
+
+static size_t count_below(const struct epoch_start *list, size_t n, int64_t offset)
+{
+    while (n > 0 && list[n - 1].start_offset >= offset)
+        n--;
+    return n;
+}
+
+int32_t epoch_witness_at(const struct epoch_witness *w, int64_t offset)
+{
+    size_t n = count_below(w->list, w->n, offset + 1);
+
+    return n > 0 ? w->list[n - 1].epoch : -1;
+}
+
+bool epoch_witness_confirms(const struct epoch_witness *w, const struct epochs *es, int64_t offset)
+{
+    size_t n = count_below(w->list, w->n, offset);
+
+    if (count_below(es->list, es->n, offset) != w->n_older + n)
+        return false;
+    for (size_t i = 0; i < n; i++) {
+        const struct epoch_start *entry = &es->list[w->n_older + i];
+
+        if (entry->epoch != w->list[i].epoch || entry->start_offset != w->list[i].start_offset)
+            return false;
+    }
+    return crc_of_first(es, w->n_older) == w->older_crc;
 }
 
 // --- small files ---

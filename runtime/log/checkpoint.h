@@ -66,6 +66,27 @@ int64_t epochs_end(const struct epochs *es, int32_t epoch, int64_t end, int32_t 
 void epochs_encode(const struct epochs *es, struct buf *out);
 int epochs_decode(struct epochs *es, struct bytes text, struct err *e) LEAT_CHECKED;
 
+// A checksummed copy of a replica's newest epochs, which is overwritten in place at WITNESS_POS of
+// `recovery-point`. Recovery compares the batches and EPOCHS_FILE with it (partition_epochs.c).
+enum { WITNESS_POS = 1024, WITNESS_BYTES = 512, WITNESS_ENTRIES_MAX = 40 };
+
+struct epoch_witness {
+    uint32_t n_older, older_crc;
+    uint32_t n;
+    struct epoch_start list[WITNESS_ENTRIES_MAX];
+};
+
+void epoch_witness_encode(const struct epochs *es, uint8_t out[WITNESS_BYTES]);
+// Returns false unless the sector is an intact witness.
+bool epoch_witness_decode(const uint8_t in[WITNESS_BYTES], struct epoch_witness *out);
+
+// Returns whether the witness lists the epochs from `offset` on.
+bool epoch_witness_covers(const struct epoch_witness *w, int64_t offset);
+// Returns the epoch of an offset that the witness covers, or -1 if none had begun there.
+int32_t epoch_witness_at(const struct epoch_witness *w, int64_t offset);
+// Returns whether `es` has the same entries below `offset`, which the witness covers.
+bool epoch_witness_confirms(const struct epoch_witness *w, const struct epochs *es, int64_t offset);
+
 // Writes dir/name in place and without a sync; a crash may leave anything in it.
 int file_write(struct fs *fs, const char *dir, const char *name, struct bytes contents,
                struct err *e) LEAT_CHECKED;

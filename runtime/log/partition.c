@@ -303,6 +303,8 @@ static int partition_sync_locked(struct partition *p, struct err *e)
         flusher_count_sync(p->config.flusher, clock_mono_ns(clock_system()) - began_ns, rc != 0);
     if (rc == 0)
         rc = segment_in_place(s, &local);
+    if (rc == 0)
+        rc = partition_store_witness(p, &local);
     if (rc != 0)
         goto fail;
     pthread_mutex_lock(&p->lock);

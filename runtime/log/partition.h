@@ -73,6 +73,7 @@ struct partition_config {
     // start or the cleaning limit (may be NULL); and where a reset puts damaged files (not copied).
     struct nudge *changed;
     const char *damaged_dir;
+    const _Atomic int32_t *level; // the feature level of a replica's cluster; NULL: the first
 };
 
 // What recovery read and cut while it opened the partition.

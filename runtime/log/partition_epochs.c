@@ -13,7 +13,22 @@
 // Retention and compaction store a checkpoint first, so the batches that recovery reads are whole.
 // The list in memory has only epochs with batches. A single node begins an epoch only when it opens
 // a partition, and saves the file then.
+//
+// Neither source has a checksum, so a replica also keeps a witness (checkpoint.h). The first
+// sync after a change of the list stores it, before the batches count as synced. Recovery compares:
+//
+//   what differs from the witness                   it is                      recovery
+//   the file                                        damaged                    rebuilds the file
+//   the last batch below the checkpoint             damaged                    marks the copy
+//   a later batch, but not the next one             damaged                    marks the copy
+//   a later batch and the next one, in one epoch    right; they agree          keeps them
+//   any other later batch                           damaged, or never synced   cuts the log there
+//
+// Release 0.2.0 would append without updating the witness, so there is one only from the feature
+// level that excludes that release. Without it, the file is compared with the batches.
 #include "runtime/base/failpoint.h"
+#include "runtime/base/formats.h"
+#include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/trace.h"
@@ -65,6 +80,113 @@ int partition_save_epochs(struct partition *p, struct err *e)
         pthread_mutex_unlock(&p->lock);
     }
     return rc;
+}
+
+// --- the witness ---
+
+static bool keeps_witness(const struct partition *p)
+{
+    return p->config.replicated && p->config.level != NULL &&
+           *p->config.level >= LEVEL_OF_EPOCH_WITNESS;
+}
+
+static int remove_witness(struct partition *p, struct err *e)
+{
+    int rc = p->fs->truncate(p->fs, p->checkpoint_file, WITNESS_POS, e);
+
+    return rc == 0 ? partition_sync_file(p, p->checkpoint_file, e) : rc;
+}
+
+int partition_store_witness(struct partition *p, struct err *e)
+{
+    ASSERT_LOCKED(&p->sync_lock);
+    uint8_t sector[WITNESS_BYTES];
+
+    if (!keeps_witness(p))
+        return 0;
+    pthread_mutex_lock(&p->lock);
+    // Two lists that end in the same entry are equal, because one leader has begun that epoch.
+    struct epoch_start last = p->epochs.n > 0 ? p->epochs.list[p->epochs.n - 1] : p->witnessed;
+    bool is_stored = p->is_witnessed && last.epoch == p->witnessed.epoch &&
+                     last.start_offset == p->witnessed.start_offset;
+    if (!is_stored)
+        epoch_witness_encode(&p->epochs, sector);
+    pthread_mutex_unlock(&p->lock);
+    if (is_stored)
+        return 0;
+    int rc = p->fs->write(p->fs, p->checkpoint_file, sector, sizeof sector, WITNESS_POS, e);
+    if (rc == 0 && !fail_switch("witness_nosync"))
+        rc = partition_sync_file(p, p->checkpoint_file, e);
+    p->witnessed = last;
+    p->is_witnessed = rc == 0;
+    return partition_passing(rc) ? remove_witness(p, e) : rc; // an old one would cut these batches
+}
+
+int partition_load_witness(struct partition *p, struct err *e)
+{
+    uint8_t sector[WITNESS_BYTES] = {0};
+    struct epoch_witness w;
+
+    if (!p->config.replicated)
+        return 0;
+    int64_t n = p->fs->read(p->fs, p->checkpoint_file, sector, sizeof sector, WITNESS_POS, e);
+    if (n < 0 || !epoch_witness_decode(sector, &w))
+        return n < 0 ? (int)n : 0;
+    if (!keeps_witness(p) || !p->checkpoint.replicated) // it has not been kept up to date
+        return remove_witness(p, e);
+    p->witness = heap_alloc(sizeof w);
+    *p->witness = w;
+    return 0;
+}
+
+// Writes the recovered epochs to the witness. That may be lost, as the first sync repeats it.
+static void renew_witness(struct partition *p)
+{
+    uint8_t sector[WITNESS_BYTES];
+
+    if (!keeps_witness(p) ||
+        (p->witness != NULL && epoch_witness_confirms(p->witness, &p->epochs, INT64_MAX)))
+        return;
+    epoch_witness_encode(&p->epochs, sector);
+    (void)!p->fs->write(p->fs, p->checkpoint_file, sector, sizeof sector, WITNESS_POS, NULL);
+}
+
+// Returns the epoch in the header after the walk's batch, or -1 if that is not the next batch's.
+static int32_t next_epoch(struct partition *p, const struct walk *w)
+{
+    uint8_t header[BATCH_HEADER_BYTES];
+    struct batch_header h;
+    int64_t pos = w->at + (int64_t)batch_size(&w->h);
+    int64_t n = p->fs->read(p->fs, w->segment->file, header, sizeof header, pos, NULL);
+
+    return n > 0 && batch_read_header(bytes_of(header, (size_t)n), &h, NULL) == 0 &&
+                   h.base_offset == batch_last_offset(&w->h) + 1
+               ? h.leader_epoch
+               : -1;
+}
+
+bool partition_doubts_epoch(struct partition *p, const struct walk *w, int32_t previous,
+                            struct err *why)
+{
+    const struct epoch_witness *witness = p->witness;
+    int64_t offset = w->h.base_offset;
+    int32_t epoch = w->h.leader_epoch;
+
+    if (witness == NULL || p->state != PARTITION_READY || offset < p->checkpoint.offset ||
+        !epoch_witness_covers(witness, offset) || epoch == epoch_witness_at(witness, offset))
+        return false;
+    if (epoch == previous && epoch != epoch_witness_at(witness, offset - 1))
+        return false; // the previous batch was kept because of this one
+    int32_t next = next_epoch(p, w);
+    bool is_next_witnessed =
+        next >= 0 && next == epoch_witness_at(witness, batch_last_offset(&w->h) + 1);
+    if (next == epoch && !is_next_witnessed)
+        return false;
+    err_set(why, LEAT_ECORRUPT, "%s at position %lld: no batch of leader epoch %d was synced there",
+            w->segment->path, (long long)w->at, epoch);
+    if (is_next_witnessed)
+        partition_degrade(p, PARTITION_READ_ONLY, why);
+    return !is_next_witnessed;
 }
 
 // --- leading ---
@@ -138,28 +260,63 @@ static int read_epoch_at(struct partition *p, int64_t offset, int32_t *epoch, st
     return rc == 1 ? 0 : rc;
 }
 
-// Discards the file's entries if they give the last batch that they cover a later epoch than its
-// header does. Neither has a checksum, and only the later epoch could make other replicas truncate.
-static int check_stored_epochs(struct partition *p, struct err *e)
+// Returns 1 if the file gives the first or the last batch of an epoch a later epoch than its header
+// does. Either may be wrong, but only the later epoch could make other replicas truncate.
+static int exceeds_batches(struct partition *p, struct err *e)
+{
+    const struct epochs *es = &p->epochs;
+
+    for (size_t i = 0; i < es->n; i++) {
+        int64_t next = i + 1 < es->n ? es->list[i + 1].start_offset : INT64_MAX;
+        int64_t first = max_i64(es->list[i].start_offset, p->segments[0]->base_offset);
+        int64_t last = min_i64(next, p->checkpoint.offset) - 1;
+        int32_t stored = es->list[i].epoch, at_first = stored, at_last = stored;
+
+        if (first > last)
+            continue;
+        int rc = read_epoch_at(p, first, &at_first, e);
+        if (rc == 0)
+            rc = read_epoch_at(p, last, &at_last, e);
+        if (rc != 0 || at_first < stored || at_last < stored)
+            return rc != 0 ? rc : 1;
+    }
+    return 0;
+}
+
+// Fails if the last batch below the checkpoint has a raised epoch. The file is right about it, but
+// a replica that copies the batch would take the epoch from its header.
+static int check_last_saved_batch(struct partition *p, struct err *e)
 {
     int64_t last = p->checkpoint.offset - 1;
-    size_t n = p->epochs.n;
+    int32_t stored = epoch_witness_at(p->witness, last), found = stored;
+    int rc = stored >= 0 ? read_epoch_at(p, last, &found, e) : 0;
 
-    while (n > 0 && p->epochs.list[n - 1].start_offset > last)
-        n--;
-    if (n == 0 || !p->config.replicated)
+    if (rc != 0 || found <= stored)
+        return rc;
+    return err_set(e, LEAT_ECORRUPT, "%s: the batch at offset %lld has the leader epoch %d, not %d",
+                   p->config.dir, (long long)last, found, stored);
+}
+
+// Discards the file's entries if the witness contradicts them, or without it the batches.
+static int check_stored_epochs(struct partition *p, struct err *e)
+{
+    int64_t end = p->checkpoint.offset;
+    bool has_witness = p->witness != NULL && epoch_witness_covers(p->witness, end - 1);
+
+    if (p->epochs.n == 0 || !p->config.replicated)
         return 0;
-    int32_t stored = p->epochs.list[n - 1].epoch, found = stored;
-    int rc = read_epoch_at(p, last, &found, e);
-    if (found < stored) {
-        trace(TRACE_WARN, "log",
-              "%s/" EPOCHS_FILE " has the leader epoch %d for offset %lld, but the batch has %d; "
-              "the file is rebuilt from the batches",
-              p->config.dir, stored, (long long)last, found);
-        p->epochs.n = 0;
-        p->epochs_unsaved = true;
-    }
-    return rc;
+    if (has_witness && epoch_witness_confirms(p->witness, &p->epochs, end))
+        return check_last_saved_batch(p, e);
+    int rc = has_witness ? 1 : exceeds_batches(p, e);
+    if (rc != 1)
+        return rc;
+    trace(TRACE_WARN, "log",
+          "%s/" EPOCHS_FILE " differs from the leader epochs that were synced; the file is rebuilt "
+          "from the batches",
+          p->config.dir);
+    p->epochs.n = 0;
+    p->epochs_unsaved = true;
+    return 0;
 }
 
 int partition_complete_epochs(struct partition *p, struct err *e)
@@ -177,6 +334,8 @@ int partition_complete_epochs(struct partition *p, struct err *e)
         if (p->segments[i]->end_offset > from)
             rc = read_epochs(p, p->segments[i], from, &why);
     }
+    if (rc == 0)
+        renew_witness(p);
     if (rc == LEAT_ECORRUPT || rc == LEAT_ETORN) {
         partition_degrade(p, PARTITION_READ_ONLY, &why);
         return 0;

@@ -77,6 +77,9 @@ struct partition {
     struct checkpoint checkpoint;
     struct fs_file *checkpoint_file;
     int64_t checkpoint_bytes; // bytes_flushed when the checkpoint was last stored
+    bool is_witnessed;             // the witness has been synced since the opening
+    struct epoch_start witnessed;  // its last entry
+    struct epoch_witness *witness; // the stored one during recovery, or NULL
 
     pthread_mutex_t lock;
     struct segment **segments; // in offset order, the active one last; empty only when READ_ONLY
@@ -158,6 +161,15 @@ int partition_write(struct partition *p, struct bytes batches, bool may_wait,
 // Writes the epochs to their file if they are unsaved. Call it before each write of the checkpoint,
 // under sync_lock.
 int partition_save_epochs(struct partition *p, struct err *e) LEAT_CHECKED;
+// Stores the witness of the epochs if they have changed. Call it before batches count as synced,
+// under sync_lock.
+int partition_store_witness(struct partition *p, struct err *e) LEAT_CHECKED;
+// Sets p->witness, after the checkpoint is loaded.
+int partition_load_witness(struct partition *p, struct err *e) LEAT_CHECKED;
+// Compares the epoch of a batch that recovery has found with the witness. Returns whether the log
+// must end before the batch. `previous` is the epoch of the batch before it.
+bool partition_doubts_epoch(struct partition *p, const struct walk *w, int32_t previous,
+                            struct err *why);
 // Corrects the epochs that recovery has read, from the batches above the checkpoint.
 int partition_complete_epochs(struct partition *p, struct err *e) LEAT_CHECKED;
 // Sets up the recovered state of a replicated partition. Returns 1 if the checkpoint has changed.

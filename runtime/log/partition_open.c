@@ -339,7 +339,8 @@ static int verify(struct partition *p, struct segment *s, struct recovery_damage
     walk_init(&w, s, where_it_stands(s), at.end, true);
     while ((rc = next_verified(&w, &crc_bad, &damage)) == 1) {
         at.pos = w.at;
-        if (crc_bad && (more = damaged(p, s, at, r, &damage, e)) != 0)
+        if ((crc_bad || partition_doubts_epoch(p, &w, epoch, &damage)) &&
+            (more = damaged(p, s, at, r, &damage, e)) != 0)
             break;
         check_epoch(p, &w, epoch);
         epoch = w.h.leader_epoch;
@@ -602,11 +603,15 @@ int partition_recover(struct partition *p, struct partition_recovery *r, struct 
     // A replica may not have copied up to that start yet (partition_open_following).
     if (!p->config.replicated && p->config.start_offset > p->checkpoint.start_offset)
         p->checkpoint.start_offset = p->config.start_offset;
-    rc = swap_recover(p, e);
+    rc = partition_load_witness(p, e);
+    if (rc == 0)
+        rc = swap_recover(p, e);
     if (rc == 0)
         rc = folder_list(&f, p, e);
     if (rc == 0)
         rc = recover_folder(p, &f, r, e);
     folder_deinit(&f);
+    heap_free(p->witness);
+    p->witness = NULL;
     return rc;
 }

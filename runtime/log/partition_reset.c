@@ -298,6 +298,7 @@ static void take_over(struct partition *p, struct partition *fresh)
     p->checkpoint = fresh->checkpoint;
     p->checkpoint_bytes = p->bytes_flushed = p->bytes_appended;
     p->epochs_unsaved = fresh->epochs_unsaved;
+    p->is_witnessed = false;
     p->snapshot_at = fresh->snapshot_at;
     p->clean_point_loaded = p->cutting = false;
     p->rewritten_below = p->checkpoint.rewritten_below;

@@ -54,6 +54,44 @@ class RaisedEpochs(Case):
         self.await_equal_copies(topic)
         self.assertIn(b"kept", self.values(topic).values())
 
+    def kill_all(self, favourite, topic):
+        for node in self.cluster.awake():
+            node.pause()
+        for node in self.cluster.nodes:
+            node.kill()
+            node.args = ["--node-timeout", "1s" if node is favourite else "30s"]
+            for path in directory(node, topic).glob("*.truncated"):
+                path.unlink()
+
+    def expect_no_truncation(self, topic):
+        self.cluster.start()
+        self.produce(topic, b"last")
+        self.await_equal_copies(topic)
+        for node in self.cluster.nodes:
+            for path in directory(node, topic).glob("*.truncated"):
+                self.assertNotIn(b"kept", path.read_bytes())
+
+    def test_a_last_batch_does_not_truncate_the_other_copies(self):
+        self.cluster.until("the level is raised", lambda: any(
+            "which is now in use" in node.trace() for node in self.cluster.nodes))
+        topic = self.create()
+        first = self.cluster.in_sync()
+        self.produce(topic, b"kept")
+        self.await_equal_copies(topic)
+        first.kill()  # so that the raised epoch is one of the past
+        leaders = (first, self.cluster.leader())
+        victim = next(node for node in self.cluster.nodes if node not in leaders)
+        self.kill_all(victim, topic)
+        data = stored(victim, topic)
+        at = 0  # the position of the last batch; a repeated request may have added one
+        while (end := at + EPOCH_AT + int.from_bytes(data[at + 8:at + EPOCH_AT])) < len(data):
+            at = end
+        with open(next(directory(victim, topic).glob("*.log")), "r+b") as segment:
+            segment.seek(at + EPOCH_AT)
+            segment.write((epoch_of(data[at:]) + 1).to_bytes(4))
+        self.expect_no_truncation(topic)
+        self.assertTrue(stored(victim, topic).startswith(data))
+
     def test_a_file_of_epochs_does_not_truncate_the_other_copies(self):
         topic = self.create()
         self.produce(topic, b"kept")
@@ -65,21 +103,10 @@ class RaisedEpochs(Case):
         victim.kill()
         victim.start()  # its recovery stores a checkpoint, and with it the file
         self.cluster.in_sync()
-        for node in self.cluster.nodes:
-            node.pause()
-        for node in self.cluster.nodes:
-            node.kill()
-            node.args = ["--node-timeout", "1s" if node is victim else "30s"]
-            for path in directory(node, topic).glob("*.truncated"):
-                path.unlink()
+        self.kill_all(victim, topic)
         raised = epoch_of(stored(victim, topic)) + 1
         (directory(victim, topic) / "leader-epoch-checkpoint").write_text(f"0\n1\n{raised} 0\n")
-        self.cluster.start()
-        self.produce(topic, b"last")
-        self.await_equal_copies(topic)
-        for node in self.cluster.nodes:
-            for path in directory(node, topic).glob("*.truncated"):
-                self.assertNotIn(b"kept", path.read_bytes())
+        self.expect_no_truncation(topic)
 
 
 if __name__ == "__main__":

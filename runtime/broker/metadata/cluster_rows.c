@@ -27,6 +27,7 @@ int cluster_rows_load(struct metadata *m, struct err *e)
                      "fill it again");
     buf_deinit(&state);
     m->log_index = index;
+    m->cluster_level = cluster_state_level(m->cluster);
     m->access_version = (int32_t)version;
     return rc < 0 ? rc : cluster_state_check_level(m->cluster, e);
 }
@@ -145,6 +146,7 @@ int32_t cluster_rows_publish(struct metadata *m, const struct metadata_commit *c
         if (m->cluster == NULL)
             m->cluster = heap_alloc(sizeof *m->cluster);
         *m->cluster = *commit->cluster;
+        m->cluster_level = cluster_state_level(m->cluster);
     }
     if (c->kind == METADATA_RESTORED) {
         struct bytes id = c->settings[0].value;
@@ -176,6 +178,7 @@ int metadata_leave_cluster(struct metadata *m, struct err *e)
     resources_apply(&m->resources, &declared);
     heap_free(m->cluster);
     m->cluster = NULL;
+    m->cluster_level = 0;
     m->log_index = 0;
     m->access_version = 0;
     return 0;

@@ -141,6 +141,7 @@ struct metadata {
     int32_t leader_epoch;
     _Atomic int64_t log_index;     // the last applied entry of a cluster's log; 0 on a single node
     struct cluster_state *cluster; // NULL on a single node; it changes on the loop, under `lock`
+    _Atomic int32_t cluster_level;  // the committed feature level of `cluster`, or 0
     _Atomic int32_t access_version; // see cluster_rows.h
     struct db *db;
     char *path;

@@ -320,6 +320,7 @@ static struct opening *begin_opening(struct slots *s, const struct topic *t, int
         .durable_end = tp->durable_end,
         .replicated = s->replicated,
         .damaged_dir = s->replica.damaged_dir,
+        .level = &s->metadata->cluster_level,
     };
     take_limits(s, t, &o->config);
     o->slot = heap_alloc(sizeof *o->slot);

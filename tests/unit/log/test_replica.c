@@ -3,10 +3,13 @@
 // Tests partition replication: a follower equals its leader after it has truncated its log and
 // copied the leader's batches.
 #include "runtime/base/failpoint.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/log/partition_replication.h"
 #include "tests/support/txn_fixture.h"
 #include "tests/support/unit.h"
+
+static _Atomic int32_t level = FEATURE_LEVEL;
 
 struct pair {
     struct rig rigs[2], *leader, *follower;
@@ -28,6 +31,7 @@ static void pair_init(struct pair *c, uint64_t seed)
     for (int i = 0; i < 2; i++) {
         rig_init(&c->rigs[i], 2 * seed + (uint64_t)i);
         c->rigs[i].config.replicated = true;
+        c->rigs[i].config.level = &level;
         c->rigs[i].config.segment_bytes = 1300 - 500 * i;
         assert_int_equal(rig_open(&c->rigs[i]), 0);
     }
@@ -279,12 +283,14 @@ static void test_faults_while_following(void **state)
     assert_int_equal(first_fatal(FS_FAULT_POWER, 4), -1);
     assert_int_equal(first_fatal(FS_FAULT_EIO, 1), -1);
     assert_int_equal(first_fatal(FS_FAULT_FULL, 1), -1);
+    level = FEATURE_LEVEL_FIRST; // the witness would repair the file of epochs
     for (size_t i = 0; i < ARRAY_LEN(controls); i++) {
         failpoint_arm(controls[i]);
         if (first_fatal(FS_FAULT_POWER, 1) < 0)
             fail_msg("%s was not noticed", controls[i]);
     }
     failpoint_arm(NULL);
+    level = FEATURE_LEVEL;
 }
 
 int main(void)

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "runtime/base/failpoint.h"
+#include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/log/cleaner.h"
@@ -27,8 +28,11 @@ struct pair {
 
 static void open_replica(struct rig *r, uint64_t seed, int64_t segment_bytes)
 {
+    static const _Atomic int32_t level = FEATURE_LEVEL;
+
     rig_init(r, seed);
     r->config.replicated = true;
+    r->config.level = &level;
     r->config.damaged_dir = "/data/damaged";
     r->config.segment_bytes = segment_bytes;
     assert_int_equal(rig_open(r), 0);
