@@ -127,7 +127,9 @@ static void print_summary(struct api_client *q, int64_t tolerated)
         terminal_printf(stdout, "%s\n", risk);
     }
     if (json_get_int(s, "level", FEATURE_LEVEL, &q->arena) < FEATURE_LEVEL) {
-        terminal_printf(stdout, "feature level %s of %d: an upgrade can still be undone\n",
+        terminal_printf(stdout,
+                        "feature level %s of %d: an upgrade can still be undone, and some "
+                        "damage to files is not detected yet\n",
                         api_client_text(q, s, "level"), FEATURE_LEVEL);
     }
     if (voters > 0 && voters % 2 == 0) {
