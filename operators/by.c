@@ -91,6 +91,16 @@ static void by_says(const struct plan *p, const struct plan_node *n, struct buf 
     explain_names(n->by.parts, n->by.n, out);
 }
 
+static void by_fields(struct declaring *d)
+{
+    const struct plan_node *n = d->node;
+
+    if (n->by.n == 1 && plan_expr_is_key(&n->by.parts[0].expr))
+        d->effects->of.key = KEY_KEPT;
+    declare_cells(d, (struct field_use){.role = ROLE_KEY, .table = -1}, &type_any, n->by.parts,
+                  n->by.n);
+}
+
 static const struct setting settings[] = {
     {SETTING_ARRAY("parts", EXPRS, struct plan_node, by.parts, by.n),
      .flags = SETTING_ARGUMENT | SETTING_REQUIRED | SETTING_ALWAYS | SETTING_SPREAD | SETTING_QUIET,
@@ -107,6 +117,8 @@ const struct word word_by = {
     .kind = NODE_BY,
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_IMMEDIATE | TRAIT_PASSES_ROWS,
                .row_effects = ROWS_REKEYED},
+    .effects = {KEY_REPLACED, ORDER_IGNORED, DELETIONS_KEPT},
+    .fields = by_fields,
     .gives = by_gives,
     .explain = by_says,
     .runs = &operator_by,

@@ -274,6 +274,7 @@ const struct word word_changes = {
     .after = PLACE_TABLE | PLACE_AGGREGATE,
     .settings = settings,
     .kind = NODE_CHANGES,
+    .effects = {KEY_REPLACED, ORDER_IGNORED, DELETIONS_KEPT},
     .receives = changes_receives,
     .gives = plan_gives_same,
     .id = changes_id,

@@ -457,6 +457,15 @@ static void dedupe_shard(struct key_flow_step *s)
         s->foreign_key = "`by`";
 }
 
+static void dedupe_fields(struct declaring *d)
+{
+    const struct dedupe_settings *s = d->node->settings;
+
+    for (int i = 0; i < s->n; i++)
+        if (!plan_expr_is_key(&s->by[i].expr))
+            d->effects->of.order = ORDER_OF_ALL;
+}
+
 static const struct setting settings[] = {
     {SETTING_ARRAY("by", EXPRS, struct dedupe_settings, by, n),
      .flags = SETTING_OWN_HASH | SETTING_QUIET, .default_expr = "$key",
@@ -475,6 +484,8 @@ const struct word word_dedupe = {
     .settings = settings,
     .size = sizeof(struct dedupe_settings),
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_IMMEDIATE, .for_events = "dedupe is"},
+    .effects = {KEY_KEPT, ORDER_OF_KEY, DELETIONS_FILTERED, .drops_duplicates = true},
+    .fields = dedupe_fields,
     .shape = dedupe_shape,
     .explain = dedupe_says,
     .details = dedupe_details,

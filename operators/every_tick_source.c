@@ -22,6 +22,7 @@ const struct word word_every = {
     .after = PLACE_FILE,
     .settings = settings,
     .kind = NODE_EVERY,
+    .effects = {KEY_REPLACED, ORDER_IGNORED, DELETIONS_ENDED},
     .id = every_id,
     .runs = &operator_passive,
 };

@@ -117,6 +117,13 @@ static void explode_shard(struct key_flow_step *s)
     key_flow_assign(s, settings_of(s->node)->element, NULL);
 }
 
+static void explode_fields(struct declaring *d)
+{
+    const struct explode_settings *s = settings_of(d->node);
+
+    declare_write(d, (struct field_write){s->element, &s->list, false});
+}
+
 static const struct setting settings[] = {
     {SETTING("list", EXPR, struct explode_settings, list),
      .flags = SETTING_ARGUMENT | SETTING_REQUIRED | SETTING_ALWAYS,
@@ -136,6 +143,8 @@ const struct word word_explode = {
     .size = sizeof(struct explode_settings),
     .traits = {.flags = TRAIT_KEEPS_FIELDS | TRAIT_STATELESS | TRAIT_IMMEDIATE | TRAIT_PASSES_ROWS,
                .row_effects = ROWS_FILTERED | ROWS_REBUILT | ROWS_REKEYED},
+    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_FILTERED},
+    .fields = explode_fields,
     .gives = explode_gives,
     .check_types = explode_check_types,
     .explain = explode_says,

@@ -238,6 +238,12 @@ static const char *const gap_names[] = {"stop", "skip", NULL};
 #define CAPTURED "from.table { postgres = \"env:SHOP\", table = "
 #define POSTGRES_OUTBOX "from.outbox { name = \"shop\", postgres = \"env:SHOP\", table = \"outbox\""
 
+static void from_fields(struct declaring *d)
+{
+    if (d->node->source.has_time)
+        declare_event_time(d, &d->node->source.time);
+}
+
 static const struct setting settings[] = {
     {SETTING("topic", TEXT, struct plan_node, source.topic),
      .flags = SETTING_ARGUMENT | SETTING_REQUIRED | SETTING_ALWAYS, .only = "from",
@@ -457,6 +463,8 @@ const struct word word_from = {
     .settings = settings,
     .kind = NODE_SOURCE,
     .traits = {.flags = TRAIT_KEEPS_FIELDS},
+    .effects = {KEY_REPLACED, ORDER_IGNORED, DELETIONS_KEPT},
+    .fields = from_fields,
     .check = from_check,
     .receives = from_receives,
     .gives = plan_gives_same,

@@ -417,6 +417,35 @@ static const struct operator_type *into_picks(const struct plan *p, const struct
     return p->tables[n->into.table].aggregate >= 0 ? &operator_passive : &operator_into;
 }
 
+static void into_tables(struct declaring *d)
+{
+    const struct plan_node *n = d->node;
+    bool is_named = n->into.table < 0 && n->into.name != NULL;
+    unsigned modes = TABLE_STORE;
+
+    if (n->on_changelog && n->into.n == 0)
+        modes |= TABLE_REPLACE;
+    if (n->on_changelog || is_told(d->plan, n))
+        modes |= TABLE_DELETE;
+    declare_table(d, is_named ? plan_table_find(d->plan, n->into.name) : n->into.table, modes);
+}
+
+static void into_fields(struct declaring *d)
+{
+    const struct plan_node *n = d->node;
+    const struct type *row = plan_row_type(d->plan, n->into.table), *record = n->in.value;
+    struct field_use use = {.role = ROLE_COLUMN, .table = n->into.table, .overwrites = true};
+    bool is_closed = record != NULL && record->kind == TYPE_OBJECT && !record->open;
+
+    declare_cells(d, use, row, n->into.columns, n->into.n);
+    for (size_t i = 0; n->into.n == 0 && i < row->n_fields; i++) {
+        use.name = row->fields[i].name;
+        use.type = row->fields[i].type;
+        use.overwrites = !is_closed || type_field(record, use.name) != NULL;
+        declare_use(d, use);
+    }
+}
+
 static const struct setting settings[] = {
     {SETTING("table", TABLE, struct plan_node, into.table),
      .flags = SETTING_ARGUMENT | SETTING_REQUIRED | SETTING_ALWAYS | SETTING_BY_LUA,
@@ -441,6 +470,9 @@ const struct word word_into = {
     .settings = settings,
     .kind = NODE_INTO,
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_SINK},
+    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_APPLIED},
+    .tables = into_tables,
+    .fields = into_fields,
     .check_types = into_check_types,
     .id = into_id,
     .details = into_details,

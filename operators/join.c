@@ -411,12 +411,6 @@ static void join_refine(const struct plan_node *n, struct plan_traits *traits)
         traits->waits = "unmatched records";
 }
 
-static int looked_up_key(const struct plan_node *n, const struct plan_field **out)
-{
-    *out = join_settings(n)->on;
-    return join_settings(n)->n_on;
-}
-
 static int join_check(struct plan *p, struct plan_node *n, struct err *e)
 {
     const struct join_settings *j = join_settings(n);
@@ -522,6 +516,26 @@ static void join_shard(struct key_flow_step *s)
         s->foreign_key = "`on`";
 }
 
+static void join_tables(struct declaring *d)
+{
+    const struct join_settings *j = join_settings(d->node);
+
+    if (j->with != JOIN_STREAM)
+        declare_table(d, j->table, j->with == JOIN_AS_OF ? TABLE_AS_OF : TABLE_LOOKUP);
+    if (j->with != JOIN_STREAM && j->kind == JOIN_LEFT)
+        d->effects->of.deletions = DELETIONS_KEPT;
+}
+
+static void join_fields(struct declaring *d)
+{
+    const struct join_settings *j = join_settings(d->node);
+
+    declare_write(d, (struct field_write){.name = j->as});
+    if (j->with != JOIN_STREAM)
+        declare_cells(d, (struct field_use){.role = ROLE_LOOKUP_KEY, .table = j->table},
+                      plan_row_type(d->plan, j->table), j->on, j->n_on);
+}
+
 static const struct setting settings[] = {
     {.name = "other",
      .kind = SETTING_SPELLING,
@@ -581,7 +595,9 @@ const struct word word_join = {
     .size = sizeof(struct join_settings),
     .traits = {.flags = TRAIT_KEEPS_FIELDS | TRAIT_PASSES_ROWS | TRAIT_COUNTS_LATE,
                .row_effects = ROWS_FILTERED | ROWS_REBUILT},
-    .fields = looked_up_key,
+    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_FILTERED},
+    .tables = join_tables,
+    .fields = join_fields,
     .refine = join_refine,
     .check = join_check,
     .gives = join_gives,

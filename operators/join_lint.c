@@ -51,8 +51,7 @@ const struct plan_node *join_that_times(const struct plan *p, const struct plan_
 
     if (n->word->check == word_join.check && join_settings(n)->with == JOIN_STREAM)
         return n;
-    if (n->kind == NODE_AGGREGATE || n->kind == NODE_CHANGES ||
-        strcmp(plan_node_word(n), "time") == 0)
+    if (n->kind == NODE_AGGREGATE || n->kind == NODE_CHANGES || plan_node_sets_time(n))
         return NULL;
     for (int i = 0; i < n->n_inputs && found == NULL; i++)
         found = join_that_times(p, &n->inputs[i]);

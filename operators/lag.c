@@ -222,6 +222,14 @@ static void lag_shard(struct key_flow_step *s)
         key_flow_assign(s, x->fields[i].name, NULL);
 }
 
+static void lag_fields(struct declaring *d)
+{
+    const struct lag_settings *s = settings_of(d->node);
+
+    for (int i = 0; i < s->n; i++)
+        declare_write(d, (struct field_write){s->fields[i].name, &s->fields[i].expr, false});
+}
+
 static const struct setting settings[] = {
     {SETTING_ARRAY("fields", COLUMNS, struct lag_settings, fields, n),
      .flags = SETTING_ARGUMENT | SETTING_REQUIRED,
@@ -251,6 +259,8 @@ const struct word word_lag = {
     .traits = {.flags = TRAIT_KEEPS_FIELDS | TRAIT_IMMEDIATE,
                .for_events = "lag is",
                .rules = RULE_BIT(RULE_NULLS)},
+    .effects = {KEY_KEPT, ORDER_OF_KEY, DELETIONS_KEPT},
+    .fields = lag_fields,
     .check = lag_check,
     .gives = lag_gives,
     .shape = lag_shape,

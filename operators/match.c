@@ -295,6 +295,34 @@ static const struct setting case_settings[] = {
     {0},
 };
 
+static void match_tables(struct declaring *d)
+{
+    static const unsigned modes[] = {
+        [VERB_PUT] = TABLE_REPLACE, [VERB_DELETE] = TABLE_REPLACE | TABLE_DELETE};
+    const struct plan_node *n = d->node;
+
+    for (const struct plan_case *c = n->match.cases; c < n->match.cases + n->match.n; c++)
+        for (int i = 0; i < c->n_actions; i++)
+            declare_table(d, c->actions[i].table, TABLE_STORE | modes[c->actions[i].verb]);
+}
+
+static void match_fields(struct declaring *d)
+{
+    const struct plan_node *n = d->node;
+
+    for (const struct plan_case *c = n->match.cases; c < n->match.cases + n->match.n; c++) {
+        for (int i = 0; i < c->n_actions; i++) {
+            const struct plan_action *a = &c->actions[i];
+            const struct type *row = plan_row_type(d->plan, a->table);
+            struct field_use use = {.role = ROLE_COLUMN, .table = a->table};
+
+            declare_cells(d, use, row, a->key, a->n_key);
+            use.overwrites = a->verb == VERB_PATCH || a->verb == VERB_PUT;
+            declare_cells(d, use, row, a->cells, a->n_cells);
+        }
+    }
+}
+
 static const struct setting settings[] = {
     {SETTING("on", EXPR, struct plan_node, match.on),
      .flags = SETTING_ARGUMENT | SETTING_REQUIRED | SETTING_ALWAYS,
@@ -316,6 +344,9 @@ const struct word word_match = {
     .settings = settings,
     .kind = NODE_MATCH,
     .traits = {.flags = TRAIT_IMMEDIATE},
+    .effects = {KEY_BY_FUNCTION, ORDER_IGNORED, DELETIONS_BY_FUNCTION},
+    .tables = match_tables,
+    .fields = match_fields,
     .check_types = match_check_types,
     .fingerprint = match_means,
     .details = match_details,

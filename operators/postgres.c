@@ -232,6 +232,24 @@ static void postgres_lint(struct plan *p, const struct plan_node *n)
 #define EXAMPLE_VIEW                                                                               \
     "orders:into(totals)\nview \"large\" [[ select * from totals where amount > 50 ]]\n"
 
+// plan_check_postgres_targets has rejected a list that cannot be parsed.
+static void postgres_fields(struct declaring *d)
+{
+    const struct postgres_target *t = d->node->settings;
+    struct arena *a = &d->plan->arena;
+    struct postgres_column *columns;
+    int n = postgres_parse_columns(t->columns, a, &columns, &(struct err){0});
+
+    for (int i = 0; i < n; i++) {
+        struct field_use use = {
+            .role = ROLE_COLUMN, .name = bytes_str(columns[i].name), .table = -1};
+
+        if (type_parse(bytes_str(columns[i].type), a, &use.type, &(struct err){0}) != 0)
+            use.type = NULL;
+        declare_use(d, use);
+    }
+}
+
 static const struct setting settings[] = {
     {SETTING("sink", TEXT, struct postgres_target, sink.name),
      .flags = SETTING_ARGUMENT | SETTING_REQUIRED | SETTING_ALWAYS,
@@ -271,6 +289,8 @@ const struct word word_postgres = {
     .size = sizeof(struct postgres_target),
     .sink = "postgres",
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_SINK},
+    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_ENDED},
+    .fields = postgres_fields,
     .check_types = postgres_check_types,
     .id = postgres_id,
     .lint = postgres_lint,

@@ -58,7 +58,7 @@ static int64_t disorder_of(const struct plan *p, const struct plan_node *n)
 {
     int64_t most = n->kind == NODE_SOURCE ? n->source.disorder_ms : 0;
 
-    for (int i = 0; i < n->n_inputs && strcmp(plan_node_word(n), "sort") != 0; i++) {
+    for (int i = 0; i < n->n_inputs && !plan_node_sorts(n); i++) {
         int64_t ms = disorder_of(p, &p->nodes[n->inputs[i].node]);
 
         most = ms > most ? ms : most;
@@ -618,6 +618,7 @@ const struct word word_process = {
     .settings = settings,
     .size = sizeof(struct process_settings),
     .traits = {.flags = TRAIT_TIMERS, .rules = RULE_BIT(RULE_NULLS)},
+    .effects = {KEY_BY_FUNCTION, ORDER_OF_KEY, DELETIONS_BY_FUNCTION},
     .refine = process_refine,
     .fingerprint = process_means,
     .shape = process_shape,

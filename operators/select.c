@@ -144,10 +144,12 @@ static void select_shard(struct key_flow_step *s)
         key_flow_assign(s, x->fields[i].name, &x->fields[i].expr);
 }
 
-static int assigned_fields(const struct plan_node *n, const struct plan_field **out)
+static void assigned_fields(struct declaring *d)
 {
-    *out = settings_of(n)->fields;
-    return settings_of(n)->n;
+    const struct select_settings *x = settings_of(d->node);
+
+    for (int i = 0; i < x->n; i++)
+        declare_write(d, (struct field_write){x->fields[i].name, &x->fields[i].expr, true});
 }
 
 static const struct setting settings[] = {
@@ -166,6 +168,7 @@ const struct word word_select = {
     .size = sizeof(struct select_settings),
     .traits = {.flags = TRAIT_SAME_CHANGE | TRAIT_STATELESS | TRAIT_IMMEDIATE | TRAIT_PASSES_ROWS,
                .rules = RULE_BIT(RULE_NULLS)},
+    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_KEPT},
     .fields = assigned_fields,
     .gives = select_gives,
     .shard = select_shard,
@@ -181,6 +184,7 @@ const struct word word_set = {
     .traits = {.flags = TRAIT_KEEPS_FIELDS | TRAIT_SAME_CHANGE | TRAIT_STATELESS | TRAIT_IMMEDIATE |
                         TRAIT_PASSES_ROWS,
                .rules = RULE_BIT(RULE_NULLS)},
+    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_KEPT},
     .fields = assigned_fields,
     .gives = set_gives,
     .shard = select_shard,

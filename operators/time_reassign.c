@@ -163,6 +163,13 @@ static void time_lint(struct plan *p, const struct plan_node *n)
                   from->source.topic);
 }
 
+static void time_fields(struct declaring *d)
+{
+    const struct time_settings *s = d->node->settings;
+
+    declare_event_time(d, &s->time);
+}
+
 static const struct setting settings[] = {
     {SETTING("time", EXPR, struct time_settings, time),
      .flags = SETTING_ARGUMENT | SETTING_REQUIRED | SETTING_ALWAYS | SETTING_SPREAD,
@@ -179,6 +186,8 @@ const struct word word_time = {
     .settings = settings,
     .size = sizeof(struct time_settings),
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_STATELESS | TRAIT_IMMEDIATE | TRAIT_PASSES_ROWS},
+    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_KEPT, .sets_time = true},
+    .fields = time_fields,
     .lint = time_lint,
     .runs = &operator_time,
 };

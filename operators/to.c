@@ -539,6 +539,18 @@ static void to_details(const struct plan *p, const struct plan_node *n, struct b
     arena_deinit(&a);
 }
 
+static void to_fields(struct declaring *d)
+{
+    const struct plan_node *n = d->node;
+
+    if (n->to.has_key && !plan_expr_is_key(&n->to.key)) {
+        d->effects->of.key = KEY_REPLACED;
+        declare_use(d, (struct field_use){.role = ROLE_KEY, .expr = &n->to.key, .table = -1});
+    }
+    declare_by_name(d, (struct field_use){.role = ROLE_OUTPUT_FIELD, .table = -1},
+                    n->to.schema.type);
+}
+
 static const struct setting settings[] = {
     {SETTING("topic", TEXT, struct plan_node, to.topic),
      .flags = SETTING_ARGUMENT | SETTING_REQUIRED | SETTING_ALWAYS,
@@ -603,6 +615,8 @@ const struct word word_to = {
     .settings = settings,
     .kind = NODE_TO,
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_SINK},
+    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_APPLIED},
+    .fields = to_fields,
     .check = to_check,
     .check_types = to_check_types,
     .id = to_id,

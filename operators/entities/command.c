@@ -396,6 +396,7 @@ const struct word word_command = {
     .settings = settings,
     .size = sizeof(struct plan_commands),
     .traits = {.flags = TRAIT_READ_ONLY | TRAIT_IMMEDIATE},
+    .effects = {KEY_REPLACED, ORDER_OF_KEY, DELETIONS_ENDED},
     .check = commands_check,
     .explain = commands_explain,
     .runs = &operator_command,

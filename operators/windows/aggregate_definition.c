@@ -177,6 +177,18 @@ static const struct operator_type *aggregate_picks(const struct plan *p, const s
     return n->aggregate.window.kind == WINDOW_LAST ? &operator_last : &operator_aggregate;
 }
 
+static void aggregate_fields(struct declaring *d)
+{
+    const struct plan_node *n = d->node;
+
+    for (const struct plan_aggregate *a = n->aggregate.aggs; a < n->aggregate.aggs + n->aggregate.n;
+         a++) {
+        const struct plan_expr *from = a->has_kept ? &a->kept : a->has_arg ? &a->arg : NULL;
+
+        declare_write(d, (struct field_write){a->name, from, false});
+    }
+}
+
 static const struct setting settings[] = {
     {SETTING("window", PART, struct plan_node, aggregate.window),
      .flags = SETTING_DERIVED | SETTING_ALWAYS, .rows = window_settings},
@@ -203,6 +215,8 @@ const struct word word_aggregate = {
     .settings = settings,
     .kind = NODE_AGGREGATE,
     .traits = {.flags = TRAIT_COUNTS_LATE},
+    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_ENDED},
+    .fields = aggregate_fields,
     .refine = aggregate_refine,
     .check = aggregate_check,
     .gives = aggregate_gives,

@@ -17,7 +17,7 @@ static bool are_needed(const struct plan *p)
     for (int i = 0; i < p->n_tables; i++)
         has_view = has_view || p->tables[i].select != NULL;
     for (const struct plan_node *n = p->nodes; has_view && n < p->nodes + p->n_nodes; n++)
-        if (n->kind == NODE_CHANGES || strcmp(plan_node_word(n), "join") == 0)
+        if (n->kind == NODE_CHANGES || plan_node_has(n, TRAIT_LOOKS_UP))
             return true;
     return false;
 }

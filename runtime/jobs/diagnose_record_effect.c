@@ -20,6 +20,7 @@
 #include <stdio.h>
 
 #include "runtime/base/datetime.h"
+#include "runtime/plan/effects/effects.h"
 #include "runtime/plan/entities/plan_entities.h"
 
 static struct verdict_finding found(const struct evidence *ev, const char *code, int node,
@@ -128,7 +129,7 @@ struct verdict_finding verdict_at(const struct evidence *ev, int node)
         f = more_significant(f, of_note(ev, node, &d->notes[i]));
     if (f.code != NULL)
         return f;
-    if (strcmp(plan_node_word(n), "dedupe") == 0)
+    if (n->effects->of.drops_duplicates)
         return found(ev, "duplicate", node, "drops it as a duplicate");
     if (node == plan_commands_node(ev->plan))
         return found(ev, "filtered", node,

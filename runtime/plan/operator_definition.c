@@ -124,6 +124,30 @@ static int check_settings(const char *owner, const struct setting *table, size_t
     return rc;
 }
 
+static bool has_setting(const struct setting *table, enum setting_kind kind)
+{
+    for (const struct setting *s = table; s != NULL && s->name != NULL; s++)
+        if (s->kind == kind || has_setting(s->rows, kind))
+            return true;
+    return false;
+}
+
+static const char *validate_effects(const struct word *w)
+{
+    bool has_fields = has_setting(w->settings, SETTING_FIELDS) ||
+                      has_setting(w->settings, SETTING_AGGREGATES) ||
+                      (w->traits.flags & TRAIT_KEEPS_FIELDS) != 0;
+
+    if (w->effects.key == KEY_UNDECLARED || w->effects.order == ORDER_UNDECLARED ||
+        w->effects.deletions == DELETIONS_UNDECLARED)
+        return "it does not say what it does to keys, order and deletions: write .effects";
+    if (w->tables == NULL && has_setting(w->settings, SETTING_TABLE))
+        return "it does not say how it uses its table: write .tables";
+    if (w->fields == NULL && has_fields)
+        return "it does not say which fields it takes and gives: write .fields";
+    return NULL;
+}
+
 static int check_word(const struct language *l, const struct word *w, struct err *e)
 {
     const char *fault = validate_docs(w->about, w->example);
@@ -132,6 +156,8 @@ static int check_word(const struct language *l, const struct word *w, struct err
         fault = "another operator has this name";
     else if (!w->no_node && w->runs == NULL && w->picks == NULL)
         fault = "it has no implementation: write .runs";
+    else if (!w->no_node && fault == NULL)
+        fault = validate_effects(w);
     if (fault != NULL)
         return err_set(e, LEAT_EINVAL, "operator %s: %s", w->name, fault);
     return check_settings(w->name, w->settings,

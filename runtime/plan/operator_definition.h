@@ -9,21 +9,25 @@
 // The loader uses the fields in this order:
 //
 //   settings            what the job may write (operator_setting.h)
+//   effects, tables     declare keys, order, deletions and the tables used (effects.h)
 //   refine              sets the traits that depend on the settings
 //   check               validates the combination of settings
 //   receives            returns the types that its expressions are compiled against
 //   gives               returns the output types
 //   check_types         rejects types that can never fit
 //   id                  returns its part of the name under which state is stored
+//   fields              declares the fields that it takes for a purpose, and those that it gives
 //   shard               follows the partition key, in a job with shards
 //   fingerprint, shape  append fingerprint input besides the settings
 //   lint                warns about probable mistakes
 //
-// Every hook is optional. Omitting a hook or a trait is the safe choice: nothing is then assumed
-// about the operator's output.
+// An operator does not build without `effects`, nor without `tables` if it has a table among its
+// settings, nor without `fields` if it has fields there or adds some. Every other hook is optional.
+// Omitting one or a trait is the safe choice: nothing is then assumed about the operator's output.
 #ifndef LEAT_PLAN_OPERATOR_DEFINITION_H
 #define LEAT_PLAN_OPERATOR_DEFINITION_H
 
+#include "runtime/plan/effects/effects.h"
 #include "runtime/plan/operator_setting.h"
 
 struct operator_type;
@@ -58,6 +62,7 @@ struct word {
     // their `settings` describe fields of struct plan_node itself.
     enum node_kind kind;
     struct plan_traits traits;
+    struct operator_effects effects;
     // The kind of sink that the operator writes to, "http" or "postgres"; otherwise NULL. Its
     // settings then begin with a struct plan_sink (plan_sinks.h).
     const char *sink;
@@ -80,9 +85,9 @@ struct word {
     // Describes what the node does with the partition key (plan_key_flow.h). NULL: a new value has
     // no field that holds the key, and any state is kept for each key of the stream.
     void (*shard)(struct key_flow_step *s);
-    // Returns the number of the fields that the node assigns, and sets *out to them. With
-    // TRAIT_LOOKS_UP, they are instead the primary key that it looks up.
-    int (*fields)(const struct plan_node *n, const struct plan_field **out);
+    // These declare the node's read and write sets, and may refine its effects.
+    void (*tables)(struct declaring *d);
+    void (*fields)(struct declaring *d);
     // Adds warnings about probable mistakes in the node, with plan_warn.
     void (*lint)(struct plan *p, const struct plan_node *n);
 

@@ -204,13 +204,7 @@ const char *table_verb_name(enum table_verb v)
 
 bool plan_node_writes(const struct plan_node *n, int table)
 {
-    if (n->kind == NODE_INTO)
-        return n->into.table == table;
-    for (int i = 0; n->kind == NODE_MATCH && i < n->match.n; i++)
-        for (int k = 0; k < n->match.cases[i].n_actions; k++)
-            if (n->match.cases[i].actions[k].table == table)
-                return true;
-    return false;
+    return plan_node_uses(n, table, TABLE_STORE);
 }
 
 static void fn_writes(void *arg, struct fn *f)

@@ -23,6 +23,7 @@ struct agg_function;
 struct constant_key;
 struct debezium_options;
 struct expr;
+struct node_effects;
 struct plan_subject;
 struct word;
 
@@ -317,6 +318,7 @@ struct plan_node {
         } to;
     };
     // --- set by plan_finish ---
+    struct node_effects *effects; // what the node reads and writes (effects/effects.h)
     const char *id; // the name of the node's state, such as from[telemetry]/by/aggregate
     // The fields that are extracted from the node's input value (for a source, from its records).
     // The node's expressions and its input events both use this field plan.

@@ -2,6 +2,7 @@
 //
 // The compiler passes that turn the loader's nodes into a plan that the engine can run:
 //
+//   table sets    finds the tables that each node reads and writes
 //   view sources  finds the tables that materialized views read
 //   writers       makes the writers of a table the inputs of its changes()
 //   checks        each operator validates its settings
@@ -13,6 +14,7 @@
 //   tables        merges an aggregate with the table that shows its results
 //   view readers  rejects joins with materialized views over the tables of aggregates
 //   changelog     finds the nodes that the rows of changelog sources reach
+//   field sets    completes the table sets, and finds the fields that each node takes and gives
 //   shards        checks that a job with shards groups its records by their partition key
 //   debezium      finds the fields whose units matter, for sources that may read Debezium's events
 //   uses          finds the fields of its subjects that the job uses
@@ -134,6 +136,7 @@ int plan_finish(struct plan *p, struct err *e)
 
     for (int i = 0; i < p->n_tables; i++)
         p->tables[i].aggregate = -1;
+    plan_pass_table_sets(p);
     rc = plan_pass_view_sources(p, e);
     if (rc == 0)
         rc = plan_pass_writers(p, e);
@@ -155,7 +158,11 @@ int plan_finish(struct plan *p, struct err *e)
         rc = plan_pass_view_readers(p, e);
     if (rc == 0)
         rc = plan_pass_changelog(p, e);
-    if (rc == 0 && plan_is_sharded(p))
+    if (rc != 0)
+        return rc;
+    plan_pass_table_sets(p);
+    plan_pass_field_sets(p);
+    if (plan_is_sharded(p))
         rc = plan_pass_shards(p, e);
     if (rc == 0)
         rc = plan_pass_debezium(p, e);

@@ -167,8 +167,10 @@ static int fuse(struct plan *p, struct plan_node *agg, struct plan_node *into, s
                                into->into.name);
     if (agg->aggregate.table >= 0)
         return plan_reject(p, into->line, e, "in into: the aggregate already writes a table");
-    if (into->into.table < 0)
+    if (into->into.table < 0) {
         into->into.table = make_table(p, agg, into);
+        plan_pass_table_sets(p);
+    }
     if (written_elsewhere(p, into))
         return plan_reject(
             p, into->line, e,

@@ -53,6 +53,7 @@
 #include "runtime/engine/class.h"
 #include "runtime/engine/errors/dead_letter.h"
 #include "runtime/engine/modes/primary_version_position.h"
+#include "runtime/plan/effects/effects.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_lookup_joins.h"
 
@@ -650,7 +651,7 @@ static bool belongs_in_history(const struct parking *p, const struct plan_node *
     bool same_time = by->timed && by->time == row->time;
 
     for (int i = 0; i < p->plan->n_nodes && same_time; i++)
-        same_time = strcmp(plan_node_word(&p->plan->nodes[i]), "time") != 0;
+        same_time = !plan_node_sets_time(&p->plan->nodes[i]);
     return !same_time && plan_feeds_history(p->plan, source);
 }
 

@@ -20,6 +20,7 @@
 #include "runtime/base/minmax.h"
 #include "runtime/engine/run/run_event_time_internal.h"
 #include "runtime/engine/run/run_trace.h"
+#include "runtime/plan/effects/effects.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 
@@ -95,8 +96,7 @@ static bool is_retimed(const struct plan *p, const struct plan_node *n)
     for (int i = 0; i < n->n_inputs; i++) {
         const struct plan_node *from = &p->nodes[n->inputs[i].node];
 
-        if (n->inputs[i].port != OUT_FINAL &&
-            (strcmp(plan_node_word(from), "time") == 0 || is_retimed(p, from)))
+        if (n->inputs[i].port != OUT_FINAL && (plan_node_sets_time(from) || is_retimed(p, from)))
             return true;
     }
     return false;

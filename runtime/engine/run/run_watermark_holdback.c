@@ -93,7 +93,7 @@ int64_t run_source_time(const struct run_time *rt, int node, int64_t due)
 
 static bool uses_tables(const struct plan_node *n)
 {
-    return n->writes_rows || (n->n_inputs == 1 && strcmp(plan_node_word(n), "join") == 0);
+    return n->writes_rows || plan_node_has(n, TRAIT_LOOKS_UP);
 }
 
 int64_t run_tables_delay(const struct run_time *rt)

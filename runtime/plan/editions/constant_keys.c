@@ -15,15 +15,6 @@ struct search {
     bool *writes; // for each table, whether the node stores a row of unknown origin
 };
 
-// Returns the fields that a stateless operator such as :set computes, or else -1.
-static int computed_fields(const struct plan_node *n, const struct plan_field **fields)
-{
-    bool computes = n->word->fields != NULL && plan_node_has(n, TRAIT_STATELESS) &&
-                    !plan_node_has(n, TRAIT_LOOKS_UP);
-
-    return computes ? n->word->fields(n, fields) : -1;
-}
-
 static bool constant_of(const struct plan *p, const struct plan_node *n, const struct plan_expr *x,
                         struct value *out);
 
@@ -31,17 +22,16 @@ static bool constant_of(const struct plan *p, const struct plan_node *n, const s
 static bool constant_field(const struct plan *p, const struct plan_node *n, struct bytes name,
                            struct value *out)
 {
-    const struct plan_field *fields = NULL;
-
     if (n->n_inputs != 1)
         return false;
     n = &p->nodes[n->inputs[0].node];
 
-    int n_fields = computed_fields(n, &fields);
-    for (int i = 0; i < n_fields; i++)
-        if (bytes_eq(fields[i].name, name))
-            return constant_of(p, n, &fields[i].expr, out);
-    return plan_node_has(n, n_fields < 0 ? TRAIT_SAME_VALUE : TRAIT_KEEPS_FIELDS) &&
+    const struct field_write *write = plan_node_write(n, name);
+    bool computes = n->effects->n_writes > 0 && n->effects->writes[0].is_value;
+
+    if (write != NULL && write->is_value)
+        return constant_of(p, n, write->expr, out);
+    return plan_node_has(n, computes ? TRAIT_KEEPS_FIELDS : TRAIT_SAME_VALUE) &&
            constant_field(p, n, name, out);
 }
 
@@ -147,6 +137,18 @@ static void search_by(const struct search *s, const struct plan_node *n)
     add(s, k);
 }
 
+static void search_lookup(struct search *s, const struct plan_node *n)
+{
+    const struct node_effects *x = n->effects;
+    struct plan_field *key = arena_alloc(&s->plan->arena, (x->n_uses + 1) * sizeof *key);
+    int n_parts = 0;
+
+    for (size_t i = 0; i < x->n_uses; i++)
+        if (x->uses[i].role == ROLE_LOOKUP_KEY)
+            key[n_parts++] = (struct plan_field){x->uses[i].name, *x->uses[i].expr};
+    add_row(&s->rows, n->traits.table, false, key, n_parts);
+}
+
 static void search_case(struct search *s, const struct plan_case *c)
 {
     for (int i = 0; i < c->n_actions; i++) {
@@ -204,12 +206,8 @@ void plan_pass_constant_keys(struct plan *p)
             search_by(&s, n);
         if (n->kind == NODE_INTO)
             add_row(&s.rows, n->into.table, true, n->into.columns, n->into.n);
-        if (plan_node_has(n, TRAIT_LOOKS_UP) && n->word->fields != NULL) {
-            const struct plan_field *on = NULL;
-            int n_on = n->word->fields(n, &on);
-
-            add_row(&s.rows, n->traits.table, false, on, n_on);
-        }
+        if (plan_node_has(n, TRAIT_LOOKS_UP))
+            search_lookup(&s, n);
         for (int k = 0; n->kind == NODE_MATCH && k < n->match.n; k++)
             search_case(&s, &n->match.cases[k]);
         plan_node_fns(n, search_function, &s);

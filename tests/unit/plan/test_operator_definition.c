@@ -56,6 +56,7 @@ static void given_language(struct fixture *f)
                              TEXTS,
                              .settings = f->rows,
                              .size = sizeof(struct probe),
+                             .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_KEPT},
                              .runs = &operator_passive};
     f->words[n++] = &f->probe;
     for (const struct word *const *w = job_language.words; *w != NULL; w++)
@@ -124,6 +125,24 @@ static uint64_t loaded(const struct fixture *f, const char *call, const char *st
     buf_deinit(&tree);
     plan_free(p);
     return fingerprint;
+}
+
+static void test_an_operator_must_declare_its_effects(void **state)
+{
+    struct fixture f;
+
+    (void)state;
+    given_language(&f);
+    f.probe.effects.key = KEY_UNDECLARED;
+    expect_incomplete(&f, "write .effects");
+    f.probe.effects.order = ORDER_UNDECLARED;
+    expect_incomplete(&f, "write .effects");
+    f.probe.effects.deletions = DELETIONS_UNDECLARED;
+    expect_incomplete(&f, "write .effects");
+    f.rows[0].kind = SETTING_TABLE;
+    expect_incomplete(&f, "write .tables");
+    f.probe.traits.flags = TRAIT_KEEPS_FIELDS;
+    expect_incomplete(&f, "write .fields");
 }
 
 // An entry without its description, example, code or field does not pass the build's check.
@@ -236,6 +255,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_incomplete_entries),
+        cmocka_unit_test(test_an_operator_must_declare_its_effects),
         cmocka_unit_test(test_forgotten_entries),
         cmocka_unit_test(test_a_row_is_enough),
         cmocka_unit_test(test_fingerprints_are_stable),

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/plan/effects/effects.h"
+
+#include "runtime/expr/expr.h"
+#include "runtime/plan/plan_passes.h"
+
+// --- declaring ---
+
+// Returns the array with room for one more element. Its capacity is the next power of two.
+static void *with_room(struct arena *a, void *items, size_t n, size_t size)
+{
+    if ((n & (n - 1)) != 0)
+        return items;
+
+    void *grown = arena_alloc(a, (n > 0 ? 2 * n : 1) * size);
+    return n > 0 ? memcpy(grown, items, n * size) : grown;
+}
+
+void declare_table(struct declaring *d, int table, unsigned modes)
+{
+    ASSERT(table < d->effects->n_tables);
+    if (table >= 0)
+        d->effects->tables[table] |= (uint8_t)modes;
+}
+
+void declare_use(struct declaring *d, struct field_use use)
+{
+    struct node_effects *x = d->effects;
+
+    use.type = plan_type_or_any(use.type);
+    x->uses = with_room(&d->plan->arena, x->uses, x->n_uses, sizeof use);
+    x->uses[x->n_uses++] = use;
+}
+
+void declare_cells(struct declaring *d, struct field_use use, const struct type *row,
+                   const struct plan_field *cells, int n_cells)
+{
+    for (int i = 0; i < n_cells; i++) {
+        use.name = cells[i].name;
+        use.expr = &cells[i].expr;
+        use.type =
+            bytes_is_null(use.name) || row->kind != TYPE_OBJECT ? NULL : type_member(row, use.name);
+        declare_use(d, use);
+    }
+}
+
+void declare_by_name(struct declaring *d, struct field_use use, const struct type *row)
+{
+    for (size_t i = 0; row != NULL && i < row->n_fields; i++) {
+        use.name = row->fields[i].name;
+        use.type = row->fields[i].type;
+        declare_use(d, use);
+    }
+}
+
+void declare_event_time(struct declaring *d, const struct plan_expr *time)
+{
+    declare_use(d, (struct field_use){
+                       .role = ROLE_EVENT_TIME, .expr = time, .type = &type_time, .table = -1});
+}
+
+void declare_write(struct declaring *d, struct field_write write)
+{
+    struct node_effects *x = d->effects;
+
+    x->writes = with_room(&d->plan->arena, x->writes, x->n_writes, sizeof write);
+    x->writes[x->n_writes++] = write;
+}
+
+// --- the passes ---
+
+static void add_view_sources(struct declaring *d)
+{
+    const struct plan *p = d->plan;
+
+    for (int view = 0; view < p->n_tables; view++) {
+        const struct plan_table *t = &p->tables[view];
+
+        for (int i = 0; i < t->n_sources && plan_node_uses(d->node, view, TABLE_READS); i++)
+            declare_table(d, plan_table_find(p, t->sources[i]), TABLE_BEHIND_VIEW);
+    }
+}
+
+void plan_pass_table_sets(struct plan *p)
+{
+    for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        struct node_effects *x = arena_zalloc(&p->arena, sizeof *x);
+        struct declaring d = {p, n, x};
+
+        x->of = n->word->effects;
+        x->n_tables = p->n_tables;
+        x->tables = arena_zalloc(&p->arena, (size_t)p->n_tables + 1);
+        n->effects = x;
+        if (n->word->tables != NULL)
+            n->word->tables(&d);
+        add_view_sources(&d);
+    }
+}
+
+void plan_pass_field_sets(struct plan *p)
+{
+    for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (n->word->fields != NULL)
+            n->word->fields(&(struct declaring){p, n, n->effects});
+}
+
+// --- questions ---
+
+bool plan_expr_is_key(const struct plan_expr *x)
+{
+    struct buf text = BUF_EMPTY;
+
+    if (x->compiled != NULL)
+        expr_normalised(x->compiled, &text);
+    bool is_key = bytes_eq_str(buf_bytes(&text), "$key");
+    buf_deinit(&text);
+    return is_key;
+}
+
+bool plan_node_uses(const struct plan_node *n, int table, unsigned modes)
+{
+    return table >= 0 && table < n->effects->n_tables && (n->effects->tables[table] & modes) != 0;
+}
+
+const struct field_write *plan_node_write(const struct plan_node *n, struct bytes name)
+{
+    for (size_t i = 0; i < n->effects->n_writes; i++)
+        if (bytes_eq(n->effects->writes[i].name, name))
+            return &n->effects->writes[i];
+    return NULL;
+}
+
+bool plan_node_overwrites(const struct plan_node *n, int table, struct bytes column)
+{
+    for (size_t i = 0; i < n->effects->n_uses; i++) {
+        const struct field_use *use = &n->effects->uses[i];
+
+        if (use->overwrites && use->table == table && bytes_eq(use->name, column))
+            return true;
+    }
+    return plan_node_uses(n, table, TABLE_REPLACE);
+}

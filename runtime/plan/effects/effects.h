@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The read and write sets of a node, and its effect on keys, order and deletions.
+//
+// Each operator declares these in its definition (operator_definition.h). The plan adds what the
+// node's Lua functions do (fn_facts.h), and the tables behind each view. Analyses and warnings ask
+// here, so that they also cover an operator that is added later.
+#ifndef LEAT_PLAN_EFFECTS_EFFECTS_H
+#define LEAT_PLAN_EFFECTS_EFFECTS_H
+
+#include "runtime/plan/plan.h"
+
+// The key of the records that a node emits.
+enum key_effect {
+    KEY_UNDECLARED,
+    KEY_KEPT,
+    KEY_REPLACED,
+    KEY_BY_FUNCTION, // kept, unless the node's function sets one
+};
+
+// How a node's result depends on the order of its input, and in which order it emits.
+enum order_effect {
+    ORDER_UNDECLARED,
+    ORDER_IGNORED, // any order of one key's records gives the same result, or event time decides
+    ORDER_OF_KEY,  // the result depends on the order of each key's records
+    ORDER_OF_ALL,  // it also depends on the order between keys
+    ORDER_SORTED,  // any input is emitted in the order of event time
+};
+
+// What becomes of a record without a value, which deletes a row.
+enum deletion_effect {
+    DELETIONS_UNDECLARED,
+    DELETIONS_KEPT,        // it is passed on, as is every other record
+    DELETIONS_FILTERED,    // it, or an update of the row, may be dropped
+    DELETIONS_BY_FUNCTION, // the node's function decides
+    DELETIONS_ENDED,       // the output is no longer about the rows of the input
+    DELETIONS_APPLIED,     // the node keeps a copy of the rows, and deletes the row there
+};
+
+struct operator_effects {
+    enum key_effect key;
+    enum order_effect order;
+    enum deletion_effect deletions;
+    bool sets_time;        // the node gives its records another event time
+    bool drops_duplicates; // the node remembers ids for a limited time
+};
+
+enum table_mode {
+    TABLE_LOOKUP = 1 << 0,  // the operator reads the current version of a row
+    TABLE_AS_OF = 1 << 1,   // the operator reads a row as of an event time
+    TABLE_STORE = 1 << 2,   // the operator writes rows; its field_use entries name the columns
+    TABLE_REPLACE = 1 << 3, // it also overwrites the columns that it does not name
+    TABLE_DELETE = 1 << 4,
+    TABLE_FN_READ = 1 << 5, // a function of the node may read rows
+    TABLE_FN_WRITE = 1 << 6,
+    TABLE_BEHIND_VIEW = 1 << 7, // the node reads a materialized view of the table
+    TABLE_READS = TABLE_LOOKUP | TABLE_AS_OF | TABLE_FN_READ | TABLE_BEHIND_VIEW,
+    TABLE_WRITES = TABLE_STORE | TABLE_FN_WRITE,
+};
+
+enum field_role {
+    ROLE_COLUMN,       // the value is stored in a column, which gets NULL without it
+    ROLE_OUTPUT_FIELD, // it is published as a field of a schema
+    ROLE_EVENT_TIME,
+    ROLE_KEY,        // it becomes the record's key, or a part of it
+    ROLE_LOOKUP_KEY, // it is a part of the primary key that is looked up
+};
+
+// A value that a node takes from its input for a purpose that has a type. The fields that the
+// node's expressions and functions read otherwise are known from its settings.
+struct field_use {
+    enum field_role role;
+    struct bytes name;            // the column or field; BYTES_NULL for a time or a whole key
+    const struct plan_expr *expr; // NULL: the input field `name`
+    const struct type *type;
+    int table;       // the job's table that has the column, or -1
+    bool overwrites; // the column's previous value is lost
+};
+
+// A field that a node gives to its output.
+struct field_write {
+    struct bytes name;
+    const struct plan_expr *expr; // what it is computed from; NULL: not from the input record
+    bool is_value;                // the field is the value of `expr` for this very record
+};
+
+struct node_effects {
+    struct operator_effects of; // the operator's, refined for this node
+    uint8_t *tables;            // the enum table_mode bits of each of plan.tables
+    int n_tables;
+    struct field_use *uses;
+    struct field_write *writes;
+    size_t n_uses, n_writes;
+};
+
+// --- for operators ---
+
+// What an operator's hooks fill. The `tables` hook runs before types are known, and again later.
+struct declaring {
+    struct plan *plan;
+    const struct plan_node *node;
+    struct node_effects *effects;
+};
+
+// Does nothing if `table` is -1.
+void declare_table(struct declaring *d, int table, unsigned modes);
+void declare_use(struct declaring *d, struct field_use use);
+// Declares a use of each of `cells` like `use`, with the type that its name has in `row`.
+void declare_cells(struct declaring *d, struct field_use use, const struct type *row,
+                   const struct plan_field *cells, int n_cells);
+// Declares a use like `use` for each field of `row`, which the input field of its name fills.
+void declare_by_name(struct declaring *d, struct field_use use, const struct type *row);
+void declare_event_time(struct declaring *d, const struct plan_expr *time);
+void declare_write(struct declaring *d, struct field_write write);
+
+// --- for the plan ---
+
+// Fills the table sets. It runs first, and again whenever a pass has added tables or views' sources.
+void plan_pass_table_sets(struct plan *p);
+// Fills the uses and writes of fields, once expressions are compiled and tables are complete.
+void plan_pass_field_sets(struct plan *p);
+
+// Returns whether the expression is `$key`.
+bool plan_expr_is_key(const struct plan_expr *x);
+// Returns whether the node uses the table in one of the modes.
+bool plan_node_uses(const struct plan_node *n, int table, unsigned modes);
+// Returns the write of the output field `name`, or NULL.
+const struct field_write *plan_node_write(const struct plan_node *n, struct bytes name);
+// Returns whether the node's operator may overwrite the column. Functions are left out.
+bool plan_node_overwrites(const struct plan_node *n, int table, struct bytes column);
+
+static inline bool plan_node_sorts(const struct plan_node *n)
+{
+    return n->effects->of.order == ORDER_SORTED;
+}
+
+static inline bool plan_node_sets_time(const struct plan_node *n)
+{
+    return n->effects->of.sets_time;
+}
+
+#endif
