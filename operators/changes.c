@@ -254,6 +254,11 @@ static void changes_details(const struct plan *p, const struct plan_node *n, str
         buf_append_str(out, "  latest per key and commit");
 }
 
+static void changes_tables(struct declaring *d)
+{
+    declare_table(d, d->node->changes.table, TABLE_WATCH);
+}
+
 static const struct setting settings[] = {
     {SETTING("table", TEXT, struct plan_node, changes.name),
      .flags = SETTING_DERIVED | SETTING_ALWAYS},
@@ -275,6 +280,7 @@ const struct word word_changes = {
     .settings = settings,
     .kind = NODE_CHANGES,
     .effects = {KEY_REPLACED, ORDER_IGNORED, DELETIONS_KEPT},
+    .tables = changes_tables,
     .receives = changes_receives,
     .gives = plan_gives_same,
     .id = changes_id,

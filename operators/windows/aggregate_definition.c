@@ -177,6 +177,13 @@ static const struct operator_type *aggregate_picks(const struct plan *p, const s
     return n->aggregate.window.kind == WINDOW_LAST ? &operator_last : &operator_aggregate;
 }
 
+// The rows are stored by the :into that follows.
+static void aggregate_tables(struct declaring *d)
+{
+    if (d->node->aggregate.ttl_ms >= 0)
+        declare_table(d, d->node->aggregate.table, TABLE_DELETE);
+}
+
 static void aggregate_fields(struct declaring *d)
 {
     const struct plan_node *n = d->node;
@@ -216,6 +223,7 @@ const struct word word_aggregate = {
     .kind = NODE_AGGREGATE,
     .traits = {.flags = TRAIT_COUNTS_LATE},
     .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_ENDED},
+    .tables = aggregate_tables,
     .fields = aggregate_fields,
     .refine = aggregate_refine,
     .check = aggregate_check,

@@ -5,7 +5,7 @@
 #include "runtime/plan/plan_debezium.h"
 
 #include "runtime/expr/compared_fields.h"
-#include "runtime/plan/operator_setting.h"
+#include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/plan_errors.h"
 #include "runtime/plan/plan_field_destinations.h"
 #include "runtime/plan/plan_passes.h"
@@ -95,53 +95,15 @@ struct comparing {
     const struct name_list *columns;
 };
 
-// Returns the input field that the node emits unchanged as `name`, or BYTES_NULL.
-static struct bytes copied_from(struct plan_node *n, struct bytes name)
-{
-    const char *word = plan_node_word(n);
-
-    if (plan_node_has(n, TRAIT_SAME_VALUE) || strcmp(word, "join") == 0)
-        return name;
-    if (strcmp(word, "set") != 0 && strcmp(word, "select") != 0)
-        return BYTES_NULL;
-    for (const struct setting *s = n->word->settings; s->name != NULL; s++) {
-        if (s->kind != SETTING_FIELDS)
-            continue;
-
-        const struct plan_field *fields = setting_items(s, plan_node_settings(n));
-        for (int i = 0; i < setting_count(s, plan_node_settings(n)); i++) {
-            const struct expr *x = fields[i].expr.compiled;
-
-            if (!bytes_eq(fields[i].name, name))
-                continue;
-            return x != NULL && expr_is_path(x, NULL) && bytes_eq(expr_path(x, 0), expr_field(x, 0))
-                       ? expr_field(x, 0)
-                       : BYTES_NULL;
-        }
-    }
-    return strcmp(word, "set") == 0 ? name : BYTES_NULL;
-}
-
-// Lists the source's column, if there is one, of which the node's input field is a copy.
-static void trace_column(struct comparing *c, const struct plan_node *n, struct bytes name)
-{
-    int n_inputs = strcmp(plan_node_word(n), "join") == 0 ? 1 : n->n_inputs;
-
-    for (int i = 0; i < n_inputs && !bytes_is_null(name); i++) {
-        struct plan_node *from = &c->plan->nodes[n->inputs[i].node];
-
-        if (from != c->source)
-            trace_column(c, from, copied_from(from, name));
-        else
-            name_list_add(&c->columns, name, &c->plan->arena);
-    }
-}
-
 static void note_field(void *arg, struct bytes field)
 {
     struct comparing *c = arg;
+    struct arena *a = &c->plan->arena;
 
-    trace_column(c, c->node, field);
+    for (const struct lineage_origin *x = lineage_of_field(c->plan, c->node, field, a);
+         x != NULL && c->node != c->source; x = x->next)
+        if (x->node == c->source && x->derivation == DERIVED_COPY)
+            name_list_add(&c->columns, x->field, a);
 }
 
 static int search_expr(void *arg, struct plan_expr *x)

@@ -137,7 +137,7 @@ static void add_destinations(struct reach *r)
         (void)plan_node_exprs(n, add_calls, r);
         if (r->destination == DESTINATION_TIME && n->kind == NODE_SOURCE && n->source.has_time)
             (void)add_operands(r, &n->source.time);
-        if (r->destination == DESTINATION_TIME && strcmp(plan_node_word(n), "time") == 0)
+        if (r->destination == DESTINATION_TIME && plan_node_sets_time(n))
             (void)plan_node_exprs(n, add_operands, r);
     }
 }

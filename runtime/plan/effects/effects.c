@@ -20,7 +20,7 @@ void declare_table(struct declaring *d, int table, unsigned modes)
 {
     ASSERT(table < d->effects->n_tables);
     if (table >= 0)
-        d->effects->tables[table] |= (uint8_t)modes;
+        d->effects->tables[table] |= (uint16_t)modes;
 }
 
 void declare_use(struct declaring *d, struct field_use use)
@@ -89,7 +89,7 @@ void plan_pass_table_sets(struct plan *p)
 
         x->of = n->word->effects;
         x->n_tables = p->n_tables;
-        x->tables = arena_zalloc(&p->arena, (size_t)p->n_tables + 1);
+        x->tables = arena_zalloc(&p->arena, ((size_t)p->n_tables + 1) * sizeof *x->tables);
         n->effects = x;
         if (n->word->tables != NULL)
             n->word->tables(&d);

@@ -54,6 +54,7 @@ enum table_mode {
     TABLE_FN_READ = 1 << 5, // a function of the node may read rows
     TABLE_FN_WRITE = 1 << 6,
     TABLE_BEHIND_VIEW = 1 << 7, // the node reads a materialized view of the table
+    TABLE_WATCH = 1 << 8,       // the node emits the table's changes
     TABLE_READS = TABLE_LOOKUP | TABLE_AS_OF | TABLE_FN_READ | TABLE_BEHIND_VIEW,
     TABLE_WRITES = TABLE_STORE | TABLE_FN_WRITE,
 };
@@ -86,7 +87,7 @@ struct field_write {
 
 struct node_effects {
     struct operator_effects of; // the operator's, refined for this node
-    uint8_t *tables;            // the enum table_mode bits of each of plan.tables
+    uint16_t *tables;           // the enum table_mode bits of each of plan.tables
     int n_tables;
     struct field_use *uses;
     struct field_write *writes;

@@ -14,6 +14,7 @@ struct drivers {
     bool keys_in_order;                     // the order of each key's records is deterministic
     bool last_is_fixed;                     // which record of a key comes last is deterministic
     const struct plan_node *latest;         // an upstream `changes { latest = true }`, or NULL
+    const struct plan_node *regrouped; // a node that has replaced the key since a sort, or NULL
 };
 
 static struct drivers single_driver(const struct plan_node *n)
@@ -32,12 +33,8 @@ static struct drivers drivers_merged(struct drivers a, struct drivers b)
     a.keys_in_order = same && a.keys_in_order && b.keys_in_order;
     a.last_is_fixed = same && a.last_is_fixed && b.last_is_fixed;
     a.latest = a.latest != NULL ? a.latest : b.latest;
+    a.regrouped = a.regrouped != NULL ? a.regrouped : b.regrouped;
     return a;
-}
-
-static bool is_word(const struct plan_node *n, const char *name)
-{
-    return strcmp(plan_node_word(n), name) == 0;
 }
 
 static bool slides(const struct plan_node *n)
@@ -54,17 +51,20 @@ static bool has_timers(const struct plan_node *n)
 static struct drivers drivers_of_output(const struct plan_node *n, enum plan_port port,
                                         struct drivers in)
 {
-    if (n->n_inputs == 0 || port == OUT_FINAL || is_word(n, "sort") ||
+    if (n->n_inputs == 0 || port == OUT_FINAL || plan_node_sorts(n) ||
         (slides(n) && port == OUT_MAIN))
         return single_driver(n);
     if (n->kind == NODE_BY && in.second != NULL)
         in.keys_in_order = in.last_is_fixed = false;
+    if (n->kind == NODE_BY && n->effects->of.key == KEY_REPLACED && in.second == NULL &&
+        plan_node_sorts(in.first))
+        in.regrouped = n;
     if (n->kind == NODE_CHANGES) {
         in.last_is_fixed = true;
         in.latest = n->changes.latest ? n : in.latest;
     }
     if (port != OUT_MAIN || n->traits.waits == NULL || n->kind == NODE_AGGREGATE ||
-        (has_timers(n) && in.second == NULL && is_word(in.first, "sort")))
+        (has_timers(n) && in.second == NULL && plan_node_sorts(in.first)))
         return in;
     // This operator emits some records immediately and others at a watermark, so they interleave.
     in.second = in.second != NULL ? in.second : n;
@@ -75,28 +75,22 @@ static struct drivers drivers_of_output(const struct plan_node *n, enum plan_por
 
 // --- operators ---
 
-// Returns whether the operator depends on the order: it keeps state and ignores event time.
+// The rows of a changelog are left out, because each replaces the one before.
 static bool needs_order(const struct plan_node *n)
 {
-    return n->shape != 0 && n->n_inputs == 1 && !n->on_changelog &&
-           !plan_node_has(n, TRAIT_COUNTS_LATE | TRAIT_SINK) && n->kind == NODE_OTHER;
+    enum order_effect order = n->effects->of.order;
+
+    return (order == ORDER_OF_KEY || order == ORDER_OF_ALL) && !n->on_changelog;
 }
 
-static int is_expression(void *arg, struct plan_expr *x)
+static bool compares_keys(const struct plan_node *n)
 {
-    (void)arg;
-    return x->text != NULL || x->fn != NULL;
-}
-
-// Returns whether the node is a dedupe with `by`, which compares the records of different keys.
-static bool has_own_key(struct plan_node *n)
-{
-    return is_word(n, "dedupe") && plan_node_exprs(n, is_expression, NULL) != 0;
+    return n->effects->of.order == ORDER_OF_ALL;
 }
 
 static bool allows_disorder(const struct plan *p, const struct plan_node *n)
 {
-    if (is_word(n, "sort") || n->kind == NODE_AGGREGATE)
+    if (plan_node_sorts(n) || n->kind == NODE_AGGREGATE)
         return false;
     for (int k = 0; k < n->n_inputs; k++)
         if (allows_disorder(p, &p->nodes[n->inputs[k].node]))
@@ -119,7 +113,7 @@ static void lint_operator(struct plan *p, struct plan_node *n, struct drivers in
                   "in %s: changes { latest = true } on line %d omits changes depending on commit "
                   "boundaries, so the result depends on the load. Use changes() (law 2)",
                   plan_node_word(n), in.latest->line);
-    else if (needs_order(n) && (!in.keys_in_order || (in.second != NULL && has_own_key(n))))
+    else if (needs_order(n) && (!in.keys_in_order || (in.second != NULL && compares_keys(n))))
         plan_warn(p, n->line,
                   "in %s: the result depends on how the records of lines %d and %d interleave, "
                   "which differs between a live job and a backlog. Write :sort() before it (law 2)",
@@ -136,23 +130,23 @@ static void lint_operator(struct plan *p, struct plan_node *n, struct drivers in
                   "for them (law 2)");
 }
 
-static int is_not_key(void *arg, struct plan_expr *x)
-{
-    (void)arg;
-    return x->text == NULL || strcmp(x->text, "$key") != 0;
-}
-
 // Warns if a failed record can change the result by delaying later records of its key. Those
 // records resume out of arrival order, possibly after a dedupe has forgotten their ids.
 static void lint_released(struct plan *p, struct plan_node *n, struct drivers in)
 {
-    if (needs_order(n) && in.keys_in_order && in.second != NULL && is_word(in.second, "join") &&
+    if (needs_order(n) && in.keys_in_order && in.second != NULL &&
+        (in.second->n_inputs > 1 || plan_node_has(in.second, TRAIT_LOOKS_UP)) &&
         allows_disorder(p, n))
         plan_warn(p, n->line,
                   "in %s: with an out-of-order source (disorder), a retried record may overtake a "
                   "record that waits in the join on line %d. Write :sort() before it (law 3)",
                   plan_node_word(n), in.second->line);
-    if (!is_word(n, "dedupe") || in.first == NULL || plan_node_exprs(n, is_not_key, NULL) == 0)
+    if (needs_order(n) && !compares_keys(n) && in.regrouped != NULL && p->errors.park == PARK_KEY)
+        plan_warn(p, n->line,
+                  "in %s: line %d delays the records of a key that has a parked record, and after "
+                  "the new key of line %d others overtake them. Write :sort() before it (law 3)",
+                  plan_node_word(n), in.first->line, in.regrouped->line);
+    if (!n->effects->of.drops_duplicates || in.first == NULL || !compares_keys(n))
         return;
     if (in.first->n_inputs > 0 || (in.second != NULL && in.second->n_inputs > 0))
         plan_warn(
@@ -163,41 +157,6 @@ static void lint_released(struct plan *p, struct plan_node *n, struct drivers in
 
 // --- tables ---
 
-static bool has_field(const struct plan_field *fields, int n, struct bytes name)
-{
-    for (int i = 0; i < n; i++)
-        if (bytes_eq(fields[i].name, name))
-            return true;
-    return false;
-}
-
-static bool into_sets(const struct plan_node *n, struct bytes column)
-{
-    const struct type *t = n->in.value;
-
-    if (n->into.n > 0)
-        return has_field(n->into.columns, n->into.n, column);
-    return n->on_changelog || t == NULL || t->kind != TYPE_OBJECT || t->open ||
-           type_field(t, column) != NULL;
-}
-
-static bool action_sets(const struct plan_action *a, struct bytes column)
-{
-    return a->verb == VERB_PUT || a->verb == VERB_DELETE ||
-           (a->verb == VERB_PATCH && has_field(a->cells, a->n_cells, column));
-}
-
-// Returns whether the node may overwrite the column of the table.
-static bool overwrites(const struct plan_node *n, int table, struct bytes column)
-{
-    for (int c = 0; n->kind == NODE_MATCH && c < n->match.n; c++)
-        for (int i = 0; i < n->match.cases[c].n_actions; i++)
-            if (n->match.cases[c].actions[i].table == table &&
-                action_sets(&n->match.cases[c].actions[i], column))
-                return true;
-    return n->kind == NODE_INTO && n->into.table == table && into_sets(n, column);
-}
-
 // Returns a non-key column of the table that nodes a and b may both overwrite, or BYTES_NULL.
 static struct bytes overlap(struct plan *p, int a, int b, int table)
 {
@@ -206,7 +165,8 @@ static struct bytes overlap(struct plan *p, int a, int b, int table)
     for (size_t i = 0; i < row->n_fields; i++) {
         struct bytes column = row->fields[i].name;
 
-        if (overwrites(&p->nodes[a], table, column) && overwrites(&p->nodes[b], table, column) &&
+        if (plan_node_overwrites(&p->nodes[a], table, column) &&
+            plan_node_overwrites(&p->nodes[b], table, column) &&
             !plan_is_key_column(p, table, column))
             return column;
     }
@@ -242,7 +202,7 @@ static void lint_table(struct plan *p, const struct drivers *of, int table)
 static bool writes_own_row(struct plan *p, const struct plan_node *n)
 {
     for (int i = 0; n->kind == NODE_INTO && i < n->into.n; i++)
-        if (!is_not_key(NULL, &n->into.columns[i].expr) &&
+        if (plan_expr_is_key(&n->into.columns[i].expr) &&
             plan_is_key_column(p, n->into.table, n->into.columns[i].name))
             return true;
     return false;
