@@ -23,6 +23,7 @@
 
 #include "runtime/base/limits.h"
 #include "runtime/engine/delivery.h"
+#include "runtime/plan/fn_facts.h"
 
 struct process_settings {
     struct fn *on;
@@ -169,28 +170,21 @@ static int upgraded(struct operator *o, struct event *ev, struct keyed_body *b, 
     return rc < 0 ? err_wrap(e, rc, "upgrade") : 0;
 }
 
-static int sets_state(struct fn *f, struct err *e)
+static bool makes_state(struct fn *f)
 {
-    return f == NULL ? 0 : f->ops->sets_state == NULL ? 1 : f->ops->sets_state(f, e);
+    return f != NULL && fact_may(fn_facts(f)->sets_state_of_parameter);
 }
 
 // Without a declared state a key begins with an empty table. But functions that make the state
 // themselves, as in `ctx.state = (ctx.state or 0) + 1`, tell a new key by nil.
-static int first_state(struct process *p, struct value *out, struct err *e)
+static struct value first_state(const struct process *p)
 {
     static const struct value_object empty = {0};
     const struct process_settings *s = settings_of(p->op.node);
-    int rc;
 
-    *out = s->state;
-    if (out->type != VALUE_MISSING)
-        return 0;
-    rc = sets_state(s->on, e);
-    if (rc == 0)
-        rc = sets_state(s->timer, e);
-    if (rc == 0)
-        *out = (struct value){.type = VALUE_OBJECT, .object = &empty};
-    return rc < 0 ? rc : 0;
+    if (s->state.type != VALUE_MISSING || makes_state(s->on) || makes_state(s->timer))
+        return s->state;
+    return (struct value){.type = VALUE_OBJECT, .object = &empty};
 }
 
 // Puts the state into k as the function shall see it.
@@ -202,8 +196,10 @@ static int state_of(struct process *p, struct event *ev, struct keyed_entry *x,
 
     if (!bytes_is_null(b->state) && keyed_expired(&p->keyed, b, ev->time))
         b->state = BYTES_NULL;
-    if (bytes_is_null(b->state))
-        return first_state(p, &k->state, e);
+    if (bytes_is_null(b->state)) {
+        k->state = first_state(p);
+        return 0;
+    }
     k->tree = needs_upgrade(p, b) ? NULL : state_edits_open(&p->drafts, x, b);
     if (k->tree != NULL)
         return 0;
@@ -520,7 +516,7 @@ static const struct operator_type operator_process = {
 
 static bool sets_deadlines(struct fn *f)
 {
-    return f != NULL && f->ops->calls_method != NULL && f->ops->calls_method(f, "deadline");
+    return f != NULL && fn_calls_method(f, "deadline");
 }
 
 static void process_refine(const struct plan_node *n, struct plan_traits *traits)

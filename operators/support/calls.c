@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "operators/support/calls.h"
+#include "runtime/plan/fn_facts.h"
 
 static bool value_is_same(const struct value *a, const struct value *b)
 {
@@ -57,7 +58,7 @@ int operator_emit_call(struct operator *o, struct event *ev, const struct fn_cal
 // Tests whether the Lua function may write to tables. Only failing the record undoes such writes.
 static bool writes(struct fn *f)
 {
-    return f->ops->names_db == NULL || f->ops->names_db(f);
+    return fact_may(fn_facts(f)->uses_db);
 }
 
 int operator_call_row(struct operator *o, struct fn *f, struct event *ev, struct fn_call *call,

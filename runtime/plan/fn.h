@@ -62,15 +62,7 @@ struct fn_call {
 };
 
 struct fieldplan;
-struct plan_field;
-
-// Receives the calls of ctx.db that have constant arguments. `constants` are the columns that are
-// given as such; a field without a name is the whole primary key.
-struct fn_rows {
-    // `constants` is NULL if the function stores a whole row that it has not built itself.
-    void (*use)(struct fn_rows *rows, int table, bool writes, const struct plan_field *constants,
-                int n);
-};
+struct fn_facts;
 
 struct fn_ops {
     // 0, or the class of the error: LEAT_ELUA (error(), assert; text with the job's file:line),
@@ -80,26 +72,11 @@ struct fn_ops {
     int (*call)(struct fn *f, struct fn_call *c, struct err *e);
     // A stable description of the code (stripped bytecode and constants), for fingerprints.
     void (*fingerprint)(struct fn *f, struct buf *out);
-    // Whether the function, or code that it calls, names ctx.db. Without this hook it may.
-    bool (*names_db)(struct fn *f);
-    // Whether it names both ctx.db and sql. Without this hook it does not.
-    bool (*names_sql)(struct fn *f);
-    // Whether it, or code that it calls, has a method call `x:name(...)`. Without this hook it has
-    // none.
-    bool (*calls_method)(struct fn *f, const char *name);
-    // Whether it may call ctx:emit with a key. Without this hook it may.
-    bool (*sets_key)(struct fn *f);
-    // 1 if the function, or code that it calls, may replace ctx.state by anything but nil or {}; 0
-    // if not; or an error. Without this hook it may.
-    int (*sets_state)(struct fn *f, struct err *e);
-    // Whether the function, or code that it calls, moves a field into the field `name` in a way
-    // that leaves a null out. Without this hook it does not.
-    bool (*drops_null)(struct fn *f, struct bytes name);
+    // Implements fn_facts (fn_facts.h). May be NULL.
+    const struct fn_facts *(*facts)(struct fn *f);
     // Adds the fields that the function reads by constant names to `fields`. Returns false if it
     // may read others. This is only a hint: a field that is not planned costs a second scan.
     bool (*plan_fields)(struct fn *f, struct fieldplan *fields);
-    // Reports the rows that the function, or code that it calls, names by constants. May be NULL.
-    void (*constant_rows)(struct fn *f, struct fn_rows *rows);
     // Returns a copy for one other thread, or NULL. Its `call` returns LEAT_EAGAIN unless the
     // result depends on the record's value alone. The copy's results must not outlive it.
     struct fn *(*copy_pure)(struct fn *f);

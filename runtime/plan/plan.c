@@ -7,6 +7,7 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/expr/expr.h"
+#include "runtime/plan/fn_facts.h"
 #include "runtime/record/conform.h"
 #include "runtime/plan/job_language_declarations.h"
 
@@ -217,7 +218,7 @@ static void fn_writes(void *arg, struct fn *f)
 {
     bool *writes = arg;
 
-    *writes = *writes || f->ops->names_db == NULL || f->ops->names_db(f);
+    *writes = *writes || fact_may(fn_facts(f)->uses_db);
 }
 
 static int expr_writes(void *arg, struct plan_expr *x)

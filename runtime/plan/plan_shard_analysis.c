@@ -10,6 +10,7 @@
 #include "runtime/plan/plan_passes.h"
 
 #include "runtime/base/failpoint.h"
+#include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_key_flow.h"
 #include "runtime/plan/plan_names.h"
 #include "runtime/plan/plan_shard.h"
@@ -224,7 +225,7 @@ static struct key_flow flow_into(const struct analysis *a, const struct plan_nod
 
 static void note_rekeying(void *arg, struct fn *f)
 {
-    if (f->ops->sets_key == NULL || f->ops->sets_key(f))
+    if (fact_may(fn_facts(f)->sets_key))
         ((struct key_flow *)arg)->part = -1;
 }
 

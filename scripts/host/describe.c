@@ -16,16 +16,11 @@
 
 #define DEPTH_MAX 150 // as deep as freezing goes
 
-enum { SLOT_SEEN = 2, SLOT_NAMES = 3 };
-
 struct description {
     lua_State *L;
     struct buf *out;
     struct buf *assignments; // receives those of each function; may be NULL
     lua_Integer n; // number of tables and functions described so far
-    bool names_db; // one of the functions names ctx.db
-    const char *method; // the name of a method whose calls are sought, or NULL
-    bool calls_method;
 };
 
 static void describe_value(struct description *d, int i, int depth);
@@ -54,8 +49,7 @@ static void describe_contents(struct description *d, int i, int depth)
     lua_settop(L, keys - 1);
 }
 
-// A table with a protected metatable that is no frozen one is a handle of ours.
-static bool is_handle(lua_State *L, int i)
+bool function_is_handle(lua_State *L, int i)
 {
     if (freeze_is_frozen(L, i) || luaL_getmetafield(L, i, "__metatable") == LUA_TNIL)
         return false;
@@ -67,7 +61,7 @@ static void describe_table(struct description *d, int i, int depth)
 {
     lua_State *L = d->L;
 
-    if (is_handle(L, i)) {
+    if (function_is_handle(L, i)) {
         buf_append_str(d->out, "handle");
         return;
     }
@@ -90,8 +84,7 @@ static void describe_function(struct description *d, int i, int depth)
     struct err e = {0};
 
     buf_append_str(d->out, "function(");
-    if (bytecode_describe(L, i, d->out, &d->names_db, &e) != 0 ||
-        (d->method != NULL && bytecode_find_method(L, i, d->method, &d->calls_method, &e) != 0) ||
+    if (bytecode_describe(L, i, d->out, &e) != 0 ||
         (d->assignments != NULL && bytecode_assignments(L, i, d->assignments, &e) != 0))
         luaL_error(L, "%s", e.text);
     for (int n = 1; lua_getupvalue(L, i, n) != NULL; n++) {
@@ -204,30 +197,17 @@ static void push_names(lua_State *L)
     lua_pop(L, 1);
 }
 
-static void describe_root(struct description *d, int i)
+void function_begin_walk(lua_State *L, int i)
 {
-    lua_State *L = d->L;
-
     lua_pushvalue(L, i);
     lua_replace(L, 1);
     lua_settop(L, 1);
     lua_newtable(L);
     push_names(L);
-    describe_value(d, 1, 0);
 }
 
-bool function_describe(lua_State *L, int i, struct buf *out, struct buf *assignments)
+void function_describe(lua_State *L, int i, struct buf *out, struct buf *assignments)
 {
-    struct description d = {.L = L, .out = out, .assignments = assignments};
-
-    describe_root(&d, i);
-    return d.names_db;
-}
-
-bool function_calls_method(lua_State *L, int i, struct buf *out, const char *name)
-{
-    struct description d = {.L = L, .out = out, .method = name};
-
-    describe_root(&d, i);
-    return d.calls_method;
+    function_begin_walk(L, i);
+    describe_value(&(struct description){.L = L, .out = out, .assignments = assignments}, 1, 0);
 }

@@ -11,7 +11,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/number.h"
 #include "runtime/plan/plan.h"
-#include "scripts/host/direct_opcodes.h"
+#include "scripts/sandbox/lua_opcodes.h"
 #include "scripts/host/direct_operators.h"
 #include "scripts/sandbox/lua_binary_userdata.h"
 

@@ -3,7 +3,7 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/record/view.h"
-#include "scripts/host/direct_opcodes.h"
+#include "scripts/sandbox/lua_opcodes.h"
 #include "scripts/sandbox/equality_bytecode_patch.h"
 #include "scripts/sandbox/lua_bytecode_io.h"
 

@@ -12,7 +12,6 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
-#include "scripts/sandbox/bytecode.h"
 #include "scripts/host/context.h"
 #include "scripts/host/direct_call.h"
 #include "scripts/host/entity_call.h"
@@ -26,6 +25,8 @@ struct lua_fn {
     bool analysed; // `assignments` is filled
     struct buf assignments; // for token_origins.h
     struct direct_code *direct; // the code for calls that bypass Lua; NULL: there are none
+    const struct fn_facts *facts; // NULL until they are first asked for
+    struct arena facts_memory;
 };
 
 struct invocation {
@@ -135,7 +136,6 @@ static int lua_fn_call(struct fn *base, struct fn_call *c, struct err *e)
 struct description {
     struct lua_fn *f;
     struct buf *out, *assignments;
-    bool names_db;
 };
 
 static int describe(lua_State *L)
@@ -144,7 +144,7 @@ static int describe(lua_State *L)
 
     host_push_key(L, KEY_FUNCTIONS);
     (void)lua_rawgeti(L, -1, d->f->index);
-    d->names_db = function_describe(L, lua_gettop(L), d->out, d->assignments);
+    function_describe(L, lua_gettop(L), d->out, d->assignments);
     return 0;
 }
 
@@ -175,137 +175,13 @@ static void lua_fn_fingerprint(struct fn *base, struct buf *out)
     }
 }
 
-static bool lua_fn_names_db(struct fn *base)
-{
-    struct buf ignored = BUF_EMPTY;
-    struct description d = {.f = container_of(base, struct lua_fn, base), .out = &ignored};
-    struct err e;
-    bool may = d.f->script->host.spent || host_run(&d.f->script->host, describe, &d, 0, &e) != 0;
-
-    buf_deinit(&ignored);
-    return may || d.names_db;
-}
-
-// A description has each constant string after its length (bytecode.c).
-static bool lua_fn_names_sql(struct fn *base)
-{
-    struct buf text = BUF_EMPTY, constant = BUF_EMPTY;
-    struct description d = {.f = container_of(base, struct lua_fn, base), .out = &text};
-    struct bytes sql = BYTES_LIT("sql");
-    struct err e;
-    bool names = !d.f->script->host.spent &&
-                 host_run(&d.f->script->host, describe, &d, 0, &e) == 0 && d.names_db;
-
-    buf_append(&constant, &sql.n, sizeof sql.n);
-    buf_append_bytes(&constant, sql);
-    names = names && memmem(text.p, text.n, constant.p, constant.n) != NULL;
-    buf_deinit(&text);
-    buf_deinit(&constant);
-    return names;
-}
-
-struct method_search {
-    const struct lua_fn *f;
-    const char *name;
-    struct buf ignored;
-    bool found;
-};
-
-static int find_method(lua_State *L)
-{
-    struct method_search *s = lua_touserdata(L, 1);
-
-    host_push_key(L, KEY_FUNCTIONS);
-    (void)lua_rawgeti(L, -1, s->f->index);
-    s->found = function_calls_method(L, lua_gettop(L), &s->ignored, s->name);
-    return 0;
-}
-
-static bool lua_fn_calls_method(struct fn *base, const char *name)
-{
-    struct method_search s = {.f = container_of(base, struct lua_fn, base), .name = name};
-    struct host *h = &s.f->script->host;
-    struct err e;
-    bool may = h->spent || host_run(h, find_method, &s, 0, &e) != 0;
-
-    buf_deinit(&s.ignored);
-    return may || s.found;
-}
-
-struct row_search {
-    const struct lua_fn *f;
-    struct fn_rows *rows;
-    struct arena arena;
-};
-
-static int find_constant_rows(lua_State *L)
-{
-    struct row_search *s = lua_touserdata(L, 1);
-
-    host_push_key(L, KEY_FUNCTIONS);
-    (void)lua_rawgeti(L, -1, s->f->index);
-    function_constant_rows(L, lua_gettop(L), &s->arena, s->rows);
-    return 0;
-}
-
-// After a failure, the rows that were not found count as ordinary ones.
-static void lua_fn_constant_rows(struct fn *base, struct fn_rows *rows)
-{
-    struct row_search s = {.f = container_of(base, struct lua_fn, base), .rows = rows};
-    struct host *h = &s.f->script->host;
-    struct err e;
-
-    if (lua_fn_names_db(base) && !h->spent)
-        (void)!host_run(h, find_constant_rows, &s, 0, &e);
-    arena_deinit(&s.arena);
-}
-
-// Looks for both names anywhere in the description, which includes the tables that the function
-// reads. A function that only reads ctx.key beside ctx:emit therefore counts too.
-static bool lua_fn_sets_key(struct fn *base)
-{
-    struct buf text = BUF_EMPTY;
-    struct description d = {.f = container_of(base, struct lua_fn, base), .out = &text};
-    struct err e;
-    bool may = d.f->script->host.spent || host_run(&d.f->script->host, describe, &d, 0, &e) != 0 ||
-               (memmem(text.p, text.n, "emit", strlen("emit")) != NULL &&
-                memmem(text.p, text.n, "key", strlen("key")) != NULL);
-
-    buf_deinit(&text);
-    return may;
-}
-
-static int lua_fn_sets_state(struct fn *base, struct err *e)
+static const struct fn_facts *lua_fn_facts(struct fn *base)
 {
     struct lua_fn *f = container_of(base, struct lua_fn, base);
-    struct assignment a = {.to = ASSIGNED_STATE + 1};
-    int rc = prepare(f, e);
 
-    for (size_t at = 0; at < f->assignments.n && a.to != ASSIGNED_STATE; at += sizeof a)
-        memcpy(&a, f->assignments.p + at, sizeof a);
-    return rc != 0 ? rc : a.to == ASSIGNED_STATE;
-}
-
-// Runs while the plan is checked, when the file cannot be loaded again as `prepare` may do.
-static bool lua_fn_drops_null(struct fn *base, struct bytes name)
-{
-    struct lua_fn *f = container_of(base, struct lua_fn, base);
-    struct buf ignored = BUF_EMPTY, all = BUF_EMPTY;
-    struct description d = {.f = f, .out = &ignored, .assignments = &all};
-    struct assignment a;
-    struct err e;
-    bool drops = false;
-
-    if (!f->script->host.spent && host_run(&f->script->host, describe, &d, 0, &e) == 0) {
-        for (size_t at = 0; at < all.n && !drops; at += sizeof a) {
-            memcpy(&a, all.p + at, sizeof a);
-            drops = (a.to == origins_name(name) || a.to == ASSIGNED_ANY_NAME) &&
-                    a.from != ASSIGNED_COMPUTED && !a.never_nil;
-        }
-    }
-    buf_deinit(&ignored);
-    buf_deinit(&all);
-    return drops;
+    if (f->facts == NULL)
+        f->facts = function_facts(&f->script->host, f->index, &f->facts_memory);
+    return f->facts;
 }
 
 static bool lua_fn_plan_fields(struct fn *base, struct fieldplan *fields)
@@ -328,6 +204,7 @@ static void lua_fn_free(struct fn *base)
 
     buf_deinit(&f->assignments);
     direct_code_free(f->direct);
+    arena_deinit(&f->facts_memory);
     heap_free(f);
 }
 
@@ -364,14 +241,8 @@ static struct fn *lua_fn_copy_pure(struct fn *base)
 static const struct fn_ops lua_fn_ops = {
     .call = lua_fn_call,
     .fingerprint = lua_fn_fingerprint,
-    .names_db = lua_fn_names_db,
-    .names_sql = lua_fn_names_sql,
-    .calls_method = lua_fn_calls_method,
-    .sets_key = lua_fn_sets_key,
-    .sets_state = lua_fn_sets_state,
-    .drops_null = lua_fn_drops_null,
+    .facts = lua_fn_facts,
     .plan_fields = lua_fn_plan_fields,
-    .constant_rows = lua_fn_constant_rows,
     .copy_pure = lua_fn_copy_pure,
     .free = lua_fn_free,
 };

@@ -75,16 +75,19 @@ int plan_read(struct script *s, struct plan *p, struct err *e) LEAT_CHECKED;
 void script_fn_open(lua_State *L);
 // A struct fn for function number `index`. In function.c.
 struct fn *script_fn_new(struct script *s, int index, int line);
-// Appends what the function at i does (describe.c), and returns whether it names ctx.db.
-// Overwrites the stack, and may raise.
+// Appends what the function at i does (describe.c). Overwrites the stack, and may raise.
 // `assignments` (may be NULL) gets the struct assignment of all code that the function reaches.
-bool function_describe(lua_State *L, int i, struct buf *out, struct buf *assignments);
-// Like function_describe, but returns whether any of that code has a method call `x:name(...)`.
-bool function_calls_method(lua_State *L, int i, struct buf *out, const char *name);
+void function_describe(lua_State *L, int i, struct buf *out, struct buf *assignments);
+// Replaces the stack by the function at i, an empty table for the objects that a walk has seen, and
+// a table that gives the library's functions and tables their names. May raise.
+enum { SLOT_SEEN = 2, SLOT_NAMES = 3 };
+void function_begin_walk(lua_State *L, int i);
+// Returns whether the table at i is a handle of ours: its metatable is protected, and not frozen.
+bool function_is_handle(lua_State *L, int i);
 // Returns whether the function or table at i is the job's own, and not of the library.
 bool function_is_of_job(lua_State *L, int i);
-// Implements fn_ops.constant_rows for the function at i. May raise. In constant_rows.c.
-void function_constant_rows(lua_State *L, int i, struct arena *a, struct fn_rows *rows);
+// Analyses function number `index`. The result lives in the arena. In facts/summary.c.
+const struct fn_facts *function_facts(struct host *h, int index, struct arena *a);
 // Opens the prelude's host table: words and helpers. In words.c.
 void words_open(lua_State *L, const struct language *language);
 // Pushes the tables of the language as settings.lua reads them. In operator_lua_tables.c.

@@ -57,10 +57,6 @@ struct reader {
     struct bytecode_write *found; // receives the first write; NULL when describing
     struct buf *assignments;      // receives each struct assignment; NULL when they are not wanted
     uint64_t names[NAMES_MAX];    // the constants that were read last, by origins_name; nil is 0
-    bool names_db;
-    const char *method;     // the name of the method whose calls are sought, or NULL
-    size_t method_constant; // its index among the constants that were read last; SIZE_MAX: none
-    bool calls_method;
     struct bytecode_tree *tree; // receives the function that is read next; may be NULL
     struct arena *arena;        // the memory of the tree
 };
@@ -75,9 +71,10 @@ static void read_constants(struct reader *r)
 {
     size_t n = dump_count(&r->in);
 
-    r->method_constant = SIZE_MAX;
-    if (r->tree != NULL)
+    if (r->tree != NULL) {
         r->tree->constants = arena_alloc(r->arena, (n + 1) * sizeof *r->tree->constants);
+        r->tree->n_constants = n;
+    }
     for (size_t i = 0; i < n && !r->in.bad; i++) {
         struct bytes s;
         uint8_t type = dump_constant(&r->in, &s);
@@ -87,9 +84,6 @@ static void read_constants(struct reader *r)
         if (r->tree != NULL)
             r->tree->constants[i] = (struct bytecode_constant){type, arena_copy(r->arena, s)};
         describe(r, &type, 1);
-        r->names_db = r->names_db || (type == CONST_SHORT && bytes_eq_str(s, "db"));
-        if (r->method != NULL && type == CONST_SHORT && bytes_eq_str(s, r->method))
-            r->method_constant = i;
         describe(r, &s.n, sizeof(s.n));
         describe(r, s.p, s.p != NULL ? s.n : 0);
     }
@@ -122,9 +116,9 @@ static struct writes find_writes(const struct proto *f, const uint8_t *code, siz
         size_t upvalue;
 
         memcpy(&word, code + 4 * pc, 4);
-        if ((word & 0x7f) == OPCODE_SETUPVAL)
+        if ((word & 0x7f) == OP_SETUPVAL)
             upvalue = word >> 16 & 0xff; // B
-        else if ((word & 0x7f) == OPCODE_SETTABUP)
+        else if ((word & 0x7f) == OP_SETTABUP)
             upvalue = word >> 7 & 0xff; // A
         else
             continue;
@@ -138,11 +132,11 @@ bool bytecode_writes_register(uint32_t word, uint32_t reg)
 {
     uint32_t op = word & 0x7f, a = word >> 7 & 0xff;
 
-    if (op == OPCODE_CALL || op == OPCODE_VARARG || op == OPCODE_FORPREP || op == OPCODE_TFORPREP)
+    if (op == OP_CALL || op == OP_VARARG || op == OP_FORPREP || op == OP_TFORPREP)
         return a <= reg;
-    if (op == OPCODE_SETUPVAL || (op >= OPCODE_SETTABUP && op <= OPCODE_SETFIELD) ||
-        (op >= OPCODE_MMBIN && op <= OPCODE_MMBINK) || (op >= OPCODE_CLOSE && op <= OPCODE_TEST) ||
-        (op >= OPCODE_TAILCALL && op != OPCODE_CLOSURE))
+    if (op == OP_SETUPVAL || (op >= OP_SETTABUP && op <= OP_SETFIELD) ||
+        (op >= OP_MMBIN && op <= OP_MMBINK) || (op >= OP_CLOSE && op <= OP_TEST) ||
+        (op >= OP_TAILCALL && op != OP_CLOSURE))
         return false;
     return a == reg;
 }
@@ -180,12 +174,12 @@ static void trace_alternatives(struct trace *t, size_t writer, size_t use, uint3
     a.never_nil = true;
     for (size_t pc = 1; pc < writer; pc++) {
         uint32_t test = word_at(t->code, pc - 1), jump = word_at(t->code, pc), op = test & 0x7f;
-        int64_t target = (int64_t)pc + 1 + (int64_t)(jump >> 7) - JUMP_ZERO;
+        int64_t target = (int64_t)pc + 1 + (int64_t)(jump >> 7) - ZERO_J;
 
-        if ((jump & 0x7f) == OPCODE_JMP && (op == OPCODE_TEST || op == OPCODE_TESTSET) &&
+        if ((jump & 0x7f) == OP_JMP && (op == OP_TEST || op == OP_TESTSET) &&
             (test >> 7 & 0xff) == reg && (test >> 15 & 1) && target > (int64_t)writer &&
             target <= (int64_t)use)
-            trace(t, pc - 1, op == OPCODE_TEST ? reg : test >> 16 & 0xff, a);
+            trace(t, pc - 1, op == OP_TEST ? reg : test >> 16 & 0xff, a);
     }
 }
 
@@ -201,25 +195,25 @@ static void trace(struct trace *t, size_t pc, uint32_t reg, struct assignment a)
         uint64_t name = t->r->names[word >> 24]; // C
 
         trace_alternatives(t, writer, pc, reg, a);
-        if (op == OPCODE_MOVE || op == OPCODE_TESTSET) {
+        if (op == OP_MOVE || op == OP_TESTSET) {
             trace(t, writer, word >> 16 & 0xff, a); // B
             return;
         }
-        if (op <= OPCODE_LOADNIL || op == OPCODE_NEWTABLE ||
-            (op == OPCODE_GETTABUP && name == origins_name(BYTES_LIT("null"))))
+        if (op <= OP_LOADNIL || op == OP_NEWTABLE ||
+            (op == OP_GETTABUP && name == origins_name(BYTES_LIT("null"))))
             return;
-        if (op == OPCODE_GETFIELD)
+        if (op == OP_GETFIELD)
             a.from = name;
-        else if (op == OPCODE_GETTABLE || op == OPCODE_GETI)
+        else if (op == OP_GETTABLE || op == OP_GETI)
             a.from = ASSIGNED_ANY_FIELD;
     }
     buf_append(t->r->assignments, &a, sizeof a);
 }
 
-// The operation that wrote the register last before pc; OPCODE_MOVE if there is none.
+// The operation that wrote the register last before pc; OP_MOVE if there is none.
 static uint32_t written_by(const uint8_t *code, size_t pc, uint32_t reg)
 {
-    return find_writer(code, &pc, reg) ? word_at(code, pc) & 0x7f : OPCODE_MOVE;
+    return find_writer(code, &pc, reg) ? word_at(code, pc) & 0x7f : OP_MOVE;
 }
 
 // Whether the instruction at pc copies a field in a loop, as `t[k] = x` or `t[k] = v[k]` do after
@@ -228,11 +222,11 @@ static bool copies_in_loop(const uint8_t *code, size_t pc)
 {
     uint32_t word = word_at(code, pc), value;
 
-    if ((word & 0x7f) != OPCODE_SETTABLE || (word >> 15 & 1) ||
-        written_by(code, pc, word >> 16 & 0xff) != OPCODE_TFORPREP)
+    if ((word & 0x7f) != OP_SETTABLE || (word >> 15 & 1) ||
+        written_by(code, pc, word >> 16 & 0xff) != OP_TFORPREP)
         return false;
     value = written_by(code, pc, word >> 24);
-    return value == OPCODE_TFORPREP || value == OPCODE_GETTABLE;
+    return value == OP_TFORPREP || value == OP_GETTABLE;
 }
 
 // Whether the OP_SETFIELD at pc assigns nil or an empty table.
@@ -246,7 +240,7 @@ static bool assigns_nothing(const struct reader *r, const uint8_t *code, size_t 
     if (pc < 2)
         return false;
     memcpy(&before, code + 4 * (pc - 2), 4); // OP_NEWTABLE takes two words
-    return before == (OPCODE_NEWTABLE | (word >> 24) << 7);
+    return before == (OP_NEWTABLE | (word >> 24) << 7);
 }
 
 static void list_assignments(struct reader *r, const uint8_t *code, size_t n, uint32_t n_params)
@@ -257,7 +251,7 @@ static void list_assignments(struct reader *r, const uint8_t *code, size_t n, ui
 
         if (copies_in_loop(code, pc))
             buf_append(r->assignments, &a, sizeof a);
-        if ((word & 0x7f) != OPCODE_SETFIELD)
+        if ((word & 0x7f) != OP_SETFIELD)
             continue;
         a.to = r->names[word >> 16 & 0xff];
         if (a.to == origins_name(BYTES_LIT("state")) && (word >> 7 & 0xff) < n_params &&
@@ -265,18 +259,6 @@ static void list_assignments(struct reader *r, const uint8_t *code, size_t n, ui
             buf_append(r->assignments, &(struct assignment){.to = ASSIGNED_STATE}, sizeof a);
         if (!(word >> 15 & 1)) // k: the value is a constant
             trace(&(struct trace){r, code, TRACE_STEPS_MAX}, pc, word >> 24, a);
-    }
-}
-
-// A constant that an operand cannot name comes through a register, and then counts as called.
-static void find_method_call(struct reader *r, const uint8_t *code, size_t n)
-{
-    for (size_t pc = 0; pc < n && r->method_constant != SIZE_MAX; pc++) {
-        uint32_t word = word_at(code, pc);
-
-        if ((word & 0x7f) == OPCODE_SELF &&
-            (word >> 15 & 1 ? word >> 24 == r->method_constant : r->method_constant >= NAMES_MAX))
-            r->calls_method = true;
     }
 }
 
@@ -334,6 +316,7 @@ static void fill_tree(struct reader *r, const struct proto *f, const struct orig
     t->n_registers = code->stack;
     t->upvalues = arena_copy(r->arena, bytes_of(f->upvalues, 3 * f->n_upvalues)).p;
     t->n_upvalues = f->n_upvalues;
+    t->n_inner = n_inner;
     t->inner = arena_zalloc(r->arena, (n_inner + 1) * sizeof *t->inner);
 }
 
@@ -366,7 +349,6 @@ static void read_function(struct reader *r, const struct proto *outer, int depth
     describe(r, before.code, before.n_code * 4);
     read_constants(r);
     list_assignments(r, before.code, before.n_code, shape[0]);
-    find_method_call(r, before.code, before.n_code);
     f.n_upvalues = dump_count(&r->in);
     f.upvalues = dump_take(&r->in, f.n_upvalues <= 255 ? f.n_upvalues * 3 : SIZE_MAX);
     describe(r, f.upvalues, (f.n_upvalues - changed) * 3);
@@ -420,20 +402,7 @@ int bytecode_read_tree(lua_State *L, int i, struct arena *a, struct bytecode_tre
     return read_dump(L, i, true, &(struct reader){.tree = out, .arena = a}, e);
 }
 
-int bytecode_find_method(lua_State *L, int i, const char *name, bool *calls, struct err *e)
+int bytecode_describe(lua_State *L, int i, struct buf *out, struct err *e)
 {
-    struct reader r = {.method = name};
-    int rc = read_dump(L, i, true, &r, e);
-
-    *calls = *calls || r.calls_method;
-    return rc;
-}
-
-int bytecode_describe(lua_State *L, int i, struct buf *out, bool *names_db, struct err *e)
-{
-    struct reader r = {.describe = out};
-    int rc = read_dump(L, i, true, &r, e);
-
-    *names_db = *names_db || r.names_db;
-    return rc;
+    return read_dump(L, i, true, &(struct reader){.describe = out}, e);
 }

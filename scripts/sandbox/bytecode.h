@@ -34,12 +34,7 @@ enum { ASSIGNED_ANY_NAME = ASSIGNED_STATE + 1 };
 
 // Appends a struct assignment for each in the function at index i and in the functions inside it.
 int bytecode_assignments(lua_State *L, int i, struct buf *out, struct err *e) LEAT_CHECKED;
-// Sets *calls if the function at index i, or one inside it, has a method call `x:name(...)`.
-int bytecode_find_method(lua_State *L, int i, const char *name, bool *calls,
-                         struct err *e) LEAT_CHECKED;
 // Appends the code and constants, without names and lines: equal for functions that do the same.
-// *names_db becomes true when a constant is "db", as in ctx.db; else it is left alone.
-int bytecode_describe(lua_State *L, int i, struct buf *out, bool *names_db,
-                      struct err *e) LEAT_CHECKED;
+int bytecode_describe(lua_State *L, int i, struct buf *out, struct err *e) LEAT_CHECKED;
 
 #endif

@@ -7,29 +7,8 @@
 
 #include "scripts/sandbox/lua_binary_userdata.h"
 #include "scripts/sandbox/lua_bytecode_io.h"
+#include "scripts/sandbox/lua_opcodes.h"
 #include "scripts/sandbox/values.h"
-
-// Lua 5.4 opcodes. An instruction has 32 bits: the opcode (7), then A (8), k (1), B (8) and C (8),
-// or A and Bx (17), or sJ (25).
-enum operation {
-    OPERATION_MOVE = 0,
-    OPERATION_LOADI = 1,
-    OPERATION_LOADK = 3,
-    OPERATION_GETUPVAL = 9,
-    OPERATION_GETTABLE = 12,
-    OPERATION_SETTABLE = 16,
-    OPERATION_JMP = 56,
-    OPERATION_EQ = 57,
-    OPERATION_EQK = 60,
-    OPERATION_EQI = 61,
-    OPERATION_TEST = 66,
-    OPERATION_CALL = 68,
-    OPERATION_FORLOOP = 73,
-    OPERATION_FORPREP = 74,
-    OPERATION_TFORPREP = 75,
-    OPERATION_TFORLOOP = 77,
-    OPERATION_EXTRAARG = 82
-};
 
 #define JUMP_ZERO 16777215
 #define LOADI_ZERO 65535
@@ -152,14 +131,14 @@ static void put(struct function *f, uint32_t word)
     buf_append(&f->rewritten, &word, 4);
 }
 
-static void put_abc(struct function *f, enum operation o, uint32_t a, uint32_t b, uint32_t c)
+static void put_abc(struct function *f, enum opcode o, uint32_t a, uint32_t b, uint32_t c)
 {
     put(f, (uint32_t)o | a << 7 | b << 16 | c << 24);
 }
 
 static void put_jump(struct function *f, uint32_t skip)
 {
-    put(f, (uint32_t)OPERATION_JMP | (JUMP_ZERO + skip) << 7);
+    put(f, (uint32_t)OP_JMP | (JUMP_ZERO + skip) << 7);
 }
 
 // Returns whether the instruction is an equality test that may involve a decimal or binary data.
@@ -168,8 +147,8 @@ static bool is_comparison(const struct function *f, uint32_t word)
     uint32_t operation = word & 0x7f;
     uint8_t type;
 
-    if (operation != OPERATION_EQK)
-        return operation == OPERATION_EQ || operation == OPERATION_EQI;
+    if (operation != OP_EQK)
+        return operation == OP_EQ || operation == OP_EQI;
     type = b_of(word) < f->constants.n ? f->constants.p[b_of(word)] : (uint8_t)CONST_NIL;
     return type == CONST_INT || type == CONST_FLOAT ||
            (f->binary && (type == CONST_SHORT || type == CONST_LONG));
@@ -181,25 +160,24 @@ static void put_comparison(struct function *f, uint32_t word)
 
     put(f, word | 1u << 15);
     put_jump(f, k != 0 ? 5 : 6);
-    put_abc(f, OPERATION_GETUPVAL, top, f->same, 0);
-    put_abc(f, OPERATION_MOVE, top + 1, a_of(word), 0);
-    if ((word & 0x7f) == OPERATION_EQ)
-        put_abc(f, OPERATION_MOVE, top + 2, b_of(word), 0);
-    else if ((word & 0x7f) == OPERATION_EQK)
-        put(f, (uint32_t)OPERATION_LOADK | (top + 2) << 7 | b_of(word) << 15);
+    put_abc(f, OP_GETUPVAL, top, f->same, 0);
+    put_abc(f, OP_MOVE, top + 1, a_of(word), 0);
+    if ((word & 0x7f) == OP_EQ)
+        put_abc(f, OP_MOVE, top + 2, b_of(word), 0);
+    else if ((word & 0x7f) == OP_EQK)
+        put(f, (uint32_t)OP_LOADK | (top + 2) << 7 | b_of(word) << 15);
     else
-        put(f, (uint32_t)OPERATION_LOADI | (top + 2) << 7 |
-                   (b_of(word) + LOADI_ZERO - EQI_ZERO) << 15);
-    put_abc(f, OPERATION_CALL, top, 3, 2);
-    put(f, (uint32_t)OPERATION_TEST | top << 7 | k << 15);
+        put(f, (uint32_t)OP_LOADI | (top + 2) << 7 | (b_of(word) + LOADI_ZERO - EQI_ZERO) << 15);
+    put_abc(f, OP_CALL, top, 3, 2);
+    put(f, (uint32_t)OP_TEST | top << 7 | k << 15);
 }
 
 // Emits code that converts the table key in register `key` with same(), into register f->stack.
 static void put_key(struct function *f, uint32_t key)
 {
-    put_abc(f, OPERATION_GETUPVAL, f->stack, f->same, 0);
-    put_abc(f, OPERATION_MOVE, f->stack + 1, key, 0);
-    put_abc(f, OPERATION_CALL, f->stack, 2, 2);
+    put_abc(f, OP_GETUPVAL, f->stack, f->same, 0);
+    put_abc(f, OP_MOVE, f->stack + 1, key, 0);
+    put_abc(f, OP_CALL, f->stack, 2, 2);
 }
 
 static void put_code(struct function *f)
@@ -215,10 +193,10 @@ static void put_code(struct function *f)
             put_comparison(f, word);
             continue;
         }
-        if ((word & 0x7f) == OPERATION_GETTABLE) {
+        if ((word & 0x7f) == OP_GETTABLE) {
             put_key(f, word >> 24);
             word = (word & 0x00ffffff) | f->stack << 24;
-        } else if ((word & 0x7f) == OPERATION_SETTABLE) {
+        } else if ((word & 0x7f) == OP_SETTABLE) {
             put_key(f, b_of(word));
             word = (word & 0xff00ffff) | f->stack << 16;
         }
@@ -243,17 +221,17 @@ static void move_jumps(struct function *f)
 {
     for (size_t pc = 0; pc < f->n_code; pc++) {
         uint32_t word = word_at(f->code, pc), operation = word & 0x7f, at = new_pc(f, pc), distance;
-        uint32_t back = word >> 15, ahead = back + (operation == OPERATION_FORPREP);
+        uint32_t back = word >> 15, ahead = back + (operation == OP_FORPREP);
 
-        if (operation == OPERATION_JMP) {
+        if (operation == OP_JMP) {
             int64_t target = (int64_t)pc + 1 + (int64_t)(word >> 7) - JUMP_ZERO;
             distance = (uint32_t)((int64_t)new_start(f, (size_t)target) - at - 1 + JUMP_ZERO);
             word = operation | distance << 7;
-        } else if (operation == OPERATION_FORLOOP || operation == OPERATION_TFORLOOP) {
+        } else if (operation == OP_FORLOOP || operation == OP_TFORLOOP) {
             distance = at + 1 - new_start(f, pc + 1 - back);
             f->r->bad = f->r->bad || distance > LOOP_MAX;
             word = (word & 0x7fff) | distance << 15;
-        } else if (operation == OPERATION_FORPREP || operation == OPERATION_TFORPREP) {
+        } else if (operation == OP_FORPREP || operation == OP_TFORPREP) {
             distance = new_start(f, pc + 1 + ahead) - at - 1 - (ahead - back);
             f->r->bad = f->r->bad || distance > LOOP_MAX;
             word = (word & 0x7fff) | distance << 15;
@@ -368,8 +346,8 @@ static void write_code(struct function *f)
     put_code(f);
     move_jumps(f);
     buf_append(&f->rewritten, f->code, f->n_code * 4);
-    put(f, (uint32_t)OPERATION_EXTRAARG | (uint32_t)f->n_code << 7);
-    put(f, (uint32_t)OPERATION_EXTRAARG | (MARK | f->stack) << 7);
+    put(f, (uint32_t)OP_EXTRAARG | (uint32_t)f->n_code << 7);
+    put(f, (uint32_t)OP_EXTRAARG | (MARK | f->stack) << 7);
     dump_put_count(f->out, f->rewritten.n / 4);
     buf_append_bytes(f->out, buf_bytes(&f->rewritten));
 }
@@ -431,7 +409,7 @@ bool decimal_code_original(const uint8_t *code, size_t n_code, struct original_c
 {
     uint32_t last = n_code > TRAILER ? word_at(code, n_code - 1) : 0;
 
-    if ((last & 0x7f) != OPERATION_EXTRAARG || (last >> 7 & ~0xffu) != MARK)
+    if ((last & 0x7f) != OP_EXTRAARG || (last >> 7 & ~0xffu) != MARK)
         return false;
     out->n_code = word_at(code, n_code - 2) >> 7;
     if (out->n_code > n_code - TRAILER)

@@ -4,11 +4,11 @@
 #include "runtime/plan/editions/constant_keys.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"
 
 struct search {
-    struct fn_rows rows;
     struct plan *plan;
     int node;
     int line;
@@ -103,10 +103,9 @@ static void add(const struct search *s, struct constant_key found)
 }
 
 // Adds the row if the fields give a constant for each column of the table's primary key.
-static void add_row(struct fn_rows *rows, int table, bool writes, const struct plan_field *fields,
+static void add_row(const struct search *s, int table, bool writes, const struct plan_field *fields,
                     int n)
 {
-    const struct search *s = container_of(rows, struct search, rows);
     const struct type *row = s->plan->tables[table].row;
     struct arena *a = &s->plan->arena;
     struct constant_key k = {.table = table, .is_read = !writes, .is_written = writes};
@@ -153,7 +152,7 @@ static void search_case(struct search *s, const struct plan_case *c)
         const struct plan_action *a = &c->actions[i];
 
         s->line = a->line;
-        add_row(&s->rows, a->table, true, a->n_key > 0 ? a->key : a->cells,
+        add_row(s, a->table, true, a->n_key > 0 ? a->key : a->cells,
                 a->n_key > 0 ? a->n_key : a->n_cells);
     }
 }
@@ -161,10 +160,16 @@ static void search_case(struct search *s, const struct plan_case *c)
 static void search_function(void *arg, struct fn *f)
 {
     struct search *s = arg;
+    const struct fn_facts *facts = fn_facts(f);
 
     s->line = f->line;
-    if (f->ops->constant_rows != NULL && s->plan->n_tables > 0)
-        f->ops->constant_rows(f, &s->rows);
+    for (size_t i = 0; i < facts->n_rows; i++) {
+        const struct fn_row *row = &facts->rows[i];
+        int table = plan_table_find(s->plan, row->table);
+
+        if (table >= 0)
+            add_row(s, table, row->writes, row->constants, row->n_constants);
+    }
 }
 
 static int search_expr(void *arg, struct plan_expr *x)
@@ -197,18 +202,17 @@ void plan_pass_constant_keys(struct plan *p)
             (void)plan_row_type(p, i);
     for (int i = 0; i < p->n_nodes; i++) {
         struct plan_node *n = &p->nodes[i];
-        struct search s = {
-            {add_row}, p, i, n->line, arena_zalloc(&p->arena, (size_t)p->n_tables + 1)};
+        struct search s = {p, i, n->line, arena_zalloc(&p->arena, (size_t)p->n_tables + 1)};
 
         if (n->kind == NODE_BY)
             search_by(&s, n);
         if (n->kind == NODE_INTO)
-            add_row(&s.rows, n->into.table, true, n->into.columns, n->into.n);
+            add_row(&s, n->into.table, true, n->into.columns, n->into.n);
         if (plan_node_has(n, TRAIT_LOOKS_UP) && n->word->fields != NULL) {
             const struct plan_field *on = NULL;
             int n_on = n->word->fields(n, &on);
 
-            add_row(&s.rows, n->traits.table, false, on, n_on);
+            add_row(&s, n->traits.table, false, on, n_on);
         }
         for (int k = 0; n->kind == NODE_MATCH && k < n->match.n; k++)
             search_case(&s, &n->match.cases[k]);

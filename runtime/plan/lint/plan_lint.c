@@ -4,6 +4,7 @@
 // warnings that involve several nodes. Warnings about one operator are in its `lint` hook, and
 // warnings about tables are in projections/tables/check.c.
 #include "runtime/plan/plan_lookup_joins.h"
+#include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_postgres_validation.h"
@@ -234,7 +235,10 @@ static void lint_keyless(struct plan *p, const struct plan_node *n)
 
 static void find_sql(void *arg, struct fn *f)
 {
-    *(bool *)arg = *(bool *)arg || (f->ops->names_sql != NULL && f->ops->names_sql(f));
+    const struct fn_facts *facts = fn_facts(f);
+
+    if (fact_may(facts->uses_sql) && name_set_has(&facts->constants, BYTES_LIT("sql")))
+        *(bool *)arg = true;
 }
 
 // Warns about ctx.db:sql. The engine cannot tell which rows raw SQL uses, so it cannot lock those

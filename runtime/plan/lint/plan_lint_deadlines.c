@@ -3,6 +3,7 @@
 // Warnings about deadlines that may fire although a record has cancelled them in time, or whose
 // effect depends on how processing time and event time interleave (law 5 in docs/jobs/laws.md).
 #include "runtime/plan/entities/plan_entities.h"
+#include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_passes.h"
 
 // Returns an upstream operator in which records wait for the watermark, or NULL.
@@ -73,7 +74,7 @@ static const struct plan_node *find_window(const struct plan *p, const struct pl
 
 static void find_timer_call(void *found, struct fn *f)
 {
-    if (f->ops->calls_method != NULL && f->ops->calls_method(f, "timer"))
+    if (fn_calls_method(f, "timer"))
         *(bool *)found = true;
 }
 

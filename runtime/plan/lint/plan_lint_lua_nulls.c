@@ -3,7 +3,7 @@
 // Lint for nulls that pass through Lua. Lua reads a null as nil, and a table cannot hold nil, so
 // the serializer sees an absent field. The fields that a function assigns are matched with the
 // schema's fields by name.
-#include "runtime/plan/fn.h"
+#include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_schema_subjects.h"
@@ -16,8 +16,15 @@ struct null_search {
 static void search_null(void *arg, struct fn *f)
 {
     struct null_search *s = arg;
+    const struct fn_facts *facts = fn_facts(f);
 
-    s->found = s->found || (f->ops->drops_null != NULL && f->ops->drops_null(f, s->name));
+    for (size_t i = 0; i < facts->n_moves; i++) {
+        const struct fn_move *m = &facts->moves[i];
+        bool copies = bytes_is_null(m->to) ? m->kind == MOVE_ANY_FIELD
+                                           : m->kind != MOVE_COMPUTED && bytes_eq(m->to, s->name);
+
+        s->found = s->found || (copies && !m->never_nil);
+    }
 }
 
 // Returns a field of schema `o` that is nullable, has a non-null default, and is dropped by one of

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/plan/fn_facts.h"
+
+#include "runtime/plan/plan.h"
+
+const struct fn_facts fn_facts_unknown = {
+    .constants.is_open = true,
+    .code_constants.is_open = true,
+    .fields_read.is_open = true,
+    .forwards_record = FACT_UNKNOWN,
+    .has_other_moves = true,
+    .on_deletion = DELETION_UNKNOWN,
+    .may_drop = FACT_UNKNOWN,
+    .uses_db = FACT_UNKNOWN,
+    .uses_sql = FACT_UNKNOWN,
+    .tables_read.is_open = true,
+    .tables_written.is_open = true,
+    .methods.is_open = true,
+    .sets_key = FACT_UNKNOWN,
+    .sets_state = FACT_UNKNOWN,
+    .sets_state_of_parameter = FACT_UNKNOWN,
+};
+
+const struct fn_facts *fn_facts(struct fn *f)
+{
+    return f->ops->facts != NULL ? f->ops->facts(f) : &fn_facts_unknown;
+}
+
+struct visitor {
+    void (*visit)(void *arg, const struct fn_facts *facts);
+    void *arg;
+};
+
+static void visit_fn(void *arg, struct fn *f)
+{
+    const struct visitor *v = arg;
+
+    v->visit(v->arg, fn_facts(f));
+}
+
+static int visit_expr(void *arg, struct plan_expr *x)
+{
+    if (x->fn != NULL)
+        visit_fn(arg, x->fn);
+    return 0;
+}
+
+void fn_facts_of_node(struct plan_node *n, void (*visit)(void *arg, const struct fn_facts *facts),
+                      void *arg)
+{
+    struct visitor v = {visit, arg};
+
+    plan_node_fns(n, visit_fn, &v);
+    (void)plan_node_exprs(n, visit_expr, &v);
+}
+
+bool fn_calls_method(struct fn *f, const char *name)
+{
+    const struct fn_facts *facts = fn_facts(f);
+
+    return name_set_may_have(&facts->methods, bytes_str(name)) &&
+           name_set_has(&facts->constants, bytes_str(name));
+}
+
+bool name_set_has(const struct name_set *s, struct bytes name)
+{
+    for (size_t low = 0, high = s->n; low < high;) {
+        size_t middle = low + (high - low) / 2;
+        int order = bytes_cmp(name, s->names[middle]);
+
+        if (order == 0)
+            return true;
+        if (order < 0)
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    return false;
+}

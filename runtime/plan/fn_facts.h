@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What the plan knows about a user function, including the functions and tables that it reaches.
+// scripts/host/facts finds it by abstract interpretation of the bytecode, so comments, aliases and
+// helper functions make no difference. Any fact can be unknown; callers then take the safe side.
+//
+// "The record" is the first argument of the function, and ctx the second or third.
+#ifndef LEAT_PLAN_FN_FACTS_H
+#define LEAT_PLAN_FN_FACTS_H
+
+#include "runtime/base/bytes.h"
+
+struct fn;
+struct plan_field;
+struct plan_node;
+
+// FACT_YES means that some path through the code does it, not that every call does.
+enum fact { FACT_NO, FACT_YES, FACT_UNKNOWN };
+
+struct name_set {
+    const struct bytes *names; // sorted by bytes_cmp, without duplicates
+    size_t n;
+    bool is_open; // there may be others
+};
+
+enum fn_move_kind {
+    MOVE_FIELD,     // a field of the record, unchanged
+    MOVE_ANY_FIELD, // the same, but the field's name is computed
+    MOVE_COMPUTED,  // anything else, including a constant
+};
+
+// A value that the function assigns to a field of a table. `a or b` gives a move for each operand.
+struct fn_move {
+    struct bytes to; // BYTES_NULL: the name is computed
+    enum fn_move_kind kind;
+    struct bytes from;       // MOVE_FIELD: the last name of the path, such as c for v.a.b.c
+    struct bytes within;     // the first name of a longer path, such as a; otherwise BYTES_NULL
+    bool never_nil;          // the value is not nil, as for the left operand of `or`
+    struct name_set sources; // MOVE_COMPUTED: the last names of the fields that it is computed from
+    bool is_scaled;          // MOVE_COMPUTED: one of them is multiplied or divided
+};
+
+// What a function does when its record is nil.
+enum fn_deletion {
+    DELETION_RETURNS_NULL,
+    DELETION_RETURNS_NIL,
+    DELETION_RETURNS_VALUE, // neither nil nor `null`
+    DELETION_FAILS,         // it raises an error, as `v.id` does
+    DELETION_UNKNOWN,       // it may do several of these, or it emits
+};
+
+// A call of a table's method, with the columns that it gives as constants.
+struct fn_row {
+    const char *table;
+    bool writes;
+    // A field without a name is the whole primary key. NULL if the function stores a whole row that
+    // it has not built itself.
+    const struct plan_field *constants;
+    int n_constants;
+};
+
+struct fn_facts {
+    struct name_set constants;      // the strings in the code, its variables and its tables
+    struct name_set code_constants; // those in the code alone
+    const double *code_numbers;     // the numbers in the code's lists of constants
+    size_t n_code_numbers;
+
+    // The names read from the record or from values inside it. A value is not followed through
+    // ctx.state or ctx.db. Returning or emitting the record reads nothing.
+    struct name_set fields_read;
+    enum fact forwards_record; // it returns or emits the record or a copy, or a table that has one
+    const struct fn_move *moves;
+    size_t n_moves;
+    bool has_other_moves; // `moves` may be incomplete
+    enum fn_deletion on_deletion;
+    enum fact may_drop; // it returns nil for a record that is not nil
+
+    // Stored plans have this fact, so it is never FACT_NO for code with the constant "db".
+    enum fact uses_db;
+    enum fact uses_sql;
+    struct name_set tables_read, tables_written; // tables and views; SQL makes both sets open
+    const struct fn_row *rows;
+    size_t n_rows;
+
+    struct name_set methods; // the methods of ctx that it uses
+    enum fact sets_key;      // it calls ctx:emit with a key
+    enum fact sets_state;    // it replaces ctx.state by something other than nil or {}
+    // Like sets_state, for the field `state` of any parameter of any function, and without aliases.
+    // The first state of a key in :process depends on exactly this rule.
+    enum fact sets_state_of_parameter;
+};
+
+extern const struct fn_facts fn_facts_unknown;
+
+// Returns the function's facts, which live as long as it does. plan_finish computes them for all
+// functions of a plan; after that, any thread may call this.
+const struct fn_facts *fn_facts(struct fn *f);
+// Calls `visit` with the facts of each function of the node, also one in place of an expression.
+void fn_facts_of_node(struct plan_node *n, void (*visit)(void *arg, const struct fn_facts *facts),
+                      void *arg);
+// Returns whether the function may use this method of ctx, and has its name among its constants.
+bool fn_calls_method(struct fn *f, const char *name);
+
+static inline bool fact_may(enum fact f)
+{
+    return f != FACT_NO;
+}
+
+bool name_set_has(const struct name_set *s, struct bytes name);
+
+static inline bool name_set_may_have(const struct name_set *s, struct bytes name)
+{
+    return s->is_open || name_set_has(s, name);
+}
+
+#endif

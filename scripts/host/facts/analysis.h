@@ -1,0 +1,246 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Abstract interpretation of a Lua function's bytecode, which gives its struct fn_facts.
+//
+// An abstract value is a set of atoms, each of which stands for something that the value may be.
+// Registers are followed along the control flow. Tables and captured variables only accumulate
+// what is assigned to them. Each call site gets a frame of its own, except that recursive and deep
+// calls share one. The function is run in rounds until no set grows, or the steps are used up.
+//
+// A value "escapes" when it goes where the analysis cannot follow it. The facts that depend on it
+// become unknown, and a function that has escaped is run with unknown arguments.
+//
+//   reachable.c     copies the function, and all that it reaches, out of Lua
+//   values.c        sets of atoms
+//   instructions.c  runs one frame
+//   indexing.c      reads and assigns fields
+//   calls.c         calls the job's functions and the methods of ctx; escapes; rounds
+//   library.c       calls the library's functions
+//   summary.c       turns what was found into facts
+#ifndef LEAT_SCRIPTS_HOST_FACTS_ANALYSIS_H
+#define LEAT_SCRIPTS_HOST_FACTS_ANALYSIS_H
+
+#include "runtime/base/buf.h"
+#include "runtime/plan/fn_facts.h"
+#include "scripts/sandbox/bytecode_tree.h"
+
+enum atom_kind {
+    ATOM_NIL = 1 << 0,
+    ATOM_FALSE = 1 << 1, // all kinds after this one are true in a condition
+    ATOM_TRUE = 1 << 2,
+    ATOM_NULL = 1 << 3,
+    ATOM_TEXT = 1 << 4,    // the string `name`
+    ATOM_INTEGER = 1 << 5, // the integer `number`
+    ATOM_NUMBER = 1 << 6,  // any number
+    ATOM_SCALAR = 1 << 7,  // any result of the library, or of a concatenation
+    ATOM_OTHER = 1 << 8,   // a stored value, or anything that has escaped
+    ATOM_RECORD = 1 << 9,
+    ATOM_FIELD = 1 << 10,  // as in struct fn_move; `number` is never_nil; no name: any field
+    ATOM_SOURCE = 1 << 11, // marks a value as computed from the field `name`; `number`: scaled
+    ATOM_CTX = 1 << 12,
+    ATOM_CTX_METHOD = 1 << 13,
+    ATOM_DB = 1 << 14,
+    ATOM_DB_SQL = 1 << 15,
+    ATOM_DB_TABLE = 1 << 16,  // no name: any table
+    ATOM_DB_METHOD = 1 << 17, // the method `name` of the table `within`
+    ATOM_LIBRARY = 1 << 18,   // a global, named as by function_begin_walk
+    ATOM_FILE_TABLE = 1 << 19,
+    ATOM_FILE_FUNCTION = 1 << 20,
+    ATOM_BUILT = 1 << 21,
+    ATOM_CLOSURE = 1 << 22,
+
+    ATOMS_FALSY = ATOM_NIL | ATOM_FALSE,
+    ATOMS_LITERAL = ATOM_TRUE | ATOM_TEXT | ATOM_INTEGER,
+    ATOMS_FUNCTION = ATOM_FILE_FUNCTION | ATOM_CLOSURE,
+    ATOMS_TABLE = ATOM_FILE_TABLE | ATOM_BUILT,
+    ATOMS_UNKNOWN = ATOM_OTHER | ATOMS_FALSY,
+};
+
+struct atom {
+    enum atom_kind kind;
+    struct bytes name, within;
+    int64_t number;
+    const struct file_object *object; // ATOM_FILE_TABLE, ATOM_FILE_FUNCTION
+    struct built *built;              // ATOM_BUILT
+    // The rest is set only in the atoms of a value, of which equal ones exist only once.
+    struct closure *closure; // ATOM_CLOSURE, and ATOM_FILE_FUNCTION once it has been called
+    size_t id;
+    struct atom *self, *next; // `next` is in the same bucket
+    uint64_t walk;            // the last walk that has visited it
+};
+
+// Immutable. The empty set is the value of code that is not reached, or that raises an error.
+struct values {
+    struct atom *const *atoms; // sorted by id
+    size_t n;
+    unsigned kinds;
+};
+
+// A table or function that the job's file has made, and that is frozen.
+struct file_object {
+    struct bytecode_tree code;
+    struct atom *items; // a function's upvalues, or a table's keys and values in turn
+    size_t n_items;
+    const struct file_object *metatable;
+};
+
+struct built_field {
+    struct built_field *next;
+    struct bytes name; // BYTES_NULL: the fields with computed names
+    struct values value;
+};
+
+// All tables that one instruction of one frame creates.
+struct built {
+    struct built *next;
+    struct built_field *fields;
+    struct values elements;  // the values at numeric keys
+    struct values originals; // what it is a copy of
+    bool is_being_read;
+};
+
+// A variable that a closure has captured.
+struct cell {
+    struct values value;
+    struct values assigned; // the part that closures have assigned
+};
+
+struct closure {
+    const struct bytecode_tree *code;
+    struct cell **upvalues;
+    struct frame *shared;
+};
+
+// Arguments or results. `rest` stands for each of those after the first `n`.
+struct list {
+    const struct values *items;
+    int n;
+    struct values rest;
+};
+
+struct results {
+    struct values first, rest;
+};
+
+// What the analysis keeps for one instruction of a frame.
+struct site {
+    struct variable *registers; // at the target of a jump
+    struct values made;         // the table or closure that it creates
+    struct frame *callees;
+    struct table_call *table_call;
+};
+
+struct frame {
+    struct closure *closure;
+    struct frame *caller, *next; // `next` is called by the same instruction
+    struct site *sites;
+    struct cell *cells; // for each register
+    struct values *parameters, varargs;
+    struct results results;
+    int round; // the last round in which it has run
+    bool is_running;
+};
+
+struct call {
+    struct frame *frame;
+    struct site *site;
+    struct list arguments;
+};
+
+struct table_call {
+    struct table_call *next;
+    struct values methods, key;
+};
+
+enum { ATOM_BUCKETS = 256, ANALYSIS_STEPS_MAX = 2000000 };
+
+struct analysis {
+    struct arena *arena;
+    struct atom *buckets[ATOM_BUCKETS];
+    size_t n_atoms, steps;
+    uint64_t walk;
+    int round, depth, n_frames;
+    bool has_grown; // in this round
+
+    // What was found. Names are sets of ATOM_TEXT, with ATOM_SCALAR for a computed one.
+    struct values fields_read, tables_read, tables_written, methods;
+    struct values returned, emitted, emit_options, states, escaped;
+    struct built *built;
+    struct built foreign; // takes the assignments to tables that the function has not built
+    struct table_call *table_calls;
+    bool uses_db, uses_sql;
+    bool indexes_nil; // in this round
+};
+
+// What a function reaches. The lists hold struct bytes and double, with duplicates.
+struct reachable {
+    struct arena *arena;
+    struct atom function;
+    struct buf *constants, *code_constants, *code_numbers, *assignments;
+};
+
+// --- reachable.c ---
+
+// Fills `r` from the function at index i. Overwrites the stack, and may raise.
+void reachable_read(lua_State *L, int i, struct reachable *r);
+struct atom reachable_constant(const struct bytecode_constant *c);
+
+// --- values.c ---
+
+struct values values_of(struct analysis *x, struct atom atom);
+struct values values_named(struct analysis *x, enum atom_kind kind, struct bytes name);
+struct values values_of_kinds(struct analysis *x, unsigned kinds); // of kinds without details
+struct values values_join(struct analysis *x, struct values a, struct values b);
+struct values values_with(struct analysis *x, struct values v, unsigned kinds);
+struct values values_only(struct analysis *x, struct values v, unsigned kinds);
+struct values values_without(struct analysis *x, struct values v, unsigned kinds);
+// Replaces strings and integers by "any".
+struct values values_widen(struct analysis *x, struct values v);
+// Adds to a set that outlives the round. Returns whether it has grown.
+bool values_add(struct analysis *x, struct values *set, struct values v);
+// Adds the name, or "any" for BYTES_NULL.
+void values_add_name(struct analysis *x, struct values *set, struct bytes name);
+// Returns the literal that the value is unless it is nil, or else NULL.
+const struct atom *values_literal(struct values v);
+// Returns the marks for a value that is computed from `v`.
+struct values values_sources(struct analysis *x, struct values v, bool scales);
+// Returns the value with all that its built tables hold, at any depth.
+struct values values_deep(struct analysis *x, struct values v);
+
+static inline struct values list_at(const struct list *l, int i)
+{
+    return i < l->n ? l->items[i] : l->rest;
+}
+
+static inline bool analysis_gave_up(const struct analysis *x)
+{
+    return x->steps > ANALYSIS_STEPS_MAX;
+}
+
+// --- instructions.c ---
+
+void frame_run(struct analysis *x, struct frame *f);
+
+// --- indexing.c ---
+
+struct values index_get(struct analysis *x, struct values table, struct values key);
+// Like index_get, for `table:key(...)`.
+struct values index_method(struct analysis *x, struct values table, struct values key);
+void index_set(struct analysis *x, struct values table, struct values key, struct values v);
+// Returns the table that the site creates.
+struct values index_new_table(struct analysis *x, struct site *site);
+
+// --- calls.c ---
+
+struct results call_value(struct analysis *x, const struct call *c, struct values callee);
+void call_escape(struct analysis *x, struct values v);
+// Returns whether an unknown value may be code of the job, or a table with a metatable.
+bool call_may_be_hidden(const struct analysis *x);
+// Fills a zeroed analysis that has an arena. `record` gives the kinds of the first argument.
+void analysis_run(struct analysis *x, struct atom function, unsigned record);
+
+// --- library.c ---
+
+struct results library_call(struct analysis *x, const struct call *c, struct bytes name);
+
+#endif

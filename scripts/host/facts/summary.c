@@ -1,0 +1,329 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// Runs the analysis of a function, and turns what it has found into a struct fn_facts.
+#include "scripts/host/facts/analysis.h"
+
+#include <stdlib.h>
+
+#include "runtime/plan/plan.h"
+#include "scripts/host/script_host.h"
+#include "scripts/sandbox/bytecode.h"
+
+enum { COLUMNS_MAX = 64, KEY_BYTES_MAX = 256 };
+
+static enum fact fact_of(bool is_found, bool is_unknown)
+{
+    if (is_found)
+        return FACT_YES;
+    return is_unknown ? FACT_UNKNOWN : FACT_NO;
+}
+
+// Moves a list into the arena, aligned.
+static void *keep_list(struct buf *list, struct arena *a)
+{
+    void *items = arena_alloc(a, list->n + 1);
+
+    if (list->n > 0)
+        memcpy(items, list->p, list->n);
+    buf_deinit(list);
+    return items;
+}
+
+// --- names ---
+
+static int compare_names(const void *a, const void *b)
+{
+    return bytes_cmp(*(const struct bytes *)a, *(const struct bytes *)b);
+}
+
+// Takes a list of struct bytes.
+static struct name_set set_of_list(struct buf *list, struct arena *a)
+{
+    size_t n_all = list->n / sizeof(struct bytes), n = 0;
+    struct bytes *names = keep_list(list, a);
+
+    qsort(names, n_all, sizeof *names, compare_names);
+    for (size_t i = 0; i < n_all; i++)
+        if (n == 0 || !bytes_eq(names[n - 1], names[i]))
+            names[n++] = arena_copy(a, names[i]);
+    return (struct name_set){names, n, false};
+}
+
+// An atom without a name makes the set open.
+static struct name_set set_of(struct values v, bool is_open, struct arena *a)
+{
+    struct buf list = BUF_EMPTY;
+
+    for (size_t i = 0; i < v.n; i++) {
+        if (bytes_is_null(v.atoms[i]->name))
+            is_open = true;
+        else
+            buf_append(&list, &v.atoms[i]->name, sizeof(struct bytes));
+    }
+
+    struct name_set set = set_of_list(&list, a);
+    set.is_open = is_open;
+    return set;
+}
+
+static struct bytes keep_name(struct bytes name, struct arena *a)
+{
+    return bytes_is_null(name) ? name : arena_copy(a, name);
+}
+
+// --- moves ---
+
+static void add_moves(struct analysis *x, const struct built_field *f, struct buf *moves,
+                      struct arena *a)
+{
+    struct values fields = values_only(x, f->value, ATOM_FIELD);
+    struct values others = values_without(x, f->value, ATOM_FIELD | ATOMS_FALSY);
+    struct fn_move m = {.to = keep_name(f->name, a)};
+
+    for (size_t i = 0; i < fields.n; i++) {
+        m.from = keep_name(fields.atoms[i]->name, a);
+        m.within = keep_name(fields.atoms[i]->within, a);
+        m.kind = bytes_is_null(m.from) ? MOVE_ANY_FIELD : MOVE_FIELD;
+        m.never_nil = fields.atoms[i]->number != 0;
+        buf_append(moves, &m, sizeof m);
+    }
+    if (fields.n > 0 && others.n == 0)
+        return;
+
+    struct values sources = values_sources(x, values_deep(x, others), false);
+    m = (struct fn_move){.to = m.to,
+                         .kind = MOVE_COMPUTED,
+                         .never_nil = !(f->value.kinds & ATOM_NIL),
+                         .sources = set_of(sources, false, a)};
+    for (size_t i = 0; i < sources.n; i++)
+        m.is_scaled = m.is_scaled || sources.atoms[i]->number != 0;
+    buf_append(moves, &m, sizeof m);
+}
+
+static void find_moves(struct analysis *x, struct fn_facts *facts, struct arena *a)
+{
+    struct buf moves = BUF_EMPTY;
+
+    for (const struct built *t = x->built; t != NULL; t = t->next)
+        for (const struct built_field *f = t->fields; f != NULL; f = f->next)
+            add_moves(x, f, &moves, a);
+    facts->n_moves = moves.n / sizeof *facts->moves;
+    facts->moves = keep_list(&moves, a);
+    facts->has_other_moves = (x->escaped.kinds & ATOM_RECORD) != 0;
+}
+
+// --- constant rows ---
+
+static void add_column(struct buf *columns, struct bytes name, const struct atom *literal,
+                       struct arena *a)
+{
+    if (literal == NULL || !(literal->kind & ATOMS_LITERAL) || literal->name.n > KEY_BYTES_MAX ||
+        columns->n == COLUMNS_MAX * sizeof(struct plan_field))
+        return;
+
+    struct plan_field column = {.name = keep_name(name, a)};
+    column.expr.constant = literal->kind == ATOM_TEXT
+                               ? value_text(arena_copy(a, literal->name))
+                               : value_int(literal->kind == ATOM_TRUE ? 1 : literal->number);
+    buf_append(columns, &column, sizeof column);
+}
+
+static struct fn_row row_of(const struct atom *method, struct values key, struct arena *a)
+{
+    struct fn_row row = {.table = arena_printf(a, "%.*s", BYTES_FMT(method->within)),
+                         .writes = !bytes_eq_str(method->name, "get")};
+    const struct atom *only = key.n == 1 ? key.atoms[0] : &(struct atom){.kind = ATOM_OTHER};
+    bool is_built = only->kind == ATOM_BUILT && only->built->originals.n == 0;
+    struct buf columns = BUF_EMPTY;
+
+    if (bytes_eq_str(method->name, "put") && !is_built && only->kind != ATOM_FILE_TABLE)
+        return row;
+    add_column(&columns, BYTES_NULL, values_literal(key), a);
+    for (const struct built_field *f = is_built ? only->built->fields : NULL; f != NULL;
+         f = f->next)
+        if (!bytes_is_null(f->name))
+            add_column(&columns, f->name, values_literal(f->value), a);
+    for (size_t i = 0; only->kind == ATOM_FILE_TABLE && i < only->object->n_items; i += 2)
+        if (only->object->items[i].kind == ATOM_TEXT)
+            add_column(&columns, only->object->items[i].name, &only->object->items[i + 1], a);
+    row.n_constants = (int)(columns.n / sizeof *row.constants);
+    row.constants = keep_list(&columns, a);
+    return row;
+}
+
+static void find_rows(const struct analysis *x, struct fn_facts *facts, struct arena *a)
+{
+    struct buf rows = BUF_EMPTY;
+
+    for (const struct table_call *c = x->table_calls; c != NULL; c = c->next) {
+        if (c->methods.n != 1 || bytes_is_null(c->methods.atoms[0]->within))
+            continue;
+
+        struct fn_row row = row_of(c->methods.atoms[0], c->key, a);
+        buf_append(&rows, &row, sizeof row);
+    }
+    facts->n_rows = rows.n / sizeof *facts->rows;
+    facts->rows = keep_list(&rows, a);
+}
+
+// --- ctx ---
+
+static bool has_constant(const struct fn_facts *facts, const char *name)
+{
+    return name_set_has(&facts->constants, bytes_str(name));
+}
+
+static bool is_only_nil_or_empty(struct values v)
+{
+    for (size_t i = 0; i < v.n; i++) {
+        const struct built *t = v.atoms[i]->built;
+
+        if (v.atoms[i]->kind != ATOM_NIL &&
+            (t == NULL || t->fields != NULL || t->elements.n > 0 || t->originals.n > 0))
+            return false;
+    }
+    return true;
+}
+
+// A member of a ctx that has escaped counts as unused if no constant names it.
+static void find_ctx_uses(struct analysis *x, struct fn_facts *facts, struct arena *a)
+{
+    bool is_lost = (x->escaped.kinds & ATOM_CTX) != 0;
+    bool is_db_lost = (x->escaped.kinds & ATOM_DB) || (is_lost && has_constant(facts, "db"));
+    bool is_emit_lost = (x->escaped.kinds & (ATOM_CTX | ATOM_CTX_METHOD)) &&
+                        has_constant(facts, "emit") && has_constant(facts, "key");
+    struct values options = values_only(x, x->emit_options, ATOMS_TABLE);
+    struct values key = index_get(x, options, values_named(x, ATOM_TEXT, BYTES_LIT("key")));
+
+    facts->uses_db =
+        fact_of(x->uses_db, is_db_lost || name_set_has(&facts->code_constants, BYTES_LIT("db")));
+    facts->uses_sql = fact_of(x->uses_sql, is_db_lost);
+    facts->tables_read = set_of(x->tables_read, is_db_lost || x->uses_sql, a);
+    facts->tables_written = set_of(x->tables_written, is_db_lost || x->uses_sql, a);
+    facts->methods = set_of(x->methods, is_lost, a);
+    facts->sets_key =
+        fact_of((key.kinds & ~(unsigned)ATOM_NIL) != 0,
+                is_emit_lost || (x->emit_options.kinds & (ATOM_RECORD | ATOM_FIELD)) ||
+                    ((x->emit_options.kinds & ATOM_OTHER) && has_constant(facts, "key")));
+    facts->sets_state =
+        fact_of(!is_only_nil_or_empty(x->states), is_lost && has_constant(facts, "state"));
+}
+
+// --- the record ---
+
+static void find_record_uses(struct analysis *x, struct fn_facts *facts, struct arena *a)
+{
+    struct values out = values_deep(x, values_join(x, x->returned, x->emitted));
+    bool is_lost = (x->escaped.kinds & ATOM_RECORD) != 0, has_any_field = false;
+
+    for (size_t i = 0; i < out.n; i++)
+        has_any_field |= out.atoms[i]->kind == ATOM_FIELD && bytes_is_null(out.atoms[i]->name) &&
+                         bytes_is_null(out.atoms[i]->within);
+    facts->fields_read = set_of(x->fields_read, is_lost, a);
+    facts->forwards_record = fact_of((out.kinds & ATOM_RECORD) != 0, is_lost || has_any_field);
+}
+
+static enum fn_deletion find_deletion(struct arena *scratch, struct atom function)
+{
+    struct analysis x = {.arena = scratch};
+
+    analysis_run(&x, function, ATOM_NIL);
+
+    unsigned kinds = x.returned.kinds;
+    if (analysis_gave_up(&x) || x.emitted.n > 0 || (x.escaped.kinds & (ATOM_CTX | ATOM_CTX_METHOD)))
+        return DELETION_UNKNOWN;
+    if (kinds == 0)
+        return DELETION_FAILS;
+    if (x.indexes_nil)
+        return DELETION_UNKNOWN;
+    if (kinds == ATOM_NULL)
+        return DELETION_RETURNS_NULL;
+    if (kinds == ATOM_NIL)
+        return DELETION_RETURNS_NIL;
+    return kinds & (ATOM_NIL | ATOM_NULL) ? DELETION_UNKNOWN : DELETION_RETURNS_VALUE;
+}
+
+static enum fact find_drops(struct arena *scratch, struct atom function)
+{
+    struct analysis x = {.arena = scratch};
+
+    analysis_run(&x, function, ATOM_RECORD);
+    return analysis_gave_up(&x) ? FACT_UNKNOWN : fact_of((x.returned.kinds & ATOM_NIL) != 0, false);
+}
+
+// --- the whole ---
+
+static void interpret(const struct reachable *r, struct fn_facts *facts, struct arena *a)
+{
+    struct analysis x = {.arena = r->arena};
+    struct fn_facts found;
+
+    if (!has_constant(facts, "db")) {
+        facts->uses_db = facts->uses_sql = FACT_NO;
+        facts->tables_read.is_open = facts->tables_written.is_open = false;
+    }
+    if (!has_constant(facts, "emit") || !has_constant(facts, "key"))
+        facts->sets_key = FACT_NO;
+    analysis_run(&x, r->function, ATOM_RECORD | ATOM_NIL);
+    find_rows(&x, facts, a);
+    found = *facts;
+    find_ctx_uses(&x, &found, a);
+    find_record_uses(&x, &found, a);
+    find_moves(&x, &found, a);
+    if (analysis_gave_up(&x))
+        return;
+    found.on_deletion = find_deletion(r->arena, r->function);
+    found.may_drop = x.returned.kinds & ATOM_NIL ? find_drops(r->arena, r->function) : FACT_NO;
+    *facts = found;
+}
+
+static bool assigns_state(const struct buf *assignments)
+{
+    struct assignment a = {.to = ASSIGNED_ANY_NAME};
+
+    for (size_t at = 0; at < assignments->n && a.to != ASSIGNED_STATE; at += sizeof a)
+        memcpy(&a, assignments->p + at, sizeof a);
+    return a.to == ASSIGNED_STATE;
+}
+
+struct reading {
+    int index;
+    struct reachable *reachable;
+};
+
+static int read_function(lua_State *L)
+{
+    const struct reading *reading = lua_touserdata(L, 1);
+
+    host_push_key(L, KEY_FUNCTIONS);
+    (void)lua_rawgeti(L, -1, reading->index);
+    reachable_read(L, lua_gettop(L), reading->reachable);
+    return 0;
+}
+
+const struct fn_facts *function_facts(struct host *h, int index, struct arena *a)
+{
+    struct buf constants = BUF_EMPTY, in_code = BUF_EMPTY, numbers = BUF_EMPTY;
+    struct buf assignments = BUF_EMPTY;
+    struct arena scratch = {0};
+    struct reachable r = {&scratch, {0}, &constants, &in_code, &numbers, &assignments};
+    struct fn_facts *facts = arena_alloc(a, sizeof *facts);
+    struct err e;
+    bool is_read = h->L != NULL && !h->spent &&
+                   host_run(h, read_function, &(struct reading){index, &r}, 0, &e) == 0 &&
+                   r.function.kind == ATOM_FILE_FUNCTION;
+
+    *facts = fn_facts_unknown;
+    facts->constants = set_of_list(&constants, a);
+    facts->code_constants = set_of_list(&in_code, a);
+    facts->constants.is_open = facts->code_constants.is_open = !is_read;
+    facts->n_code_numbers = numbers.n / sizeof(double);
+    facts->code_numbers = keep_list(&numbers, a);
+    if (is_read) {
+        facts->sets_state_of_parameter = fact_of(assigns_state(&assignments), false);
+        interpret(&r, facts, a);
+    }
+    buf_deinit(&assignments);
+    arena_deinit(&scratch);
+    return facts;
+}
