@@ -7,23 +7,10 @@
 #include "runtime/base/datetime.h"
 #include "runtime/plan/plan_lookup_joins.h"
 
-// Returns a source that writes the joined table while another source feeds the join, or NULL.
-static const struct plan_node *racing_source(const struct plan *p, const struct plan_node *n)
-{
-    for (int writer = 0; writer < p->n_nodes; writer++) {
-        if (p->nodes[writer].kind != NODE_SOURCE || !plan_source_fills(p, writer, n->traits.table))
-            continue;
-        for (int reader = 0; reader < p->n_nodes; reader++)
-            if (reader != writer && p->nodes[reader].kind == NODE_SOURCE &&
-                plan_reaches(p, reader, (int)(n - p->nodes)))
-                return &p->nodes[writer];
-    }
-    return NULL;
-}
-
 static void lint_lookup(struct plan *p, const struct plan_node *n)
 {
-    const struct plan_node *from = join_waits(n) ? NULL : racing_source(p, n);
+    const struct plan_node *from =
+        join_waits(n) ? NULL : plan_racing_source(p, (int)(n - p->nodes), n->traits.table);
     const struct plan_table *table = &p->tables[n->traits.table];
     const char *advice = "For the row at the record's time, give the table history = \"30d\", and "
                          "the join at = \"$time\", wait = \"1m\"";

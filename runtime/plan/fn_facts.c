@@ -15,6 +15,7 @@ const struct fn_facts fn_facts_unknown = {
     .uses_sql = FACT_UNKNOWN,
     .tables_read.is_open = true,
     .tables_written.is_open = true,
+    .deletes_rows = FACT_UNKNOWN,
     .methods.is_open = true,
     .sets_key = FACT_UNKNOWN,
     .sets_state = FACT_UNKNOWN,

@@ -38,6 +38,7 @@ struct fn_move {
     bool never_nil;          // the value is not nil, as for the left operand of `or`
     struct name_set sources; // MOVE_COMPUTED: the last names of the fields that it is computed from
     bool is_scaled;          // MOVE_COMPUTED: one of them is multiplied or divided
+    bool may_be_key;         // MOVE_COMPUTED: it may be ctx.key
 };
 
 // What a function does when its record is nil.
@@ -79,6 +80,7 @@ struct fn_facts {
     enum fact uses_db;
     enum fact uses_sql;
     struct name_set tables_read, tables_written; // tables and views; SQL makes both sets open
+    enum fact deletes_rows;
     const struct fn_row *rows;
     size_t n_rows;
 

@@ -3,8 +3,9 @@
 // A lookup join has no edge to the operators that write its table. These functions find such
 // dependencies, which decide the order of merging sources and when a temporal join must wait.
 //
-// Which tables a Lua function uses is not known. A function counts as a writer of the tables that
-// no operator writes, and as a reader of the tables that operators write.
+// A function counts as a writer of the tables that no operator writes, and as a reader of those that
+// operators write. Its exact sets (effects/effects.h) are not used here, because another order of
+// merging would change the results of a job's next rebuild.
 #ifndef LEAT_PLAN_PLAN_LOOKUP_JOINS_H
 #define LEAT_PLAN_PLAN_LOOKUP_JOINS_H
 

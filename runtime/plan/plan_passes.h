@@ -48,6 +48,10 @@ bool plan_is_key_column(struct plan *p, int table, struct bytes column);
 bool plan_node_reads_old(struct plan_node *n);
 // Warns of results that depend on the order of arrival; a part of plan_pass_lint.
 void plan_lint_arrival(struct plan *p);
+// Warns of changes() that leave stale rows; a part of plan_pass_lint.
+void plan_lint_changes(struct plan *p);
+// Warns of reads that may see a row too early or too late; a part of plan_pass_lint.
+void plan_lint_table_reads(struct plan *p);
 // Warns of deadlines that may fire wrongly; a part of plan_pass_lint.
 void plan_lint_deadlines(struct plan *p);
 

@@ -2,8 +2,7 @@
 //
 // The compiler passes that turn the loader's nodes into a plan that the engine can run:
 //
-//   facts         analyses the Lua functions
-//   table sets    finds the tables that each node reads and writes
+//   table sets    analyses the Lua functions, and finds the tables that each node reads and writes
 //   view sources  finds the tables that materialized views read
 //   writers       makes the writers of a table the inputs of its changes()
 //   checks        each operator validates its settings
@@ -29,7 +28,6 @@
 #include "runtime/plan/plan_passes.h"
 
 #include "runtime/plan/sinks/plan_postgres_targets.h"
-#include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_debezium.h"
 #include "runtime/plan/plan_shard.h"
 
@@ -132,20 +130,12 @@ static bool is_finished(const struct plan *p)
     return true;
 }
 
-static void ignore_facts(void *arg, const struct fn_facts *facts)
-{
-    (void)arg;
-    (void)facts;
-}
-
 int plan_finish(struct plan *p, struct err *e)
 {
     int rc;
 
     for (int i = 0; i < p->n_tables; i++)
         p->tables[i].aggregate = -1;
-    for (int i = 0; i < p->n_nodes; i++) // computes them, while only this thread has the plan
-        fn_facts_of_node(&p->nodes[i], ignore_facts, NULL);
     plan_pass_table_sets(p);
     rc = plan_pass_view_sources(p, e);
     if (rc == 0)

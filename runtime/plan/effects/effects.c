@@ -2,6 +2,9 @@
 #include "runtime/plan/effects/effects.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/plan/entities/plan_entities.h"
+#include "runtime/plan/fn_facts.h"
+#include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"
 
 // --- declaring ---
@@ -69,6 +72,25 @@ void declare_write(struct declaring *d, struct field_write write)
 
 // --- the passes ---
 
+static void add_function(void *arg, const struct fn_facts *facts)
+{
+    struct declaring *d = arg;
+    unsigned deletes = fact_may(facts->deletes_rows) ? TABLE_DELETE : 0;
+
+    for (int i = 0; i < d->plan->n_tables; i++) {
+        const struct plan_table *t = &d->plan->tables[i];
+
+        if (name_set_may_have(&facts->tables_read, bytes_str(t->name)))
+            declare_table(d, i, TABLE_FN_READ);
+        if (plan_node_has(d->node, TRAIT_READ_ONLY) || t->select != NULL || t->aggregate >= 0)
+            continue;
+        if (name_set_has(&facts->tables_written, bytes_str(t->name)))
+            declare_table(d, i, TABLE_FN_WRITE | deletes);
+        if (facts->tables_written.is_open)
+            declare_table(d, i, TABLE_FN_UNKNOWN | deletes);
+    }
+}
+
 static void add_view_sources(struct declaring *d)
 {
     const struct plan *p = d->plan;
@@ -93,6 +115,7 @@ void plan_pass_table_sets(struct plan *p)
         n->effects = x;
         if (n->word->tables != NULL)
             n->word->tables(&d);
+        fn_facts_of_node(n, add_function, &d);
         add_view_sources(&d);
     }
 }
@@ -120,6 +143,50 @@ bool plan_expr_is_key(const struct plan_expr *x)
 bool plan_node_uses(const struct plan_node *n, int table, unsigned modes)
 {
     return table >= 0 && table < n->effects->n_tables && (n->effects->tables[table] & modes) != 0;
+}
+
+static bool has_writer(const struct plan *p, int table)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (plan_node_uses(&p->nodes[i], table, TABLE_WRITES))
+            return true;
+    return false;
+}
+
+static bool writes(const struct plan *p, const struct plan_node *n, int table)
+{
+    return plan_node_uses(n, table, TABLE_WRITES) ||
+           (plan_node_uses(n, table, TABLE_FN_UNKNOWN) && !has_writer(p, table));
+}
+
+bool plan_node_feeds(const struct plan *p, const struct plan_node *n, int table)
+{
+    for (int i = 0; i < p->tables[table].n_sources; i++)
+        if (writes(p, n, plan_table_find(p, p->tables[table].sources[i])))
+            return true;
+    return writes(p, n, table);
+}
+
+// A command's events are processed in its transaction, so the two sources of entities do not race.
+static bool races(const struct plan *p, int source, int reader)
+{
+    for (int other = 0; other < p->n_nodes; other++)
+        if (other != source && p->nodes[other].kind == NODE_SOURCE &&
+            !plan_is_command_source(&p->nodes[other]) && plan_reaches(p, other, reader))
+            return true;
+    return false;
+}
+
+const struct plan_node *plan_racing_source(const struct plan *p, int reader, int table)
+{
+    for (int source = 0; source < p->n_nodes; source++) {
+        if (p->nodes[source].kind != NODE_SOURCE || !races(p, source, reader))
+            continue;
+        for (int i = source; i < p->n_nodes; i++)
+            if (plan_node_feeds(p, &p->nodes[i], table) && plan_reaches(p, source, i))
+                return &p->nodes[source];
+    }
+    return NULL;
 }
 
 const struct field_write *plan_node_write(const struct plan_node *n, struct bytes name)

@@ -48,13 +48,14 @@ struct operator_effects {
 enum table_mode {
     TABLE_LOOKUP = 1 << 0,  // the operator reads the current version of a row
     TABLE_AS_OF = 1 << 1,   // the operator reads a row as of an event time
-    TABLE_STORE = 1 << 2,   // the operator writes rows; its field_use entries name the columns
-    TABLE_REPLACE = 1 << 3, // it also overwrites the columns that it does not name
-    TABLE_DELETE = 1 << 4,
-    TABLE_FN_READ = 1 << 5, // a function of the node may read rows
-    TABLE_FN_WRITE = 1 << 6,
-    TABLE_BEHIND_VIEW = 1 << 7, // the node reads a materialized view of the table
-    TABLE_WATCH = 1 << 8,       // the node emits the table's changes
+    TABLE_WATCH = 1 << 2,   // the operator emits the table's changes
+    TABLE_STORE = 1 << 3,   // the operator writes rows; its field_use entries name the columns
+    TABLE_REPLACE = 1 << 4, // it also overwrites the columns that it does not name
+    TABLE_DELETE = 1 << 5,  // the operator or a function may delete rows
+    TABLE_FN_READ = 1 << 6, // a function of the node may read rows
+    TABLE_FN_WRITE = 1 << 7,
+    TABLE_FN_UNKNOWN = 1 << 8,  // a function may write tables that it does not name, as with SQL
+    TABLE_BEHIND_VIEW = 1 << 9, // the node reads a materialized view of the table
     TABLE_READS = TABLE_LOOKUP | TABLE_AS_OF | TABLE_FN_READ | TABLE_BEHIND_VIEW,
     TABLE_WRITES = TABLE_STORE | TABLE_FN_WRITE,
 };
@@ -125,6 +126,11 @@ void plan_pass_field_sets(struct plan *p);
 bool plan_expr_is_key(const struct plan_expr *x);
 // Returns whether the node uses the table in one of the modes.
 bool plan_node_uses(const struct plan_node *n, int table, unsigned modes);
+// Returns whether the node writes the table, or a table that the view reads. A function whose tables
+// are unknown counts only for those that have no other writer.
+bool plan_node_feeds(const struct plan *p, const struct plan_node *n, int table);
+// Returns a source that feeds the table while another one reaches the reader, or NULL.
+const struct plan_node *plan_racing_source(const struct plan *p, int reader, int table);
 // Returns the write of the output field `name`, or NULL.
 const struct field_write *plan_node_write(const struct plan_node *n, struct bytes name);
 // Returns whether the node's operator may overwrite the column. Functions are left out.

@@ -2,12 +2,14 @@
 #include "runtime/plan/effects/lineage.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/plan/fn_facts.h"
 
 struct walk {
     const struct plan *plan;
     struct arena *arena;
     struct lineage_origin *found;
     struct lineage_origin *seen; // the outputs that have been followed, which bounds the walk
+    bool has_key;                // the record's key is among the things that were found
 };
 
 static void follow_input(struct walk *w, const struct plan_node *n, struct bytes name,
@@ -32,13 +34,55 @@ static enum derivation at_least(enum derivation how, enum derivation least)
     return how > least ? how : least;
 }
 
+static void follow_names(struct walk *w, const struct plan_node *n, const struct name_set *names,
+                         enum derivation how)
+{
+    for (size_t i = 0; i < names->n; i++)
+        follow_input(w, n, names->names[i], at_least(how, DERIVED_COMPUTED));
+    if (names->is_open)
+        follow_input(w, n, BYTES_NULL, DERIVED_UNKNOWN);
+}
+
+struct call {
+    struct walk *walk;
+    const struct lineage_origin *output;
+};
+
+// Follows a field of what a function returns or emits.
+static void follow_function(void *arg, struct fn *f)
+{
+    struct walk *w = ((struct call *)arg)->walk;
+    const struct lineage_origin *out = ((struct call *)arg)->output;
+    const struct fn_facts *facts = fn_facts(f);
+
+    for (const struct fn_move *m = facts->moves; m < facts->moves + facts->n_moves; m++) {
+        if (!bytes_is_null(m->to) && !bytes_is_null(out->field) && !bytes_eq(m->to, out->field))
+            continue;
+        w->has_key = w->has_key || m->may_be_key;
+        if (m->kind == MOVE_COMPUTED)
+            follow_names(w, out->node, &m->sources, out->derivation);
+        else if (m->kind == MOVE_ANY_FIELD)
+            follow_input(w, out->node, BYTES_NULL, DERIVED_UNKNOWN);
+        else if (!bytes_is_null(m->within))
+            follow_input(w, out->node, m->within, at_least(out->derivation, DERIVED_COMPUTED));
+        else
+            follow_input(w, out->node, m->from, out->derivation);
+    }
+    if (fact_may(facts->forwards_record))
+        follow_input(w, out->node, out->field,
+                     facts->forwards_record == FACT_YES ? out->derivation : DERIVED_UNKNOWN);
+    if (facts->has_other_moves)
+        follow_input(w, out->node, BYTES_NULL, DERIVED_UNKNOWN);
+}
+
 static void follow_expr(struct walk *w, const struct plan_node *n, const struct plan_expr *x,
                         enum derivation how)
 {
     if (x->fn != NULL)
-        follow_input(w, n, BYTES_NULL, DERIVED_UNKNOWN);
+        follow_names(w, n, &fn_facts(x->fn)->fields_read, how);
     if (x->compiled == NULL)
         return;
+    w->has_key = w->has_key || plan_expr_is_key(x);
     bool is_copy = expr_is_path(x->compiled, NULL) && expr_paths(x->compiled) == 1 &&
                    bytes_eq(expr_path(x->compiled, 0), expr_field(x->compiled, 0));
     for (int i = 0; i < expr_paths(x->compiled); i++)
@@ -69,8 +113,8 @@ static void follow_output(struct walk *w, struct plan_node *n, struct bytes name
     }
     if (!is_written && plan_node_has(n, TRAIT_SAME_VALUE | TRAIT_KEEPS_FIELDS))
         follow_input(w, n, name, how);
-    else if (plan_node_has_fn(n))
-        follow_input(w, n, BYTES_NULL, DERIVED_UNKNOWN);
+    else
+        plan_node_fns(n, follow_function, &(struct call){w, &here});
 }
 
 // Only a merge takes its fields from other inputs than the first.
@@ -114,4 +158,19 @@ const struct lineage_origin *lineage_of_use(const struct plan *p, const struct p
 {
     return use->expr != NULL ? lineage_of_expr(p, n, use->expr, a)
                              : lineage_of_field(p, n, use->name, a);
+}
+
+bool lineage_has_key(const struct plan *p, const struct plan_node *n, const struct field_use *use,
+                     struct arena *a)
+{
+    struct walk w = {.plan = p, .arena = a};
+
+    for (int i = 0; i < n->n_key_names && use->expr == NULL; i++)
+        if (bytes_eq_str(use->name, n->key_names[i]))
+            return true;
+    if (use->expr != NULL)
+        follow_expr(&w, n, use->expr, DERIVED_COPY);
+    else
+        follow_input(&w, n, use->name, DERIVED_COPY);
+    return w.has_key;
 }

@@ -33,4 +33,8 @@ const struct lineage_origin *lineage_of_expr(const struct plan *p, const struct 
 const struct lineage_origin *lineage_of_use(const struct plan *p, const struct plan_node *n,
                                             const struct field_use *use, struct arena *a);
 
+// Returns whether the value may be the record's key, or is named like a part of it.
+bool lineage_has_key(const struct plan *p, const struct plan_node *n, const struct field_use *use,
+                     struct arena *a);
+
 #endif

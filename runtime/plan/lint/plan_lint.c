@@ -91,100 +91,6 @@ static void lint_idle(struct plan *p, int source)
     }
 }
 
-// --- changes() treated as rows ---
-
-static bool carries_changes(const struct plan *p, const struct plan_node *n)
-{
-    while (n->n_inputs > 0 && n->kind != NODE_CHANGES) {
-        if (n->inputs[0].port != OUT_MAIN && n->inputs[0].port != OUT_REST)
-            return false;
-        n = &p->nodes[n->inputs[0].node];
-        if (n->kind != NODE_CHANGES && !plan_node_has(n, TRAIT_SAME_VALUE | TRAIT_PASSES_ROWS))
-            return false;
-    }
-    return n->kind == NODE_CHANGES;
-}
-
-// Warns, once per job, that an aggregate over changes() counts changes instead of rows.
-static void lint_counted(struct plan *p)
-{
-    for (int i = 0; i < p->n_nodes; i++) {
-        const struct plan_node *n = &p->nodes[i];
-        if (n->kind != NODE_AGGREGATE || !carries_changes(p, n))
-            continue;
-        plan_warn(p, n->line,
-                  "in aggregate: downstream of changes() it counts changes, not rows: a row that "
-                  "changes twice counts twice, and deletions count too. To count rows, use a view "
-                  "(select ..., count(*) from the table group by ...) (law 4)");
-        return;
-    }
-}
-
-// Returns whether a `to` publishes each row change under the row's key, as in a changelog topic.
-static bool keeps_row_key(const struct plan *p, const struct plan_node *to)
-{
-    for (const struct plan_node *n = to; n->kind != NODE_CHANGES; n = &p->nodes[n->inputs[0].node])
-        if (n->kind == NODE_BY)
-            return false;
-    return !to->to.has_key;
-}
-
-// Warns about a filter after changes(): it drops events but does not retract earlier writes.
-static void lint_stale(struct plan *p, struct plan_node *sink)
-{
-    struct plan_node *n = sink, *filter = NULL;
-    bool is_copy = sink->kind == NODE_INTO && sink->into.n == 0;
-
-    if ((!is_copy && sink->kind != NODE_TO) || !carries_changes(p, sink))
-        return;
-    for (; n->kind != NODE_CHANGES; n = &p->nodes[n->inputs[0].node])
-        if (plan_node_has(n, TRAIT_SAME_VALUE) && !plan_node_has(n, TRAIT_MERGES) &&
-            (n->traits.row_effects & ROWS_FILTERED))
-            filter = n;
-    if (filter != NULL && is_copy)
-        plan_warn(
-            p, filter->line,
-            "in %s: a row of %s becomes stale when its next change is filtered out. For the rows "
-            "that currently match, use a view (select * from the table where ...) (law 4)",
-            plan_node_word(filter), p->tables[sink->into.table].name);
-    // A filter on $old deliberately selects changes as events, so it gets no warning.
-    else if (filter != NULL && keeps_row_key(p, sink) && !plan_node_reads_old(filter))
-        plan_warn(p, filter->line,
-                  "in %s: no tombstone is published when a row stops passing, so \"%s\" keeps its "
-                  "last value that passed. To publish one, filter with :map(function(v) return v "
-                  "and CONDITION and v or null end), and test fields that may be nil first (law 4)",
-                  plan_node_word(filter), sink->to.topic);
-}
-
-// Warns if a job copies one table's changes into another table whose primary key lacks a column of
-// the first table's key. The copy then cannot identify the row that a change replaces.
-static void lint_rekeyed(struct plan *p, const struct plan_node *into)
-{
-    const struct plan_node *n = into;
-    const struct type *row;
-
-    if (into->kind != NODE_INTO || into->into.n > 0 || !carries_changes(p, into))
-        return;
-    while (n->kind != NODE_CHANGES && (n == into || plan_node_has(n, TRAIT_SAME_VALUE)))
-        n = &p->nodes[n->inputs[0].node];
-    if (n->kind != NODE_CHANGES || n->changes.table < 0)
-        return;
-    row = plan_row_type(p, n->changes.table);
-    for (size_t i = 0; i < row->n_fields; i++) {
-        struct bytes column = row->fields[i].name;
-
-        if (!plan_is_key_column(p, n->changes.table, column) ||
-            plan_is_key_column(p, into->into.table, column))
-            continue;
-        plan_warn(p, into->line,
-                  "in into: the primary key of %s lacks %.*s, so its rows stay when those of %s "
-                  "are deleted or get another key. Query %s through a view or an index (law 4)",
-                  p->tables[into->into.table].name, BYTES_FMT(column), n->changes.name,
-                  n->changes.name);
-        return;
-    }
-}
-
 // --- settings that cannot work as written ---
 
 static void lint_dropped(struct plan *p, const struct plan_table *t)
@@ -264,8 +170,6 @@ void plan_pass_lint(struct plan *p)
         lint_unread(p, &p->nodes[i]);
         lint_idle(p, i);
         lint_order(p, &p->nodes[i]);
-        lint_stale(p, &p->nodes[i]);
-        lint_rekeyed(p, &p->nodes[i]);
         lint_keyless(p, &p->nodes[i]);
         lint_sql(p, &p->nodes[i]);
     }
@@ -274,8 +178,9 @@ void plan_pass_lint(struct plan *p)
         lint_dropped(p, &p->tables[i]);
     }
     lint_dead(p);
-    lint_counted(p);
+    plan_lint_changes(p);
     lint_cycles(p);
     plan_lint_arrival(p);
+    plan_lint_table_reads(p);
     plan_lint_deadlines(p);
 }

@@ -6,6 +6,7 @@
 // until a watermark. The order of one driver's records is the same at any speed. The records of two
 // drivers interleave as they arrive, which differs between a live job and a backlog. That is
 // harmless until they reach an order-dependent operator, or overwrite the same column of a table.
+#include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/plan_passes.h"
 
 // Up to two of the sources or buffering operators that determine the order of a stream's records.
@@ -224,14 +225,43 @@ static void lint_requeued(struct plan *p, const struct drivers *of, int node, in
               plan_node_word(n), join->line, p->tables[table].name);
 }
 
+// Returns whether a primary key column of the table gets the record's key.
+static bool keeps_keys_apart(struct plan *p, const struct plan_node *n, int table)
+{
+    const struct node_effects *x = n->effects;
+
+    for (const struct field_use *use = x->uses; use < x->uses + x->n_uses; use++)
+        if (use->role == ROLE_COLUMN && use->table == table &&
+            (bytes_is_null(use->name) || plan_is_key_column(p, table, use->name)) &&
+            lineage_has_key(p, n, use, &p->arena))
+            return true;
+    return false;
+}
+
+// Warns if the timers of several keys can write one row. Each key's timers are in order, but a
+// partition that is ahead fires them before those of the other partitions.
+static void lint_timer_rows(struct plan *p, const struct drivers *of, int node, int table)
+{
+    const struct plan_node *n = &p->nodes[node], *timers = of[node].second;
+
+    if (timers == NULL || !has_timers(timers) || plan_node_has(timers, TRAIT_DEADLINES) ||
+        !of[node].last_is_fixed || p->tables[table].aggregate >= 0 ||
+        p->tables[table].history != NULL || bytes_is_null(overlap(p, node, node, table)) ||
+        keeps_keys_apart(p, n, table))
+        return;
+    plan_warn(p, n->line,
+              "in %s: if the timers of line %d write one row of %s for different keys, the last "
+              "one differs between a live job and a backlog. Put ctx.key into the primary key, or "
+              "add ordered = true (law 2)",
+              plan_node_word(n), timers->line, p->tables[table].name);
+}
+
 // Returns whether input k really feeds the node. A table's changes() has every Lua function as an
 // input, since any might write the table, but few do.
 static bool is_real_input(const struct plan *p, const struct plan_node *n, int k)
 {
-    for (int i = 0; n->kind == NODE_CHANGES && n->changes.table >= 0 && i < n->n_inputs; i++)
-        if (plan_node_writes(&p->nodes[n->inputs[i].node], n->changes.table))
-            return plan_node_writes(&p->nodes[n->inputs[k].node], n->changes.table);
-    return true;
+    return n->kind != NODE_CHANGES || n->changes.table < 0 ||
+           plan_node_feeds(p, &p->nodes[n->inputs[k].node], n->changes.table);
 }
 
 void plan_lint_arrival(struct plan *p)
@@ -250,8 +280,10 @@ void plan_lint_arrival(struct plan *p)
         }
         lint_operator(p, n, of[i]);
         lint_released(p, &p->nodes[i], of[i]);
-        for (int t = 0; t < p->n_tables; t++)
+        for (int t = 0; t < p->n_tables; t++) {
             lint_requeued(p, of, i, t);
+            lint_timer_rows(p, of, i, t);
+        }
     }
     for (int t = 0; t < p->n_tables; t++)
         lint_table(p, of, t);

@@ -48,6 +48,7 @@ enum atom_kind {
     ATOM_FILE_FUNCTION = 1 << 20,
     ATOM_BUILT = 1 << 21,
     ATOM_CLOSURE = 1 << 22,
+    ATOM_KEY = 1 << 23, // marks a value as ctx.key
 
     ATOMS_FALSY = ATOM_NIL | ATOM_FALSE,
     ATOMS_LITERAL = ATOM_TRUE | ATOM_TEXT | ATOM_INTEGER,
@@ -168,7 +169,7 @@ struct analysis {
     struct built *built;
     struct built foreign; // takes the assignments to tables that the function has not built
     struct table_call *table_calls;
-    bool uses_db, uses_sql;
+    bool uses_db, uses_sql, deletes_rows;
     bool indexes_nil; // in this round
 };
 

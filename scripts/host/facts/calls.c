@@ -186,6 +186,7 @@ static void use_escaped(struct analysis *x)
         } else if (a->kind == ATOM_DB_TABLE) {
             values_add_name(x, &x->tables_read, a->name);
             values_add_name(x, &x->tables_written, a->name);
+            x->deletes_rows = true;
         }
     }
 }

@@ -57,6 +57,8 @@ static struct values get_of_ctx(struct analysis *x, struct bytes name)
     }
     if (bytes_eq_str(name, "time") || bytes_eq_str(name, "now"))
         return values_of_kinds(x, ATOM_NUMBER);
+    if (bytes_eq_str(name, "key"))
+        return values_of_kinds(x, ATOM_KEY | ATOMS_UNKNOWN);
     if (bytes_is_null(name))
         call_escape(x, values_of_kinds(x, ATOM_CTX));
     return values_of_kinds(x, ATOMS_UNKNOWN);
@@ -81,6 +83,8 @@ static struct values get_of_db_table(struct analysis *x, struct bytes table, str
         values_add_name(x, &x->tables_read, table);
     if (!is_get)
         values_add_name(x, &x->tables_written, table);
+    if (bytes_is_null(method) || bytes_eq_str(method, "delete"))
+        x->deletes_rows = true;
     return values_of(x, (struct atom){.kind = ATOM_DB_METHOD, .name = method, .within = table});
 }
 

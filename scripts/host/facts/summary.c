@@ -94,6 +94,7 @@ static void add_moves(struct analysis *x, const struct built_field *f, struct bu
     m = (struct fn_move){.to = m.to,
                          .kind = MOVE_COMPUTED,
                          .never_nil = !(f->value.kinds & ATOM_NIL),
+                         .may_be_key = (f->value.kinds & ATOM_KEY) != 0,
                          .sources = set_of(sources, false, a)};
     for (size_t i = 0; i < sources.n; i++)
         m.is_scaled = m.is_scaled || sources.atoms[i]->number != 0;
@@ -200,6 +201,7 @@ static void find_ctx_uses(struct analysis *x, struct fn_facts *facts, struct are
     facts->uses_sql = fact_of(x->uses_sql, is_db_lost);
     facts->tables_read = set_of(x->tables_read, is_db_lost || x->uses_sql, a);
     facts->tables_written = set_of(x->tables_written, is_db_lost || x->uses_sql, a);
+    facts->deletes_rows = fact_of(x->deletes_rows, is_db_lost || x->uses_sql);
     facts->methods = set_of(x->methods, is_lost, a);
     facts->sets_key =
         fact_of((key.kinds & ~(unsigned)ATOM_NIL) != 0,
