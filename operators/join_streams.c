@@ -20,6 +20,7 @@
 #include "operators/cache/groupkey.h"
 #include "operators/cache/keyed.h"
 #include "operators/cache/pack.h"
+#include "operators/join_key_forms.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/plural.h"
 #include "runtime/engine/delivery.h"
@@ -92,6 +93,32 @@ static int meet(struct join *j, struct waiting_key *k, struct event *ev, int sid
     return rc;
 }
 
+// Meets the records that have the key in another form. Such a pair gets the left record's form.
+static int meet_other_forms(struct join *j, const struct value *own, struct event *ev, int side,
+                            bool *met, struct err *e)
+{
+    struct arena *a = run_arena(j->op.run);
+    struct value parts[LANES_PARTS_MAX];
+    struct key_forms forms;
+    int rc = 0;
+
+    if (!key_forms_find(&forms, &j->buffer, side == SIDE_LEFT ? SIDE_RIGHT : SIDE_LEFT, own, a))
+        return 0;
+    while (rc >= 0 && key_forms_next(&forms, parts)) {
+        struct value_array array = {(size_t)forms.n_parts, parts};
+        struct value all = {.type = VALUE_ARRAY, .array = &array};
+        struct waiting_key k = {.parts = parts};
+        struct event paired = *ev;
+
+        if (side == SIDE_RIGHT) {
+            paired.key = value_copy(ev->key.type == VALUE_ARRAY ? &all : parts, a);
+            paired.key_raw = BYTES_NULL;
+        }
+        rc = meet(j, &k, &paired, side, met, e);
+    }
+    return rc;
+}
+
 static int wait_for_others(struct join *j, const struct waiting_key *k, struct event *ev, int side,
                            bool met, struct err *e)
 {
@@ -125,7 +152,8 @@ int join_streams_process(struct join *j, struct event *ev, int side, struct err 
         run_late(j->op.run, &j->op, ev, j->op.watermark);
         return 0;
     }
-    rc = meet(j, &k, ev, side, &met, e);
+    rc = meet_other_forms(j, k.parts, ev, side, &met, e);
+    rc = rc < 0 ? rc : meet(j, &k, ev, side, &met, e);
     return rc < 0 ? rc : wait_for_others(j, &k, ev, side, met, e);
 }
 

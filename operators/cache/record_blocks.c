@@ -589,6 +589,7 @@ static int load_record(struct loading *l, struct bytes *in)
         return damaged(l->err);
     size_t size = record_size(b->key.n, packed.n);
 
+    key_kinds_add(b->kinds[x.side], parts, b->lanes->spec.n_key);
     x.time = (int64_t)((uint64_t)x.time + (uint64_t)l->rows.time);
     l->last_seq = x.seq;
     buf_reserve(&b->scratch, size);

@@ -7,6 +7,7 @@
 #ifndef LEAT_OPERATORS_CACHE_RECORD_BLOCKS_H
 #define LEAT_OPERATORS_CACHE_RECORD_BLOCKS_H
 
+#include "operators/cache/key_kinds.h"
 #include "operators/cache/lanes.h"
 #include "operators/cache/record_index.h"
 #include "operators/cache/spill_filter.h"
@@ -33,6 +34,8 @@ struct record_blocks {
     char *number;           // the name under which n_live is stored
     char *alive_number;     // the name under which stored_alive is stored
     struct buf scratch, key;
+    // The kinds of each part of the keys that were loaded, or added to either tier.
+    uint64_t kinds[SIDES][LANES_PARTS_MAX];
 };
 
 // A key as lanes_spec.encode gives it, and its record_index_hash.

@@ -153,6 +153,7 @@ void waiting_add(struct waiting_records *w, const struct waiting_key *k, int sid
                                .own_key = has_own_key(w, k),
                                .done = done};
 
+    key_kinds_add(w->blocks.kinds[side], k->parts, w->rows.spec.n_key);
     if (w->fast) {
         record_blocks_add(&w->blocks, k->block, side, &r);
         return;

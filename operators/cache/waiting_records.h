@@ -61,6 +61,18 @@ static inline bool waiting_is_done(struct waiting_record x)
     return x.in_block != NULL ? x.in_block->done : x.in_lane->flags.done;
 }
 
+// Returns the kinds that a part of the key has on one side. The rows of an earlier run are not read
+// for this, and are assumed to have strings and plain numbers, and the kinds that were seen since.
+static inline uint64_t waiting_key_kinds(const struct waiting_records *w, int side, int part)
+{
+    const struct spill_filter *spilled = &w->blocks.spilled;
+    uint64_t seen = w->blocks.kinds[side][part];
+
+    if (!spilled->has_unknown || lanes_dead(&w->rows, spilled->unknown_to))
+        return seen;
+    return seen | KEY_KIND_BIT(KEY_KIND_TEXT) | KEY_KIND_BIT(KEY_KIND_PLAIN);
+}
+
 // Set `fast` first. Of the spec, only the key, `kept` and `ahead` may be set.
 int waiting_open(struct waiting_records *w, struct operator *o, const struct lanes_spec *spec,
                  struct err *e) LEAT_CHECKED;
