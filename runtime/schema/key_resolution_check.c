@@ -114,3 +114,53 @@ int key_resolution_check(const struct schema *writer, const struct value *writte
     return compare(&(struct side){&writer->tree, *written}, &(struct side){&reader->tree, *read},
                    reader->source.kind == SCHEMA_JSON && reader->tree.n_fields > 0, a, e);
 }
+
+// --- defaults ---
+
+// Returns the value, as JSON, at which the reader may lack the field; BYTES_NULL: there is none.
+static struct bytes exempt_value(const struct field_tree *field)
+{
+    if (!bytes_is_null(field->fallback))
+        return field->fallback;
+    return field->type->optional ? BYTES_LIT("null") : BYTES_NULL;
+}
+
+// Finds an exempt field of `w` that `r` lacks. With `earlier`, it must have another value there.
+static const struct field_tree *find_exempt(const struct field_tree *w,
+                                            const struct field_tree *earlier,
+                                            const struct field_tree *r)
+{
+    for (const struct field_tree *f = w->fields; f < w->fields + w->n_fields; f++) {
+        const struct field_tree *read = field_for(r, w, f->name), *found;
+        const struct field_tree *was = earlier != NULL ? field_named(earlier, f->name) : NULL;
+
+        if (earlier != NULL && was == NULL)
+            continue;
+        if (read != NULL && (found = find_exempt(f, was, read)) != NULL)
+            return found;
+        if (read == NULL && !bytes_is_null(exempt_value(f)) &&
+            (was == NULL ||
+             (!bytes_is_null(exempt_value(was)) && !bytes_eq(exempt_value(was), exempt_value(f)))))
+            return f;
+    }
+    return NULL;
+}
+
+bool key_has_exempt_field(const struct schema *writer, const struct schema *reader)
+{
+    return find_exempt(&writer->tree, NULL, &reader->tree) != NULL;
+}
+
+int key_defaults_check(const struct schema *writer, const struct schema *earlier,
+                       const struct schema *reader, struct err *e)
+{
+    const struct field_tree *f = find_exempt(&writer->tree, &earlier->tree, &reader->tree);
+
+    if (f == NULL)
+        return 0;
+    return err_set(e, LEAT_ESCHEMA,
+                   "the job's key_schema lacks the field \"%.*s\", whose default has changed, so "
+                   "different keys would be merged. Rebuild the job as a new version, with a "
+                   "key_schema that has it",
+                   BYTES_FMT(f->name));
+}

@@ -15,4 +15,11 @@ int key_resolution_check(const struct schema *writer, const struct value *writte
                          const struct schema *reader, const struct value *read, struct arena *a,
                          struct err *e) LEAT_CHECKED;
 
+// Tests whether the writer has a field that the reader lacks, and that is exempt at some value.
+bool key_has_exempt_field(const struct schema *writer, const struct schema *reader);
+// Fails with LEAT_ESCHEMA if an earlier version of the writer exempts such a field at another
+// value, since the reader would take both values for one key.
+int key_defaults_check(const struct schema *writer, const struct schema *earlier,
+                       const struct schema *reader, struct err *e) LEAT_CHECKED;
+
 #endif

@@ -115,6 +115,42 @@ static int check_key(const struct decoder *d, const struct writer *w, struct byt
                                           read->arena, e);
 }
 
+// Compares the defaults of a key's writer schema with those of the subject's earlier versions. A
+// conflict goes to `why`, and the result is that of the catalog.
+static int compare_defaults(const struct decoder *d, const struct writer *w,
+                            const struct catalog_entry *own, struct err *why, struct err *e)
+{
+    const struct decoding *how = &d->how;
+    struct arena a = {0};
+    int rc = 0;
+
+    if (w->as_written == NULL || how->subject == NULL ||
+        !key_has_exempt_field(w->schema, how->reader))
+        return 0;
+    bool is_listed =
+        own->version > 0 && own->subject != NULL && strcmp(own->subject, how->subject) == 0;
+    for (int32_t v = 1; rc == 0 && why->code == 0 && (!is_listed || v < own->version); v++) {
+        struct catalog_entry entry = {0};
+        const struct schema *earlier;
+        struct err failure = {0};
+
+        if (v == how->version)
+            continue;
+        arena_reset(&a);
+        rc = d->catalog->ops->by_subject(d->catalog, how->subject, v, &a, &entry, &failure);
+        if (rc == LEAT_ENOTFOUND && (is_listed || v < how->version))
+            rc = 0; // the version has been deleted
+        else if (rc != 0 && rc != LEAT_ENOTFOUND)
+            rc = err_set(e, rc, "%s", failure.text);
+        else if (rc == 0 && entry.id == w->id)
+            break;
+        else if (rc == 0 && schema_parse(&entry.text, SCHEMA_AS_STORED, &a, &earlier, NULL) == 0)
+            why->code = key_defaults_check(w->schema, earlier, how->reader, why);
+    }
+    arena_deinit(&a);
+    return rc == LEAT_ENOTFOUND ? 0 : rc;
+}
+
 static int look_up(struct decoder *d, struct arena *a, struct writer *w, struct err *e)
 {
     struct catalog_entry entry = {0};
@@ -123,7 +159,12 @@ static int look_up(struct decoder *d, struct arena *a, struct writer *w, struct 
 
     if (rc == LEAT_ENOTFOUND)
         return err_set(e, LEAT_ESCHEMA, "unknown schema id %d", w->id);
-    if (rc != 0 || compile(d, &entry.text, a, w, &why) == 0)
+    if (rc != 0)
+        return rc;
+    why.code = compile(d, &entry.text, a, w, &why);
+    if (why.code == 0)
+        rc = compare_defaults(d, w, &entry, &why, e);
+    if (rc != 0 || why.code == 0)
         return rc;
     w->unreadable = entry.subject != NULL
                         ? arena_printf(a, "version %d of %s (id %d) cannot be read: %s",

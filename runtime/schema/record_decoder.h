@@ -17,6 +17,9 @@ struct decoding {
     const struct schema *reader;    // NULL: decode each record with its writer schema
     struct bytes context;           // the registry context of the records' ids (subject_context)
     const struct fieldplan *fields; // the fields to extract from each record; may be NULL
+    // For keys: the reader's subject, or NULL, and its version there, or 0.
+    const char *subject;
+    int32_t version;
     // The fields that the job uses. A record fails if the writer schema cannot supply one of these.
     // Any other field that the writer schema lacks just reads as missing.
     struct schema_names needed;

@@ -115,6 +115,20 @@ static int recording_id_of(struct catalog *c, struct bytes context, struct uuid 
     return 0;
 }
 
+static int recording_by_subject(struct catalog *c, const char *subject, int32_t version,
+                                struct arena *a, struct catalog_entry *out, struct err *e)
+{
+    struct schemas *s = container_of(c, struct schemas, recording);
+
+    if (s->catalog == NULL || s->catalog->ops->by_subject == NULL)
+        return err_set(e, LEAT_ENOTFOUND, "no schema registry is configured");
+
+    int rc = s->catalog->ops->by_subject(s->catalog, subject, version, a, out, e);
+    if (rc == 0 && s->shared != NULL)
+        schema_cache_add(s->shared, out, (struct uuid){0});
+    return map_catalog_error(rc, e);
+}
+
 // --- setup ---
 
 static void open_source(struct schemas *s, int node)
@@ -136,6 +150,8 @@ static void open_source(struct schemas *s, int node)
             how.times = n->source.debezium.options->times;
         if (subject != NULL) {
             how.reader = subject->schema;
+            how.subject = plan_node_schema(n, k)->name;
+            how.version = subject->entry.version;
             how.context =
                 subject_context(subject->entry.subject != NULL ? subject->entry.subject
                                                                : plan_node_schema(n, k)->name);
@@ -148,8 +164,8 @@ static void open_source(struct schemas *s, int node)
 
 struct schemas *schemas_new(const struct plan *p, struct catalog *c)
 {
-    static const struct catalog_ops recording = {.by_id = recording_by_id,
-                                                 .id_of = recording_id_of};
+    static const struct catalog_ops recording = {
+        .by_id = recording_by_id, .id_of = recording_id_of, .by_subject = recording_by_subject};
 
     if (!plan_has_ids(p))
         return NULL;

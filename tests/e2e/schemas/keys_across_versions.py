@@ -127,6 +127,16 @@ class NewerWriters(unittest.TestCase):
         until("the new version has both rows", lambda: "110" in self.server.leat(
             "query", "bank", "select total from totals").out)
 
+    def test_a_changed_default_does_not_merge_keys(self):
+        self.start(NARROW)
+        keys = []
+        for bank in "main", "west":
+            schema = record(id="int", bank=field("string", default=bank))
+            keys.append(framed(self.registry.register("accounts-key", schema),
+                               encode(schema, {"id": 7, "bank": bank})))
+        self.send(*keys)
+        self.check((1, 1), 'field "bank", whose default has changed')
+
     def test_a_new_field_of_a_nested_record(self):
         def nested(**fields):
             return record(of={**record(id="int", **fields), "name": "Inner"})
