@@ -9,7 +9,8 @@
 // The plan has the fields in writing order already (positional ones first, then named, sorted).
 // What has no value has none after them either: a deletion stays one, unless an expression makes a
 // record of the row before, $old. (In a stream that is neither a changelog nor changes of rows any
-// of the record's own data will do: $key, $time.)
+// of the record's own data will do for select: $key, $time. Without RULE_SET_TOMBSTONES it does for
+// set too.)
 #include "operators/support/cells.h"
 #include "operators/support/object_builder.h"
 #include "runtime/expr/expr.h"
@@ -27,13 +28,16 @@ static const struct select_settings *settings_of(const struct plan_node *n)
 
 struct select {
     struct operator op;
-    bool reads_old, reads_meta;
+    bool reads_old;
+    bool fills_tombstones; // in a stream that is neither a changelog nor changes of rows
     bool omits_nil; // the job lacks RULE_NULLS
 };
 
 static int select_open(struct operator *o, struct err *e)
 {
     struct select *s = (struct select *)o;
+    bool may_fill = !plan_node_has(o->node, TRAIT_KEEPS_FIELDS) ||
+                    !plan_follows(run_plan(o->run), RULE_SET_TOMBSTONES);
 
     (void)e;
     s->omits_nil = !plan_follows(run_plan(o->run), RULE_NULLS);
@@ -41,7 +45,7 @@ static int select_open(struct operator *o, struct err *e)
         const struct expr *x = settings_of(o->node)->fields[i].expr.compiled;
 
         s->reads_old = s->reads_old || (x != NULL && expr_reads_old(x));
-        s->reads_meta = s->reads_meta || (x != NULL && expr_reads_meta(x));
+        s->fills_tombstones = s->fills_tombstones || (may_fill && x != NULL && expr_reads_meta(x));
     }
     return 0;
 }
@@ -52,7 +56,7 @@ static bool stays_deleted(const struct operator *o, const struct event *ev)
 
     bool of_rows = o->node->on_changelog || ev->old != NULL;
 
-    return value_is_nil(&ev->view.root) && !(of_rows ? s->reads_old : s->reads_meta);
+    return value_is_nil(&ev->view.root) && !(of_rows ? s->reads_old : s->fills_tombstones);
 }
 
 static bool removes(const struct operator *o, const struct plan_expr *x)
@@ -180,7 +184,7 @@ const struct word word_set = {
     .size = sizeof(struct select_settings),
     .traits = {.flags = TRAIT_KEEPS_FIELDS | TRAIT_SAME_CHANGE | TRAIT_STATELESS | TRAIT_IMMEDIATE |
                         TRAIT_PASSES_ROWS,
-               .rules = RULE_BIT(RULE_NULLS)},
+               .rules = RULE_BIT(RULE_NULLS) | RULE_BIT(RULE_SET_TOMBSTONES)},
     .fields = assigned_fields,
     .gives = set_gives,
     .shard = select_shard,

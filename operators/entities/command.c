@@ -19,8 +19,9 @@
 #include "runtime/plan/entities/fn_entity.h"
 #include "runtime/plan/plan_shard.h"
 #include "runtime/record/json_put.h"
+#include "runtime/record/type_tags.h"
 
-enum { EVENT_HEADERS = 6 };
+enum { EVENT_HEADERS_MAX = 7 };
 
 struct command_operator {
     struct decider decider;
@@ -38,6 +39,7 @@ struct attempt {
     struct event event; // the command's record, at the decision's time and with the entity's id
     struct stored_result outcome;
     struct fn_entity call;
+    size_t tag_bytes; // the size of the type tags of its events so far
 };
 
 static const struct plan_commands *settings_of(const struct operator *o)
@@ -190,10 +192,12 @@ static struct bytes number_text(const char *prefix, int64_t n, struct arena *a)
     return bytes_of(text, length + number_format_int(n, text + length));
 }
 
-static void set_headers(const struct decider *d, const struct stored_result *r, struct event *ev)
+static void set_headers(const struct decider *d, const struct stored_result *r, struct bytes tags,
+                        struct event *ev)
 {
     struct arena *a = run_arena(d->op.run);
-    struct header *h = arena_alloc(a, EVENT_HEADERS * sizeof *h);
+    struct header *h = arena_alloc(a, EVENT_HEADERS_MAX * sizeof *h);
+    size_t n = 5;
     char *topic = arena_alloc(a, UUID_BASE64_SIZE);
 
     uuid_base64(d->commands_id, topic);
@@ -204,14 +208,17 @@ static void set_headers(const struct decider *d, const struct stored_result *r, 
                            number_text("", r->result.fingerprint, a)};
     h[3] = (struct header){BYTES_LIT(EVENT_HEADER_OFFSET), number_text("", r->offset, a)};
     h[4] = (struct header){BYTES_LIT(EVENT_HEADER_TOPIC), bytes_str(topic)};
-    h[5] = (struct header){BYTES_LIT(EVENT_HEADER_USER), r->user};
+    if (r->user.n > 0)
+        h[n++] = (struct header){BYTES_LIT(EVENT_HEADER_USER), r->user};
+    if (!bytes_is_null(tags))
+        h[n++] = (struct header){BYTES_LIT(EVENT_HEADER_TYPES), tags};
     ev->headers = h;
-    ev->n_headers = r->user.n > 0 ? EVENT_HEADERS : EVENT_HEADERS - 1;
+    ev->n_headers = n;
 }
 
-// Appends the entity's next event to x->json, and gives a copy of its text.
+// Appends the entity's next event to x->json, and gives a copy of its text, and its type tags.
 static int write_event(struct command_operator *x, struct attempt *t, const struct fn_event *event,
-                       struct bytes *text, struct err *e)
+                       struct bytes *text, struct bytes *tags, struct err *e)
 {
     struct command_result *r = &t->outcome.result;
     struct buf *out = &x->json;
@@ -225,7 +232,10 @@ static int write_event(struct command_operator *x, struct attempt *t, const stru
     json_put_name(out, "data");
     int rc = value_write_json(&event->data, out, e);
     json_put_close(out, '}');
-    if (rc == 0 && out->n > COMMAND_BYTES_MAX)
+    if (rc == 0 && x->decider.records_types)
+        *tags = type_tags_of(&event->data, run_arena(x->decider.op.run));
+    t->tag_bytes += tags->n;
+    if (rc == 0 && out->n + t->tag_bytes > COMMAND_BYTES_MAX)
         return err_set(e, LEAT_EBUDGET, "the events of one command exceed %d bytes",
                        COMMAND_BYTES_MAX);
     *text = arena_copy(run_arena(x->decider.op.run), bytes_of(out->p + start, out->n - start));
@@ -244,10 +254,10 @@ static int emit_event(struct command_operator *x, struct attempt *t, const struc
                        .time = t->event.time,
                        .key = t->event.key,
                        .key_raw = t->event.key_raw};
-    struct bytes text;
-    int rc = write_event(x, t, event, &text, e);
+    struct bytes text, tags = BYTES_NULL;
+    int rc = write_event(x, t, event, &text, &tags, e);
 
-    set_headers(&x->decider, &t->outcome, &ev);
+    set_headers(&x->decider, &t->outcome, tags, &ev);
     if (rc == 0)
         rc = view_scan(&ev.view, source->fields, FORMAT_JSON, text, run_arena(o->run), e);
     if (rc == 0)
@@ -259,6 +269,7 @@ static int emit_events(struct command_operator *x, struct attempt *t, struct err
 {
     int rc = 0;
 
+    t->tag_bytes = 0;
     buf_clear(&x->json);
     buf_append_byte(&x->json, '[');
     for (size_t i = 0; i < t->call.n_events && rc == 0; i++)

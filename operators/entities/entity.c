@@ -8,11 +8,17 @@
 #include "operators/entities/entity.h"
 
 #include "operators/cache/keyed.h"
+#include "operators/support/object_builder.h"
 #include "runtime/engine/entities/decider.h"
 #include "runtime/plan/entities/fn_entity.h"
+#include "runtime/record/conform.h"
+#include "runtime/record/type_tags.h"
 
 static const char *const event_fields[] = {"entity", "id", "version", "type", "data"};
 enum { FIELD_ENTITY, FIELD_ID, FIELD_VERSION, FIELD_TYPE, FIELD_DATA, EVENT_FIELDS };
+
+static const struct value_object no_fields = {0};
+static const struct value empty_object = {.type = VALUE_OBJECT, .object = &no_fields};
 
 struct entity {
     struct operator op;
@@ -43,10 +49,9 @@ static int entity_open(struct operator *o, struct err *e)
 
 struct value entity_initial_state(const struct operator *entity)
 {
-    static const struct value_object empty = {0};
     struct value state = settings_of(entity)->state;
 
-    return value_is_nil(&state) ? (struct value){.type = VALUE_OBJECT, .object = &empty} : state;
+    return value_is_nil(&state) ? empty_object : state;
 }
 
 static int load(struct keyed_entry *entry, struct arena *a, int64_t *version, struct value *state,
@@ -99,6 +104,41 @@ static int read_envelope(struct entity *x, struct event *ev, struct value *field
     return rc;
 }
 
+// Gives the event's data the types that it was written with, and then the declared ones. Its text
+// stays as it is. The tags of an imported event may describe other data, so they are ignored.
+static int restore_types(struct entity *x, struct event *ev, struct bytes kind, struct err *e)
+{
+    const struct type *all = settings_of(&x->op)->events.type;
+    const struct type *declared = all != NULL ? type_member(all, kind) : NULL;
+    struct bytes tags = event_header(ev, EVENT_HEADER_TYPES);
+    struct arena *a = run_arena(x->op.run);
+    struct value_object *o;
+    struct value data;
+    struct view text = ev->view;
+
+    bool has_tags = !type_tags_are_empty(tags) && event_sequence(run_plan(x->op.run), ev) >= 0;
+    if (declared == NULL && !has_tags)
+        return 0;
+    int rc = view_slot_token(&ev->view, x->slots[FIELD_DATA], &data, e);
+    if (rc != 0)
+        return rc;
+    if (value_is_nil(&data))
+        data = empty_object;
+    if (has_tags)
+        rc = type_tags_apply(tags, &data, a, e);
+    if (rc == 0 && declared != NULL)
+        rc = conform_value(declared, &data, a, e);
+    if (rc == 0)
+        rc = object_builder_copy(&text.root, 1, a, &o, e);
+    if (rc != 0)
+        return err_wrap(e, rc, "data");
+    object_builder_put(o, BYTES_LIT("data"), data);
+    view_of(&ev->view, text.plan, (struct value){.type = VALUE_OBJECT, .object = o}, a);
+    ev->view.raw = text.raw;
+    ev->view.format = text.format;
+    return 0;
+}
+
 static int evolve(struct entity *x, struct event *ev, int64_t version, struct err *e)
 {
     struct operator *o = &x->op;
@@ -148,7 +188,9 @@ static int entity_process(struct operator *o, struct event *ev, int input, struc
     own.key = fields[FIELD_ID];
     own.key_raw = own.key.s;
     operator_touch(o, &own.key, TOUCH_ORDER | TOUCH_STRICT);
-    rc = evolve(x, &own, fields[FIELD_VERSION].i, e);
+    rc = restore_types(x, &own, fields[FIELD_TYPE].s, e);
+    if (rc == 0)
+        rc = evolve(x, &own, fields[FIELD_VERSION].i, e);
     if (rc != 0)
         return err_wrap(e, rc, "event %.*s of %s \"%.*s\", version %lld",
                         BYTES_FMT(fields[FIELD_TYPE].s), settings_of(o)->name, BYTES_FMT(own.key.s),
@@ -237,6 +279,12 @@ static const struct setting settings[] = {
     {SETTING("state", VALUE, struct plan_entity, state),
      .about = "The state before the first event; without it, an empty table.",
      .example = ENTITY_EXAMPLE("state = { balance = 100 },", "", ENTITY_EXAMPLE_DECIDE)},
+    {SETTING("events", SCHEMA, struct plan_entity, events), .flags = SETTING_BY_LUA,
+     .type = "table",
+     .about = "For each kind of event, the types of its data as in a schema. They also apply to "
+              "the events that are stored already.",
+     .example = ENTITY_EXAMPLE("events = { Opened = { amount = \"decimal(12,2)\" } },", "",
+                               ENTITY_EXAMPLE_DECIDE)},
     {SETTING("keep_results", DURATION, struct plan_entity, keep_ms),
      .flags = SETTING_WHEN | SETTING_POSITIVE, .fallback = INT64_C(24) * 3600 * 1000,
      .about = "How long the result of a command is kept, and so how long its idempotency key "

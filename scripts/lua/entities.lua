@@ -35,6 +35,27 @@ do
     end
   end
 
+  -- Returns the object type with these fields. `what` is their option, and `name` their owner.
+  local function object_type(line, word, what, name, fields)
+    local t = field_type(line, name, fields, 0)
+    if t.depth > DEPTH_MAX then
+      fail(line, "in %s: %s are nested more than %d levels deep", word, what, DEPTH_MAX)
+    end
+    return schema_of(line, word, handle(shape, { type = t, line = line }))
+  end
+
+  local function events_type(line, name, kinds)
+    local ok = type(kinds) == "table" and not data[kinds] and #keys(kinds) > 0
+    for kind, fields in pairs(ok and kinds or {}) do
+      ok = ok and type(kind) == "string" and type(fields) == "table"
+          and (data[fields] ~= nil or fields[1] == nil)
+    end
+    if not ok then
+      fail(line, 'in entity: events are given by name: { Booked = { amount = "decimal(12,2)" } }')
+    end
+    return object_type(line, "entity", "events", name, kinds)
+  end
+
   function words.entity(name, ...)
     local line = at_load("entity")
     check_name(line, "entity", name)
@@ -46,6 +67,7 @@ do
         string.format('entity "%s" needs its options: { evolve = function(s, e) ... end }', name))
     return given(line, "entity", function(o)
       local s = settings_of(line, language.words.entity, name, o)
+      if o.events ~= nil then s.events = events_type(line, name, o.events) end
       more.done = true
       if not commands then add_shared_nodes(line) end
       local h = named(node("entity", line, s, input(data[events])), "entity[" .. name .. "]")
@@ -60,12 +82,9 @@ do
     if params[1] ~= nil then
       fail(line, 'in command: params are given by name: { amount = "integer" }')
     end
-    local t = field_type(line, name, params, 0)
-    if t.depth > DEPTH_MAX then
-      fail(line, "in command: params are nested more than %d levels deep", DEPTH_MAX)
-    end
+    local t = object_type(line, "command", "params", name, params)
     t.name = "the parameters of " .. name
-    return schema_of(line, "command", handle(shape, { type = t, line = line }))
+    return t
   end
 
   local function check_path(line, c)

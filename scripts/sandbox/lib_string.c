@@ -16,6 +16,7 @@
 #include "runtime/base/limits.h"
 #include "scripts/sandbox/lua_binary_userdata.h"
 #include "runtime/base/pattern.h"
+#include "runtime/plan/editions/editions.h"
 #include "scripts/sandbox/values.h"
 
 #define STEPS_BASE 4000000
@@ -472,6 +473,33 @@ void lib_take_binary(lua_State *L, const char *const *names, enum lib_strings gi
     }
 }
 
+// --- arithmetic ---
+
+// Upvalue: Lua's own metamethod, which converts the string to a number. While a job is loaded or a
+// test prepares its input, that is allowed in every edition.
+static int string_arithmetic(lua_State *L)
+{
+    const struct host *h = host_of(L);
+
+    if (h->call != NULL && h->plan != NULL && plan_follows(h->plan, RULE_STRING_ARITHMETIC))
+        host_raise_class(L, LEAT_ETYPE,
+                         "cannot do arithmetic on a string: convert it with dec() or tonumber()");
+    return lua_tocfunction(L, lua_upvalueindex(1))(L);
+}
+
+// Wraps the metamethods in the strings' metatable, which is on top of the stack.
+static void guard_arithmetic(lua_State *L)
+{
+    static const char *const events[] = {"__add", "__sub", "__mul",  "__mod",
+                                         "__pow", "__div", "__idiv", "__unm"};
+
+    for (size_t i = 0; i < ARRAY_LEN(events); i++) {
+        (void)lua_getfield(L, -1, events[i]);
+        lua_pushcclosure(L, string_arithmetic, 1);
+        lua_setfield(L, -2, events[i]);
+    }
+}
+
 void lib_string_open(lua_State *L)
 {
     static const char *const alike[] = {"byte", "char",   "find",  "format",   "gmatch", "gsub",
@@ -500,7 +528,8 @@ void lib_string_open(lua_State *L)
     lua_pushliteral(L, "");
     (void)lua_getmetatable(L, -1); // [words, ours, "", meta]
     lua_pushvalue(L, -3);
-    lua_setfield(L, -2, "__index"); // arithmetic on strings stays as it is in Lua
+    lua_setfield(L, -2, "__index");
+    guard_arithmetic(L);
     lua_pushboolean(L, false);
     lua_setfield(L, -2, "__metatable");
     lua_pop(L, 2); // [words, ours]

@@ -8,6 +8,7 @@
 #include "runtime/engine/entities/decider.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
+#include "runtime/record/type_tags.h"
 #include "runtime/testkit/driver_log.h"
 #include "scripts/sandbox/values.h"
 
@@ -70,6 +71,13 @@ static struct bytes event_text(lua_State *L, struct testing *t, struct bytes id,
     return text;
 }
 
+static struct bytes event_tags(struct testing *t, const struct value *given)
+{
+    struct value data = json_get(given, "data", &t->arena);
+
+    return value_is_object(&data) ? type_tags_of(&data, &t->arena) : BYTES_LIT("{}");
+}
+
 int test_given(lua_State *L)
 {
     struct testing *t = test_of(L);
@@ -88,17 +96,18 @@ int test_given(lua_State *L)
         return luaL_error(L, "t:given: %s", e.text);
     for (lua_Integer i = 1; !t->stopped && lua_rawgeti(L, 4, i) != LUA_TNIL; i++, lua_pop(L, 1)) {
         // The events are numbered like the job's own, so that they may follow those of commands.
-        struct header *sequence = arena_alloc(&t->arena, sizeof *sequence);
+        struct header *headers = arena_alloc(&t->arena, 2 * sizeof *headers);
         struct act act = send_act(t, topic, id);
         struct value given;
 
         value_take(L, -1, &t->arena, &given);
-        sequence->name = BYTES_LIT(EVENT_HEADER_SEQUENCE);
-        sequence->value = bytes_str(
+        headers[0].name = BYTES_LIT(EVENT_HEADER_SEQUENCE);
+        headers[0].value = bytes_str(
             arena_printf(&t->arena, "%s:%lld", t->plan->job, (long long)end_of(t, topic)));
         act.record.value = event_text(L, t, id, ++version, &given);
-        act.record.headers = sequence;
-        act.record.n_headers = 1;
+        headers[1] = (struct header){BYTES_LIT(EVENT_HEADER_TYPES), event_tags(t, &given)};
+        act.record.headers = headers;
+        act.record.n_headers = plan_follows(t->plan, RULE_EVENT_TYPES) ? 2 : 1;
         test_perform(L, t, &act);
     }
     return 0;

@@ -51,9 +51,24 @@ CASES = [
     ("row-holds", 'from "in" :into(rows)',
      't:send("in", { id = 1, x = -1 }, { key = "a" }) t:send("in", { id = 1 }, { key = "b" })',
      't:parked { { key = "a" } }', 't:parked { { key = "a" }, { key = "b" } }'),
+    ("event-types",
+     """local thing = entity "thing" { evolve = function() end }
+        thing:command "make" { create = true, params = { price = "decimal(9,2)" },
+          decide = function(c, s, ctx) ctx:event("Made", c) end }
+        thing:events() :map(function(e) return { is_text = type(e.data.price) == "string" } end)
+          :to "out" """,
+     't:command("make", { id = "a", price = 9.5 })',
+     't:expect("out", { { is_text = true } })', 't:expect("out", { { is_text = false } })'),
+    ("set-tombstones",
+     """from.outbox { name = "in", sqlite = "app.db", table = "outbox", value = "payload" }
+          :set { kind = "$header.eventType" } :to "out" """,
+     't:send("in", { id = "e", aggregatetype = "a", aggregateid = "1", type = "T",'
+     ' payload = null })',
+     't:expect("out", { { kind = "T" } })', 't:expect("out", { null })'),
 ]
 # The other rules, and the scripts that test them.
 ELSEWHERE = {"money-amounts": "tests/upgrade/stored_editions.py",
+             "string-arithmetic": "tests/upgrade/edition_rules.py",
              "free-constant-keys": "tests/upgrade/constant_keys.py"}
 SINCE = {name: int(since) for name, since in re.findall(
     r'=\s+\{"([a-z-]+)",\s+(\d+),', (ROOT / "runtime/plan/editions/editions.c").read_text())}
@@ -83,6 +98,16 @@ class Rules(unittest.TestCase):
             self.assertIn(rule, (ROOT / script).read_text())
         for rule, since in SINCE.items():
             self.assertIn(f"| `{rule}` | {since} |", (ROOT / "docs/jobs/editions.md").read_text())
+
+    def test_string_arithmetic_is_an_error(self):
+        body = """local one = "1" + 0
+            from "in" :map(function(v) return { x = v.x + one } end) :to "out" """
+        for edition, outcome in ((3, 'expect("out", { { x = 3 } })'),
+                                 (4, 'parked { { class = "type" } }')):
+            run("test", job(body, 't:send("in", { x = "2" }) t:' + outcome), "--edition", edition)
+
+    def test_the_types_of_stored_events_are_read(self):
+        leat("test", ROOT / "tests/golden/event-types-1.lua")
 
     def test_a_required_column_gets_its_default_in_every_edition(self):
         body = """from "in" :join(rows, { on = "id", as = "r", kind = "left" })

@@ -17,6 +17,8 @@
 #define EVENT_HEADER_FINGERPRINT "leat.command.fingerprint"
 #define EVENT_HEADER_OFFSET "leat.command.offset"
 #define EVENT_HEADER_TOPIC "leat.command.topic"
+// The type tags of the event's data (record/type_tags.h).
+#define EVENT_HEADER_TYPES "leat.types"
 
 enum decider_mode {
     DECIDER_DECIDES,
@@ -38,6 +40,7 @@ struct decider {
     int64_t sequence;        // the sequence number of the next event
     struct uuid commands_id; // the id of the topic JOB.commands
     struct clock_jump *jump; // as in job_config
+    bool records_types;      // whether new events get EVENT_HEADER_TYPES
 
     // These fields are set by the operator. If the record fails, `decided` is false again.
     bool would_emit;

@@ -17,6 +17,7 @@
 #define SEQUENCE_NUMBER "entity:sequence"
 #define AHEAD_NUMBER "entity:ahead"
 #define DECIDED_NUMBER "entity:decided"
+#define TYPED_NUMBER "entity:typed"
 #define SENT_UNTIL_NUMBER "entity:sent_until"
 
 enum { EXPIRE_AT_LEAST = 256 }; // results per step, besides two for each new one
@@ -26,6 +27,7 @@ struct entity_numbers {
     struct event_log log;
     int64_t decided;    // after a restore, the offset below which commands are not decided again
     int64_t sent_until; // after a loss, the time up to which commands are not sent again; else 0
+    int64_t typed;      // 1 if there are events, and each has its type tags (invariant 7); else 0
 };
 
 struct job_entities {
@@ -37,6 +39,7 @@ struct job_entities {
     bool caught_up;      // whether all events have been applied, at some time since the last load
     bool restores;       // whether the results of own events are missing
     bool has_warned;     // whether the restoring has been logged
+    bool noted_untyped;  // whether the events without type tags have been warned of
     bool time_lags;      // whether decided events have yet to move the watermark
     int64_t sequence;    // the number in the header of the event that is being read, or -1
     int64_t records;     // what the open step's count of records differs by (invariant 5)
@@ -68,8 +71,10 @@ int job_entities_load(struct job *j, struct err *e)
     struct entity_numbers *n = &x->stored;
     struct store *s = j->store;
 
-    *x = (struct job_entities){
-        .decider = x->decider, .progress = x->progress, .has_warned = x->has_warned};
+    *x = (struct job_entities){.decider = x->decider,
+                               .progress = x->progress,
+                               .has_warned = x->has_warned,
+                               .noted_untyped = x->noted_untyped};
     int rc = s->ops->number_get(s, SEQUENCE_NUMBER, &n->log.sequence, e);
     if (rc >= 0)
         rc = s->ops->number_get(s, AHEAD_NUMBER, &n->log.ahead, e);
@@ -77,6 +82,8 @@ int job_entities_load(struct job *j, struct err *e)
         rc = s->ops->number_get(s, DECIDED_NUMBER, &n->decided, e);
     if (rc >= 0)
         rc = s->ops->number_get(s, SENT_UNTIL_NUMBER, &n->sent_until, e);
+    if (rc >= 0)
+        rc = s->ops->number_get(s, TYPED_NUMBER, &n->typed, e);
     x->now = *n;
     return rc < 0 ? rc : 0;
 }
@@ -171,6 +178,26 @@ static void finish_loss(struct job *j)
     j->in.decision_time = max_i64(j->in.decision_time, x->decider->earliest);
 }
 
+// Keeps invariant 7.
+static void choose_tags(struct job *j)
+{
+    struct job_entities *x = j->entities;
+    struct decider *d = x->decider;
+    bool follows = plan_follows(j->plan, RULE_EVENT_TYPES);
+
+    d->records_types = follows && (x->now.typed != 0 || d->sequence == 0);
+    if (!follows || d->records_types || x->noted_untyped)
+        return;
+    x->noted_untyped = true;
+
+    const struct plan_command *c = plan_command_with_lost_types(j->plan);
+    if (c != NULL)
+        trace_job(TRACE_WARN, j->plan->job,
+                  "topic %s has events without types, so the decimals and times of command %s are "
+                  "strings in new events too: declare the `events` of entity %s in a new version",
+                  source_of(j, x->events)->plan->topic, c->name, c->entity);
+}
+
 int job_entities_bound(struct job *j, struct err *e)
 {
     struct job_entities *x = j->entities;
@@ -186,6 +213,7 @@ int job_entities_bound(struct job *j, struct err *e)
     d->sequence = event_log_next(&x->now.log, x->events->next);
     d->commands_id = source_of(j, x->commands)->topic.id;
     j->in.decision_time = max_i64(job_clock(j), d->earliest);
+    choose_tags(j);
     if (j->in.skips_commands) {
         skip_commands(j);
         return 0;
@@ -341,6 +369,8 @@ int job_entities_succeeded(struct job *j, struct err *e)
         x->events->epoch = -1;
     }
     d->sequence += n;
+    if (n > 0)
+        x->now.typed = d->records_types;
     x->records += moved;
     x->time_lags = x->time_lags || n > 0;
     x->new_results++;
@@ -386,6 +416,9 @@ int job_entities_after(struct job *j, struct input_part *p, struct err *e)
             x->sequence = x->now.log.sequence - x->now.log.ahead;
         else if (x->restores && event_log_classify(&x->now.log, x->sequence) == EVENT_OWN)
             rc = restore(j, p, e);
+        if (p->class == 0)
+            x->now.typed = (x->now.typed != 0 || x->sequence == 0) &&
+                           !bytes_is_null(event_header(&p->event, EVENT_HEADER_TYPES));
         event_log_read(&x->now.log, x->sequence);
     }
     return rc == 0 ? job_entities_move_time(j, e) : rc;
@@ -431,6 +464,8 @@ int job_entities_write(struct job *j, struct err *e)
         rc = put_changed(s, DECIDED_NUMBER, x->now.decided, &x->stored.decided, e);
     if (rc == 0)
         rc = put_changed(s, SENT_UNTIL_NUMBER, x->now.sent_until, &x->stored.sent_until, e);
+    if (rc == 0)
+        rc = put_changed(s, TYPED_NUMBER, x->now.typed, &x->stored.typed, e);
     if (rc == 0 && x->now.sent_until != 0)
         rc = outputs_sift(&j->run.out, is_sent_command, &x->now.sent_until, e);
 

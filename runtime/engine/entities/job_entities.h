@@ -16,6 +16,8 @@
 //   5. A commit's count of records has the events by which the position moved, and no commands.
 //   6. A job that has lost its database sends no command that is dated up to its last event: the
 //      lost database has sent those, and their results may be forgotten or expired.
+//   7. A new event gets type tags only if all earlier ones have them. A job that has events from an
+//      earlier edition, or imported ones, thus never mixes their strings with decimals and times.
 //
 // The functions that take a job need j->entities, unless they say otherwise.
 #ifndef LEAT_ENGINE_ENTITIES_JOB_ENTITIES_H

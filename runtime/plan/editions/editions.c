@@ -4,6 +4,7 @@
 // docs/jobs/editions.md.
 #include "runtime/plan/editions/editions.h"
 
+#include "runtime/expr/expr.h"
 #include "runtime/plan/editions/constant_keys.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_columns.h"
@@ -96,6 +97,50 @@ static int line_of_constant_key(const struct plan *p, enum language_rule rule)
                : 0;
 }
 
+static int line_of_typed_command(const struct plan *p, enum language_rule rule)
+{
+    const struct plan_command *c = plan_command_with_lost_types(p);
+
+    (void)rule;
+    return c != NULL ? c->line : 0;
+}
+
+// A plan does not show the types of Lua's operands. The rule fails a record, so it is never silent.
+static int line_unknown(const struct plan *p, enum language_rule rule)
+{
+    (void)p, (void)rule;
+    return 0;
+}
+
+// Tests whether the tombstones of an outbox can reach the node.
+static bool gets_outbox_tombstones(const struct plan *p, const struct plan_node *n)
+{
+    for (int i = 0; i < n->n_inputs; i++) {
+        const struct plan_node *from = &p->nodes[n->inputs[i].node];
+        bool passes =
+            plan_node_has(from, TRAIT_SAME_VALUE) || plan_node_has(from, TRAIT_SAME_CHANGE);
+
+        if (from->kind == NODE_SOURCE ? from->source.outbox.payload_only
+                                      : passes && gets_outbox_tombstones(p, from))
+            return true;
+    }
+    return false;
+}
+
+static int line_of_revived_tombstone(const struct plan *p, enum language_rule rule)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        const struct plan_field *fields = NULL;
+        bool asks = (n->traits.rules & RULE_BIT(rule)) != 0 && !n->on_changelog;
+
+        for (int i = asks ? n->word->fields(n, &fields) : 0; i-- > 0;)
+            if (fields[i].expr.compiled != NULL && expr_reads_meta(fields[i].expr.compiled) &&
+                gets_outbox_tombstones(p, n))
+                return n->line;
+    }
+    return 0;
+}
+
 // --- the rules ---
 
 const struct edition_rule edition_rules[EDITION_RULES] = {
@@ -129,6 +174,19 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
          "a parked record holds a constant key, so one bad record can block all others",
          "a constant key is held only with errors = { hold_constant_keys = true }", true,
          line_of_constant_key},
+    [RULE_EVENT_TYPES] =
+        {"event-types", 4,
+         "a decimal or a time becomes a string in an event, unless the entity declares its "
+         "`events`",
+         "events keep their types, in a job that has no events from an earlier edition", true,
+         line_of_typed_command},
+    [RULE_STRING_ARITHMETIC] = {"string-arithmetic", 4,
+                                "Lua converts a string in arithmetic to a float or an integer",
+                                "arithmetic on a string is an error", false, line_unknown},
+    [RULE_SET_TOMBSTONES] =
+        {"set-tombstones", 4,
+         "a :set that reads a header or other metadata turns a tombstone into a record",
+         "a tombstone remains one", true, line_of_revived_tombstone},
 };
 
 bool edition_has(int edition, enum language_rule rule)
@@ -157,9 +215,15 @@ int plan_feature_level(const struct plan *p)
     bool uses_editions = p->edition_origin == EDITION_DECLARED || p->edition != EDITION_DEFAULT;
     int level = uses_editions ? LEVEL_OF_JOB_LANGUAGE : FEATURE_LEVEL_FIRST;
 
-    for (int i = 0; i < p->n_nodes; i++)
+    for (int i = 0; i < p->n_nodes; i++) {
+        const struct plan_entity *entity = plan_node_entity(&p->nodes[i]);
+
         if (p->nodes[i].word->level > level)
             level = p->nodes[i].word->level;
+        if (entity != NULL && (entity->events.type != NULL || plan_follows(p, RULE_EVENT_TYPES)) &&
+            level < LEVEL_OF_EVENT_TYPES)
+            level = LEVEL_OF_EVENT_TYPES;
+    }
     return level;
 }
 

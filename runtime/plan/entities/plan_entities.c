@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/plan/entities/plan_entities.h"
 
+#include "runtime/record/conform.h"
+
 static bool is_word(const struct plan_node *n, const char *word)
 {
     return plan_node_has(n, TRAIT_READ_ONLY) && strcmp(plan_node_word(n), word) == 0;
@@ -43,6 +45,21 @@ int plan_entity_find(const struct plan *p, struct bytes name)
             return i;
     }
     return -1;
+}
+
+const struct plan_command *plan_command_with_lost_types(const struct plan *p)
+{
+    const struct plan_commands *all = plan_commands(p);
+
+    for (int i = 0; all != NULL && i < all->n; i++) {
+        const struct plan_command *c = &all->items[i];
+        int entity = plan_entity_find(p, bytes_str(c->entity));
+
+        if (c->params.type != NULL && conform_converts(c->params.type) && entity >= 0 &&
+            plan_node_entity(&p->nodes[entity])->events.type == NULL)
+            return c;
+    }
+    return NULL;
 }
 
 bool plan_is_command_source(const struct plan_node *n)

@@ -22,6 +22,8 @@ struct plan_entity {
     struct fn *evolve;
     struct value state; // the state before the first event: an object, or MISSING
     int64_t keep_ms;    // how long the results of its commands are kept
+    // The types of its events' data, as an object with a field for each declared kind of event.
+    struct plan_schema events;
 };
 
 struct plan_command {
@@ -53,6 +55,9 @@ const struct plan_command *plan_command_find(const struct plan_commands *all, st
 const struct plan_entity *plan_node_entity(const struct plan_node *n);
 // Returns the index of the entity's node, or -1.
 int plan_entity_find(const struct plan *p, struct bytes name);
+// Returns the first command that has a parameter of a type which JSON lacks, and whose entity does
+// not declare its events; or NULL.
+const struct plan_command *plan_command_with_lost_types(const struct plan *p);
 // Tests whether the node reads JOB.commands, and whether it reads one of the two topics.
 bool plan_is_command_source(const struct plan_node *n);
 bool plan_is_entity_source(const struct plan_node *n);
