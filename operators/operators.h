@@ -8,8 +8,8 @@
 #include "runtime/engine/operator.h"
 #include "runtime/plan/plan_type_inference.h"
 #include "runtime/plan/plan_errors.h"
-#include "runtime/plan/setting_fingerprint.h"
-#include "runtime/plan/setting_explain.h"
+#include "runtime/plan/settings/setting_fingerprint.h"
+#include "runtime/plan/settings/setting_explain.h"
 #include "runtime/plan/operator_definition.h"
 
 // The operator of a node whose work somebody else does, such as a source.

@@ -10,6 +10,7 @@
 #include "projections/system_tables.h"
 #include "projections/upgrade/file_provenance.h"
 #include "runtime/base/trace.h"
+#include "runtime/expr/operand_fields.h"
 
 // steps[n] migrates format n to n + 1.
 static const char *const steps[JF_FORMAT] = {
@@ -73,8 +74,8 @@ static int keep_edition(struct jobfile *jf, struct err *e)
 static int changes_case(void *arg, struct plan_expr *x)
 {
     (void)arg;
-    return x->text != NULL &&
-           (strstr(x->text, "lower") != NULL || strstr(x->text, "upper") != NULL);
+    return x->compiled != NULL &&
+           (expr_calls(x->compiled, "lower") || expr_calls(x->compiled, "upper"));
 }
 
 // Warns that format 1 releases converted case only for a to z: data stored under the key ÆrØ is not

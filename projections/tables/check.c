@@ -13,6 +13,7 @@
 #include "projections/sql/sql_types.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/db/db_query.h"
+#include "runtime/expr/operand_fields.h"
 #include "runtime/plan/plan_query_routing.h"
 
 static int check_params(const struct plan_query *q, struct db_stmt *s, struct err *e)
@@ -216,9 +217,9 @@ static int check_query(struct db *db, const struct ddl *d, const struct plan *p,
 
 static bool reads_the_clock(const struct plan_expr *x)
 {
-    return x->text != NULL &&
-           (strstr(x->text, "$time") != NULL || strstr(x->text, "$now") != NULL ||
-            strstr(x->text, "$offset") != NULL);
+    return x->compiled != NULL &&
+           (expr_names_meta(x->compiled, "$time") || expr_names_meta(x->compiled, "$now") ||
+            expr_names_meta(x->compiled, "$offset"));
 }
 
 static const struct plan_field *cell_of(const struct plan_field *f, int n, struct bytes name)

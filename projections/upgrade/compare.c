@@ -81,7 +81,6 @@ int sketch_of_plan(const struct plan *p, const struct ddl *d, struct arena *a, s
     plan_write_json(p, &json);
     rc = sketch_read(o, buf_bytes(&json), a, e);
     buf_deinit(&json);
-    o->code = p->code;
     o->edition = p->edition;
     o->plan = p;
     for (int i = 0; i < p->n_nodes && rc == 0; i++)

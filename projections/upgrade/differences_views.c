@@ -3,35 +3,39 @@
 // The differences between the materialized views of two plans. A view depends only on tables, so it
 // is rebuilt in place. The state that operators have derived from its old rows cannot be.
 #include "projections/upgrade/differences_parts.h"
+#include "runtime/plan/fn_facts.h"
 #include "runtime/record/json_get.h"
 
 #include <string.h>
 
-// Tests whether a Lua function that uses ctx.db may read the view.
-static bool code_may_read(struct finding *f, const char *view)
-{
-    const char *const uses[] = {arena_printf(f->arena, "db.%s", view), "db[", "db:sql"};
-    struct bytes code = f->is->code;
+struct view_search {
+    struct bytes view;
+    bool found;
+};
 
-    for (size_t i = 0; i < ARRAY_LEN(uses) && code.n > 0; i++)
-        if (memmem(code.p, code.n, uses[i], strlen(uses[i])) != NULL)
-            return true;
-    return false;
+static void search_facts(void *arg, const struct fn_facts *facts)
+{
+    struct view_search *s = arg;
+
+    s->found = s->found || name_set_may_have(&facts->tables_read, s->view);
 }
 
-static bool node_reads(struct finding *f, const struct sketch_node *n, const char *view)
+static bool node_reads(struct finding *f, int node, const char *view)
 {
-    const char *table = json_get_text(&n->config, "table", NULL, f->arena);
+    const struct value *config = &f->is->nodes[node].config;
+    const char *table = json_get_text(config, "table", NULL, f->arena);
+    struct view_search s = {bytes_str(view), table != NULL && strcmp(table, view) == 0};
 
-    return (table != NULL && strcmp(table, view) == 0) ||
-           (json_get_flag(&n->config, "writes", NULL) && code_may_read(f, view));
+    if (f->is->plan != NULL && json_get_flag(config, "writes", NULL))
+        fn_facts_of_node(&f->is->plan->nodes[node], search_facts, &s);
+    return s.found;
 }
 
 // Returns an operator of both plans whose state or table derives from the view's rows, or NULL.
 static const struct sketch_node *keeper_of(struct finding *f, const char *view)
 {
     for (int i = 0; i < f->is->n_nodes; i++) {
-        if (!node_reads(f, &f->is->nodes[i], view))
+        if (!node_reads(f, i, view))
             continue;
         const bool *reached = sketch_downstream(f->is, i, f->arena);
         for (int k = i; k < f->is->n_nodes; k++)

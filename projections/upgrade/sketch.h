@@ -55,7 +55,6 @@ struct sketch {
     struct sketch_table *tables;
     int n_tables;
     struct value whole;
-    struct bytes code; // the job's Lua source; empty for a stored plan
 };
 
 // Parses a copy of the plan's JSON into the arena. LEAT_ECORRUPT if the JSON is not a plan.

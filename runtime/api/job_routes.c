@@ -11,7 +11,7 @@
 #include "runtime/browse/deserializer.h"
 #include "runtime/engine/job_counters.h"
 #include "runtime/http/pagination_cursor.h"
-#include "runtime/plan/setting_explain.h"
+#include "runtime/plan/settings/setting_explain.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/record/json_put.h"
 

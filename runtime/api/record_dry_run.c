@@ -9,7 +9,7 @@
 #include "runtime/api/stored_record.h"
 #include "runtime/jobs/diagnose_record_effect.h"
 #include "runtime/base/datetime.h"
-#include "runtime/plan/setting_explain.h"
+#include "runtime/plan/settings/setting_explain.h"
 #include "runtime/record/json_put.h"
 #include "runtime/record/json_get.h"
 

@@ -120,6 +120,7 @@ struct parser {
     const struct expr_binds *binds;
     struct expr_scope scope; // none of the scope's types is NULL here
     int n_bound;             // how many of the constants for ? have been used
+    unsigned metas;          // a bit for each enum meta that the text has
     int depth;
     struct arena *arena;
     struct err *e;

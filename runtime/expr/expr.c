@@ -75,6 +75,7 @@ static int compile(struct expr *x, const struct expr_binds *binds, const struct 
     if (rc != 0)
         return rc;
     x->tree = tree;
+    x->metas = p.metas;
     rc = code_make(x, scope->plan, e);
     if (rc == 0)
         describe(x);

@@ -16,6 +16,28 @@ bool expr_scales(const struct expr *x)
     return scales(x->tree);
 }
 
+bool expr_names_meta(const struct expr *x, const char *name)
+{
+    unsigned meta = 0;
+
+    while (strcmp(expr_meta_term((int)meta)->name, name) != 0)
+        meta++;
+    return (x->metas >> meta & 1U) != 0;
+}
+
+static bool calls(const struct node *n, const char *function)
+{
+    for (int i = 0; i < n->n_args; i++)
+        if (calls(n->args[i], function))
+            return true;
+    return n->kind == EXPR_CALL && strcmp(n->fn->term.name, function) == 0;
+}
+
+bool expr_calls(const struct expr *x, const char *function)
+{
+    return calls(x->tree, function);
+}
+
 static void find_calls(const struct node *n, const char *function,
                        void (*each)(void *arg, struct bytes field), void *arg)
 {

@@ -8,6 +8,10 @@
 
 // Returns whether the expression multiplies or divides anything but constants.
 bool expr_scales(const struct expr *x);
+// Returns whether the expression has this name, such as "$value", even as the start of a path.
+bool expr_names_meta(const struct expr *x, const char *name);
+// Returns whether the expression calls `function` with anything but constants.
+bool expr_calls(const struct expr *x, const char *function);
 // Calls `each` with the last name of every path that is the first argument of a call to `function`.
 void expr_first_arguments(const struct expr *x, const char *function,
                           void (*each)(void *arg, struct bytes field), void *arg);

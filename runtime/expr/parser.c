@@ -283,6 +283,7 @@ static int parse_meta(struct parser *p, struct node **out)
             "$partition $offset $header.x $old.x $value['x'])",
             BYTES_FMT(p->token.name), p->token.start + 1);
     n->meta = (enum meta)i;
+    p->metas |= 1U << n->meta;
     n->type = type_of_meta(p, n->meta);
     *out = n;
     return next(p);

@@ -14,7 +14,7 @@
 // it. Lines are collected before they are printed, for the width of the columns.
 #include "runtime/plan/explain.h"
 
-#include "runtime/plan/setting_explain.h"
+#include "runtime/plan/settings/setting_explain.h"
 #include "runtime/plan/operator_definition.h"
 #include "runtime/base/plural.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"

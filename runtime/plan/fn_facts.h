@@ -25,7 +25,7 @@ struct name_set {
 
 enum fn_move_kind {
     MOVE_FIELD,     // a field of the record, unchanged
-    MOVE_ANY_FIELD, // the same, but the field's name is computed
+    MOVE_ANY_FIELD, // a field of the record whose name is computed
     MOVE_COMPUTED,  // anything else, including a constant
 };
 
@@ -38,6 +38,7 @@ struct fn_move {
     bool never_nil;          // the value is not nil, as for the left operand of `or`
     struct name_set sources; // MOVE_COMPUTED: the last names of the fields that it is computed from
     bool is_scaled;          // MOVE_COMPUTED: one of them is multiplied or divided
+    bool is_stored; // MOVE_COMPUTED: it may be a field of a row or of ctx.state, and may be nil
 };
 
 // What a function does when its record is nil.

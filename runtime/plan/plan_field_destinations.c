@@ -7,6 +7,7 @@
 
 #include "runtime/base/sql_text.h"
 #include "runtime/expr/operand_fields.h"
+#include "runtime/plan/fn_facts.h"
 #include "runtime/plan/operator_setting.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/schemas/plan_name_list.h"
@@ -15,9 +16,8 @@ struct reach {
     struct plan *plan;
     enum destination destination;
     const struct name_list *names;
-    // These lists hold descriptions of Lua functions (fn_ops.fingerprint).
-    const struct name_list *renaming;   // those that may copy a field to a destination
-    const struct name_list *converting; // those that have a conversion factor among their constants
+    const struct name_list *renamed;   // named by a function that may copy a field to a destination
+    const struct name_list *converted; // named by one that also has a conversion factor
 };
 
 static void add(void *arg, struct bytes name)
@@ -27,31 +27,12 @@ static void add(void *arg, struct bytes name)
     name_list_add(&r->names, name, &r->plan->arena);
 }
 
-// Finds a constant in a function's description, where its size precedes it.
-static bool has_constant(struct bytes code, struct bytes constant)
-{
-    const uint8_t *at = code.p, *end = code.p + code.n;
-
-    for (; at < end && (at = memmem(at, (size_t)(end - at), constant.p, constant.n)) != NULL; at++)
-        if ((size_t)(at - code.p) >= sizeof constant.n &&
-            memcmp(at - sizeof constant.n, &constant.n, sizeof constant.n) == 0)
-            return true;
-    return false;
-}
-
-static bool any_has_constant(const struct name_list *functions, struct bytes constant)
-{
-    while (functions != NULL && !has_constant(functions->text, constant))
-        functions = functions->next;
-    return functions != NULL;
-}
-
 static bool reaches(const void *arg, struct bytes name)
 {
     const struct reach *r = arg;
 
-    return (name_list_has(r->names, name) || any_has_constant(r->renaming, name)) &&
-           !any_has_constant(r->converting, name);
+    return (name_list_has(r->names, name) || name_list_has(r->renamed, name)) &&
+           !name_list_has(r->converted, name);
 }
 
 // --- destinations ---
@@ -190,33 +171,28 @@ struct schema_names plan_fields_reaching(struct plan *p, enum destination d)
 
 // --- Lua ---
 
-static bool has_factor(struct bytes code)
+static bool has_factor(const struct fn_facts *facts)
 {
-    static const int64_t factors[] = {1000, 1000000, 86400, 86400000};
+    static const double factors[] = {1000, 1000000, 86400, 86400000};
 
-    for (size_t i = 0; i < ARRAY_LEN(factors); i++) {
-        double real = (double)factors[i];
-
-        if (has_constant(code, bytes_of(&factors[i], sizeof factors[i])) ||
-            has_constant(code, bytes_of(&real, sizeof real)))
-            return true;
-    }
+    for (size_t i = 0; i < facts->n_code_numbers; i++)
+        for (size_t k = 0; k < ARRAY_LEN(factors); k++)
+            if (facts->code_numbers[i] == factors[k])
+                return true;
     return false;
 }
 
 static void classify_fn(void *arg, struct fn *f)
 {
     struct reach *r = arg;
-    struct buf code = BUF_EMPTY;
+    const struct name_set *constants = &fn_facts(f)->code_constants;
+    const struct name_list **list = has_factor(fn_facts(f)) ? &r->converted : &r->renamed;
     const struct name_list *name = r->names;
 
-    f->ops->fingerprint(f, &code);
-    while (name != NULL && !has_constant(buf_bytes(&code), name->text))
+    while (name != NULL && !name_set_has(constants, name->text))
         name = name->next;
-    if (name != NULL)
-        name_list_add(has_factor(buf_bytes(&code)) ? &r->converting : &r->renaming,
-                      buf_bytes(&code), &r->plan->arena);
-    buf_deinit(&code);
+    for (size_t i = 0; name != NULL && i < constants->n; i++)
+        name_list_add(list, constants->names[i], &r->plan->arena);
 }
 
 struct schema_names plan_fields_reaching_times_through_lua(struct plan *p)
@@ -233,22 +209,17 @@ struct search {
     bool found;
 };
 
-static void search_fn(void *arg, struct fn *f)
+static void search_facts(void *arg, const struct fn_facts *facts)
 {
     struct search *x = arg;
-    struct buf code = BUF_EMPTY;
 
-    f->ops->fingerprint(f, &code);
-    x->found = x->found || has_constant(buf_bytes(&code), x->name);
-    buf_deinit(&code);
+    x->found = x->found || name_set_has(&facts->code_constants, x->name);
 }
 
 static int search_expr(void *arg, struct plan_expr *expr)
 {
     struct search *x = arg;
 
-    if (expr->fn != NULL)
-        search_fn(x, expr->fn);
     for (int i = 0; expr->compiled != NULL && i < expr_paths(expr->compiled); i++)
         x->found = x->found || bytes_eq(expr_field(expr->compiled, i), x->name);
     return 0;
@@ -258,7 +229,7 @@ bool plan_node_names_field(struct plan_node *n, const char *name)
 {
     struct search x = {bytes_str(name), false};
 
-    plan_node_fns(n, search_fn, &x);
+    fn_facts_of_node(n, search_facts, &x);
     (void)plan_node_exprs(n, search_expr, &x);
     return x.found;
 }

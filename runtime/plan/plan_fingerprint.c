@@ -16,7 +16,7 @@
 #include "runtime/plan/plan_passes.h"
 
 #include "runtime/expr/expr.h"
-#include "runtime/plan/setting_fingerprint.h"
+#include "runtime/plan/settings/setting_fingerprint.h"
 
 static int add_expr(void *arg, struct plan_expr *x)
 {

@@ -128,7 +128,8 @@ static struct writes find_writes(const struct proto *f, const uint8_t *code, siz
     return (struct writes){-1, 0};
 }
 
-bool bytecode_writes_register(uint32_t word, uint32_t reg)
+// Of the registers that OP_LOADNIL and OP_SELF assign, only the first counts.
+static bool writes_register(uint32_t word, uint32_t reg)
 {
     uint32_t op = word & 0x7f, a = word >> 7 & 0xff;
 
@@ -153,7 +154,7 @@ static uint32_t word_at(const uint8_t *code, size_t pc)
 static bool find_writer(const uint8_t *code, size_t *pc, uint32_t reg)
 {
     while ((*pc)-- > 0)
-        if (bytecode_writes_register(word_at(code, *pc), reg))
+        if (writes_register(word_at(code, *pc), reg))
             return true;
     return false;
 }

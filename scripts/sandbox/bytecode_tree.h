@@ -30,8 +30,5 @@ struct bytecode_tree {
 // Reads the Lua function at index i into the arena.
 int bytecode_read_tree(lua_State *L, int i, struct arena *a, struct bytecode_tree *out,
                        struct err *e) LEAT_CHECKED;
-// Returns whether the instruction assigns the register. Of the registers that OP_LOADNIL and
-// OP_SELF assign, only the first counts.
-bool bytecode_writes_register(uint32_t word, uint32_t reg);
 
 #endif

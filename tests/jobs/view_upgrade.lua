@@ -85,6 +85,13 @@ test("a view that feeds state does not change in place", function(t)
   t:rows("select n from updates", { { n = 1 } })
 end)
 
+test("a view that a function reads through an alias does not change in place", function(t)
+  fill(t)
+  t:upgrade("upgrade/view_alias.lua", { from_now = true })
+  t:upgrade("upgrade/view_alias_changed.lua",
+    { refused = "view stocked: its definition has changed: it feeds" })
+end)
+
 test("a table and a view can take each other's name", function(t)
   fill(t)
   t:upgrade("upgrade/view_as_table.lua", { from_now = true })

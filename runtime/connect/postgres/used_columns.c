@@ -15,8 +15,8 @@
 // A job also waits if the table's key changes to other columns than the primary key of its copy.
 //
 // A warning needs certainty, so it considers only the operators that receive the table's own
-// fields. Waiting can be overridden, so it considers every operator downstream, and takes
-// `.name` or `["name"]` in the job's code for a use by one of their Lua functions.
+// fields. Waiting can be overridden, so it considers every operator downstream, with the fields
+// that their Lua functions read.
 #include "runtime/connect/postgres/pg_session.h"
 
 #include <stdio.h>
@@ -26,6 +26,7 @@
 #include "runtime/base/trace.h"
 #include "runtime/connect/postgres/column_set.h"
 #include "runtime/expr/expr.h"
+#include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_columns.h"
 #include "runtime/plan/plan_lookup_joins.h"
 
@@ -104,33 +105,35 @@ static void search_into(struct search *s, const struct plan_node *n)
     }
 }
 
-static bool code_has(const struct search *s, const char *text)
+struct fn_search {
+    struct search *search;
+    bool is_open; // a function of the node passes the record to where the analysis cannot follow
+};
+
+static void find_open(void *arg, const struct fn_facts *facts)
 {
-    struct bytes code = s->plan->code;
-    const uint8_t *end = code.p + code.n;
-    size_t n = strlen(text);
+    struct fn_search *s = arg;
 
-    for (const uint8_t *at = code.p; (at = memmem(at, (size_t)(end - at), text, n)) != NULL; at++) {
-        uint8_t next = at + n < end ? at[n] : 0, letter = next | 0x20;
-
-        if (next != '_' && (next < '0' || next > '9') && (letter < 'a' || letter > 'z'))
-            return true;
-    }
-    return false;
+    s->is_open = s->is_open || facts->fields_read.is_open;
 }
 
-static void search_code(struct search *s)
+// A record that one function keeps in ctx.state may be read by another, by any of its constants.
+static void search_facts(void *arg, const struct fn_facts *facts)
 {
-    struct value_iter it;
-    struct value field;
-    struct bytes name;
+    const struct fn_search *s = arg;
 
-    value_iter_init(&it, s->among, s->arena);
-    while (s->plan->code.n > 0 && value_iter_token(&it, &name, &field, NULL) == 1)
-        if (code_has(s, arena_printf(s->arena, ".%.*s", BYTES_FMT(name))) ||
-            code_has(s, arena_printf(s->arena, "[\"%.*s\"]", BYTES_FMT(name))) ||
-            code_has(s, arena_printf(s->arena, "['%.*s']", BYTES_FMT(name))))
-            note_use(s, name);
+    for (size_t i = 0; i < facts->fields_read.n; i++)
+        note_use(s->search, facts->fields_read.names[i]);
+    for (size_t i = 0; s->is_open && i < facts->constants.n; i++)
+        note_use(s->search, facts->constants.names[i]);
+}
+
+static void search_functions(struct search *s, struct plan_node *n)
+{
+    struct fn_search in_lua = {s, false};
+
+    fn_facts_of_node(n, find_open, &in_lua);
+    fn_facts_of_node(n, search_facts, &in_lua);
 }
 
 // Returns whether the node's input is the table's row, perhaps with added fields of known names.
@@ -168,8 +171,8 @@ static void search_plan(struct search *s)
         // have defaults for fields that the table never had, so those get no warning.
         if (n->kind == NODE_TO && s->among != NULL)
             search_schema(s, n->to.schema.type);
-        if (s->among != NULL && plan_node_has_fn(n))
-            search_code(s);
+        if (s->among != NULL)
+            search_functions(s, n);
     }
 }
 

@@ -20,8 +20,9 @@ static void search_null(void *arg, struct fn *f)
 
     for (size_t i = 0; i < facts->n_moves; i++) {
         const struct fn_move *m = &facts->moves[i];
-        bool copies = bytes_is_null(m->to) ? m->kind == MOVE_ANY_FIELD
-                                           : m->kind != MOVE_COMPUTED && bytes_eq(m->to, s->name);
+        bool copies = bytes_is_null(m->to)
+                          ? m->kind == MOVE_ANY_FIELD
+                          : (m->kind != MOVE_COMPUTED || m->is_stored) && bytes_eq(m->to, s->name);
 
         s->found = s->found || (copies && !m->never_nil);
     }

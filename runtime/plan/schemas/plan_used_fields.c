@@ -8,6 +8,8 @@
 #include "runtime/plan/plan_passes.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/expr/operand_fields.h"
+#include "runtime/plan/fn_facts.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 #include "runtime/plan/schemas/plan_protobuf.h"
 
@@ -20,6 +22,7 @@ struct search {
     struct plan_node *node; // the node that is being searched
     enum reach reach;       // the part of the record that reaches the node
     bool forwards_record;   // the node may forward the whole record in its new value
+    bool is_for_fingerprint;
     struct buf text;
 };
 
@@ -102,14 +105,30 @@ static void mark_names_in(struct search *x, struct bytes text, int line, bool is
             mark_used(x, x->uses->names[i], line, false);
 }
 
-static void search_fn(void *arg, struct fn *f)
+// Stored fingerprints also have the types of fields whose names occur in a function's description
+// by accident, as `word` does in most. Nothing else depends on those fields.
+static void search_description(struct search *x, struct fn *f)
 {
-    struct search *x = arg;
-
     buf_clear(&x->text);
     f->ops->fingerprint(f, &x->text);
     mark_names_in(x, buf_bytes(&x->text), x->node->line, true);
+}
+
+// A constant may be SQL, so each of its words counts.
+static void search_fn(void *arg, struct fn *f)
+{
+    struct search *x = arg;
+    const struct name_set *constants = &fn_facts(f)->constants;
+
     x->forwards_record = true;
+    if (x->is_for_fingerprint) {
+        search_description(x, f);
+        return;
+    }
+    for (size_t i = 0; i < constants->n; i++)
+        mark_names_in(x, constants->names[i], x->node->line, false);
+    for (size_t i = 0; constants->is_open && i < x->uses->n; i++)
+        mark_used(x, x->uses->names[i], x->node->line, false);
 }
 
 // Marks the fields that an expression uses. Reads of $old and $value are not compiled to paths, so
@@ -124,7 +143,7 @@ static int search_expr(void *arg, struct plan_expr *expr)
         return 0;
     for (int i = 0; i < expr_paths(expr->compiled); i++)
         mark_names_in(x, expr_path(expr->compiled, i), expr->line, false);
-    if (strstr(expr->text, "$value") != NULL || expr_reads_old(expr->compiled)) {
+    if (expr_names_meta(expr->compiled, "$value") || expr_reads_old(expr->compiled)) {
         mark_names_in(x, bytes_str(expr->text), expr->line, false);
         x->forwards_record = true;
     }
@@ -239,12 +258,19 @@ static void find_uses(struct plan *p, int source, struct plan_schema *s, bool is
     uses_init(p, s->subject);
     for (size_t i = 0; i < uses->n && is_key; i++)
         uses->uses[i] = (struct plan_use){.node = &p->nodes[source], .line = p->nodes[source].line};
-    if (!is_key)
+
+    struct plan_uses hashed = *uses;
+    if (!is_key) {
         search_from(&x, source);
+        hashed.uses = arena_zalloc(&p->arena, (uses->n + 1) * sizeof *hashed.uses);
+        x.uses = &hashed;
+        x.is_for_fingerprint = true;
+        search_from(&x, source);
+    }
     buf_clear(&x.text);
     if (s->subject->schema->source.kind == SCHEMA_PROTOBUF)
         plan_protobuf_meaning(s, &p->arena, &x.text);
-    describe_type(&s->subject->schema->tree, uses, &x.text);
+    describe_type(&s->subject->schema->tree, &hashed, &x.text);
     s->meaning = arena_move_str(&p->arena, &x.text);
 }
 

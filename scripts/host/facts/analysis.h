@@ -33,7 +33,7 @@ enum atom_kind {
     ATOM_INTEGER = 1 << 5, // the integer `number`
     ATOM_NUMBER = 1 << 6,  // any number
     ATOM_SCALAR = 1 << 7,  // any result of the library, or of a concatenation
-    ATOM_OTHER = 1 << 8,   // a stored value, or anything that has escaped
+    ATOM_OTHER = 1 << 8,   // anything stored or escaped; `number`: it is a field, and may be nil
     ATOM_RECORD = 1 << 9,
     ATOM_FIELD = 1 << 10,  // as in struct fn_move; `number` is never_nil; no name: any field
     ATOM_SOURCE = 1 << 11, // marks a value as computed from the field `name`; `number`: scaled
@@ -82,6 +82,7 @@ struct file_object {
     struct atom *items; // a function's upvalues, or a table's keys and values in turn
     size_t n_items;
     const struct file_object *metatable;
+    bool is_data; // a table that reaches no function, and not itself
 };
 
 struct built_field {
@@ -152,7 +153,7 @@ struct table_call {
     struct values methods, key;
 };
 
-enum { ATOM_BUCKETS = 256, ANALYSIS_STEPS_MAX = 2000000 };
+enum { ATOM_BUCKETS = 256, ANALYSIS_STEPS_MAX = 2000000, ITEMS_PER_STEP = 64 };
 
 struct analysis {
     struct arena *arena;

@@ -157,9 +157,9 @@ static struct results call_unknown(struct analysis *x, const struct call *c)
 
 static void escape_contents(struct analysis *x, const struct file_object *table)
 {
-    x->steps += table->n_items / 16;
+    x->steps += table->n_items / ITEMS_PER_STEP;
     for (size_t i = 0; i < table->n_items; i++)
-        if (table->items[i].object != NULL)
+        if (table->items[i].object != NULL && !table->items[i].object->is_data)
             call_escape(x, values_of(x, table->items[i]));
     if (table->metatable != NULL)
         call_escape(

@@ -4,6 +4,7 @@
 #include "scripts/host/facts/analysis.h"
 
 enum { KEYS_NUMERIC = ATOM_INTEGER | ATOM_NUMBER };
+enum { ITEMS_FOLLOWED_MAX = 32 }; // in a larger table, the further tables of data count as unknown
 
 static struct bytes name_of(const struct atom *key)
 {
@@ -87,7 +88,8 @@ static struct values get_of_db_table(struct analysis *x, struct bytes table, str
 // An unknown value may be a ctx that has escaped.
 static struct values get_of_unknown(struct analysis *x, struct bytes name)
 {
-    struct values v = values_of_kinds(x, ATOMS_UNKNOWN);
+    struct values field = values_of(x, (struct atom){.kind = ATOM_OTHER, .number = 1});
+    struct values v = values_with(x, field, ATOMS_FALSY);
 
     return x->escaped.kinds & ATOM_CTX ? values_join(x, v, get_of_ctx(x, name)) : v;
 }
@@ -108,7 +110,7 @@ static struct values get_of_library(struct analysis *x, struct bytes library, st
 static const struct atom *find_item(struct analysis *x, const struct file_object *t,
                                     const struct atom *key)
 {
-    x->steps += t->n_items / 16;
+    x->steps += t->n_items / ITEMS_PER_STEP;
     for (const struct atom *k = t->items; k < t->items + t->n_items; k += 2)
         if (k->kind == key->kind && k->number == key->number && bytes_eq(k->name, key->name))
             return k + 1;
@@ -120,12 +122,14 @@ static struct values all_items(struct analysis *x, const struct file_object *t)
     struct values v = {0};
     unsigned kinds = 0;
 
-    x->steps += t->n_items / 16;
+    x->steps += t->n_items / ITEMS_PER_STEP;
     for (size_t i = 1; i < t->n_items; i += 2) {
         const struct atom *a = &t->items[i];
 
         if (a->kind & (ATOM_TEXT | ATOM_INTEGER))
             kinds |= a->kind == ATOM_TEXT ? ATOM_SCALAR : ATOM_NUMBER;
+        else if (a->kind == ATOM_FILE_TABLE && a->object->is_data && i > ITEMS_FOLLOWED_MAX)
+            kinds |= ATOM_OTHER;
         else
             v = values_join(x, v, values_of(x, *a));
     }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Runs the instructions of one frame on abstract values, once, from the first to the last. A jump
-// adds the registers to those kept at its target. What a backward jump adds counts in the next round.
+// adds the registers to those kept at its target; a backward jump takes effect in the next round.
 #include "scripts/host/facts/analysis.h"
 
 #include "runtime/base/heap.h"
@@ -26,7 +26,7 @@ struct run {
     struct variable *r; // the registers
     size_t pc;
     bool is_reached;
-    // After an instruction with any number of results: the register after the first, and the others.
+    // After any number of results: the register after the first, and the other results.
     int top;
     struct values rest;
 };
@@ -100,13 +100,13 @@ static void branch(struct run *s, int r, struct values skipping, struct values j
 
 static struct values mark_never_nil(struct analysis *x, struct values v)
 {
-    struct values fields = values_only(x, v, ATOM_FIELD);
+    struct values fields = values_only(x, v, ATOM_FIELD | ATOM_OTHER);
 
-    v = values_without(x, v, ATOM_FIELD);
+    v = values_without(x, v, ATOM_FIELD | ATOM_OTHER);
     for (size_t i = 0; i < fields.n; i++) {
         struct atom field = *fields.atoms[i];
 
-        field.number = 1;
+        field.number = field.kind == ATOM_FIELD;
         v = values_join(x, v, values_of(x, field));
     }
     return v;

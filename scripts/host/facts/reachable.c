@@ -82,6 +82,11 @@ static void read_table(lua_State *L, struct reachable *r, struct file_object *o,
     }
     if (lua_getmetatable(L, table))
         o->metatable = read_value(L, r, depth).object;
+
+    bool is_data = o->metatable == NULL;
+    for (const struct atom *a = o->items; a < o->items + o->n_items && is_data; a++)
+        is_data = a->object != NULL ? a->object->is_data : a->kind != ATOM_LIBRARY;
+    o->is_data = is_data;
 }
 
 static struct atom read_object(lua_State *L, struct reachable *r, int depth)

@@ -97,6 +97,8 @@ static void add_moves(struct analysis *x, const struct built_field *f, struct bu
                          .sources = set_of(sources, false, a)};
     for (size_t i = 0; i < sources.n; i++)
         m.is_scaled = m.is_scaled || sources.atoms[i]->number != 0;
+    for (size_t i = 0; i < others.n; i++)
+        m.is_stored |= others.atoms[i]->kind == ATOM_OTHER && others.atoms[i]->number != 0;
     buf_append(moves, &m, sizeof m);
 }
 
@@ -240,7 +242,7 @@ static enum fn_deletion find_deletion(struct arena *scratch, struct atom functio
         return DELETION_RETURNS_NULL;
     if (kinds == ATOM_NIL)
         return DELETION_RETURNS_NIL;
-    return kinds & (ATOM_NIL | ATOM_NULL) ? DELETION_UNKNOWN : DELETION_RETURNS_VALUE;
+    return kinds & (ATOM_NIL | ATOM_NULL | ATOM_OTHER) ? DELETION_UNKNOWN : DELETION_RETURNS_VALUE;
 }
 
 static enum fact find_drops(struct arena *scratch, struct atom function)

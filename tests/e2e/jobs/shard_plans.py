@@ -24,6 +24,7 @@ FINAL = ' :window { size = "1m" } :aggregate { n = count() } :final()'
 ACCEPTED = [
     'from "t" :where "a > 1" :explode "l" :map(function(v) return v end) :to("out", { key = "x" })',
     'from "t"' + COUNT,
+    'from "t" :map(function(v, ctx) ctx:emit { word = v.keyword } end)' + COUNT,
     'from "t" :by("other", "$key")' + COUNT,
     'from "t" :by "other" :to "out"',
     'from "t" :by "other" :sort() :to "out"',

@@ -52,6 +52,8 @@ static const struct {
     {"db(unknown) read() written()", "", "return v.db"},
     {"rows(p=a q+id=b q+?)", "local function f(db, k) return db.p:get(k) end",
      "f(ctx.db, 'a') ctx.db.q:put { id = 'b', n = v.n } ctx.db.q:put(v)"},
+    {"rows(p=a) fields(k)", "local T = {} for i = 1, 5000 do T['k' .. i] = { n = i } end",
+     "return T[v.k].n + ctx.db.p:get('a').n"},
     {"rows(p)", "", "local k = 'a' for _ = 1, 2 do ctx.db.p:get(k) k = k .. 'a' end"},
 
     {"methods(emit) key(no)", "", "ctx:emit(v.keyword) ctx:emit({ key = ctx.key })"},
@@ -68,6 +70,7 @@ static const struct {
     {"moves(a<x b<p.y)", "", "return { a = v.x, b = v.p.y }"},
     {"moves(a<x! a<y)", "local function id(x) return x end", "return { a = id(v.x) or v.y }"},
     {"moves(a=[x y]! b=[x]scaled!)", "", "return { a = v.x + v.y, b = math.floor(v.x / 1000) }"},
+    {"moves(a=[]stored b=[]!)", "", "local r = ctx.db.p:get(1) return { a = r.a, b = r.b or 0 }"},
     {"moves(*<*)", "", "local t = {} for k, x in pairs(v) do t[k] = x end return t"},
 
     {"deletion(nil) drops(no)", "", "return v and { a = v.a }"},
@@ -101,6 +104,7 @@ static void put_move(struct buf *out, const struct fn_move *m)
         buf_printf(out, "%s%.*s", i > 0 ? " " : "", BYTES_FMT(m->sources.names[i]));
     buf_printf(out, "%s%s%s", m->kind == MOVE_COMPUTED ? "]" : "", m->is_scaled ? "scaled" : "",
                m->never_nil ? "!" : "");
+    buf_append_str(out, m->is_stored ? "stored" : "");
 }
 
 static void put_row(struct buf *out, const struct fn_row *row)

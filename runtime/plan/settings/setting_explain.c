@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/plan/setting_explain.h"
+#include "runtime/plan/settings/setting_explain.h"
 
 #include "runtime/base/datetime.h"
 #include "runtime/plan/operator_definition.h"

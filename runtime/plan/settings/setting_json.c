@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/plan/setting_json.h"
+#include "runtime/plan/settings/setting_json.h"
 
 #include "runtime/record/json_put.h"
 #include "runtime/plan/operator_definition.h"

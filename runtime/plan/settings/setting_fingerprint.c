@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "runtime/plan/setting_fingerprint.h"
+#include "runtime/plan/settings/setting_fingerprint.h"
 
 #include "runtime/plan/operator_definition.h"
 
