@@ -66,6 +66,9 @@ HEADER = "runtime/log/log.h"
 MORE = function(9) * 20  # so that one long function does not make the p90
 
 CASES = {
+    "an operator searches text":
+        ({"operators/a.c": 'char *p = strstr(code, "emit");\n'}, "searches text with strstr"),
+    "the log may search text": ({LOG: 'char *p = strstr(name, ".log");\n'}, None),
     "a layer includes what its row allows":
         ({LOG: '#include "runtime/record/batch.h"\n#include "runtime/io/fs.h"\n'}, None),
     "JSON in a format string":
