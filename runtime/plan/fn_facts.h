@@ -25,7 +25,7 @@ struct name_set {
 
 enum fn_move_kind {
     MOVE_FIELD,     // a field of the record, unchanged
-    MOVE_ANY_FIELD, // the same, but the field's name is computed
+    MOVE_ANY_FIELD, // a field of the record whose name is computed
     MOVE_COMPUTED,  // anything else, including a constant
 };
 
@@ -39,6 +39,7 @@ struct fn_move {
     struct name_set sources; // MOVE_COMPUTED: the last names of the fields that it is computed from
     bool is_scaled;          // MOVE_COMPUTED: one of them is multiplied or divided
     bool may_be_key;         // MOVE_COMPUTED: it may be ctx.key
+    bool is_stored; // MOVE_COMPUTED: it may be a field of a row or of ctx.state, and may be nil
 };
 
 // What a function does when its record is nil.
