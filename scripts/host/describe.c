@@ -94,8 +94,9 @@ static void describe_function(struct description *d, int i, int depth)
         (d->method != NULL && bytecode_find_method(L, i, d->method, &d->calls_method, &e) != 0) ||
         (d->assignments != NULL && bytecode_assignments(L, i, d->assignments, &e) != 0))
         luaL_error(L, "%s", e.text);
-    for (int n = 1; lua_getupvalue(L, i, n) != NULL; n++) {
-        if (!decimal_code_is_helper(L, -1))
+    const char *name;
+    for (int n = 1; (name = lua_getupvalue(L, i, n)) != NULL; n++) {
+        if (!decimal_code_is_helper(name))
             describe_value(d, lua_gettop(L), depth);
         lua_pop(L, 1);
     }

@@ -16,7 +16,6 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/base/time_limit.h"
-#include "scripts/sandbox/lua_binary_userdata.h"
 #include "scripts/host/context.h"
 #include "scripts/sandbox/equality_bytecode_patch.h"
 #include "runtime/plan/job_permissions.h"
@@ -27,8 +26,7 @@
 void script_load_text(lua_State *L, struct bytes source, const char *file)
 {
     source_load(L, source, file);
-    if (host_of(L)->decimals || host_of(L)->binary)
-        decimal_code(L);
+    decimal_code(L);
     host_push_key(L, KEY_ENV);
     (void)lua_setupvalue(L, -2, 1);
 }
@@ -73,8 +71,6 @@ int script_run_file(struct script *s, struct err *e)
     if (rc != 0)
         return rc;
     s->host.loading = true;
-    s->host.binary = binary_needed(s->source);
-    s->host.decimals = decimal_code_needed(s->source);
     rc = host_run(&s->host, run_file, s, 0, e);
     s->host.loading = false;
     s->host.asked = NULL; // from now on another thread may run the file again

@@ -369,7 +369,7 @@ static void read_function(struct reader *r, const struct proto *outer, int depth
     find_method_call(r, before.code, before.n_code);
     f.n_upvalues = dump_count(&r->in);
     f.upvalues = dump_take(&r->in, f.n_upvalues <= 255 ? f.n_upvalues * 3 : SIZE_MAX);
-    describe(r, f.upvalues, (f.n_upvalues - changed) * 3);
+    describe(r, f.upvalues, (f.n_upvalues - (changed ? DECIMAL_CODE_UPVALUES : 0)) * 3);
     if (r->in.bad)
         return;
     w = find_writes(&f, code, n_code);

@@ -13,6 +13,7 @@
 // is nothing in it that a job could break.
 #include "scripts/sandbox/values.h"
 
+#include "scripts/sandbox/equality_bytecode_patch.h"
 #include "scripts/sandbox/lua_binary_userdata.h"
 #include "scripts/sandbox/host.h"
 
@@ -34,6 +35,10 @@ bool decimal_take(lua_State *L, int i, struct value *out)
 
 void decimal_push(lua_State *L, const struct value *v)
 {
+    if (!host_of(L)->decimals) {
+        host_of(L)->decimals = true;
+        decimal_code_enable(L);
+    }
     *(struct value *)lua_newuserdatauv(L, sizeof(*v), 0) = *v;
     host_push_key(L, KEY_DECIMAL_META);
     lua_setmetatable(L, -2);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Rewrites Lua bytecode function by function, inserting instructions. All references to code
-// positions are relocated: jumps, loops, line numbers and variable scopes. Every function gets one
-// more upvalue, the C function `same`, from its enclosing function.
+// positions are relocated: jumps, loops, line numbers and variable scopes. Every function gets two
+// more upvalues from its enclosing function, which hold the C function `same` or false.
 #include "scripts/sandbox/equality_bytecode_patch.h"
 
 #include "scripts/sandbox/lua_binary_userdata.h"
@@ -39,10 +39,15 @@ enum operation {
 #define TRAILER 2       // the number of marker instructions that end a rewritten function
 #define STACK_MORE 3
 #define STACK_MAX 255
-#define UPVALUES_MAX 254
+#define UPVALUES_MAX (255 - DECIMAL_CODE_UPVALUES)
 #define LINE_DELTA_MAX 127
 #define LINE_ABSOLUTE 0x80
 #define LINES_BETWEEN_ABSOLUTE 128
+
+// The added upvalues, by the userdata whose first appearance enables them. Only binary data can
+// equal a string, so decimals do not slow down comparisons with string constants.
+enum userdata_kind { USERDATA_ANY, USERDATA_BINARY };
+static const char *const upvalue_names[DECIMAL_CODE_UPVALUES] = {"(same)", "(same bytes)"};
 
 struct function {
     struct dump_reader *r;
@@ -53,8 +58,7 @@ struct function {
     struct buf to;        // each instruction's position in the new code, as uint32_t
     struct buf rewritten; // the new code
     uint32_t stack;       // number of registers that the original code uses
-    uint32_t same;        // the index of the added upvalue, which holds the C function same()
-    bool binary;          // whether the job may compare strings with binary data
+    uint32_t same;        // the index of the first added upvalue
 };
 
 // Converts a table key: binary data becomes a string, and a decimal is an error.
@@ -112,19 +116,56 @@ static int same(lua_State *L)
     return 1;
 }
 
-bool decimal_code_is_helper(lua_State *L, int i)
+// --- the added upvalues ---
+
+// Pushes the function whose only upvalue all rewritten code shares for this kind of userdata. It
+// is nil until the first chunk is rewritten.
+static int push_holder(lua_State *L, enum userdata_kind kind)
 {
-    return lua_tocfunction(L, i) == same;
+    return lua_rawgetp(L, LUA_REGISTRYINDEX, &upvalue_names[kind]);
 }
 
-bool decimal_code_needed(struct bytes source)
+static void update_holder(lua_State *L, enum userdata_kind kind)
 {
-    static const char *const words[] = {"dec", "schema", "require", "avro"};
+    const struct host *h = host_of(L);
 
-    for (size_t i = 0; i < ARRAY_LEN(words); i++)
-        if (memmem(source.p, source.n, words[i], strlen(words[i])) != NULL)
-            return true;
-    return false;
+    if (push_holder(L, kind) == LUA_TFUNCTION) {
+        if (h->binary || (h->decimals && kind == USERDATA_ANY))
+            lua_pushcfunction(L, same);
+        else
+            lua_pushboolean(L, false);
+        (void)lua_setupvalue(L, -2, 1);
+    }
+    lua_pop(L, 1);
+}
+
+// Connects the added upvalues of the chunk on top of the stack.
+static void share_upvalues(lua_State *L)
+{
+    for (enum userdata_kind kind = 0; kind <= USERDATA_BINARY; kind++) {
+        if (push_holder(L, kind) != LUA_TFUNCTION) {
+            lua_pop(L, 1);
+            if (luaL_loadstring(L, "") != LUA_OK)
+                lua_error(L);
+            lua_pushvalue(L, -1);
+            lua_rawsetp(L, LUA_REGISTRYINDEX, &upvalue_names[kind]);
+        }
+        lua_upvaluejoin(L, -2, 2 + (int)kind, -1, 1);
+        lua_pop(L, 1);
+        update_holder(L, kind);
+    }
+}
+
+void decimal_code_enable(lua_State *L)
+{
+    update_holder(L, USERDATA_ANY);
+    update_holder(L, USERDATA_BINARY);
+}
+
+bool decimal_code_is_helper(const char *upvalue_name)
+{
+    return strcmp(upvalue_name, upvalue_names[USERDATA_ANY]) == 0 ||
+           strcmp(upvalue_name, upvalue_names[USERDATA_BINARY]) == 0;
 }
 
 // --- instructions ---
@@ -162,17 +203,38 @@ static void put_jump(struct function *f, uint32_t skip)
     put(f, (uint32_t)OPERATION_JMP | (JUMP_ZERO + skip) << 7);
 }
 
+static uint8_t constant_type(const struct function *f, uint32_t word)
+{
+    return b_of(word) < f->constants.n ? f->constants.p[b_of(word)] : (uint8_t)CONST_NIL;
+}
+
+static bool compares_with_string(const struct function *f, uint32_t word)
+{
+    return (word & 0x7f) == OPERATION_EQK &&
+           (constant_type(f, word) == CONST_SHORT || constant_type(f, word) == CONST_LONG);
+}
+
 // Returns whether the instruction is an equality test that may involve a decimal or binary data.
 static bool is_comparison(const struct function *f, uint32_t word)
 {
     uint32_t operation = word & 0x7f;
-    uint8_t type;
 
     if (operation != OPERATION_EQK)
         return operation == OPERATION_EQ || operation == OPERATION_EQI;
-    type = b_of(word) < f->constants.n ? f->constants.p[b_of(word)] : (uint8_t)CONST_NIL;
-    return type == CONST_INT || type == CONST_FLOAT ||
-           (f->binary && (type == CONST_SHORT || type == CONST_LONG));
+    return constant_type(f, word) == CONST_INT || constant_type(f, word) == CONST_FLOAT ||
+           compares_with_string(f, word);
+}
+
+// Loads an added upvalue into register f->stack.
+static void put_helper(struct function *f, enum userdata_kind kind)
+{
+    put_abc(f, OPERATION_GETUPVAL, f->stack, f->same + kind, 0);
+}
+
+static void put_skip_if_disabled(struct function *f, uint32_t skip)
+{
+    put_abc(f, OPERATION_TEST, f->stack, 0, 0);
+    put_jump(f, skip);
 }
 
 static void put_comparison(struct function *f, uint32_t word)
@@ -180,8 +242,9 @@ static void put_comparison(struct function *f, uint32_t word)
     uint32_t k = word >> 15 & 1, top = f->stack;
 
     put(f, word | 1u << 15);
-    put_jump(f, k != 0 ? 5 : 6);
-    put_abc(f, OPERATION_GETUPVAL, top, f->same, 0);
+    put_jump(f, k != 0 ? 7 : 8);
+    put_helper(f, compares_with_string(f, word) ? USERDATA_BINARY : USERDATA_ANY);
+    put_skip_if_disabled(f, k != 0 ? 5 : 4);
     put_abc(f, OPERATION_MOVE, top + 1, a_of(word), 0);
     if ((word & 0x7f) == OPERATION_EQ)
         put_abc(f, OPERATION_MOVE, top + 2, b_of(word), 0);
@@ -194,12 +257,15 @@ static void put_comparison(struct function *f, uint32_t word)
     put(f, (uint32_t)OPERATION_TEST | top << 7 | k << 15);
 }
 
-// Emits code that converts the table key in register `key` with same(), into register f->stack.
-static void put_key(struct function *f, uint32_t key)
+// Emits code that converts the table key in register `key` with same(). Returns its new register.
+static uint32_t put_key(struct function *f, uint32_t key)
 {
-    put_abc(f, OPERATION_GETUPVAL, f->stack, f->same, 0);
+    put_helper(f, USERDATA_ANY);
     put_abc(f, OPERATION_MOVE, f->stack + 1, key, 0);
+    put_skip_if_disabled(f, 2);
     put_abc(f, OPERATION_CALL, f->stack, 2, 2);
+    put_abc(f, OPERATION_MOVE, f->stack + 1, f->stack, 0);
+    return f->stack + 1;
 }
 
 static void put_code(struct function *f)
@@ -215,13 +281,10 @@ static void put_code(struct function *f)
             put_comparison(f, word);
             continue;
         }
-        if ((word & 0x7f) == OPERATION_GETTABLE) {
-            put_key(f, word >> 24);
-            word = (word & 0x00ffffff) | f->stack << 24;
-        } else if ((word & 0x7f) == OPERATION_SETTABLE) {
-            put_key(f, b_of(word));
-            word = (word & 0xff00ffff) | f->stack << 16;
-        }
+        if ((word & 0x7f) == OPERATION_GETTABLE)
+            word = (word & 0x00ffffff) | put_key(f, word >> 24) << 24;
+        else if ((word & 0x7f) == OPERATION_SETTABLE)
+            word = (word & 0xff00ffff) | put_key(f, b_of(word)) << 16;
         put(f, word);
     }
 }
@@ -237,6 +300,21 @@ static uint32_t new_start(const struct function *f, size_t pc)
 static uint32_t new_pc(const struct function *f, size_t pc)
 {
     return new_start(f, pc + 1) - 1;
+}
+
+// Lets the jumps of the comparison `pc` that lead to the jump after it go to its target at once.
+static void shorten_jumps(struct function *f, size_t pc)
+{
+    uint32_t last = new_start(f, pc + 1), onward = (word_at(f->rewritten.p, last) >> 7) - JUMP_ZERO;
+
+    for (uint32_t at = new_start(f, pc); at < last; at++) {
+        uint32_t word = word_at(f->rewritten.p, at), skip = (word >> 7) - JUMP_ZERO;
+
+        if ((word & 0x7f) != OPERATION_JMP || at + 1 + skip != last)
+            continue;
+        word = OPERATION_JMP | (JUMP_ZERO + skip + 1 + onward) << 7;
+        memcpy(f->rewritten.p + 4 * (size_t)at, &word, 4);
+    }
 }
 
 static void move_jumps(struct function *f)
@@ -344,10 +422,13 @@ static void copy_names(struct function *f)
     }
     // From 5.4.5 on, Lua reads a name for each upvalue, whatever this count is.
     n = dump_count(f->r);
-    dump_put_count(f->out, n + 1);
+    dump_put_count(f->out, n + DECIMAL_CODE_UPVALUES);
     for (size_t i = 0; i < n && !f->r->bad; i++)
         copy_text(f);
-    dump_put_count(f->out, 0); // the added upvalue's name, a null string
+    for (size_t i = 0; i < DECIMAL_CODE_UPVALUES; i++) {
+        dump_put_count(f->out, strlen(upvalue_names[i]) + 1);
+        buf_append_str(f->out, upvalue_names[i]);
+    }
 }
 
 // Reads a function's instructions and the types of its constants. Returns the constants' address.
@@ -367,6 +448,9 @@ static void write_code(struct function *f)
 {
     put_code(f);
     move_jumps(f);
+    for (size_t pc = 0; pc + 1 < f->n_code; pc++)
+        if (is_comparison(f, word_at(f->code, pc)))
+            shorten_jumps(f, pc);
     buf_append(&f->rewritten, f->code, f->n_code * 4);
     put(f, (uint32_t)OPERATION_EXTRAARG | (uint32_t)f->n_code << 7);
     put(f, (uint32_t)OPERATION_EXTRAARG | (MARK | f->stack) << 7);
@@ -381,11 +465,13 @@ static void copy_upvalues(struct function *f, uint32_t outer_same)
     size_t n = dump_count(f->r);
     const uint8_t *upvalues = dump_take(f->r, n <= UPVALUES_MAX ? n * 3 : SIZE_MAX);
 
-    dump_put_count(f->out, n + 1);
+    dump_put_count(f->out, n + DECIMAL_CODE_UPVALUES);
     buf_append(f->out, upvalues, f->r->bad ? 0 : n * 3);
-    buf_append_byte(f->out, 0); // Lua's `instack`: 0 refers to an upvalue of the enclosing function
-    buf_append_byte(f->out, (uint8_t)outer_same);
-    buf_append_byte(f->out, 0); // Lua's upvalue `kind`: 0 is neither <const> nor <close>
+    for (uint32_t i = 0; i < DECIMAL_CODE_UPVALUES; i++) {
+        buf_append_byte(f->out, 0); // Lua's `instack`: 0 is an upvalue of the enclosing function
+        buf_append_byte(f->out, (uint8_t)(outer_same + i));
+        buf_append_byte(f->out, 0); // Lua's upvalue `kind`: 0 is neither <const> nor <close>
+    }
     n = copy_count(f);
     for (size_t i = 0; i < n && !f->r->bad; i++)
         copy_function(f, f->r, f->out);
@@ -401,7 +487,7 @@ static uint32_t count_upvalues(const struct function *f)
 
 static void copy_function(const struct function *outer, struct dump_reader *r, struct buf *out)
 {
-    struct function f = {.r = r, .out = out, .binary = outer->binary};
+    struct function f = {.r = r, .out = out};
     const uint8_t *shape, *constants;
     size_t line;
 
@@ -452,8 +538,8 @@ void decimal_code(lua_State *L)
     dump_header(&r);
     buf_append(&after, before.p, r.bad ? 0 : (size_t)(r.p - before.p));
     if (!r.bad) {
-        after.p[after.n - 1]++; // the header's last byte counts upvalues, and one is added
-        copy_function(&(struct function){.binary = host_of(L)->binary}, &r, &after);
+        after.p[after.n - 1] += DECIMAL_CODE_UPVALUES; // the header's last byte counts upvalues
+        copy_function(&(struct function){0}, &r, &after);
     }
     if (!r.bad)
         status = luaL_loadbufferx(L, (const char *)after.p, after.n, "=job", "b");
@@ -465,6 +551,5 @@ void decimal_code(lua_State *L)
     if (status != LUA_OK)
         lua_error(L);
     lua_remove(L, -2);
-    lua_pushcfunction(L, same);
-    (void)lua_setupvalue(L, -2, 2);
+    share_upvalues(L);
 }

@@ -5,13 +5,16 @@
 //
 // Lua calls no metamethod to compare a userdata with a number or string for equality: `amount == 0`
 // is false even for 0.00, while `amount <= 0` is true. A userdata used as a table key matches only
-// itself. So a job that may see such values is rewritten at load time. When a comparison finds two
-// values unequal, it calls the C function `same`. Table keys also pass through `same`, which
-// converts binary data to a string and rejects decimals.
+// itself. So every job is rewritten at load time. When a comparison finds two values unequal, it
+// calls the C function `same`. Table keys also pass through `same`, which converts binary data to
+// a string and rejects decimals. Until a Lua state gets its first decimal or binary data, the
+// upvalue `same` is false, and the calls are skipped.
 //
 //   EQI  amount 0 k          EQI     amount 0 1
-//   JMP  there               JMP     to "JMP there" (k = 1) or past it (k = 0)
+//   JMP  there               JMP     there (k = 1), or past this code (k = 0)
 //                            GETUPVAL F same
+//                            TEST    F 0
+//                            JMP     past this code (k = 1), or there (k = 0)
 //                            MOVE    F+1 amount
 //                            LOADI   F+2 0
 //                            CALL    F 3 2
@@ -26,12 +29,14 @@
 #include "runtime/base/bytes.h"
 #include "scripts/sandbox/host.h"
 
+enum { DECIMAL_CODE_UPVALUES = 2 }; // rewriting appends so many upvalues to each function
+
 // Replaces the chunk on top of the stack, whose only upvalue is _ENV, with its rewritten form.
 void decimal_code(lua_State *L);
-// Returns whether the functions of a job with this source may see decimals.
-bool decimal_code_needed(struct bytes source);
-// Returns whether the C function at stack index i is the helper that rewritten code calls.
-bool decimal_code_is_helper(lua_State *L, int i);
+// Enables the calls that host.decimals and host.binary ask for. Needs two free stack slots.
+void decimal_code_enable(lua_State *L);
+// Returns whether rewriting has added the upvalue whose name lua_getupvalue returns.
+bool decimal_code_is_helper(const char *upvalue_name);
 
 struct original_code {
     const uint8_t *code; // the original instructions, 4 bytes each

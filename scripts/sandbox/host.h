@@ -60,8 +60,8 @@ struct host {
     bool *params_used;          // by parameter: the file has asked for it
     struct script_asked *asked; // collects the names given to param in the first run; may be NULL
     bool loading;               // the file itself is running, so that require is allowed
-    bool decimals;              // the job's functions may meet decimals (equality_bytecode_patch.h)
-    bool binary;                // binary data are userdata, not strings (lua_binary_userdata.h)
+    bool decimals;              // the state has had a decimal (equality_bytecode_patch.h)
+    bool binary;                // the state has had binary data (lua_binary_userdata.h)
     bool lazy;                  // the running call has lazy tables, and KEY_LAZY is valid
     bool spent;                 // the state ran out of memory or time and must not run again
     int fatal;                  // the code of an error that pcall must not catch; 0 for none

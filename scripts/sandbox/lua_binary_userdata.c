@@ -4,28 +4,17 @@
 // it wherever it accepts a string (lib_string.c).
 #include "scripts/sandbox/lua_binary_userdata.h"
 
+#include "scripts/sandbox/equality_bytecode_patch.h"
+
 enum { CUT_ALONE_MAX = 3, TEXT_PER_CUT = 2 };
-
-bool binary_needed(struct bytes source)
-{
-    // A .proto file is recognized by the end of its name: "proto" alone is common in other jobs.
-    static const char *const words[] = {"msgpack",  "bytes",    "blob",    "BLOB",
-                                        "pack",     "require",  "avro",    "schema",
-                                        "protobuf", ".proto\"", ".proto'", ".proto]"};
-
-    for (size_t i = 0; i < ARRAY_LEN(words); i++)
-        if (memmem(source.p, source.n, words[i], strlen(words[i])) != NULL)
-            return true;
-    return false;
-}
 
 void binary_push(lua_State *L, struct bytes s)
 {
     void *p;
 
     if (!host_of(L)->binary) {
-        lua_pushlstring(L, s.n > 0 ? (const char *)s.p : "", s.n);
-        return;
+        host_of(L)->binary = true;
+        decimal_code_enable(L);
     }
     p = lua_newuserdatauv(L, s.n, 0);
     if (s.n > 0)

@@ -9,17 +9,13 @@
 //   v.tag:sub(1, 4)  #v.tag  v.tag .. "x"  string.unpack(">I4", v.tag)  v.tag == "abc"  t[v.tag]
 //
 // Comparing binary data with strings and using it as a table key work by bytecode rewriting
-// (equality_bytecode_patch.h). Jobs that mention no binary format or function get only strings.
+// (equality_bytecode_patch.h).
 #ifndef LEAT_SCRIPTS_SANDBOX_LUA_BINARY_USERDATA_H
 #define LEAT_SCRIPTS_SANDBOX_LUA_BINARY_USERDATA_H
 
 #include "runtime/record/value.h"
 #include "scripts/sandbox/host.h"
 
-// Returns whether a job with this source may see binary data other than keys and headers.
-bool binary_needed(struct bytes source);
-
-// Pushes the bytes as binary data, or as a string if the job uses only strings.
 void binary_push(lua_State *L, struct bytes s);
 // Returns whether the value at index i is binary data; if so, *out points into it.
 bool binary_get(lua_State *L, int i, struct bytes *out);

@@ -86,7 +86,7 @@ static int check_sample(lua_State *L)
 
 static void probe(void)
 {
-    struct host host = {0};
+    struct host host = {.binary = true}; // so that rewritten code makes all its calls
 
     // This comes before any other call, since other versions have other parameters.
     if (lua_version(NULL) != LUA_VERSION_NUM) {

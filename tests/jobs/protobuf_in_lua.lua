@@ -1,5 +1,4 @@
 -- Tests that binary fields stay binary in Lua if only a .proto file says that the job has any.
--- This file must not contain the other words that binary_needed() looks for.
 job "protobuf_in_lua" {}
 
 local PARCEL = { proto = "parcels-value.proto" }
