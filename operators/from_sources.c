@@ -137,7 +137,8 @@ static struct plan_types from_receives(struct plan *p, const struct plan_node *n
     if (n->source.schema.type != NULL || (f != FORMAT_TEXT && f != FORMAT_BYTES))
         return (struct plan_types){.value = n->source.schema.type};
     struct type_field *field = arena_alloc(&p->arena, sizeof *field);
-    *field = (struct type_field){bytes_str(format_names[f]), &type_text};
+    *field = (struct type_field){bytes_str(format_names[f]),
+                                 f == FORMAT_BYTES ? &type_bytes : &type_text};
     return (struct plan_types){.value = type_object(&p->arena, field, 1, false)};
 }
 

@@ -227,6 +227,7 @@ static void skip_equal(struct aggregate *g, struct value *was, struct value *now
 
     for (int k = 0; k < f->n_args; k++) {
         bool stays = was[k].type == now[k].type && was[k].scale == now[k].scale &&
+                     was[k].flags == now[k].flags &&
                      value_eq(&was[k], &now[k], run_arena(g->op.run));
 
         for (int i = 0; i < f->n; i++)

@@ -94,7 +94,7 @@ static const char *wanted_instead(enum agg_wants wants, const struct type *arg)
     case AGG_WANTS_NUMBERS:
         return type_is_number(arg) ? NULL : "numbers";
     case AGG_WANTS_ORDERED:
-        return type_is_number(arg) || arg->kind == TYPE_TEXT ? NULL : "numbers or text";
+        return type_is_number(arg) || type_is_string(arg) ? NULL : "numbers or text";
     case AGG_WANTS_SCALARS:
         return arg->kind == TYPE_ARRAY || arg->kind == TYPE_OBJECT ? "scalar values" : NULL;
     case AGG_WANTS_ANY:

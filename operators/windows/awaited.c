@@ -6,7 +6,7 @@
 
 // The size of a step is bounded by memory, so the next two structs have no padding.
 struct kept_arg {
-    uint8_t type, format, scale; // VALUE_LAZY stands for every value that is a copy
+    uint8_t type, flags, scale; // VALUE_LAZY stands for every value that is a copy
     union {
         int64_t bits;             // the content of a plain value
         const struct value *copy; // any other value, in the arena
@@ -41,7 +41,7 @@ static bool is_plain(const struct value *v)
 
 static struct kept_arg arg_keep(const struct value *v, struct arena *arena)
 {
-    struct kept_arg a = {.type = v->type, .format = v->format, .scale = v->scale, .bits = v->i};
+    struct kept_arg a = {.type = v->type, .flags = v->flags, .scale = v->scale, .bits = v->i};
 
     if (!is_plain(v)) {
         struct value *copy = arena_alloc(arena, sizeof(*copy));
@@ -57,7 +57,7 @@ static struct value arg_value(struct kept_arg a)
 {
     if (a.type == VALUE_LAZY)
         return *a.copy;
-    return (struct value){.type = a.type, .format = a.format, .scale = a.scale, .i = a.bits};
+    return (struct value){.type = a.type, .flags = a.flags, .scale = a.scale, .i = a.bits};
 }
 
 bool awaited_may(const struct aggregate *g, const struct group_window *w)

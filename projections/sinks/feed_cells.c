@@ -64,16 +64,16 @@ void feed_cell_set(const struct feed_source *s, int i, const struct value *store
     if (value_is_nil(&v))
         return;
     cell_decimal(&v, from);
-    cells[i].is_string = to->type == FEED_ANY && (v.type == VALUE_TEXT || v.type == VALUE_BYTES);
+    cells[i].is_string = to->type == LOGICAL_ANY && (v.type == VALUE_TEXT || v.type == VALUE_BYTES);
     if (v.type == VALUE_TEXT) {
         cells[i].text = v.s.n > 0 ? v.s : BYTES_LIT("");
         if (memchr(cells[i].text.p, 0, v.s.n) != NULL)
             invalidate(row, to, "PostgreSQL cannot store the character NUL in a string", a);
-    } else if (to->type == FEED_TIME && v.type != VALUE_BYTES) {
+    } else if (to->type == LOGICAL_TIME && v.type != VALUE_BYTES) {
         cells[i].text = time_text(&v, column_has_micros(from), a);
         if (bytes_is_null(cells[i].text))
             invalidate(row, to, "the time is not in the years 1 to 9999", a);
-    } else if (to->type == FEED_BOOL && v.type == VALUE_INT) {
+    } else if (to->type == LOGICAL_BOOL && v.type == VALUE_INT) {
         cells[i].text = v.i != 0 ? BYTES_LIT("true") : BYTES_LIT("false");
     } else if (from->type == LOGICAL_DECIMAL && v.type == VALUE_FLOAT) {
         invalidate(row, to, SQL_DECIMAL_OVERFLOW, a);

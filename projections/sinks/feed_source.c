@@ -13,24 +13,20 @@ enum { TIME_SCALE_MILLIS = 3 };
 
 static struct feed_column describe_column(const struct column *c, const char *name)
 {
-    static const enum feed_type declared[] = {
-        [LOGICAL_TEXT] = FEED_TEXT,       [LOGICAL_INTEGER] = FEED_INTEGER,
-        [LOGICAL_REAL] = FEED_REAL,       [LOGICAL_BLOB] = FEED_BLOB,
-        [LOGICAL_TIME] = FEED_TIME,       [LOGICAL_BOOL] = FEED_BOOL,
-        [LOGICAL_DECIMAL] = FEED_DECIMAL, [LOGICAL_JSON] = FEED_JSON,
-        [LOGICAL_WIDE] = FEED_DECIMAL,
+    static const enum logical inferred[] = {
+        [HELD_UNKNOWN] = LOGICAL_ANY,     [HELD_TEXT] = LOGICAL_TEXT,
+        [HELD_INTEGER] = LOGICAL_INTEGER, [HELD_TIME] = LOGICAL_TIME,
+        [HELD_BOOL] = LOGICAL_BOOL,       [HELD_DECIMAL] = LOGICAL_DECIMAL,
+        [HELD_NUMBER] = LOGICAL_DECIMAL,
     };
-    static const enum feed_type inferred[] = {
-        [HELD_UNKNOWN] = FEED_ANY,    [HELD_TEXT] = FEED_TEXT, [HELD_INTEGER] = FEED_INTEGER,
-        [HELD_TIME] = FEED_TIME,      [HELD_BOOL] = FEED_BOOL, [HELD_DECIMAL] = FEED_DECIMAL,
-        [HELD_NUMBER] = FEED_DECIMAL,
-    };
-    struct feed_column out = {
-        .name = name, .type = c->type == LOGICAL_ANY ? inferred[c->holds] : declared[c->type]};
+    struct feed_column out = {.name = name,
+                              .type = c->type == LOGICAL_ANY ? inferred[c->holds] : c->type};
 
-    if (out.type == FEED_TIME) {
+    if (out.type == LOGICAL_WIDE)
+        out.type = LOGICAL_DECIMAL;
+    if (out.type == LOGICAL_TIME) {
         out.scale = column_has_micros(c) ? TIME_SCALE_MICROS : TIME_SCALE_MILLIS;
-    } else if (out.type == FEED_DECIMAL && c->type != LOGICAL_ANY && c->scale >= 0) {
+    } else if (out.type == LOGICAL_DECIMAL && c->type != LOGICAL_ANY && c->scale >= 0) {
         out.precision = c->precision;
         out.scale = c->scale;
     }

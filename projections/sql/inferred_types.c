@@ -14,8 +14,9 @@ static const char *const names[] = {[HELD_UNKNOWN] = "any",     [HELD_TEXT] = "t
 static enum held_type inferred_type_of(const struct column *c, const struct type *row)
 {
     static const enum held_type held[TYPE_KINDS] = {
-        [TYPE_TEXT] = HELD_TEXT, [TYPE_INTEGER] = HELD_INTEGER, [TYPE_TIME] = HELD_TIME,
-        [TYPE_BOOL] = HELD_BOOL, [TYPE_DECIMAL] = HELD_DECIMAL, [TYPE_NUMBER] = HELD_NUMBER};
+        [TYPE_TEXT] = HELD_TEXT,    [TYPE_BYTES] = HELD_TEXT, [TYPE_INTEGER] = HELD_INTEGER,
+        [TYPE_TIME] = HELD_TIME,    [TYPE_BOOL] = HELD_BOOL,  [TYPE_DECIMAL] = HELD_DECIMAL,
+        [TYPE_NUMBER] = HELD_NUMBER};
     const struct type *t = type_member(row, bytes_str(c->name));
 
     if (t == NULL || c->type != LOGICAL_ANY)

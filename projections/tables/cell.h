@@ -22,20 +22,8 @@
 #define LEAT_PROJECTIONS_TABLES_CELL_H
 
 #include "runtime/db/db.h"
+#include "runtime/record/logical_type.h"
 #include "runtime/record/value.h"
-
-enum logical {
-    LOGICAL_ANY,
-    LOGICAL_TEXT,
-    LOGICAL_INTEGER,
-    LOGICAL_REAL,
-    LOGICAL_BLOB,
-    LOGICAL_TIME,
-    LOGICAL_BOOL,
-    LOGICAL_DECIMAL,
-    LOGICAL_JSON,
-    LOGICAL_WIDE, // a decimal of more than 18 digits
-};
 
 // What a column of type `any` is known to hold (inferred_types.h).
 enum held_type {

@@ -13,6 +13,7 @@
 #ifndef LEAT_ENGINE_SINK_FEED_H
 #define LEAT_ENGINE_SINK_FEED_H
 
+#include "runtime/record/logical_type.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 
 struct feed_position {
@@ -42,23 +43,11 @@ static inline uint32_t sink_accept_scope(const char *error)
     return (uint32_t)bytes_hash(bytes_of(error, n), 0) | 1U;
 }
 
-enum feed_type {
-    FEED_ANY,
-    FEED_TEXT,
-    FEED_INTEGER,
-    FEED_REAL,
-    FEED_BLOB,
-    FEED_TIME,
-    FEED_BOOL,
-    FEED_DECIMAL,
-    FEED_JSON,
-};
-
 struct feed_column {
     const char *name;
-    enum feed_type type;
-    int precision; // a decimal's digits; 0: any number
-    int scale;     // the digits after the point of a decimal, or of a time's seconds
+    enum logical type; // never LOGICAL_WIDE: every decimal is a LOGICAL_DECIMAL
+    int precision;     // a decimal's digits; 0: any number
+    int scale;         // the digits after the point of a decimal, or of a time's seconds
     bool key;
 };
 
@@ -82,7 +71,7 @@ struct feed_target {
 // A value in the text form that PostgreSQL reads.
 struct feed_cell {
     struct bytes text; // BYTES_NULL for NULL
-    bool is_string;    // the value is a string of a FEED_ANY column, which needs quotes in JSON
+    bool is_string;    // the value is a string of a LOGICAL_ANY column, which needs quotes in JSON
 };
 
 struct feed_row {

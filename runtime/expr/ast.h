@@ -164,6 +164,7 @@ enum gives {
     GIVES_DECIMAL,
     GIVES_NUMBER,
     GIVES_TEXT,
+    GIVES_BYTES,
     GIVES_SAME,   // the number type of its argument
     GIVES_WHOLE,  // an integer, or a float when the argument is too large for one
     GIVES_ROUND,  // as GIVES_WHOLE, or with a number of digits the argument's number type

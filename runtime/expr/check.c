@@ -28,7 +28,7 @@ static bool may_be_number(const struct type *t)
 
 static bool may_be_text(const struct type *t)
 {
-    return !type_is_known(t) || t->kind == TYPE_TEXT;
+    return !type_is_known(t) || type_is_string(t);
 }
 
 // --- paths ---
@@ -152,8 +152,8 @@ static bool is_field(const struct node *n)
 
 static int never_equal(struct parser *p, const struct type *a, const struct type *b)
 {
-    bool time = (a->kind == TYPE_TIME && b->kind == TYPE_TEXT) ||
-                (b->kind == TYPE_TIME && a->kind == TYPE_TEXT);
+    bool time =
+        (a->kind == TYPE_TIME && type_is_string(b)) || (b->kind == TYPE_TIME && type_is_string(a));
 
     return err_set(p->e, LEAT_ETYPE, "%s is never equal to %s%s", name_of(a), name_of(b),
                    time ? " (a time is written time'2026-01-01T00:00:00Z')" : "");
@@ -366,6 +366,8 @@ static const struct type *type_of_call(struct parser *p, const struct node *n)
         return &type_time;
     case GIVES_TEXT:
         return &type_text;
+    case GIVES_BYTES:
+        return &type_unchecked_bytes;
     case GIVES_DECIMAL:
         return &type_decimal;
     case GIVES_ROUND:

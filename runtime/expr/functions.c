@@ -731,11 +731,11 @@ static const struct builtin builtins[] = {
               .about = "A time truncated to a step: a duration, or `day`, `week`, `month`, "
                        "`quarter` or `year`.",
               .example = "iso(trunc($time, 'week'))"}},
-    {TAKES(1, 1, "t"), .gives = GIVES_ANY, .call = fn_unbase64,
+    {TAKES(1, 1, "t"), .gives = GIVES_BYTES, .call = fn_unbase64,
      .term = {"unbase64", "fun(s: string?): string?",
               .about = "The binary data of standard or URL-safe base64.",
               .example = "text(unbase64('YW5u'))"}},
-    {TAKES(1, 1, "t"), .gives = GIVES_ANY, .call = fn_unhex,
+    {TAKES(1, 1, "t"), .gives = GIVES_BYTES, .call = fn_unhex,
      .term = {"unhex", "fun(s: string?): string?",
               .about = "The binary data of hexadecimal digits.",
               .example = "text(unhex('616e6e'))"}},

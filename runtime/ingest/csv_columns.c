@@ -36,7 +36,9 @@ static enum column_type type_of_field(const struct field_tree *field)
         return COLUMN_CLOCK;
     if (type_is_number(field->type))
         return COLUMN_NUMBER;
-    return kind == TYPE_TEXT ? COLUMN_TEXT : kind == TYPE_BOOL ? COLUMN_BOOL : COLUMN_OPEN;
+    return kind == TYPE_TEXT || kind == TYPE_BYTES ? COLUMN_TEXT
+           : kind == TYPE_BOOL                     ? COLUMN_BOOL
+                                                   : COLUMN_OPEN;
 }
 
 // Indexes a schema's fields by name. Of several with one name, the first with a known type counts.

@@ -102,7 +102,7 @@ static struct value key_of_text(const struct type *t, struct bytes text, struct 
 {
     struct value v;
 
-    if (t->kind == TYPE_TEXT || value_decode(FORMAT_JSON, text, a, &v, NULL) != 0)
+    if (type_is_string(t) || value_decode(FORMAT_JSON, text, a, &v, NULL) != 0)
         v = value_text(text);
     if (t->kind != TYPE_OBJECT || t->n_fields != 1 || value_is_object(&v))
         return v;

@@ -112,7 +112,7 @@ struct plan_postgres {
 
 // The settings of a source with format = "debezium" (plan_debezium.h).
 struct plan_debezium {
-    bool on;                 // set by plan_finish, which then sets `format` to that of the rows
+    bool on;                 // the records have this envelope; `format` is that of the rows
     bool complete_snapshots; // rows that a finished snapshot lacks are deleted
     const char *placeholder; // the connector's unavailable.value.placeholder; NULL: its default
     struct value types;      // maps columns to their types, for JSON without schemas; or MISSING

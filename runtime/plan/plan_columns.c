@@ -89,7 +89,7 @@ static const struct type *read_type(struct columns *c)
         const struct type *type;
     } types[] = {
         {"text", &type_text},   {"integer", &type_integer}, {"int", &type_integer},
-        {"real", &type_number}, {"number", &type_number},   {"blob", &type_text},
+        {"real", &type_number}, {"number", &type_number},   {"blob", &type_bytes},
         {"bool", &type_bool},
     };
 
@@ -143,6 +143,16 @@ const struct type *plan_row_type(struct plan *p, int table)
     if (t->row == NULL)
         t->row = read_row(t, &p->arena);
     return t->row;
+}
+
+bool plan_table_has_blobs(const struct plan_table *t, struct arena *a)
+{
+    const struct type *row = t->body != NULL ? read_row(t, a) : &type_any;
+
+    for (size_t i = 0; i < row->n_fields; i++)
+        if (row->fields[i].type->kind == TYPE_BYTES)
+            return true;
+    return false;
 }
 
 // Looks for the column in the list after PRIMARY KEY, which begins at the parenthesis.

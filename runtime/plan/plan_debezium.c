@@ -13,22 +13,16 @@
 #include "runtime/plan/schemas/plan_name_list.h"
 #include "runtime/schema/debezium/debezium.h"
 
-// The setting stores its choice in source.format. No job can choose FORMAT_STATE, so its number is
-// free until plan_debezium_check has run.
-#define CHOICE_DEBEZIUM FORMAT_STATE
-
+// The names of the formats, and then that of the envelope. The Lua wrapper turns the last choice
+// into the setting `debezium`, with the format "json".
 const char *const plan_source_format_names[] = {
-    [FORMAT_JSON] = "json",         [FORMAT_MSGPACK] = "msgpack",
-    [FORMAT_TEXT] = "text",         [FORMAT_BYTES] = "bytes",
-    [FORMAT_AVRO] = "avro",         [FORMAT_JSON_SCHEMA] = "json-schema",
-    [FORMAT_PROTOBUF] = "protobuf", [CHOICE_DEBEZIUM] = "debezium",
-    [CHOICE_DEBEZIUM + 1] = NULL};
+    "json", "msgpack", "text", "bytes", "avro", "json-schema", "protobuf", "debezium", NULL};
 
 int plan_debezium_check(struct plan *p, struct plan_node *n, struct err *e)
 {
     struct plan_source *s = &n->source;
 
-    if (s->format != CHOICE_DEBEZIUM)
+    if (!s->debezium.on)
         return s->debezium.placeholder == NULL && s->debezium.types.type == VALUE_MISSING
                    ? 0
                    : plan_reject(
@@ -50,9 +44,7 @@ int plan_debezium_check(struct plan *p, struct plan_node *n, struct err *e)
     struct debezium_options *o = arena_zalloc(&p->arena, sizeof *o);
     if (debezium_options_parse(o, s->debezium.placeholder, &s->debezium.types, &p->arena, e) != 0)
         return plan_error(p, n, n->line, e);
-    s->debezium.on = true;
     s->debezium.options = o;
-    s->format = FORMAT_JSON;
     s->changelog = true;
     return 0;
 }

@@ -10,7 +10,7 @@
 // The choices for the `format` of `from`: those of format_names, and then "debezium".
 extern const char *const plan_source_format_names[];
 
-// Turns that last choice into source.debezium.on, and checks the settings that go with it.
+// Checks the settings that go with that last choice, which sets source.debezium.on.
 int plan_debezium_check(struct plan *p, struct plan_node *n, struct err *e) LEAT_CHECKED;
 // The pass that completes source.debezium.options, which every source gets. It rejects a source
 // that is split among shards, and warns where a job unwraps Debezium's envelopes itself.

@@ -5,7 +5,6 @@
 // divides converts the unit itself, and so adds nothing.
 #include "runtime/plan/plan_field_destinations.h"
 
-#include "runtime/base/sql_text.h"
 #include "runtime/expr/operand_fields.h"
 #include "runtime/plan/operator_setting.h"
 #include "runtime/plan/plan_passes.h"
@@ -58,25 +57,17 @@ static bool reaches(const void *arg, struct bytes name)
 
 static void add_typed(struct reach *r, const struct type *t, struct bytes name)
 {
+    static const enum type_kind kinds[] = {[DESTINATION_TIME] = TYPE_TIME,
+                                           [DESTINATION_DECIMAL] = TYPE_DECIMAL,
+                                           [DESTINATION_BLOB] = TYPE_BYTES};
+
     if (t == NULL)
         return;
-    if (t->kind == (r->destination == DESTINATION_TIME ? TYPE_TIME : TYPE_DECIMAL))
+    if (t->kind == kinds[r->destination])
         add(r, name);
     add_typed(r, t->element, name);
     for (size_t i = 0; i < t->n_fields; i++)
         add_typed(r, t->fields[i].type, t->fields[i].name);
-}
-
-// A row's type does not tell a blob from text, so this reads the declaration.
-static void add_blobs(struct reach *r, const struct plan_table *t)
-{
-    struct sql_token before = {0}, next;
-    struct sql_lexer lexer;
-
-    sql_lexer_init(&lexer, bytes_str(t->body));
-    for (; (next = sql_next(&lexer)).kind != SQL_END && next.kind != SQL_BAD; before = next)
-        if (sql_is(next, "blob") && (before.kind == SQL_WORD || before.kind == SQL_NAME))
-            add(r, bytes_str(sql_name(before, &r->plan->arena)));
 }
 
 static struct bytes last_step(struct bytes path)
@@ -123,10 +114,7 @@ static void add_destinations(struct reach *r)
     for (int t = 0; t < p->n_tables; t++) {
         if (p->tables[t].select != NULL || p->tables[t].generated)
             continue;
-        if (r->destination == DESTINATION_BLOB)
-            add_blobs(r, &p->tables[t]);
-        else
-            add_typed(r, plan_row_type(p, t), BYTES_NULL);
+        add_typed(r, plan_row_type(p, t), BYTES_NULL);
     }
     for (struct plan_node *n = p->nodes;
          n < p->nodes + p->n_nodes && r->destination != DESTINATION_BLOB; n++) {

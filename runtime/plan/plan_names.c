@@ -85,9 +85,9 @@ static void key_take(struct plan *p, struct plan_node *n, const struct plan_node
     n->key_types = both;
 }
 
-static bool is_of_kind(const struct type *t, enum type_kind kind)
+static bool is_string_and_integer(const struct type *a, const struct type *b)
 {
-    return t != NULL && t->kind == kind;
+    return a != NULL && b != NULL && type_is_string(a) && b->kind == TYPE_INTEGER;
 }
 
 // A text never equals an integer, so such a join would find nothing. Only a job with subjects is
@@ -98,9 +98,7 @@ static int keys_can_meet(struct plan *p, const struct plan_node *n, const struct
     for (int i = 0; i < n->n_key_names && !plan_node_has(n, TRAIT_MERGES); i++) {
         const struct type *a = n->key_types[i], *b = other->key_types[i];
 
-        if (((is_of_kind(a, TYPE_TEXT) && is_of_kind(b, TYPE_INTEGER)) ||
-             (is_of_kind(a, TYPE_INTEGER) && is_of_kind(b, TYPE_TEXT))) &&
-            plan_has_ids(p))
+        if ((is_string_and_integer(a, b) || is_string_and_integer(b, a)) && plan_has_ids(p))
             return plan_reject(p, n->line, e,
                                "in %s: of the keys %s and %s, one is a string and one an integer, "
                                "so they are never equal: convert one, as in :by \"text(id)\"",

@@ -175,6 +175,8 @@ static bool can_take(const struct type *current, const struct type *proposed)
         return true;
     if (current->kind == TYPE_ARRAY && proposed->kind == TYPE_ARRAY)
         return can_take(current->element, proposed->element);
+    if (type_is_string(current))
+        return type_is_string(proposed);
     return current->kind == proposed->kind &&
            (current->precision == 0 || current->scale == proposed->scale);
 }

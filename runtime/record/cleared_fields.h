@@ -3,7 +3,7 @@
 // Cleared fields: fields that a job explicitly set to no value, such as a nil computed by :select
 // or the missing side of an outer join.
 //
-// A cleared field is a VALUE_MISSING with a flag in `scale`. Like an absent field, it reads as nil
+// A cleared field is a VALUE_MISSING with VALUE_IS_CLEARED. Like an absent field, it reads as nil
 // and is omitted from output. But it sets a table's column to NULL, whereas an absent field leaves
 // the column unchanged. The nested fields of a cleared field are cleared too, and state preserves
 // the flag.
@@ -16,33 +16,32 @@
 
 #include "runtime/record/value.h"
 
-// CLEARED_FIELD marks one field that a job set to nil. CLEARED_OTHERS, on a field with an empty
-// name, marks every field that the object lacks as set to nil. The numbers are stored in state.
-enum { CLEARED_FIELD = 1, CLEARED_OTHERS = 2, CLEARED_HIDDEN = 3 };
-
 #define HIDDEN_FIELD "@hidden" // the name of an object's hidden field
 
-#define VALUE_OF_CLEARED ((struct value){.type = VALUE_MISSING, .scale = CLEARED_FIELD})
-#define VALUE_OF_OTHERS_CLEARED ((struct value){.type = VALUE_MISSING, .scale = CLEARED_OTHERS})
+#define VALUE_OF_CLEARED ((struct value){.type = VALUE_MISSING, .flags = VALUE_IS_CLEARED})
+// On a field with an empty name, this marks every field that the object lacks as set to nil.
+#define VALUE_OF_OTHERS_CLEARED                                                                    \
+    ((struct value){.type = VALUE_MISSING, .flags = VALUE_IS_CLEARED | VALUE_CLEARS_OTHERS})
 
 static inline bool value_is_cleared(const struct value *v)
 {
-    return v->type == VALUE_MISSING && v->scale != 0;
+    return v->type == VALUE_MISSING && (v->flags & VALUE_IS_CLEARED) != 0;
 }
 
 static inline bool value_clears_others(const struct value *v)
 {
-    return v->type == VALUE_MISSING && v->scale == CLEARED_OTHERS;
+    return v->type == VALUE_MISSING && (v->flags & VALUE_CLEARS_OTHERS) != 0;
 }
 
 static inline struct value value_hidden(struct bytes content)
 {
-    return (struct value){.type = VALUE_MISSING, .scale = CLEARED_HIDDEN, .s = content};
+    return (struct value){
+        .type = VALUE_MISSING, .flags = VALUE_IS_CLEARED | VALUE_IS_HIDDEN, .s = content};
 }
 
 static inline bool value_is_hidden(const struct value *v)
 {
-    return v->type == VALUE_MISSING && v->scale == CLEARED_HIDDEN;
+    return v->type == VALUE_MISSING && (v->flags & VALUE_IS_HIDDEN) != 0;
 }
 
 // Returns the value of any field that `o` lacks: VALUE_OF_CLEARED or VALUE_OF_MISSING.

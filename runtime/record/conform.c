@@ -79,6 +79,7 @@ static void print_wanted(const struct type *t, struct buf *out)
         buf_printf(out, "an %s", type_kind_name(t->kind));
         return;
     case TYPE_TEXT:
+    case TYPE_BYTES:
         buf_append_str(out, "text");
         return;
     default:
@@ -381,6 +382,7 @@ static int check_value(const struct check *c, const struct type *t, struct value
     case TYPE_DECIMAL:
         return check_decimal(c, t, v, at, changed);
     case TYPE_TEXT:
+    case TYPE_BYTES:
         return check_text(c, t, v, at, changed);
     case TYPE_ARRAY:
         return value_is_array(v) ? check_array(c, t, v, at, changed) : refuse(c, t, v, at);

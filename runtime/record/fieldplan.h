@@ -65,12 +65,12 @@ struct slots {
 
 // Fills in a token field by field: a struct built aside and copied would be read back in wider
 // pieces than it was written, which stalls the processor at every token.
-static inline void token_set(struct value *out, enum value_type type, enum format f,
+static inline void token_set(struct value *out, enum value_type type, uint8_t format,
                              const uint8_t *p, const uint8_t *end)
 {
     out->type = (uint8_t)type;
-    out->format = (uint8_t)f;
-    out->scale = 0;
+    out->format = format;
+    out->scale = out->flags = 0;
     out->s.p = p;
     out->s.n = (size_t)(end - p);
 }
@@ -143,7 +143,9 @@ int value_iter_raw(struct value_iter *it, struct value *name, struct value *out)
 enum { MSGPACK_DECIMAL_TYPE = 100, MSGPACK_DECIMAL_BYTES = 9 };
 // A token in FORMAT_STATE: an extension that holds the token's bytes. Its type says their format.
 enum { MSGPACK_JSON_TOKEN = 110, MSGPACK_OWN_TOKEN = 111, MSGPACK_TYPED_TOKEN = 112 };
-// A cleared member in FORMAT_STATE: an extension that holds its mark (cleared_fields.h).
+// A cleared member in FORMAT_STATE: an extension that holds its mark, and then a hidden
+// member's bytes (cleared_fields.h).
+enum { MSGPACK_MARK_FIELD = 1, MSGPACK_MARK_OTHERS = 2, MSGPACK_MARK_HIDDEN = 3 };
 enum { MSGPACK_CLEARED = 113 };
 // Takes one part of a typed token off `rest`. False when it is no scalar or untyped token.
 bool msgpack_next_part(struct bytes *rest, struct value *out);

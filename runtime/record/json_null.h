@@ -2,16 +2,16 @@
 //
 // The JSON value null in a database's json column, as distinct from SQL's NULL.
 //
-// It is a VALUE_NULL with a flag in `scale`, so it reads as nil and is published as null. Only a
+// It is a VALUE_NULL with a flag, so it reads as nil and is published as null. Only a
 // json column treats it differently, and stores the text `null`. State preserves the flag.
 //
 // Captured rows are stored as JSON, which has only one null. There the value is written as
 // JSON_NULL_TEXT, whose white space no JSON writer produces. Such a row differs from one with
-// SQL's NULL, and needs no header or other format. The two flags keep that text out of the output:
+// SQL's NULL, and needs no header or other format. Two values keep that text out of the output:
 //
-//   JSON_NULL_STORED   in a row on its way to the job, or to a sink. value_write_json writes
-//                      JSON_NULL_TEXT, and value_iter reads it back.
-//   JSON_NULL_PLAIN    inside a job. value_write_json writes null.
+//   VALUE_OF_STORED_JSON_NULL   in a row on its way to the job, or to a sink. value_write_json
+//                               writes JSON_NULL_TEXT, and value_iter reads it back.
+//   VALUE_OF_JSON_NULL          inside a job. value_write_json writes null.
 #ifndef LEAT_RECORD_JSON_NULL_H
 #define LEAT_RECORD_JSON_NULL_H
 
@@ -19,14 +19,13 @@
 
 #define JSON_NULL_TEXT "null\t \t" // stored in spools and job files, so it must not change
 
-enum { JSON_NULL_PLAIN = 1, JSON_NULL_STORED = 2 };
-
-#define VALUE_OF_JSON_NULL ((struct value){.type = VALUE_NULL, .scale = JSON_NULL_PLAIN})
-#define VALUE_OF_STORED_JSON_NULL ((struct value){.type = VALUE_NULL, .scale = JSON_NULL_STORED})
+#define VALUE_OF_JSON_NULL ((struct value){.type = VALUE_NULL, .flags = VALUE_IS_JSON_NULL})
+#define VALUE_OF_STORED_JSON_NULL                                                                  \
+    ((struct value){.type = VALUE_NULL, .flags = VALUE_IS_JSON_NULL | VALUE_IS_STORED_NULL})
 
 static inline bool value_is_json_null(const struct value *v)
 {
-    return v->type == VALUE_NULL && v->scale != 0;
+    return v->type == VALUE_NULL && (v->flags & VALUE_IS_JSON_NULL) != 0;
 }
 
 // Flags the JSON nulls of a stored row that was just scanned, and removes their white space from

@@ -169,7 +169,7 @@ static int write_value(const struct writer *w, const struct value *v, int depth)
         buf_append_str(w->out, "null");
         return 0;
     case VALUE_NULL:
-        buf_append_str(w->out, v->scale == JSON_NULL_STORED ? JSON_NULL_TEXT : "null");
+        buf_append_str(w->out, (v->flags & VALUE_IS_STORED_NULL) != 0 ? JSON_NULL_TEXT : "null");
         return 0;
     case VALUE_BOOL:
         buf_append_str(w->out, v->b ? "true" : "false");

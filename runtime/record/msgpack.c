@@ -215,10 +215,14 @@ static bool read_token(enum format f, const struct head *h, const uint8_t *paylo
         token_set(out, VALUE_LAZY, FORMAT_MSGPACK, s.p, s.p + s.n);
         return inner.kind == KIND_EXT && (size_t)inner.bytes + inner.count == s.n;
     case MSGPACK_CLEARED:
-        *out = (struct value){.type = VALUE_MISSING, .scale = s.p[0], .s = {s.p + 1, s.n - 1}};
-        return value_is_hidden(out) || (s.n == 1 && value_is_cleared(out));
+        if (s.p[0] == MSGPACK_MARK_HIDDEN) {
+            *out = value_hidden(bytes_of(s.p + 1, s.n - 1));
+            return true;
+        }
+        *out = s.p[0] == MSGPACK_MARK_OTHERS ? VALUE_OF_OTHERS_CLEARED : VALUE_OF_CLEARED;
+        return s.n == 1 && s.p[0] != 0;
     case MSGPACK_TYPED_TOKEN:
-        token_set(out, VALUE_LAZY, FORMAT_STATE, s.p, s.p + s.n);
+        token_set(out, VALUE_LAZY, LAZY_TYPED_TOKEN, s.p, s.p + s.n);
         return token_is_valid(s);
     default:
         return false;

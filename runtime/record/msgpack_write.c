@@ -111,7 +111,9 @@ static void put_cleared(struct buf *out, const struct value *v)
     msgpack_packer p = packer(out);
 
     msgpack_pack_ext(&p, 1 + content.n, MSGPACK_CLEARED);
-    buf_append_byte(out, v->scale);
+    buf_append_byte(out, value_is_hidden(v)       ? MSGPACK_MARK_HIDDEN
+                         : value_clears_others(v) ? MSGPACK_MARK_OTHERS
+                                                  : MSGPACK_MARK_FIELD);
     buf_append_bytes(out, content);
 }
 

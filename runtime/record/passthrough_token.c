@@ -82,7 +82,7 @@ static struct bytes encode_buffered(const struct typed_token *t, struct arena *a
 struct value token_typed(const struct typed_token *t, struct arena *a)
 {
     size_t decoded = direct_size(&t->decoded), written = direct_size(&t->written);
-    struct value v = {.type = VALUE_LAZY, .format = FORMAT_STATE};
+    struct value v = {.type = VALUE_LAZY, .format = LAZY_TYPED_TOKEN};
     uint8_t *start, *p;
 
     ASSERT(!value_is_nil(&t->decoded) && is_scalar(&t->decoded) && is_scalar(&t->written));

@@ -6,11 +6,11 @@
 // A token is a VALUE_LAZY. Operators, Lua and state pass it on unchanged; code that computes with
 // it calls value_force on a copy. Its `format` defines what its bytes are:
 //
-//   FORMAT_JSON      a number, or a string with escapes, as it appeared in the record
-//   FORMAT_MSGPACK   one encoded value: a 32-bit float, a timestamp or another extension, an
-//                    integer above int64, or a float that is not finite
-//   FORMAT_STATE     a typed token (below)
-//   FORMAT_AVRO      not a token, but a fault (value_fault)
+//   FORMAT_JSON        a number, or a string with escapes, as it appeared in the record
+//   FORMAT_MSGPACK     one encoded value: a 32-bit float, a timestamp or another extension, an
+//                      integer above int64, or a float that is not finite
+//   LAZY_TYPED_TOKEN   a typed token (below)
+//   LAZY_FAULT         not a token, but a fault (value_fault)
 //
 // A token (an undecoded scalar) is never null, an object or an array. It owns no memory other than
 // its bytes, so value_copy, pack_value and value_write_state preserve it completely.
@@ -33,7 +33,7 @@ struct value token_typed(const struct typed_token *t, struct arena *a);
 
 static inline bool token_is_typed(const struct value *v)
 {
-    return v->type == VALUE_LAZY && v->format == FORMAT_STATE;
+    return v->type == VALUE_LAZY && v->format == LAZY_TYPED_TOKEN;
 }
 
 // Unpacks a typed token. The result points into it, and `written` is never MISSING.
@@ -45,14 +45,13 @@ struct value token_decoded(const struct value *v);
 // 14.76. False for 14.7600, 1e3 and "\u00e9".
 bool token_is_canonical(const struct value *v);
 
-// These markers record that an object was read from a map, as opposed to a record, such as in Avro.
-// A VALUE_OBJECT has the flag in `scale`. In FORMAT_STATE, a map always has MessagePack's map32
-// header.
-enum { VALUE_MAP_FLAG = 1, VALUE_MAP_HEADER = 0xdf };
+// An object may have been read from a map, as opposed to a record, such as in Avro. A VALUE_OBJECT
+// then has VALUE_IS_MAP. In FORMAT_STATE, a map always has MessagePack's map32 header.
+enum { VALUE_MAP_HEADER = 0xdf };
 
 static inline struct value value_as_map(struct value object)
 {
-    object.scale = VALUE_MAP_FLAG;
+    object.flags |= VALUE_IS_MAP;
     return object;
 }
 
@@ -60,7 +59,7 @@ static inline bool value_is_map(const struct value *v)
 {
     if (v->type == VALUE_DOC_OBJECT)
         return v->format == FORMAT_STATE && v->s.p[0] == VALUE_MAP_HEADER;
-    return v->type == VALUE_OBJECT && v->scale == VALUE_MAP_FLAG;
+    return v->type == VALUE_OBJECT && (v->flags & VALUE_IS_MAP) != 0;
 }
 
 // Creates a token for NaN or an infinity, which can be copied but not computed with.

@@ -19,6 +19,9 @@ const struct type type_time_micros = {.kind = TYPE_TIME, .scale = TIME_SCALE_MIC
 const struct type type_decimal = {.kind = TYPE_DECIMAL};
 const struct type type_number = {.kind = TYPE_NUMBER};
 const struct type type_text = {.kind = TYPE_TEXT};
+const struct type type_bytes = {.kind = TYPE_BYTES};
+const struct type type_unchecked_bytes = {.kind = TYPE_ANY, .binary = true};
+static const struct type optional_text = {.kind = TYPE_TEXT, .optional = true};
 
 #define ONE(p, s) {.kind = TYPE_DECIMAL, .precision = (p), .scale = (s)}
 #define THREE(p, s) ONE(p, s), ONE(p, (s) + 1), ONE(p, (s) + 2)
@@ -38,7 +41,7 @@ static const char *const kind_words[TYPE_KINDS] = {
     [TYPE_ANY] = "any",         [TYPE_NIL] = "nil",       [TYPE_BOOL] = "bool",
     [TYPE_INTEGER] = "integer", [TYPE_TIME] = "time",     [TYPE_DECIMAL] = "decimal",
     [TYPE_NUMBER] = "number",   [TYPE_TEXT] = "text",     [TYPE_JSON] = "json",
-    [TYPE_ARRAY] = "array",     [TYPE_OBJECT] = "object",
+    [TYPE_ARRAY] = "array",     [TYPE_OBJECT] = "object", [TYPE_BYTES] = "text",
 };
 
 const char *type_kind_name(enum type_kind k)
@@ -242,6 +245,11 @@ void type_print(const struct type *t, struct buf *out)
         buf_append_byte(out, '?');
 }
 
+static bool same_kind(const struct type *a, const struct type *b)
+{
+    return a->kind == b->kind || (type_is_string(a) && type_is_string(b));
+}
+
 static bool objects_eq(const struct type *a, const struct type *b)
 {
     if (a->open != b->open || a->n_fields != b->n_fields)
@@ -257,7 +265,7 @@ bool type_eq(const struct type *a, const struct type *b)
 {
     if (a == b)
         return true;
-    if (a->kind != b->kind || a->optional != b->optional || a->precision != b->precision ||
+    if (!same_kind(a, b) || a->optional != b->optional || a->precision != b->precision ||
         a->scale != b->scale)
         return false;
     if (a->kind == TYPE_ARRAY)
@@ -305,7 +313,7 @@ bool type_comparable(const struct type *a, const struct type *b)
 {
     if (!type_is_known(a) || !type_is_known(b))
         return true;
-    return a->kind == b->kind || (type_is_number(a) && type_is_number(b));
+    return same_kind(a, b) || (type_is_number(a) && type_is_number(b));
 }
 
 static bool object_fits(const struct type *have, const struct type *want,
@@ -330,9 +338,9 @@ bool type_fits(const struct type *have, const struct type *want, const struct ty
         return true;
     switch (want->kind) {
     case TYPE_TIME:
-        return have->kind == TYPE_TEXT || (type_is_number(have) && have->kind != TYPE_DECIMAL);
+        return type_is_string(have) || (type_is_number(have) && have->kind != TYPE_DECIMAL);
     case TYPE_DECIMAL:
-        return have->kind == TYPE_TEXT || type_is_number(have) ||
+        return type_is_string(have) || type_is_number(have) ||
                (have->n_fields == 2 && type_member(have, BYTES_LIT("scale")) != NULL &&
                 type_member(have, BYTES_LIT("value")) != NULL); // see value_decimal
     case TYPE_INTEGER:
@@ -343,7 +351,7 @@ bool type_fits(const struct type *have, const struct type *want, const struct ty
     case TYPE_OBJECT:
         return have->kind == TYPE_OBJECT && object_fits(have, want, field != NULL ? field : &first);
     default:
-        return have->kind == want->kind;
+        return same_kind(have, want);
     }
 }
 
@@ -366,10 +374,34 @@ static const struct type *either_object(const struct type *a, const struct type 
     return type_object(arena, all, n, a->open || b->open);
 }
 
+// Of two equal types, returns `a` with bytes only where both have them.
+static const struct type *either_equal(const struct type *a, const struct type *b,
+                                       struct arena *arena)
+{
+    if (a == b || (!type_is_bytes(a) && a->kind != TYPE_ARRAY && a->kind != TYPE_OBJECT))
+        return a;
+
+    struct type *t = arena_alloc(arena, sizeof *t);
+    struct type_field *fields = arena_alloc(arena, (a->n_fields + 1) * sizeof *fields);
+
+    *t = *a;
+    t->kind = b->kind;
+    t->binary = a->binary && b->binary;
+    if (a->kind == TYPE_ARRAY)
+        t->element = either_equal(a->element, b->element, arena);
+    for (size_t i = 0; i < a->n_fields; i++)
+        fields[i] = (struct type_field){a->fields[i].name,
+                                        either_equal(a->fields[i].type, b->fields[i].type, arena)};
+    t->fields = fields;
+    return t;
+}
+
 const struct type *type_either(const struct type *a, const struct type *b, struct arena *arena)
 {
-    if (a == b || b->kind == TYPE_NIL || (type_eq(a, b)))
+    if (a == b || b->kind == TYPE_NIL)
         return a;
+    if (type_eq(a, b))
+        return either_equal(a, b, arena);
     if (a->kind == TYPE_NIL)
         return b;
     if (a->kind == TYPE_OBJECT && b->kind == TYPE_OBJECT)
@@ -382,7 +414,9 @@ const struct type *type_either(const struct type *a, const struct type *b, struc
         return &type_time_micros;
     if (type_is_number(a) && type_is_number(b))
         return &type_number;
-    return a->kind == b->kind && type_is_known(a) ? a : &type_any;
+    if (a->kind == TYPE_BYTES && b->kind == TYPE_TEXT) // one is optional, and `a` decides
+        return a->optional ? &optional_text : &type_text;
+    return same_kind(a, b) && type_is_known(a) ? a : &type_any;
 }
 
 const struct type *type_of_value(const struct value *v)
@@ -400,8 +434,9 @@ const struct type *type_of_value(const struct value *v)
     case VALUE_DECIMAL:
         return type_decimal_of(v->scale, v->high != 0);
     case VALUE_TEXT:
-    case VALUE_BYTES:
         return &type_text;
+    case VALUE_BYTES:
+        return &type_bytes;
     default:
         return &type_any;
     }

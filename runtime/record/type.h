@@ -19,7 +19,8 @@ enum type_kind {
     TYPE_TIME,    // ms; an integer, unless the scale is TIME_SCALE_MICROS (timestamp.h)
     TYPE_DECIMAL, // a decimal; precision 0 stands for any decimal
     TYPE_NUMBER,  // an integer, a time, a decimal or a float
-    TYPE_TEXT,    // text or bytes
+    TYPE_TEXT,    // text; bytes pass for it too
+    TYPE_BYTES,   // binary data; it is named, compared and checked as text (type_is_string)
     TYPE_JSON,    // any value, like TYPE_ANY
     TYPE_ARRAY,   // an array of values of the type `element`
     TYPE_OBJECT,
@@ -30,7 +31,11 @@ struct type {
     enum type_kind kind;
     bool optional; // in a schema: may be missing or null
     bool open;     // whether an object may have fields that are not listed
+    bool binary;   // a TYPE_ANY whose values are bytes (type_unchecked_bytes)
     uint8_t precision, scale;
+    // The digits of a second that a schema's encoding has for a time: 3, 6 or 9; 0: not known. Jobs
+    // do not see them, so they count for neither type_eq nor type_print.
+    uint8_t encoded_digits;
     const char *name; // "schema reading", "table orders"; NULL for what has none
     const struct type *element;
     const struct type_field *fields; // the fields of an object, sorted by name
@@ -45,7 +50,10 @@ struct type_field {
 
 // The types without parameters. type_decimal is a decimal of any scale.
 extern const struct type type_any, type_nil, type_bool, type_integer, type_time, type_decimal,
-    type_number, type_text, type_time_micros;
+    type_number, type_text, type_bytes, type_time_micros;
+// What unbase64() and unhex() give. Checks at load, fingerprints and the columns of generated
+// tables take it for type_any, so that they agree with the jobs that are already deployed.
+extern const struct type type_unchecked_bytes;
 
 // "text", "decimal(10,2)", "time?": a type as schemas and columns name it. LEAT_EINVAL with a
 // sentence.
@@ -66,7 +74,8 @@ static inline bool type_is_wide(const struct type *t)
 
 // What the kind is called in messages: "number", "text", "object", ...
 const char *type_kind_name(enum type_kind k);
-// The whole type, the same text for equal types: for fingerprints and for people.
+// The whole type, the same text for equal types: for fingerprints and for people. Bytes equal text
+// here, as they do in the fingerprints that jobs have stored.
 void type_print(const struct type *t, struct buf *out);
 bool type_eq(const struct type *a, const struct type *b);
 
@@ -78,6 +87,16 @@ static inline bool type_is_known(const struct type *t)
 static inline bool type_is_number(const struct type *t)
 {
     return t->kind >= TYPE_INTEGER && t->kind <= TYPE_NUMBER;
+}
+
+static inline bool type_is_bytes(const struct type *t)
+{
+    return t->kind == TYPE_BYTES || t->binary;
+}
+
+static inline bool type_is_string(const struct type *t)
+{
+    return t->kind == TYPE_TEXT || t->kind == TYPE_BYTES;
 }
 
 // The field `name` of an object type, or that field's type. NULL if there is no such field.

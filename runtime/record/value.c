@@ -85,7 +85,7 @@ int value_force(struct value *v, struct arena *a, struct err *e)
     if (v->format == FORMAT_JSON)
         return json_force(v, a, e);
     if (value_is_fault(v))
-        return err_set(e, -(int)v->scale, "%.*s", BYTES_FMT(v->s));
+        return err_set(e, value_fault_class(v), "%.*s", BYTES_FMT(v->s));
     if (!token_is_typed(v))
         return msgpack_force(v, e);
     *v = token_decoded(v);

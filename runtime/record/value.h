@@ -58,10 +58,30 @@ enum value_type {
     VALUE_LAZY, // s: a scalar in the form in which it came; see passthrough_token.h and value_force
 };
 
+// What a VALUE_LAZY holds if it is in none of the formats. These numbers are never stored.
+enum lazy_form {
+    LAZY_TYPED_TOKEN = FORMAT_PROTOBUF_UNFRAMED + 1, // see passthrough_token.h
+    LAZY_FAULT,                                      // see value_fault
+};
+
+// Each flag belongs to one type of value, and means nothing in the others. The numbers are never
+// stored: each codec has its own way to write a flag.
+enum value_flag {
+    VALUE_IS_CLEARED = 1 << 0, // these three are for VALUE_MISSING (cleared_fields.h)
+    VALUE_CLEARS_OTHERS = 1 << 1,
+    VALUE_IS_HIDDEN = 1 << 2,
+    VALUE_IS_JSON_NULL = 1 << 3, // these two are for VALUE_NULL (json_null.h)
+    VALUE_IS_STORED_NULL = 1 << 4,
+    VALUE_IS_MAP = 1 << 5,    // a VALUE_OBJECT that was read from a map (passthrough_token.h)
+    VALUE_IS_MERGED = 1 << 6, // the pieces of a Protobuf message, while it is decoded
+};
+
 struct value {
     uint8_t type;   // enum value_type
-    uint8_t format; // the enum format of a document or a lazy token
+    uint8_t format; // the enum format of a document or a token, or an enum lazy_form
     uint8_t scale;  // a decimal's digits after the point, 0..38
+    uint8_t flags;  // enum value_flag
+    uint8_t error;  // a fault's error class, negated
     union {
         bool b;
         struct {
@@ -115,12 +135,17 @@ static inline struct value value_text(struct bytes s)
 static inline struct value value_fault(int class, struct bytes message)
 {
     return (struct value){
-        .type = VALUE_LAZY, .format = FORMAT_AVRO, .scale = (uint8_t)-class, .s = message};
+        .type = VALUE_LAZY, .format = LAZY_FAULT, .error = (uint8_t)-class, .s = message};
 }
 
 static inline bool value_is_fault(const struct value *v)
 {
-    return v->type == VALUE_LAZY && v->format == FORMAT_AVRO;
+    return v->type == VALUE_LAZY && v->format == LAZY_FAULT;
+}
+
+static inline int value_fault_class(const struct value *v)
+{
+    return -(int)v->error;
 }
 
 static inline bool value_is_nil(const struct value *v)

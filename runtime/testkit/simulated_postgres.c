@@ -84,8 +84,8 @@ static struct bytes row_json(const struct feed_target *t, const struct feed_row 
     json_put_open(&out, NULL, '{');
     for (int i = 0; i < t->n_columns; i++) {
         const struct feed_column *c = &t->columns[i];
-        bool quoted = row->cells[i].is_string || c->type == FEED_TEXT || c->type == FEED_BLOB ||
-                      c->type == FEED_TIME || c->precision > 0;
+        bool quoted = row->cells[i].is_string || c->type == LOGICAL_TEXT ||
+                      c->type == LOGICAL_BLOB || c->type == LOGICAL_TIME || c->precision > 0;
 
         if (quoted || bytes_is_null(row->cells[i].text))
             json_put_bytes(&out, c->name, row->cells[i].text);

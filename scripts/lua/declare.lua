@@ -12,10 +12,16 @@ end
 
 -- ---------------------------------------------------------------- sources
 
+-- "debezium" is no format, but an envelope around rows.
+local function split_envelope(s)
+  if s.format == "debezium" then s.format, s.debezium = "json", true end
+  return s
+end
+
 local function source_settings(line, word, ...)
   local s, o = settings_of(line, language.words[word], ...)
   if o.idle ~= nil then s.idle = o.idle == false and -1 or duration(line, word, o.idle) end
-  return s
+  return split_envelope(s)
 end
 
 -- from "topic" is a stream that can still be given its options.
@@ -51,7 +57,7 @@ local function from_outbox(o)
   local payload = settings_of(line, language.words.from, s.topic,
                               { format = o.format, proto = o.proto, message = o.message })
   s.format, s.proto, s.message = payload.format, payload.proto, payload.message
-  return node("from", line, s)
+  return node("from", line, split_envelope(s))
 end
 
 -- Converts an option of from.table that is defined as a setting of the operator `owner`.

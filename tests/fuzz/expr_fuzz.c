@@ -56,6 +56,7 @@ static bool is_of(const struct value *v, const struct type *t)
     case TYPE_NUMBER:
         return v->type == VALUE_INT || v->type == VALUE_FLOAT || v->type == VALUE_DECIMAL;
     case TYPE_TEXT:
+    case TYPE_BYTES:
         return v->type == VALUE_TEXT || v->type == VALUE_BYTES;
     default:
         return true;

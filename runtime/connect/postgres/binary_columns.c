@@ -16,11 +16,13 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #include "runtime/base/failpoint.h"
 #include "runtime/base/trace.h"
 #include "runtime/connect/postgres/outbox_messages.h"
 #include "runtime/connect/postgres/type_conversion.h"
+#include "runtime/plan/plan_columns.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
 
 int binary_columns_note(struct pg_table *t, const struct pg_column *columns, int n, struct err *e)
@@ -47,22 +49,28 @@ int binary_columns_note(struct pg_table *t, const struct pg_column *columns, int
     return rc;
 }
 
-// The word may also occur in a name, which only keeps a version on base64 without need.
-static bool mentions_blob(const char *columns)
+static bool appends_blobs(const struct postgres_target *target, struct arena *a)
 {
-    return columns != NULL && strcasestr(columns, "blob") != NULL;
+    struct postgres_column *columns = NULL;
+    int n =
+        target->columns != NULL ? postgres_parse_columns(target->columns, a, &columns, NULL) : 0;
+
+    for (int i = 0; i < n; i++)
+        if (columns[i].type != NULL && strcasecmp(columns[i].type, "blob") == 0)
+            return true;
+    return false;
 }
 
 // Covers the job's tables, and thus their mirrors, and the tables that it appends to in PostgreSQL.
-static bool has_blob_columns(const struct plan *p)
+static bool has_blob_columns(const struct plan *p, struct arena *a)
 {
     const struct postgres_target *target;
 
     for (int i = 0; i < p->n_tables; i++)
-        if (mentions_blob(p->tables[i].body))
+        if (plan_table_has_blobs(&p->tables[i], a))
             return true;
     for (int i = 0; (target = plan_postgres_target(p, i)) != NULL; i++)
-        if (mentions_blob(target->columns))
+        if (appends_blobs(target, a))
             return true;
     return false;
 }
@@ -102,7 +110,7 @@ static void warn(struct pg_session *v, const struct pg_session_table *t, struct 
 int binary_columns_open(struct pg_session *v, struct err *e)
 {
     const struct plan *p = v->receiver->plan;
-    bool has_blobs = has_blob_columns(p);
+    bool has_blobs = has_blob_columns(p, &v->scratch);
     const char *note;
     int rc = spool_note(v->spool, SPOOL_NOTE_BYTES_FROM, &v->scratch, &note, e);
 

@@ -510,7 +510,7 @@ static inline const uint8_t *fast_string(const uint8_t *p, const uint8_t *end, s
             seen |= p[i++];
     }
     out->type = VALUE_TEXT;
-    out->format = out->scale = 0;
+    out->format = out->scale = out->flags = 0;
     out->s = bytes_of(p, n);
     return (seen & UINT64_C(0x8080808080808080)) == 0 ? p + n : NULL;
 }
@@ -524,7 +524,7 @@ static inline const uint8_t *fast_double(const uint8_t *p, const uint8_t *end, s
     memcpy(&bits, p, sizeof bits);
     bits = le64toh(bits);
     out->type = VALUE_FLOAT;
-    out->format = out->scale = 0;
+    out->format = out->scale = out->flags = 0;
     memcpy(&out->f, &bits, sizeof bits);
     return isfinite(out->f) ? p + sizeof bits : NULL;
 }
@@ -539,7 +539,7 @@ static inline const uint8_t *fast_integer(const uint8_t *p, const uint8_t *end,
         if (*p++ >= 0x80)
             continue;
         out->type = VALUE_INT;
-        out->format = out->scale = 0;
+        out->format = out->scale = out->flags = 0;
         out->i = (int64_t)(zigzag >> 1) ^ -(int64_t)(zigzag & 1);
         return zigzag <= UINT32_MAX || t->kind == AVRO_LONG ? p : NULL;
     }

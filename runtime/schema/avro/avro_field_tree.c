@@ -36,18 +36,31 @@ struct gathered {
 
 static const struct type *visit(struct walk *w, const struct avro *t, struct gathered *g);
 
+static const struct type *instant_type(const struct avro_logical *unit)
+{
+    static const struct type millis = {.kind = TYPE_TIME, .encoded_digits = 3},
+                             micros = {.kind = TYPE_TIME, .encoded_digits = 6},
+                             nanos = {.kind = TYPE_TIME, .encoded_digits = 9};
+
+    if (unit->ms_per_unit > 1) // a date
+        return &type_time;
+    return unit->units_per_ms == 1 ? &millis : unit->units_per_ms == 1000 ? &micros : &nanos;
+}
+
 static const struct type *scalar_type(struct walk *w, const struct avro *t)
 {
     static const struct type *const plain[] = {
         [AVRO_NULL] = &type_nil,     [AVRO_BOOLEAN] = &type_bool, [AVRO_INT] = &type_integer,
         [AVRO_LONG] = &type_integer, [AVRO_FLOAT] = &type_number, [AVRO_DOUBLE] = &type_number,
-        [AVRO_BYTES] = &type_text,   [AVRO_STRING] = &type_text,  [AVRO_ENUM] = &type_text,
-        [AVRO_FIXED] = &type_text,
+        [AVRO_BYTES] = &type_bytes,  [AVRO_STRING] = &type_text,  [AVRO_ENUM] = &type_text,
+        [AVRO_FIXED] = &type_bytes,
     };
     enum avro_category category = avro_category(t);
 
     if (category == AVRO_INSTANT)
-        return &type_time;
+        return instant_type(t->logical);
+    if (category == AVRO_UUID)
+        return &type_text;
     if (category == AVRO_DURATION) {
         struct type_field parts[] = {{BYTES_LIT("months"), &type_integer},
                                      {BYTES_LIT("days"), &type_integer},

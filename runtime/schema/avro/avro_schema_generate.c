@@ -65,6 +65,7 @@ static int put_present(struct generator *m, const struct type *t)
         [TYPE_TIME] = "{\"type\":\"long\",\"logicalType\":\"timestamp-millis\"}",
         [TYPE_NUMBER] = "\"double\"",
         [TYPE_TEXT] = "\"string\"",
+        [TYPE_BYTES] = "\"string\"",
     };
     int rc = 0;
 

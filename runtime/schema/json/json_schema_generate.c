@@ -44,7 +44,7 @@ static void put_keywords(const struct type *t, bool nullable, struct buf *out)
     static const char *const type_names[TYPE_KINDS] = {
         [TYPE_BOOL] = "boolean",   [TYPE_INTEGER] = "integer", [TYPE_TIME] = "string",
         [TYPE_DECIMAL] = "number", [TYPE_NUMBER] = "number",   [TYPE_TEXT] = "string",
-        [TYPE_ARRAY] = "array",    [TYPE_OBJECT] = "object",
+        [TYPE_BYTES] = "string",   [TYPE_ARRAY] = "array",     [TYPE_OBJECT] = "object",
     };
 
     if (type_names[t->kind] == NULL)

@@ -223,7 +223,7 @@ static struct value real_of(struct scan *x, enum pb_type type, uint64_t bits)
 static ALWAYS_INLINE void set_type(struct value *out, enum value_type type)
 {
     out->type = (uint8_t)type;
-    out->format = out->scale = 0;
+    out->format = out->scale = out->flags = 0;
 }
 
 // Converts a scalar that is encoded as `type`.
@@ -434,12 +434,13 @@ static bool merge(struct scan *x, struct reading *r, uint32_t index, struct byte
         memset(r->caps, 0, n * sizeof *r->caps);
     }
 
-    struct pieces content = {v->s, v->scale != 0 ? r->caps[index] : 0};
-    if ((v->scale == 0 && !check_entries(x, v->s)) || !check_entries(x, more) ||
+    bool merged = (v->flags & VALUE_IS_MERGED) != 0;
+    struct pieces content = {v->s, merged ? r->caps[index] : 0};
+    if ((!merged && !check_entries(x, v->s)) || !check_entries(x, more) ||
         !pieces_add(x, &content, more))
         return false;
     v->s = content.all;
-    v->scale = 1; // merged before
+    v->flags |= VALUE_IS_MERGED;
     r->caps[index] = content.cap;
     return true;
 }

@@ -53,10 +53,8 @@ static const char *nested_name(struct generator *g, struct bytes field)
 static const char *type_of(struct generator *g, const struct type_field *f)
 {
     static const char *const scalars[TYPE_KINDS] = {
-        [TYPE_BOOL] = "bool",
-        [TYPE_INTEGER] = "int64",
-        [TYPE_NUMBER] = "double",
-        [TYPE_TEXT] = "string",
+        [TYPE_BOOL] = "bool",   [TYPE_INTEGER] = "int64", [TYPE_NUMBER] = "double",
+        [TYPE_TEXT] = "string", [TYPE_BYTES] = "string",
     };
     const struct type *t = element_of(f->type);
 

@@ -71,8 +71,9 @@ static const struct type *element_type(struct walk *w, const struct pb_field *f)
         return &type_number;
     case PB_BOOL:
         return &type_bool;
-    case PB_STRING:
     case PB_BYTES:
+        return &type_bytes;
+    case PB_STRING:
     case PB_ENUM:
         return &type_text;
     default:

@@ -93,7 +93,7 @@ static int mismatch(struct writer *w, const char *wanted, const struct value *v,
     struct buf json = BUF_EMPTY, found = BUF_EMPTY;
 
     if (value_is_fault(v))
-        return refuse(w, -(int)v->scale, at, "cannot be written: %.*s", BYTES_FMT(v->s));
+        return refuse(w, value_fault_class(v), at, "cannot be written: %.*s", BYTES_FMT(v->s));
     if (value_is_nil(v))
         return refuse(w, LEAT_ESCHEMA, at, v->type == VALUE_NULL ? "is null" : "is missing");
     buf_append_str(&found, value_type_name(v));

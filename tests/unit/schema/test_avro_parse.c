@@ -197,7 +197,7 @@ static void each_type_maps_as_documented(void **state)
         {"float", .kind = TYPE_NUMBER},
         {"boolean", .kind = TYPE_BOOL},
         {"E(A)", .kind = TYPE_TEXT},
-        {"F#4", .kind = TYPE_TEXT},
+        {"F#4", .kind = TYPE_BYTES},
         {"R{}", .kind = TYPE_OBJECT},
         {"map<int>", .kind = TYPE_OBJECT, .open = true},
         {"array<int>", .kind = TYPE_ARRAY},
@@ -210,12 +210,12 @@ static void each_type_maps_as_documented(void **state)
         {"long/local-timestamp-nanos", .kind = TYPE_TIME},
         {"long/time-micros", .kind = TYPE_INTEGER},
         {"F#12/duration", .kind = TYPE_OBJECT},
-        {"F#11/duration", .kind = TYPE_TEXT},
+        {"F#11/duration", .kind = TYPE_BYTES},
         {"int/timestamp-millis", .kind = TYPE_INTEGER},
         {"long/fortnights", .kind = TYPE_INTEGER},
-        {"bytes/2.3", .kind = TYPE_TEXT},
+        {"bytes/2.3", .kind = TYPE_BYTES},
         {"F#2/4.0", .kind = TYPE_DECIMAL},
-        {"F#2/5.0", .kind = TYPE_TEXT},
+        {"F#2/5.0", .kind = TYPE_BYTES},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

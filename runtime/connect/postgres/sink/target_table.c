@@ -24,14 +24,14 @@ struct inspection {
 static const char *new_type(const struct feed_column *c, struct arena *a)
 {
     static const char *const names[] = {
-        [FEED_ANY] = "jsonb",      [FEED_TEXT] = "text",
-        [FEED_INTEGER] = "bigint", [FEED_REAL] = "double precision",
-        [FEED_BLOB] = "bytea",     [FEED_TIME] = "timestamptz",
-        [FEED_BOOL] = "boolean",   [FEED_DECIMAL] = "numeric",
-        [FEED_JSON] = "jsonb",
+        [LOGICAL_ANY] = "jsonb",      [LOGICAL_TEXT] = "text",
+        [LOGICAL_INTEGER] = "bigint", [LOGICAL_REAL] = "double precision",
+        [LOGICAL_BLOB] = "bytea",     [LOGICAL_TIME] = "timestamptz",
+        [LOGICAL_BOOL] = "boolean",   [LOGICAL_DECIMAL] = "numeric",
+        [LOGICAL_JSON] = "jsonb",
     };
 
-    if (c->type == FEED_DECIMAL && c->precision > 0)
+    if (c->type == LOGICAL_DECIMAL && c->precision > 0)
         return arena_printf(a, "numeric(%d,%d)", c->precision, c->scale);
     return names[c->type];
 }
@@ -67,24 +67,25 @@ static bool is_compatible(const struct feed_column *c, const struct found_column
     if (is_type(f, "name") || is_type(f, "char")) // these cut long strings without an error
         return false;
     switch (c->type) {
-    case FEED_ANY:
+    case LOGICAL_ANY:
         return true;
-    case FEED_TEXT:
+    case LOGICAL_TEXT:
         return f->category != 'N' && f->category != 'B' && !is_type(f, "bytea");
-    case FEED_INTEGER:
+    case LOGICAL_INTEGER:
         return is_text || is_json(f) || keeps_scale(f, 0);
-    case FEED_REAL:
+    case LOGICAL_REAL:
         return is_text || is_json(f) || is_type(f, "float8") || keeps_scale(f, -1);
-    case FEED_DECIMAL:
+    case LOGICAL_DECIMAL:
+    case LOGICAL_WIDE:
         return is_text || is_json(f) || keeps_scale(f, c->precision > 0 ? c->scale : -1);
-    case FEED_BLOB:
+    case LOGICAL_BLOB:
         return is_type(f, "bytea");
-    case FEED_TIME:
+    case LOGICAL_TIME:
         return is_text || ((is_type(f, "timestamptz") || is_type(f, "timestamp")) &&
                            (f->modifier < 0 || f->modifier >= c->scale));
-    case FEED_BOOL:
+    case LOGICAL_BOOL:
         return is_text || is_json(f) || f->category == 'B';
-    case FEED_JSON:
+    case LOGICAL_JSON:
         return is_text || is_json(f);
     }
     UNREACHABLE("no such type");
@@ -92,7 +93,7 @@ static bool is_compatible(const struct feed_column *c, const struct found_column
 
 static bool has_string_keys(const struct feed_column *c)
 {
-    return c->key && (c->type == FEED_TEXT || c->type == FEED_ANY || c->type == FEED_JSON);
+    return c->key && (c->type == LOGICAL_TEXT || c->type == LOGICAL_ANY || c->type == LOGICAL_JSON);
 }
 
 static enum key_spelling spelling_of(const struct feed_column *c, const struct found_column *f)
@@ -111,7 +112,7 @@ static bool merges_keys(const struct feed_column *c, const struct found_column *
         return false;
     if (f->has_loose_collation || is_type(f, "citext") || is_type(f, "bpchar"))
         return true;
-    return c->type == FEED_TEXT && f->category != 'S' && f->category != 'E' &&
+    return c->type == LOGICAL_TEXT && f->category != 'S' && f->category != 'E' &&
            spelling_of(c, f) == SPELLING_ANY;
 }
 
