@@ -605,6 +605,7 @@ const struct word word_to = {
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_SINK},
     .check = to_check,
     .check_types = to_check_types,
+    .lint = schema_output_lint,
     .id = to_id,
     .details = to_details,
     .runs = &operator_to,

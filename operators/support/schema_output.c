@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "operators/support/schema_output.h"
 
+#include "runtime/plan/plan_errors.h"
 #include "runtime/plan/schemas/plan_protobuf.h"
 #include "runtime/record/conform.h"
+#include "runtime/record/timestamp.h"
 #include "runtime/schema/confluent_wire_framing.h"
 
 static const struct plan_schema *source_schema(struct operator *o, const struct event *ev)
@@ -75,10 +77,11 @@ static int put(struct operator *o, bool is_key, const struct value *v, struct bu
                struct err *e)
 {
     const struct plan_schema *s = plan_node_schema(o->node, is_key);
-    // JSON records and json columns hold bytes as base64. A plain key holds them as they are.
+    // Without the rule, a string in a value is taken for base64, as JSON records hold bytes.
+    bool decodes = !is_key && !plan_follows(run_plan(o->run), RULE_TEXT_AS_BYTES);
     struct schema_writing how = {.arena = run_arena(o->run),
                                  .droppable = plan_source_fields(run_plan(o->run)),
-                                 .from_json = !is_key};
+                                 .from_json = decodes};
 
     if (s->proto == NULL)
         schema_put_prefix(s->subject->schema, run_schema_id(o->run, o->node, is_key), out);
@@ -169,4 +172,43 @@ int schema_output_check(struct plan *p, struct plan_node *n, struct err *e)
                                &why) != 0)
         return plan_reject(p, n->line, e, "in to: %s: %s", s->type->name, why.text);
     return 0;
+}
+
+static const char *unit_name(int digits)
+{
+    return digits == 3                   ? "milliseconds"
+           : digits == TIME_SCALE_MICROS ? "microseconds"
+                                         : "nanoseconds";
+}
+
+// Warns of the first time that has more digits than its field holds. Returns whether there is one.
+static bool warn_of_cut_time(struct plan *p, const struct plan_node *n, struct bytes name,
+                             const struct type *have, const struct type *want)
+{
+    if (have == NULL || have->kind != want->kind)
+        return false;
+    if (want->kind == TYPE_ARRAY)
+        return warn_of_cut_time(p, n, name, have->element, want->element);
+    for (size_t i = 0; i < want->n_fields; i++)
+        if (warn_of_cut_time(p, n, want->fields[i].name, type_member(have, want->fields[i].name),
+                             want->fields[i].type))
+            return true;
+
+    int digits = have->scale > 0 ? have->scale : have->encoded_digits;
+    if (want->encoded_digits == 0 || digits <= want->encoded_digits)
+        return false;
+    plan_warn(
+        p, n->line,
+        "in to: the time '%.*s' has %s, but %s holds only %s, so digits are lost: use a finer "
+        "unit in that schema, or round the time on purpose, as in \"floor(%.*s)\" (law 1)",
+        BYTES_FMT(name), unit_name(digits), plan_schema_label(&n->to.schema, &p->arena),
+        unit_name(want->encoded_digits), BYTES_FMT(name));
+    return true;
+}
+
+void schema_output_lint(struct plan *p, const struct plan_node *n)
+{
+    if (n->to.schema.subject != NULL)
+        (void)warn_of_cut_time(p, n, BYTES_LIT("$value"), n->in.value,
+                               n->to.schema.subject->schema->type);
 }

@@ -16,5 +16,7 @@ int schema_output_value(struct operator *o, const struct event *ev, struct buf *
 int schema_output_key(struct operator *o, struct value *key, struct err *e) LEAT_CHECKED;
 // Resolves the format and the subject of a `to`, and rejects contradictory settings.
 int schema_output_check(struct plan *p, struct plan_node *n, struct err *e) LEAT_CHECKED;
+// Warns if a time is passed to a field whose unit is coarser.
+void schema_output_lint(struct plan *p, const struct plan_node *n);
 
 #endif

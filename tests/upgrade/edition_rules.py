@@ -51,6 +51,9 @@ CASES = [
     ("row-holds", 'from "in" :into(rows)',
      't:send("in", { id = 1, x = -1 }, { key = "a" }) t:send("in", { id = 1 }, { key = "b" })',
      't:parked { { key = "a" } }', 't:parked { { key = "a" }, { key = "b" } }'),
+    ("text-as-bytes", 'from "in" :to("out", { proto = "seal.proto" })',
+     't:send("in", { mark = "YW5u" })',
+     't:expect("out", { { mark = "ann" } })', 't:expect("out", { { mark = "YW5u" } })'),
 ]
 # The other rules, and the scripts that test them.
 ELSEWHERE = {"money-amounts": "tests/upgrade/stored_editions.py",
@@ -83,6 +86,18 @@ class Rules(unittest.TestCase):
             self.assertIn(rule, (ROOT / script).read_text())
         for rule, since in SINCE.items():
             self.assertIn(f"| `{rule}` | {since} |", (ROOT / "docs/jobs/editions.md").read_text())
+
+    def test_binary_data_is_written_alike_in_every_edition(self):
+        for source in ('from "in" :select { mark = "unhex(x)" }',
+                       'from "in" { format = "bytes" } :select { mark = "bytes" }',
+                       'from "in" { proto = "seal.proto" }',
+                       'from "in" :join(table "u" [[ id integer primary key, b BLOB ]], '
+                       '{ on = "id", as = "u" }) :select { mark = "u.b" }'):
+            body = source + ' :to("out", { proto = "seal.proto" })'
+            self.assertNotIn("text-as-bytes", noted_rules(job(body), 3))
+        body = """from "in" :select { mark = "coalesce(unhex(x), y)" }
+            :to("out", { proto = "seal.proto" })"""
+        self.assertIn("text-as-bytes", noted_rules(job(body), 3))
 
     def test_a_required_column_gets_its_default_in_every_edition(self):
         body = """from "in" :join(rows, { on = "id", as = "r", kind = "left" })

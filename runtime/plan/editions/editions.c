@@ -26,6 +26,34 @@ static bool reads_times_from_text(const struct plan_schema *s)
            (s->subject == NULL || s->subject->entry.text.kind == SCHEMA_JSON);
 }
 
+// Returns whether something that is not known to be binary may get into a field of bytes.
+static bool may_put_text_into_bytes(const struct type *have, const struct type *want)
+{
+    if (have->kind == TYPE_NIL)
+        return false;
+    if (want->kind == TYPE_ARRAY)
+        return may_put_text_into_bytes(have->kind == TYPE_ARRAY ? have->element : &type_any,
+                                       want->element);
+    for (size_t i = 0; i < want->n_fields; i++) {
+        const struct type *member = type_member(have, want->fields[i].name);
+
+        if (member == NULL && have->kind == TYPE_OBJECT && !have->open)
+            continue;
+        if (may_put_text_into_bytes(member != NULL ? member : &type_any, want->fields[i].type))
+            return true;
+    }
+    return want->kind == TYPE_BYTES && !type_is_bytes(have);
+}
+
+static bool writes_text_as_protobuf_bytes(const struct plan_node *n)
+{
+    const struct plan_schema *s = &n->to.schema;
+
+    return s->subject != NULL && s->type != NULL &&
+           s->subject->schema->source.kind == SCHEMA_PROTOBUF &&
+           may_put_text_into_bytes(plan_type_or_any(n->in.value), s->type);
+}
+
 static unsigned rules_of_node(const struct plan_node *n)
 {
     unsigned rules = n->traits.rules;
@@ -39,6 +67,8 @@ static unsigned rules_of_node(const struct plan_node *n)
     for (int i = 0; n->kind == NODE_AGGREGATE && i < n->aggregate.n; i++)
         if (n->aggregate.aggs[i].n_fields > 0)
             rules |= RULE_BIT(RULE_NULLS);
+    if (n->kind == NODE_TO && writes_text_as_protobuf_bytes(n))
+        rules |= RULE_BIT(RULE_TEXT_AS_BYTES);
     if (n->shape != 0)
         rules |= RULE_BIT(RULE_ROW_HOLDS);
     return rules;
@@ -129,6 +159,12 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
          "a parked record holds a constant key, so one bad record can block all others",
          "a constant key is held only with errors = { hold_constant_keys = true }", true,
          line_of_constant_key},
+    [RULE_TEXT_AS_BYTES] =
+        {"text-as-bytes", 4,
+         "a string for a bytes field of Protobuf is decoded as base64, so \"John\" becomes 3 other "
+         "bytes",
+         "the string's own bytes are written, as in Avro, and unbase64() decodes", true,
+         line_of_node},
 };
 
 bool edition_has(int edition, enum language_rule rule)

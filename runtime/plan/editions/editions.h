@@ -23,6 +23,7 @@ enum language_rule {
     RULE_MONEY_AMOUNTS,
     RULE_ROW_HOLDS,
     RULE_FREE_CONSTANT_KEYS,
+    RULE_TEXT_AS_BYTES,
     EDITION_RULES
 };
 

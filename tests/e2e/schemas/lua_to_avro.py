@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that `leat check` warns if Lua code would turn a null into a schema's default."""
+"""Tests that `leat check` warns if a null would become a schema's default, or a time be cut."""
 import json
 import sys
 import tempfile
@@ -47,6 +47,31 @@ class Nulls(unittest.TestCase):
                      "local r = copy(v); r.id = v.id; return r"):
             self.run_on(body, "check", 0)
             self.run_on(body, "test", 0)
+
+
+class Times(unittest.TestCase):
+    def check(self, source, operators, target, code):
+        with tempfile.TemporaryDirectory() as folder:
+            Path(folder, "schemas").mkdir()
+            for subject, unit in ("in", source), ("out", target):
+                at = {"type": "long", "logicalType": f"timestamp-{unit}"}
+                Path(folder, f"schemas/{subject}-value.avsc").write_text(
+                    json.dumps(record(at=field(["null", at], default=None))))
+            Path(folder, "j.lua").write_text(f"""job "j" {{}}
+                from "in" {{ schema = "in-value" }} {operators}
+                  :to("out", {{ schema = "out-value" }})""")
+            return leat("check", "j.lua", "--strict", cwd=folder, code=code).out
+
+    def test_a_time_that_would_lose_digits_gets_a_warning(self):
+        for operators in "", ':select { x = "at" } :select { at = "x" }':
+            self.assertRegex(self.check("micros", operators, "millis", 1),
+                             r"(?s)'at' has microseconds.*\(law 1\)")
+        self.assertIn("nanoseconds", self.check("nanos", "", "micros", 1))
+
+    def test_a_time_that_fits_or_is_rounded_gets_none(self):
+        self.check("micros", "", "micros", 0)
+        self.check("millis", "", "nanos", 0)
+        self.check("micros", ':set { at = "floor(at)" }', "millis", 0)
 
 
 if __name__ == "__main__":
