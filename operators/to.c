@@ -619,6 +619,7 @@ const struct word word_to = {
     .fields = to_fields,
     .check = to_check,
     .check_types = to_check_types,
+    .lint = schema_output_lint,
     .id = to_id,
     .details = to_details,
     .runs = &operator_to,
