@@ -9,10 +9,15 @@
 // the row at the last commit to the row as it is now, and go out in key order. A row that ends as
 // it began emits nothing. A window's row is named by its group and its start: the event's key is
 // the group's, while key_raw names the row and is the key under which it is published.
+//
+// changelog() emits the same records for a table or a view, but as rows: after each, the operators
+// downstream retract what the row's previous version has produced (support/retraction_state.h).
 #include "operators/operators.h"
 
+#include "operators/aggregates/aggregates.h"
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
 
 #include <stdlib.h>
 
@@ -107,6 +112,24 @@ static int emit_of_view(struct operator *o, struct event *ev, struct err *e)
     return operator_emit(o, OUT_MAIN, ev, e);
 }
 
+// Tests whether a change can be a record of its own, which is parked without a lock on its row.
+static bool has_own_records(const struct operator *o)
+{
+    const struct tables *t = run_tables(o->run);
+
+    return is_of_view(o) || (t->ops->expires != NULL && t->ops->expires(t, o->node->changes.table));
+}
+
+static int emit_row(struct operator *o, struct event *ev, struct err *e)
+{
+    struct event row = *ev;
+
+    if (has_own_records(o))
+        operator_touch(o, &ev->key, TOUCH_ORDER | TOUCH_OVERWRITE);
+    int rc = is_of_view(o) ? emit_of_view(o, ev, e) : operator_emit(o, OUT_MAIN, ev, e);
+    return rc != 0 ? rc : operator_row_emitted(o, &row, e);
+}
+
 static int changes_process(struct operator *o, struct event *ev, int input, struct err *e)
 {
     struct event told;
@@ -119,6 +142,8 @@ static int changes_process(struct operator *o, struct event *ev, int input, stru
             return rc;
         ev = &told;
     }
+    if (plan_is_table_changelog(o->node))
+        return emit_row(o, ev, e);
     if (is_of_view(o))
         return emit_of_view(o, ev, e);
     if (o->node->changes.latest)
@@ -216,7 +241,7 @@ static const struct operator_type operator_changes = {
     .close = changes_close,
 };
 
-// --- the word ---
+// --- the words ---
 
 static struct plan_types changes_receives(struct plan *p, const struct plan_node *n)
 {
@@ -230,8 +255,9 @@ static struct plan_types changes_receives(struct plan *p, const struct plan_node
 
 static const char *changes_id(struct plan *p, const struct plan_node *n)
 {
-    return n->changes.name != NULL ? arena_printf(&p->arena, "changes[%s]", n->changes.name)
-                                   : "changes";
+    if (n->changes.name == NULL)
+        return "changes";
+    return arena_printf(&p->arena, "%s[%s]", plan_node_word(n), n->changes.name);
 }
 
 static void changes_says(const struct plan *p, const struct plan_node *n, struct buf *out)
@@ -268,7 +294,7 @@ static const struct setting settings[] = {
 
 const struct word word_changes = {
     .name = "changes",
-    .about = "Creates a changelog stream from a table, a materialized view or an aggregate. "
+    .about = "Makes an event of each change of a table, a materialized view or an aggregate. "
              "`$old` is the previous row, and a deletion is a tombstone.",
     .example = ":by \"customer\" :aggregate { n = count() } :changes()",
     .after = PLACE_TABLE | PLACE_AGGREGATE,
@@ -277,6 +303,58 @@ const struct word word_changes = {
     .receives = changes_receives,
     .gives = plan_gives_same,
     .id = changes_id,
+    .explain = changes_says,
+    .details = changes_details,
+    .runs = &operator_changes,
+};
+
+static bool depends_on_time(const struct plan_node *n)
+{
+    for (int i = 0; i < n->aggregate.n; i++)
+        if (!n->aggregate.aggs[i].function->code->timeless)
+            return true;
+    return n->aggregate.ttl_ms > 0;
+}
+
+// Warns of aggregates that use the event times of a view's rows, which are those of commits.
+static void changelog_lint(struct plan *p, const struct plan_node *n)
+{
+    if (p->tables[n->changes.table].select == NULL)
+        return;
+    for (int i = 0; i < p->n_nodes; i++) {
+        const struct plan_node *m = &p->nodes[i];
+
+        if (m->kind == NODE_AGGREGATE && depends_on_time(m) &&
+            plan_rows_reach(p, i, (int)(n - p->nodes)))
+            plan_warn(p, m->line,
+                      "in aggregate: it uses the times or the order of the rows of view %s, which "
+                      "depend on the load. Compute it in a materialized view instead (law 2)",
+                      n->changes.name);
+    }
+}
+
+static const struct setting changelog_settings[] = {
+    {SETTING("table", TEXT, struct plan_node, changes.name),
+     .flags = SETTING_DERIVED | SETTING_ALWAYS},
+    {SETTING("index", TABLE, struct plan_node, changes.table),
+     .flags = SETTING_DERIVED | SETTING_OWN_HASH | SETTING_UNSTORED},
+    {0},
+};
+
+const struct word word_changelog = {
+    .name = "changelog",
+    .about = "Reads a table or a materialized view like a source with `changelog = true`: the "
+             "operators downstream retract a row that is changed or deleted.",
+    .example = "orders:into(totals)\ntotals:changelog():where \"amount > 50\" :to \"large\"",
+    .after = PLACE_TABLE,
+    .level = 2,
+    .settings = changelog_settings,
+    .kind = NODE_CHANGES,
+    .traits = {.flags = TRAIT_PASSES_ROWS},
+    .receives = changes_receives,
+    .gives = plan_gives_same,
+    .id = changes_id,
+    .lint = changelog_lint,
     .explain = changes_says,
     .details = changes_details,
     .runs = &operator_changes,

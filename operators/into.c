@@ -202,7 +202,7 @@ static int into_open(struct operator *o, struct err *e)
     in->retracts = o->node->tracks_rows;
     in->shared = o->node->on_changelog && is_shared(in);
     rc = into_columns(in, e);
-    in->from_changes = is_told(p, o->node);
+    in->from_changes = !o->node->on_changelog && is_told(p, o->node);
     if (rc == 0 && o->node->on_changelog)
         rc = into_primary(in, e);
     else if (rc == 0 && in->from_changes)

@@ -10,6 +10,7 @@
 //   rows that it produces                       upserted, unless a later record has the same key
 #include "operators/into.h"
 #include "operators/cache/pack.h"
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
 
 int into_rows_open(struct into *in, struct err *e)
 {
@@ -27,6 +28,12 @@ static int primary_key(struct into *in, const struct event *ev, struct value *ke
         own[i] = in->cells[in->primary_cell[i]];
         key[i] = rowkey_typed(&in->key, i, own[i]);
         whole = whole && !value_is_nil(&own[i]);
+        // The key of the table that is read must not stand in for another column.
+        if (own[i].type == VALUE_NULL && in->op.node->n_key_names == 0 &&
+            plan_table_changelog_of(run_plan(in->op.run), in->op.node) != NULL)
+            return err_set(e, LEAT_EKEY,
+                           "the key column %s of %s is NULL: filter such rows out with :where",
+                           in->key.names[i], in->key.table);
     }
     if (!whole || !(in->op.node->row_effects & ROWS_REBUILT))
         rc = rowkey_read(&in->key, ev, own, 0, key, e);

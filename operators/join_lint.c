@@ -5,6 +5,7 @@
 #include "operators/join.h"
 
 #include "runtime/base/datetime.h"
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/plan_lookup_joins.h"
 
 // Returns a source that writes the joined table while another source feeds the join, or NULL.
@@ -33,6 +34,8 @@ static void lint_lookup(struct plan *p, const struct plan_node *n)
     if (table->select != NULL)
         advice = "To follow later changes, write the records to a table and join in a "
                  "materialized view";
+    else if (plan_table_changelog_of(p, n) != NULL)
+        advice = "To follow the changes of both tables, join them in a materialized view";
     else if (n->on_changelog)
         advice = join_view_advice(p, n);
     else if (join_settings(n)->with == JOIN_AS_OF)

@@ -30,6 +30,7 @@
     X(aggregate)                                                                                   \
     X(final)                                                                                       \
     X(changes)                                                                                     \
+    X(changelog)                                                                                   \
     X(join)                                                                                        \
     X(process)                                                                                     \
     X(match)                                                                                       \

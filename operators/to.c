@@ -374,9 +374,16 @@ static int arrive(struct to *to, const struct event *row, const struct retractio
 
     if (to->standing.index != NULL)
         rc = retraction_visible(&to->standing, x->key, &seen, e);
-    if (rc < 0 || (rc > 0 && !retraction_after(x, &seen)))
-        return rc < 0 ? rc : 0;
-    return publish(to, row, x, e);
+    if (rc < 0)
+        return rc;
+    if (rc == 0 || retraction_after(x, &seen))
+        return publish(to, row, x, e);
+
+    // A version that is older than the one it replaces may uncover another row.
+    const struct retraction_item *was =
+        retraction_find(to->standing.was, to->standing.n_was, x->key);
+    seen.key = x->key;
+    return was != NULL && retraction_after(was, &seen) ? publish(to, row, &seen, e) : 0;
 }
 
 // A row from before anything was remembered may have been published under its own key.
@@ -387,8 +394,10 @@ static int withdraw_unknown(struct to *to, const struct event *row, struct err *
 
     if (to->standing.index != NULL || value_is_nil(&row->key) || to->op.node->to.has_route)
         return 0;
+    if (run_row_changelog(to->op.run) != NULL) // key_raw is the row's name in state
+        ev.key_raw = BYTES_NULL;
 
-    int rc = own_key(&to->op, row, &key, e);
+    int rc = own_key(&to->op, &ev, &key, e);
     return rc != 0 ? rc : run_output(to->op.run, to->op.node, &ev, key, BYTES_NULL, NULL, 0, e);
 }
 

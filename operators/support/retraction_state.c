@@ -7,8 +7,11 @@
 #include "operators/cache/pack.h"
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
 
 #define ID_PARTS 2 // a source row is identified by its key and, with several sources, its topic
+// The `partition` of an item of a materialized view's row, whose `offset` is then the row's hash.
+#define OF_VIEW INT32_MIN
 
 // --- open and close ---
 
@@ -35,7 +38,7 @@ static bool reads_several(const struct operator *o)
     int node = (int)(o->node - p->nodes), n = 0;
 
     for (int i = 0; i < node; i++)
-        n += p->nodes[i].kind == NODE_SOURCE && plan_rows_reach(p, node, i);
+        n += plan_starts_rows(&p->nodes[i]) && plan_rows_reach(p, node, i);
     return n > 1;
 }
 
@@ -118,6 +121,8 @@ const struct retraction_item *retraction_find(const struct retraction_item *item
 
 bool retraction_after(const struct retraction_item *a, const struct retraction_item *b)
 {
+    if (a->partition == OF_VIEW || b->partition == OF_VIEW) // their times depend on the commits
+        return a->partition == b->partition ? a->offset >= b->offset : b->partition == OF_VIEW;
     if (a->time != b->time)
         return a->time > b->time;
     if (a->offset != b->offset)
@@ -267,10 +272,25 @@ static int write_index(struct retraction *s, const struct value *id, struct err 
     return rc;
 }
 
+// Gives the items of a table's row a place in the order of retraction_after that no other row has.
+// Time and offset are not enough, because one record can change many rows.
+static void break_ties(struct retraction *s, const struct plan_node *changelog, struct bytes name)
+{
+    const struct plan_table *t = &run_plan(s->op->run)->tables[changelog->changes.table];
+    uint64_t hash = bytes_hash(name, bytes_hash(bytes_str(t->name), 0));
+
+    for (size_t i = 0; i < s->n_now; i++) {
+        s->now[i].partition = t->select != NULL ? OF_VIEW : (int32_t)(hash >> 33);
+        if (t->select != NULL)
+            s->now[i].offset = (int64_t)(hash >> 1);
+    }
+}
+
 int retraction_begin(struct retraction *s, const struct event *row, struct err *e)
 {
     const struct states_ops *ops = run_states(s->op->run)->ops;
     struct arena *a = run_arena(s->op->run);
+    const struct plan_node *changelog = run_row_changelog(s->op->run);
     struct value id[ID_PARTS] = {[1] = value_text(row->topic)};
     struct state_key k = {.parts = id};
     bool keyed = !bytes_is_null(row->key_raw);
@@ -278,6 +298,10 @@ int retraction_begin(struct retraction *s, const struct event *row, struct err *
     int rc;
 
     DEBUG_ASSERT(s->n_was == 0);
+    if (changelog != NULL) { // row->topic is that of whichever record has changed the table
+        id[1] = value_text(bytes_str(arena_printf(a, "table %s", changelog->changes.name)));
+        break_ties(s, changelog, row->key_raw);
+    }
     rc = row_name(s, row, &id[0], e);
     if (rc == 0 && keyed)
         rc = ops->get(s->rows, &k, a, &blob, e);

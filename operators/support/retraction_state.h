@@ -23,7 +23,8 @@
 //   index   <id>/keys   (item's key, key of the record, number) -> the item
 //
 // Both tables are written while the record is processed, and rolled back if it fails; nothing is
-// cached. A record without a key is a row of its own that never changes.
+// cached. A record without a key is a row of its own that never changes. The rows of a table's
+// changelog() are stored under the identity of their primary key.
 //
 // If the job database is older than these tables (an earlier release created it, or the job has
 // changed), it is unknown what older rows produced. Each operator documents how it treats such

@@ -10,6 +10,7 @@
 #include "projections/upgrade/differences_parts.h"
 #include "projections/upgrade/protobuf_names.h"
 #include "projections/upgrade/view_outputs.h"
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/record/json_get.h"
 
 #include <string.h>
@@ -85,14 +86,48 @@ static void feeds_keeper(struct difference *d, struct finding *f, const struct s
 
 // --- new ---
 
+// Returns the changelog() whose rows a new output gets, if its table may have rows already.
+static const struct plan_node *filled_changelog_of(struct finding *f, int i)
+{
+    const struct plan *p = f->is->plan;
+
+    if (p == NULL || !plan_node_has(&p->nodes[i], TRAIT_SINK))
+        return NULL;
+    for (int k = 0; k < i; k++) {
+        const struct plan_node *n = &p->nodes[k];
+
+        if (plan_is_table_changelog(n) && plan_rows_reach(p, i, k) &&
+            sketch_find_table(f->was, n->changes.name) != NULL)
+            return n;
+    }
+    return NULL;
+}
+
+static bool published_to(struct finding *f, const struct sketch_node *to)
+{
+    const char *topic = json_get_text(&to->config, "topic", "", f->arena);
+
+    for (const struct sketch_node *n = f->was->nodes; n < f->was->nodes + f->was->n_nodes; n++)
+        if (is_kind(n, "to") &&
+            strcmp(json_get_text(&n->config, "topic", "", f->arena), topic) == 0)
+            return true;
+    return false;
+}
+
 static void new_node(struct finding *f, int i)
 {
     const struct sketch_node *n = &f->is->nodes[i], *keeper = keeper_behind(f, f->is, f->was, i);
     struct difference d = {.class = UPGRADE_FROM_NOW, .sign = '+', .text = "is new", .why = ""};
     bool ends = is_kind(n, "to"), starts = n->n_inputs == 0;
     const char *of_view = ends ? view_outputs_explain(f->was, f->is, i, f->arena) : NULL;
+    const struct plan_node *rows = filled_changelog_of(f, i);
 
-    if (of_view != NULL)
+    if (rows != NULL && ends && sketch_retracts(n) && published_to(f, n)) {
+        d.class = UPGRADE_REBUILD;
+        d.from_now = true;
+        d.why = arena_printf(f->arena, "it could not retract the rows of %s that the topic has",
+                             rows->changes.name);
+    } else if (of_view != NULL)
         d.text = of_view;
     else if (keeper != NULL)
         feeds_keeper(&d, f, keeper);
@@ -100,7 +135,13 @@ static void new_node(struct finding *f, int i)
         d.class = UPGRADE_REBUILD;
         d.from_now = !is_kind(n, "entity"); // the topic may have events of it
         d.why = "it would begin empty";
-    } else if (ends)
+    } else if (rows != NULL && !(ends && published_to(f, n)))
+        d.text = arena_printf(f->arena, "is new, but lacks the existing rows of %s%s",
+                              rows->changes.name,
+                              ends ? ": to publish them, use the changelog() of a new materialized "
+                                     "view that selects from it"
+                                   : "");
+    else if (ends)
         d.why = "earlier records are not published";
     else if (is_kind(n, "from"))
         d.why = "it is read from its start";

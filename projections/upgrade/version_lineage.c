@@ -6,6 +6,7 @@
 
 #include "projections/upgrade/protobuf_names.h"
 #include "runtime/record/json_get.h"
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/outbox_settings.h"
 
 // The dependency graph of one job version's operators and tables, and which of them have changed.
@@ -207,6 +208,8 @@ bool lineage_has_state(const struct lineage *l, int part)
     if (part >= l->is.n_nodes)
         return l->is.tables[part - l->is.n_nodes].select == NULL;
     const struct plan_node *n = &l->plan->nodes[part];
+    if (n->kind == NODE_TO) // a table that is only copied would tell it none of its rows
+        return n->tracks_rows && plan_table_changelog_of(l->plan, n) != NULL;
     return n->shape != 0 && (n->kind != NODE_AGGREGATE || n->aggregate.table < 0);
 }
 

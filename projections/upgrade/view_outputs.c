@@ -19,7 +19,8 @@ static bool is_to(const struct sketch_node *n)
 
 static bool is_changes_of(const struct sketch_node *n, const char *view, struct arena *a)
 {
-    return strcmp(n->kind, "changes") == 0 && strcmp(setting(n, "table", a), view) == 0;
+    return (strcmp(n->kind, "changes") == 0 || strcmp(n->kind, "changelog") == 0) &&
+           strcmp(setting(n, "table", a), view) == 0;
 }
 
 // Flags the changes() of the view and all nodes downstream.

@@ -14,17 +14,19 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/db/db_query.h"
 
+#define CHANGES_KINDS "('changes', 'changelog')"
 // The hashes of the operators downstream of the changes() of view ?1, from the stored plan. There
 // is no row if nothing reads those changes.
 #define READERS_SQL                                                                                \
     "WITH RECURSIVE node(i, json) AS (SELECT key, value FROM json_each("                           \
     " (SELECT CAST(value AS TEXT) FROM _leat_meta WHERE name = 'plan'), '$.nodes')),"              \
-    " reader(i) AS (SELECT i FROM node WHERE json ->> 'kind' = 'changes' AND json ->> 'table' = "  \
-    "?1"                                                                                           \
+    " reader(i) AS (SELECT i FROM node WHERE json ->> 'kind' IN " CHANGES_KINDS                    \
+    "  AND json ->> 'table' = ?1"                                                                  \
     "  UNION SELECT node.i FROM reader, node, json_each(node.json, '$.inputs') input"              \
-    "  WHERE input.value ->> 0 = reader.i AND node.json ->> 'kind' <> 'changes')"                  \
+    "  WHERE input.value ->> 0 = reader.i AND node.json ->> 'kind' NOT IN " CHANGES_KINDS ")"      \
     " SELECT group_concat(own) FROM (SELECT node.json ->> 'own' AS own FROM node JOIN reader"      \
-    "  USING (i) WHERE node.json ->> 'kind' <> 'changes' ORDER BY 1) HAVING count(*) > 0"
+    "  USING (i) WHERE node.json ->> 'kind' NOT IN " CHANGES_KINDS                                 \
+    " ORDER BY 1) HAVING count(*) > 0"
 
 struct handover {
     struct jobfile *jf;

@@ -192,6 +192,10 @@ void run_skipped(struct run *r, struct operator *o);
 // row asks run_is_taken, and does not delete it then.
 void run_taken(struct run *r, uint64_t row);
 bool run_is_taken(const struct run *r, uint64_t row);
+// Calls the hook `row` of the operators that follow the rows of `o`, which has emitted this one.
+int operator_row_emitted(struct operator *o, const struct event *row, struct err *e) LEAT_CHECKED;
+// For the hook `row`: returns the changelog() that the row comes from, or NULL for a source's row.
+const struct plan_node *run_row_changelog(const struct run *r);
 // For the hook `row`: the name in state of a row that has a key. That is the key's bytes or, with a
 // key_schema, the identity of its value.
 int run_row_name(struct run *r, const struct event *row, struct bytes *name,

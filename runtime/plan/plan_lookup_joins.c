@@ -117,7 +117,8 @@ bool plan_feeds_history(const struct plan *p, const struct plan_node *n)
 {
     if (n->kind == NODE_INTO)
         return n->on_changelog && p->tables[n->into.table].history != NULL;
-    for (int port = 0; port < OUT_PORTS && n->kind != NODE_AGGREGATE; port++)
+    // OUT_CHANGES leads to a table's changelog(), which has rows of its own.
+    for (int port = 0; port < OUT_CHANGES && n->kind != NODE_AGGREGATE; port++)
         for (int i = 0; i < n->n_outs[port]; i++)
             if (plan_feeds_history(p, &p->nodes[n->outs[port][i].node]))
                 return true;

@@ -8,6 +8,7 @@
 // of the windows that are open then lie beside each other: a commit touches few pages, and the
 // B-tree grows at its right edge only. Keys, min, max, first, last and sum keep the type they came
 // with (`any`, or a decimal whose scale is known, so that SQL's own sum of them is exact too).
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/plan_passes.h"
 
 #include "runtime/plan/plan_names.h"
@@ -162,9 +163,11 @@ static int fuse(struct plan *p, struct plan_node *agg, struct plan_node *into, s
         if (p->nodes[i].kind == NODE_CHANGES && p->nodes[i].changes.table >= 0 &&
             p->nodes[i].changes.table == into->into.table)
             return plan_reject(p, p->nodes[i].line, e,
-                               "in changes: table %s belongs to an aggregate: write :changes() "
-                               "after the :aggregate",
-                               into->into.name);
+                               "in %s: table %s belongs to an aggregate: %s",
+                               plan_node_word(&p->nodes[i]), into->into.name,
+                               plan_is_table_changelog(&p->nodes[i])
+                                   ? "read the changelog() of a materialized view over it"
+                                   : "write :changes() after the :aggregate");
     if (agg->aggregate.table >= 0)
         return plan_reject(p, into->line, e, "in into: the aggregate already writes a table");
     if (into->into.table < 0)

@@ -185,7 +185,7 @@ bool plan_node_only_forwards(const struct plan *p, int node)
 {
     const struct plan_node *n = &p->nodes[node];
 
-    if (plan_node_names_db(p, node) || n->kind == NODE_INTO || n->kind == NODE_MATCH)
+    if (plan_node_names_db(p, node) || n->kind == NODE_INTO || n->kind == NODE_MATCH || n->retracts)
         return false;
     return is_output(n) || is_view_changes(p, n) || n->kind == NODE_BY ||
            plan_node_has(n, TRAIT_STATELESS) || (plan_node_has(n, TRAIT_LOOKS_UP) && n->shape == 0);

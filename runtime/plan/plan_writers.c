@@ -9,6 +9,7 @@
 // on), an into or an action there would feed itself and is refused.
 //
 // The writers of a materialized view are those of the tables that it reads.
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/plan_passes.h"
 
 static bool writes_table(const struct plan *p, const struct plan_node *n, const char *name)
@@ -67,23 +68,26 @@ static int stand_behind(struct plan *p, int index, struct err *e)
 
         if (writes && behind[i] && t->select != NULL)
             return plan_reject(p, t->line, e,
-                               "view %s: depends on itself: %s -> %s -> %s, because its changes() "
-                               "write table %s on line %d",
-                               t->name, t->name, written, t->name, written, p->nodes[i].line);
+                               "view %s: depends on itself: %s -> %s -> %s, because its %s() "
+                               "write%s table %s on line %d",
+                               t->name, t->name, written, t->name, plan_node_word(n),
+                               plan_is_table_changelog(n) ? "s" : "", written, p->nodes[i].line);
         if (writes && behind[i])
             return plan_reject(p, p->nodes[i].line, e,
-                               "in %s: it writes table %s, whose changes() (line %d) are its "
+                               "in %s: it writes table %s, whose %s() (line %d) %s its "
                                "input: that is an endless loop",
-                               plan_node_word(&p->nodes[i]), n->changes.name, n->line);
+                               plan_node_word(&p->nodes[i]), n->changes.name, plan_node_word(n),
+                               n->line, plan_is_table_changelog(n) ? "is" : "are");
         if (!behind[i] && !plan_node_has(&p->nodes[i], TRAIT_READ_ONLY) &&
             (writes || plan_node_calls_lua(&p->nodes[i])))
             n->inputs[n->n_inputs++] = (struct plan_input){.node = i, .port = OUT_CHANGES};
     }
     if (n->n_inputs == 0 && t->select != NULL)
-        return plan_reject(p, n->line, e, "in changes: nothing writes a table that view %s reads",
-                           t->name);
+        return plan_reject(p, n->line, e, "in %s: nothing writes a table that view %s reads",
+                           plan_node_word(n), t->name);
     if (n->n_inputs == 0)
-        return plan_reject(p, n->line, e, "in changes: nothing writes table %s", n->changes.name);
+        return plan_reject(p, n->line, e, "in %s: nothing writes table %s", plan_node_word(n),
+                           n->changes.name);
     return 0;
 }
 

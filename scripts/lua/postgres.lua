@@ -45,6 +45,8 @@ local view_kind = handle_kind("a view", {
     add_mirror(s, d.name)
   end,
 }, function(name)
-  if name == "changes" then return ': add { materialized = true, key = "..." } to the view' end
+  if name == "changes" or name == "changelog" then
+    return ': add { materialized = true, key = "..." } to the view'
+  end
   return host.suggest(name, { "postgres" })
 end)

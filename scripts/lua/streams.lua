@@ -66,6 +66,14 @@ function wrappers.changes(w, d, line, ...)
   return node("changes", line, s)
 end
 
+-- All readers of a table share one node, so that they settle each row together.
+function wrappers.changelog(w, d, line, ...)
+  local s = settings_of(line, w, ...)
+  s.table = d.name
+  d.changelog = d.changelog or node("changelog", line, s)
+  return d.changelog
+end
+
 function wrappers.into(w, d, line, target, ...)
   local s = settings_of(line, w, target, ...)
   local x = type(target) == "table" and data[target]
@@ -246,6 +254,18 @@ local methods = { stream = {}, window = {}, aggregate = {}, table = {}, entity =
 function methods.stream.changes(h)
   local _, line = this(h, "changes", { stream = true })
   fail(line, "a stream is append-only: :changes() is for tables and aggregates")
+end
+
+function methods.stream.changelog(h)
+  local _, line = this(h, "changelog", { stream = true })
+  fail(line, ":changelog() is for tables and materialized views: write the stream :into(t), and "
+       .. "read t:changelog()")
+end
+
+function methods.aggregate.changelog(h)
+  local _, line = this(h, "changelog", { aggregate = true })
+  fail(line, ":changelog() is for tables and materialized views: write the aggregate "
+       .. ":into \"name\", and read the changelog() of a materialized view over it")
 end
 
 local function not_after_aggregate(name)

@@ -63,6 +63,8 @@ static void changes_propagate_downstream(void **state)
         {BOTH "a:into(t)", BOTH "a:into(t) a" COUNT, "counts"},
         {BOTH "a:into(t) a:into(u)", BOTH "a:into(t) a:where 'n > 0':into(u)", "u"},
         {BOTH "a:into(t) b:into(t)", BOTH "a:into(t)", "t"},
+        {BOTH "a:into(t)", BOTH "a:into(t) t:changelog():where 'n > 0':to 'o'",
+         "changelog[t]/to[o]"},
         {BOTH "a:into(t)", BOTH "a:into(t) b:match 'k' { X = t:delete 'id' }", "t"},
         {BOTH "a:into(t)" JOINED, BOTH "a:where 'n > 0':into(t)" JOINED, "t u"},
         {BOTH "a:into(t) b:into(u)", BOTH "a:into(t)" JOINED, "u"},

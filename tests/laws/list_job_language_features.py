@@ -35,6 +35,7 @@ NOT_GENERATED = {
     "events": "is part of that run",
     "from.on_bad_key*": "the tests' producer sends each key to its shard",
     "job.partitioner*": "the outputs that a run reads back are partitioned with murmur2",
+    "changelog": "has no model yet; see jobs/table_changelog.lua and jobs/view_changelog.lua",
     "to.delivery": "is refused",
     "process.upgrade": "runs only when the job's code changes",
     "job.rebuild*": "needs a server with two versions",
@@ -49,6 +50,7 @@ NOT_COMBINED = {
     "to *, into [!c]*": "nothing comes out of these; a table's changes are read from the table",
     "from.table dedupe, from.table lag, from.table sort, from.table window": "need events",
     "name name, late name": "an operator has one name, and `:late` has its window's",
+    "changelog *, * changelog": "is not generated",
     "every *": "a tick has no fields, so `:set` or `:select` always comes next",
 }
 _OWNERS = ("Stream", "Window", "Aggregated", "Table")

@@ -172,6 +172,18 @@ int run_has_former_names(struct run *r, struct state *st, struct err *e)
     return 0;
 }
 
+int operator_row_emitted(struct operator *o, const struct event *row, struct err *e)
+{
+    (void)o, (void)row, (void)e;
+    return 0;
+}
+
+const struct plan_node *run_row_changelog(const struct run *r)
+{
+    (void)r;
+    return NULL;
+}
+
 // No two operators of a test write one table.
 void run_taken(struct run *r, uint64_t row)
 {

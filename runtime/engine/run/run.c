@@ -330,7 +330,7 @@ static int attempt(struct run *r, int node, enum plan_port port, struct event *e
         rc = run_old_row(r, node, ev, e);
     if (rc == 0)
         rc = deliver_all(r, node, port, ev, e);
-    if (rc == 0 && r->n_followers > 0)
+    if (rc == 0 && r->n_followers > 0 && port != OUT_SELF)
         rc = run_rows(r, node, ev, e);
     if (rc == 0 && r->tracer != NULL)
         rc = tracer_end(r->tracer, ev, e);

@@ -5,10 +5,13 @@
 // through the whole plan, each of them is called: what it has buffered is the row's new
 // contribution, and the rest of the previous contribution is retracted. So no operator on the path
 // has to report that it dropped a row, and a record that fails has changed nothing.
+//
+// A table's changelog() does the same for each change, so one record may settle many rows.
 #include "runtime/engine/run/run.h"
 
 #include "runtime/base/heap.h"
 #include "runtime/engine/legacy_keys.h"
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/record/binary_fields.h"
 #include "runtime/record/canonical_key_identity.h"
@@ -19,7 +22,7 @@ static void find_followers(struct run *r)
     const struct plan *p = r->plan;
 
     for (int s = 0; s < p->n_nodes; s++)
-        for (int i = s + 1; i < p->n_nodes && p->nodes[s].kind == NODE_SOURCE; i++) {
+        for (int i = s + 1; i < p->n_nodes && plan_starts_rows(&p->nodes[s]); i++) {
             if (!p->nodes[i].retracts || r->ops[i]->type->row == NULL || !plan_rows_reach(p, i, s))
                 continue;
             r->followers =
@@ -70,6 +73,13 @@ void run_rows_close(struct run *r)
 static bool has_key_schema(const struct plan_node *n)
 {
     return n->kind == NODE_SOURCE && n->source.key_schema.subject != NULL;
+}
+
+const struct plan_node *run_row_changelog(const struct run *r)
+{
+    const struct plan_node *n = &r->plan->nodes[r->row_source];
+
+    return n->kind == NODE_SOURCE ? NULL : n;
 }
 
 int run_row_name(struct run *r, const struct event *row, struct bytes *name, struct err *e)
@@ -206,6 +216,22 @@ int run_rows(struct run *r, int source, struct event *row, struct err *e)
         if (rc != 0 && r->guilty == NULL)
             r->guilty = o->node;
     }
+    return rc;
+}
+
+int operator_row_emitted(struct operator *o, const struct event *row, struct err *e)
+{
+    struct run *r = o->run;
+    struct event named = *row;
+
+    if (r->n_followers == 0 || r->corrects) // a correction reaches no operator that retracts
+        return 0;
+    int rc = identity_of(&row->key, r->arena, &named.key_raw, e);
+    // What one change has written must not keep another from deleting it.
+    buf_clear(&r->taken);
+    if (rc == 0)
+        rc = run_rows(r, (int)(o->node - r->plan->nodes), &named, e);
+    buf_clear(&r->taken);
     return rc;
 }
 

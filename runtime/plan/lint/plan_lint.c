@@ -3,6 +3,7 @@
 // The warnings of `leat check` about plans that are valid but probably mistaken. This file has the
 // warnings that involve several nodes. Warnings about one operator are in its `lint` hook, and
 // warnings about tables are in projections/tables/check.c.
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/entities/plan_entities.h"
@@ -101,7 +102,7 @@ static bool carries_changes(const struct plan *p, const struct plan_node *n)
         if (n->kind != NODE_CHANGES && !plan_node_has(n, TRAIT_SAME_VALUE | TRAIT_PASSES_ROWS))
             return false;
     }
-    return n->kind == NODE_CHANGES;
+    return n->kind == NODE_CHANGES && !plan_is_table_changelog(n);
 }
 
 // Warns, once per job, that an aggregate over changes() counts changes instead of rows.

@@ -106,7 +106,8 @@ static bool allows_disorder(const struct plan *p, const struct plan_node *n)
 
 static void lint_operator(struct plan *p, struct plan_node *n, struct drivers in)
 {
-    bool omits = in.latest != NULL && n->shape != 0 && n->kind != NODE_INTO && n->kind != NODE_TO;
+    bool omits = in.latest != NULL && n->shape != 0 && n->kind != NODE_INTO && n->kind != NODE_TO &&
+                 !n->retracts;
     int table = omits ? in.latest->changes.table : -1;
 
     if (table >= 0 && p->tables[table].select != NULL)

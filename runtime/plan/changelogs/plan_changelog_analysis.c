@@ -3,17 +3,19 @@
 // Changelog analysis. A changelog source represents a table: a record is the new row for its key,
 // and a tombstone deletes the row. This pass finds which nodes receive such rows, and how upstream
 // operators have transformed them, as declared in each operator's traits. The result determines the
-// state that each operator needs for retractions (operators/support/retraction_state.h).
+// state that each operator needs for retractions (operators/support/retraction_state.h). The
+// changelog() of a table starts such rows too.
 //
 // Operators such as windows are rejected on a changelog: they would count each update as an event.
-#include "runtime/plan/plan_passes.h"
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/plan/plan_passes.h"
 
 static bool passes_rows(const struct plan_node *n, enum plan_port port)
 {
-    if (n->kind == NODE_SOURCE)
-        return n->source.changelog;
+    if (plan_starts_rows(n))
+        return true;
     if (port != OUT_MAIN && port != OUT_REST)
         return false;
     return n->on_changelog && plan_node_has(n, TRAIT_PASSES_ROWS);
@@ -31,6 +33,18 @@ static void classify_input(struct plan *p, struct plan_node *n)
     }
     if (!n->on_changelog)
         n->row_effects = 0;
+    // The target's primary key need not be that of the table whose changelog() it gets.
+    else if (n->kind == NODE_INTO && plan_table_changelog_of(p, n) != NULL)
+        n->row_effects |= ROWS_REBUILT | ROWS_REKEYED;
+}
+
+const struct plan_node *plan_table_changelog_of(const struct plan *p, const struct plan_node *n)
+{
+    const struct plan_node *found = plan_is_table_changelog(n) ? n : NULL;
+
+    for (int i = 0; i < n->n_inputs && n->on_changelog && found == NULL; i++)
+        found = plan_table_changelog_of(p, &p->nodes[n->inputs[i].node]);
+    return found;
 }
 
 static bool reads_changelog(const struct plan *p, const struct plan_node *n)
@@ -43,6 +57,15 @@ static bool reads_changelog(const struct plan *p, const struct plan_node *n)
 
 static int reject_changelog(const struct plan *p, const struct plan_node *n, struct err *e)
 {
+    for (int i = 0; i < n->n_inputs; i++) {
+        const struct plan_node *from = plan_table_changelog_of(p, &p->nodes[n->inputs[i].node]);
+
+        if (from != NULL)
+            return plan_reject(p, n->line, e,
+                               "in %s: %s for events, but the records of changelog() are row "
+                               "updates: use %s:changes(), which makes an event of each change",
+                               plan_node_word(n), n->traits.for_events, from->changes.name);
+    }
     return plan_reject(p, n->line, e,
                        "in %s: %s for events, but a source with changelog = true is a table whose "
                        "records are row updates: store it with :into(t) and use t:changes(), or "
