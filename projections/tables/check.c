@@ -11,8 +11,11 @@
 #include "projections/query/query_params.h"
 #include "runtime/base/sql_text.h"
 #include "projections/sql/sql_types.h"
+#include "projections/views/compile/view_compile.h"
+#include "projections/views/compile/view_origins.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/db/db_query.h"
+#include "runtime/plan/lint/plan_lint_view_reads.h"
 #include "runtime/plan/plan_query_routing.h"
 
 static int check_params(const struct plan_query *q, struct db_stmt *s, struct err *e)
@@ -334,6 +337,23 @@ static void warn_view_changes(const struct plan *p, const struct ddl *d, struct 
             warn_untyped_key(p, n, &d->tables[n->changes.table], warnings);
 }
 
+// --- lookups of materialized views ---
+
+// Gives at most one warning for each lookup. A plan that is exempt from law 2 is so from law 3 too.
+static void warn_view_reads(const struct plan *p, int table, const struct view_compiled *view,
+                            struct buf *warnings)
+{
+    const struct view_origin *end = view->origins + view->n_origins;
+    size_t before = warnings->n;
+
+    for (const struct view_origin *o = view->origins; o < end && warnings->n == before; o++)
+        if (o->has_ttl && !o->is_required)
+            plan_lint_view_expiry(p, table, plan_table_find(p, o->table), warnings);
+    for (const struct view_origin *o = view->origins; o < end && warnings->n == before; o++)
+        if (o->key == NULL)
+            plan_lint_view_holds(p, table, plan_table_find(p, o->table), warnings);
+}
+
 // --- all checks ---
 
 int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct buf *warnings,
@@ -359,6 +379,9 @@ int jf_check(const struct plan *p, struct arena *a, struct ddl *d, struct buf *w
         warn_views(db, d, p, warnings);
         warn_indexes(p, a, warnings);
         warn_view_changes(p, d, warnings);
+        for (int i = 0; i < d->n_tables; i++)
+            if (d->tables[i].view != NULL)
+                warn_view_reads(p, i, d->tables[i].view, warnings);
     }
     db_close(db);
     return rc;

@@ -5,6 +5,8 @@
 #include "projections/tables/history.h"
 #include "projections/tables/rows.h"
 #include "projections/tables/write_back.h"
+#include "projections/views/compile/view_compile.h"
+#include "projections/views/compile/view_origins.h"
 #include "projections/views/view_maintenance.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/sql_text.h"
@@ -62,9 +64,9 @@ int rows_get_stored(struct jobfile *jf, int table, const struct value *key, stru
     return rc < 0 ? err_wrap(e, jf_error(jf, rc, e), "table %s", t->name) : 0;
 }
 
-// Ends a lookup for the moment `m`, at which a row whose ttl has ended is not there.
-static int found(struct jobfile *jf, const struct table_moment *m, struct arena *a,
-                 struct value *row)
+// Notes a read for the moment `m`, at which a row whose ttl has ended is not there.
+static void see(struct jobfile *jf, const struct table_moment *m, struct arena *a,
+                struct value *row)
 {
     const struct jobtable *t = &jf->ddl.tables[m->table];
 
@@ -72,7 +74,42 @@ static int found(struct jobfile *jf, const struct table_moment *m, struct arena 
         *row = VALUE_OF_MISSING;
     if (jf->tables.trace != NULL)
         rows_trace_read(jf, m, value_is_nil(row));
+}
+
+static int found(struct jobfile *jf, const struct table_moment *m, struct arena *a,
+                 struct value *row)
+{
+    see(jf, m, a, row);
     return value_is_nil(row) ? rows_report_absent(&jf->tables, m->table, m->key, m->n_key) : 0;
+}
+
+// Reads the rows of tables that a view's row comes from, so that their holds and ttl apply to it.
+static int see_origins(struct jobfile *jf, const struct table_moment *m, struct arena *a,
+                       struct value *row, struct err *e)
+{
+    const struct view_compiled *view = jf->ddl.tables[m->table].view;
+
+    for (const struct view_origin *o = view->origins; o < view->origins + view->n_origins; o++) {
+        bool may_hide = o->has_ttl && o->is_required && !value_is_nil(row);
+
+        if (o->key == NULL || (jf->tables.trace == NULL && !may_hide))
+            continue;
+        struct value *key = arena_alloc(a, (size_t)o->n_key * sizeof *key), origin;
+        struct table_moment from = *m;
+
+        for (int i = 0; i < o->n_key; i++)
+            key[i] = m->key[o->key[i]];
+        from.table = plan_table_find(jf->plan, o->table);
+        from.key = key;
+        from.n_key = o->n_key;
+        int rc = rows_get_stored(jf, from.table, key, a, &origin, e);
+        if (rc < 0)
+            return rc;
+        see(jf, &from, a, &origin);
+        if (may_hide && value_is_nil(&origin))
+            *row = VALUE_OF_MISSING;
+    }
+    return 0;
 }
 
 int rows_get_now(struct tables *tables, const struct table_moment *m, struct arena *a,
@@ -91,6 +128,8 @@ int rows_get_now(struct tables *tables, const struct table_moment *m, struct are
     arena_reset(&jf->scratch);
     if (rc == 0)
         rc = rows_get_stored(jf, m->table, m->key, a, row, e);
+    if (rc == 0 && t->view != NULL)
+        rc = see_origins(jf, m, a, row, e);
     return rc < 0 ? rc : found(jf, m, a, row);
 }
 

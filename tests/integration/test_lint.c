@@ -426,6 +426,42 @@ static void deadlines(void **state)
     }
 }
 
+#define VIEW(ttl, sql, key)                                                                        \
+    JOB T ttl " local a = from 'a' a:into(t) local v = view 'v' [[" sql "]] "                      \
+              "{ materialized = true, key = '" key "' } "
+#define READ "a:join(v, { on = 'id', as = 'v' }):to 'o'"
+#define TTL "{ ttl = '1d after at' }"
+
+// Each `want` is a part of the warnings, or NULL if none may name a law.
+static void view_readers(void **state)
+{
+    static const struct lint list[] = {
+        {VIEW(TTL, "select id, n from t where n > 0", "id") READ, NULL},
+        {VIEW("", "select s, count(*) c from t group by s", "s") READ, "parked write to t"},
+        {VIEW("", "select a.id, b.n from t a join t b on b.id = a.s", "id") READ, "(law 3)"},
+        {VIEW("", "select a.id, b.n from t a left join t b on b.id = a.id", "id") READ, NULL},
+        {VIEW(TTL, "select s, count(*) c from t group by s", "s") READ, "expired rows of t"},
+        {VIEW("", "select id, n from t", "id") "v:changelog():where 'n > 0' :to 'o'", NULL},
+        {VIEW("", "select id, n from t", "id") "v:changelog():by 'n' :aggregate { c = count() } "
+                                               ":into 'c'",
+         NULL},
+        {VIEW("", "select id, n from t", "id") "v:changelog():by 'n' :aggregate { c = last 'id' } "
+                                               ":into 'c'",
+         "(law 2)"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(list); i++) {
+        struct buf out = BUF_EMPTY;
+
+        warnings_of(list[i].text, &out);
+        if (list[i].want != NULL ? strstr(buf_cstr(&out), list[i].want) == NULL
+                                 : strstr(buf_cstr(&out), "(law ") != NULL)
+            fail_msg("%s\n--- warns\n%s", list[i].text, buf_cstr(&out));
+        buf_deinit(&out);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -444,6 +480,7 @@ int main(void)
         cmocka_unit_test(chained_joins),
         cmocka_unit_test(arrival_order),
         cmocka_unit_test(deadlines),
+        cmocka_unit_test(view_readers),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

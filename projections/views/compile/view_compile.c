@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "projections/views/compile/view_affinity.h"
+#include "projections/views/compile/view_origins.h"
 #include "projections/views/compile/view_planner.h"
 
 // SQLite reads the select first, so that its messages refer to the user's text.
@@ -226,6 +227,9 @@ int view_compile(struct db *scratch, const struct ddl *d, const struct view_sour
     planner_check(&p, tree.select);
     if (p.rc == 0)
         find_columns(&p, &tree);
+    if (p.rc == 0)
+        out->n_origins =
+            view_origins_find(tree.select, p.columns, p.key, v->n_key, a, &out->origins);
     if (p.rc == 0)
         cut_into_stages(&p, tree.select);
     return p.rc;

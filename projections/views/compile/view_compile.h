@@ -8,6 +8,7 @@
 #include "projections/tables/ddl.h"
 
 struct row_facts;
+struct view_origin;
 struct view_stage;
 
 // A materialized view as the job declares it.
@@ -30,7 +31,9 @@ struct view_compiled {
     int n_shown;        // the number of the select's columns
     const char **reads; // the job's tables and materialized views that it reads, each once
     int n_reads;
-    const struct row_facts *facts; // the stages' unique keys, for views that read this one
+    const struct row_facts *facts;     // the stages' unique keys, for views that read this one
+    const struct view_origin *origins; // the rows on which a row depends (view_origins.h)
+    int n_origins;
 };
 
 // Sets order[0..n) to the indexes of `views`, each after those that it reads. Pass plain views too.

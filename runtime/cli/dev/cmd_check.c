@@ -109,6 +109,21 @@ static bool is_allowed(const struct plan *p, const char *warning)
            memmem(at, line.n - (size_t)(at - line.p), law + 1, strlen("law N")) != NULL;
 }
 
+static int check_tables(struct checked *c, struct err *e)
+{
+    struct buf all = BUF_EMPTY;
+    int rc = jobfile_check(c->plan, &all, e);
+
+    buf_append_byte(&all, 0);
+    for (char *line = (char *)all.p, *end; (end = strchr(line, '\n')) != NULL; line = end + 1) {
+        *end = 0;
+        if (!is_allowed(c->plan, line))
+            buf_printf(&c->warnings, "%s\n", line);
+    }
+    buf_deinit(&all);
+    return rc;
+}
+
 static int load(struct checked *c, struct script_options *o, struct err *e)
 {
     int rc;
@@ -120,7 +135,7 @@ static int load(struct checked *c, struct script_options *o, struct err *e)
     for (int i = 0; i < c->plan->n_warnings; i++)
         if (!is_allowed(c->plan, c->plan->warnings[i]))
             buf_printf(&c->warnings, "%s\n", c->plan->warnings[i]);
-    rc = jobfile_check(c->plan, &c->warnings, e);
+    rc = check_tables(c, e);
     if (rc == 0)
         rc = check_paths(c->plan, e);
     if (rc == 0)

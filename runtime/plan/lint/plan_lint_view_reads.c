@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/plan/lint/plan_lint_view_reads.h"
+
+#include "runtime/plan/plan_lookup_joins.h"
+
+static bool reads(const struct plan_node *n, int table)
+{
+    return plan_node_has(n, TRAIT_LOOKS_UP) && n->traits.table == table;
+}
+
+// Tests whether one source feeds both the node and the table. Between two sources there is no order
+// that a failure could change.
+static bool shares_source(const struct plan *p, int node, int table)
+{
+    for (int i = 0; i < node; i++)
+        if (p->nodes[i].kind == NODE_SOURCE && plan_reaches(p, i, node) &&
+            plan_source_fills(p, i, table))
+            return true;
+    return false;
+}
+
+void plan_lint_view_holds(const struct plan *p, int view, int table, struct buf *warnings)
+{
+    if (p->errors.park != PARK_KEY || !plan_holds_rows(p))
+        return;
+    for (int i = 0; i < p->n_nodes; i++)
+        if (reads(&p->nodes[i], view) && shares_source(p, i, table))
+            buf_printf(warnings,
+                       "%s:%d: in %s: a lookup of view %s does not wait for a parked write to %s "
+                       "by a record with another key, because the view's key does not identify a "
+                       "row of that table. Keep the value in a table, and look that up (law 3)\n",
+                       p->file, p->nodes[i].line, plan_node_word(&p->nodes[i]),
+                       p->tables[view].name, p->tables[table].name);
+}
+
+void plan_lint_view_expiry(const struct plan *p, int view, int table, struct buf *warnings)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (reads(&p->nodes[i], view))
+            buf_printf(warnings,
+                       "%s:%d: in %s: view %s includes the expired rows of %s until the watermark "
+                       "has passed them, so the result depends on the order of arrival. Look up "
+                       "the table itself, or remove its ttl (law 2)\n",
+                       p->file, p->nodes[i].line, plan_node_word(&p->nodes[i]),
+                       p->tables[view].name, p->tables[table].name);
+}
