@@ -6,9 +6,9 @@
 // forward pass over the nodes' declared effects finds what can leave a stale row in a table or a
 // topic: a dropped update, a dropped deletion, or a key that an update can change. A stream that
 // reads $old is meant as events, and its topics get no warning.
+#include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/fn_facts.h"
-#include "runtime/plan/plan_names.h"
 #include "runtime/plan/plan_passes.h"
 
 // What has happened to the changes that reach a node. All is NULL if none do.
@@ -115,7 +115,7 @@ static struct change_flow flow_into(const struct plan *p, const struct plan_node
     struct change_flow worst = {0};
 
     if (n->kind == NODE_CHANGES)
-        return (struct change_flow){.changes = n};
+        return (struct change_flow){.changes = plan_is_table_changelog(n) ? NULL : n};
     for (int i = 0; i < (plan_node_has(n, TRAIT_MERGES) ? n->n_inputs : n->n_inputs > 0); i++) {
         const struct change_flow *f = &out[n->inputs[i].node];
 
