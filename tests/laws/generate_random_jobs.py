@@ -11,7 +11,10 @@ from typing import NamedTuple
 import generate_external_sinks  # noqa: F401
 import generate_random_input
 import generate_random_joins  # noqa: F401 (importing a module registers its rules)
+import generate_table_lookups  # noqa: F401
+import generate_table_readers  # noqa: F401
 import generate_topic_sink_operator  # noqa: F401
+import generate_typed_events
 import generate_window_aggregates  # noqa: F401
 from random_job_builder import SINKS, Job, Unfit, need
 
@@ -29,6 +32,12 @@ LEAD_IN = {
 COMMON = ["window"] * 5 + ["process", "join", "by"] * 2 + ["aggregate", "merge", "lag", "dedupe"]
 COMMON += ["where", "select", "set", "map", "flatmap", "explode", "time", "split", "into", "match"]
 COMMON += ["sort", "http", "postgres"]
+
+# The families of jobs that even seeds may give instead of a chain, with their shares.
+FAMILIES = {"lookup": 0.12, "follow": 0.1, "changelog": 0.03, "entity": 0.05}
+AFTER_CHANGELOG = ["where", "split", "select", "set", "map", "flatmap", "by", "aggregate", "into"]
+# For a step that needs a particular source: whether that is a changelog.
+NEEDS_CHANGELOG = {"lookup": False, "follow": True, "changelog": True}
 
 
 class Step(NamedTuple):
@@ -75,9 +84,12 @@ def build(language, recipe):
     job.options |= job.settings("job", {"edition": random.Random(first.seed).choice((None, 3, 4))})
     if first.word == "every":
         s = generate_random_input.ticks(job, r)
+    elif first.word == "entity":
+        s = generate_typed_events.entity(job, r)
     else:
+        changelog = NEEDS_CHANGELOG.get(rest[0].word) if rest else None
         stragglers = [step.word for step in rest[:2]] == ["window", "late"]
-        shape = (False, "stragglers") if stragglers else (None, None)
+        shape = (False, "stragglers") if stragglers else (changelog, None)
         s = generate_random_input.source(job, r, *shape, first.word)
     for step in rest:
         s = job.apply(s, step.word, _begin(job, step.label, step.seed))
@@ -114,16 +126,37 @@ def _words(r, pair):
     return words
 
 
+def _steps(r, words):
+    return tuple(Step(w, r.getrandbits(32), chr(97 + i)) for i, w in enumerate(words))
+
+
+def _of_family(language, seed):
+    """Returns the seed's job if it belongs to a family that the binary can run, or else None."""
+    r = random.Random(f"family {seed}")
+    (family,) = r.choices([*FAMILIES, None], [*FAMILIES.values(), 1 - sum(FAMILIES.values())])
+    if seed % 2 or not family or family in ("changelog", "entity") and not language.has(family):
+        return None
+    for _ in range(10_000):
+        words = [family] if family == "entity" else ["from", family]
+        words += r.choices(AFTER_CHANGELOG, k=r.randint(1, 3)) if family == "changelog" else []
+        try:
+            return build(language, Recipe(seed, "json", _steps(r, words)))
+        except Unfit:
+            continue
+    raise AssertionError(f"seed {seed} gives no job")
+
+
 def draw(language, seed, pairs):
     """Returns the job for a seed. Odd seeds cycle through the operator pairs to cover them."""
+    if job := _of_family(language, seed):
+        return job
     r = random.Random(seed)
     turn, which = divmod(seed // 2, len(FORMATS))
     form = FORMATS[which]
     wanted = pairs[form][turn * 101 % len(pairs[form])] if seed % 2 else None
     for attempt in range(10_000):
         pair = wanted if attempt < 400 else None
-        words = _words(r, pair)
-        steps = tuple(Step(w, r.getrandbits(32), chr(97 + i)) for i, w in enumerate(words))
+        steps = _steps(r, _words(r, pair))
         try:
             job = build(language, Recipe(seed, form, steps))
         except Unfit:

@@ -73,7 +73,7 @@ def lag(job, s, r):
 def _running_total(s, r, name, _expiry):
     source, ttl = s.pick(r, "int"), r.choice((None, None, *SPANS))
     body = f"ctx.state.sum = ctx.state.sum * 2 % 1000 + v.{source} % 10 "
-    body += f"return with(v, {{ {name} = ctx.state.sum }})"
+    body += r.choice(("return %s", "ctx:emit(%s)")) % f"with(v, {{ {name} = ctx.state.sum }})"
     records, states = [], {}
     for x in s.records:
         time, total = states.get(x.key, (x.time, 0))

@@ -27,7 +27,19 @@ class Written(NamedTuple):
     modelled: bool
 
 
-def declare(job, s, r, key, names, settings):
+def shuffled_columns(job, name, types, key):
+    """Returns the SQL of a table's columns, in a random order."""
+    layout = random.Random(f"{job.recipe.seed} layout of {name}")
+    if not job.codec:  # it stays null, but SQLite may give its affinity to another column
+        types = types | {SPARE: "real"}
+    shuffled = layout.sample(list(types.items()), len(types))
+    if layout.random() < 0.5:  # with the key last, no column is stored at its declared position
+        shuffled.sort(key=lambda column: column[0] == key)
+    return ", ".join(f"{n} {t}{' primary key' * (n == key)}" for n, t in shuffled)
+
+
+def declare(job, s, r, key, names, settings, unobserved=None):
+    """Declares a table. `unobserved` has the SQL types of columns that no oracle reads."""
     fields = {name: s.fields[name] for name in [key, *names]}
     if not job.codec and s.marks():
         fields[r.choice(s.marks())] = "json"
@@ -35,19 +47,24 @@ def declare(job, s, r, key, names, settings):
     types = {name: TYPES[kind] for name, kind in fields.items()}
     types |= {"t": "time"} if settings.get("ttl") else {}
     fields |= {"t": "time"} if settings.get("ttl") else {}
-    layout = random.Random(f"{job.recipe.seed} layout of {var}")
-    if not job.codec:  # it stays null, but SQLite may give its affinity to another column
-        types[SPARE], fields[SPARE] = "real", "real?"
-    shuffled = layout.sample(list(types.items()), len(types))
-    if layout.random() < 0.5:  # with the key last, no column is stored at its declared position
-        shuffled.sort(key=lambda column: column[0] == key)
-    columns = ", ".join(f"{n} {t}{' primary key' * (n == key)}" for n, t in shuffled)
+    fields |= {} if job.codec else {SPARE: "real?"}
+    columns = shuffled_columns(job, var, types | (unobserved or {}), key)
     settings |= r.choice(({}, {}, {"without_rowid": True}, {"index": [names[0]]}))
     job.use("table")
     settings = job.settings("table", settings)
     options = f" {to_lua(settings)}" if settings else ""
     job.lines.append(f'local {var} = table "{var}" [[ {columns} ]]{options}')
     return Table(var, key, fields, "ttl" in settings)
+
+
+def copy_as_view(job, r, table, names):
+    """Declares a materialized view with some of a table's columns, in a random order, and returns
+    its name."""
+    name, columns = job.name("view"), [table.key, *names, *[SPARE] * (SPARE in table.fields)]
+    options = to_lua(job.settings("view", {"materialized": True, "key": table.key}))
+    sql = f"select {', '.join(r.sample(columns, len(columns)))} from {table.var}"
+    job.lines.append(f'local {name} = view "{name}" [[ {sql} ]] {options}')
+    return name
 
 
 def _observe(job, table, rows, modelled):
@@ -81,7 +98,9 @@ def _materialize(job, table, rows, r):
     name, key, n = f"mv{table.var}", table.key, r.choice(numbers)
     full_scan = r.random() < 0.3 or None
     link = f"b.[{key}] between a.[{key}] and a.[{key}]" if full_scan else f"b.[{key}] = a.[{key}]"
-    sql = (f"select a.[{key}] as [{key}], max(b.[{n}]) as high, count(*) as joined "
+    selected = [f"a.[{key}] as [{key}]", f"max(b.[{n}]) as high", "count(*) as joined"]
+    random.Random(f"{job.recipe.seed} layout of {name}").shuffle(selected)
+    sql = (f"select {', '.join(selected)} "
            f"from {table.var} a join {table.var} b on {link} group by a.[{key}]")
     options = {"materialized": True, "key": key, "full_scan": full_scan}
     options = job.settings("view", options | {"index": r.choice((None, ["high"]))})

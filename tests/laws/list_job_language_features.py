@@ -49,6 +49,7 @@ NOT_COMBINED = {
     "to *, into [!c]*": "nothing comes out of these; a table's changes are read from the table",
     "from.table dedupe, from.table lag, from.table sort, from.table window": "need events",
     "name name, late name": "an operator has one name, and `:late` has its window's",
+    "changelog *, * changelog": "have seeds of their own (generate_table_readers.py)",
     "every *": "a tick has no fields, so `:set` or `:select` always comes next",
 }
 _OWNERS = ("Stream", "Window", "Aggregated", "Table")
@@ -68,6 +69,7 @@ class Language:
             name: re.findall(r"^---@field (\w+)\?? (\S+)", body, re.M)
             for name, body in re.findall(r"^---@class leat\.(\w+).*\n((?:---.*\n)*)", text, re.M)
         }
+        self.declares_events = "events" in dict(self._classes.get("EntityOptions", ()))
         self._read_functions(text[: text.index("---@class leat.Ctx")])
         for word, options in (("from", "Source"), ("job", "Job"), ("table", "Table")):
             self._add(word, options + "Options")

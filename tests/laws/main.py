@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Property-based test of the engine's five guarantees ("laws", see README.md) on random jobs."""
+"""Property-based test of the engine's guarantees ("laws", see README.md) on random jobs."""
 
 import argparse
 import os
@@ -40,6 +40,7 @@ class Totals:
         self.counts.update(pipelined="pipelined" in verdict.results)
         self.counts.update(entities="entity" in verdict.results)
         self.counts.update(deadlines="deadlines" in verdict.results)
+        self.counts.update(respelled="respelled" in verdict.results)
         if "shards" in verdict.notes:
             self.shards[verdict.notes["shards"]] += 1
         if failure:
@@ -79,6 +80,7 @@ class Totals:
             print("jobs with shards:", ", ".join(f"{n} {x}" for x, n in self.shards.most_common()))
         print(f"jobs also run with an entity, and rebuilt: {c['entities']}")
         print(f"jobs also run with deadlines, and rebuilt: {c['deadlines']}")
+        print(f"jobs also run respelled: {c['respelled']}")
         injected = self.retries.total()
         shares = (f"{n / injected:.1%} {outcome}" for outcome, n in self.retries.most_common())
         print(f"failures injected and retried: {injected} ({', '.join(shares)})")

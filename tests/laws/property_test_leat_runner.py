@@ -285,25 +285,34 @@ class Engine:
         again = self._messages([run._replace(scripts={pace: run.scripts[pace]})], page + 1)
         return text + self._text(run, pace, again[0][pace], page + 1)
 
-    def exemptions(self, runs):
-        """Returns, for each run, the numbers of the laws (see README.md) that `leat check` warns
-        that the job may violate."""
+    def _check(self, runs):
         for i, run in enumerate(runs):
             _write_job(self._file(i), run)
-        _, out, _ = self._call("check", len(runs))
-        laws = [set() for _ in runs]
-        for i, law in re.findall(r'"(\d+)/job\.lua:(?:[^"\\]|\\.)*?\(law (\d)\)"', out):
-            laws[int(i)].add(int(law))
+        return self._call("check", len(runs))[1]
+
+    def findings(self, runs):
+        """Returns, for each run, the refusal or the warnings and notes of `leat check`, without
+        their places."""
+        found = [[] for _ in runs]
+        for i, text in re.findall(r'"(\d+)/job\.lua:[\d: ]*((?:[^"\\]|\\.)*)"', self._check(runs)):
+            found[int(i)].append(text)
+        return found
+
+    def exemptions(self, runs):
+        """Returns, for each run, the numbers of the laws (see README.md) that `leat check` warns
+        that the job may violate. The lack of a rule that the job relies on counts as law 4."""
+        laws = []
+        for run, texts in zip(runs, self.findings(runs)):
+            endings = {text.rpartition("(")[2].removesuffix(")") for text in texts}
+            laws.append({int(x[-1]) for x in endings if re.fullmatch(r"law \d", x)})
+            laws[-1] |= {4} if run.job.relies_on in endings else set()
         return laws
 
     def warnings(self, runs):
         """Returns, for each run, the warnings of `leat check`, or None if it refuses the job."""
-        for i, run in enumerate(runs):
-            _write_job(self._file(i), run)
-        _, out, _ = self._call("check", len(runs))
         found = [None] * len(runs)
         ending = re.compile(r'"file":"(\d+)/job\.lua",\s*"warnings":(\[.*\])}$', re.M)
-        for i, warnings in ending.findall(out):
+        for i, warnings in ending.findall(self._check(runs)):
             found[int(i)] = json.loads(warnings)
         return found
 

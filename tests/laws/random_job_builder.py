@@ -137,6 +137,10 @@ class Job:
         self.lines, self.streams, self.outputs, self.inputs = [], [], [], []
         self.spare = []  # streams that still need a reader
         self.copies = []
+        self.paces = []  # input schedules that only this kind of job can have
+        self.relies_on = None  # a rule of an edition, without which the job must be warned
+        self.entails = {}  # for a law that the job may be warned of, another that then cannot hold
+        self.may_fail = None  # the streams in which a record may be made to fail; None for all
         self.prelude = []  # Lua lines with which each test begins
         self.files = {}  # schemas, by file name
         self.used, self.pairs = set(), set()

@@ -76,6 +76,20 @@ def replay(job):
     return script.end()
 
 
+def apart(job):
+    """Like `replay`, but one source's records all arrive before those of the next."""
+    script = _Script(job)
+    script.advance_to(START + HOUR)
+    for i in sorted(range(len(job.inputs)), key=lambda i: job.inputs[i].topic):
+        script.send(i, i)
+    return script.end()
+
+
+def rebuild(job):
+    """Like `live`, and then the tables are computed again from the topics."""
+    return [*live(job), "t:rebuild()"]
+
+
 def bursts(job):
     """Batches of any size, with restarts between them."""
     script, r, i = _Script(job), random.Random(job.recipe.seed), 0
@@ -107,7 +121,7 @@ def alone(job):
 def _stream_to_fail(job, r):
     """Returns a random stream in which a record can be made to fail, or None."""
     text = "\n".join(job.lines)
-    read = [s for s in job.streams if s.records and f"= {s.var}:" in text]
+    read = [s for s in job.may_fail or job.streams if s.records and f"= {s.var}:" in text]
     places = [s for s in read if s.order == "total" and not s.coalesced and not s.tombstones]
     places = [s for s in places if s.modelled and not s.changelog and not s.held]
     return r.choice(places) if places else None

@@ -8,6 +8,7 @@ import deadline_runs
 import entity_runs
 import property_test_oracles
 import random_job_input_schedules
+import respelled_runs
 import sharded_runs
 from property_test_leat_runner import Run
 
@@ -32,7 +33,7 @@ def runs_of(job):
                       and not job.has_ticks else random_job_input_schedules.backlog)
         chosen.append(random_job_input_schedules.bursts if job.mixes_keys or r.random() < 0.5
                       else random_job_input_schedules.alone)
-    runs = [Run(job, job.text(), {pace.__name__: pace(job) for pace in chosen})]
+    runs = [Run(job, job.text(), {pace.__name__: pace(job) for pace in chosen + job.paces})]
     failing = None if job.has_stragglers else random_job_input_schedules.with_failure(job)
     return runs + ([Run(job, failing[0], {"failure": failing[1]})] if failing else [])
 
@@ -81,6 +82,14 @@ def _compare_pipelined(engine, verdicts):
                 verdict.job, "backlog", off["backlog"], on["backlog"]))
 
 
+def _excused(job, exempt):
+    """Returns the laws in `exempt`, and those that cannot hold without them."""
+    laws = exempt | {job.entails[law] for law in exempt if law in job.entails}
+    # If the result may depend on the input schedule (law 2 in README.md), then a run with a retry
+    # (law 3) has no single correct result either.
+    return laws | {3} if 2 in laws else laws
+
+
 def judge(engine, jobs):
     """Returns a Verdict for each job."""
     runs = [runs_of(job) for job in jobs]
@@ -88,9 +97,7 @@ def judge(engine, jobs):
     verdicts = []
     for job, some, exempt in zip(jobs, runs, engine.exemptions([some[0] for some in runs])):
         results = {pace: result for _ in some for pace, result in next(answers).items()}
-        # If the result may depend on the input schedule (law 2 in README.md), then a run with a
-        # retry (law 3) has no single correct result either.
-        excused = exempt | ({3} if 2 in exempt else set())
+        excused = _excused(job, exempt)
         failures = [f for f in property_test_oracles.judge(job, results) if f.law not in excused]
         by_pace = {pace: run for run in some for pace in run.scripts}
         verdicts.append(Verdict(job, exempt, failures, by_pace, results, {}))
@@ -102,4 +109,5 @@ def judge(engine, jobs):
     if jobs and jobs[0].language.has("entity"):
         entity_runs.compare(engine, verdicts)
         deadline_runs.compare(engine, verdicts)
+    respelled_runs.compare(engine, verdicts)
     return verdicts

@@ -39,6 +39,12 @@ def _text(job, promise):
                     **({"shards": "by key"} if promise else {}))
 
 
+def run_to_check(job):
+    """Returns the job as `leat check --shards` gets it. The promise is true unless the generator
+    has given a table rows of several keys."""
+    return Run(job, _text(job, not job.mixes_keys), {})
+
+
 def _why_not_compared(verdict, warnings):
     if warnings is None:
         return "refused"
@@ -59,9 +65,7 @@ def compare(engine, verdicts):
     """Runs the jobs that can be split with shards, and adds the differences to their Verdicts.
     Notes the outcome for each job in its `notes`."""
     engine = engine.with_shards(SHARDS)
-    # The promise is true unless the generator has given a table rows of several keys.
-    honest = [Run(v.job, _text(v.job, not v.job.mixes_keys), {}) for v in verdicts]
-    checked = engine.warnings(honest)
+    checked = engine.warnings([run_to_check(v.job) for v in verdicts])
     chosen, runs = [], []
     for verdict, warnings in zip(verdicts, checked):
         verdict.notes["shards"] = _why_not_compared(verdict, warnings) or "compared"

@@ -137,7 +137,7 @@ def write(directory, verdict, failure):
         (directory / "schemas" / name).write_text(text)
     reader, assertions = _assertions(failure)
     about = f"{describe(verdict, failure)}\n{failure.detail}"
-    if failure.pace == "shards":
+    if failure.pace.endswith("shards"):
         about += f"\nRun this test with --shards {sharded_runs.SHARDS}."
     body = textwrap.indent("\n".join([*job.prelude, *run.scripts[failure.pace], *assertions]), "  ")
     text = f"{textwrap.indent(about, '-- ')}\n{run.text}{reader}\n"

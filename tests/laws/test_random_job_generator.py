@@ -2,12 +2,15 @@
 """Tests of the generator itself: it covers the language, and each oracle can fail."""
 
 import os
+import re
 import subprocess
 import tempfile
 import unittest
 from pathlib import Path
+from unittest import mock
 
 import generate_random_jobs
+import respelled_runs
 import run_check_random_jobs
 import shrink_failing_job
 from list_job_language_features import NOT_GENERATED, Language
@@ -81,7 +84,7 @@ class WrongFastPath(Sabotaged):
         return Engine.run(self, runs) if "plain" in self.switches.split(",") else super().run(runs)
 
 
-def jobs(form, *words, count=6):
+def jobs(form, *words, count=6, without=("changelog", "msgpack", "ttl", "latest")):
     found, seed = [], 0
     while len(found) < count:
         seed += 1
@@ -92,7 +95,7 @@ def jobs(form, *words, count=6):
                                              generate_random_jobs.Recipe(seed, form, tuple(steps)))
         except Unfit:
             continue
-        if not any(word in job.text() for word in ("changelog", "msgpack", "ttl", "latest")):
+        if not any(word in job.text() for word in without):
             found.append(job)
     return found
 
@@ -131,7 +134,7 @@ class Controls(unittest.TestCase):
 
     def test_failed_record_that_never_runs(self):
         found = self.caught(jobs("json", "from", "lag"), "ctx:retry()", "return nil")
-        self.assertEqual(found, {(3, "differs from the live run")})
+        self.assertEqual({x for x in found if x[0] != 9}, {(3, "differs from the live run")})
 
     def test_lost_record(self):
         found = self.before_output(':where "id % 2 == 0"')
@@ -157,6 +160,87 @@ class Controls(unittest.TestCase):
         some += jobs("json", "from", "into", "changes", "aggregate", count=1)
         verdicts = run_check_random_jobs.judge(Sabotaged("", ""), some)
         self.assertEqual([4 in v.exempt for v in verdicts], [False, True])
+
+
+class Families(unittest.TestCase):
+    """`leat check` gets the original source, so it does not warn of what a control breaks."""
+
+    def caught(self, words, old, new, wanted=lambda job: True, count=4):
+        some = [job for job in jobs("json", *words, count=60, without=()) if wanted(job)][:count]
+        kinds = []
+        for engine in (Sabotaged("", ""), Sabotaged(old, new)):
+            verdicts = run_check_random_jobs.judge(engine, some)
+            kinds.append({(v.job.recipe.seed, f.law, f.pace) for v in verdicts for f in v.failures})
+        return {kind[1:] for kind in kinds[1] - kinds[0]}
+
+    def test_lookup_of_an_expired_row(self):
+        found = self.caught(("from", "lookup"), '"7250ms after', '"9d after',
+                            lambda job: "7250" in job.text() and "view" not in job.text())
+        self.assertIn((4, "live"), found)
+
+    def test_lookup_that_depends_on_another_source(self):
+        engine = Unwarned(LEAT, DIRECTORY)
+        some = [job for job in jobs("json", "from", "lookup", count=60) if job.sources == 2][:4]
+        verdicts = run_check_random_jobs.judge(engine, some)
+        self.assertIn((2, "apart"), {(f.law, f.pace) for v in verdicts for f in v.failures})
+
+    def test_deletion_lost_after_changes(self):
+        found = self.caught(("from", "follow"), ":changes()", ':changes():where "id > 0"',
+                            lambda job: not re.search(r':(map|where|by)|"id" }\)', job.text()), 8)
+        self.assertIn((4, "live"), found)
+
+    def test_wrong_balance_in_evolve(self):
+        found = self.caught(("entity",), "+ dec(e.data.amount)", "+ dec(e.data.amount) + 1",
+                            lambda job: "+ dec(" in job.text(), 2)
+        self.assertIn((4, "live"), found)
+
+    def test_state_that_a_rebuild_does_not_repeat(self):
+        found = self.caught(("entity",), '"data.until_ms"', 'until_ms = "$now"',
+                            lambda job: "dec(" in job.text(), 2)
+        self.assertIn((0, "rebuild"), found)
+
+
+class Unwarned(Engine):
+    def exemptions(self, runs):
+        return [set() for _ in runs]
+
+
+class ReadsComments(Engine):
+    """Changes the source of the jobs that have a comment."""
+
+    def __init__(self, old, new):
+        super().__init__(LEAT, DIRECTORY)
+        self.old, self.new = old, new
+
+    def _changed(self, runs):
+        return [r._replace(text=r.text.replace(self.old, self.new)) if " -- " in r.text else r
+                for r in runs]
+
+    def run(self, runs):
+        return super().run(self._changed(runs))
+
+    def findings(self, runs):
+        return super().findings(self._changed(runs))
+
+
+class Respellings(unittest.TestCase):
+    def caught(self, old, new):
+        some = jobs("json", "from", "set", count=5)
+        with mock.patch.multiple(respelled_runs, SHARE=1, respell=lambda text, _: f"{text} -- x\n"):
+            verdicts = run_check_random_jobs.judge(ReadsComments(old, new), some)
+        return {(f.law, f.pace) for v in verdicts for f in v.failures}
+
+    def test_a_comment_changes_a_result(self):
+        self.assertIn((9, "respelled"), self.caught(":to(", ':where "id % 2 == 0":to('))
+
+    def test_a_comment_gets_a_job_refused_with_shards(self):
+        found = self.caught(":to(", ':by "n":lag { b = "id" }:to(')
+        self.assertIn((9, "respelled check with shards"), found)
+        self.assertNotIn((9, "respelled check"), found)
+
+    def test_a_comment_causes_a_warning(self):
+        step = ':merge(from "other"):lag { b = "id" }:to('
+        self.assertIn((9, "respelled check"), self.caught(":to(", step))
 
 
 class FastPaths(unittest.TestCase):

@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Rules for a family of jobs: operators that follow a table or a materialized view.
+
+The table copies a changelog source, so its rows change and disappear. Whatever the operators write
+must equal what they make of the table's final rows (law 4). After `changelog()` that always holds.
+After `changes()` it holds only if they keep keys and deletions, or else `leat check` must warn.
+"""
+
+from generate_stateless_operators import mapped
+from generate_table_writes import copy_as_view, declare, write_into
+from random_job_builder import Output, function, need, rule
+from random_record_value_forms import Lua
+
+COLUMNS = {"k": "key", "g": "key", "n": "int", "id": "int"}
+RISKY_SHARE = 0.4  # of the jobs with `changes()`: those that may lose a deletion
+
+
+def _table(job, s, r):
+    """Writes the source into a table. Returns the table, and a stream of its final rows."""
+    need(s.changelog)
+    s = s.but(fields=COLUMNS)
+    table = declare(job, s, r, "k", ["g", "n", "id"], {})
+    write_into(job, s, table, None)
+    records = mapped(s, lambda v: {name: v[name] for name in COLUMNS})
+    return table, s.but(var=table.var, records=[x._replace(header=None) for x in records])
+
+
+def _with_field(job, s, word, argument):
+    name = job.name("c")
+    records = mapped(s, lambda v: v | {name: v["id"] % 7})
+    return job.call(s, word, argument(name), fields=s.fields | {name: "int"}, records=records)
+
+
+def _set(job, s, _r):
+    return _with_field(job, s, "set", lambda name: {name: "id % 7"})
+
+
+def _select(job, s, _r):
+    return _with_field(job, s, "select", lambda name: {f: f for f in s.fields} | {name: "id % 7"})
+
+
+def _map(job, s, r):
+    deleted = r.choice(("", "", " or null"))
+    body = "return v and with(v, { %s = v.id %% 7 })" + deleted
+    return _with_field(job, s, "map", lambda name: function(body % name))
+
+
+def _filter(job, s, r):
+    word, argument = r.choice((("where", "id % 3 ~= 1"),
+                               ("where", function("return v == nil or v.id % 3 ~= 1")),
+                               ("map", function("return v and v.id % 3 ~= 1 and v or nil")),
+                               ("map", function("return v and v.id % 3 ~= 1 and v or null"))))
+    return job.call(s, word, argument, records=[x for x in s.records if x.value["id"] % 3 != 1])
+
+
+def _by(job, s, _r):
+    """The new key is unique too, but it changes with each version of a row."""
+    job.mixes_keys = True
+    return job.call(s, "by", "id", keys=("id",), key_kinds=("int",))
+
+
+def _to(job, s, key):
+    topic, is_own = job.name("out"), key == "k" and s.text_key
+    job.outputs.append(Output(topic, "json", s.records, s.fields, by_key=True, text_key=is_own))
+    options = {"format": "json", "key": None if key == "k" else key}
+    return job.call(s, "to", topic, options=options, kind="End")
+
+
+def _into(job, s, r, key):
+    table = declare(job, s, r, key, [name for name in s.fields if name != key], {})
+    rows = [dict.fromkeys(table.fields) | x.value for x in s.records]
+    job.outputs.append(Output(table.var, "table", rows, table.fields, key_column="k"))
+    return job.call(s, "into", Lua(table.var), kind="End")
+
+
+@rule("follow")
+def follow(job, s, r):
+    table, s = _table(job, s, r)
+    is_view = job.language.has("view.materialized") and r.random() < 0.6
+    s = s.but(var=copy_as_view(job, r, table, ["g", "n", "id"])) if is_view else s
+    retracts = job.language.has("changelog") and r.random() < 0.5
+    is_free = retracts or r.random() < RISKY_SHARE
+    options = {"latest": not retracts and not is_view and r.random() < 0.2 or None}
+    if not retracts and (is_view or options["latest"]):
+        job.entails[4] = 2  # if old rows are left behind, the commits decide which ones
+    s = job.call(s, "changelog" if retracts else "changes", options=options)
+    steps = [_set, _select, *[_map, _map, _filter, _filter, _by] * is_free]
+    for step in r.sample(steps, r.randint(0, 2)):
+        s = step(job, s, r)
+    key = "id" if is_free and r.random() < 0.3 else "k"
+    job.mixes_keys |= key != "k"
+    if r.random() < 0.6:
+        return _to(job, s, key)
+    return _into(job, s, r, key if s.text_key else "id")
+
+
+@rule("changelog")
+def changelog(job, s, r):
+    """Returns a table's changelog, which the rules for a changelog source can follow."""
+    _, s = _table(job, s, r)
+    return job.call(s, "changelog")
