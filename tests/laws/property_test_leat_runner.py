@@ -288,7 +288,8 @@ class Engine:
     def _check(self, runs):
         for i, run in enumerate(runs):
             _write_job(self._file(i), run)
-        return self._call("check", len(runs))[1]
+        _, out, errors = self._call("check", len(runs))
+        return out + errors  # a refusal goes to standard error
 
     def findings(self, runs):
         """Returns, for each run, the refusal or the warnings and notes of `leat check`, without

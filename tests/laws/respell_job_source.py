@@ -6,7 +6,7 @@ import re
 WORDS = ["december", "schema", "require", "avro", "blob", "package", "emit", "key", "db", "bytes"]
 WORDS += ["ctx.db.orders", "ctx:emit", "sql", "1000", "86400", "protobuf", "changes", "timer"]
 ENDINGS = ("_keyword", "_decade", "_package", "_emitted", "_schema", "_db", "_blobs", "_sql")
-_ENDING = re.compile("|".join(ENDINGS))
+_RENAMED = re.compile(rf"\b([a-z][a-z]\d+|g)(?:{'|'.join(ENDINGS)})")
 _STRING = re.compile(r"""(\[=\[.*?\]=\]|\[\[.*?\]\]|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*')""")
 _SQL_WORD = re.compile(r"\b(primary key|text|integer|real|json|time|decimal|blob|select|from|join"
                        r"|on|where|group by|as|between|and|max|count)\b", re.I)
@@ -102,4 +102,4 @@ def without_endings(x):
         return x._make(map(without_endings, x))
     if isinstance(x, bytes):
         return without_endings(x.decode("latin-1")).encode("latin-1")
-    return _ENDING.sub("", x) if type(x) is str else x
+    return _RENAMED.sub(r"\1", x) if type(x) is str else x
