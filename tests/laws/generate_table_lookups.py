@@ -19,11 +19,14 @@ OTHER_SOURCE_SHARE = 0.08  # another source writes the table, which `leat check`
 SEALS = (b"wax", b"long enough\xc3", b"\x00\xff\xfe")  # text, nearly text, and not text
 # What a function makes of a row, in Lua and in Python.
 PLAIN_READS = {"row.id": lambda row: row["id"]}
+EQUALITIES = {
+    "row.amount == 0": lambda row: row["n"] % 2 == 0,
+    "row.amount ~= 1": lambda row: row["n"] % 2 != 1,
+    "row.amount == row.n % 2": lambda row: True,
+}
 TYPED_READS = {
-    "row.amount == 0": lambda row: row["n"] % 3 == 0,
-    "row.amount ~= 2": lambda row: row["n"] % 3 != 2,
-    "row.amount > 1": lambda row: row["n"] % 3 > 1,
-    "row.amount": lambda row: f"{row['n'] % 3}.00",
+    "row.amount > 0": lambda row: row["n"] % 2 > 0,
+    "row.amount": lambda row: f"{row['n'] % 2}.00",
     "row.seal": lambda row: _base64(SEALS[row["id"] % 3]),
     "row.seal == 'wax'": lambda row: row["id"] % 3 == 0,
     "#row.seal": lambda row: len(SEALS[row["id"] % 3]),
@@ -46,7 +49,7 @@ def _write(job, s, r, key, ttl, is_typed):
     if is_typed:
         first, second, third = map(_base64, SEALS)
         seal = f"id % 3 == 0 and '{first}' or id % 3 == 1 and '{second}' or '{third}'"
-        s = job.call(s, "set", {"amount": "(n + 3) % 3", "seal": f"unbase64({seal})"})
+        s = job.call(s, "set", {"amount": "(n + 2) % 2", "seal": f"unbase64({seal})"})
     settings = {"ttl": f"{duration(ttl)} after t" if ttl else None}
     table = declare(job, s, r, key, ["n", "id"], settings, types)
     write_into(job, s, table, None)
@@ -60,8 +63,9 @@ def _read(job, s, r, source, on, is_typed):
         s = job.call(s, "join", Lua(source), options={"as": name, "on": on, "kind": "left"})
         s = job.call(s, "select", {"id": "id", found: f"{name}.id"})
         return s, lambda row: {found: row["id"]}
-    reads = PLAIN_READS | (TYPED_READS if is_typed else {})
-    chosen = {job.name("c"): text for text in r.sample(sorted(reads), min(3, len(reads)))}
+    reads = PLAIN_READS | EQUALITIES | TYPED_READS
+    typed = [r.choice(sorted(EQUALITIES)), *r.sample(sorted(TYPED_READS), 2)] if is_typed else []
+    chosen = {job.name("c"): text for text in [*PLAIN_READS, *typed]}
     fields = ", ".join(f"{name} = {text}" for name, text in chosen.items())
     body = f"local row = ctx.db.{source}:get(v.{on}) "
     body += f"return row and {{ id = v.id, {fields} }} or {{ id = v.id }}"
