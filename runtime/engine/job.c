@@ -33,15 +33,17 @@
 #include "runtime/engine/job_outputs.h"
 #include "runtime/engine/job_debezium.h"
 #include "runtime/engine/job_parts.h"
+#include "runtime/engine/job_transact.h"
 #include "runtime/engine/sinks/job_sinks.h"
 #include "runtime/engine/progress/progress_tracker.h"
 #include "runtime/engine/modes/primary_version_position.h"
 #include "runtime/engine/errors/admin_override.h"
 
-// Between calls neither the gate nor time is held, and the job's clock is not behind the wall's.
-static bool job_is_sound(const struct job *j)
+// Between calls no transaction is open, and neither the gate nor time is held.
+static bool is_between_calls(const struct job *j)
 {
-    return !j->suspect.gated && !run_time_is_held(j->time) && j->now >= j->wall;
+    return j->stage == STAGE_NONE && job_is_sound(j) && !j->suspect.gated &&
+           !run_time_is_held(j->time);
 }
 
 static void find_ticks(struct job *j)
@@ -183,7 +185,7 @@ static int open_inputs(struct job *j, struct err *e)
     struct err why = {0};
     int rc = inputs_open(&j->in, e);
 
-    if (rc == LEAT_ESTOPPED && inputs_mark_truncated(&j->in, j->now, &why) != 0)
+    if (rc == LEAT_ESTOPPED && inputs_mark_truncated(&j->in, j, j->now, &why) != 0)
         trace_about(TRACE_WARN, (struct trace_subject){"engine", .job = j->plan->job},
                     "%s: cannot store where its inputs end, so resume them before they grow: %s",
                     j->plan->job, why.text);
@@ -194,7 +196,7 @@ static int open_inputs(struct job *j, struct err *e)
 static int get_ready(struct job *j, struct err *e)
 {
     struct override_context about = {
-        .plan = j->plan, .store = j->store, .source = j->config.source, .now = j->now};
+        .job = j, .plan = j->plan, .store = j->store, .source = j->config.source, .now = j->now};
     bool was_counted = j->suspect.counted;
     int rc = job_gate_check_barrier(j, e);
 
@@ -209,7 +211,7 @@ static int get_ready(struct job *j, struct err *e)
     if (rc == 0 && j->store->ops->number_get(j->store, PASSED_OVER, &j->passed_over, e) < 0)
         rc = e->code;
     if (rc == 0)
-        rc = suspect_start(&j->suspect, j->store, j->now, e);
+        rc = suspect_start(&j->suspect, j, j->store, j->now, e);
     if (j->suspect.counted != was_counted)
         job_gate_raise_barrier(j);
     if (rc == 0)
@@ -280,7 +282,7 @@ static void come_to_rest(struct job *j, bool relays)
 {
     int64_t rest = rest_in_force(j);
 
-    if (rest == 0 || j->sealed.waiting || (!j->ready && j->state == JOB_RUNNING) ||
+    if (rest == 0 || job_has_sealed_step(j) || (!j->ready && j->state == JOB_RUNNING) ||
         !job_sinks_may_rest(j) ||
         (relays && relay_stuck(&j->relay) == NULL && j->store->ops->outbox_waiting(j->store) > 0))
         return;
@@ -302,7 +304,7 @@ static int drain_unless_sealed(struct job *j, bool stepped, int rc, struct err *
     return job_deferred_error(j, &why) != 0 ? job_drain(j, e) : rc;
 }
 
-static int turn_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
+static int turn_step(struct job *j, bool *stepped, int64_t *wait, struct err *e)
 {
     int rc = 0;
 
@@ -321,8 +323,9 @@ static int turn_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
     if (rc == 0 && rest_in_force(j) != 0)
         *wait = ANSWER_WAIT_MS;
     else if (rc == 0)
-        rc = job_step(j, worked, wait, e);
-    rc = drain_unless_sealed(j, *worked, rc, e);
+        rc = job_step(j, wait, e);
+    *stepped = step_is_taken(j->outcome);
+    rc = drain_unless_sealed(j, *stepped, rc, e);
     if (routed_topics_take_request(&j->run.out))
         job_outputs_release(j);
     if (rc == 0 && j->state == JOB_WAITING && j->ran < j->retry_at)
@@ -413,7 +416,7 @@ static int64_t number(struct job *j, struct run_number *x, int64_t last)
 
     if (x == NULL || x->known)
         return x != NULL ? x->value : 0;
-    if (j->sealed.waiting)
+    if (job_has_sealed_step(j))
         return last;
     if (j->ready)
         return run_number_load(&j->run, x, &e) < 0 ? 0 : x->value;
@@ -538,7 +541,7 @@ static void publish_status(struct job *j)
     job_sinks_report(j, &s);
     s.commit_p50_us = recent_samples_percentile(&j->commit_us, 50);
     s.commit_p99_us = recent_samples_percentile(&j->commit_us, 99);
-    if (j->sealed.waiting) {
+    if (job_has_sealed_step(j)) {
         j->sealed.status = s;
         return;
     }
@@ -599,7 +602,7 @@ static int check_input(const struct job *j, const struct decision *d, struct err
 static void follow_rulings(struct job *j, int64_t now)
 {
     struct override_context about = {
-        .plan = j->plan, .store = j->store, .source = j->config.source, .now = now};
+        .job = j, .plan = j->plan, .store = j->store, .source = j->config.source, .now = now};
     struct err e = {0};
 
     start_over(j);
@@ -609,11 +612,27 @@ static void follow_rulings(struct job *j, int64_t now)
                     e.text);
 }
 
+struct decisions {
+    const struct decision *list;
+    size_t n;
+    bool begun; // the transaction has been open
+};
+
+static int apply_decisions(void *arg, struct store *s, struct store_commit *c, struct err *e)
+{
+    struct decisions *all = arg;
+    int rc = 0;
+
+    all->begun = true;
+    for (size_t i = 0; i < all->n && rc == 0; i++)
+        rc = decision_apply(s, &all->list[i], c->now, e);
+    return rc;
+}
+
 int job_decide(struct job *j, const struct decision *d, size_t n, int64_t now, struct err *e)
 {
-    struct store_commit c = {.now = now};
+    struct decisions all = {.list = d, .n = n};
     struct err second;
-    int64_t commit_id;
     bool rulings = are_rulings(d, n);
 
     if (job_is_at_rest(j) && j->store->ops->outbox_waiting(j->store) == 0)
@@ -623,15 +642,10 @@ int job_decide(struct job *j, const struct decision *d, size_t n, int64_t now, s
     for (size_t i = 0; i < n && rc == 0; i++)
         rc = check_input(j, &d[i], e);
     if (rc == 0)
-        rc = j->store->ops->begin(j->store, now, e);
-    if (rc != 0)
-        return rc;
-    for (size_t i = 0; i < n && rc == 0; i++)
-        rc = decision_apply(j->store, &d[i], now, e);
-    if (rc == 0)
-        rc = j->store->ops->commit(j->store, &c, &commit_id, e);
+        rc = job_transact(
+            j, &(struct job_transaction){.now = now, .write = apply_decisions, .arg = &all}, e);
     if (rc != 0) {
-        if (job_abort(j, &second) != 0)
+        if (all.begun && job_abort(j, &second) != 0)
             return err_wrap(e, rc, "%s", second.text);
         return rc;
     }
@@ -646,7 +660,7 @@ int job_decide(struct job *j, const struct decision *d, size_t n, int64_t now, s
         start_over(j); // the checks of its inputs or outputs have not been passed
     else if (rc == 0 && j->state == JOB_STOPPED)
         j->state = JOB_RUNNING; // the next turn finds out whether that helped
-    DEBUG_ASSERT(job_is_sound(j));
+    DEBUG_ASSERT(is_between_calls(j));
     return rc;
 }
 
@@ -664,7 +678,7 @@ static int stop(struct job *j, int rc, const struct err *e)
     j->why = *e;
     j->why.code = rc;
     publish_status(j);
-    DEBUG_ASSERT(job_is_sound(j));
+    DEBUG_ASSERT(is_between_calls(j));
     return rc;
 }
 
@@ -710,7 +724,7 @@ static void rest_stopped(struct job *j)
 
 bool job_await_commit(struct job *j)
 {
-    bool was_sealed = j->sealed.waiting;
+    bool was_sealed = job_has_sealed_step(j);
     struct err e = {0};
     int rc = job_drain(j, &e);
 
@@ -758,10 +772,12 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     if (rc == LEAT_ESTOPPED && !j->mode.muted)
         relay_rest(j);
     inputs_report_confirmed(&j->in);
-    t->worked = stepped || j->again;
-    j->again = false;
+    t->worked = stepped || step_repeats(j->outcome);
+    j->outcome = STEP_NOT_TAKEN;
     if (rc == 0)
         rc = job_sinks_turn(j, &t->worked, e);
+    t->worked = t->worked || j->has_new_commit; // queries may be waiting for it
+    j->has_new_commit = false;
     if (rc == 0 && !j->mode.muted)
         rc = turn_relay(j, stepped, &t->worked, e);
     if (rc != 0)
@@ -777,7 +793,7 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     }
     if (inputs_held(&j->in) > 0 && wait > HOLD_LOOK_MS)
         wait = HOLD_LOOK_MS;
-    if (j->sealed.waiting)
+    if (job_has_sealed_step(j))
         wake = 0;
     else if (j->mode.poll_ms > 0)
         wake = wait < j->mode.poll_ms ? wait : j->mode.poll_ms;
@@ -786,6 +802,6 @@ int job_turn(struct job *j, int64_t now, struct job_turn *t, struct err *e)
     t->wait_ms = max_i64(min_i64(wake, expect_ms > 0 ? expect_ms : JOB_WAIT_MS_MAX), 0);
     publish_status(j);
     come_to_rest(j, true);
-    DEBUG_ASSERT(job_is_sound(j));
+    DEBUG_ASSERT(is_between_calls(j));
     return 0;
 }

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Commits a job's steps, directly or through the pipeline (pipeline/pipeline.h has the invariants).
+// Commits a job's steps, directly or through the pipeline (pipeline/pipeline.h has the invariants),
+// and the transactions between them. step.h has the stages. By the stage of the previous step:
 //
-//   state    event                               action                                   next
-//   none     a step ends, and may be sealed      queue its commit                         sealed
-//   none     any other step ends                 commit, and announce it                  none
-//   none     a step begins with a large lag      defer its writes until it reads          none
-//   sealed   a step begins                       defer its writes until it reads          sealed
-//   sealed   the commit is durable               announce it                              none
-//   sealed   the commit has failed               move the inputs back; the error stays    none
-//                                                in the pipeline until the job aborts
-//   sealed   a step ends, or a turn has none;    wait for one of the two events above,
-//            an abort, a request, the close      and continue from "none"
+//   stage    event                               action                                   next
+//   NONE     a step ends, and may be sealed      queue its commit                         SEALED
+//   NONE     any other step ends                 commit, and announce it                  NONE
+//   NONE     a step begins with a large lag      defer its writes until it reads          NONE
+//   SEALED   a step begins                       defer its writes until it reads          SEALED
+//   SEALED   the commit is durable               announce it                              NONE
+//   SEALED   the commit has failed               move the inputs back                     LOST
+//   SEALED   a step ends, or a turn has none;    wait for one of the two events above,
+//            an abort, a request, the close      and continue from there
+//   LOST     any call of the store               fail                                     LOST
+//   LOST     the job aborts                      clear the pipeline's error               NONE
 //
 // To announce a commit is to tell the sources and to count it in the status. A step is sealed only
 // if more records are waiting, so a job that keeps up commits directly and gains no latency.
@@ -21,6 +23,8 @@
 #include "runtime/engine/deadlines/job_deadlines.h"
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/job_parts.h"
+#include "runtime/engine/job_transact.h"
+#include "runtime/engine/output/routed_topics.h"
 #include "runtime/engine/pipeline/pipeline.h"
 #include "runtime/engine/sinks/job_sinks.h"
 
@@ -45,11 +49,66 @@ void job_commit_deinit(struct job *j)
     heap_free(j->sealed.meters);
 }
 
-bool job_expects_no_rollback(const struct job *j)
+// --- stages ---
+
+static bool is_sealed_step_sound(const struct job *j)
 {
-    return j->plain_left <= 0 && !j->constrained && j->careful_left == 0 &&
-           !parking_is_active(&j->parking);
+    if (j->sealed.stage == STAGE_NONE)
+        return true;
+    return (j->sealed.stage == STAGE_SEALED || j->sealed.stage == STAGE_LOST) &&
+           j->pipeline != NULL && j->committed_once && !j->just_promoted &&
+           j->suspect.phase == FLIGHT_IDLE && j->sinks == NULL && j->entities == NULL;
 }
+
+bool job_is_sound(const struct job *j)
+{
+    if (j->now < j->wall || !is_sealed_step_sound(j))
+        return false;
+    switch (j->stage) {
+    case STAGE_NONE:
+        return !j->optimistic && !j->whole.spills;
+    case STAGE_BETWEEN:
+        return !j->optimistic && !j->whole.spills && j->sealed.stage == STAGE_NONE;
+    case STAGE_RECORDS:
+    case STAGE_FLUSH:
+        return j->ready;
+    case STAGE_VIEWS:
+        return j->ready && j->store->views != NULL;
+    case STAGE_WRITE:
+        return j->ready && (!j->whole.spills || j->whole.enabled);
+    case STAGE_SEALED: // the step has moved to j->sealed
+    case STAGE_LOST:
+    case STAGE_INVALID:
+        break;
+    }
+    return false;
+}
+
+static enum step_stage next_stage(enum step_stage stage, enum step_event event)
+{
+    enum step_stage next = step_next(stage, event);
+
+    ASSERT(next != STAGE_INVALID);
+    return next;
+}
+
+void job_move(struct job *j, enum step_event event)
+{
+    j->stage = next_stage(j->stage, event);
+    if (event == STEP_ON_ABORT)
+        j->sealed.stage = next_stage(j->sealed.stage, event);
+    if (event == STEP_ON_COMMIT || event == STEP_ON_SEAL)
+        ASSERT(j->sealed.stage == STAGE_NONE); // steps commit in order, and none is left out
+    if (j->stage == STAGE_SEALED) {
+        j->sealed.stage = STAGE_SEALED;
+        j->stage = STAGE_NONE;
+    }
+    if (j->stage == STAGE_NONE)
+        j->optimistic = j->whole.spills = false;
+    DEBUG_ASSERT(job_is_sound(j));
+}
+
+// --- shortcuts ---
 
 // Tests whether each step rewrites far more pages than the store can cache, or fills its memory
 // and then rewrites the pages of earlier steps. The time then goes into the disk and depends on the
@@ -59,32 +118,38 @@ static bool is_disk_bound(const struct job *j)
     return j->store->spare_bytes > 0 || (j->store->rewrites_pages && j->sealed.was_full);
 }
 
-// Tests whether writes may be deferred: the job has no recent error, retry or parked record.
-static bool may_defer(const struct job *j)
+bool job_may(const struct job *j, enum step_shortcut shortcut)
 {
-    return j->committed_once && j->backoff_ms == 0 && job_expects_no_rollback(j) &&
-           j->suspect.phase == FLIGHT_IDLE && !j->just_promoted && !j->run.overrun.known &&
-           !is_disk_bound(j);
-}
+    const struct deadline_round *rounds;
+    struct step_facts facts = {.backs_off = j->plain_left > 0,
+                               .constrained = j->constrained,
+                               .careful_due = j->careful_left != 0,
+                               .has_parked = parking_is_active(&j->parking),
+                               .is_first = !j->committed_once,
+                               .has_waited = j->backoff_ms != 0,
+                               .has_suspect = j->suspect.phase != FLIGHT_IDLE,
+                               .just_promoted = j->just_promoted,
+                               .has_overrun = j->run.overrun.known,
+                               .disk_bound = is_disk_bound(j),
+                               .relay_busy = !relay_is_idle(&j->relay),
+                               .careful = j->run.careful,
+                               .stops = j->stop_after,
+                               .inputs_refuse = !inputs_can_seal(&j->in),
+                               .spills = j->whole.spills || j->whole.n_spills > 0,
+                               .has_rounds = job_deadlines_rounds(j, &rounds) > 0,
+                               .has_outputs = j->run.out.n > 0};
 
-// Tests whether the open step would be sealed, unless it makes a write that cannot be deferred.
-static bool wants_seal(const struct job *j)
-{
-    return may_defer(j) && !j->run.careful && !j->stop_after && inputs_can_seal(&j->in) &&
-           !j->whole.spills && j->whole.n_spills == 0 &&
-           job_deadlines_rounds(j, &(const struct deadline_round *){NULL}) == 0 &&
-           j->run.out.n == 0 && relay_is_idle(&j->relay);
+    return step_may(&facts, shortcut);
 }
 
 void job_commit_begin(struct job *j)
 {
-    bool lags = j->pipeline != NULL && may_defer(j) && relay_is_idle(&j->relay) &&
-                inputs_lag(&j->in) >= DEFER_LAG;
+    bool lags = j->pipeline != NULL && job_may(j, STEP_DEFER) && inputs_lag(&j->in) >= DEFER_LAG;
 
-    if (j->sealed.waiting || lags)
+    if (job_has_sealed_step(j) || lags)
         pipeline_set_mode(j->pipeline, PIPELINE_UNTIL_READ);
     size_t lent = j->store->spare_bytes;
-    if (j->pipeline != NULL && !j->sealed.waiting && is_disk_bound(j))
+    if (j->pipeline != NULL && !job_has_sealed_step(j) && is_disk_bound(j))
         lent += pipeline_release_queue(j->pipeline);
     // The freed blocks rarely suit their next user, so they would stay resident beside new ones.
     if (lent != j->run.memory.lent)
@@ -97,10 +162,11 @@ void job_commit_flush(struct job *j)
     if (j->pipeline == NULL)
         return;
     j->sealed.was_full = run_is_full(&j->run);
-    j->sealed.wanted = wants_seal(j);
-    if (j->sealed.wanted)
+    if (job_may(j, STEP_SEAL)) // unless it makes a write that cannot be deferred
         pipeline_set_mode(j->pipeline, PIPELINE_DEFER);
 }
+
+// --- the sealed step ---
 
 // Counts a durable commit, and tells the sources of it.
 static void announce(struct job *j, const struct job_sealed *step, int64_t commit_ns)
@@ -111,6 +177,7 @@ static void announce(struct job *j, const struct job_sealed *step, int64_t commi
     histogram_add(&j->tally.steps, ns / 1000);
     j->records_in += step->records;
     j->commits++;
+    j->has_new_commit = true;
     recent_samples_add(&j->commit_us, commit_ns / 1000);
     if (!step->was_optimistic)
         j->plain_left -= j->plain_left > 0 ? step->records + 1 : 0;
@@ -123,19 +190,19 @@ void job_confirm(struct job *j)
     struct job_sealed *s = &j->sealed;
     struct pipeline_times times;
 
-    if (!s->waiting)
+    if (!job_has_sealed_step(j))
         return;
-    s->waiting = false;
-    if (!pipeline_confirm(j->pipeline, &times)) {
+
+    bool durable = pipeline_confirm(j->pipeline, &times);
+    s->stage = next_stage(s->stage, durable ? STEP_ON_COMMIT : STEP_ON_LOSE);
+    if (!durable) {
         if (!fail_switch("keep_failed_seal")) // negative control: the step's records are lost
             inputs_unseal(&j->in);
-        j->lost_records = s->records;
         (void)failpoint("after_failed_seal");
         return;
     }
     (void)failpoint("before_announce");
     announce(j, s, times.commit_ns);
-    j->again = true; // so that the turn reports the commit, even if its own step fails
     j->timing.write_ms = times.write_ns / 1000000;
     s->status.records_in = j->records_in;
     s->status.commits = j->commits;
@@ -148,7 +215,7 @@ void job_confirm(struct job *j)
 
 void job_confirm_if_ready(struct job *j)
 {
-    if (!j->sealed.waiting || !pipeline_is_ready(j->pipeline))
+    if (!job_has_sealed_step(j) || !pipeline_is_ready(j->pipeline))
         return;
     job_confirm(j);
     j->timing.collect_started = clock_mono_ns(j->config.clock); // as after a direct commit
@@ -158,6 +225,23 @@ int job_deferred_error(struct job *j, struct err *e)
 {
     job_confirm(j);
     return j->pipeline != NULL ? pipeline_drain(j->pipeline, e) : 0;
+}
+
+// --- the end of a step ---
+
+int job_write_outputs(struct job *j, struct err *e)
+{
+    int rc = j->whole.spills ? job_sinks_spill(j, e) : job_sinks_write(j, e);
+
+    if (rc == 0 && j->claim.repeats > 0)
+        rc = republish_withhold(&j->run.out, j->store, j->plan->job, &j->claim.repeats, e);
+    if (rc == 0 && j->mode.take_outputs != NULL) {
+        rc = j->mode.take_outputs(j, e);
+        outputs_undo(&j->run.out, (struct outputs_mark){0});
+    }
+    if (rc == 0)
+        rc = routed_topics_write(&j->run.out, j->store, e);
+    return rc != 0 ? rc : outputs_write(&j->run.out, j->store, e);
 }
 
 static int prepare(struct job *j, struct store_commit *c, struct err *e)
@@ -181,22 +265,8 @@ static int prepare(struct job *j, struct store_commit *c, struct err *e)
     return 0;
 }
 
-int job_commit_offsets(struct job *j, struct err *e)
-{
-    struct store_commit c;
-    int rc = prepare(j, &c, e);
-
-    if (rc == 0)
-        rc = j->store->ops->commit(j->store, &c, NULL, e);
-    if (rc != 0)
-        return rc;
-    inputs_committed(&j->in);
-    inputs_announce(&j->in);
-    return 0;
-}
-
 // Moves everything in memory on to the end of the step, which is committed or sealed.
-static void end_step(struct job *j)
+static void end_step(struct job *j, enum step_outcome outcome)
 {
     j->records_out += (int64_t)j->run.out.n + j->run.out.n_spilled;
     j->whole.end_at = 0;
@@ -206,11 +276,13 @@ static void end_step(struct job *j)
     schemas_committed(j->run.schemas);
     run_time_committed(j->time);
     job_counters_committed(j);
-    j->just_promoted = j->optimistic = false;
+    j->just_promoted = false;
     j->last_commit = j->ran;
     j->committed_once = true;
     j->backoff_ms = 0;
     j->state = JOB_RUNNING;
+    j->outcome = outcome;
+    job_move(j, outcome == STEP_SEALED ? STEP_ON_SEAL : STEP_ON_COMMIT);
 }
 
 static void seal(struct job *j, const struct store_commit *c)
@@ -218,8 +290,8 @@ static void seal(struct job *j, const struct store_commit *c)
     struct job_sealed *s = &j->sealed;
 
     pipeline_seal(j->pipeline, c);
-    end_step(j);
-    s->waiting = s->was_optimistic = true;
+    end_step(j, STEP_SEALED);
+    s->was_optimistic = true;
     s->records = j->step_records;
     s->started = j->timing.started;
     s->busy_ns = clock_mono_ns(j->config.clock) - s->started;
@@ -242,7 +314,7 @@ static int commit_directly(struct job *j, const struct store_commit *c, struct e
         return rc;
 
     int64_t commit_ns = clock_mono_ns(j->config.clock) - started;
-    end_step(j);
+    end_step(j, STEP_COMMITTED);
     announce(j, &step, commit_ns);
     relay_marked(&j->relay);
     relay_committed(&j->relay);
@@ -267,8 +339,78 @@ int job_commit(struct job *j, struct err *e)
     int rc = prepare(j, &c, e);
     if (rc != 0)
         return rc;
-    if (j->pipeline == NULL || !j->sealed.wanted || !pipeline_can_seal(j->pipeline))
+    if (j->pipeline == NULL || !pipeline_can_seal(j->pipeline))
         return commit_directly(j, &c, e);
     seal(j, &c);
+    return 0;
+}
+
+// --- transactions between steps ---
+
+static int write_and_commit(struct job *j, const struct job_transaction *t, struct err *e)
+{
+    struct store_commit c = {.now = t->now};
+    int rc = 0;
+
+    if (t->has_outputs) {
+        outputs_begin(&j->run.out);
+        rc = relay_mark(&j->relay, e);
+    }
+    if (rc == 0 && t->write != NULL)
+        rc = t->write(t->arg, j->store, &c, e);
+    if (rc == 0 && t->has_outputs)
+        rc = job_write_outputs(j, e);
+    return rc != 0 ? rc : j->store->ops->commit(j->store, &c, NULL, e);
+}
+
+static void end_outputs(struct job *j, bool committed)
+{
+    if (!committed) {
+        outputs_aborted(&j->run.out);
+        job_sinks_aborted(j);
+        return;
+    }
+    j->records_out += (int64_t)j->run.out.n;
+    outputs_committed(&j->run.out);
+    relay_marked(&j->relay);
+    relay_committed(&j->relay);
+    job_sinks_committed(j);
+}
+
+int job_transact(struct job *j, const struct job_transaction *t, struct err *e)
+{
+    job_confirm(j);
+
+    // The begin fails if the sealed step is lost. An abort here would clear that error, although
+    // the operators still have that step's state.
+    int rc = j->store->ops->begin(j->store, t->now, e);
+    if (rc != 0)
+        return rc;
+    job_move(j, STEP_ON_TRANSACT);
+    rc = write_and_commit(j, t, e);
+    if (rc != 0)
+        j->store->ops->abort(j->store);
+    if (t->has_outputs)
+        end_outputs(j, rc == 0);
+    job_move(j, rc == 0 ? STEP_ON_COMMIT : STEP_ON_ABORT);
+    j->has_new_commit = j->has_new_commit || rc == 0;
+    return rc;
+}
+
+static int write_offsets(void *arg, struct store *s, struct store_commit *c, struct err *e)
+{
+    (void)s;
+    return prepare(arg, c, e);
+}
+
+int job_commit_offsets(struct job *j, struct err *e)
+{
+    int rc = job_transact(
+        j, &(struct job_transaction){.now = j->now, .write = write_offsets, .arg = j}, e);
+
+    if (rc != 0)
+        return rc;
+    inputs_committed(&j->in);
+    inputs_announce(&j->in);
     return 0;
 }

@@ -65,7 +65,7 @@ int64_t job_counters_inputs(struct job *j)
 
         for (int k = 0; k < in->n_parts; k++) {
             const struct input_part *p = &in->parts[k];
-            int64_t durable = j->sealed.waiting ? p->before.committed : p->next;
+            int64_t durable = job_has_sealed_step(j) ? p->before.committed : p->next;
 
             if (p->source != i || durable < 0 || p->stable <= durable)
                 continue;

@@ -129,7 +129,7 @@ static bool report_stale(struct job *j, const struct input_source *s, int64_t la
     struct debezium_rows *d = &j->run.debezium[s->node];
     char name[NAME_BYTES];
 
-    if (!d->knows_stale && !j->sealed.waiting) {
+    if (!d->knows_stale && !job_has_sealed_step(j)) {
         d->n_stale = 0;
         d->knows_stale =
             run_number_get(&j->run, number_name(j, s, "stale-rows", name), &d->n_stale, out) >= 0;

@@ -3,6 +3,7 @@
 
 #include "runtime/db/commit_gate.h"
 #include "runtime/engine/job_parts.h"
+#include "runtime/engine/job_transact.h"
 #include "runtime/engine/query.h"
 
 void job_gate_start(struct job *j)
@@ -34,19 +35,26 @@ int job_gate_check_barrier(struct job *j, struct err *e)
     return rc;
 }
 
+struct epoch {
+    const char *name;
+    int64_t value;
+};
+
+static int write_epoch(void *arg, struct store *s, struct store_commit *c, struct err *e)
+{
+    const struct epoch *epoch = arg;
+
+    (void)c;
+    return s->ops->number_put(s, epoch->name, epoch->value, e);
+}
+
 // Stores the owner epoch as the number `name`, in a transaction of its own.
 static int store_epoch(struct job *j, const char *name, struct err *e)
 {
-    struct store *s = j->store;
+    struct epoch epoch = {name, j->config.store->owner_epoch};
 
-    job_confirm(j);
-    int rc = s->ops->begin(s, j->now, e);
-    if (rc == 0)
-        rc = s->ops->number_put(s, name, j->config.store->owner_epoch, e);
-    if (rc == 0)
-        rc = s->ops->commit(s, &(struct store_commit){.now = j->now}, NULL, e);
-    j->again = j->again || rc == 0; // the turn must report the commit to waiting queries
-    return rc;
+    return job_transact(
+        j, &(struct job_transaction){.now = j->now, .write = write_epoch, .arg = &epoch}, e);
 }
 
 static bool is_input_coming(const struct inputs *in)
@@ -74,7 +82,7 @@ int job_gate_track_catch_up(struct job *j, struct err *e)
         *state = CATCH_UP_COMING;
     if (*state == CATCH_UP_COMING && !is_input_coming(&j->in)) {
         *state = CATCH_UP_SAMPLING; // the present ends are older than this answer
-        j->again = true;
+        j->outcome = STEP_REPEAT_INPUTS;
         return 0;
     }
     if (*state == CATCH_UP_SAMPLING) {

@@ -52,8 +52,7 @@ struct step_timing {
 
 // A step whose commit is queued (pipeline/pipeline.h), with what is announced once it is durable.
 struct job_sealed {
-    bool wanted;  // whether the open step is to be sealed
-    bool waiting; // whether a step is sealed
+    enum step_stage stage; // NONE, SEALED or LOST
     bool was_optimistic;
     bool was_full; // whether the last step was ended by the memory budget
     int64_t records, started, busy_ns;
@@ -67,6 +66,9 @@ struct job {
     const struct plan *plan;
     struct store *store;       // the pipeline's, if there is one
     struct pipeline *pipeline; // may be NULL
+    enum step_stage stage;     // the stage of the open step (step.h); only job_move changes it
+    enum step_outcome outcome; // how the last attempt at a step has ended, until the turn ends
+    bool has_new_commit;       // a commit has become durable that no turn has reported
     struct job_sealed sealed;
     struct inputs in;
     struct run run;
@@ -95,8 +97,6 @@ struct job {
     bool optimistic;      // the open step defers its writes to tables (tables_ops.defer)
     int64_t plain_left;   // the records to commit before a step is optimistic again
     int64_t plain_factor; // the last such number, in multiples of the step that had to be redone
-    int64_t lost_records; // the records of a sealed step that has failed
-    bool again;           // a failed step is to be run again at once
     bool absent;          // the job waits for a topic or file that does not exist
     int64_t missed_ms;    // see job_status
     bool uninformed;      // the last try lacked an answer from a cluster
@@ -131,6 +131,11 @@ struct job {
     int64_t busy_ns;      // the time of all committed steps
 };
 
+static inline bool job_has_sealed_step(const struct job *j)
+{
+    return j->sealed.stage == STAGE_SEALED;
+}
+
 // The clock that ticks and event time go by.
 static inline int64_t job_clock(const struct job *j)
 {
@@ -154,15 +159,15 @@ static inline void job_set_careful(struct job *j)
 
 // --- job_step.c ---
 
-// Takes one step, if there is a reason for one. *worked is set when something was committed.
-int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e) LEAT_CHECKED;
+// Takes one step, if there is a reason for one, and sets j->outcome.
+int job_step(struct job *j, int64_t *wait, struct err *e) LEAT_CHECKED;
 // Takes everything in memory back to what is committed.
 int job_abort(struct job *j, struct err *e) LEAT_CHECKED;
 // Waits for the sealed step between steps, and handles its failure like that of any step.
 int job_drain(struct job *j, struct err *e) LEAT_CHECKED;
 // After the flush, refreshes the materialized views and emits their changes, which may write tables
-// again. Sets the phase to which an error belongs.
-int job_maintain_views(struct job *j, enum step_phase *phase, struct err *e) LEAT_CHECKED;
+// again.
+int job_maintain_views(struct job *j, struct err *e) LEAT_CHECKED;
 
 // --- job_process_record.c ---
 
@@ -225,15 +230,21 @@ static inline const struct debezium_change *job_change_of(const struct input_par
 // Puts a pipeline in front of the store, if the job can use one.
 void job_commit_init(struct job *j);
 void job_commit_deinit(struct job *j);
-// Tests whether the next step is unlikely to roll a record back.
-bool job_expects_no_rollback(const struct job *j);
+// Tests the invariants of the stages in which the job's steps are.
+bool job_is_sound(const struct job *j);
+// Moves the open step to its next stage. An abort also ends a sealed step that is lost.
+void job_move(struct job *j, enum step_event event);
+// Tests whether the open step may take the shortcut, as things stand now.
+bool job_may(const struct job *j, enum step_shortcut shortcut);
 // These choose which writes are deferred: before a step begins, and before its flush. The first
 // also sets the memory that the step borrows.
 void job_commit_begin(struct job *j);
 void job_commit_flush(struct job *j);
-// Commits or seals the open step. After an error the caller aborts.
+// Writes the deliveries, the sinks' results and the outputs of the open transaction.
+int job_write_outputs(struct job *j, struct err *e) LEAT_CHECKED;
+// Commits or seals the open step, and sets j->outcome. After an error the caller aborts.
 int job_commit(struct job *j, struct err *e) LEAT_CHECKED;
-// Commits a transaction that has only moved the inputs' positions.
+// Commits the inputs' positions in a transaction of their own. After an error the caller aborts.
 int job_commit_offsets(struct job *j, struct err *e) LEAT_CHECKED;
 // Waits until no step is sealed. If one fails, the store returns errors until the job aborts.
 void job_confirm(struct job *j);

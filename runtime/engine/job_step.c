@@ -16,7 +16,8 @@
 //   commit            with the offsets (job_commit.c)
 //
 // Any failure between begin and commit goes through fail(): abort, everything in memory back to
-// what is committed, then again, later, or never.
+// what is committed, then again, later, or never. A step that has no error, but cannot commit as it
+// is, goes through repeat(). step.h has the stages and the outcomes.
 #include "runtime/engine/job_parts.h"
 
 #include "runtime/base/failpoint.h"
@@ -43,6 +44,7 @@ int job_abort(struct job *j, struct err *e)
 
     job_confirm(j);
     j->store->ops->abort(j->store);
+    job_move(j, STEP_ON_ABORT);
     run_aborted(&j->run);
     job_sinks_aborted(j);
     job_counters_aborted(j);
@@ -62,68 +64,80 @@ int job_abort(struct job *j, struct err *e)
     return rc;
 }
 
-// Backs off exponentially from optimistic steps, at least past the records of the failed one. The
-// `held` bytes of state that its abort has dropped must be read again, and count as records too.
-static void back_off_to_plain(struct job *j, size_t held)
+// Returns the work that an abort wastes, in records. The state that it drops must be read again.
+static int64_t wasted_records(struct job *j)
 {
-    int64_t wasted = j->lost_records + j->step_records + (int64_t)(held / REREAD_BYTES);
+    int64_t lost = j->sealed.stage == STAGE_LOST ? j->sealed.records : 0;
 
+    return lost + j->step_records + (int64_t)(run_held(&j->run) / REREAD_BYTES);
+}
+
+// Backs off exponentially from optimistic steps, at least past the records of the failed one.
+static void back_off_to_plain(struct job *j, int64_t wasted)
+{
     if (j->plain_factor < PLAIN_FACTOR_MAX)
         j->plain_factor = j->plain_factor > 0 ? j->plain_factor * 2 : 1;
     j->plain_left = (wasted + 1) * j->plain_factor;
-    j->lost_records = 0;
 }
 
-static int fail(struct job *j, enum step_phase phase, int rc, struct err *e)
+// Aborts after an error, and prepares the next attempt. Returns an error if there is to be none.
+static int fail(struct job *j, int rc, struct err *e)
 {
-    bool careful = j->run.careful, redo = j->optimistic && rc == TABLES_REDO;
+    int deferred = job_deferred_error(j, e); // it happened first
+    struct step_failure f = {.rc = deferred != 0 ? deferred : rc,
+                             .stage = j->stage,
+                             .deferred = deferred != 0,
+                             .optimistic = j->optimistic,
+                             .careful = j->run.careful};
+    int64_t wasted = wasted_records(j);
     struct err second = {0};
-    int deferred = job_deferred_error(j, e);
-    size_t held = run_held(&j->run);
 
-    if (deferred != 0) { // it happened first
-        rc = deferred;
-        phase = STEP_COMMIT;
-        redo = rc == TABLES_REDO || class_of(rc) != 0;
-    }
-    if (phase == STEP_FLUSH && class_of(rc) != 0 && careful)
+    if (!f.deferred && f.stage == STAGE_FLUSH && class_of(rc) != 0 && f.careful)
         (void)err_wrap(e, rc, "a change that cannot be attributed to a single record");
     j->stop_after = false;
-    j->optimistic = false;
-    if (job_abort(j, &second) != 0 && (redo || class_of(rc) != 0 || class_is_passing(rc))) {
+    j->outcome = step_judge(&f);
+    // The abort's error replaces one that a record has caused, or that another attempt may cure.
+    if (job_abort(j, &second) != 0 &&
+        (j->outcome == STEP_REPEAT_PLAIN || j->outcome == STEP_WAIT || class_of(f.rc) != 0)) {
         *e = second;
-        rc = second.code;
-    } else if (redo) {
-        back_off_to_plain(j, held);
-        j->again = true;
-        return 0;
+        f = (struct step_failure){
+            .rc = second.code, .stage = f.deferred ? STAGE_WRITE : f.stage, .careful = f.careful};
+        j->outcome = step_judge(&f);
     }
-    j->lost_records = 0;
-    switch (step_judge(phase, rc, careful)) {
-    case STEP_AGAIN:
-        j->again = true;
-        return 0;
-    case STEP_AGAIN_CAREFUL:
+    if (j->outcome == STEP_REPEAT_PLAIN) {
+        back_off_to_plain(j, wasted);
+    } else if (j->outcome == STEP_REPEAT_CAREFUL) {
         j->careful_left = j->step_records + 1; // and what runs before the records
-        j->again = true;
-        return 0;
-    case STEP_WAIT:
+    } else if (j->outcome == STEP_WAIT) {
         j->backoff_ms = step_backoff(j->backoff_ms);
         j->retry_at = j->ran + j->backoff_ms;
         j->state = JOB_WAITING;
         j->why = *e;
-        return 0;
-    case STEP_STOP:
-        return rc;
     }
-    UNREACHABLE("a verdict");
+    return j->outcome == STEP_STOP ? f.rc : 0;
+}
+
+// Aborts a step that has no error of its own, so that it runs again at once.
+static int repeat(struct job *j, enum step_outcome reason, struct err *e)
+{
+    int rc = job_deferred_error(j, e);
+
+    ASSERT(step_repeats(reason));
+    if (rc != 0)
+        return fail(j, rc, e);
+    if (reason == STEP_REPEAT_SHORTER && j->optimistic) // a record is about to be rolled back
+        back_off_to_plain(j, wasted_records(j));
+    j->stop_after = false;
+    j->outcome = reason;
+    (void)!job_abort(j, &(struct err){0}); // after an error, the next turn gets ready again
+    return 0;
 }
 
 int job_drain(struct job *j, struct err *e)
 {
     int rc = job_deferred_error(j, e);
 
-    return rc != 0 ? fail(j, STEP_COMMIT, rc, e) : 0;
+    return rc != 0 ? fail(j, rc, e) : 0;
 }
 
 // --- reasons ---
@@ -375,7 +389,7 @@ static void defer_tables(struct job *j)
     struct tables *t = j->store->tables;
 
     j->optimistic = t != NULL && t->ops->defer != NULL && j->plan->n_tables > 0 &&
-                    job_expects_no_rollback(j) && !j->mode.dictates_steps;
+                    !j->mode.dictates_steps && job_may(j, STEP_BUFFER);
     if (j->optimistic)
         t->ops->defer(t);
 }
@@ -396,7 +410,7 @@ static int flush_tables(struct job *j, int rc, struct err *e)
     return flushed;
 }
 
-int job_maintain_views(struct job *j, enum step_phase *phase, struct err *e)
+int job_maintain_views(struct job *j, struct err *e)
 {
     enum { ROUNDS_MAX = 100 };
     int rc;
@@ -405,12 +419,12 @@ int job_maintain_views(struct job *j, enum step_phase *phase, struct err *e)
     for (int round = 0;; round++) {
         int64_t started = clock_mono_ns(j->config.clock);
 
-        *phase = STEP_COMMIT;
+        job_move(j, STEP_ON_REFRESH);
         rc = j->store->views->refresh(j->store, e);
         j->timing.refresh_ms += elapsed_ms(j, started);
         if (rc != 0)
             return rc;
-        *phase = STEP_RECORDS;
+        job_move(j, STEP_ON_EMIT);
         j->run.arena = &j->arena;
         rc = emit_net_changes(j, run_view_changes, e);
         if (rc != 1)
@@ -421,7 +435,7 @@ int job_maintain_views(struct job *j, enum step_phase *phase, struct err *e)
                            "loop: a function after its changes() writes a table that it reads");
         if ((rc = settle(j, e)) != 0)
             return rc;
-        *phase = STEP_FLUSH;
+        job_move(j, STEP_ON_FLUSH);
         if ((rc = run_flush(&j->run, e)) != 0)
             return rc;
     }
@@ -439,15 +453,7 @@ static int write_all(struct job *j, struct err *e)
     if (rc == 0 && j->entities != NULL)
         rc = job_entities_write(j, e);
     if (rc == 0)
-        rc = j->whole.spills ? job_sinks_spill(j, e) : job_sinks_write(j, e);
-    if (rc == 0 && j->claim.repeats > 0)
-        rc = republish_withhold(&j->run.out, j->store, j->plan->job, &j->claim.repeats, e);
-    if (rc == 0 && j->mode.take_outputs != NULL) {
-        rc = j->mode.take_outputs(j, e);
-        outputs_undo(&j->run.out, (struct outputs_mark){0});
-    }
-    if (rc == 0)
-        rc = routed_topics_write(&j->run.out, j->store, e);
+        rc = job_write_outputs(j, e);
     if (rc == 0)
         rc = run_write(&j->run, e);
     if (rc != 0 || j->whole.spills)
@@ -456,20 +462,9 @@ static int write_all(struct job *j, struct err *e)
     return rc != 0 ? rc : suspect_write(&j->suspect, j->store, e);
 }
 
-// Rolls back a step that has rows for computed topics that are not open (routed_topics.h).
-static int redo_with_topics(struct job *j, struct err *e)
-{
-    int rc = fail(j, STEP_FLUSH, err_set(e, LEAT_EAGAIN, "is opening new output topics"), e);
-
-    j->again = true;
-    return rc == LEAT_EAGAIN ? 0 : rc;
-}
-
 // Runs records until the step ends or spills, and brings the tables and views up to date with them.
-// Sets the phase to which an error belongs.
-static int run_part(struct job *j, enum step_phase *phase, struct err *e)
+static int run_part(struct job *j, struct err *e)
 {
-    *phase = STEP_RECORDS;
     defer_tables(j);
     int rc = work(j, e);
     if (rc == 0)
@@ -482,11 +477,11 @@ static int run_part(struct job *j, enum step_phase *phase, struct err *e)
     rc = flush_tables(j, rc, e);
     if (rc != 0)
         return rc;
-    *phase = STEP_FLUSH;
+    job_move(j, STEP_ON_FLUSH);
     rc = run_flush(&j->run, e);
     if (rc != 0 || j->store->views == NULL)
         return rc;
-    rc = job_maintain_views(j, phase, e);
+    rc = job_maintain_views(j, e);
     if (rc == 0 && !j->mode.dictates_steps && j->step_records > 0 && j->whole.n_spills == 0)
         j->timing.refresh_cap =
             step_refresh_cap(j->timing.refresh_cap, j->step_records, j->timing.refresh_ms,
@@ -507,21 +502,14 @@ static int spill(struct job *j, struct err *e)
         j->store->views->spilled(j->store);
     j->whole.n_spills++;
     rc = failpoint("after_spill");
-    return rc != 0 ? err_set(e, rc, "failpoint after_spill") : 0;
+    if (rc != 0)
+        return err_set(e, rc, "failpoint after_spill");
+    job_move(j, STEP_ON_SPILL);
+    return 0;
 }
 
-// Aborts a step that whole_decide has canceled.
-static int cancel(struct job *j, struct err *e)
+static int transaction(struct job *j, struct err *e)
 {
-    int rc = fail(j, STEP_RECORDS, LEAT_ECANCELED, e);
-
-    j->again = true;
-    return rc == LEAT_ECANCELED ? 0 : rc;
-}
-
-static int transaction(struct job *j, bool *worked, struct err *e)
-{
-    enum step_phase phase;
     int rc;
 
     job_commit_begin(j);
@@ -531,30 +519,33 @@ static int transaction(struct job *j, bool *worked, struct err *e)
     j->timing.next_at = j->timing.gap = 1;
     j->timing.last_ms = 0;
     if (rc != 0)
-        return fail(j, STEP_COMMIT, rc, e);
+        return fail(j, rc, e);
+    job_move(j, STEP_ON_BEGIN);
     run_begin(&j->run, job_clock(j));
     whole_begin_step(j);
-    do {
-        rc = run_part(j, &phase, e);
+    while (j->stage == STAGE_RECORDS) {
+        rc = run_part(j, e);
+        if (rc == LEAT_ECANCELED && j->whole.canceled)
+            return repeat(j, STEP_REPEAT_SHORTER, e);
         if (rc != 0)
-            return rc == LEAT_ECANCELED && j->whole.canceled ? cancel(j, e) : fail(j, phase, rc, e);
+            return fail(j, rc, e);
+        job_move(j, STEP_ON_WRITE);
         if (j->mode.dictates_steps) // a replay's topics are not real, so they open at once
             rc = outputs_open(&j->run.out, j->config.publisher, e);
         else if (j->mode.take_outputs == NULL && routed_topics_request(&j->run.out))
-            return redo_with_topics(j, e);
+            return repeat(j, STEP_REPEAT_TOPICS, e);
         if (rc == 0)
             rc = write_all(j, e);
         if (rc == 0)
             rc = j->whole.spills ? spill(j, e) : job_commit(j, e);
         if (rc != 0)
-            return fail(j, STEP_COMMIT, rc, e);
-    } while (j->whole.spills);
-    *worked = true;
+            return fail(j, rc, e);
+    }
     return job_deadlines_committed(j, e);
 }
 
 // Runs the step with the flight page saying so, and under the gate if a record is suspected.
-static int in_flight(struct job *j, bool *worked, struct err *e)
+static int in_flight(struct job *j, struct err *e)
 {
     const struct input_part *p = inputs_head(&j->in);
     bool was_counted = j->suspect.ahead;
@@ -562,19 +553,19 @@ static int in_flight(struct job *j, bool *worked, struct err *e)
 
     suspect_begin(&j->suspect);
     if (suspected(j, p) && p->class != LEAT_ECRASH)
-        rc = suspect_count(&j->suspect, j->store, j->now, e);
+        rc = suspect_count(&j->suspect, j, j->now, e);
     if (rc != 0) {
-        rc = fail(j, STEP_COMMIT, rc, e);
+        rc = fail(j, rc, e);
     } else if (j->suspect.ahead != was_counted && j->config.commit_gate != NULL) {
         job_gate_raise_barrier(j); // a crash now could take the count with it
-        j->again = true;
+        j->outcome = STEP_REPEAT_COUNTED;
         rc = job_abort(j, e);
     } else {
         flight_phase(j->suspect.flight, FLIGHT_STEP);
-        rc = transaction(j, worked, e);
+        rc = transaction(j, e);
         flight_phase(j->suspect.flight, FLIGHT_IDLE);
     }
-    suspect_end(&j->suspect, *worked, inputs_head(&j->in) == NULL);
+    suspect_end(&j->suspect, step_is_taken(j->outcome), inputs_head(&j->in) == NULL);
     return rc;
 }
 
@@ -614,11 +605,9 @@ static int stop_at_damage(struct job *j, struct err *e)
     j->timing.started = clock_mono_ns(j->config.clock);
     j->step_records = 0;
     buf_clear(&j->silence);
-    int rc = j->store->ops->begin(j->store, j->now, e);
-    if (rc == 0)
-        rc = job_commit_offsets(j, e);
+    int rc = job_commit_offsets(j, e);
     if (rc != 0)
-        return fail(j, STEP_COMMIT, rc, e);
+        return fail(j, rc, e);
     *e = why;
     return LEAT_ESTOPPED;
 }
@@ -663,7 +652,18 @@ static bool awaits_events(const struct job *j)
     return false;
 }
 
-int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
+// Handles a turn that has no reason for a step.
+static int idle(struct job *j, struct err *e)
+{
+    j->nothing_left = !job_deadlines_are_waiting(j);
+
+    int rc = j->mode.idle != NULL ? j->mode.idle(j, e) : 0;
+    if (rc == 1)
+        j->outcome = STEP_REPEAT_INPUTS;
+    return rc < 0 ? rc : 0;
+}
+
+int job_step(struct job *j, int64_t *wait, struct err *e)
 {
     struct step_wish w;
     int rc = check_limits(j, e);
@@ -674,13 +674,13 @@ int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
         return rc;
     rc = inputs_refresh(&j->in, e);
     if (rc == 0 && (rc = job_gate_track_catch_up(j, e)) != 0)
-        return fail(j, STEP_COMMIT, rc, e);
+        return fail(j, rc, e);
     if (rc == 0)
         rc = job_deadlines_prepare(j, e);
     if (rc == 0 && j->mode.bound_input != NULL)
         j->mode.bound_input(j);
     if (rc == 0 && j->entities != NULL && (rc = job_entities_bound(j, e)) == 1) {
-        j->again = true;
+        j->outcome = STEP_REPEAT_INPUTS;
         return 0;
     }
     if (rc == 0 && awaits_events(j))
@@ -699,8 +699,7 @@ int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
         return rc;
     switch (j->mode.dictates_steps ? STEP_YES : step_wanted(&w)) {
     case STEP_NO:
-        j->nothing_left = !job_deadlines_are_waiting(j);
-        return j->mode.idle != NULL ? j->mode.idle(j, e) : 0;
+        return idle(j, e);
     case STEP_TOO_SOON:
         *wait = w.gap_ms - w.since_commit_ms;
         return 0;
@@ -715,6 +714,6 @@ int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e)
     j->timing.started = clock_mono_ns(j->config.clock);
     j->step_records = 0;
     set_time(j);
-    rc = in_flight(j, worked, e);
+    rc = in_flight(j, e);
     return rc != 0 ? rc : check_limits(j, e);
 }

@@ -14,7 +14,11 @@
 //                                                                          record overran
 //        flush           again, record by record     wait                  stop
 //        the same again  stop: nobody to blame       wait                  stop
-//        commit          stop                        wait                  stop
+//        a deferred      again, writing directly     wait                  stop
+//        write
+//        anywhere else   stop                        wait                  stop
+//
+// TABLES_REDO from a buffered or deferred write also repeats the step with direct writes.
 //
 // The errors that pass by themselves are a full disk, a busy or locked file, a time-out, a failed
 // connection, and a lack of memory or descriptors (class.h). So a full disk does not stop the job:
@@ -33,18 +37,101 @@
 // size. A job that keeps up meets neither cap.
 #include "runtime/engine/step.h"
 
+#include <stddef.h>
+
 #include "runtime/base/limits.h"
 #include "runtime/engine/class.h"
+#include "runtime/engine/table.h"
 
 enum { COLLECT_PER_WRITE = 4, REFRESH_RECORDS_MIN = 1000 };
 
-enum step_verdict step_judge(enum step_phase phase, int rc, bool careful)
+static const struct {
+    enum step_stage stage;
+    enum step_event event;
+    enum step_stage next;
+} transitions[] = {
+    {STAGE_NONE, STEP_ON_BEGIN, STAGE_RECORDS},  {STAGE_RECORDS, STEP_ON_FLUSH, STAGE_FLUSH},
+    {STAGE_FLUSH, STEP_ON_REFRESH, STAGE_VIEWS}, {STAGE_VIEWS, STEP_ON_EMIT, STAGE_RECORDS},
+    {STAGE_RECORDS, STEP_ON_WRITE, STAGE_WRITE}, {STAGE_FLUSH, STEP_ON_WRITE, STAGE_WRITE},
+    {STAGE_WRITE, STEP_ON_SPILL, STAGE_RECORDS}, {STAGE_WRITE, STEP_ON_COMMIT, STAGE_NONE},
+    {STAGE_WRITE, STEP_ON_SEAL, STAGE_SEALED},   {STAGE_SEALED, STEP_ON_COMMIT, STAGE_NONE},
+    {STAGE_SEALED, STEP_ON_LOSE, STAGE_LOST},    {STAGE_NONE, STEP_ON_TRANSACT, STAGE_BETWEEN},
+    {STAGE_BETWEEN, STEP_ON_COMMIT, STAGE_NONE},
+};
+
+#define FACT(name) offsetof(struct step_facts, name)
+
+static const struct {
+    size_t fact;
+    unsigned rules_out; // bits of enum step_shortcut
+} obstacles[] = {
+    // A record is likely to be rolled back.
+    {FACT(backs_off), STEP_BUFFER | STEP_DEFER | STEP_SEAL},
+    {FACT(constrained), STEP_BUFFER | STEP_DEFER | STEP_SEAL},
+    {FACT(careful_due), STEP_BUFFER | STEP_DEFER | STEP_SEAL},
+    {FACT(has_parked), STEP_BUFFER | STEP_DEFER | STEP_SEAL},
+    // The job is not in a steady state, or would gain nothing from the queue.
+    {FACT(is_first), STEP_DEFER | STEP_SEAL},
+    {FACT(has_waited), STEP_DEFER | STEP_SEAL},
+    {FACT(has_suspect), STEP_DEFER | STEP_SEAL},
+    {FACT(just_promoted), STEP_DEFER | STEP_SEAL},
+    {FACT(has_overrun), STEP_DEFER | STEP_SEAL},
+    {FACT(disk_bound), STEP_DEFER | STEP_SEAL},
+    {FACT(relay_busy), STEP_DEFER | STEP_SEAL},
+    // Something waits for this commit, or its failure could not be undone in memory.
+    {FACT(careful), STEP_SEAL},
+    {FACT(stops), STEP_SEAL},
+    {FACT(inputs_refuse), STEP_SEAL},
+    {FACT(spills), STEP_SEAL},
+    {FACT(has_rounds), STEP_SEAL},
+    {FACT(has_outputs), STEP_SEAL},
+};
+
+_Static_assert(ARRAY_LEN(obstacles) == sizeof(struct step_facts), "each fact needs a row");
+
+enum step_stage step_next(enum step_stage stage, enum step_event event)
 {
-    if (rc == LEAT_EOVERRUN && phase == STEP_RECORDS)
-        return STEP_AGAIN;
-    if (class_of(rc) != 0)
-        return phase != STEP_COMMIT && !careful ? STEP_AGAIN_CAREFUL : STEP_STOP;
-    return class_is_passing(rc) ? STEP_WAIT : STEP_STOP;
+    if (event == STEP_ON_ABORT)
+        return stage != STAGE_SEALED ? STAGE_NONE : STAGE_INVALID;
+    for (size_t i = 0; i < ARRAY_LEN(transitions); i++)
+        if (transitions[i].stage == stage && transitions[i].event == event)
+            return transitions[i].next;
+    return STAGE_INVALID;
+}
+
+bool step_is_taken(enum step_outcome outcome)
+{
+    return outcome == STEP_COMMITTED || outcome == STEP_SEALED;
+}
+
+bool step_repeats(enum step_outcome outcome)
+{
+    return outcome >= STEP_REPEAT_PLAIN && outcome <= STEP_REPEAT_INPUTS;
+}
+
+enum step_outcome step_judge(const struct step_failure *f)
+{
+    bool in_records = !f->deferred && f->stage == STAGE_RECORDS;
+    bool in_flush = !f->deferred && f->stage == STAGE_FLUSH;
+
+    if (f->rc == TABLES_REDO && (f->deferred || f->optimistic))
+        return STEP_REPEAT_PLAIN;
+    if (f->rc == LEAT_EOVERRUN && in_records)
+        return STEP_REPEAT_OVERRUN;
+    if (class_of(f->rc) == 0)
+        return class_is_passing(f->rc) ? STEP_WAIT : STEP_STOP;
+    if (f->deferred)
+        return STEP_REPEAT_PLAIN;
+    return (in_records || in_flush) && !f->careful ? STEP_REPEAT_CAREFUL : STEP_STOP;
+}
+
+bool step_may(const struct step_facts *f, enum step_shortcut shortcut)
+{
+    for (size_t i = 0; i < ARRAY_LEN(obstacles); i++)
+        if ((obstacles[i].rules_out & shortcut) != 0 &&
+            *(const bool *)((const char *)f + obstacles[i].fact))
+            return false;
+    return true;
 }
 
 enum step_start step_wanted(const struct step_wish *w)

@@ -90,6 +90,9 @@ CASES = {
         ({"runtime/connect/a.c": '#include "runtime/engine/source.h"\n'}, None),
     "another header of the engine":
         ({"runtime/connect/a.c": '#include "runtime/engine/step.h"\n'}, '"runtime/engine/step.h"'),
+    "a transaction of its own in the engine":
+        ({"runtime/engine/a.c": "static int f(struct store *s)\n{\n    s->ops->begin(s);\n}\n"},
+         "f begins a transaction"),
     "the top layer is included":
         ({"runtime/engine/a.c": '#include "operators/map.h"\n'}, "does not allow"),
     "the top layer includes its neighbour":

@@ -18,6 +18,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/engine/input/input.h"
+#include "runtime/engine/job_transact.h"
 
 enum { RESULT_MAX = 400 };
 
@@ -174,19 +175,18 @@ static int reposition(struct repositioning *p, int32_t partition, struct source_
     return 0;
 }
 
-static int write_offsets(struct repositioning *p, struct err *e)
+static int write_offsets(void *arg, struct store *s, struct store_commit *commit, struct err *e)
 {
-    struct store *s = p->c->store;
-    struct store_commit commit = {.offsets = p->is, .n_offsets = p->n, .now = p->c->now};
+    struct repositioning *p = arg;
     struct ruling own = {.kind = RULING_RESUME,
                          .topic = bytes_str(p->stored_offsets.topic),
                          .reason = BYTES_LIT("on_gap = \"skip\""),
                          .from = RULING_FROM_HERE};
-    int64_t n_skipped = 0, id = p->ruling != NULL ? p->ruling->id : 0, commit_id;
-    int rc = s->ops->begin(s, p->c->now, e);
+    int64_t n_skipped = 0, id = p->ruling != NULL ? p->ruling->id : 0;
+    int rc = 0;
 
-    if (rc != 0)
-        return rc;
+    commit->offsets = p->is;
+    commit->n_offsets = p->n;
     if (p->ruling == NULL) {
         rc = s->ops->ruling_add(s, &own, e);
         id = own.id;
@@ -199,11 +199,7 @@ static int write_offsets(struct repositioning *p, struct err *e)
         rc = s->ops->number_get(s, PASSED_OVER, &n_skipped, e);
     if (rc >= 0 && p->n_skipped > 0)
         rc = s->ops->number_put(s, PASSED_OVER, n_skipped + p->n_skipped, e);
-    if (rc >= 0)
-        rc = s->ops->commit(s, &commit, &commit_id, e);
-    if (rc != 0)
-        s->ops->abort(s);
-    return rc;
+    return rc < 0 ? rc : 0;
 }
 
 static int reposition_all(struct repositioning *p, struct err *e)
@@ -234,7 +230,10 @@ static int reposition_all(struct repositioning *p, struct err *e)
         rc = placed != 0 ? placed : rc;
         log->ops->close(log);
     }
-    return rc != 0 || (p->n == 0 && p->ruling == NULL) ? rc : write_offsets(p, e);
+    if (rc != 0 || (p->n == 0 && p->ruling == NULL))
+        return rc;
+    return job_transact(
+        p->c->job, &(struct job_transaction){.now = p->c->now, .write = write_offsets, .arg = p}, e);
 }
 
 static int override_input(const struct override_context *c, const struct plan_source *s,

@@ -8,8 +8,11 @@
 #include "runtime/engine/output/outputs.h"
 #include "runtime/engine/source.h"
 
+struct job;
+
 // The job to which overrides are applied.
 struct override_context {
+    struct job *job;
     const struct plan *plan;
     struct store *store;
     struct source *source;

@@ -36,6 +36,7 @@
 #include <stdio.h>
 
 #include "runtime/base/lock_assertions.h"
+#include "runtime/engine/job_transact.h"
 
 enum {
     CRASHES_MAX = 3,
@@ -95,51 +96,49 @@ static bool gives_up(const struct suspect *s)
     return s->phase == FLIGHT_STEP && s->crashes >= CRASHES_MAX;
 }
 
-// One more than the file has, in a transaction of its own. When the job gives up, its next start
-// begins anew.
-static int count(struct suspect *s, struct store *st, int64_t now, struct err *e)
+static int write_count(void *arg, struct store *st, struct store_commit *c, struct err *e)
 {
-    struct store_commit c = {.now = now};
+    struct suspect *s = arg;
     char name[64];
     int64_t n = 0;
-    int rc = st->ops->begin(st, now, e);
+    int rc;
 
-    if (rc != 0)
-        return rc;
+    (void)c;
     name_of(s, name);
     rc = st->ops->number_get(st, name, &n, e);
-    if (rc >= 0) {
-        s->crashes = s->counted ? n : n + 1;
-        rc = gives_up(s) ? st->ops->number_drop(st, name, e)
-                         : st->ops->number_put(st, name, n + 1, e);
-    }
-    if (rc == 0)
-        return st->ops->commit(st, &c, NULL, e);
-    st->ops->abort(st);
-    return rc;
+    if (rc < 0)
+        return rc;
+    s->crashes = s->counted ? n : n + 1;
+    return gives_up(s) ? st->ops->number_drop(st, name, e)
+                       : st->ops->number_put(st, name, n + 1, e);
+}
+
+// One more than the file has, in a transaction of its own. When the job gives up, its next start
+// begins anew.
+static int count(struct suspect *s, struct job *j, int64_t now, struct err *e)
+{
+    return job_transact(j, &(struct job_transaction){.now = now, .write = write_count, .arg = s},
+                        e);
 }
 
 // It was counted before it ran alone.
-static int recall(struct suspect *s, struct store *st, int64_t now, struct err *e)
+static int recall(struct suspect *s, struct store *st, struct err *e)
 {
     char name[64];
-    int rc = st->ops->begin(st, now, e);
+    int rc;
 
-    if (rc != 0)
-        return rc;
     name_of(s, name);
     rc = st->ops->number_get(st, name, &s->crashes, e);
-    st->ops->abort(st);
     return rc < 0 ? rc : 0;
 }
 
-int suspect_start(struct suspect *s, struct store *st, int64_t now, struct err *e)
+int suspect_start(struct suspect *s, struct job *j, struct store *st, int64_t now, struct err *e)
 {
     int rc;
 
     if (s->phase == FLIGHT_IDLE || s->counted)
         return 0;
-    rc = s->alone_before ? recall(s, st, now, e) : count(s, st, now, e);
+    rc = s->alone_before ? recall(s, st, e) : count(s, j, now, e);
     if (rc != 0)
         return rc;
     s->counted = true;
@@ -177,13 +176,13 @@ bool suspect_is_guilty(const struct suspect *s, enum flight_phase phase, struct 
     return suspect_is(s, phase, id) && s->crashes >= CRASHES_MAX;
 }
 
-int suspect_count(struct suspect *s, struct store *st, int64_t now, struct err *e)
+int suspect_count(struct suspect *s, struct job *j, int64_t now, struct err *e)
 {
     int rc;
 
     if (s->gate != NULL)
         ASSERT_LOCKED(s->gate);
-    rc = s->ahead ? 0 : count(s, st, now, e);
+    rc = s->ahead ? 0 : count(s, j, now, e);
     s->ahead = s->ahead || rc == 0;
     s->alone = rc == 0;
     DEBUG_ASSERT(suspect_is_sound(s));

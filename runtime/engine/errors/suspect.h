@@ -9,6 +9,8 @@
 #include "runtime/engine/errors/flight.h"
 #include "runtime/engine/store.h"
 
+struct job;
+
 struct suspect {
     struct flight *flight; // the job's page; never NULL
     struct flight own;     // serves as the page when the job was given none
@@ -35,7 +37,8 @@ void suspect_close(struct suspect *s);
 
 // Before anything is read, outside of a step: counts the crash, once. LEAT_ESTOPPED: the machine's
 // own part of a step does not come through, again and again.
-int suspect_start(struct suspect *s, struct store *st, int64_t now, struct err *e) LEAT_CHECKED;
+int suspect_start(struct suspect *s, struct job *j, struct store *st, int64_t now,
+                  struct err *e) LEAT_CHECKED;
 // Whether records should be flushed one by one, so that the next crash has a name.
 bool suspect_wants_care(const struct suspect *s);
 // Begins a step: takes the gate if a record is suspected.
@@ -45,7 +48,7 @@ bool suspect_is(const struct suspect *s, enum flight_phase phase, struct flight_
 // Whether this is the suspect, and has ended the process so often that it is parked, not run.
 bool suspect_is_guilty(const struct suspect *s, enum flight_phase phase, struct flight_id id);
 // Counts a crash in advance, before the step in which the suspect runs alone.
-int suspect_count(struct suspect *s, struct store *st, int64_t now, struct err *e) LEAT_CHECKED;
+int suspect_count(struct suspect *s, struct job *j, int64_t now, struct err *e) LEAT_CHECKED;
 // Notes that the suspect came through, or was parked.
 void suspect_passed(struct suspect *s);
 // Drops the count of a cleared suspect. Call it inside the step, before the commit.

@@ -289,7 +289,8 @@ int32_t input_current_epoch(struct source_partition *log);
 // Returns the first offset below at->next that another record has now, or else at->next.
 int64_t input_truncated_at(struct source_partition *log, const struct source_place *at);
 // Stores the ends of the partitions that are too short, after inputs_open has stopped the job.
-int inputs_mark_truncated(struct inputs *in, int64_t now, struct err *e) LEAT_CHECKED;
+int inputs_mark_truncated(struct inputs *in, struct job *j, int64_t now,
+                          struct err *e) LEAT_CHECKED;
 
 // --- input_skipped_count.c: for a partition without a committed offset ---
 

@@ -11,6 +11,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/engine/input/input_internal.h"
+#include "runtime/engine/job_transact.h"
 
 int32_t input_current_epoch(struct source_partition *log)
 {
@@ -72,19 +73,18 @@ static int mark_if_shortened(void *arg, const struct store_offset *o)
     return 0;
 }
 
-static int store_marks(struct store *s, const struct store_commit *commit, struct err *e)
+static int add_marks(void *arg, struct store *s, struct store_commit *c, struct err *e)
 {
-    int rc = s->ops->begin(s, commit->now, e);
+    const struct shortened *all = arg;
 
-    if (rc != 0)
-        return rc;
-    rc = s->ops->commit(s, commit, NULL, e);
-    if (rc != 0)
-        s->ops->abort(s);
-    return rc;
+    (void)s;
+    (void)e;
+    c->offsets = all->offsets;
+    c->n_offsets = all->n;
+    return 0;
 }
 
-int inputs_mark_truncated(struct inputs *in, int64_t now, struct err *e)
+int inputs_mark_truncated(struct inputs *in, struct job *j, int64_t now, struct err *e)
 {
     if (in->gate != NULL || in->n_parts == 0) // each leader of a cluster has an epoch of its own
         return 0;
@@ -93,9 +93,8 @@ int inputs_mark_truncated(struct inputs *in, int64_t now, struct err *e)
     int rc = in->store->ops->offsets(in->store, mark_if_shortened, &all, e);
 
     if (rc == 0 && all.n > 0)
-        rc = store_marks(
-            in->store,
-            &(struct store_commit){.offsets = all.offsets, .n_offsets = all.n, .now = now}, e);
+        rc = job_transact(j, &(struct job_transaction){.now = now, .write = add_marks, .arg = &all},
+                          e);
     heap_free(all.offsets);
     return rc;
 }

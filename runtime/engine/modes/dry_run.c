@@ -247,10 +247,12 @@ static int run_through(struct job *j, struct dry_run *d, struct err *e)
             rc = enter(j, &j->in.sources[i], d, e);
     if (rc == 0)
         rc = run_settle(r, e);
-    if (rc == 0)
+    if (rc == 0) {
+        job_move(j, STEP_ON_FLUSH);
         rc = run_flush(r, e);
+    }
     if (rc == 0 && j->store->views != NULL)
-        rc = job_maintain_views(j, &(enum step_phase){STEP_FLUSH}, e);
+        rc = job_maintain_views(j, e);
     if (rc == 0)
         note_results(d, r);
     if (class_of(rc) == 0 && rc != LEAT_EOVERRUN)
@@ -301,8 +303,10 @@ int dry_run(struct job *j, struct dry_run *d, struct err *e)
     int rc = j->store->ops->begin(j->store, d->now, e);
     if (rc != 0)
         return rc;
+    job_move(j, STEP_ON_BEGIN);
     rc = run_observed(j, d, e);
     j->store->ops->abort(j->store);
+    job_move(j, STEP_ON_ABORT);
     run_aborted(&j->run);
     delivery_buffer_clear(j->run.deliveries);
     int restored = run_time_restore(j->time, j->now, e);

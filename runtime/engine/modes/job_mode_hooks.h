@@ -45,7 +45,8 @@ struct job_mode {
     void (*bound_input)(struct job *j);
     // Tests whether set_time would move a watermark. NULL: the idle timeouts decide.
     bool (*moves_time)(struct job *j);
-    // Called instead of a step when there are no records and no watermark would advance.
+    // Called instead of a step when there are no records and no watermark would advance. Returns 1
+    // if the job is to look at its inputs again at once.
     int (*idle)(struct job *j, struct err *e);
     // Advances watermarks at the start of a step, and logs that in `j->silence`. NULL: wall clock.
     void (*set_time)(struct job *j);

@@ -194,8 +194,7 @@ static int report_caught_up(struct job *j, struct err *e)
             return LEAT_EAGAIN;
     int rc = hooks_of(j)->caught_up(hooks_of(j), e);
     hooks_of(j)->arriving = rc != 0;
-    j->again = rc == 1;
-    return rc < 0 ? rc : 0;
+    return rc < 0 || rc == 1 ? rc : 0;
 }
 
 // --- operator actions ---

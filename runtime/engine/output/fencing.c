@@ -4,32 +4,42 @@
 #include "runtime/base/array.h"
 #include "runtime/base/err_tag.h"
 #include "runtime/base/plural.h"
+#include "runtime/engine/job_transact.h"
 #include "runtime/plan/entities/plan_entities.h"
 
-static int close_override(struct store *s, const char *topic, const char *result, int64_t now,
-                          struct err *e)
+struct closing {
+    int64_t id;
+    const char *result;
+};
+
+static int write_result(void *arg, struct store *s, struct store_commit *c, struct err *e)
+{
+    const struct closing *closing = arg;
+
+    (void)c;
+    return s->ops->ruling_done(s, closing->id, closing->result, e);
+}
+
+static int close_override(const struct override_context *about, const char *topic,
+                          const char *result, struct err *e)
 {
     struct ruling r;
-    int64_t commit_id;
-    int rc = s->ops->ruling_get(s, true, topic, &r, e);
+    int rc = about->store->ops->ruling_get(about->store, true, topic, &r, e);
 
     if (rc != 1)
         return rc;
-    rc = s->ops->begin(s, now, e);
-    if (rc == 0)
-        rc = s->ops->ruling_done(s, r.id, result, e);
-    if (rc == 0)
-        rc = s->ops->commit(s, &(struct store_commit){.now = now}, &commit_id, e);
-    if (rc != 0)
-        s->ops->abort(s);
-    return rc;
+
+    struct closing closing = {r.id, result};
+    struct job_transaction t = {.now = about->now, .write = write_result, .arg = &closing};
+    return job_transact(about->job, &t, e);
 }
 
 // Marks the outbox rows that a topic already has as published. If no rows remain, the pending
 // administrator's override for the topic is closed, so that it cannot apply to later rows.
-static int prepare_override(struct store *s, const struct publisher_claim *c, const char *topic,
-                            int64_t now, struct err *e)
+static int prepare_override(const struct override_context *about, const struct publisher_claim *c,
+                            const char *topic, struct err *e)
 {
+    struct store *s = about->store;
     bool waits = false;
     int rc = 0;
 
@@ -41,7 +51,7 @@ static int prepare_override(struct store *s, const struct publisher_claim *c, co
         waits = waits || m->published < m->made;
         rc = s->ops->outbox_mark(s, m->id, m->partition, m->published - 1, e);
     }
-    return rc != 0 || waits ? rc : close_override(s, topic, "nothing to do", now, e);
+    return rc != 0 || waits ? rc : close_override(about, topic, "nothing to do", e);
 }
 
 void fencing_reset(struct fencing *c)
@@ -214,8 +224,7 @@ static int attempt_run(struct attempt *a, struct outputs *o, struct err *e)
         rc = align(a, e);
     for (size_t i = 0; i < a->request.n_outputs && rc == 0; i++)
         if (a->request.outputs[i].ruled)
-            rc = prepare_override(a->job->store, &a->request, a->request.outputs[i].topic,
-                                  a->job->now, e);
+            rc = prepare_override(a->job, &a->request, a->request.outputs[i].topic, e);
     return rc;
 }
 
@@ -243,6 +252,6 @@ int fencing_outputs(struct fencing *c, const struct override_context *job, struc
     // Close the administrator's override even if it failed, so it cannot apply to a later mismatch.
     int last =
         rc == 0 ? s->ops->number_get(s, REPEATS_LEFT, &c->repeats, e)
-                : close_override(s, RULING_ALL_OUTPUTS, "the job has stopped again", job->now, e);
+                : close_override(job, RULING_ALL_OUTPUTS, "the job has stopped again", e);
     return last < 0 ? last : rc;
 }

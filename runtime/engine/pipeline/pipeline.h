@@ -18,7 +18,7 @@
 //      returns to its last durable commit, and repeats the records without deferring, so that an
 //      error is attributed to the same record as without a pipeline.
 //
-// job_commit.c is the job's side, with the state table.
+// job_commit.c is the job's side, and step.h has the state table.
 #ifndef LEAT_ENGINE_PIPELINE_PIPELINE_H
 #define LEAT_ENGINE_PIPELINE_PIPELINE_H
 

@@ -134,7 +134,7 @@ static bool update_numbers(struct job *j)
 
     for (int i = 0; i < t->n_parts; i++) {
         const struct input_part *p = &j->in.parts[i];
-        int64_t next = j->sealed.waiting ? p->before.committed : p->committed;
+        int64_t next = job_has_sealed_step(j) ? p->before.committed : p->committed;
 
         changed = changed || next > t->numbers[i];
         t->numbers[i] = max_i64(t->numbers[i], next);

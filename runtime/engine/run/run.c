@@ -488,10 +488,8 @@ int run_flush(struct run *r, struct err *e)
 
 int run_write(struct run *r, struct err *e)
 {
-    int rc = outputs_write(&r->out, r->store, e);
+    int rc = run_trim(r, e);
 
-    if (rc == 0)
-        rc = run_trim(r, e);
     for (size_t i = 0; i < r->n_numbers && rc == 0; i++) {
         struct run_number *x = r->numbers[i];
         if (x->dirty)

@@ -188,7 +188,7 @@ bool run_has_view_backlog(const struct run *r);
 // Has the operators emit what waits for the end of the step. Comes before the flush.
 int run_settle(struct run *r, struct err *e) LEAT_CHECKED;
 // At the end of a step run_flush has the operators write their rows, and returns a record's class
-// if those break a constraint. Then run_write writes outputs, samples and numbers.
+// if those break a constraint. Then run_write writes samples and numbers.
 int run_flush(struct run *r, struct err *e) LEAT_CHECKED;
 int run_write(struct run *r, struct err *e) LEAT_CHECKED;
 // Writes the samples of late records early: between records, when there are many.

@@ -10,6 +10,7 @@
 #include "runtime/db/commit_gate.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/errors/dead_letter.h"
+#include "runtime/engine/job_transact.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/engine/sinks/delivery_id.h"
 #include "runtime/engine/sinks/delivery_reply.h"
@@ -221,52 +222,24 @@ void job_sinks_aborted(struct job *j)
     end_transaction(j, false);
 }
 
-static int write_and_commit(struct job *j, struct err *e)
+// Stores the results in a transaction of their own. They stay in memory while the disk is full.
+static int commit_results(struct job *j, struct err *e)
 {
+    struct job_sinks *all = j->sinks;
     int rc = failpoint("before_sink_results");
 
     if (rc != 0)
-        return err_set(e, rc, "failpoint before_sink_results");
-    rc = j->store->ops->begin(j->store, j->now, e);
-    if (rc != 0)
-        return rc;
-    outputs_begin(&j->run.out);
-    rc = relay_mark(&j->relay, e);
+        (void)err_set(e, rc, "failpoint before_sink_results");
+    else
+        rc = job_transact(j, &(struct job_transaction){.now = j->now, .has_outputs = true}, e);
     if (rc == 0)
-        rc = job_sinks_write(j, e);
-    if (rc == 0 && j->claim.repeats > 0)
-        rc = republish_withhold(&j->run.out, j->store, j->plan->job, &j->claim.repeats, e);
-    if (rc == 0)
-        rc = outputs_write(&j->run.out, j->store, e);
-    if (rc == 0)
-        rc = j->store->ops->commit(j->store, &(struct store_commit){.now = j->now}, NULL, e);
-    return rc;
-}
-
-// Stores the results in a transaction of their own. They stay in memory while the disk is full.
-static int commit_results(struct job *j, bool *worked, struct err *e)
-{
-    struct job_sinks *all = j->sinks;
-    int rc = write_and_commit(j, e);
-
-    if (rc != 0) {
-        j->store->ops->abort(j->store);
-        outputs_aborted(&j->run.out);
-        job_sinks_aborted(j);
-        if (all->backoff_ms == 0 && class_is_passing(rc))
-            trace_job(TRACE_WARN, plan_instance(j->plan),
-                      "the results of deliveries cannot be stored yet: %s", e->text);
-        all->backoff_ms = step_backoff(all->backoff_ms);
-        all->store_at = j->ran + all->backoff_ms;
-        return class_is_passing(rc) ? 0 : rc;
-    }
-    j->records_out += (int64_t)j->run.out.n;
-    outputs_committed(&j->run.out);
-    relay_marked(&j->relay);
-    relay_committed(&j->relay);
-    job_sinks_committed(j);
-    *worked = true;
-    return 0;
+        return 0;
+    if (all->backoff_ms == 0 && class_is_passing(rc))
+        trace_job(TRACE_WARN, plan_instance(j->plan),
+                  "the results of deliveries cannot be stored yet: %s", e->text);
+    all->backoff_ms = step_backoff(all->backoff_ms);
+    all->store_at = j->ran + all->backoff_ms;
+    return class_is_passing(rc) ? 0 : rc;
 }
 
 // --- sending ---
@@ -533,7 +506,7 @@ int job_sinks_turn(struct job *j, bool *worked, struct err *e)
         all->unread = true;
         return 0;
     }
-    return rc == 0 && all->store_at <= j->ran ? commit_results(j, worked, e) : rc;
+    return rc == 0 && all->store_at <= j->ran ? commit_results(j, e) : rc;
 }
 
 int64_t job_sinks_wake(const struct job *j)

@@ -11,6 +11,7 @@
 #include "runtime/base/err.h"
 #include "runtime/base/limits.h"
 #include "runtime/engine/step.h"
+#include "runtime/engine/table.h"
 
 // A job with nothing to do does not commit; any one thing to do is a reason.
 static void test_nothing_to_do(void **state)
@@ -101,20 +102,87 @@ static void test_slow_writing(void **state)
     assert_int_equal(step_collect_records(7, 5000), 7);
 }
 
+// The table in step.h, whole: an event that has no entry here cannot happen in that stage.
+static void test_transitions(void **state)
+{
+    enum { X = STAGE_INVALID, N = STAGE_NONE, R = STAGE_RECORDS, F = STAGE_FLUSH };
+    enum { V = STAGE_VIEWS, W = STAGE_WRITE, S = STAGE_SEALED, L = STAGE_LOST, B = STAGE_BETWEEN };
+    // begin, flush, refresh, emit, write, spill, commit, seal, lose, transact, abort
+    static const int want[STAGE_INVALID][STEP_ON_ABORT + 1] = {
+        [N] = {R, X, X, X, X, X, X, X, X, B, N}, [R] = {X, F, X, X, W, X, X, X, X, X, N},
+        [F] = {X, X, V, X, W, X, X, X, X, X, N}, [V] = {X, X, X, R, X, X, X, X, X, X, N},
+        [W] = {X, X, X, X, X, R, N, S, X, X, N}, [S] = {X, X, X, X, X, X, N, X, L, X, X},
+        [L] = {X, X, X, X, X, X, X, X, X, X, N}, [B] = {X, X, X, X, X, X, N, X, X, X, N},
+    };
+
+    (void)state;
+    for (enum step_stage s = STAGE_NONE; s < STAGE_INVALID; s++)
+        for (enum step_event ev = STEP_ON_BEGIN; ev <= STEP_ON_ABORT; ev++)
+            assert_int_equal(step_next(s, ev), want[s][ev]);
+}
+
+// Every combination of facts. Any one of them keeps a step from being sealed.
+static void test_shortcuts(void **state)
+{
+    (void)state;
+    for (unsigned bits = 0; bits < 1U << sizeof(struct step_facts); bits++) {
+        struct step_facts f;
+
+        for (size_t i = 0; i < sizeof f; i++)
+            ((bool *)&f)[i] = (bits >> i & 1) != 0;
+
+        bool buffers = !f.backs_off && !f.constrained && !f.careful_due && !f.has_parked;
+        bool defers = buffers && !f.is_first && !f.has_waited && !f.has_suspect &&
+                      !f.just_promoted && !f.has_overrun && !f.disk_bound && !f.relay_busy;
+        assert_int_equal(step_may(&f, STEP_BUFFER), buffers);
+        assert_int_equal(step_may(&f, STEP_DEFER), defers);
+        assert_int_equal(step_may(&f, STEP_SEAL), bits == 0);
+    }
+}
+
+static enum step_outcome judge(enum step_stage stage, int rc, bool careful)
+{
+    return step_judge(&(struct step_failure){.rc = rc, .stage = stage, .careful = careful});
+}
+
 // What names no record is found by running the batch again record by record, once; what passes by
 // itself is waited for; the rest, and whatever fails in the commit, needs a person.
 static void test_failures(void **state)
 {
     (void)state;
-    assert_int_equal(step_judge(STEP_FLUSH, LEAT_ECONSTRAINT, false), STEP_AGAIN_CAREFUL);
-    assert_int_equal(step_judge(STEP_RECORDS, LEAT_ETYPE, false), STEP_AGAIN_CAREFUL);
-    assert_int_equal(step_judge(STEP_FLUSH, LEAT_ECONSTRAINT, true), STEP_STOP);
-    assert_int_equal(step_judge(STEP_COMMIT, LEAT_ECONSTRAINT, false), STEP_STOP);
-    assert_int_equal(step_judge(STEP_RECORDS, LEAT_EOVERRUN, false), STEP_AGAIN);
-    assert_int_equal(step_judge(STEP_FLUSH, LEAT_EOVERRUN, false), STEP_STOP);
-    assert_int_equal(step_judge(STEP_RECORDS, LEAT_ENOSPC, false), STEP_WAIT);
-    assert_int_equal(step_judge(STEP_FLUSH, LEAT_ENOSPC, true), STEP_WAIT);
-    assert_int_equal(step_judge(STEP_RECORDS, LEAT_EIO, false), STEP_STOP);
+    assert_int_equal(judge(STAGE_FLUSH, LEAT_ECONSTRAINT, false), STEP_REPEAT_CAREFUL);
+    assert_int_equal(judge(STAGE_RECORDS, LEAT_ETYPE, false), STEP_REPEAT_CAREFUL);
+    assert_int_equal(judge(STAGE_FLUSH, LEAT_ECONSTRAINT, true), STEP_STOP);
+    assert_int_equal(judge(STAGE_WRITE, LEAT_ECONSTRAINT, false), STEP_STOP);
+    assert_int_equal(judge(STAGE_VIEWS, LEAT_ECONSTRAINT, false), STEP_STOP);
+    assert_int_equal(judge(STAGE_NONE, LEAT_ECONSTRAINT, false), STEP_STOP);
+    assert_int_equal(judge(STAGE_RECORDS, LEAT_EOVERRUN, false), STEP_REPEAT_OVERRUN);
+    assert_int_equal(judge(STAGE_FLUSH, LEAT_EOVERRUN, false), STEP_STOP);
+    assert_int_equal(judge(STAGE_RECORDS, LEAT_ENOSPC, false), STEP_WAIT);
+    assert_int_equal(judge(STAGE_FLUSH, LEAT_ENOSPC, true), STEP_WAIT);
+    assert_int_equal(judge(STAGE_RECORDS, LEAT_EIO, false), STEP_STOP);
+}
+
+// The error of a deferred write has nothing to do with the stage in which the job learns of it.
+static void test_failures_of_shortcuts(void **state)
+{
+    static const struct {
+        struct step_failure f;
+        enum step_outcome want;
+    } cases[] = {
+        {{TABLES_REDO, .optimistic = true}, STEP_REPEAT_PLAIN},
+        {{TABLES_REDO, .deferred = true}, STEP_REPEAT_PLAIN},
+        {{.rc = TABLES_REDO}, STEP_STOP},
+        {{LEAT_ECONSTRAINT, .deferred = true, .careful = true}, STEP_REPEAT_PLAIN},
+        {{LEAT_ENOSPC, .deferred = true}, STEP_WAIT},
+        {{LEAT_EOVERRUN, .deferred = true}, STEP_STOP},
+        {{LEAT_EIO, .deferred = true}, STEP_STOP},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        for (struct step_failure f = cases[i].f; f.stage <= STAGE_WRITE; f.stage++)
+            assert_int_equal(step_judge(&f), cases[i].want);
 }
 
 // A step that waits tries again after a second, then ever later, half a minute at most.
@@ -151,7 +219,10 @@ int main(void)
         cmocka_unit_test(test_outbox_holds_the_job),
         cmocka_unit_test(test_caps),
         cmocka_unit_test(test_slow_writing),
+        cmocka_unit_test(test_transitions),
+        cmocka_unit_test(test_shortcuts),
         cmocka_unit_test(test_failures),
+        cmocka_unit_test(test_failures_of_shortcuts),
         cmocka_unit_test(test_backoff),
     };
 
