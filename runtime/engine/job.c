@@ -31,7 +31,7 @@
 #include "runtime/db/commit_gate.h"
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/job_outputs.h"
-#include "runtime/engine/job_debezium.h"
+#include "runtime/engine/input/source_stage.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/job_transact.h"
 #include "runtime/engine/sinks/job_sinks.h"
@@ -534,7 +534,8 @@ static void publish_status(struct job *j)
             break;
     snprintf(s.schema_why, sizeof s.schema_why, "%s", schemas_warning(j->run.schemas));
     inputs_tell_missing_columns(&j->in, s.schema_why, s.lost_columns);
-    job_debezium_report(j, &s);
+    if (j->ready)
+        source_stages_warn(&j->run, &j->in, s.lag, !job_has_sealed_step(j), s.schema_why);
     tell_hold(&j->in, &s.hold);
     s.looked = !j->uninformed || s.lag > 0;
     s.done = j->nothing_left && s.lag == 0 && s.hold.offsets == 0 && s.outbox_waiting == 0;
@@ -555,15 +556,6 @@ void job_status(struct job *j, struct job_status *out)
     pthread_mutex_lock(&j->lock);
     *out = j->status;
     pthread_mutex_unlock(&j->lock);
-}
-
-int64_t job_meters(struct job *j, struct meter *out)
-{
-    pthread_mutex_lock(&j->lock);
-    int64_t busy_ns = j->busy_ns;
-    memcpy(out, j->meters, (size_t)j->plan->n_nodes * sizeof *out);
-    pthread_mutex_unlock(&j->lock);
-    return busy_ns;
 }
 
 struct input_drained *job_drained(const struct job *j, bool at_commit, int *n)

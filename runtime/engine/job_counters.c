@@ -77,3 +77,12 @@ int64_t job_counters_inputs(struct job *j)
     }
     return oldest;
 }
+
+int64_t job_meters(struct job *j, struct meter *out)
+{
+    pthread_mutex_lock(&j->lock);
+    int64_t busy_ns = j->busy_ns;
+    memcpy(out, j->meters, (size_t)j->plan->n_nodes * sizeof *out);
+    pthread_mutex_unlock(&j->lock);
+    return busy_ns;
+}

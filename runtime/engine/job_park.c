@@ -21,6 +21,7 @@
 #include "runtime/engine/entities/job_entities.h"
 #include "runtime/engine/errors/dlq_derived_record.h"
 #include "runtime/engine/errors/edited_value.h"
+#include "runtime/engine/input/source_stage.h"
 #include "runtime/record/conform.h"
 
 #define FINAL_SUFFIX "/final"
@@ -52,7 +53,8 @@ static int probe_raw(struct job *j, const struct input_source *s, const struct i
     int rc = class == LEAT_ECRASH ? class : input_decode(s, raw, &ev, &why);
     unsigned how = rc != 0 ? PROBE_NO_TIME : 0;
 
-    if (class_is_unreadable(rc) && !format_has_id(s->plan->format) && !s->plan->debezium.on)
+    if (class_is_unreadable(rc) && !format_has_id(s->plan->format) &&
+        j->run.stages[s->node] == NULL)
         rc = view_scan(&ev.view, s->fields, s->plan->format, raw->record->value, raw->arena, NULL);
     if (how != 0)
         ev.time = raw->now;
@@ -84,7 +86,7 @@ static int park(struct job *j, const struct parking_record *rec, int class, cons
 static struct parking_record source_record(const struct job *j, const struct input_part *p)
 {
     const struct input_source *s = &j->in.sources[p->source];
-    struct bytes key = job_change_of(p) != NULL ? p->event.key_raw : p->record.key;
+    struct bytes key = source_stage_takes(p) ? p->event.key_raw : p->record.key;
 
     return (struct parking_record){.entry = j->plan->nodes[s->node].id,
                                    .key = key,
@@ -308,8 +310,8 @@ static int source_again(struct job *j, int node, const struct parked_row *row, s
 
     while (s->node != node)
         s++;
-    rc = job_debezium_again(j, s, &ev, input_decode(s, &raw, &ev, e), e);
-    if (rc == JOB_DEBEZIUM_DONE)
+    rc = source_stage_again(&j->run, s, &ev, input_decode(s, &raw, &ev, e), e);
+    if (rc == SOURCE_STAGE_DONE)
         return 0;
     if (rc == 0)
         return enter_again(j, (struct plan_input){node, OUT_MAIN}, &ev, e);

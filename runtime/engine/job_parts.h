@@ -27,7 +27,6 @@ enum {
     ANSWER_WAIT_MS = 1000, // the longest sleep while an answer is on its way, which wakes the job
     PLAIN_FACTOR_MAX = 32, // a job whose records keep failing wastes one part in this many
     REREAD_BYTES = 256,    // reading this much state again costs about as much as a record
-    SAMPLES_KEPT_MAX = 1000
 };
 
 struct job_tick {
@@ -202,28 +201,6 @@ int job_born_failed(void *arg, struct operator *o, enum plan_port port, struct e
                     struct err *e);
 // Makes a record of a parked row and runs it from where it entered.
 int job_run_again(struct job *j, const struct parked_row *row, struct err *e) LEAT_CHECKED;
-
-// --- job_debezium.c ---
-
-// Runs or parks a partition's head. Returns 1 if the job stops before it.
-typedef int job_enter_cb(struct job *j, struct input_part *p, struct err *e);
-
-enum { JOB_DEBEZIUM_DONE = 1 };
-
-// Applies the head's event.change, and calls `enter` for each record that results from it. With
-// `omit`, a row's change only reaches the source's state. Returns like `enter`.
-int job_debezium_record(struct job *j, struct input_part *p, job_enter_cb *enter, bool omit,
-                        struct err *e) LEAT_CHECKED;
-// Prepares an event of any source for a retry or a dry run. `class` is the result of input_decode.
-// Returns 0 if the event must now enter the plan, JOB_DEBEZIUM_DONE if it must not, or an error.
-int job_debezium_again(struct job *j, const struct input_source *s, struct event *ev, int class,
-                       struct err *e) LEAT_CHECKED;
-
-// Returns the head's change if its source has format = "debezium" and the record is one, else NULL.
-static inline const struct debezium_change *job_change_of(const struct input_part *p)
-{
-    return p->class != LEAT_ECRASH ? p->event.change : NULL;
-}
 
 // --- job_commit.c ---
 

@@ -19,7 +19,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/entities/job_entities.h"
-#include "runtime/schema/debezium/debezium.h"
+#include "runtime/engine/input/source_stage.h"
 
 static void clear_suspect(struct job *j, enum flight_phase phase, struct flight_id id)
 {
@@ -107,11 +107,21 @@ static int enter_head(struct job *j, struct input_part *p, struct err *e)
     return parking_is_active(&j->parking) ? enter_among_parked(j, p, e) : enter_source(j, p, e);
 }
 
+static int enter_stage(struct job *j, struct input_part *p, bool omit, struct err *e)
+{
+    const struct input_source *s = &j->in.sources[p->source];
+    struct source_stage_next next = {.enter = enter_head, .job = j, .omit = omit};
+
+    return j->run.stages[s->node]->ops->record(&j->run, s, p, &next, e);
+}
+
 // Tests for a tombstone in a source with a `time` expression, which cannot give it an event time.
-static bool has_only_send_time(const struct input_source *s, const struct input_part *p)
+static bool has_only_send_time(const struct job *j, const struct input_source *s,
+                               const struct input_part *p)
 {
     return s->plan->has_time &&
-           bytes_is_null(job_change_of(p) != NULL ? job_change_of(p)->row : p->record.value);
+           bytes_is_null(source_stage_takes(p) ? j->run.stages[s->node]->ops->row(&p->event)
+                                               : p->record.value);
 }
 
 // Advances the source's watermark for the record's event time. Calling it twice is harmless.
@@ -121,7 +131,7 @@ __attribute__((always_inline)) static inline int move_watermark(struct job *j, s
     struct input_source *s = &j->in.sources[p->source];
     bool moved;
 
-    if (!p->timed || class_is_timeless(p->class) || has_only_send_time(s, p))
+    if (!p->timed || class_is_timeless(p->class) || has_only_send_time(j, s, p))
         return 0;
     moved = watermark_record(&s->wm, p->slot, p->time, j->now);
     return run_time_record(j->time, s->node, moved, e);
@@ -137,7 +147,7 @@ int job_record(struct job *j, struct input_part *p, struct err *e)
         return rc;
     if (stops_at_key(&j->in.sources[p->source], p))
         return stop_at_bad_key(j, p);
-    if (j->time_first && !has_only_send_time(&j->in.sources[p->source], p)) {
+    if (j->time_first && !has_only_send_time(j, &j->in.sources[p->source], p)) {
         rc = move_watermark(j, p, e);
         if (rc == 0)
             rc = run_time_catch_up(j->time, e);
@@ -145,8 +155,8 @@ int job_record(struct job *j, struct input_part *p, struct err *e)
             return rc != 0 ? rc : 1; // leave the record unread until due windows and timers finish
     }
     omit = omit || (j->mode.omits != NULL && j->mode.omits(j, p));
-    if (job_change_of(p) != NULL)
-        rc = job_debezium_record(j, p, enter_head, omit, e);
+    if (source_stage_takes(p))
+        rc = enter_stage(j, p, omit, e);
     else
         rc = omit ? 0 : enter_head(j, p, e);
     if (rc == 0 && j->entities != NULL)

@@ -21,7 +21,8 @@ struct job_transaction {
 };
 
 // Waits for the sealed step, begins, writes, and commits or aborts. The job's turn reports the
-// commit. No step may be open. After an error, the caller undoes what `write` has changed in memory.
+// commit. No step may be open. After an error, the caller undoes what `write` has changed in
+// memory.
 int job_transact(struct job *j, const struct job_transaction *t, struct err *e) LEAT_CHECKED;
 
 #endif

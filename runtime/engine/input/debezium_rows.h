@@ -47,11 +47,7 @@
 
 struct debezium_rows {
     struct states *states;
-    struct state *state; // NULL: the node is not such a source
-    // The state of the source's warnings (job_debezium.c).
-    int64_t n_stale;
-    bool knows_stale, has_logged_stale;
-    struct err null_warning, key_warning; // the code is 0 until the first occurrence
+    struct state *state;
 };
 
 int debezium_rows_open(struct debezium_rows *d, struct states *states, const struct plan_node *n,

@@ -149,7 +149,7 @@ int input_scan_row(const struct input_source *s, struct bytes row, struct arena 
 }
 
 // Reads one of Debezium's change events. A row with gaps is checked against the job's schema later,
-// when they have been filled (job_debezium.c).
+// when they have been filled (debezium_stage.c).
 static int read_change(const struct input_source *s, const struct input_raw *raw, struct event *ev,
                        struct err *e)
 {

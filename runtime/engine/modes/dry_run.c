@@ -14,6 +14,7 @@
 #include "runtime/engine/modes/dry_run.h"
 
 #include "runtime/engine/class.h"
+#include "runtime/engine/input/source_stage.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/plan/sinks/topic_pattern.h"
@@ -224,13 +225,13 @@ static int enter(struct job *j, const struct input_source *s, struct dry_run *d,
     rc = input_decode(s, &raw, &ev, e);
     parking_begin(&j->parking,
                   holds_own(bytes_str(n->id), ev.change != NULL ? ev.key_raw : d->record.key));
-    rc = job_debezium_again(j, s, &ev, rc, e);
+    rc = source_stage_again(&j->run, s, &ev, rc, e);
     if (rc == 0) {
         d->time = ev.time;
         rc = run_enter(&j->run, s->node, OUT_MAIN, &ev, e);
     }
     note_holder(&j->parking, d);
-    return rc == JOB_DEBEZIUM_DONE ? 0 : rc;
+    return rc == SOURCE_STAGE_DONE ? 0 : rc;
 }
 
 static int run_through(struct job *j, struct dry_run *d, struct err *e)

@@ -19,7 +19,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
 #include "runtime/engine/class.h"
-#include "runtime/engine/input/debezium_rows.h"
+#include "runtime/engine/input/source_stage.h"
 #include "runtime/engine/run/run_trace.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/operator_definition.h"
@@ -138,10 +138,9 @@ int run_open(struct run *r, const struct plan *p, const struct operator_type *co
     for (int i = 0; i < p->n_nodes; i++)
         for (int port = 0; port < OUT_PORTS; port++)
             make_routes(r, i, (enum plan_port)port);
-    r->debezium = heap_zalloc(n * sizeof *r->debezium);
+    r->stages = heap_zalloc(n * sizeof(struct source_stage *));
     for (int i = 0; i < p->n_nodes && rc == 0; i++)
-        if (p->nodes[i].kind == NODE_SOURCE && p->nodes[i].source.debezium.on)
-            rc = debezium_rows_open(&r->debezium[i], s->states, &p->nodes[i], e);
+        rc = source_stage_open(&r->stages[i], s->states, &p->nodes[i], e);
     if (rc == 0)
         rc = run_rows_open(r, e);
     return rc == 0 ? run_watch(r, e) : rc;
@@ -170,7 +169,10 @@ void run_close(struct run *r)
     buf_deinit(&r->sample_bytes);
     arena_deinit(&r->born_arena);
     heap_free(r->ops);
-    heap_free(r->debezium);
+    for (int i = 0; r->stages != NULL && i < r->plan->n_nodes; i++)
+        if (r->stages[i] != NULL)
+            r->stages[i]->ops->close(r->stages[i]);
+    heap_free(r->stages);
     heap_free(r->ports);
     heap_free(r->dest_of);
     heap_free(r->late_of);

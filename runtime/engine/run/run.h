@@ -15,7 +15,10 @@
 
 struct delivery_buffer;
 struct run_time;
+struct source_stage;
 struct tracer;
+
+enum { SAMPLES_KEPT_MAX = 1000 }; // with more samples in memory, run_trim is due
 
 struct run_route {
     struct operator *op;
@@ -98,7 +101,7 @@ struct run {
     int n_followers;
     struct buf taken;        // the uint64_t hashes that run_taken has noted for this record
     struct state **old_rows; // by node: the rows of changelog sources whose $old is read; or NULL
-    struct debezium_rows *debezium; // by node, for sources with format = "debezium"
+    struct source_stage **stages; // by node, NULL where there is none (input/source_stage.h)
     int row_source;          // the source of the row that is being processed
     struct legacy_keys **former_keys; // by node, each loaded when it is first needed; or NULL
 

@@ -14,85 +14,104 @@
 //   stale-rows:ID       rows that the last snapshot of their table lacks
 //   doubtful-nulls:ID   updates with a null that may stand for an unchanged value
 //   shared-keys:ID      changes that may have lost a row under a deferrable key
-#include "runtime/engine/job_debezium.h"
+#include "runtime/engine/input/debezium_stage.h"
 
 #include <stdio.h>
 
+#include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
 #include "runtime/engine/input/debezium_rows.h"
-#include "runtime/engine/job_parts.h"
+#include "runtime/engine/run/run.h"
 
 enum { NAME_BYTES = 300 };
 
+struct debezium_stage {
+    struct source_stage stage;
+    struct debezium_rows rows;
+    int64_t n_stale;
+    bool knows_stale, has_logged_stale;
+    struct err null_warning, key_warning; // the code is 0 until the first occurrence
+};
+
 // A truncate that is being turned into records.
 struct truncation {
-    struct job *job;
+    struct run *run;
     const struct input_source *source;
     const struct event *event;
     // The truncate as the head of its partition, and how its records enter; NULL in a retry.
     const struct input_part *head;
-    job_enter_cb *enter;
+    const struct source_stage_next *next;
     struct arena arena;
     struct err *err;
 };
 
+static struct debezium_stage *stage_of(const struct run *r, const struct input_source *s)
+{
+    return container_of(r->stages[s->node], struct debezium_stage, stage);
+}
+
+static const struct debezium_rows *rows_of(const struct run *r, const struct input_source *s)
+{
+    return &stage_of(r, s)->rows;
+}
+
 // --- warnings ---
 
-static const char *number_name(const struct job *j, const struct input_source *s, const char *what,
+static const char *number_name(const struct run *r, const struct input_source *s, const char *what,
                                char out[NAME_BYTES])
 {
-    snprintf(out, NAME_BYTES, "%s:%s", what, j->plan->nodes[s->node].id);
+    snprintf(out, NAME_BYTES, "%s:%s", what, r->plan->nodes[s->node].id);
     return out;
 }
 
-static int count(struct job *j, const struct input_source *s, const char *what, int more,
+static int count(struct run *r, const struct input_source *s, const char *what, int more,
                  struct err *e)
 {
     char name[NAME_BYTES];
     int64_t n = 0;
-    int rc = run_number_get(&j->run, number_name(j, s, what, name), &n, e);
+    int rc = run_number_get(r, number_name(r, s, what, name), &n, e);
 
-    return rc < 0 ? rc : run_number_put(&j->run, name, n + more > 0 ? n + more : 0, e);
+    return rc < 0 ? rc : run_number_put(r, name, n + more > 0 ? n + more : 0, e);
 }
 
-static int set_stale(struct job *j, const struct input_source *s, int64_t n, struct err *e)
+static int set_stale(struct run *r, const struct input_source *s, int64_t n, struct err *e)
 {
     char name[NAME_BYTES];
 
-    j->run.debezium[s->node].knows_stale = false;
-    return run_number_put(&j->run, number_name(j, s, "stale-rows", name), n, e);
+    stage_of(r, s)->knows_stale = false;
+    return run_number_put(r, number_name(r, s, "stale-rows", name), n, e);
 }
 
-static int end_snapshot(struct job *j, const struct input_source *s,
+static int end_snapshot(struct run *r, const struct input_source *s,
                         const struct debezium_position *at, struct err *e)
 {
     int64_t n;
-    int rc = debezium_rows_end_snapshot(&j->run.debezium[s->node], at, j->run.arena, &n, e);
+    int rc = debezium_rows_end_snapshot(rows_of(r, s), at, r->arena, &n, e);
 
-    return rc != 0 ? rc : set_stale(j, s, n, e);
+    return rc != 0 ? rc : set_stale(r, s, n, e);
 }
 
-static int keep_stale(struct job *j, const struct input_source *s,
+static int keep_stale(struct run *r, const struct input_source *s,
                       const struct debezium_position *at, struct err *e)
 {
     int64_t n;
-    int rc = debezium_rows_keep_stale(&j->run.debezium[s->node], at, j->run.arena, &n, e);
+    int rc = debezium_rows_keep_stale(rows_of(r, s), at, r->arena, &n, e);
 
-    return rc != 0 ? rc : set_stale(j, s, n, e);
+    return rc != 0 ? rc : set_stale(r, s, n, e);
 }
 
-static void log_warning(const struct job *j, const char *text)
+static void log_warning(const struct run *r, const char *text)
 {
-    trace_job(TRACE_WARN, j->plan->job, "%s", text);
+    trace_job(TRACE_WARN, r->plan->job, "%s", text);
 }
 
 // Counts what an applied change has left in doubt, and logs the first doubt of each kind.
-static int note_outcome(struct job *j, const struct input_source *s, const struct event *ev,
+static int note_outcome(struct run *r, const struct input_source *s, const struct event *ev,
                         const struct debezium_outcome *o, struct err *e)
 {
-    struct debezium_rows *d = &j->run.debezium[s->node];
+    struct debezium_stage *d = stage_of(r, s);
     int rc = 0;
 
     if (o->doubtful_null.n > 0 && d->null_warning.code == 0) {
@@ -102,7 +121,7 @@ static int note_outcome(struct job *j, const struct input_source *s, const struc
                       "the table's REPLICA IDENTITY to FULL, and have the connector snapshot it",
                       s->plan->topic, ev->partition, (long long)ev->offset,
                       BYTES_FMT(o->doubtful_null));
-        log_warning(j, d->null_warning.text);
+        log_warning(r, d->null_warning.text);
     }
     if (o->may_lose_row && d->key_warning.code == 0) {
         (void)err_set(&d->key_warning, LEAT_ESCHEMA,
@@ -110,29 +129,30 @@ static int note_outcome(struct job *j, const struct input_source *s, const struc
                       "which remain. If the table's primary key is DEFERRABLE, the job may lack a "
                       "row: have the connector snapshot the table",
                       s->plan->topic, ev->partition, (long long)ev->offset);
-        log_warning(j, d->key_warning.text);
+        log_warning(r, d->key_warning.text);
     }
     if (o->doubtful_null.n > 0)
-        rc = count(j, s, "doubtful-nulls", 1, e);
+        rc = count(r, s, "doubtful-nulls", 1, e);
     if (rc == 0 && o->may_lose_row)
-        rc = count(j, s, "shared-keys", 1, e);
+        rc = count(r, s, "shared-keys", 1, e);
     if (rc != 0 || o->more_stale == 0)
         return rc;
     d->knows_stale = false;
-    return count(j, s, "stale-rows", o->more_stale, e);
+    return count(r, s, "stale-rows", o->more_stale, e);
 }
 
 // Returns whether the source has stale rows, and formats the warning. Until the job has caught up,
 // the rest of the snapshot may be waiting in other partitions.
-static bool report_stale(struct job *j, const struct input_source *s, int64_t lag, struct err *out)
+static bool report_stale(struct run *r, const struct input_source *s, int64_t lag, bool may_read,
+                         struct err *out)
 {
-    struct debezium_rows *d = &j->run.debezium[s->node];
+    struct debezium_stage *d = stage_of(r, s);
     char name[NAME_BYTES];
 
-    if (!d->knows_stale && !job_has_sealed_step(j)) {
+    if (!d->knows_stale && may_read) {
         d->n_stale = 0;
         d->knows_stale =
-            run_number_get(&j->run, number_name(j, s, "stale-rows", name), &d->n_stale, out) >= 0;
+            run_number_get(r, number_name(r, s, "stale-rows", name), &d->n_stale, out) >= 0;
     }
     d->has_logged_stale = d->has_logged_stale && d->n_stale > 0;
     if (d->n_stale == 0 || (!d->has_logged_stale && (lag > 0 || !d->knows_stale)))
@@ -143,49 +163,42 @@ static bool report_stale(struct job *j, const struct input_source *s, int64_t la
                   "If it is filtered, send \"keep stale rows\" instead",
                   s->plan->topic, COUNTED(d->n_stale), s->plan->topic);
     if (!d->has_logged_stale)
-        log_warning(j, out->text);
+        log_warning(r, out->text);
     d->has_logged_stale = true;
     return true;
 }
 
-void job_debezium_report(struct job *j, struct job_status *status)
+static void stage_warning(struct run *r, const struct input_source *s, int64_t lag, bool may_read,
+                          struct err *out)
 {
-    for (int i = 0; j->ready && i < j->in.n_sources; i++) {
-        const struct input_source *s = &j->in.sources[i];
-        const struct debezium_rows *d = &j->run.debezium[s->node];
-        const struct err *shown = d->key_warning.code != 0 ? &d->key_warning : &d->null_warning;
-        struct err stale;
+    const struct debezium_stage *d = stage_of(r, s);
 
-        if (d->state == NULL)
-            continue;
-        if (report_stale(j, s, status->lag, &stale))
-            shown = &stale;
-        if (status->schema_why[0] == 0)
-            snprintf(status->schema_why, sizeof status->schema_why, "%s", shown->text);
-    }
+    if (!report_stale(r, s, lag, may_read, out))
+        *out = d->key_warning.code != 0 ? d->key_warning : d->null_warning;
 }
 
 // --- changes ---
 
 // Applies the event's change, and gives the event its completed row.
-static int apply(struct job *j, const struct input_source *s, struct event *ev,
+static int apply(struct run *r, const struct input_source *s, struct event *ev,
                  enum debezium_arrival how, struct debezium_outcome *out, struct err *e)
 {
-    int rc = debezium_rows_apply(&j->run.debezium[s->node], ev->change, how, j->run.arena, out, e);
+    int rc = debezium_rows_apply(rows_of(r, s), ev->change, how, r->arena, out, e);
 
-    j->run.wait_ms = -1;
+    r->wait_ms = -1;
     if (rc == 0 && !bytes_is_null(out->row))
-        rc = input_scan_row(s, out->row, j->run.arena, ev, e);
+        rc = input_scan_row(s, out->row, r->arena, ev, e);
     return rc;
 }
 
-static int decode_truncated(struct truncation *t, const struct batch_record *r, struct event *ev)
+static int decode_truncated(struct truncation *t, const struct batch_record *record,
+                            struct event *ev)
 {
-    struct input_raw raw = {.record = r,
+    struct input_raw raw = {.record = record,
                             .partition = t->event->partition,
                             .now = INT64_MAX,
                             .near = t->event->time,
-                            .arena = t->job->run.arena};
+                            .arena = t->run->arena};
 
     return input_decode(t->source, &raw, ev, t->err);
 }
@@ -196,45 +209,46 @@ static int truncate_rows(struct truncation *t,
     const struct debezium_change *c = t->event->change;
 
     if (c->scope == DEBEZIUM_NO_ROWS)
-        return keep_stale(t->job, t->source, &c->position, t->err);
-    return debezium_rows_truncate(&t->job->run.debezium[t->source->node], c, each, t, t->err);
+        return keep_stale(t->run, t->source, &c->position, t->err);
+    return debezium_rows_truncate(rows_of(t->run, t->source), c, each, t, t->err);
 }
 
 // --- from the topic ---
 
-static int enter_change(struct job *j, struct input_part *p, job_enter_cb *enter, struct err *e)
+// With `next` NULL, the change only reaches the stored rows.
+static int enter_change(struct run *r, const struct input_source *s, struct input_part *p,
+                        const struct source_stage_next *next, struct err *e)
 {
-    const struct input_source *s = &j->in.sources[p->source];
     struct bytes value = p->record.value;
     struct debezium_outcome o;
     struct err why;
 
     err_clear(&why);
-    int rc = apply(j, s, &p->event, DEBEZIUM_READ, &o, &why);
+    int rc = apply(r, s, &p->event, DEBEZIUM_READ, &o, &why);
     if (rc != 0 && class_of(rc) == 0) {
         *e = why;
         return rc;
     }
-    if (o.is_ignored || enter == NULL)
-        return note_outcome(j, s, &p->event, &o, e);
+    if (o.is_ignored || next == NULL)
+        return note_outcome(r, s, &p->event, &o, e);
     if (rc != 0 && p->class == 0) {
         p->class = class_of(rc);
-        p->message = arena_strdup(j->run.arena, why.text);
+        p->message = arena_strdup(r->arena, why.text);
     }
     if (!bytes_is_null(o.row))
-        p->record.value = debezium_completed_row(o.row, p->event.binary_fields, j->run.arena);
-    rc = enter(j, p, e);
+        p->record.value = debezium_completed_row(o.row, p->event.binary_fields, r->arena);
+    rc = next->enter(next->job, p, e);
     p->record.value = value;
     if (rc != 1)
-        return rc != 0 ? rc : note_outcome(j, s, &p->event, &o, e);
-    rc = debezium_rows_undo(&j->run.debezium[s->node], &o, e);
+        return rc != 0 ? rc : note_outcome(r, s, &p->event, &o, e);
+    rc = debezium_rows_undo(rows_of(r, s), &o, e);
     return rc != 0 ? rc : 1;
 }
 
 static int enter_truncated(void *arg, struct bytes key, struct bytes value)
 {
     struct truncation *t = arg;
-    struct job *j = t->job;
+    struct run *r = t->run;
     struct input_part p = {.source = t->head->source,
                            .partition = t->head->partition,
                            .slot = t->head->slot,
@@ -245,13 +259,13 @@ static int enter_truncated(void *arg, struct bytes key, struct bytes value)
     p.record.key = key;
     p.record.value = value;
     arena_init(&p.arena);
-    j->run.arena = &p.arena;
+    r->arena = &p.arena;
 
     int rc = decode_truncated(t, &p.record, &p.event);
     if (rc == 0)
-        rc = enter_change(j, &p, t->enter, t->err);
-    if (rc == 0 && j->run.n_samples > SAMPLES_KEPT_MAX)
-        rc = run_trim(&j->run, t->err);
+        rc = enter_change(r, t->source, &p, t->next, t->err);
+    if (rc == 0 && r->n_samples > SAMPLES_KEPT_MAX)
+        rc = run_trim(r, t->err);
     arena_deinit(&p.arena);
     return rc;
 }
@@ -261,39 +275,37 @@ static int enter_truncated(void *arg, struct bytes key, struct bytes value)
 static int finish_snapshot(struct truncation *t)
 {
     struct debezium_change stale = *t->event->change;
-    int rc = end_snapshot(t->job, t->source, &stale.position, t->err);
+    int rc = end_snapshot(t->run, t->source, &stale.position, t->err);
 
     if (rc != 0 || !t->source->plan->debezium.complete_snapshots || stale.position.log == 0)
         return rc;
     stale.scope = DEBEZIUM_STALE_ROWS;
-    rc = debezium_rows_truncate(&t->job->run.debezium[t->source->node], &stale, enter_truncated, t,
-                                t->err);
+    rc = debezium_rows_truncate(rows_of(t->run, t->source), &stale, enter_truncated, t, t->err);
     return class_of(rc) != 0 ? 0 : rc; // the rows that remain are reported as stale
 }
 
-int job_debezium_record(struct job *j, struct input_part *p, job_enter_cb *enter, bool omit,
-                        struct err *e)
+static int stage_record(struct run *r, const struct input_source *s, struct input_part *p,
+                        const struct source_stage_next *next, struct err *e)
 {
-    const struct input_source *s = &j->in.sources[p->source];
     const struct debezium_change *c = p->event.change;
-    struct truncation t = {j, s, &p->event, p, enter, .err = e};
+    struct truncation t = {r, s, &p->event, p, next, .err = e};
 
     if (c->op != DEBEZIUM_TRUNCATE) {
         int rc = c->ends_snapshot ? finish_snapshot(&t) : 0;
 
-        j->run.arena = &p->arena;
-        return rc != 0 ? rc : enter_change(j, p, omit ? NULL : enter, e);
+        r->arena = &p->arena;
+        return rc != 0 ? rc : enter_change(r, s, p, next->omit ? NULL : next, e);
     }
     if (p->class == 0) {
         int rc = truncate_rows(&t, enter_truncated);
 
-        j->run.arena = &p->arena;
+        r->arena = &p->arena;
         if (class_of(rc) == 0)
             return rc;
         p->class = class_of(rc);
         p->message = arena_strdup(&p->arena, e->text);
     }
-    return omit ? 0 : enter(j, p, e);
+    return next->omit ? 0 : next->enter(next->job, p, e);
 }
 
 // --- again ---
@@ -302,57 +314,82 @@ int job_debezium_record(struct job *j, struct input_part *p, job_enter_cb *enter
 static int retry_truncated(void *arg, struct bytes key, struct bytes value)
 {
     struct truncation *t = arg;
-    struct job *j = t->job;
-    struct batch_record r = {
+    struct run *r = t->run;
+    struct batch_record record = {
         .offset = t->event->offset, .timestamp = t->event->timestamp, .key = key, .value = value};
     struct debezium_outcome o;
     struct event ev;
 
     arena_reset(&t->arena);
 
-    int rc = decode_truncated(t, &r, &ev);
+    int rc = decode_truncated(t, &record, &ev);
     if (rc == 0)
-        rc = run_enter(&j->run, t->source->node, OUT_MAIN, &ev, t->err);
+        rc = run_enter(r, t->source->node, OUT_MAIN, &ev, t->err);
     if (rc == 0)
-        rc = apply(j, t->source, &ev, DEBEZIUM_READ, &o, t->err);
-    return rc == 0 ? note_outcome(j, t->source, &ev, &o, t->err) : rc;
+        rc = apply(r, t->source, &ev, DEBEZIUM_READ, &o, t->err);
+    return rc == 0 ? note_outcome(r, t->source, &ev, &o, t->err) : rc;
 }
 
-static int retry_truncate(struct job *j, const struct input_source *s, const struct event *ev,
+static int retry_truncate(struct run *r, const struct input_source *s, const struct event *ev,
                           struct err *e)
 {
-    struct truncation t = {j, s, ev, .err = e};
-    struct arena *outer = j->run.arena;
+    struct truncation t = {r, s, ev, .err = e};
+    struct arena *outer = r->arena;
 
     arena_init(&t.arena);
-    j->run.arena = &t.arena;
+    r->arena = &t.arena;
 
     int rc = truncate_rows(&t, retry_truncated);
-    j->run.arena = outer;
+    r->arena = outer;
     arena_deinit(&t.arena);
-    return rc == 0 ? JOB_DEBEZIUM_DONE : rc;
+    return rc == 0 ? SOURCE_STAGE_DONE : rc;
 }
 
-int job_debezium_again(struct job *j, const struct input_source *s, struct event *ev, int class,
+static int stage_again(struct run *r, const struct input_source *s, struct event *ev, int class,
                        struct err *e)
 {
-    bool is_outdated = j->store->tables != NULL && j->store->tables->outdated;
+    bool is_outdated = r->store->tables != NULL && r->store->tables->outdated;
     struct debezium_outcome o;
 
-    if (ev->change == NULL || input_awaits(class))
-        return class;
     if (ev->change->op == DEBEZIUM_TRUNCATE)
-        return class != 0 ? class : retry_truncate(j, s, ev, e);
+        return class != 0 ? class : retry_truncate(r, s, ev, e);
 
     struct err why = {0};
-    int rc = apply(j, s, ev, is_outdated ? DEBEZIUM_OUTDATED : DEBEZIUM_RETRIED, &o, &why);
+    int rc = apply(r, s, ev, is_outdated ? DEBEZIUM_OUTDATED : DEBEZIUM_RETRIED, &o, &why);
     if (rc != 0 && (class == 0 || class_of(rc) == 0)) {
         *e = why;
         return rc;
     }
-    if ((rc = note_outcome(j, s, ev, &o, &why)) != 0) {
+    if ((rc = note_outcome(r, s, ev, &o, &why)) != 0) {
         *e = why;
         return rc;
     }
-    return o.is_ignored ? JOB_DEBEZIUM_DONE : class;
+    return o.is_ignored ? SOURCE_STAGE_DONE : class;
+}
+
+// --- the stage ---
+
+static struct bytes stage_row(const struct event *ev)
+{
+    return ev->change->row;
+}
+
+static void stage_close(struct source_stage *stage)
+{
+    heap_free(container_of(stage, struct debezium_stage, stage));
+}
+
+int debezium_stage_open(struct source_stage **out, struct states *states, const struct plan_node *n,
+                        struct err *e)
+{
+    static const struct source_stage_ops ops = {.row = stage_row,
+                                                .record = stage_record,
+                                                .again = stage_again,
+                                                .warning = stage_warning,
+                                                .close = stage_close};
+    struct debezium_stage *d = heap_zalloc(sizeof *d);
+
+    d->stage.ops = &ops;
+    *out = &d->stage;
+    return debezium_rows_open(&d->rows, states, n, e);
 }

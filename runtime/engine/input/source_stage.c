@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "runtime/engine/input/source_stage.h"
+
+#include <stdio.h>
+
+#include "runtime/engine/input/debezium_stage.h"
+#include "runtime/engine/run/run.h"
+
+int source_stage_open(struct source_stage **out, struct states *states, const struct plan_node *n,
+                      struct err *e)
+{
+    *out = NULL;
+    if (n->kind == NODE_SOURCE && n->source.debezium.on)
+        return debezium_stage_open(out, states, n, e);
+    return 0;
+}
+
+int source_stage_again(struct run *r, const struct input_source *s, struct event *ev, int class,
+                       struct err *e)
+{
+    if (ev->change == NULL || input_awaits(class))
+        return class;
+    return r->stages[s->node]->ops->again(r, s, ev, class, e);
+}
+
+void source_stages_warn(struct run *r, const struct inputs *in, int64_t lag, bool may_read,
+                        char text[ERR_TEXT_MAX])
+{
+    for (const struct input_source *s = in->sources; s < in->sources + in->n_sources; s++) {
+        struct err why;
+
+        if (r->stages[s->node] == NULL)
+            continue;
+        r->stages[s->node]->ops->warning(r, s, lag, may_read, &why);
+        if (text[0] == 0)
+            snprintf(text, ERR_TEXT_MAX, "%s", why.text);
+    }
+}
