@@ -35,7 +35,7 @@ void job_commit_init(struct job *j)
 {
     const struct job_config *c = &j->config;
 
-    if (c->pipelining == PIPELINING_OFF || !pipeline_suits(j->plan) || !fast_path("pipeline"))
+    if (c->pipelining == PIPELINING_OFF || !pipeline_suits(j->plan, NULL) || !fast_path("pipeline"))
         return;
     ASSERT(c->mode.arg == NULL); // the hooks of a mode use the real store
     j->pipeline = pipeline_new(c->store, c->clock, c->pipelining == PIPELINING_THREAD);

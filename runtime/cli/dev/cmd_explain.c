@@ -10,6 +10,7 @@
 #include "runtime/cli/dev/cost.h"
 #include "runtime/cli/edition_option.h"
 #include "runtime/cli/job_params.h"
+#include "runtime/engine/pipeline/pipeline.h"
 #include "scripts/script.h"
 #include "operators/operator_registry.h"
 #include "projections/views/view_row_types.h"
@@ -123,6 +124,15 @@ static void cost_json(const struct plan *p, const struct cost *c, struct buf *ou
     json_put_close(out, '}');
 }
 
+static void pipeline_text(const struct plan *p, struct buf *out)
+{
+    struct buf why = BUF_EMPTY;
+
+    if (!pipeline_suits(p, &why))
+        buf_printf(out, "commits are not pipelined: %s\n", buf_cstr(&why));
+    buf_deinit(&why);
+}
+
 static int print(const struct plan *p, const struct args *a, const struct cost *cost, struct err *e)
 {
     struct buf out = BUF_EMPTY;
@@ -138,6 +148,7 @@ static int print(const struct plan *p, const struct args *a, const struct cost *
         buf_append_byte(&out, '\n');
     } else {
         plan_explain(p, cost != NULL ? cost->nodes : NULL, &out);
+        pipeline_text(p, &out);
         if (cost != NULL)
             cost_text(cost, &out);
         rc = view_explain(p, false, &out, e);

@@ -7,17 +7,34 @@
 #include "runtime/base/heap.h"
 #include "runtime/engine/pipeline/pipeline_internal.h"
 
-bool pipeline_suits(const struct plan *p)
+static bool refuse(struct buf *why, const char *before, const char *name, const char *after)
 {
-    for (int i = 0; i < p->n_tables; i++)
-        if (p->tables[i].ttl != NULL || p->tables[i].history != NULL || p->tables[i].select != NULL)
-            return false;
-    for (int i = 0; i < p->n_nodes; i++)
-        if (p->nodes[i].kind == NODE_CHANGES && p->nodes[i].changes.table >= 0)
-            return false;
-    if (plan_has_sinks(p)) // their queues are read between steps
-        return false;
-    return plan_commands(p) == NULL; // each command reads the results
+    if (why != NULL)
+        buf_printf(why, "%s%s%s", before, name, after);
+    return false;
+}
+
+bool pipeline_suits(const struct plan *p, struct buf *why)
+{
+    const struct plan_node *sink = plan_next_sink(p, NULL);
+
+    if (plan_commands(p) != NULL) // each command reads the results
+        return refuse(why, "the job has entities", "", "");
+    for (const struct plan_table *t = p->tables; t < p->tables + p->n_tables; t++) {
+        if (t->select != NULL)
+            return refuse(why, "", t->name, " is a materialized view");
+        if (t->ttl != NULL)
+            return refuse(why, "table ", t->name, " has a ttl");
+        if (t->history != NULL)
+            return refuse(why, "table ", t->name, " keeps a history");
+    }
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (n->kind == NODE_CHANGES && n->changes.table >= 0)
+            return refuse(why, "the job reads the changes() of table ",
+                          p->tables[n->changes.table].name, "");
+    if (sink != NULL) // its queue is read between steps
+        return refuse(why, "the job has the sink ", plan_node_sink(sink)->name, "");
+    return true;
 }
 
 struct pipeline *pipeline_new(struct store *inner, struct clock *clock, bool threaded)

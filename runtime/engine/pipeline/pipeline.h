@@ -40,7 +40,8 @@ struct pipeline_times {
 };
 
 // Tests whether a plan can use a pipeline. Tables that are watched or keep time are read all along.
-bool pipeline_suits(const struct plan *p);
+// If it cannot, the first reason is appended to `why`, which may be NULL.
+bool pipeline_suits(const struct plan *p, struct buf *why);
 // Wraps a store, which must outlive the pipeline. For `threaded` see write_queue_new.
 struct pipeline *pipeline_new(struct store *inner, struct clock *clock, bool threaded);
 void pipeline_free(struct pipeline *p);

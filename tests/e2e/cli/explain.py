@@ -40,6 +40,23 @@ class Trees(unittest.TestCase):
             with self.subTest(path.stem):
                 self.assertEqual(tree(jobs()[path.stem]), path.read_text())
 
+    def test_says_why_commits_are_not_pipelined(self):
+        table = 'local t = table "t" [[ id INTEGER PRIMARY KEY, at TIME ]] '
+        into = '\nfrom "a" { time = "at" } :into(t)\n'
+        cases = {
+            table + into: None,
+            table + '{ ttl = "1h after at" }' + into: "table t has a ttl",
+            table + '{ history = "1h" }' + into: "table t keeps a history",
+            table + into + 't:changes():to "b"': "the job reads the changes() of table t",
+            'from "a" :http "crm"': "the job has the sink crm",
+        }
+        for text, reason in cases.items():
+            with self.subTest(text), tempfile.TemporaryDirectory() as folder:
+                path = Path(folder, "j.lua")
+                path.write_text('job "j" { version = 1 }\n' + text)
+                said = [line for line in tree(path).splitlines() if "pipelined" in line]
+                self.assertEqual(said, [f"commits are not pipelined: {reason}"] if reason else [])
+
 
 class Cost(unittest.TestCase):
     def sample(self, text):
