@@ -234,7 +234,7 @@ int job_write_outputs(struct job *j, struct err *e)
     int rc = j->whole.spills ? job_sinks_spill(j, e) : job_sinks_write(j, e);
 
     if (rc == 0 && j->claim.repeats > 0)
-        rc = republish_withhold(&j->run.out, j->store, j->plan->job, &j->claim.repeats, e);
+        rc = republish_withhold(&j->run.out, j->store, j->plan, &j->claim.repeats, e);
     if (rc == 0 && j->mode.take_outputs != NULL) {
         rc = j->mode.take_outputs(j, e);
         outputs_undo(&j->run.out, (struct outputs_mark){0});

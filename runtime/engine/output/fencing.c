@@ -174,6 +174,7 @@ static int read_back(struct attempt *a, struct err *e)
 {
     struct fencing *c = a->claim;
 
+    c->readback.plan = a->job->plan;
     c->readback.source = a->job->source;
     c->readback.producer_id = a->job->store->producer_id;
     for (; c->n_read < c->n_mismatches; c->n_read++) {
@@ -250,8 +251,7 @@ int fencing_outputs(struct fencing *c, const struct override_context *job, struc
         return rc;
     fencing_reset(c);
     // Close the administrator's override even if it failed, so it cannot apply to a later mismatch.
-    int last =
-        rc == 0 ? s->ops->number_get(s, REPEATS_LEFT, &c->repeats, e)
-                : close_override(job, RULING_ALL_OUTPUTS, "the job has stopped again", e);
+    int last = rc == 0 ? s->ops->number_get(s, REPEATS_LEFT, &c->repeats, e)
+                       : close_override(job, RULING_ALL_OUTPUTS, "the job has stopped again", e);
     return last < 0 ? last : rc;
 }

@@ -9,18 +9,25 @@
 #include "runtime/base/limits.h"
 #include "runtime/base/plural.h"
 #include "runtime/engine/sinks/delivery_reply.h"
+#include "runtime/plan/sinks/plan_sinks.h"
 
 enum { FETCH_BYTES = 1024 * 1024, MARKERS_EXPECTED = 16 };
 
+// Hashes only a reply's id, because a repeated request may get another response.
+static struct repeat repeat_of_reply(const char *topic, struct bytes id)
+{
+    return (struct repeat){(int64_t)bytes_hash(id, bytes_hash(bytes_str(topic), 0)), 0};
+}
+
 // Hashes a record. Records without a key count as one key per partition. Timestamps and headers are
 // excluded: a topic may replace timestamps, and a dead letter's headers contain the wall clock.
-static struct repeat repeat_of(const char *topic, int32_t partition, struct bytes key,
-                               struct bytes value)
+static struct repeat repeat_of(const struct plan *p, const char *topic, int32_t partition,
+                               struct bytes key, struct bytes value)
 {
-    struct bytes reply_id = delivery_reply_id(value);
+    struct bytes reply_id = plan_is_reply_topic(p, topic) ? delivery_reply_id(value) : BYTES_NULL;
 
-    if (!bytes_is_null(reply_id)) // a repeated request may get another response
-        return (struct repeat){(int64_t)bytes_hash(reply_id, bytes_hash(bytes_str(topic), 0)), 0};
+    if (!bytes_is_null(reply_id))
+        return repeat_of_reply(topic, reply_id);
 
     uint64_t where = bytes_hash(bytes_str(topic), bytes_is_null(key) ? (uint64_t)partition + 1 : 0);
 
@@ -60,7 +67,8 @@ static int note_batch(struct readback *r, const struct surplus *s, struct bytes 
             continue;
         size_t i = r->n_found + (size_t)(r->n_seen++ % wanted(s));
         ARRAY_RESERVE(r->found, r->found_cap, i + 1);
-        r->found[i] = repeat_of(s->there.topic, s->there.partition, record.key, record.value);
+        r->found[i] =
+            repeat_of(r->plan, s->there.topic, s->there.partition, record.key, record.value);
     }
     return rc;
 }
@@ -165,7 +173,7 @@ void readback_deinit(struct readback *r)
 
 struct withholding {
     struct store *store;
-    const char *job;
+    const struct plan *plan;
     int64_t left;
 };
 
@@ -174,8 +182,15 @@ static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
     struct withholding *w = arg;
     const char *topic = (const char *)row->topic.p;
     int rc = w->store->ops->repeat_strike(
-        w->store, repeat_of(topic, row->partition, row->key, row->value), e);
+        w->store, repeat_of(w->plan, topic, row->partition, row->key, row->value), e);
+    struct bytes id = delivery_reply_id(row->value);
 
+    // Release 0.2.0 stored such a hash for any record that begins like a reply.
+    if ((rc == 0 || rc == LEAT_EFORK) && !bytes_is_null(id)) {
+        int struck = w->store->ops->repeat_strike(w->store, repeat_of_reply(topic, id), e);
+
+        rc = struck != 0 ? struck : rc;
+    }
     w->left -= rc == 1;
     if (rc != LEAT_EFORK)
         return rc;
@@ -184,13 +199,13 @@ static int is_repeat(void *arg, const struct outbox_row *row, struct err *e)
         "output %s: the record caused by %.*s differs from those that the job published "
         "for its key before it was restored. `leat outbox accept %s --reason ...` publishes "
         "everything from here on, which may create duplicates",
-        topic, BYTES_FMT(row->cause), w->job);
+        topic, BYTES_FMT(row->cause), w->plan->job);
 }
 
-int republish_withhold(struct outputs *o, struct store *s, const char *job, int64_t *left,
+int republish_withhold(struct outputs *o, struct store *s, const struct plan *p, int64_t *left,
                        struct err *e)
 {
-    struct withholding w = {s, job, 0};
+    struct withholding w = {s, p, 0};
     int rc = s->ops->number_get(s, REPEATS_LEFT, &w.left, e);
 
     if (rc < 0)

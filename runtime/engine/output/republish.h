@@ -10,7 +10,7 @@
 //   has the key of one, but a different value          a reason to stop: the two runs differ
 //   has another key                                    published
 //
-// The reply of a sink is recognized by its delivery's id alone.
+// In a reply topic of the plan, a sink's reply is recognized by its delivery's id alone.
 //
 // Skipping a number of records would not be enough: the second run may merge partitions in another
 // order, and new input may be interleaved with the old.
@@ -26,8 +26,9 @@ struct surplus {
 };
 
 // The state of reading published records back, which may take several calls on an external cluster.
-// Initialize it to zero, with a source and a producer id.
+// Initialize it to zero, with a plan, a source and a producer id.
 struct readback {
+    const struct plan *plan;
     struct source *source;
     int64_t producer_id;
     struct repeat *found;
@@ -45,7 +46,7 @@ void readback_deinit(struct readback *r);
 
 // Removes already published records from a step's outputs. Sets *left to the number of published
 // records that the job had yet to reproduce before this step.
-int republish_withhold(struct outputs *o, struct store *s, const char *job, int64_t *left,
+int republish_withhold(struct outputs *o, struct store *s, const struct plan *p, int64_t *left,
                        struct err *e) LEAT_CHECKED;
 // Formats a warning if a restored job has read all input without reproducing all published records.
 void republish_warning(struct store *s, const char *job, char *out, size_t size);

@@ -18,6 +18,17 @@ bool plan_has_sinks(const struct plan *p)
     return plan_next_sink(p, NULL) != NULL;
 }
 
+bool plan_is_reply_topic(const struct plan *p, const char *topic)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        const struct plan_sink *s = plan_node_sink(n);
+
+        if (s != NULL && s->reply != NULL && strcmp(s->reply, topic) == 0)
+            return true;
+    }
+    return false;
+}
+
 // Returns the plan's nodes and then its mirrors, one for each i from 0, and NULL after the last.
 static const struct plan_node *node_or_mirror(const struct plan *p, int i)
 {

@@ -21,6 +21,8 @@ const struct plan_sink *plan_node_sink(const struct plan_node *n);
 // Returns the kind of the node's sink, which it must have.
 enum sink_kind plan_node_sink_kind(const struct plan_node *n);
 bool plan_has_sinks(const struct plan *p);
+// Tests whether a sink of the plan publishes its responses to the topic.
+bool plan_is_reply_topic(const struct plan *p, const char *topic);
 // Returns the first node of the next distinct sink name after the node `after`, or NULL at the end.
 // Begin with after = NULL. The result may be one of plan.mirrors, which is not in plan.nodes.
 const struct plan_node *plan_next_sink(const struct plan *p, const struct plan_node *after);

@@ -142,6 +142,30 @@ class Queue(Case):
         self.assertEqual([r.json["n"] for r in self.receiver.requests], [1, 2, 2, 3])
         self.assertEqual(self.replies(), [1, 2, 3])
 
+    def test_a_record_that_only_looks_like_a_reply_is_matched_whole(self):
+        job = JOB + 'orders:where(function(v) return v.n ~= %d end):to "copies"'
+        values = [b'{"id":"%s","status":200,"headers":{},"n":%d}' % (b"a" * 32, n) for n in (1, 2)]
+        self.start(job=job % 2)
+        self.send(("cy", 0))
+        until("a reply and a copy", lambda: self.server.job("j")["records_out"] == 2)
+        Vault(self.server).take()
+        with self.server.connect() as c:
+            c.produce("in", 0, batch(list(zip((b"ann", b"bob"), values, strict=True))))
+        until("three replies", lambda: len(self.replies()) == 3)
+        until("two copies", lambda: len(self.server.consume("copies")) == 2)
+        self.server.terminate()
+        Vault(self.server).restore(self.server, "--job", "j")
+        self.leat("outbox", "match", "j", "--reason", "a test")
+        self.server.file("j.lua", (job % 1).replace("local", TABLE + "local", 1))
+        self.server.start()
+        self.send(("cy", 3))
+
+        def copies():
+            return [r["n"] for r in self.server.consume("copies")]
+
+        until("the last copy", lambda: 3 in copies())
+        self.assertEqual(copies(), [0, 1, 2, 3])
+
 
 @needs_optimised_build
 class Memory(Case):
