@@ -35,6 +35,13 @@ static void put_process(struct prometheus *s, const struct monitor *m)
     prometheus_put(s, "leat_build_info", 1);
 }
 
+// Tests whether the caller may describe the job or group that the problem is about.
+static bool shows_problem(const struct prometheus *s, const struct problem *p)
+{
+    return s->shows == NULL || ((p->job == NULL || s->shows(s->arg, "job", p->job)) &&
+                                (p->group == NULL || s->shows(s->arg, "group", p->group)));
+}
+
 static void put_problems(struct prometheus *s, const struct problems *ps)
 {
     int64_t counts[PROBLEM_KINDS] = {0};
@@ -47,7 +54,8 @@ static void put_problems(struct prometheus *s, const struct problems *ps)
             continue;
         last = p->subject;
         prometheus_labels(s, problem_codes[p->kind], p->subject);
-        prometheus_ms(s, "leat_problem_start_timestamp_seconds", p->since);
+        if (shows_problem(s, p))
+            prometheus_ms(s, "leat_problem_start_timestamp_seconds", p->since);
     }
     for (int k = 0; k < PROBLEM_KINDS; k++) {
         prometheus_labels(s, problem_codes[k], NULL);
@@ -337,23 +345,15 @@ static void put_snapshot(struct prometheus *s, struct server *server)
 static bool may_see_label(const void *caller, const char *label, const char *value)
 {
     static const struct {
-        const char *label, *prefix;
+        const char *label;
         enum http_permission permission;
-    } named[] = {{"job", "", PERMIT_DESCRIBE_JOB},
-                 {"topic", "", PERMIT_DESCRIBE_TOPIC},
-                 {"group", "", PERMIT_DESCRIBE_GROUP},
-                 {"subject", "job ", PERMIT_DESCRIBE_JOB}, // the subject of a problem
-                 {"subject", "group ", PERMIT_DESCRIBE_GROUP}};
+    } named[] = {{"job", PERMIT_DESCRIBE_JOB},
+                 {"topic", PERMIT_DESCRIBE_TOPIC},
+                 {"group", PERMIT_DESCRIBE_GROUP}};
 
-    for (size_t i = 0; i < ARRAY_LEN(named); i++) {
-        if (strcmp(label, named[i].label) != 0 ||
-            !bytes_starts(bytes_str(value), bytes_str(named[i].prefix)))
-            continue;
-        const char *name = value + strlen(named[i].prefix);
-        const char *shard = strcmp(named[i].prefix, "job ") == 0 ? strstr(name, " shard ") : NULL;
-        return caller_may(caller, named[i].permission,
-                          shard != NULL ? bytes_of(name, (size_t)(shard - name)) : bytes_str(name));
-    }
+    for (size_t i = 0; i < ARRAY_LEN(named); i++)
+        if (strcmp(label, named[i].label) == 0)
+            return caller_may(caller, named[i].permission, bytes_str(value));
     return true;
 }
 
