@@ -353,8 +353,7 @@ static const struct sink_feed_ops feed_ops = {.begin = reader_begin,
                                               .retried = reader_retried,
                                               .start = feed_start,
                                               .apply = feed_apply,
-                                              .pending = feed_pending,
-                                              .paused = feed_paused,
+                                              .status = feed_status,
                                               .cancel = feed_cancel,
                                               .close = feed_close};
 

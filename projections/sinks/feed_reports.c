@@ -257,24 +257,16 @@ int feed_start(struct sink_feed *f, struct sink_results *r, struct err *e)
 
 // --- status ---
 
-static int64_t status_column(struct sink_feed *f, int column)
+int feed_status(struct sink_feed *f, int64_t *pending, bool *paused, struct err *e)
 {
     struct db_stmt *s;
+    int rc = feed_statement(&feed_of(f)->writer, FEED_SQL_STATUS, NULL, 0, &s, e);
 
-    if (feed_statement(&feed_of(f)->writer, FEED_SQL_STATUS, NULL, 0, &s, NULL) != 0 ||
-        db_next(s, NULL) != 1)
-        return 0;
-    int64_t value = db_column_int(s, column);
-    db_reset(s);
-    return value;
-}
-
-int64_t feed_pending(struct sink_feed *f)
-{
-    return status_column(f, 0);
-}
-
-bool feed_paused(struct sink_feed *f)
-{
-    return status_column(f, 1) != 0;
+    if (rc == 0)
+        rc = db_next(s, e);
+    *pending = rc == 1 ? db_column_int(s, 0) : 0;
+    *paused = rc == 1 && db_column_int(s, 1) != 0;
+    if (rc == 1)
+        db_reset(s);
+    return rc < 0 ? jf_error(feed_of(f)->jf, rc, e) : 0;
 }

@@ -77,7 +77,6 @@ void feed_blockers_deinit(struct feed_blockers *b);
 int feed_start(struct sink_feed *f, struct sink_results *r, struct err *e);
 int feed_apply(struct sink_feed *f, const struct feed_report *report, struct sink_results *r,
                struct err *e);
-int64_t feed_pending(struct sink_feed *f);
-bool feed_paused(struct sink_feed *f);
+int feed_status(struct sink_feed *f, int64_t *pending, bool *paused, struct err *e);
 
 #endif

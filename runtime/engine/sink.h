@@ -77,8 +77,9 @@ struct sink_ops {
     size_t (*poll)(struct sink *s, struct outcome *out, size_t max);
 
     // Reports that the job is ready, and then each durable commit. The sink must not write before
-    // the first call. It reads `paused` from _leat_sinks, and obeys the commit gate itself.
-    void (*notify)(struct sink *s);
+    // the first call. It reads `paused` from _leat_sinks, and obeys the commit gate itself. After
+    // an error, the sink has not taken note of the call.
+    int (*notify)(struct sink *s, struct err *e);
     // Tells the sink to start no transaction, or lets it continue. It is halted while the job hands
     // over to another version.
     void (*halt)(struct sink *s, bool halted);

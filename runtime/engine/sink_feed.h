@@ -126,8 +126,8 @@ struct sink_feed_ops {
     // Parks the rejected rows, or forgets the written ones. Inside a step.
     int (*apply)(struct sink_feed *f, const struct feed_report *report, struct sink_results *r,
                  struct err *e);
-    int64_t (*pending)(struct sink_feed *f); // the changed keys of all mirrors
-    bool (*paused)(struct sink_feed *f);
+    // Reads the number of changed keys of all mirrors, and whether the sink is paused.
+    int (*status)(struct sink_feed *f, int64_t *pending, bool *paused, struct err *e);
     // Makes the statement that the sink's thread is running fail, and all its later ones.
     void (*cancel)(struct sink_feed *f);
     void (*close)(struct sink_feed *f);

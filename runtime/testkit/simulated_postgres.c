@@ -178,9 +178,8 @@ static void commit(struct simulated_pg_sink *s)
     s->phase = REPORTING;
 }
 
-static void sink_notify(struct sink *base)
+static void begin_round(struct simulated_pg_sink *s)
 {
-    struct simulated_pg_sink *s = sink_of(base);
     struct feed_history h;
 
     if (s->phase != IDLE || s->halted)
@@ -205,6 +204,13 @@ static void sink_notify(struct sink *base)
     else if (s->n_rows + s->report.n_copied > 0 || s->progress->at.seq > h.written.seq ||
              s->progress->at.changes > h.written.changes)
         commit(s);
+}
+
+static int sink_notify(struct sink *base, struct err *e)
+{
+    (void)e;
+    begin_round(sink_of(base));
+    return 0;
 }
 
 // --- the rest of the interface ---

@@ -305,12 +305,15 @@ static struct pg_sink *sink_of(struct sink *base)
     return container_of(base, struct pg_sink, base);
 }
 
-static void sink_notify(struct sink *base)
+static int sink_notify(struct sink *base, struct err *e)
 {
     struct pg_sink *s = sink_of(base);
-    bool paused = s->registered && s->feed->ops->paused(s->feed);
-    int64_t pending = s->registered ? s->feed->ops->pending(s->feed) : 0;
+    bool paused = false;
+    int64_t pending = 0;
+    int rc = s->registered ? s->feed->ops->status(s->feed, &pending, &paused, e) : 0;
 
+    if (rc != 0)
+        return rc;
     pthread_mutex_lock(&s->lock);
     s->commits++;
     s->paused = paused;
@@ -322,6 +325,7 @@ static void sink_notify(struct sink *base)
     }
     pthread_cond_signal(&s->changed);
     pthread_mutex_unlock(&s->lock);
+    return 0;
 }
 
 static void sink_halt(struct sink *base, bool halted)

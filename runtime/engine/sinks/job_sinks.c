@@ -452,12 +452,15 @@ static bool follow_rest(struct job *j)
 }
 
 // Passes a commit on to a pull sink, and keeps its last error.
-static void serve_pull(struct job *j, struct sink_queue *q)
+static int serve_pull(struct job *j, struct sink_queue *q, struct err *e)
 {
     struct sink_pull_status status = {0};
 
     if (q->notify_due && !j->just_promoted) {
-        q->sink->ops->notify(q->sink);
+        int rc = q->sink->ops->notify(q->sink, e);
+
+        if (rc != 0)
+            return rc;
         q->notify_due = false;
     }
     q->sink->ops->status(q->sink, &status);
@@ -466,6 +469,7 @@ static void serve_pull(struct job *j, struct sink_queue *q)
     else if (status.why[0] != 0 && q->error[0] == 0)
         note_error(j, q, bytes_str(status.why));
     q->failures = status.failures;
+    return 0;
 }
 
 // Moves store_at forward for the sink's results: at once if no more are about to come.
@@ -495,10 +499,7 @@ int job_sinks_turn(struct job *j, bool *worked, struct err *e)
     int rc = all->unread ? read_rows(j, e) : 0;
     bool confirmed = is_confirmed(j);
     for (struct sink_queue *q = all->queues; q < all->queues + all->n && rc == 0; q++) {
-        if (q->pulls)
-            serve_pull(j, q);
-        else
-            rc = pump(j, q, confirmed, e);
+        rc = q->pulls ? serve_pull(j, q, e) : pump(j, q, confirmed, e);
         plan_commit(j, q);
         *worked = *worked || q->scanning;
     }
