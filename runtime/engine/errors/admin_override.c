@@ -233,7 +233,8 @@ static int reposition_all(struct repositioning *p, struct err *e)
     if (rc != 0 || (p->n == 0 && p->ruling == NULL))
         return rc;
     return job_transact(
-        p->c->job, &(struct job_transaction){.now = p->c->now, .write = write_offsets, .arg = p}, e);
+        p->c->job, &(struct job_transaction){.now = p->c->now, .write = write_offsets, .arg = p},
+        e);
 }
 
 static int override_input(const struct override_context *c, const struct plan_source *s,
