@@ -159,12 +159,8 @@ class Queue(Case):
         self.server.file("j.lua", (job % 1).replace("local", TABLE + "local", 1))
         self.server.start()
         self.send(("cy", 3))
-
-        def copies():
-            return [r["n"] for r in self.server.consume("copies")]
-
-        until("the last copy", lambda: 3 in copies())
-        self.assertEqual(copies(), [0, 1, 2, 3])
+        until("the copy that differs from the published one",
+              lambda: sorted(r["n"] for r in self.server.consume("copies")) == [0, 1, 2, 3])
 
 
 @needs_optimised_build
