@@ -65,7 +65,7 @@ int64_t job_counters_inputs(struct job *j)
 
         for (int k = 0; k < in->n_parts; k++) {
             const struct input_part *p = &in->parts[k];
-            int64_t durable = j->sealed.waiting ? p->before.committed : p->next;
+            int64_t durable = job_has_sealed_step(j) ? p->before.committed : p->next;
 
             if (p->source != i || durable < 0 || p->stable <= durable)
                 continue;
@@ -76,4 +76,13 @@ int64_t job_counters_inputs(struct job *j)
         j->tally.lag[in->sources[i].node] = lag;
     }
     return oldest;
+}
+
+int64_t job_meters(struct job *j, struct meter *out)
+{
+    pthread_mutex_lock(&j->lock);
+    int64_t busy_ns = j->busy_ns;
+    memcpy(out, j->meters, (size_t)j->plan->n_nodes * sizeof *out);
+    pthread_mutex_unlock(&j->lock);
+    return busy_ns;
 }

@@ -27,7 +27,6 @@ enum {
     ANSWER_WAIT_MS = 1000, // the longest sleep while an answer is on its way, which wakes the job
     PLAIN_FACTOR_MAX = 32, // a job whose records keep failing wastes one part in this many
     REREAD_BYTES = 256,    // reading this much state again costs about as much as a record
-    SAMPLES_KEPT_MAX = 1000
 };
 
 struct job_tick {
@@ -52,8 +51,7 @@ struct step_timing {
 
 // A step whose commit is queued (pipeline/pipeline.h), with what is announced once it is durable.
 struct job_sealed {
-    bool wanted;  // whether the open step is to be sealed
-    bool waiting; // whether a step is sealed
+    enum step_stage stage; // NONE, SEALED or LOST
     bool was_optimistic;
     bool was_full; // whether the last step was ended by the memory budget
     int64_t records, started, busy_ns;
@@ -67,6 +65,9 @@ struct job {
     const struct plan *plan;
     struct store *store;       // the pipeline's, if there is one
     struct pipeline *pipeline; // may be NULL
+    enum step_stage stage;     // the stage of the open step (step.h); only job_move changes it
+    enum step_outcome outcome; // how the last attempt at a step has ended, until the turn ends
+    bool has_new_commit;       // a commit has become durable that no turn has reported
     struct job_sealed sealed;
     struct inputs in;
     struct run run;
@@ -95,8 +96,6 @@ struct job {
     bool optimistic;      // the open step defers its writes to tables (tables_ops.defer)
     int64_t plain_left;   // the records to commit before a step is optimistic again
     int64_t plain_factor; // the last such number, in multiples of the step that had to be redone
-    int64_t lost_records; // the records of a sealed step that has failed
-    bool again;           // a failed step is to be run again at once
     bool absent;          // the job waits for a topic or file that does not exist
     int64_t missed_ms;    // see job_status
     bool uninformed;      // the last try lacked an answer from a cluster
@@ -131,6 +130,11 @@ struct job {
     int64_t busy_ns;      // the time of all committed steps
 };
 
+static inline bool job_has_sealed_step(const struct job *j)
+{
+    return j->sealed.stage == STAGE_SEALED;
+}
+
 // The clock that ticks and event time go by.
 static inline int64_t job_clock(const struct job *j)
 {
@@ -154,15 +158,15 @@ static inline void job_set_careful(struct job *j)
 
 // --- job_step.c ---
 
-// Takes one step, if there is a reason for one. *worked is set when something was committed.
-int job_step(struct job *j, bool *worked, int64_t *wait, struct err *e) LEAT_CHECKED;
+// Takes one step, if there is a reason for one, and sets j->outcome.
+int job_step(struct job *j, int64_t *wait, struct err *e) LEAT_CHECKED;
 // Takes everything in memory back to what is committed.
 int job_abort(struct job *j, struct err *e) LEAT_CHECKED;
 // Waits for the sealed step between steps, and handles its failure like that of any step.
 int job_drain(struct job *j, struct err *e) LEAT_CHECKED;
 // After the flush, refreshes the materialized views and emits their changes, which may write tables
-// again. Sets the phase to which an error belongs.
-int job_maintain_views(struct job *j, enum step_phase *phase, struct err *e) LEAT_CHECKED;
+// again.
+int job_maintain_views(struct job *j, struct err *e) LEAT_CHECKED;
 
 // --- job_process_record.c ---
 
@@ -198,42 +202,26 @@ int job_born_failed(void *arg, struct operator *o, enum plan_port port, struct e
 // Makes a record of a parked row and runs it from where it entered.
 int job_run_again(struct job *j, const struct parked_row *row, struct err *e) LEAT_CHECKED;
 
-// --- job_debezium.c ---
-
-// Runs or parks a partition's head. Returns 1 if the job stops before it.
-typedef int job_enter_cb(struct job *j, struct input_part *p, struct err *e);
-
-enum { JOB_DEBEZIUM_DONE = 1 };
-
-// Applies the head's event.change, and calls `enter` for each record that results from it. With
-// `omit`, a row's change only reaches the source's state. Returns like `enter`.
-int job_debezium_record(struct job *j, struct input_part *p, job_enter_cb *enter, bool omit,
-                        struct err *e) LEAT_CHECKED;
-// Prepares an event of any source for a retry or a dry run. `class` is the result of input_decode.
-// Returns 0 if the event must now enter the plan, JOB_DEBEZIUM_DONE if it must not, or an error.
-int job_debezium_again(struct job *j, const struct input_source *s, struct event *ev, int class,
-                       struct err *e) LEAT_CHECKED;
-
-// Returns the head's change if its source has format = "debezium" and the record is one, else NULL.
-static inline const struct debezium_change *job_change_of(const struct input_part *p)
-{
-    return p->class != LEAT_ECRASH ? p->event.change : NULL;
-}
-
 // --- job_commit.c ---
 
 // Puts a pipeline in front of the store, if the job can use one.
 void job_commit_init(struct job *j);
 void job_commit_deinit(struct job *j);
-// Tests whether the next step is unlikely to roll a record back.
-bool job_expects_no_rollback(const struct job *j);
+// Tests the invariants of the stages in which the job's steps are.
+bool job_is_sound(const struct job *j);
+// Moves the open step to its next stage. An abort also ends a sealed step that is lost.
+void job_move(struct job *j, enum step_event event);
+// Tests whether the open step may take the shortcut, as things stand now.
+bool job_may(const struct job *j, enum step_shortcut shortcut);
 // These choose which writes are deferred: before a step begins, and before its flush. The first
 // also sets the memory that the step borrows.
 void job_commit_begin(struct job *j);
 void job_commit_flush(struct job *j);
-// Commits or seals the open step. After an error the caller aborts.
+// Writes the deliveries, the sinks' results and the outputs of the open transaction.
+int job_write_outputs(struct job *j, struct err *e) LEAT_CHECKED;
+// Commits or seals the open step, and sets j->outcome. After an error the caller aborts.
 int job_commit(struct job *j, struct err *e) LEAT_CHECKED;
-// Commits a transaction that has only moved the inputs' positions.
+// Commits the inputs' positions in a transaction of their own. After an error the caller aborts.
 int job_commit_offsets(struct job *j, struct err *e) LEAT_CHECKED;
 // Waits until no step is sealed. If one fails, the store returns errors until the job aborts.
 void job_confirm(struct job *j);

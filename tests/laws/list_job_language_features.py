@@ -35,7 +35,6 @@ NOT_GENERATED = {
     "events": "is part of that run",
     "from.on_bad_key*": "the tests' producer sends each key to its shard",
     "job.partitioner*": "the outputs that a run reads back are partitioned with murmur2",
-    "changelog": "has no model yet; see jobs/table_changelog.lua and jobs/view_changelog.lua",
     "to.delivery": "is refused",
     "process.upgrade": "runs only when the job's code changes",
     "job.rebuild*": "needs a server with two versions",

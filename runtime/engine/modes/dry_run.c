@@ -14,6 +14,7 @@
 #include "runtime/engine/modes/dry_run.h"
 
 #include "runtime/engine/class.h"
+#include "runtime/engine/input/source_stage.h"
 #include "runtime/engine/job_parts.h"
 #include "runtime/engine/sinks/delivery_buffer.h"
 #include "runtime/plan/sinks/topic_pattern.h"
@@ -224,13 +225,13 @@ static int enter(struct job *j, const struct input_source *s, struct dry_run *d,
     rc = input_decode(s, &raw, &ev, e);
     parking_begin(&j->parking,
                   holds_own(bytes_str(n->id), ev.change != NULL ? ev.key_raw : d->record.key));
-    rc = job_debezium_again(j, s, &ev, rc, e);
+    rc = source_stage_again(&j->run, s, &ev, rc, e);
     if (rc == 0) {
         d->time = ev.time;
         rc = run_enter(&j->run, s->node, OUT_MAIN, &ev, e);
     }
     note_holder(&j->parking, d);
-    return rc == JOB_DEBEZIUM_DONE ? 0 : rc;
+    return rc == SOURCE_STAGE_DONE ? 0 : rc;
 }
 
 static int run_through(struct job *j, struct dry_run *d, struct err *e)
@@ -247,10 +248,12 @@ static int run_through(struct job *j, struct dry_run *d, struct err *e)
             rc = enter(j, &j->in.sources[i], d, e);
     if (rc == 0)
         rc = run_settle(r, e);
-    if (rc == 0)
+    if (rc == 0) {
+        job_move(j, STEP_ON_FLUSH);
         rc = run_flush(r, e);
+    }
     if (rc == 0 && j->store->views != NULL)
-        rc = job_maintain_views(j, &(enum step_phase){STEP_FLUSH}, e);
+        rc = job_maintain_views(j, e);
     if (rc == 0)
         note_results(d, r);
     if (class_of(rc) == 0 && rc != LEAT_EOVERRUN)
@@ -301,8 +304,10 @@ int dry_run(struct job *j, struct dry_run *d, struct err *e)
     int rc = j->store->ops->begin(j->store, d->now, e);
     if (rc != 0)
         return rc;
+    job_move(j, STEP_ON_BEGIN);
     rc = run_observed(j, d, e);
     j->store->ops->abort(j->store);
+    job_move(j, STEP_ON_ABORT);
     run_aborted(&j->run);
     delivery_buffer_clear(j->run.deliveries);
     int restored = run_time_restore(j->time, j->now, e);

@@ -18,7 +18,7 @@
 //      returns to its last durable commit, and repeats the records without deferring, so that an
 //      error is attributed to the same record as without a pipeline.
 //
-// job_commit.c is the job's side, with the state table.
+// job_commit.c is the job's side, and step.h has the state table.
 #ifndef LEAT_ENGINE_PIPELINE_PIPELINE_H
 #define LEAT_ENGINE_PIPELINE_PIPELINE_H
 
@@ -40,7 +40,8 @@ struct pipeline_times {
 };
 
 // Tests whether a plan can use a pipeline. Tables that are watched or keep time are read all along.
-bool pipeline_suits(const struct plan *p);
+// If it cannot, the first reason is appended to `why`, which may be NULL.
+bool pipeline_suits(const struct plan *p, struct buf *why);
 // Wraps a store, which must outlive the pipeline. For `threaded` see write_queue_new.
 struct pipeline *pipeline_new(struct store *inner, struct clock *clock, bool threaded);
 void pipeline_free(struct pipeline *p);

@@ -160,11 +160,11 @@ static bool gets_outbox_tombstones(const struct plan *p, const struct plan_node 
 static int line_of_revived_tombstone(const struct plan *p, enum language_rule rule)
 {
     for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
-        const struct plan_field *fields = NULL;
+        const struct field_write *writes = n->effects->writes;
         bool asks = (n->traits.rules & RULE_BIT(rule)) != 0 && !n->on_changelog;
 
-        for (int i = asks ? n->word->fields(n, &fields) : 0; i-- > 0;)
-            if (fields[i].expr.compiled != NULL && expr_reads_meta(fields[i].expr.compiled) &&
+        for (size_t i = 0; asks && i < n->effects->n_writes; i++)
+            if (writes[i].expr->compiled != NULL && expr_reads_meta(writes[i].expr->compiled) &&
                 gets_outbox_tombstones(p, n))
                 return n->line;
     }

@@ -117,7 +117,7 @@ void declare_write(struct declaring *d, struct field_write write);
 
 // --- for the plan ---
 
-// Fills the table sets. It runs first, and again whenever a pass has added tables or views' sources.
+// Fills the table sets. It runs first, and again after the passes that change what they depend on.
 void plan_pass_table_sets(struct plan *p);
 // Fills the uses and writes of fields, once expressions are compiled and tables are complete.
 void plan_pass_field_sets(struct plan *p);

@@ -135,42 +135,35 @@ static void follow_input(struct walk *w, const struct plan_node *n, struct bytes
     }
 }
 
+static struct walk walk_use(const struct plan *p, const struct plan_node *n,
+                            const struct field_use *use, struct arena *a)
+{
+    struct walk w = {.plan = p, .arena = a};
+
+    if (use->expr != NULL)
+        follow_expr(&w, n, use->expr, DERIVED_COPY);
+    else
+        follow_input(&w, n, use->name, DERIVED_COPY);
+    return w;
+}
+
 const struct lineage_origin *lineage_of_field(const struct plan *p, const struct plan_node *n,
                                               struct bytes name, struct arena *a)
 {
-    struct walk w = {.plan = p, .arena = a};
-
-    follow_input(&w, n, name, DERIVED_COPY);
-    return w.found;
-}
-
-const struct lineage_origin *lineage_of_expr(const struct plan *p, const struct plan_node *n,
-                                             const struct plan_expr *x, struct arena *a)
-{
-    struct walk w = {.plan = p, .arena = a};
-
-    follow_expr(&w, n, x, DERIVED_COPY);
-    return w.found;
+    return walk_use(p, n, &(struct field_use){.name = name}, a).found;
 }
 
 const struct lineage_origin *lineage_of_use(const struct plan *p, const struct plan_node *n,
                                             const struct field_use *use, struct arena *a)
 {
-    return use->expr != NULL ? lineage_of_expr(p, n, use->expr, a)
-                             : lineage_of_field(p, n, use->name, a);
+    return walk_use(p, n, use, a).found;
 }
 
 bool lineage_has_key(const struct plan *p, const struct plan_node *n, const struct field_use *use,
                      struct arena *a)
 {
-    struct walk w = {.plan = p, .arena = a};
-
     for (int i = 0; i < n->n_key_names && use->expr == NULL; i++)
         if (bytes_eq_str(use->name, n->key_names[i]))
             return true;
-    if (use->expr != NULL)
-        follow_expr(&w, n, use->expr, DERIVED_COPY);
-    else
-        follow_input(&w, n, use->name, DERIVED_COPY);
-    return w.has_key;
+    return walk_use(p, n, use, a).has_key;
 }

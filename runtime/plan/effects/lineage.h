@@ -28,8 +28,6 @@ struct lineage_origin {
 
 const struct lineage_origin *lineage_of_field(const struct plan *p, const struct plan_node *n,
                                               struct bytes name, struct arena *a);
-const struct lineage_origin *lineage_of_expr(const struct plan *p, const struct plan_node *n,
-                                             const struct plan_expr *x, struct arena *a);
 const struct lineage_origin *lineage_of_use(const struct plan *p, const struct plan_node *n,
                                             const struct field_use *use, struct arena *a);
 
