@@ -126,8 +126,8 @@ void plan_pass_field_sets(struct plan *p);
 bool plan_expr_is_key(const struct plan_expr *x);
 // Returns whether the node uses the table in one of the modes.
 bool plan_node_uses(const struct plan_node *n, int table, unsigned modes);
-// Returns whether the node writes the table, or a table that the view reads. A function whose tables
-// are unknown counts only for those that have no other writer.
+// Returns whether the node writes the table, or a table that the view reads. A function whose
+// tables are unknown counts only for those that have no other writer.
 bool plan_node_feeds(const struct plan *p, const struct plan_node *n, int table);
 // Returns a source that feeds the table while another one reaches the reader, or NULL.
 const struct plan_node *plan_racing_source(const struct plan *p, int reader, int table);
