@@ -24,6 +24,12 @@ uint64_t run_origin(struct run *r, const struct event *ev)
     return 0;
 }
 
+struct bytes event_header(const struct event *ev, const char *name)
+{
+    (void)ev, (void)name;
+    UNREACHABLE("the fake run has no entities");
+}
+
 int64_t event_sequence(const struct plan *p, const struct event *ev)
 {
     (void)p, (void)ev;
