@@ -82,8 +82,7 @@ def _topics(job):
 
 def _statement(job, page):
     """Returns SQL for one string: lists are separated by `|`, their items by `;`."""
-    # A Lua error begins with the job's directory, whose number differs between the job's runs.
-    reason = "state || ' ' || coalesce(class || ': ' || ltrim(message, '0123456789/'), '')"
+    reason = "state || ' ' || coalesce(class || ': ' || message, '')"
     lists = ["select count(*) as x from _leat_late", f"select hex({reason}) as x from _leat_parked"]
     for o in job.outputs:
         if o.format == "table":
@@ -179,7 +178,9 @@ def _result(job, text):
             found[o.name] = [_delivery(o, item) for item in items]
         else:
             found[o.name] = [_record(o, item) for item in items]
-    return Result(None, found, int(late[0]), [_cell("key", x) for x in parked], raw)
+    # A Lua error names the job's directory, whose number differs between the job's runs.
+    reasons = [re.sub(r"\b\d+/job\.lua", "job.lua", _cell("key", x)) for x in parked]
+    return Result(None, found, int(late[0]), reasons, raw)
 
 
 def _copies_check(copies, result):
