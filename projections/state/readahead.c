@@ -20,6 +20,7 @@
 #include "runtime/base/clock.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
+#include "runtime/base/thread_start.h"
 
 enum { AHEAD_THREADS = 8, AHEAD_CACHE_BYTES = 1024 * 1024 };
 
@@ -145,7 +146,7 @@ static struct readahead *start_threads(const char *path)
 
         *t = (struct ahead_thread){.all = a, .id = i};
         arena_init(&t->scratch);
-        if (pthread_create(&t->thread, NULL, thread_main, t) != 0)
+        if (thread_start(&t->thread, "read-ahead", thread_main, t) != 0)
             break;
         a->n_threads++;
     }

@@ -15,6 +15,7 @@
 #include "runtime/api/broker_appender.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/thread_wakeup.h"
 #include "runtime/connect/kafka/external_cluster.h"
 #include "runtime/connect/kafka/kafka_appender.h"
@@ -364,7 +365,8 @@ static int check_room(struct waiters *all, size_t n_bytes, struct err *e)
         return err_set(e, LEAT_ELIMIT, "%d MiB of commands are already waiting for their results",
                        COMMAND_WAITING_BYTES_MAX >> 20);
     }
-    all->has_thread = all->has_thread || pthread_create(&all->thread, NULL, thread_main, all) == 0;
+    all->has_thread =
+        all->has_thread || thread_start(&all->thread, "command-results", thread_main, all) == 0;
     return all->has_thread ? 0 : err_set(e, LEAT_ENOMEM, "the server cannot start a thread");
 }
 

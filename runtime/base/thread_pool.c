@@ -4,6 +4,7 @@
 #include <signal.h>
 
 #include "runtime/base/lock_assertions.h"
+#include "runtime/base/thread_start.h"
 
 void thread_pool_init(struct thread_pool *c, int threads_max)
 {
@@ -49,7 +50,7 @@ static void add_thread(struct thread_pool *c)
 
     sigfillset(&all); // only the main thread handles signals
     pthread_sigmask(SIG_SETMASK, &all, &old);
-    if (pthread_create(&c->threads[c->n_threads], NULL, worker_main, c) == 0)
+    if (thread_start(&c->threads[c->n_threads], "pool", worker_main, c) == 0)
         c->n_threads++;
     pthread_sigmask(SIG_SETMASK, &old, NULL);
 }

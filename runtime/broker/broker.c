@@ -15,6 +15,7 @@
 #include "runtime/base/blocking_assert.h"
 #include "runtime/base/host_port_address.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/core.h"
 #include "runtime/broker/lease_check.h"
@@ -249,7 +250,7 @@ static int start_threads(struct broker *b, struct err *e)
     if (rc == 0)
         rc = maintenance_start(&b->keeper, e);
     if (rc == 0) {
-        rc = pthread_create(&b->thread, NULL, run_loop, b);
+        rc = thread_start(&b->thread, "network", run_loop, b);
         if (rc != 0) {
             rc = err_errno(e, rc, "cannot start the network thread");
             maintenance_stop(&b->keeper);

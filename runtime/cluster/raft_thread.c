@@ -7,6 +7,7 @@
 #include "runtime/base/clock.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/random.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 #include "runtime/cluster/raft_db.h"
 #include "runtime/cluster/raft_network.h"
@@ -431,7 +432,6 @@ static void *run_loop(void *arg)
 {
     struct raft_thread *t = arg;
 
-    (void)pthread_setname_np(pthread_self(), "raft");
     loop_run(t->loop);
     return NULL;
 }
@@ -446,7 +446,7 @@ int raft_thread_start(struct raft_thread *t, struct err *e)
     t->deadline = timer_new(t->loop, on_deadline, t);
     timer_arm(t->tick, 0);
     timer_arm(t->deadline, 0);
-    if (pthread_create(&t->thread, NULL, run_loop, t) != 0)
+    if (thread_start(&t->thread, "raft", run_loop, t) != 0)
         return err_set(e, LEAT_ELIMIT, "cannot start the thread of Raft");
     t->is_started = true;
     return 0;

@@ -8,6 +8,7 @@
 #include "runtime/cluster/replica_thread.h"
 
 #include "runtime/base/heap.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/core.h"
 #include "runtime/cluster/replica_internal.h"
@@ -354,7 +355,7 @@ int replica_thread_start(struct replica_thread *t, struct err *e)
                                      });
     t->tick = timer_new(t->loop, on_tick, t);
     arm_tick(t);
-    int rc = pthread_create(&t->thread, NULL, run_loop, t);
+    int rc = thread_start(&t->thread, "log-replica", run_loop, t);
     t->is_started = rc == 0;
     return rc == 0 ? 0 : err_errno(e, rc, "cannot start the replica thread");
 }

@@ -11,6 +11,7 @@
 #include "runtime/base/cond_timed_wait.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/limits.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/http/http_internal.h"
 #include "runtime/record/json_put.h"
 
@@ -91,7 +92,7 @@ bool ticker_start(struct http_call *c)
     pthread_mutex_lock(&s->lock);
     if (s->stopping)
         why = "the server is stopping";
-    else if (s->has_ticker || pthread_create(&s->ticker, NULL, ticker_run, s) == 0)
+    else if (s->has_ticker || thread_start(&s->ticker, "http-ticker", ticker_run, s) == 0)
         s->has_ticker = true;
     else
         why = "the server cannot start a thread";

@@ -11,6 +11,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/base/thread.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/io/fs.h"
 
 enum {
@@ -89,7 +90,6 @@ static void *run_prober(void *arg)
     struct fs *fs = fs_posix();
     struct fs_file *file = NULL;
 
-    (void)pthread_setname_np(pthread_self(), "disk-probe");
     do {
         if (file == NULL && open_probe(l, &file) != 0) {
             continue;
@@ -140,7 +140,6 @@ static void *run_watcher(void *arg)
     struct lease *l = arg;
     int64_t ticked_ms = now_ms();
 
-    (void)pthread_setname_np(pthread_self(), "lease");
     while (wakeup_wait(&l->watcher.wakeup, TICK_MS)) {
         int64_t now = now_ms();
 
@@ -167,9 +166,10 @@ struct lease *lease_new(const struct lease_config *config)
     return l;
 }
 
-static int start_thread(struct lease *l, struct thread *t, void *(*run)(void *), struct err *e)
+static int start_thread(struct lease *l, struct thread *t, const char *name, void *(*run)(void *),
+                        struct err *e)
 {
-    int rc = pthread_create(&t->id, NULL, run, l);
+    int rc = thread_start(&t->id, name, run, l);
 
     t->started = rc == 0;
     return rc == 0 ? 0 : err_errno(e, rc, "cannot start a thread for the lease");
@@ -186,9 +186,11 @@ static void join_thread(struct thread *t)
 
 int lease_start(struct lease *l, struct err *e)
 {
-    int rc = start_thread(l, &l->watcher, run_watcher, e);
+    int rc = start_thread(l, &l->watcher, "lease", run_watcher, e);
 
-    return rc == 0 && l->config.data_dir != NULL ? start_thread(l, &l->prober, run_prober, e) : rc;
+    return rc == 0 && l->config.data_dir != NULL
+               ? start_thread(l, &l->prober, "disk-probe", run_prober, e)
+               : rc;
 }
 
 void lease_stop(struct lease *l)

@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 
 #include "runtime/base/cpu_count.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/jobs/job_subjects.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
@@ -49,8 +50,8 @@ struct job_load *parallel_load_run(const char *const *files, size_t n,
         l.loads[i].job = hosted_job_new(files[i]);
         l.asked[i].n = 0;
     }
-    // The calling thread loads job files too, so a failed pthread_create only slows down startup.
-    while (n_others + 1 < wanted && pthread_create(&others[n_others], NULL, take_loads, &l) == 0)
+    // The calling thread loads job files too, so a failed thread_start only slows down startup.
+    while (n_others + 1 < wanted && thread_start(&others[n_others], "loader", take_loads, &l) == 0)
         n_others++;
     take_loads(&l);
     while (n_others > 0)

@@ -3,6 +3,7 @@
 
 #include "runtime/base/cond_timed_wait.h"
 #include "runtime/base/lock_assertions.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
 #include "runtime/plan/plan_shard.h"
@@ -185,7 +186,7 @@ int worker_start(struct worker *w, const struct job_config *c, struct job_io *po
     rc = job_open(&w->job, c, e);
     if (rc != 0)
         return rc;
-    if (pthread_create(&w->thread, NULL, worker_run, w) != 0)
+    if (thread_start(&w->thread, "job", worker_run, w) != 0)
         return err_set(e, LEAT_ENOMEM, "job %s: cannot start its thread", c->plan->job);
     w->started = true;
     return 0;

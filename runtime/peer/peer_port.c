@@ -7,6 +7,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/host_port_address.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 #include "runtime/io/crypto.h"
 #include "runtime/io/listener.h"
@@ -317,7 +318,7 @@ int peer_port_open(struct peer_port **out, const struct peer_config *config,
     }
     if (rc == 0)
         rc = choose_address(port, config, toward, e);
-    if (rc == 0 && pthread_create(&port->thread, NULL, run_loop, port) != 0)
+    if (rc == 0 && thread_start(&port->thread, "peer", run_loop, port) != 0)
         rc = err_set(e, LEAT_ELIMIT, "cannot start the thread of the peer port");
     if (rc < 0) {
         port_free(port);

@@ -9,6 +9,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/thread_wakeup.h"
 #include "runtime/base/trace.h"
 #include "runtime/replication/applier.h"
@@ -657,7 +658,6 @@ static void *run(void *arg)
 {
     struct replica *r = arg;
 
-    pthread_setname_np(pthread_self(), "replica");
     while (r->state != REPLICA_STATE_CLOSED) {
         int64_t sleep_ms = replica_step(r);
 
@@ -698,7 +698,7 @@ int replica_open(const struct replica_options *options, struct replica **out, st
     pthread_mutex_init(&r->lock, NULL);
     wakeup_init(&r->wakeup);
     options->log->watch(options->log, wake, r);
-    int error = options->simulation != NULL ? 0 : pthread_create(&r->thread, NULL, run, r);
+    int error = options->simulation != NULL ? 0 : thread_start(&r->thread, "replica", run, r);
     if (error != 0) {
         destroy(r);
         return err_errno(e, error, "cannot start the replica's thread for %s", options->directory);

@@ -20,6 +20,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/thread_wakeup.h"
 #include "runtime/db/commit_gate.h"
 #include "runtime/db/db_capture.h"
@@ -359,7 +360,6 @@ static void *shipper_run(void *arg)
 {
     struct shipper *s = arg;
 
-    (void)pthread_setname_np(pthread_self(), "shipper");
     for (int64_t ms = shipper_step(s); !has_ended(s); ms = shipper_step(s))
         if (ms > 0)
             (void)wakeup_wait(&s->wakeup, ms);
@@ -425,7 +425,7 @@ int shipper_start(const struct shipper_options *o, struct shipper **out, struct 
     if (rc == 0)
         s->builder = shipment_builder_new(o, s->source, (struct shipment_sink){append, s});
     if (rc == 0 && !o->threadless) {
-        s->has_thread = pthread_create(&s->thread, NULL, shipper_run, s) == 0;
+        s->has_thread = thread_start(&s->thread, "shipper", shipper_run, s) == 0;
         if (!s->has_thread)
             rc = err_set(e, LEAT_ENOMEM, "cannot start a thread to replicate %s", o->directory);
     }

@@ -6,6 +6,7 @@
 #include "runtime/auth/audit_queue.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 #include "runtime/broker/access_control.h"
 #include "runtime/broker/broker_role.h"
@@ -215,7 +216,7 @@ int audit_writer_start(struct audit_writer *w, struct err *e)
 {
     if (w == NULL)
         return 0;
-    int rc = pthread_create(&w->thread, NULL, run, w);
+    int rc = thread_start(&w->thread, "audit", run, w);
 
     if (rc != 0)
         return err_errno(e, rc, "cannot start the audit thread (check ulimit -u and TasksMax)");

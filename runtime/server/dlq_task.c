@@ -27,6 +27,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
 #include "runtime/base/random.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 #include "runtime/base/plural.h"
 #include "runtime/plan/plan_shard.h"
@@ -264,7 +265,7 @@ static int admit(struct tasks *all, struct task *t, char id[TASK_ID_SIZE], struc
         }
     int n_shards = t->shard != PARKED_NO_SHARD ? t->work->job->plan->shard.count : 1;
     if (!make_room(all, (size_t)(TASKS_MAX + n_shards - 1)) ||
-        pthread_create(&t->thread, NULL, task_run, t) != 0)
+        thread_start(&t->thread, "bulk-action", task_run, t) != 0)
         return err_set(e, LEAT_EBUSY, "too many tasks are running: wait for one, or stop it");
     memcpy(id, t->id, TASK_ID_SIZE);
     all->list[all->n++] = t;

@@ -41,6 +41,7 @@
 
 #include "runtime/base/cond_timed_wait.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/thread_start.h"
 
 #define TICK_MS 50
 #define REST_S 10
@@ -247,7 +248,7 @@ static int start_thread(struct watchdog *w)
     pthread_attr_setstacksize(&attr, WATCHER_STACK_BYTES);
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &old);
-    rc = pthread_create(&w->thread, &attr, watch, w);
+    rc = thread_start_with(&w->thread, &attr, "watchdog", watch, w);
     pthread_sigmask(SIG_SETMASK, &old, NULL);
     pthread_attr_destroy(&attr);
     return rc;

@@ -190,6 +190,8 @@ CASES = {
         ({LOG: 'int x = fail_switch("nosync");'}, "no test uses the switch nosync"),
     "a switch with a control":
         ({LOG: 'int x = fail_switch("nosync");', "tests/controls.txt": "nosync log\n"}, None),
+    "a thread without a name": ({LOG: "int x = pthread_create();"}, "use thread_start"),
+    "a thread of a test": ({TEST: "int x = pthread_create();"}, None),
     "a header that nobody includes": ({"runtime/log/b.h": ""}, "is included by nobody"),
     "a function that only its own file uses":
         ({HEADER: "int f(void);\n", LOG: function(4) + "int x = f();\n"},

@@ -3,6 +3,7 @@
 
 #include "runtime/base/cond_timed_wait.h"
 #include "runtime/base/minmax.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/broker/core.h"
 
 enum { FIRST_MS = 1000, PAUSE_MS_MIN = 5 };
@@ -91,7 +92,7 @@ static void *maintenance_run(void *arg)
 int maintenance_start(struct maintenance *k, struct err *e)
 {
     k->stopping = k->notified = false;
-    int rc = pthread_create(&k->thread, NULL, maintenance_run, k);
+    int rc = thread_start(&k->thread, "maintenance", maintenance_run, k);
     k->started = rc == 0;
     return rc == 0 ? 0 : err_errno(e, rc, "cannot start the retention thread");
 }

@@ -5,6 +5,7 @@
 
 #include "runtime/base/array.h"
 #include "runtime/base/random.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 #include "runtime/base/thread_wakeup.h"
 #include "runtime/broker/core.h"
@@ -365,7 +366,7 @@ struct scrubber *scrubber_new(struct broker *b)
 
 int scrubber_start(struct scrubber *s, struct err *e)
 {
-    int rc = s->started ? 0 : pthread_create(&s->thread, NULL, scrubber_run, s);
+    int rc = s->started ? 0 : thread_start(&s->thread, "scrubber", scrubber_run, s);
 
     s->started = rc == 0;
     return rc == 0 ? 0 : err_errno(e, rc, "cannot start the scrubber thread");

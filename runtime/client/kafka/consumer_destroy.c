@@ -5,6 +5,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/list.h"
 #include "runtime/base/thread.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 
 enum { DESTROY_MS_MAX = 5000 };
@@ -32,7 +33,6 @@ static void destroy_now(struct closing *c)
 
 static void *run_thread(void *closing)
 {
-    (void)pthread_setname_np(pthread_self(), "kafka-close");
     destroy_now(closing);
     return NULL;
 }
@@ -46,7 +46,7 @@ void consumer_destroy(const struct rdk *r, rd_kafka_t *rk)
     pthread_mutex_lock(&lock);
     list_push(&closing_handles, &c->link);
     pthread_mutex_unlock(&lock);
-    if (pthread_create(&thread, NULL, run_thread, c) != 0)
+    if (thread_start(&thread, "kafka-close", run_thread, c) != 0)
         destroy_now(c);
     else if (!thread_join_or_detach(thread, DESTROY_MS_MAX))
         trace(TRACE_WARN, "librdkafka",

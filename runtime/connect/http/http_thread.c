@@ -11,6 +11,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/thread.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 #include "runtime/connect/http/http_transfer.h"
 
@@ -177,7 +178,6 @@ static void *run(void *arg)
     struct http_thread *t = arg;
     int running;
 
-    (void)pthread_setname_np(pthread_self(), "http-sink");
     (void)refresh_endpoint(t, &(struct err){0}); // a wrong path shows before the first record
     while (exchange_with_job(t)) {
         start_waiting_requests(t);
@@ -232,7 +232,7 @@ int http_thread_start(struct http_thread **out, const struct sink_settings *sett
     http_endpoint_init(&t->endpoint, settings);
     t->event_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     rc = t->event_fd >= 0 ? open_transfers(t, e) : err_errno(e, errno, "eventfd");
-    if (rc == 0 && pthread_create(&t->thread.id, NULL, run, t) != 0)
+    if (rc == 0 && thread_start(&t->thread.id, "http-sink", run, t) != 0)
         rc = err_set(e, LEAT_ENOMEM, "cannot start the thread of sink %s", settings->name);
     if (rc != 0) {
         close_transfers(t);

@@ -9,6 +9,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/lock_assertions.h"
 #include "runtime/base/number.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/connect/kafka/election_internal.h"
 
 enum {
@@ -349,9 +350,10 @@ void candidate_superseded(struct candidate *c)
 
 // --- lifecycle ---
 
-static int start_thread(struct thread *t, void *(*run)(void *), void *arg, struct err *e)
+static int start_thread(struct thread *t, const char *name, void *(*run)(void *), void *arg,
+                        struct err *e)
 {
-    t->started = pthread_create(&t->id, NULL, run, arg) == 0;
+    t->started = thread_start(&t->id, name, run, arg) == 0;
     return t->started ? 0 : err_set(e, LEAT_ENOMEM, "cannot start a thread for the election");
 }
 
@@ -374,7 +376,8 @@ static void owner_group_free(struct owner_group *g)
 static int add_group(struct election *election, const char *job, int count, struct err *e)
 {
     if (!election->heartbeats.started) {
-        if (start_thread(&election->heartbeats, process_heartbeats_run, election, e) != 0)
+        if (start_thread(&election->heartbeats, "kafka-heartbeat", process_heartbeats_run, election,
+                         e) != 0)
             return LEAT_ENOMEM;
         election->refs++;
     }
@@ -387,7 +390,7 @@ static int add_group(struct election *election, const char *job, int count, stru
     for (int i = 0; i < count; i++)
         g->candidates[i] = (struct candidate){.group = g};
     wakeup_init(&g->thread.wakeup);
-    if (start_thread(&g->thread, owner_group_run, g, e) != 0) {
+    if (start_thread(&g->thread, "kafka-owners", owner_group_run, g, e) != 0) {
         owner_group_free(g);
         return LEAT_ENOMEM;
     }

@@ -6,6 +6,7 @@
 #include "runtime/base/clock.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/thread.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 #include "runtime/connect/kafka/consumer_handle.h"
 #include "runtime/connect/kafka/metadata_thread.h"
@@ -193,7 +194,7 @@ struct entity_topic_monitor *entity_topic_monitor_new(struct external *x,
         .verdict.code = LEAT_EAGAIN};
     pthread_mutex_init(&m->lock, NULL);
     wakeup_init(&m->thread.wakeup);
-    m->thread.started = pthread_create(&m->thread.id, NULL, thread_main, m) == 0;
+    m->thread.started = thread_start(&m->thread.id, "kafka-entities", thread_main, m) == 0;
     if (!m->thread.started) {
         m->refs--;
         err_set(&m->verdict, LEAT_ESTOPPED,

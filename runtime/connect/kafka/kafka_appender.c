@@ -9,6 +9,7 @@
 
 #include "runtime/base/hashmap.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/client/kafka/librdkafka_common_config.h"
 #include "runtime/connect/kafka/producer.h"
 
@@ -99,7 +100,7 @@ static int open_producer(struct kafka_appender *k, struct err *e)
         k->rdk.rd_kafka_conf_destroy(conf);
         return err_set(e, LEAT_EBUSY, "librdkafka cannot create a producer: %s", text);
     }
-    if (pthread_create(&k->thread, NULL, serve_reports, k) != 0) {
+    if (thread_start(&k->thread, "kafka-append", serve_reports, k) != 0) {
         k->rdk.rd_kafka_destroy(k->rk);
         k->rk = NULL;
         return err_set(e, LEAT_ENOMEM, "cannot start a thread for the producer of commands");

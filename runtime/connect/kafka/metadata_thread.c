@@ -19,6 +19,7 @@
 #include "runtime/base/hashmap.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 #include "runtime/connect/kafka/topic_admin.h"
 #include "runtime/connect/kafka/consumer_handle.h"
@@ -225,7 +226,8 @@ int external_open(struct external **out, const struct external_config *c, struct
         rc = open_consumer(x, e);
     if (rc == 0) {
         describe_library(x->rdk.version, &x->status);
-        x->thread.started = pthread_create(&x->thread.id, NULL, thread_main, external_ref(x)) == 0;
+        x->thread.started =
+            thread_start(&x->thread.id, "kafka-metadata", thread_main, external_ref(x)) == 0;
         x->refs -= !x->thread.started;
         if (!x->thread.started)
             rc = err_set(e, LEAT_ENOMEM, "cannot start a thread for the cluster");

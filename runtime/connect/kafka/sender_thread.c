@@ -5,6 +5,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 #include "runtime/connect/kafka/election.h"
 #include "runtime/connect/kafka/job_resource_names.h"
@@ -399,7 +400,7 @@ int sender_start(struct sender **out, struct external *x, const struct external_
     send_queue_init(&s->queue, c->marks, c->n_marks);
     pthread_mutex_init(&s->lock, NULL);
     wakeup_init(&s->wakeup);
-    if (pthread_create(&s->thread, NULL, run, s) != 0) {
+    if (thread_start(&s->thread, "kafka-send", run, s) != 0) {
         sender_free(s);
         return err_set(e, LEAT_ENOMEM, "cannot start the sender thread");
     }

@@ -22,6 +22,7 @@
 #include "runtime/base/array.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/lock_assertions.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/connect/kafka/job_resource_names.h"
 #include "runtime/connect/kafka/source_internal.h"
 
@@ -331,12 +332,12 @@ static struct kafka_source_topic *topic_named(struct kafka_source *in, const cha
     return t;
 }
 
-static bool start(struct kafka_source *in, struct thread *t, void *(*run)(void *))
+static bool start(struct kafka_source *in, struct thread *t, const char *name, void *(*run)(void *))
 {
     if (t->started)
         return true;
     in->refs++;
-    t->started = pthread_create(&t->id, NULL, run, in) == 0;
+    t->started = thread_start(&t->id, name, run, in) == 0;
     in->refs -= !t->started;
     return t->started;
 }
@@ -345,7 +346,8 @@ static int source_topic(struct source *s, const char *name, struct source_topic 
 {
     struct kafka_source *in = container_of(s, struct kafka_source, source);
 
-    if (!start(in, &in->poller, poller_run) || !start(in, &in->fetcher, fetcher_run))
+    if (!start(in, &in->poller, "kafka-poll", poller_run) ||
+        !start(in, &in->fetcher, "kafka-fetch", fetcher_run))
         return err_set(e, LEAT_ENOMEM, "cannot start a thread to read topic %s", name);
     pthread_mutex_lock(&in->lock);
     struct kafka_source_topic *t = topic_named(in, name);

@@ -9,6 +9,7 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 #include "runtime/connect/postgres/pg_session.h"
 #include "runtime/db/commit_gate.h"
@@ -155,7 +156,7 @@ static int start(struct pg_receiver *f, struct err *e)
         f->stop_fd = eventfd(0, EFD_CLOEXEC);
     if (f->stop_fd < 0)
         return err_errno(e, errno, "eventfd");
-    f->started = pthread_create(&f->thread, NULL, receiver_run, f) == 0;
+    f->started = thread_start(&f->thread, "pg-receiver", receiver_run, f) == 0;
     return f->started ? 0 : err_set(e, LEAT_ENOMEM, "cannot start the thread for PostgreSQL");
 }
 

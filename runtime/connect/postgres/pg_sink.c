@@ -16,6 +16,7 @@
 #include "runtime/base/cond_timed_wait.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/connect/postgres/sink/row_batch.h"
 #include "runtime/db/commit_gate.h"
 
@@ -319,7 +320,7 @@ static int sink_notify(struct sink *base, struct err *e)
     s->paused = paused;
     s->status.pending = pending;
     if (s->registered && !s->running) {
-        s->running = pthread_create(&s->thread, NULL, run, s) == 0;
+        s->running = thread_start(&s->thread, "pg-sink", run, s) == 0;
         snprintf(s->status.why, sizeof s->status.why, "%s",
                  s->running ? "" : "cannot start the sink's thread");
     }

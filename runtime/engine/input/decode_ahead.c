@@ -7,6 +7,7 @@
 #include <semaphore.h>
 
 #include "runtime/base/heap.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 #include "runtime/engine/input/input.h"
 #include "runtime/expr/expr.h"
@@ -120,7 +121,7 @@ static int lower_priority(const struct decode_ahead *s)
 
 static void start(struct decode_ahead *s)
 {
-    int code = pthread_create(&s->thread, NULL, thread_main, s);
+    int code = thread_start(&s->thread, "decode-ahead", thread_main, s);
 
     s->started = code == 0;
     if (code == 0)

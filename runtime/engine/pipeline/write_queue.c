@@ -5,6 +5,7 @@
 
 #include "runtime/base/heap.h"
 #include "runtime/base/lock_assertions.h"
+#include "runtime/base/thread_start.h"
 
 #if LEAT_TESTING
 enum { CHUNK_BYTES = 1024 };
@@ -93,7 +94,6 @@ static void *writer_main(void *arg)
 {
     struct write_queue *q = arg;
 
-    (void)pthread_setname_np(pthread_self(), "writer");
     pthread_mutex_lock(&q->lock);
     while (!q->ending) {
         if (q->head == NULL || q->running) {
@@ -161,7 +161,7 @@ void write_queue_free(struct write_queue *q)
 int64_t write_queue_submit(struct write_queue *q)
 {
     if (q->threaded && !q->started) // without a thread, the producer runs the writes
-        q->started = pthread_create(&q->thread, NULL, writer_main, q) == 0;
+        q->started = thread_start(&q->thread, "writer", writer_main, q) == 0;
     pthread_mutex_lock(&q->lock);
     push_open(q);
     if (q->started) {

@@ -9,6 +9,7 @@
 #include "projections/upgrade/copy_unchanged_state.h"
 #include "projections/upgrade/missing_state.h"
 #include "projections/jobfile.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/jobs/rebuild/backfill.h"
 #include "runtime/datadir/job_path.h"
@@ -219,7 +220,7 @@ struct state_migration *state_migration_start(const char *data_dir, const struct
     c->old = job_version_path(data_dir, plan_instance(p), from);
     c->target = job_version_path(data_dir, plan_instance(p), p->version);
     set_progress(c, LEAT_EAGAIN, "copying its database");
-    c->started = pthread_create(&c->thread, NULL, migration_run, c) == 0;
+    c->started = thread_start(&c->thread, "migration", migration_run, c) == 0;
     if (!c->started)
         set_progress(c, LEAT_ENOMEM, "cannot start a thread");
     return c;

@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 
 #include "projections/upgrade/table_diff.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/datadir/job_path.h"
 #include "runtime/base/assert.h"
 #include "runtime/base/heap.h"
@@ -44,7 +45,7 @@ struct table_comparison *table_comparison_start(const char *data_dir, const stru
     c->diff = table_diff_open(p, built, old);
     heap_free(built);
     heap_free(old);
-    c->started = pthread_create(&c->thread, NULL, compare, c) == 0;
+    c->started = thread_start(&c->thread, "comparison", compare, c) == 0;
     if (!c->started)
         (void)compare(c);
     return c;

@@ -9,6 +9,7 @@
 
 #include "runtime/base/formats.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
 #include "runtime/datadir/layout.h"
 #include "runtime/db/db_reader_admission.h"
@@ -265,7 +266,7 @@ static void shard_free(struct replicated_shard *shard)
 
 static int start_thread(struct failover *f, struct err *e)
 {
-    int rc = f->has_thread ? 0 : pthread_create(&f->thread, NULL, deployment_thread_run, f);
+    int rc = f->has_thread ? 0 : thread_start(&f->thread, "deployment", deployment_thread_run, f);
 
     f->has_thread = rc == 0;
     return rc == 0 ? 0 : err_errno(e, rc, "cannot start a thread for deploying");

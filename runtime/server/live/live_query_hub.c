@@ -30,6 +30,7 @@
 #include <time.h>
 
 #include "runtime/base/cond_timed_wait.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/server/live/live_query_subscribers.h"
 #include "runtime/server/live/live_query_policy.h"
 #include "runtime/base/array.h"
@@ -493,7 +494,7 @@ static int start_workers(struct live_hub *h, struct err *e)
     pthread_mutex_lock(&h->lock);
     while (h->n_started < N_WORKERS && rc == 0) {
         struct live_worker *l = &h->workers[h->n_started];
-        rc = pthread_create(&l->thread, NULL, live_worker_run, l);
+        rc = thread_start(&l->thread, "live-query", live_worker_run, l);
         h->n_started += rc == 0;
     }
     pthread_mutex_unlock(&h->lock);
