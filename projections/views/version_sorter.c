@@ -15,7 +15,6 @@
 #include <unistd.h>
 
 #include "runtime/base/array.h"
-#include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 
 enum { BLOCK_BYTES = 32 * 1024 }; // the unit of reads and writes of the file
@@ -131,8 +130,6 @@ static int open_file(struct version_sorter *s, struct err *e)
 
 static int write_block(struct version_sorter *s, struct buf *block, struct err *e)
 {
-    if (failpoint("view_spill") != 0)
-        return file_error(s, ENOSPC, e);
     for (size_t done = 0; done < block->n;) {
         ssize_t n = pwrite(s->fd, block->p + done, block->n - done, s->file_size);
 

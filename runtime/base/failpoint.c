@@ -6,6 +6,9 @@
 // Two variables let tests/tools/run-test check the tests themselves. LEAT_TEST_LOG names a file
 // that records what is armed and what acts. LEAT_FAIL_IGNORE names a switch that stays off.
 // The action `trap` is a kill that the test expects not to happen, so it is not recorded.
+//
+// A name in LEAT_FAIL that failpoints.def lacks ends the process, when it first reads the variable.
+// Unit tests may give failpoint_arm names of their own.
 #include "runtime/base/failpoint.h"
 
 #if LEAT_TESTING
@@ -18,6 +21,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "runtime/base/assert.h"
 #include "runtime/base/err.h"
 
 enum { POINTS_MAX = 32, NAME_MAX_BYTES = 48 };
@@ -35,6 +39,14 @@ static struct {
     int log_fd; // LEAT_TEST_LOG, kept open because a server later restricts its access to files
     struct point points[POINTS_MAX];
 } fail = {.lock = PTHREAD_MUTEX_INITIALIZER, .log_fd = -1};
+
+static const char *const known_names[] = {
+#define FAILPOINT(name) #name,
+#define FAST_PATH(name) "plain_" #name,
+#define SETTING(name) #name,
+#define CONTROL(name) #name,
+#include "runtime/base/failpoints.def"
+};
 
 static void log_locked(const char *event, const struct point *p)
 {
@@ -82,6 +94,25 @@ static void parse(const char *spec)
     }
 }
 
+static void require_known(const char *name)
+{
+    size_t n = strcspn(name, "/");
+
+    for (size_t i = 0; i < ARRAY_LEN(known_names); i++)
+        if (strncmp(known_names[i], name, n) == 0 && known_names[i][n] == 0)
+            return;
+    (void)fprintf(stderr, "leat: LEAT_FAIL has the unknown name %s; see %s\n", name,
+                  "runtime/base/failpoints.def");
+    _exit(2);
+}
+
+static void parse_environment(void)
+{
+    parse(getenv("LEAT_FAIL"));
+    for (int i = 0; i < fail.n; i++)
+        require_known(fail.points[i].name);
+}
+
 static bool is_this_thread(const char *name)
 {
     char own[16];
@@ -101,7 +132,7 @@ static bool is_named(const struct point *p, const char *name)
 static struct point *find_locked(const char *name)
 {
     if (!fail.armed)
-        parse(getenv("LEAT_FAIL"));
+        parse_environment();
     for (int i = 0; i < fail.n; i++)
         if (is_named(&fail.points[i], name))
             return &fail.points[i];

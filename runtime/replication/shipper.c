@@ -175,7 +175,6 @@ static void plan_truncation(struct shipper *s, const struct shipment_progress *p
 
 static void on_confirmed(struct shipper *s, int64_t trailer)
 {
-    (void)failpoint("shipment_confirmed");
     shipment_builder_confirm(s->builder, trailer);
     struct shipment_progress p = shipment_builder_progress(s->builder);
 
@@ -230,7 +229,6 @@ static void ship(struct shipper *s, int64_t now)
         end(s, rc, e.text);
         return;
     }
-    (void)failpoint("shipment_sent");
     if (rc == 0)
         rc = s->log->confirm(s->log, &trailer, &e);
     s->has_confirmed = s->has_confirmed || rc == 0;

@@ -26,6 +26,8 @@ class T(unittest.TestCase):
     def test_idle(self): job_test("before_commit=kill@99999", 0)
     def test_control(self): job_test("sink_no_occurrence", 1)
     def test_empty_control(self): job_test("sink_no_occurrence", None)
+    def test_setting(self): job_test("roomy_cache,plain_keyed", 0)
+    def test_unknown(self): job_test("roomy", 2)
 
 main()
 """
@@ -75,6 +77,12 @@ class RunTest(unittest.TestCase):
         row = "sink_no_occurrence t T.test_control"
         self.expect(1, f"lacks the row: {row}", cases("control"), controls=row + "_other")
         self.expect(0, "OK", cases("control"), controls=row)
+
+    def test_a_setting_needs_no_row(self):
+        self.expect(0, "OK", cases("setting"))
+
+    def test_an_unknown_name_ends_leat(self):
+        self.expect(0, "OK", cases("unknown"))
 
     def test_a_control_must_fail_without_its_switch(self):
         row = "sink_no_occurrence t"

@@ -13,6 +13,7 @@ from pathlib import Path
 
 TIDY = Path(__file__).with_name("tidy")
 SPDX = "// SPDX-License-Identifier: Apache-2.0\n"
+NAMES, NOSYNC = "runtime/base/failpoints.def", 'int x = fail_switch("nosync");'
 SCRIPT, ESSAY = "runtime/console/a.js", SPDX + "// What it is.\n"
 HEADERS = ["runtime/log/log.h", "runtime/engine/step.h", "runtime/engine/source.h",
            "runtime/io/fs.h", "runtime/io/loop.h", "runtime/record/batch.h",
@@ -186,10 +187,18 @@ CASES = {
           "tests/x/CMakeLists.txt": "file(GLOB all */*.py)"}, "b.py:1: no target runs this test"),
     "a test that only long runs have":
         ({"tests/x/a.py": 'os.environ.get("LEAT_' + 'LONG")'}, "only a size may depend"),
+    "a switch that the table lacks": ({LOG: NOSYNC}, "nosync is not in runtime/base/failpoints"),
+    "a switch that the code lacks": ({NAMES: "CONTROL(nosync)\n"}, "no call of fail_switch has"),
+    "a switch with a computed name": ({LOG: "int x = fail_switch(y);"}, "no literal name"),
     "a switch without a control":
-        ({LOG: 'int x = fail_switch("nosync");'}, "no test uses the switch nosync"),
+        ({LOG: NOSYNC, NAMES: "CONTROL(nosync)\n"}, "no test uses the switch nosync"),
     "a switch with a control":
-        ({LOG: 'int x = fail_switch("nosync");', "tests/controls.txt": "nosync log\n"}, None),
+        ({LOG: NOSYNC, NAMES: "CONTROL(nosync)\n", "tests/controls.txt": "nosync log\n"}, None),
+    "a failpoint without a test":
+        ({LOG: 'int x = failpoint("p");', NAMES: "FAILPOINT(p)\n"}, "no test names p"),
+    "a failpoint with a test":
+        ({LOG: 'int x = failpoint("p");', NAMES: "FAILPOINT(p)\n", TEST: 'char *s = "p=eio";'},
+         None),
     "a thread without a name": ({LOG: "int x = pthread_create();"}, "use thread_start"),
     "a thread of a test": ({TEST: "int x = pthread_create();"}, None),
     "a header that nobody includes": ({"runtime/log/b.h": ""}, "is included by nobody"),

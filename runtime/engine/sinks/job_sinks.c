@@ -226,12 +226,8 @@ void job_sinks_aborted(struct job *j)
 static int commit_results(struct job *j, struct err *e)
 {
     struct job_sinks *all = j->sinks;
-    int rc = failpoint("before_sink_results");
+    int rc = job_transact(j, &(struct job_transaction){.now = j->now, .has_outputs = true}, e);
 
-    if (rc != 0)
-        (void)err_set(e, rc, "failpoint before_sink_results");
-    else
-        rc = job_transact(j, &(struct job_transaction){.now = j->now, .has_outputs = true}, e);
     if (rc == 0)
         return 0;
     if (all->backoff_ms == 0 && class_is_passing(rc))

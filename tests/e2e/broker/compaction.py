@@ -266,8 +266,8 @@ class Compaction(unittest.TestCase):
         self.server.terminate()
         self.server.file("leat.lua", SETTINGS.replace("rows = {}", """rows = { compact = true,
             config = { ["max.compaction.lag.ms"] = 1, ["retention.ms"] = 1 } }"""))
-        for point in ("written", "indexed", "renamed", "unlinked"):
-            self.server.env = {"LEAT_FAIL": f"clean_{point}=kill"}
+        for point in ("clean_written", "clean_indexed", "clean_renamed", "clean_unlinked"):
+            self.server.env = {"LEAT_FAIL": f"{point}=kill"}
             self.server.launch()
             self.assertEqual(self.server.process.wait(60), -9)
         self.server.env = {}
