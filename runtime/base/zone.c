@@ -17,6 +17,7 @@
 #include "runtime/base/buf.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/endian.h"
+#include "runtime/base/floor_div.h"
 
 enum { HOUR = 3600, DAY = 24 * HOUR, OFFSET_MAX = 26 * HOUR };
 enum { FILE_BYTES_MAX = 1024 * 1024, NAME_MAX_BYTES = 64, YEAR_SECONDS = 31556952 };
@@ -126,11 +127,6 @@ static struct segment segment_of(const struct zone *z, int64_t t)
 }
 
 // --- days ---
-
-static int64_t floor_div(int64_t a, int64_t b)
-{
-    return a / b - (a % b < 0);
-}
 
 int64_t zone_offset(const struct zone *z, int64_t t)
 {

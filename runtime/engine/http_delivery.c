@@ -4,32 +4,17 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "runtime/base/bytes_split.h"
 #include "runtime/plan/sinks/http_request_rules.h"
 #include "runtime/record/json_put.h"
 #include "runtime/record/value.h"
 
 // --- requests ---
 
-// Removes and returns the bytes before the first `separator`, or all if there is none. The
-// separator stays in *rest.
-static struct bytes take_until(struct bytes *rest, char separator)
-{
-    const uint8_t *at = rest->n > 0 ? memchr(rest->p, separator, rest->n) : NULL;
-    struct bytes taken = bytes_of(rest->p, at != NULL ? (size_t)(at - rest->p) : rest->n);
-
-    *rest = at != NULL ? bytes_of(at, rest->n - taken.n) : BYTES_LIT("");
-    return taken;
-}
-
-static struct bytes without_first(struct bytes b)
-{
-    return b.n > 0 ? bytes_of(b.p + 1, b.n - 1) : b;
-}
-
 static struct bytes trimmed(struct bytes b)
 {
     while (b.n > 0 && (b.p[0] == ' ' || b.p[0] == '\t'))
-        b = without_first(b);
+        b = bytes_of(b.p + 1, b.n - 1);
     while (b.n > 0 && (b.p[b.n - 1] == ' ' || b.p[b.n - 1] == '\t'))
         b.n--;
     return b;
@@ -37,23 +22,23 @@ static struct bytes trimmed(struct bytes b)
 
 struct http_options http_options_of(const struct delivery *d)
 {
-    struct bytes rest = d->options, first = take_until(&rest, '\n');
-    struct bytes method = take_until(&first, ' ');
+    struct bytes rest = d->options, first = bytes_take_until(&rest, '\n'), words = first;
+    struct bytes method = bytes_take_until(&words, ' ');
 
-    return (struct http_options){.method = method.n > 0 ? method : BYTES_LIT("POST"),
-                                 .words = first,
-                                 .headers = without_first(rest)};
+    return (struct http_options){
+        .method = method.n > 0 ? method : BYTES_LIT("POST"),
+        .words = bytes_is_null(words) ? BYTES_LIT("") : bytes_of(first.p + method.n, words.n + 1),
+        .headers = bytes_is_null(rest) ? BYTES_LIT("") : rest};
 }
 
 bool http_next_header(struct bytes *lines, struct bytes *name, struct bytes *value)
 {
     while (lines->n > 0) {
-        struct bytes line = take_until(lines, '\n');
+        struct bytes line = bytes_take_until(lines, '\n');
 
-        *lines = without_first(*lines);
-        *name = take_until(&line, ':');
-        *value = trimmed(without_first(line));
-        if (line.n > 0 && name->n > 0 && trimmed(*name).n == name->n)
+        *name = bytes_take_until(&line, ':');
+        *value = trimmed(line);
+        if (!bytes_is_null(line) && name->n > 0 && trimmed(*name).n == name->n)
             return true;
     }
     return false;

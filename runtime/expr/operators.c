@@ -8,6 +8,7 @@
 
 #include <math.h>
 
+#include "runtime/base/floor_div.h"
 #include "runtime/base/number.h"
 
 static bool is_number(const struct value *v)
@@ -23,20 +24,6 @@ static bool is_text(const struct value *v)
 static int overflow(struct err *e)
 {
     return err_set(e, LEAT_ETYPE, "integer overflow");
-}
-
-static int64_t floor_div(int64_t a, int64_t b)
-{
-    int64_t q = a / b;
-
-    return a % b != 0 && (a ^ b) < 0 ? q - 1 : q;
-}
-
-static int64_t floor_mod(int64_t a, int64_t b)
-{
-    int64_t m = b == -1 ? 0 : a % b;
-
-    return m != 0 && (m ^ b) < 0 ? m + b : m;
 }
 
 static int int_arithmetic(enum op op, int64_t a, int64_t b, struct value *out, struct err *e)

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "runtime/base/datetime.h"
+#include "runtime/base/floor_div.h"
 #include "runtime/expr/text_functions.h"
 
 enum { FORMAT_BYTES_MAX = 4096, DAY_S = 86400 };
@@ -16,11 +17,6 @@ struct local_time {
     int ahead_minutes;
     int iso_year, iso_week;
 };
-
-static int64_t floor_div(int64_t n, int64_t by)
-{
-    return n / by - (n % by < 0);
-}
 
 static int iso_weekday(const struct tm *tm)
 {

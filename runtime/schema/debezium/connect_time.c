@@ -7,6 +7,7 @@
 #include <inttypes.h>
 
 #include "runtime/base/datetime.h"
+#include "runtime/base/floor_div.h"
 
 // The values by which the PostgreSQL connector represents infinite timestamps and dates.
 #define TIMESTAMP_INFINITY INT64_C(9223372036825200000)
@@ -21,18 +22,11 @@ struct civil {
     int month, day;
 };
 
-static int64_t floor_div(int64_t n, int64_t by, int64_t *rest)
-{
-    int64_t q = n / by - (n % by < 0);
-
-    *rest = n % by + (n % by < 0 ? by : 0);
-    return q;
-}
-
 // Converts a day of any year. The calendar repeats every 400 years.
 static struct civil civil_of(int64_t days)
 {
-    int64_t day, eras = floor_div(days, ERA_DAYS, &day), month = datetime_month(day);
+    int64_t eras = floor_div(days, ERA_DAYS), day = floor_mod(days, ERA_DAYS);
+    int64_t month = datetime_month(day);
 
     return (struct civil){1970 + eras * ERA_YEARS + month / 12, (int)(month % 12) + 1,
                           (int)(day - datetime_month_start(month)) + 1};
@@ -108,8 +102,8 @@ static void put_timestamp(struct buf *out, int64_t n, int64_t per_second, bool i
         return;
     }
 
-    int64_t of_day;
-    struct civil c = civil_of(floor_div(n, DAY_SECONDS * per_second, &of_day));
+    int64_t of_day = floor_mod(n, DAY_SECONDS * per_second);
+    struct civil c = civil_of(floor_div(n, DAY_SECONDS * per_second));
     put_date(out, c);
     buf_append_byte(out, is_common(c) ? 'T' : ' ');
     put_clock(out, of_day, per_second);
