@@ -64,8 +64,8 @@ static int parse_part(struct replay_file *f, const struct column *c, struct byte
     return 0;
 }
 
-int snapshot_key_parse(struct replay_file *f, int table, const char *const *texts, size_t n,
-                       struct snapshot_key *out, struct err *e)
+int time_travel_key_parse(struct replay_file *f, int table, const char *const *texts, size_t n,
+                          struct snapshot_key *out, struct err *e)
 {
     const struct jobtable *t = &f->ddl.tables[table];
     struct value *v = arena_zalloc(&f->arena, (2 * n + 1) * sizeof *v);
@@ -87,16 +87,17 @@ int snapshot_key_parse(struct replay_file *f, int table, const char *const *text
     return err_wrap(e, rc, "the key of %s is%s", t->name, names);
 }
 
-struct snapshot_key snapshot_key_of(const struct value *key)
+struct snapshot_key time_travel_key_of(const struct value *key)
 {
     if (key->type != VALUE_ARRAY)
         return (struct snapshot_key){key, key, 1};
     return (struct snapshot_key){key->array->items, key->array->items, (int)key->array->n};
 }
 
-bool snapshot_key_matches(const struct snapshot_key *k, const struct value *key, struct arena *tmp)
+bool time_travel_key_matches(const struct snapshot_key *k, const struct value *key,
+                             struct arena *tmp)
 {
-    struct snapshot_key is = snapshot_key_of(key);
+    struct snapshot_key is = time_travel_key_of(key);
 
     for (int i = 0; i < k->n && i < is.n; i++)
         if (!value_eq(&is.parts[i], &k->parts[i], tmp) &&
@@ -135,19 +136,19 @@ static int read_row(struct db *db, const struct jobtable *t, const struct snapsh
     return rc;
 }
 
-int snapshot_row_stored(struct replay_file *f, int table, const struct snapshot_key *k,
-                        struct arena *a, struct value *row, struct err *e)
+int time_travel_row_stored(struct replay_file *f, int table, const struct snapshot_key *k,
+                           struct arena *a, struct value *row, struct err *e)
 {
     return read_row(f->db, &f->ddl.tables[table], k, a, row, e);
 }
 
-int snapshot_row_replayed(struct store *s, int table, const struct snapshot_key *k, struct arena *a,
-                          struct value *row, struct err *e)
+int time_travel_row_replayed(struct store *s, int table, const struct snapshot_key *k,
+                             struct arena *a, struct value *row, struct err *e)
 {
     return read_row(jobfile_of(s)->db, &jobfile_of(s)->ddl.tables[table], k, a, row, e);
 }
 
-int snapshot_refresh_views(struct store *s, struct err *e)
+int time_travel_refresh_views(struct store *s, struct err *e)
 {
     return s->views != NULL && jobfile_of(s)->in_step ? s->views->refresh(s, e) : 0;
 }
@@ -166,13 +167,13 @@ static uint64_t hash_row(struct db_stmt *s)
     return hash;
 }
 
-int snapshot_digest(struct replay_file *f, const struct jobtable *t, struct snapshot_digest *out,
-                    struct err *e)
+int time_travel_digest(struct replay_file *f, const struct jobtable *t,
+                       struct time_travel_digest *out, struct err *e)
 {
     struct buf sql = BUF_EMPTY;
     struct db_stmt *s = NULL;
 
-    *out = (struct snapshot_digest){0};
+    *out = (struct time_travel_digest){0};
     if (t != NULL)
         append_select(&sql, t);
     else
@@ -265,7 +266,8 @@ static void append_rewind(struct buf *sql, const struct jobtable *t, long long a
     buf_printf(sql, " WHERE valid_from <= %lld AND valid_to > %lld;", at, at);
 }
 
-int snapshot_rows_rewind(struct replay_file *f, const struct read_set *r, int64_t at, struct err *e)
+int time_travel_rows_rewind(struct replay_file *f, const struct read_set *r, int64_t at,
+                            struct err *e)
 {
     struct buf sql = BUF_EMPTY;
     int rc = !r->other && at < HISTORY_FOREVER;

@@ -15,28 +15,29 @@ struct snapshot_key {
 };
 
 // Parses a key from one string per key column. Fails with LEAT_EUSAGE.
-int snapshot_key_parse(struct replay_file *f, int table, const char *const *texts, size_t n,
-                       struct snapshot_key *out, struct err *e) LEAT_CHECKED;
+int time_travel_key_parse(struct replay_file *f, int table, const char *const *texts, size_t n,
+                          struct snapshot_key *out, struct err *e) LEAT_CHECKED;
 // Wraps a key value (an array for a composite key) in a snapshot_key, without copying it.
-struct snapshot_key snapshot_key_of(const struct value *key);
-bool snapshot_key_matches(const struct snapshot_key *k, const struct value *key, struct arena *tmp);
+struct snapshot_key time_travel_key_of(const struct value *key);
+bool time_travel_key_matches(const struct snapshot_key *k, const struct value *key,
+                             struct arena *tmp);
 
 // These read the row with key `k`, from the copy or from the replay; VALUE_OF_NULL if it is absent.
-int snapshot_row_stored(struct replay_file *f, int table, const struct snapshot_key *k,
-                        struct arena *a, struct value *row, struct err *e) LEAT_CHECKED;
-int snapshot_row_replayed(struct store *s, int table, const struct snapshot_key *k, struct arena *a,
-                          struct value *row, struct err *e) LEAT_CHECKED;
+int time_travel_row_stored(struct replay_file *f, int table, const struct snapshot_key *k,
+                           struct arena *a, struct value *row, struct err *e) LEAT_CHECKED;
+int time_travel_row_replayed(struct store *s, int table, const struct snapshot_key *k,
+                             struct arena *a, struct value *row, struct err *e) LEAT_CHECKED;
 // Brings the materialized views of a replay up to date, if a step is open.
-int snapshot_refresh_views(struct store *s, struct err *e) LEAT_CHECKED;
+int time_travel_refresh_views(struct store *s, struct err *e) LEAT_CHECKED;
 
-struct snapshot_digest {
+struct time_travel_digest {
     int64_t rows;
     uint64_t hash; // a hash of all rows that does not depend on their order
 };
 
 // Counts and hashes the rows of table `t` or, if `t` is NULL, the job's parked records.
-int snapshot_digest(struct replay_file *f, const struct jobtable *t, struct snapshot_digest *out,
-                    struct err *e) LEAT_CHECKED;
+int time_travel_digest(struct replay_file *f, const struct jobtable *t,
+                       struct time_travel_digest *out, struct err *e) LEAT_CHECKED;
 
 // The tables that a statement reads.
 struct read_set {
@@ -49,7 +50,7 @@ struct read_set {
 void read_set_find(struct replay_file *f, const char *sql, struct read_set *out);
 // Replaces the rows of the tables in `r` with their versions at event time `at`, and returns 1.
 // Returns 0 and changes nothing unless all have a history that reaches back that far.
-int snapshot_rows_rewind(struct replay_file *f, const struct read_set *r, int64_t at,
-                         struct err *e) LEAT_CHECKED;
+int time_travel_rows_rewind(struct replay_file *f, const struct read_set *r, int64_t at,
+                            struct err *e) LEAT_CHECKED;
 
 #endif

@@ -44,8 +44,8 @@ static bool serve_from_disk(struct http_call *c, const char *name)
 
     if (dir == NULL || dir[0] == 0 || strstr(name, "..") != NULL)
         return false;
-    return plain_load(arena_printf(&c->arena, "%s/%s", dir, name), SIZE_MAX, &c->answer.body,
-                      NULL) == 0;
+    return io_file_load(arena_printf(&c->arena, "%s/%s", dir, name), SIZE_MAX, &c->answer.body,
+                        NULL) == 0;
 }
 
 static bool serve_from_binary(struct http_call *c, const char *name)

@@ -197,7 +197,7 @@ static void put_results(const struct dry_node *n, struct buf *out)
 
 static void put_operator(const struct evidence *ev, int node, struct buf *out)
 {
-    struct verdict_finding f = verdict_at(ev, node);
+    struct verdict_finding f = record_effect_at(ev, node);
     struct buf what = BUF_EMPTY;
 
     explain_call(ev->plan, &ev->plan->nodes[node], &what);
@@ -214,7 +214,7 @@ static void put_operator(const struct evidence *ev, int node, struct buf *out)
 
 static void put_verdict(const struct evidence *ev, struct buf *out)
 {
-    struct verdict v = verdict_of(ev);
+    struct verdict v = record_effect_of(ev);
     int shard = plan_is_sharded(ev->plan) ? ev->plan->shard.index : PARKED_NO_SHARD;
     bool tried = ev->run.nodes != NULL && ev->run_error.code == 0;
 

@@ -106,7 +106,7 @@ static int add_pieces(struct backup_create *t, struct backup_snapshot_file *f,
         size_t pos = i * PIECE_BYTES, n = manifest_piece_bytes(&f->entry, i);
 
         if (f->kind != BACKUP_SNAPSHOT_SMALL)
-            rc = plain_read(f->fd, (int64_t)pos, n, buffer, e);
+            rc = io_file_read(f->fd, (int64_t)pos, n, buffer, e);
         if (rc == 0 && check != NULL)
             segment_check_add(check, bytes_of(buffer->p, n));
         if (rc == 0)

@@ -67,7 +67,7 @@ int repository_open(struct repository *s, const char *dir, enum repository_mode 
     if (rc == 0 && use != REPOSITORY_READ)
         rc = prepare(s, use, e);
     if (rc == 0)
-        rc = plain_list(path_of(s, "backups", ""), &s->arena, &names, e);
+        rc = io_file_list(path_of(s, "backups", ""), &s->arena, &names, e);
     for (; rc == 0 && *names != NULL; names++) {
         struct repository_seal seal = {0};
 
@@ -123,7 +123,7 @@ int repository_find(struct repository *s, const char *number, struct repository_
 
 static int load(struct repository *s, const char *path, const char *digest, struct err *e)
 {
-    int rc = plain_load(path, SIZE_MAX, &s->piece, e);
+    int rc = io_file_load(path, SIZE_MAX, &s->piece, e);
 
     if (rc == 0 && strcmp(digest_of(&s->digester, buf_bytes(&s->piece)).text, digest) != 0)
         return err_set(e, LEAT_ECORRUPT, "%s does not match its checksum", path);
@@ -185,18 +185,18 @@ int repository_extract(struct repository *s, const struct manifest_file *f, cons
 {
     struct timespec times[2] = {{.tv_nsec = UTIME_OMIT},
                                 {f->modified_ms / 1000, f->modified_ms % 1000 * 1000000}};
-    int fd = plain_create(path, e), rc = 0;
+    int fd = io_file_create(path, e), rc = 0;
 
     if (fd < 0)
         return fd;
     for (size_t i = 0; i < manifest_pieces(f) && rc == 0; i++) {
         rc = load_piece(s, f, i, e);
         if (rc == 0)
-            rc = plain_append(fd, path, buf_bytes(&s->piece), e);
+            rc = io_file_append(fd, path, buf_bytes(&s->piece), e);
     }
     (void)fchmod(fd, (mode_t)f->mode); // if this fails, only the owner can read the file
     (void)futimens(fd, times);         // a newer mtime only delays log retention
-    return plain_finish(fd, path, rc, e);
+    return io_file_finish(fd, path, rc, e);
 }
 
 int repository_extract_newest(struct repository *s, const char *file, int64_t *number,
@@ -239,11 +239,11 @@ int repository_add_piece(struct repository *s, struct bytes piece, const char **
     if (is_verified(s, *digest))
         return 0;
     const char *path = path_of(s, "pieces", *digest);
-    int rc = plain_load(path, SIZE_MAX, &s->piece, e);
+    int rc = io_file_load(path, SIZE_MAX, &s->piece, e);
     if (rc == 0 && (bytes_eq(buf_bytes(&s->piece), piece) || fail_switch("backup_trusts_names"))) {
-        rc = plain_sync(path, e); // a crashed backup may not have synced the chunk
+        rc = io_file_sync(path, e); // a crashed backup may not have synced the chunk
     } else if (rc == 0 || rc == LEAT_ENOTFOUND) {
-        rc = plain_store(path, piece, e);
+        rc = io_file_store(path, piece, e);
         s->added_bytes += (int64_t)piece.n;
     }
     if (rc == 0)
@@ -256,9 +256,9 @@ int repository_add_piece(struct repository *s, struct bytes piece, const char **
 static int store_durably(struct repository *s, int64_t number, const char *suffix,
                          struct bytes content, struct err *e)
 {
-    int rc = plain_store(backup_path(s, number, suffix), content, e);
+    int rc = io_file_store(backup_path(s, number, suffix), content, e);
 
-    return rc == 0 ? plain_sync(path_of(s, "backups", ""), e) : rc;
+    return rc == 0 ? io_file_sync(path_of(s, "backups", ""), e) : rc;
 }
 
 int repository_add_backup(struct repository *s, struct manifest *m, struct err *e)
@@ -272,9 +272,9 @@ int repository_add_backup(struct repository *s, struct manifest *m, struct err *
     // Fail now if a restore could not parse the manifest.
     int rc = manifest_decode(buf_bytes(&s->piece), &s->arena, &(struct manifest){0}, e);
     if (rc == 0)
-        rc = plain_sync(path_of(s, "pieces", ""), e);
+        rc = io_file_sync(path_of(s, "pieces", ""), e);
     if (rc == 0)
-        rc = plain_sync(s->dir, e);
+        rc = io_file_sync(s->dir, e);
     if (rc == 0)
         rc = store_durably(s, seal.number, "json", buf_bytes(&s->piece), e);
     if (rc == 0)
@@ -318,14 +318,14 @@ static int delete_unneeded(struct repository *s, const struct hashmap *needed, s
 {
     const char **names;
     int64_t number = 0;
-    int rc = plain_list(path_of(s, "backups", ""), &s->arena, &names, e);
+    int rc = io_file_list(path_of(s, "backups", ""), &s->arena, &names, e);
 
     for (; rc == 0 && *names != NULL; names++)
         if (strcmp(split_name(*names, &number), "json") == 0 &&
             (seal_of(s, number) == NULL || seal_of(s, number)->to_remove))
             rc = discard(s, path_of(s, "backups", *names), e);
     if (rc == 0)
-        rc = plain_list(path_of(s, "pieces", ""), &s->arena, &names, e);
+        rc = io_file_list(path_of(s, "pieces", ""), &s->arena, &names, e);
     for (; rc == 0 && *names != NULL; names++)
         if (digest_is_valid(*names) && hashmap_get(needed, bytes_str(*names)) == NULL)
             rc = discard(s, path_of(s, "pieces", *names), e);
@@ -345,7 +345,7 @@ int repository_remove(struct repository *s, struct err *e)
         if (s->seals[i].to_remove)
             rc = discard(s, backup_path(s, s->seals[i].number, s->seals[i].digest), e);
     if (rc == 0)
-        rc = plain_sync(path_of(s, "backups", ""), e);
+        rc = io_file_sync(path_of(s, "backups", ""), e);
     if (rc == 0)
         rc = delete_unneeded(s, &needed, e);
     hashmap_deinit(&needed);

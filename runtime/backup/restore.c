@@ -46,10 +46,10 @@ static int sync_and_chown(const struct restore *r, const char *path, struct err 
                          r->data_dir);
     if (!S_ISDIR(is.st_mode))
         return 0;
-    int rc = plain_list(path, &r->repo->arena, &names, e);
+    int rc = io_file_list(path, &r->repo->arena, &names, e);
     for (; rc == 0 && *names != NULL; names++)
         rc = sync_and_chown(r, path_in(r, path, *names), e);
-    return rc == 0 ? plain_sync(path, e) : rc;
+    return rc == 0 ? io_file_sync(path, e) : rc;
 }
 
 static int extract_file(const struct restore *r, const struct manifest_file *f, char *path,
@@ -65,7 +65,7 @@ static int extract_file(const struct restore *r, const struct manifest_file *f, 
         }
     // Mark a restored PostgreSQL change buffer: it may have missed row deletions since the backup.
     if (rc == 0 && strcmp(strrchr(path, '/'), "/" SPOOL_FILE) == 0)
-        rc = plain_store(arena_printf(&r->repo->arena, "%s" SPOOL_RESTORED, path), BYTES_NULL, e);
+        rc = io_file_store(arena_printf(&r->repo->arena, "%s" SPOOL_RESTORED, path), BYTES_NULL, e);
     return rc == 0 ? repository_extract(r->repo, f, path, e) : rc;
 }
 
@@ -132,7 +132,7 @@ static int mark_missing(struct restore *r, const char *dir, const char *name, st
         rc = fs_posix()->mkdir(fs_posix(), arena_printf(a, PATH_JOB, dir, job), e);
     if (rc == 0)
         rc = fs_posix()->mkdir(fs_posix(), arena_printf(a, PATH_JOB, dir, name), e);
-    return rc == 0 ? plain_store(arena_printf(a, PATH_JOB_UNRESTORED, dir, name), BYTES_NULL, e)
+    return rc == 0 ? io_file_store(arena_printf(a, PATH_JOB_UNRESTORED, dir, name), BYTES_NULL, e)
                    : rc;
 }
 
@@ -190,7 +190,7 @@ static int prepare_datadir(const struct restore *r, struct err *e)
     if (rc == 0)
         rc = file_replace(fs_posix(), r->data_dir, DATADIR_VERSION, BYTES_LIT(DATADIR_RESTORING),
                           true, e);
-    return rc == 0 ? plain_sync(r->data_dir, e) : rc;
+    return rc == 0 ? io_file_sync(r->data_dir, e) : rc;
 }
 
 // Turns the metadata of a cluster's node into that of a single node, which has no state logs.
@@ -214,11 +214,11 @@ static int leave_cluster(struct metadata *m, struct err *e)
 static int lower_version(const char *path, struct err *e)
 {
     struct buf text = BUF_EMPTY;
-    int rc = plain_load(path, SIZE_MAX, &text, e);
+    int rc = io_file_load(path, SIZE_MAX, &text, e);
 
     _Static_assert(DATADIR_NODE == 4 && DATADIR_EMBEDDED == 2, "the texts below name the formats");
     if (rc == 0 && bytes_eq_str(buf_bytes(&text), "leat data 4\n"))
-        rc = plain_store(path, BYTES_LIT("leat data 2\n"), e);
+        rc = io_file_store(path, BYTES_LIT("leat data 2\n"), e);
     buf_deinit(&text);
     return rc;
 }
@@ -270,10 +270,10 @@ static int restore_datadir(struct restore *r, struct err *e)
     if (rc == 0)
         rc = sync_and_chown(r, version, e);
     if (rc == 0)
-        rc = plain_sync(r->data_dir, e);
+        rc = io_file_sync(r->data_dir, e);
     if (rc == 0)
         rc = fs_posix()->rename(fs_posix(), version, path_in(r, r->data_dir, DATADIR_VERSION), e);
-    return rc == 0 ? plain_sync(r->data_dir, e) : rc;
+    return rc == 0 ? io_file_sync(r->data_dir, e) : rc;
 }
 
 // --- one job ---

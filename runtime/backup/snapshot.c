@@ -113,7 +113,7 @@ static int find_files(struct backup_snapshot *s, const char *path, struct err *e
                                                   (enum backup_snapshot_kind)kind, .fd = -1}));
     if (!S_ISDIR(st.st_mode) || is_left_out(s, path) || is_state_log(s, path))
         return 0;
-    int rc = plain_list(full, &s->arena, &names, e);
+    int rc = io_file_list(full, &s->arena, &names, e);
     for (; rc == 0 && *names != NULL; names++)
         rc = find_files(s, arena_printf(&s->arena, "%s/%s", path, *names), e);
     return rc;
@@ -152,7 +152,7 @@ static int hold_file(struct backup_snapshot *s, struct backup_snapshot_file *f, 
         return rc;
     }
     if (f->kind == BACKUP_SNAPSHOT_SMALL) {
-        int rc = plain_load(full, SIZE_MAX, &s->buffer, e);
+        int rc = io_file_load(full, SIZE_MAX, &s->buffer, e);
 
         f->bytes = arena_copy(&s->arena, buf_bytes(&s->buffer));
         f->entry.bytes = (int64_t)f->bytes.n;
@@ -278,7 +278,7 @@ static int read_tail(struct backup_snapshot *s, const struct backup_snapshot_fil
 {
     int64_t n = f->entry.bytes < TAIL_BYTES ? f->entry.bytes : TAIL_BYTES;
 
-    return plain_read(f->fd, f->entry.bytes - n, (size_t)n, &s->buffer, e);
+    return io_file_read(f->fd, f->entry.bytes - n, (size_t)n, &s->buffer, e);
 }
 
 // Remembers the segment's last bytes, by which a truncation is detected.
@@ -375,7 +375,7 @@ static int hold_job(struct backup_snapshot *s, const char *job, struct err *e)
 
     if (job_stored_shards(s->dir, job) <= 1)
         return hold_changing(s, path, e);
-    int rc = plain_list(full_path(s, path), &s->arena, &names, e);
+    int rc = io_file_list(full_path(s, path), &s->arena, &names, e);
     for (; rc == 0 && *names != NULL; names++)
         rc = hold_changing(s, arena_printf(&s->arena, "%s/%s", path, *names), e);
     return rc;
@@ -428,7 +428,7 @@ static int find_state_logs(struct backup_snapshot *s, struct err *e)
 static int hold_all(struct backup_snapshot *s, struct err *e)
 {
     const char **jobs;
-    int rc = plain_list(full_path(s, DATADIR_JOBS), &s->arena, &jobs, e);
+    int rc = io_file_list(full_path(s, DATADIR_JOBS), &s->arena, &jobs, e);
 
     s->taken_ms = clock_wall_ms(clock_system());
     buf_clear(&s->left_out);

@@ -119,7 +119,7 @@ static int64_t segment_end(struct backup_snapshot *s, const struct backup_snapsh
         end = f->point.offset;
         pos = f->point.pos;
     }
-    while (plain_read(f->fd, pos, BATCH_HEADER_BYTES, &s->buffer, NULL) == 0 &&
+    while (io_file_read(f->fd, pos, BATCH_HEADER_BYTES, &s->buffer, NULL) == 0 &&
            batch_read_header(buf_bytes(&s->buffer), &h, NULL) == 0 && h.base_offset == end &&
            pos + (int64_t)batch_size(&h) <= f->entry.bytes) {
         end = batch_last_offset(&h) + 1;

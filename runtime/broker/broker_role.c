@@ -29,7 +29,7 @@ static void init_coordinators(struct broker *b)
 
 static int replay_coordinators(struct broker *b, struct err *e)
 {
-    int rc = journal_replay(&b->groups, e);
+    int rc = group_records_replay(&b->groups, e);
 
     return rc < 0 ? rc : txns_replay(&b->txns, e);
 }

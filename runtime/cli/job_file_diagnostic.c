@@ -83,7 +83,7 @@ void diagnostic_print(const char *file, const char *severity, struct bytes messa
     buf_append_bytes(&copy, message);
     buf_append_byte(&copy, 0);
     char *text = split((char *)copy.p, &file, &line);
-    (void)!plain_load(file, SOURCE_BYTES_MAX, &source, NULL);
+    (void)!io_file_load(file, SOURCE_BYTES_MAX, &source, NULL);
     const char *at = buf_cstr(&source);
     for (long i = 1; i < line && *at != 0; at++)
         i += *at == '\n';

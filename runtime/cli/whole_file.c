@@ -15,7 +15,7 @@ int whole_file_read(const char *path, size_t max, struct buf *out, struct err *e
 
     if (fd < 0)
         return err_errno(e, errno, "%s", path);
-    int rc = plain_read_all(fd, max + 1, out, NULL);
+    int rc = io_file_read_all(fd, max + 1, out, NULL);
     if (is_file)
         (void)close(fd);
     if (rc != 0)

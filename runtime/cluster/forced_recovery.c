@@ -44,7 +44,7 @@ int64_t forced_recovery_schema_gap(int32_t epoch)
 
 static void survey_partition(struct recovery *r, const char *path, struct recovery_survey *out)
 {
-    for (const char **name = plain_names(path, &r->arena); *name != NULL; name++) {
+    for (const char **name = io_file_names(path, &r->arena); *name != NULL; name++) {
         const char *extension = strrchr(*name, '.');
         struct stat file;
 
@@ -62,14 +62,14 @@ static void survey_files(struct recovery *r, struct recovery_survey *out)
 {
     struct arena *a = &r->arena;
 
-    for (const char **id = plain_names(arena_printf(a, PATH_TOPICS, r->dir), a); *id; id++) {
+    for (const char **id = io_file_names(arena_printf(a, PATH_TOPICS, r->dir), a); *id; id++) {
         const char *topic = arena_printf(a, PATH_TOPIC, r->dir, *id);
 
-        for (const char **partition = plain_names(topic, a); *partition != NULL; partition++) {
+        for (const char **partition = io_file_names(topic, a); *partition != NULL; partition++) {
             survey_partition(r, arena_printf(a, "%s/%s", topic, *partition), out);
         }
     }
-    for (const char **job = plain_names(arena_printf(a, PATH_JOBS, r->dir), a); *job; job++) {
+    for (const char **job = io_file_names(arena_printf(a, PATH_JOBS, r->dir), a); *job; job++) {
         out->n_jobs++;
     }
 }
@@ -163,7 +163,7 @@ static int apply_and_delete_log(struct recovery *r, struct err *e)
             rc = err_errno(e, errno, "cannot delete %s", path);
         }
     }
-    return rc == 0 ? plain_sync(r->dir, e) : rc;
+    return rc == 0 ? io_file_sync(r->dir, e) : rc;
 }
 
 static int apply(struct recovery *r, const struct cluster_command *command, struct err *e)

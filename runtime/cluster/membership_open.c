@@ -49,8 +49,8 @@ static bool has_data(const char *data_dir)
 
     arena_init(&a);
     bool found = has_file(data_dir, DATADIR_META) ||
-                 plain_names(arena_printf(&a, PATH_JOBS, data_dir), &a)[0] != NULL ||
-                 plain_names(arena_printf(&a, PATH_TOPICS, data_dir), &a)[0] != NULL;
+                 io_file_names(arena_printf(&a, PATH_JOBS, data_dir), &a)[0] != NULL ||
+                 io_file_names(arena_printf(&a, PATH_TOPICS, data_dir), &a)[0] != NULL;
     arena_deinit(&a);
     return found;
 }

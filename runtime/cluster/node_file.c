@@ -97,7 +97,7 @@ int node_file_load(const char *data_dir, struct node_file *out, struct err *e)
 {
     char *path = heap_printf("%s/" NODE_FILE_NAME, data_dir);
     struct buf text = BUF_EMPTY;
-    int rc = plain_load(path, NODE_FILE_BYTES_MAX, &text, e);
+    int rc = io_file_load(path, NODE_FILE_BYTES_MAX, &text, e);
 
     if (rc == 0) {
         rc = parse(path, buf_bytes(&text), out, e);
@@ -117,12 +117,12 @@ int node_file_store(const char *data_dir, const struct node_file *f, struct err 
     node_file_write_json(f, NULL, &text);
     buf_append_byte(&text, '\n');
 
-    int rc = plain_store(temporary, buf_bytes(&text), e);
+    int rc = io_file_store(temporary, buf_bytes(&text), e);
     if (rc == 0 && rename(temporary, path) != 0) {
         rc = err_errno(e, errno, "cannot replace %s", path);
     }
     if (rc == 0) {
-        rc = plain_sync(data_dir, e);
+        rc = io_file_sync(data_dir, e);
     }
     buf_deinit(&text);
     heap_free(temporary);

@@ -60,7 +60,7 @@ int admin_write(const char *data_dir, const struct admin *admin, struct err *e)
     json_put_text(&text, "token", admin->token);
     buf_append_str(&text, "}\n");
     (void)unlink(beside);
-    if (!plain_write(beside, buf_bytes(&text), PLAIN_NEW | PLAIN_PRIVATE))
+    if (!io_file_write(beside, buf_bytes(&text), PLAIN_NEW | PLAIN_PRIVATE))
         rc = err_errno(e, errno, "%s", beside);
     else if (rename(beside, path) != 0)
         rc = err_errno(e, errno, "%s", path);

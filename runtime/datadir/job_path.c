@@ -85,7 +85,7 @@ int job_roles_write(const char *data_dir, const char *job, const struct job_role
     struct buf text = BUF_EMPTY;
 
     put_roles(&text, roles);
-    bool ok = plain_write(beside, buf_bytes(&text), PLAIN_SYNC);
+    bool ok = io_file_write(beside, buf_bytes(&text), PLAIN_SYNC);
     snprintf(runs, sizeof runs, "runs%d", roles->of[JOB_RUNS]);
     failpoint_value("roles_written", bytes_str(runs));
     ok = ok && db_capture_rename_versions(beside, path, buf_bytes(&text));
@@ -140,7 +140,7 @@ static int compare_names(const void *x, const void *y)
 
 const char **job_names(const char *data_dir, struct arena *a)
 {
-    const char **names = plain_names(arena_printf(a, PATH_JOBS, data_dir), a);
+    const char **names = io_file_names(arena_printf(a, PATH_JOBS, data_dir), a);
 
     qsort(names, count(names), sizeof *names, compare_names);
     return names;
@@ -162,7 +162,7 @@ static int shard_count_in_name(const char *name, int *index)
 int job_stored_shards(const char *data_dir, const char *job)
 {
     struct arena a = {0};
-    const char **names = plain_names(arena_printf(&a, PATH_JOB, data_dir, job), &a);
+    const char **names = io_file_names(arena_printf(&a, PATH_JOB, data_dir, job), &a);
     int n = 0, index;
 
     for (; *names != NULL && n == 0; names++)
@@ -186,7 +186,7 @@ const char **job_instances(const char *data_dir, struct arena *a)
     struct buf list = BUF_EMPTY;
 
     for (const char **job = job_names(data_dir, a); *job != NULL; job++) {
-        const char **names = plain_names(arena_printf(a, PATH_JOB, data_dir, *job), a);
+        const char **names = io_file_names(arena_printf(a, PATH_JOB, data_dir, *job), a);
         size_t before = list.n;
         int index;
 
@@ -210,7 +210,7 @@ const char **job_instances(const char *data_dir, struct arena *a)
 
 const int *job_databases(const char *data_dir, const char *job, struct arena *a)
 {
-    const char **names = plain_names(arena_printf(a, PATH_JOB, data_dir, job), a);
+    const char **names = io_file_names(arena_printf(a, PATH_JOB, data_dir, job), a);
     int *versions = arena_zalloc(a, (count(names) + 1) * sizeof *versions);
 
     for (size_t n = 0; *names != NULL; names++) {

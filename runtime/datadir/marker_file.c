@@ -16,7 +16,7 @@ const char *marker_read(const char *path, struct arena *a)
 {
     struct buf text = BUF_EMPTY;
 
-    if (plain_load(path, MARKER_BYTES_MAX, &text, NULL) != 0)
+    if (io_file_load(path, MARKER_BYTES_MAX, &text, NULL) != 0)
         buf_clear(&text);
 
     char *line = arena_move_str(a, &text);
@@ -37,12 +37,12 @@ int marker_read_number(const char *path)
 static int replace(const char *path, const char *line, struct arena *a, struct err *e)
 {
     const char *directory = dirname(arena_strdup(a, path));
-    int rc = mkdir(directory, 0755) == 0 ? plain_sync(dirname(arena_strdup(a, directory)), e) : 0;
+    int rc = mkdir(directory, 0755) == 0 ? io_file_sync(dirname(arena_strdup(a, directory)), e) : 0;
 
     if (rc == 0) // no job's name has a tilde
         rc = plain_replace(path, arena_printf(a, "%s~", path),
                            bytes_str(arena_printf(a, "%s\n", line)), 0, e);
-    return rc == 0 ? plain_sync(directory, e) : rc;
+    return rc == 0 ? io_file_sync(directory, e) : rc;
 }
 
 int marker_write(const char *path, const char *line, struct err *e)

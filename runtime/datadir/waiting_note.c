@@ -15,7 +15,7 @@ void waiting_note_write(const char *data_dir, const char *reason)
 {
     char *path = heap_printf(PATH_WAITING, data_dir);
 
-    if (!plain_write(path, bytes_str(reason), 0)) {
+    if (!io_file_write(path, bytes_str(reason), 0)) {
         (void)unlink(path);
     }
     heap_free(path);
@@ -34,7 +34,7 @@ const char *waiting_note_read(const char *data_dir, struct arena *a)
     struct buf text = BUF_EMPTY;
     const char *reason = NULL;
 
-    if (plain_load(arena_printf(a, PATH_WAITING, data_dir), REASON_BYTES_MAX, &text, NULL) == 0 &&
+    if (io_file_load(arena_printf(a, PATH_WAITING, data_dir), REASON_BYTES_MAX, &text, NULL) == 0 &&
         !admin_is_stale(data_dir)) {
         reason = arena_strdup(a, buf_cstr(&text));
     }

@@ -297,7 +297,7 @@ static void seal(struct job *j, const struct store_commit *c)
     s->busy_ns = clock_mono_ns(j->config.clock) - s->started;
     s->status = j->status; // until the end of the turn
     memcpy(s->meters, j->meters, (size_t)j->plan->n_nodes * sizeof *s->meters);
-    meter_end_step(&j->run, s->meters);
+    operator_stats_end_step(&j->run, s->meters);
     if (fail_switch("announce_early")) // negative control: a source may drop what is not durable
         inputs_announce(&j->in);
     (void)failpoint("after_seal");
@@ -324,7 +324,7 @@ static int commit_directly(struct job *j, const struct store_commit *c, struct e
     int64_t ended = clock_mono_ns(j->config.clock);
     j->timing.write_ms = (ended - j->timing.write_started) / 1000000;
     pthread_mutex_lock(&j->lock);
-    meter_end_step(&j->run, j->meters);
+    operator_stats_end_step(&j->run, j->meters);
     j->busy_ns += ended - j->timing.started;
     pthread_mutex_unlock(&j->lock);
     return 0;

@@ -101,7 +101,7 @@ int job_source_enters(struct job *j, const struct input_part *p, struct err *e)
 {
     struct parking_record rec = source_record(j, p);
     const struct plan_node *n = &j->plan->nodes[j->in.sources[p->source].node];
-    uint64_t own = holds_own(bytes_str(rec.entry), rec.key);
+    uint64_t own = record_locks_own(bytes_str(rec.entry), rec.key);
 
     parking_begin(&j->parking, own);
     if (!n->source.changelog)
@@ -219,8 +219,8 @@ void job_born_enters(struct job *j, const struct plan_node *n, enum plan_port po
     struct buf key = BUF_EMPTY;
     bool keyed = !value_is_nil(&ev->key) && born_key_bytes(ev, &key, NULL) == 0;
 
-    parking_begin(&j->parking,
-                  holds_own(bytes_str(entry_of(j, n, port)), keyed ? buf_bytes(&key) : BYTES_NULL));
+    parking_begin(&j->parking, record_locks_own(bytes_str(entry_of(j, n, port)),
+                                                keyed ? buf_bytes(&key) : BYTES_NULL));
     buf_deinit(&key);
 }
 

@@ -32,7 +32,7 @@ static int by_name(const void *left, const void *right)
     return strverscmp(*(const char *const *)left, *(const char *const *)right);
 }
 
-int plain_list(const char *dir, struct arena *a, const char ***out, struct err *e)
+int io_file_list(const char *dir, struct arena *a, const char ***out, struct err *e)
 {
     struct names l = {.arena = a};
     int rc = fs_posix()->list(fs_posix(), dir, note_name, &l, e);
@@ -44,15 +44,15 @@ int plain_list(const char *dir, struct arena *a, const char ***out, struct err *
     return rc == LEAT_ENOTFOUND ? 0 : rc;
 }
 
-const char **plain_names(const char *dir, struct arena *a)
+const char **io_file_names(const char *dir, struct arena *a)
 {
     const char **names;
 
-    (void)!plain_list(dir, a, &names, NULL);
+    (void)!io_file_list(dir, a, &names, NULL);
     return names;
 }
 
-int plain_read(int fd, int64_t pos, size_t n, struct buf *out, struct err *e)
+int io_file_read(int fd, int64_t pos, size_t n, struct buf *out, struct err *e)
 {
     buf_clear(out);
     if (buf_try_reserve(out, n) != 0)
@@ -69,7 +69,7 @@ int plain_read(int fd, int64_t pos, size_t n, struct buf *out, struct err *e)
     return 0;
 }
 
-int plain_read_all(int fd, size_t max, struct buf *out, struct err *e)
+int io_file_read_all(int fd, size_t max, struct buf *out, struct err *e)
 {
     enum { CHUNK_BYTES = 4096 };
     struct stat is;
@@ -86,14 +86,14 @@ int plain_read_all(int fd, size_t max, struct buf *out, struct err *e)
     return 0;
 }
 
-int plain_load(const char *path, size_t max, struct buf *out, struct err *e)
+int io_file_load(const char *path, size_t max, struct buf *out, struct err *e)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
 
     if (fd < 0)
         return err_errno(e, errno, "%s", path);
     buf_clear(out);
-    int rc = plain_read_all(fd, max, out, e);
+    int rc = io_file_read_all(fd, max, out, e);
     (void)close(fd);
     return rc == 0 ? 0 : err_wrap(e, rc, "%s", path);
 }
@@ -110,7 +110,7 @@ static bool write_all(int fd, struct bytes b)
     return true;
 }
 
-bool plain_write(const char *path, struct bytes b, int flags)
+bool io_file_write(const char *path, struct bytes b, int flags)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | (flags & PLAIN_NEW ? O_EXCL : O_TRUNC),
                   flags & PLAIN_PRIVATE ? 0600 : 0666);
@@ -121,7 +121,7 @@ bool plain_write(const char *path, struct bytes b, int flags)
     return close(fd) == 0 && ok;
 }
 
-int plain_create(const char *path, struct err *e)
+int io_file_create(const char *path, struct err *e)
 {
     const int flags = O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC;
     int fd = open(path, flags, 0600);
@@ -131,7 +131,7 @@ int plain_create(const char *path, struct err *e)
     return fd >= 0 ? fd : err_errno(e, errno, "cannot create %s", path);
 }
 
-int plain_append(int fd, const char *path, struct bytes b, struct err *e)
+int io_file_append(int fd, const char *path, struct bytes b, struct err *e)
 {
     int rc = b.n > 0 ? failpoint("backup_write") : 0;
 
@@ -140,7 +140,7 @@ int plain_append(int fd, const char *path, struct bytes b, struct err *e)
     return write_all(fd, b) ? 0 : err_errno(e, errno, "cannot write %s", path);
 }
 
-int plain_finish(int fd, const char *path, int rc, struct err *e)
+int io_file_finish(int fd, const char *path, int rc, struct err *e)
 {
     if (rc == 0 && fsync(fd) != 0 && errno != EINVAL && errno != ENOSYS && errno != ENOTSUP)
         rc = err_errno(e, errno, "cannot sync %s", path);
@@ -149,18 +149,18 @@ int plain_finish(int fd, const char *path, int rc, struct err *e)
     return rc;
 }
 
-int plain_store(const char *path, struct bytes b, struct err *e)
+int io_file_store(const char *path, struct bytes b, struct err *e)
 {
-    int fd = plain_create(path, e);
+    int fd = io_file_create(path, e);
 
-    return fd < 0 ? fd : plain_finish(fd, path, plain_append(fd, path, b, e), e);
+    return fd < 0 ? fd : io_file_finish(fd, path, io_file_append(fd, path, b, e), e);
 }
 
-int plain_sync(const char *path, struct err *e)
+int io_file_sync(const char *path, struct err *e)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
 
     if (fd < 0) // a missing path is fine: object storage has no empty directories
         return errno == ENOENT ? 0 : err_errno(e, errno, "%s", path);
-    return plain_finish(fd, path, 0, e);
+    return io_file_finish(fd, path, 0, e);
 }

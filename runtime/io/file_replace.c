@@ -24,15 +24,15 @@ static int keep_attributes(int fd, const char *path, int keep, struct err *e)
 int plain_replace(const char *path, const char *temporary, struct bytes contents, int keep,
                   struct err *e)
 {
-    int fd = plain_create(temporary, e);
+    int fd = io_file_create(temporary, e);
 
     if (fd < 0)
         return fd;
-    int rc = plain_append(fd, temporary, contents, e);
+    int rc = io_file_append(fd, temporary, contents, e);
 
     if (rc == 0)
         rc = keep_attributes(fd, path, keep, e);
-    rc = plain_finish(fd, temporary, rc, e);
+    rc = io_file_finish(fd, temporary, rc, e);
     if (rc == 0)
         rc = fs_posix()->rename(fs_posix(), temporary, path, e);
     if (rc != 0)

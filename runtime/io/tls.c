@@ -69,7 +69,7 @@ static int read_pem(const char *setting, const char *path, struct buf *out, mode
         rc = err_set(e, LEAT_ELOAD, "it must be a regular file of at most %d MiB",
                      PEM_FILE_BYTES_MAX >> 20);
     } else {
-        rc = plain_read_all(fd, PEM_FILE_BYTES_MAX, out, e);
+        rc = io_file_read_all(fd, PEM_FILE_BYTES_MAX, out, e);
         if (mode != NULL)
             *mode = is.st_mode;
     }

@@ -193,13 +193,13 @@ int submitted_code_store(const char *data_dir, const char *instance, struct byte
     }
     buf_append_bytes(&text, code);
     if (rc == 0) {
-        rc = plain_store(temporary, buf_bytes(&text), e);
+        rc = io_file_store(temporary, buf_bytes(&text), e);
     }
     if (rc == 0 && rename(temporary, path) != 0) {
         rc = err_errno(e, errno, "%s", path);
     }
     if (rc == 0) {
-        rc = plain_sync(arena_printf(&arena, PATH_JOB, data_dir, instance), e);
+        rc = io_file_sync(arena_printf(&arena, PATH_JOB, data_dir, instance), e);
     }
     buf_deinit(&text);
     arena_deinit(&arena);
@@ -232,7 +232,7 @@ int submitted_code_load(const char *data_dir, const char *instance, struct buf *
 {
     char *path = heap_printf(PATH_JOB_SUBMITTED, data_dir, instance);
     struct buf text = BUF_EMPTY;
-    int rc = plain_load(path, HTTP_BODY_BYTES_MAX, &text, e);
+    int rc = io_file_load(path, HTTP_BODY_BYTES_MAX, &text, e);
 
     buf_clear(code);
     if (rc == 0) {
@@ -247,7 +247,7 @@ bool submitted_code_has_checksum(const char *data_dir, const char *instance)
 {
     char *path = heap_printf(PATH_JOB_SUBMITTED, data_dir, instance);
     struct buf text = BUF_EMPTY;
-    bool has = plain_load(path, HTTP_BODY_BYTES_MAX, &text, NULL) == 0 &&
+    bool has = io_file_load(path, HTTP_BODY_BYTES_MAX, &text, NULL) == 0 &&
                bytes_starts(buf_bytes(&text), BYTES_LIT(SUBMITTED_HEADER_2));
 
     buf_deinit(&text);

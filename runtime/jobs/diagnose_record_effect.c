@@ -119,7 +119,7 @@ static struct verdict_finding more_significant(struct verdict_finding a, struct 
     return a;
 }
 
-struct verdict_finding verdict_at(const struct evidence *ev, int node)
+struct verdict_finding record_effect_at(const struct evidence *ev, int node)
 {
     const struct plan_node *n = &ev->plan->nodes[node];
     const struct dry_node *d = &ev->run.nodes[node];
@@ -196,7 +196,7 @@ static struct verdict_finding find_now(const struct evidence *ev)
     }
     for (int i = 0; i < ev->plan->n_nodes; i++)
         if (ev->run.nodes[i].reached)
-            f = more_significant(f, verdict_at(ev, i));
+            f = more_significant(f, record_effect_at(ev, i));
     if (f.code == NULL)
         return found(ev, "filtered", -1, "No operator reads this source.");
     if (is(f, "effect") || is(f, "unchanged")) {
@@ -359,7 +359,7 @@ static const char *find_remark(const struct evidence *ev, const struct verdict *
     return NULL;
 }
 
-struct verdict verdict_of(const struct evidence *ev)
+struct verdict record_effect_of(const struct evidence *ev)
 {
     struct verdict v = {0};
 

@@ -36,8 +36,8 @@ struct verdict {
     const char *remark;            // a caveat, e.g. that the job has changed; may be NULL
 };
 
-struct verdict verdict_of(const struct evidence *ev);
+struct verdict record_effect_of(const struct evidence *ev);
 // Returns what one plan node did with the record in the dry run, as a phrase such as "drops it".
-struct verdict_finding verdict_at(const struct evidence *ev, int node);
+struct verdict_finding record_effect_at(const struct evidence *ev, int node);
 
 #endif

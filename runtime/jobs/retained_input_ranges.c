@@ -68,7 +68,7 @@ static void inspect_topic(struct input *i, const char *data_dir)
     if (metadata_peek_topic(arena_printf(&a, PATH_META, data_dir), i->name, &i->id, NULL) == 1) {
         uuid_text(i->id, text);
         const char *dir = arena_printf(&a, PATH_TOPIC, data_dir, text);
-        for (const char **name = plain_names(dir, &a); *name != NULL; name++)
+        for (const char **name = io_file_names(dir, &a); *name != NULL; name++)
             inspect_partition(i, arena_printf(&a, "%s/%s", dir, *name));
     }
     arena_deinit(&a);

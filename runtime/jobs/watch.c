@@ -32,7 +32,7 @@ static uint64_t add_folder(uint64_t state, const char *path)
     struct arena a;
 
     arena_init(&a);
-    for (const char **name = plain_names(path, &a); *name != NULL; name++)
+    for (const char **name = io_file_names(path, &a); *name != NULL; name++)
         if (is_module(*name))
             state += add_file(1, arena_printf(&a, "%s/%s", path, *name));
     arena_deinit(&a);

@@ -110,7 +110,7 @@ static int read_file(const char *path, struct secrets *out, struct err *e)
 
     *out = (struct secrets){0};
     if (rc == 0)
-        rc = plain_load(path, SECRET_BYTES_MAX + 1, &text, e);
+        rc = io_file_load(path, SECRET_BYTES_MAX + 1, &text, e);
     if (rc == 0)
         rc = parse(buf_bytes(&text), out, e);
     if (text.p != NULL)
@@ -164,7 +164,7 @@ int peer_secret_create(const char *path, struct err *e)
 
     generate(line);
     line[strlen(line)] = '\n';
-    if (!plain_write(path, bytes_str(line), PLAIN_NEW | PLAIN_PRIVATE | PLAIN_SYNC))
+    if (!io_file_write(path, bytes_str(line), PLAIN_NEW | PLAIN_PRIVATE | PLAIN_SYNC))
         rc = errno != EEXIST ? err_errno(e, errno, "cannot write %s", path)
                              : err_set(e, LEAT_EEXISTS,
                                        "%s exists, and processes may be using it: remove it "
@@ -211,7 +211,7 @@ static int write_file(const char *path, const struct secrets *s, struct err *e)
                            REPLACE_KEEP_OWNER | REPLACE_KEEP_MODE, e);
 
     crypto_wipe(text, sizeof text);
-    return rc == 0 ? plain_sync(dirname(resolved), e) : rc;
+    return rc == 0 ? io_file_sync(dirname(resolved), e) : rc;
 }
 
 int peer_secret_edit(const char *path, enum peer_secret_step step, struct err *e)

@@ -303,7 +303,7 @@ int main(int argc, char **argv)
     struct err e = {0};
     int rc = argc == 2 ? put_all(&out, &e) : err_set(&e, LEAT_EUSAGE, "usage: leat_describe FILE");
 
-    if (rc == 0 && !plain_write(argv[1], buf_bytes(&out), 0))
+    if (rc == 0 && !io_file_write(argv[1], buf_bytes(&out), 0))
         rc = err_errno(&e, errno, "%s", argv[1]);
     if (rc != 0)
         (void)fprintf(stderr, "error: %s\n", e.text);

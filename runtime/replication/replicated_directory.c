@@ -86,7 +86,7 @@ int replicated_directory_check_plain(const char *data_dir, const char *instance,
 bool replicated_directory_note_owner(const char *data_dir, const char *instance, const char *owner)
 {
     char *path = heap_printf(PATH_OWNER, data_dir, instance);
-    bool written = plain_write(path, bytes_str(owner), 0);
+    bool written = io_file_write(path, bytes_str(owner), 0);
 
     heap_free(path);
     return written;
@@ -99,7 +99,7 @@ static void read_noted_owner(const char *data_dir, const char *instance,
     char *path = heap_printf(PATH_OWNER, data_dir, instance);
     struct buf text = BUF_EMPTY;
 
-    if (plain_load(path, STATE_LOG_PEER_SIZE - 1, &text, NULL) == 0 && text.n > 0) {
+    if (io_file_load(path, STATE_LOG_PEER_SIZE - 1, &text, NULL) == 0 && text.n > 0) {
         snprintf(owner, STATE_LOG_PEER_SIZE, "%s", buf_cstr(&text));
     }
     buf_deinit(&text);
@@ -135,7 +135,7 @@ int replicated_directory_check_write(const char *data_dir, const char *instance,
 uint32_t replicated_directory_versions_checksum(const char *path)
 {
     struct buf text = BUF_EMPTY;
-    int rc = plain_load(path, SHIPMENT_VERSIONS_BYTES + 1, &text, NULL);
+    int rc = io_file_load(path, SHIPMENT_VERSIONS_BYTES + 1, &text, NULL);
     uint32_t checksum = rc == 0 ? crc32c(buf_bytes(&text)) : 0;
 
     buf_deinit(&text);

@@ -374,11 +374,11 @@ static int start_capture(struct shipper *s, const struct shipper_options *o, str
     struct arena a = {0};
     struct buf versions = BUF_EMPTY;
     const char **names = NULL;
-    int rc = plain_load(arena_printf(&a, "%s/versions", o->directory), SHIPMENT_VERSIONS_BYTES + 1,
-                        &versions, e);
+    int rc = io_file_load(arena_printf(&a, "%s/versions", o->directory),
+                          SHIPMENT_VERSIONS_BYTES + 1, &versions, e);
 
     if (rc == 0 || rc == LEAT_ENOTFOUND)
-        rc = plain_list(o->directory, &a, &names, e);
+        rc = io_file_list(o->directory, &a, &names, e);
     const struct db_capture_options capture = {.directory = o->directory,
                                                .names = names,
                                                .versions = buf_bytes(&versions),

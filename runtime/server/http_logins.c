@@ -38,7 +38,7 @@ void http_logins_share_sessions(struct http_server *http, struct broker *b)
 
 static int read_file(const char *path, struct buf *text, struct err *e)
 {
-    int rc = plain_load(path, (size_t)TOKEN_FILE_BYTES_MAX + 1, text, e);
+    int rc = io_file_load(path, (size_t)TOKEN_FILE_BYTES_MAX + 1, text, e);
 
     if (rc == 0 && text->n > TOKEN_FILE_BYTES_MAX)
         return err_set(e, LEAT_ETOOBIG, "the file is larger than %d MiB",

@@ -368,7 +368,7 @@ static int write_ready_file(struct server *s, struct err *e)
                address_text(s->config.http.at[0].host, server_http_port(s)).text, (int)getpid());
     if (server_registry_address(s) != NULL)
         buf_printf(&text, "registry=%s\n", server_registry_address(s));
-    s->ready = plain_write(beside, buf_bytes(&text), 0) && rename(beside, path) == 0;
+    s->ready = io_file_write(beside, buf_bytes(&text), 0) && rename(beside, path) == 0;
     int rc = s->ready ? 0 : err_errno(e, errno, "--ready-file %s", path);
     buf_deinit(&text);
     heap_free(beside);

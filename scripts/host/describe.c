@@ -89,7 +89,7 @@ static void describe_function(struct description *d, int i, int depth)
         luaL_error(L, "%s", e.text);
     const char *name;
     for (int n = 1; (name = lua_getupvalue(L, i, n)) != NULL; n++) {
-        if (!decimal_code_is_helper(name))
+        if (!equality_patch_is_helper(name))
             describe_value(d, lua_gettop(L), depth);
         lua_pop(L, 1);
     }

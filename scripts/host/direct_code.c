@@ -42,7 +42,7 @@ static bool read_function(struct direct_code *d, struct dump_reader *r)
 
     if (r->bad)
         return false;
-    if (!decimal_code_original(code, n, &original))
+    if (!equality_patch_original(code, n, &original))
         original = (struct original_code){code, n, shape[2]};
     if (shape[1] != 0 || original.stack > REGISTERS_MAX || original.n_code > CODE_MAX)
         return false;

@@ -26,7 +26,7 @@
 void script_load_text(lua_State *L, struct bytes source, const char *file)
 {
     source_load(L, source, file);
-    decimal_code(L);
+    equality_patch_apply(L);
     host_push_key(L, KEY_ENV);
     (void)lua_setupvalue(L, -2, 1);
 }

@@ -341,7 +341,7 @@ static void read_function(struct reader *r, const struct proto *outer, int depth
     code = dump_take(&r->in, n_code <= SIZE_MAX / 4 ? n_code * 4 : SIZE_MAX);
     if (r->in.bad)
         return;
-    changed = decimal_code_original(code, n_code, &before);
+    changed = equality_patch_original(code, n_code, &before);
     if (!changed)
         before = (struct original_code){code, n_code, shape[2]};
     describe(r, shape, 2);
@@ -352,7 +352,7 @@ static void read_function(struct reader *r, const struct proto *outer, int depth
     list_assignments(r, before.code, before.n_code, shape[0]);
     f.n_upvalues = dump_count(&r->in);
     f.upvalues = dump_take(&r->in, f.n_upvalues <= 255 ? f.n_upvalues * 3 : SIZE_MAX);
-    describe(r, f.upvalues, (f.n_upvalues - (changed ? DECIMAL_CODE_UPVALUES : 0)) * 3);
+    describe(r, f.upvalues, (f.n_upvalues - (changed ? EQUALITY_PATCH_UPVALUES : 0)) * 3);
     if (r->in.bad)
         return;
     w = find_writes(&f, code, n_code);

@@ -37,7 +37,7 @@ void decimal_push(lua_State *L, const struct value *v)
 {
     if (!host_of(L)->decimals) {
         host_of(L)->decimals = true;
-        decimal_code_enable(L);
+        equality_patch_enable(L);
     }
     *(struct value *)lua_newuserdatauv(L, sizeof(*v), 0) = *v;
     host_push_key(L, KEY_DECIMAL_META);

@@ -18,7 +18,7 @@
 #define TRAILER 2       // the number of marker instructions that end a rewritten function
 #define STACK_MORE 3
 #define STACK_MAX 255
-#define UPVALUES_MAX (255 - DECIMAL_CODE_UPVALUES)
+#define UPVALUES_MAX (255 - EQUALITY_PATCH_UPVALUES)
 #define LINE_DELTA_MAX 127
 #define LINE_ABSOLUTE 0x80
 #define LINES_BETWEEN_ABSOLUTE 128
@@ -26,7 +26,7 @@
 // The added upvalues, by the userdata whose first appearance enables them. Only binary data can
 // equal a string, so decimals do not slow down comparisons with string constants.
 enum userdata_kind { USERDATA_ANY, USERDATA_BINARY };
-static const char *const upvalue_names[DECIMAL_CODE_UPVALUES] = {"(same)", "(same bytes)"};
+static const char *const upvalue_names[EQUALITY_PATCH_UPVALUES] = {"(same)", "(same bytes)"};
 
 struct function {
     struct dump_reader *r;
@@ -135,13 +135,13 @@ static void share_upvalues(lua_State *L)
     }
 }
 
-void decimal_code_enable(lua_State *L)
+void equality_patch_enable(lua_State *L)
 {
     update_holder(L, USERDATA_ANY);
     update_holder(L, USERDATA_BINARY);
 }
 
-bool decimal_code_is_helper(const char *upvalue_name)
+bool equality_patch_is_helper(const char *upvalue_name)
 {
     return strcmp(upvalue_name, upvalue_names[USERDATA_ANY]) == 0 ||
            strcmp(upvalue_name, upvalue_names[USERDATA_BINARY]) == 0;
@@ -400,10 +400,10 @@ static void copy_names(struct function *f)
     }
     // From 5.4.5 on, Lua reads a name for each upvalue, whatever this count is.
     n = dump_count(f->r);
-    dump_put_count(f->out, n + DECIMAL_CODE_UPVALUES);
+    dump_put_count(f->out, n + EQUALITY_PATCH_UPVALUES);
     for (size_t i = 0; i < n && !f->r->bad; i++)
         copy_text(f);
-    for (size_t i = 0; i < DECIMAL_CODE_UPVALUES; i++) {
+    for (size_t i = 0; i < EQUALITY_PATCH_UPVALUES; i++) {
         dump_put_count(f->out, strlen(upvalue_names[i]) + 1);
         buf_append_str(f->out, upvalue_names[i]);
     }
@@ -443,9 +443,9 @@ static void copy_upvalues(struct function *f, uint32_t outer_same)
     size_t n = dump_count(f->r);
     const uint8_t *upvalues = dump_take(f->r, n <= UPVALUES_MAX ? n * 3 : SIZE_MAX);
 
-    dump_put_count(f->out, n + DECIMAL_CODE_UPVALUES);
+    dump_put_count(f->out, n + EQUALITY_PATCH_UPVALUES);
     buf_append(f->out, upvalues, f->r->bad ? 0 : n * 3);
-    for (uint32_t i = 0; i < DECIMAL_CODE_UPVALUES; i++) {
+    for (uint32_t i = 0; i < EQUALITY_PATCH_UPVALUES; i++) {
         buf_append_byte(f->out, 0); // Lua's `instack`: 0 is an upvalue of the enclosing function
         buf_append_byte(f->out, (uint8_t)(outer_same + i));
         buf_append_byte(f->out, 0); // Lua's upvalue `kind`: 0 is neither <const> nor <close>
@@ -491,7 +491,7 @@ static void copy_function(const struct function *outer, struct dump_reader *r, s
     buf_deinit(&f.rewritten);
 }
 
-bool decimal_code_original(const uint8_t *code, size_t n_code, struct original_code *out)
+bool equality_patch_original(const uint8_t *code, size_t n_code, struct original_code *out)
 {
     uint32_t last = n_code > TRAILER ? word_at(code, n_code - 1) : 0;
 
@@ -505,7 +505,7 @@ bool decimal_code_original(const uint8_t *code, size_t n_code, struct original_c
     return true;
 }
 
-void decimal_code(lua_State *L)
+void equality_patch_apply(lua_State *L)
 {
     struct buf before = BUF_EMPTY, after = BUF_EMPTY;
     struct dump_reader r;
@@ -516,7 +516,7 @@ void decimal_code(lua_State *L)
     dump_header(&r);
     buf_append(&after, before.p, r.bad ? 0 : (size_t)(r.p - before.p));
     if (!r.bad) {
-        after.p[after.n - 1] += DECIMAL_CODE_UPVALUES; // the header's last byte counts upvalues
+        after.p[after.n - 1] += EQUALITY_PATCH_UPVALUES; // the header's last byte counts upvalues
         copy_function(&(struct function){0}, &r, &after);
     }
     if (!r.bad)

@@ -29,14 +29,14 @@
 #include "runtime/base/bytes.h"
 #include "scripts/sandbox/host.h"
 
-enum { DECIMAL_CODE_UPVALUES = 2 }; // rewriting appends so many upvalues to each function
+enum { EQUALITY_PATCH_UPVALUES = 2 }; // rewriting appends so many upvalues to each function
 
 // Replaces the chunk on top of the stack, whose only upvalue is _ENV, with its rewritten form.
-void decimal_code(lua_State *L);
+void equality_patch_apply(lua_State *L);
 // Enables the calls that host.decimals and host.binary ask for. Needs two free stack slots.
-void decimal_code_enable(lua_State *L);
+void equality_patch_enable(lua_State *L);
 // Returns whether rewriting has added the upvalue whose name lua_getupvalue returns.
-bool decimal_code_is_helper(const char *upvalue_name);
+bool equality_patch_is_helper(const char *upvalue_name);
 
 struct original_code {
     const uint8_t *code; // the original instructions, 4 bytes each
@@ -44,6 +44,6 @@ struct original_code {
     uint8_t stack;
 };
 // Finds the original code of a rewritten function. Returns false if it was not rewritten.
-bool decimal_code_original(const uint8_t *code, size_t n_code, struct original_code *out);
+bool equality_patch_original(const uint8_t *code, size_t n_code, struct original_code *out);
 
 #endif

@@ -14,7 +14,7 @@ void binary_push(lua_State *L, struct bytes s)
 
     if (!host_of(L)->binary) {
         host_of(L)->binary = true;
-        decimal_code_enable(L);
+        equality_patch_enable(L);
     }
     p = lua_newuserdatauv(L, s.n, 0);
     if (s.n > 0)

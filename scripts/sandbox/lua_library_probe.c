@@ -77,7 +77,7 @@ static int check_sample(lua_State *L)
 
     fault = "cannot run the bytecode that leat writes";
     lua_pushvalue(L, 1);
-    decimal_code(L);
+    equality_patch_apply(L);
     lua_call(L, 0, 1);
     if (lua_rawequal(L, -1, 2))
         fault = NULL;

@@ -84,7 +84,7 @@ static struct write *write_begin(struct sim *s, enum write_kind kind)
 
     journal_batch_init(&b, s->now);
     if (kind == CLASSIC_SAVE)
-        journal_add_group(&b, &s->server.classic);
+        group_records_add_group(&b, &s->server.classic);
     else if (kind == CONSUMER_SAVE)
         consumer_records_add(&b, GROUP_ID, s->server.consumer);
     else

@@ -50,14 +50,14 @@ static int compare(void *arg, struct shipper_options *options, struct err *e)
     (void)options;
     for (size_t i = 0; (path = fs_fake_name(r->disk, i)) != NULL; i++)
         surplus += is_replicated(path + sizeof COPY);
-    for (const char **name = plain_names(r->directory, &a); *name != NULL; name++) {
+    for (const char **name = io_file_names(r->directory, &a); *name != NULL; name++) {
         const struct buf *found = fs_fake_contents(r->disk, arena_printf(&a, COPY "/%s", *name));
 
         if (!is_replicated(*name))
             continue;
         surplus--;
         path = arena_printf(&a, "%s/%s", r->directory, *name);
-        if (found == NULL || plain_load(path, FILE_BYTES_MAX, &expected, NULL) != 0 ||
+        if (found == NULL || io_file_load(path, FILE_BYTES_MAX, &expected, NULL) != 0 ||
             !bytes_eq(buf_bytes(found), buf_bytes(&expected)))
             r->failure = "a file differs from the owner's";
     }
@@ -139,7 +139,7 @@ int main(int argc, char **argv)
     struct buf saved = BUF_EMPTY;
     int64_t stride = argc > 3 ? strtoll(argv[3], NULL, 10) : 1, cuts = 0;
 
-    if (argc < 3 || stride < 1 || plain_load(argv[1], FILE_BYTES_MAX, &saved, NULL) != 0) {
+    if (argc < 3 || stride < 1 || io_file_load(argv[1], FILE_BYTES_MAX, &saved, NULL) != 0) {
         fprintf(stderr, "usage: sim_state_log_replay LOG DIRECTORY [STRIDE]\n");
         return 2;
     }

@@ -85,7 +85,7 @@ struct tls_pair rig_issue(struct tls_request request)
 void rig_store(const char *path, struct bytes contents)
 {
     (void)unlink(path);
-    ASSERT(plain_write(path, contents, PLAIN_PRIVATE));
+    ASSERT(io_file_write(path, contents, PLAIN_PRIVATE));
 }
 
 static void create_files(struct tls_rig *r)

@@ -207,6 +207,12 @@ CASES = {
          "log.h:2: f is used in no other file"),
     "a function that another file uses":
         ({HEADER: "int f(void);\n", LOG: function(4), TEST: "int x = f();\n"}, None),
+    "a prefix that is not in the path":
+        ({HEADER: "int tape_f(void);\nint tape_g(void);\n", TEST: "int x = tape_f() + tape_g();"},
+         "tape_ shares no word"),
+    "a prefix that is in the path":
+        ({HEADER: "int log_f(void);\nint log_g(void);\n", TEST: "int x = log_f() + log_g();"},
+         None),
     "a variable that no other file uses":
         ({HEADER: "extern int v[];\n", LOG: "int v[] = {1};\n"}, "v is used in no other file"),
     "a word that is in no list":

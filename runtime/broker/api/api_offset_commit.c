@@ -119,7 +119,7 @@ static int16_t write_down(struct request *r, struct commit_op *op)
 
     journal_batch_init(&b, clock_wall_ms(r->broker->config.clock));
     while (b.n < op->n && b.builder.buf.n <= JOURNAL_BATCH_BYTES_MAX)
-        journal_add_offset(&b, q->group_id, &op->all[b.n]);
+        group_records_add_offset(&b, q->group_id, &op->all[b.n]);
     op->write.done = commit_written;
     if (b.n < op->n) {
         error = KAFKA_INVALID_COMMIT_OFFSET_SIZE;

@@ -51,7 +51,7 @@ static void delete_offsets(struct offset_delete_op *op, struct group_entry *entr
                 p->error_code == KAFKA_OK ? committed_find(entry, topic, p->partition_index) : NULL;
 
             if (c != NULL && b != NULL)
-                journal_add_offset_gone(b, entry->group.id, c);
+                group_records_add_offset_gone(b, entry->group.id, c);
             else if (c != NULL)
                 committed_forget(entry, topic, p->partition_index);
         }

@@ -61,7 +61,7 @@ static void add_topic(struct request *r, struct journal_batch *b,
         else if (b->builder.buf.n > JOURNAL_BATCH_BYTES_MAX)
             out->partitions.items[i].error_code = KAFKA_INVALID_COMMIT_OFFSET_SIZE;
         else
-            journal_add_offset(b, q->group_id, &c);
+            group_records_add_offset(b, q->group_id, &c);
     }
 }
 

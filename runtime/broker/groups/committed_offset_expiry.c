@@ -132,7 +132,7 @@ static size_t expire_group(struct group_entry *entry, int64_t now)
     group_topics_deinit(&subscribed);
     journal_batch_init(&b, now);
     for (size_t i = 0; i < gone; i++)
-        journal_add_offset_gone(&b, entry->group.id, all[i]);
+        group_records_add_offset_gone(&b, entry->group.id, all[i]);
     if (gone > 0 && groups_write(gs, entry->group.id, &b, &e) < 0) {
         trace(TRACE_WARN, "broker", "cannot delete expired offsets: %s", e.text);
         gone = 0;

@@ -78,7 +78,7 @@ static void add_state(struct journal_batch *b, struct bytes id, const struct con
 static void add_removals(struct journal_batch *b, struct bytes id, const struct consumer_group *g)
 {
     if (g->saved == 0)
-        journal_add_group_gone(b, id);
+        group_records_add_group_gone(b, id);
     for (struct link *l = g->gone.next; l != &g->gone; l = l->next) {
         const struct consumer_gone *gone = container_of(l, struct consumer_gone, link);
 

@@ -16,7 +16,8 @@ static struct bytes offset_key(struct journal_batch *b, struct bytes group,
     return journal_encode(b, JOURNAL_KEY_OFFSET, &wire_offset_commit_key, 0, &key);
 }
 
-void journal_add_offset(struct journal_batch *b, struct bytes group, const struct committed *c)
+void group_records_add_offset(struct journal_batch *b, struct bytes group,
+                              const struct committed *c)
 {
     struct offset_commit_value *v = WIRE_NEW(&b->arena, offset_commit_value, 1);
     int version = c->expire_ms >= 0 ? VALUE_VERSION_EXPIRES : VALUE_VERSION_TOPIC_ID;
@@ -31,7 +32,8 @@ void journal_add_offset(struct journal_batch *b, struct bytes group, const struc
                 journal_encode(b, version, &wire_offset_commit_value, version, v));
 }
 
-void journal_add_offset_gone(struct journal_batch *b, struct bytes group, const struct committed *c)
+void group_records_add_offset_gone(struct journal_batch *b, struct bytes group,
+                                   const struct committed *c)
 {
     journal_add(b, offset_key(b, group, c), BYTES_NULL);
 }
@@ -48,7 +50,7 @@ static struct bytes not_null(struct bytes b)
     return bytes_is_null(b) ? bytes_str("") : b;
 }
 
-void journal_add_group(struct journal_batch *b, const struct group *g)
+void group_records_add_group(struct journal_batch *b, const struct group *g)
 {
     struct group_metadata_value *v = WIRE_NEW(&b->arena, group_metadata_value, 1);
     int i = 0;
@@ -78,7 +80,7 @@ void journal_add_group(struct journal_batch *b, const struct group *g)
                 journal_encode(b, VALUE_VERSION, &wire_group_metadata_value, VALUE_VERSION, v));
 }
 
-void journal_add_group_gone(struct journal_batch *b, struct bytes group)
+void group_records_add_group_gone(struct journal_batch *b, struct bytes group)
 {
     journal_add(b, group_key(b, group), BYTES_NULL);
 }

@@ -20,21 +20,22 @@ struct groups;
 struct committed;
 struct group_metadata_value;
 
-void journal_add_offset(struct journal_batch *b, struct bytes group, const struct committed *c);
-void journal_add_offset_gone(struct journal_batch *b, struct bytes group,
-                             const struct committed *c);
-void journal_add_group(struct journal_batch *b, const struct group *g);
-void journal_add_group_gone(struct journal_batch *b, struct bytes group);
+void group_records_add_offset(struct journal_batch *b, struct bytes group,
+                              const struct committed *c);
+void group_records_add_offset_gone(struct journal_batch *b, struct bytes group,
+                                   const struct committed *c);
+void group_records_add_group(struct journal_batch *b, const struct group *g);
+void group_records_add_group_gone(struct journal_batch *b, struct bytes group);
 // Restores a new group from its record. Its members' sessions start at `now`.
 void group_restore(struct group *g, const struct group_metadata_value *v, int64_t now);
 
 // --- offsets_topic_replay.c ---
 // Opens the groups' journal and loads all groups from it.
-int journal_replay(struct groups *gs, struct err *e) LEAT_CHECKED;
+int group_records_replay(struct groups *gs, struct err *e) LEAT_CHECKED;
 
 // --- offsets_topic_repair.c ---
 // Rewrites all classic groups and all offsets, each to its correct partition, and deletes the older
 // records. Blocks on the disk; call it only at startup.
-int journal_repair(struct groups *gs, struct err *e) LEAT_CHECKED;
+int group_records_repair(struct groups *gs, struct err *e) LEAT_CHECKED;
 
 #endif

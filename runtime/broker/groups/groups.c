@@ -80,7 +80,7 @@ static bool save(struct group_entry *entry, struct group_effects *out)
     int rc;
 
     journal_batch_init(&b, clock_wall_ms(gs->broker->config.clock));
-    journal_add_group(&b, &entry->group);
+    group_records_add_group(&b, &entry->group);
     rc = write_batch(gs, entry->group.id, entry->group.generation, waiter, &b, &e);
     journal_batch_deinit(&b);
     if (rc == 0)
@@ -103,12 +103,12 @@ int groups_delete(struct groups *gs, struct group_entry *entry, struct journal_w
     journal_batch_init(&b, clock_wall_ms(gs->broker->config.clock));
     all = committed_all(entry, &n);
     for (size_t i = 0; i < n; i++)
-        journal_add_offset_gone(&b, entry->group.id, all[i]);
+        group_records_add_offset_gone(&b, entry->group.id, all[i]);
     heap_free(all);
     if (entry->consumer != NULL)
         consumer_records_add_gone(&b, entry->group.id);
     else
-        journal_add_group_gone(&b, entry->group.id);
+        group_records_add_group_gone(&b, entry->group.id);
     rc = w != NULL ? journal_write(&gs->journal, entry->group.id, &b, w, e)
                    : groups_write(gs, entry->group.id, &b, e);
     journal_batch_deinit(&b);
@@ -137,7 +137,7 @@ static void forget_offsets(struct group_entry *entry, struct committed **gone, s
     for (size_t k = 0; k < n; k++) {
         if (!restarted ||
             !pending_has(&gs->pending, entry->group.id, gone[k]->topic, gone[k]->partition))
-            journal_add_offset_gone(&b, entry->group.id, gone[k]);
+            group_records_add_offset_gone(&b, entry->group.id, gone[k]);
         committed_forget(entry, gone[k]->topic, gone[k]->partition);
     }
     if (b.n > 0 && groups_write(gs, entry->group.id, &b, &e) < 0)

@@ -60,7 +60,7 @@ struct groups {
     struct pending pending;
 };
 
-// Prepares an empty coordinator, which journal_replay then fills on any thread.
+// Prepares an empty coordinator, which group_records_replay then fills on any thread.
 void groups_prepare(struct groups *gs, struct broker *b);
 // Starts the replayed groups. Each member gets a full session timeout.
 void groups_start(struct groups *gs);

@@ -15,9 +15,9 @@ static int append_group(struct groups *gs, const struct group_entry *entry, stru
     void *c;
 
     journal_batch_init(&b, clock_wall_ms(gs->broker->config.clock));
-    journal_add_group(&b, &entry->group);
+    group_records_add_group(&b, &entry->group);
     for (size_t i = 0; hashmap_next(&entry->offsets, &i, NULL, &c);)
-        journal_add_offset(&b, entry->group.id, c);
+        group_records_add_offset(&b, entry->group.id, c);
     int rc = batch_builder_finish(&b.builder, CODEC_NONE, &batch, e);
     if (rc == 0)
         rc = batch_read(batch, &h, e);
@@ -27,7 +27,7 @@ static int append_group(struct groups *gs, const struct group_entry *entry, stru
     return rc;
 }
 
-int journal_repair(struct groups *gs, struct err *e)
+int group_records_repair(struct groups *gs, struct err *e)
 {
     struct journal *j = &gs->journal;
     int64_t *starts = heap_alloc((size_t)j->n_partitions * sizeof *starts);

@@ -21,9 +21,10 @@ struct replay {
     struct groups *groups;
     struct arena arena; // memory for one batch at a time
     int32_t partition;
-    bool strays;        // replay only records that are in the wrong partition for their group
-    bool live;          // the records were just written, not read at startup
-    bool has_new_kinds; // saw transactional or KIP-848 records, which journal_repair would lose
+    bool strays; // replay only records that are in the wrong partition for their group
+    bool live;   // the records were just written, not read at startup
+    // Saw transactional or KIP-848 records, which group_records_repair would lose.
+    bool has_new_kinds;
     int64_t n_strays, n_unreadable;
 };
 
@@ -162,7 +163,7 @@ static int replay_all(struct replay *x, bool strays, struct err *e)
     return rc;
 }
 
-int journal_replay(struct groups *gs, struct err *e)
+int group_records_replay(struct groups *gs, struct err *e)
 {
     struct journal *j = &gs->journal;
     struct replay x = {.journal = j, .groups = gs};
@@ -189,7 +190,7 @@ int journal_replay(struct groups *gs, struct err *e)
               plural_of(x.n_unreadable, "it", "them"));
     // In a cluster the old records could be deleted only once the new ones are replicated.
     if (x.n_unreadable + x.n_strays > 0 && !x.has_new_kinds && !gs->broker->config.replicated &&
-        journal_repair(gs, &why) < 0)
+        group_records_repair(gs, &why) < 0)
         trace(TRACE_WARN, "journal", "cannot rewrite %s: %s", JOURNAL_TOPIC, why.text);
     return 0;
 }

@@ -55,7 +55,7 @@ static int replace(const struct token_file *f, struct bytes text, struct err *e)
 {
     int rc = plain_replace(f->path, f->temporary, text, REPLACE_KEEP_OWNER | REPLACE_KEEP_MODE, e);
 
-    return rc == 0 ? plain_sync(f->dir, e) : rc;
+    return rc == 0 ? io_file_sync(f->dir, e) : rc;
 }
 
 static int commit_in_file(void *store, const struct access_update *u, struct err *e)
@@ -85,7 +85,7 @@ static int commit_in_file(void *store, const struct access_update *u, struct err
 
 static int load(struct token_file *f, bool may_create, struct err *e)
 {
-    int rc = plain_load(f->path, (size_t)TOKEN_FILE_BYTES_MAX + 1, &f->text, e);
+    int rc = io_file_load(f->path, (size_t)TOKEN_FILE_BYTES_MAX + 1, &f->text, e);
 
     if (rc != 0)
         return rc == LEAT_ENOTFOUND && may_create ? 0 : rc;

@@ -86,7 +86,7 @@ static int make_folders(char *path, struct err *e)
 
 static int write_file(const char *path, const struct project_file *f, struct err *e)
 {
-    if (plain_write(path, bytes_of(f->bytes, *f->size), PLAIN_NEW))
+    if (io_file_write(path, bytes_of(f->bytes, *f->size), PLAIN_NEW))
         return 0;
     return errno == EEXIST && f->may_be_there ? 0 : err_errno(e, errno, "%s", path);
 }

@@ -148,7 +148,7 @@ int junit_write(const struct junit *j, const char *path, struct err *e)
     add_counts(&out, j->tests, j->failures, j->errors, j->ns);
     buf_append_bytes(&out, buf_bytes(&j->suites));
     buf_append_str(&out, "</testsuites>\n");
-    bool written = plain_write(path, buf_bytes(&out), 0);
+    bool written = io_file_write(path, buf_bytes(&out), 0);
     int rc = written ? 0 : err_errno(e, errno, "cannot write %s", path);
     buf_deinit(&out);
     return rc;

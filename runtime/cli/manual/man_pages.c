@@ -72,7 +72,7 @@ static int page_end(struct page *p, const char *see_also, struct err *e)
         (void)mkdir(p->path, 0777);
         *slash = '/';
     }
-    return plain_write(p->path, buf_bytes(&p->text), 0) ? 0 : err_errno(e, errno, "%s", p->path);
+    return io_file_write(p->path, buf_bytes(&p->text), 0) ? 0 : err_errno(e, errno, "%s", p->path);
 }
 
 static int write_command(struct page *p, const struct command *c, struct err *e)

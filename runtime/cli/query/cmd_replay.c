@@ -45,7 +45,7 @@ static bool is_in_range(const struct replay *y)
 static void on_row(struct table_tap *tap, const struct table_change *c, int64_t due)
 {
     struct replay *y = container_of(tap, struct replay, observer.tap);
-    bool keyed = snapshot_key_of(&c->key).n > 0;
+    bool keyed = time_travel_key_of(&c->key).n > 0;
 
     (void)due;
     if (!is_in_range(y) || value_eq(&c->old, &c->row, &y->tmp))
@@ -112,10 +112,10 @@ static int list_event(struct replay *y, const struct step_replay_entry *x, struc
         json_put_open(out, "rows", '[');
     for (size_t i = 0; i < y->n_rows && rc == 0 && (x == NULL || x->failure == NULL); i++) {
         struct table_change *c = &y->rows[i];
-        struct snapshot_key key = snapshot_key_of(&c->key);
+        struct snapshot_key key = time_travel_key_of(&c->key);
 
         if (key.n > 0)
-            rc = snapshot_row_replayed(y->run.store, c->table, &key, &y->tmp, &c->row, e);
+            rc = time_travel_row_replayed(y->run.store, c->table, &key, &y->tmp, &c->row, e);
         put_result(y, true, y->run.plan->tables[c->table].name, &c->key, &c->row, out);
     }
     if (y->events.json) {

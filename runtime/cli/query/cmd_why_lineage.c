@@ -46,7 +46,7 @@ static void on_row(struct table_tap *tap, const struct table_change *c, int64_t 
     (void)due;
     if (y->table->select == NULL &&
         strcmp(y->run.plan->tables[c->table].name, y->table->name) == 0 &&
-        snapshot_key_matches(&y->key, &c->key, &y->tmp))
+        time_travel_key_matches(&y->key, &c->key, &y->tmp))
         y->touched = true;
 }
 
@@ -88,7 +88,8 @@ static int read_row(struct step_replay_observer *w, struct err *e)
     struct why *y = of(w);
     int table = plan_table_find(y->run.plan, y->table->name);
     struct value row = VALUE_OF_NULL;
-    int rc = table >= 0 ? snapshot_row_replayed(y->run.store, table, &y->key, &y->tmp, &row, e) : 0;
+    int rc =
+        table >= 0 ? time_travel_row_replayed(y->run.store, table, &y->key, &y->tmp, &row, e) : 0;
 
     buf_clear(&y->row);
     event_list_value(&y->row, &row);
@@ -100,7 +101,7 @@ static int read_row(struct step_replay_observer *w, struct err *e)
 static int refresh_view(struct why *y, struct err *e)
 {
     struct bytes before = arena_copy(&y->tmp, buf_bytes(&y->row));
-    int rc = snapshot_refresh_views(y->run.store, e);
+    int rc = time_travel_refresh_views(y->run.store, e);
 
     if (rc == 0)
         rc = read_row(&y->observer, e);
@@ -245,9 +246,9 @@ static int find_row(struct why *y, const struct args *a, struct err *e)
                        a->positional[1], names);
     y->table = &f->plan->tables[table];
     y->observer.eager = y->table->aggregate >= 0 || y->table->select != NULL;
-    int rc = snapshot_key_parse(f, table, a->positional + 2, a->n_positional - 2, &y->key, e);
+    int rc = time_travel_key_parse(f, table, a->positional + 2, a->n_positional - 2, &y->key, e);
     if (rc == 0)
-        rc = snapshot_row_stored(f, table, &y->key, &f->arena, &y->stored, e);
+        rc = time_travel_row_stored(f, table, &y->key, &f->arena, &y->stored, e);
     return rc;
 }
 

@@ -189,7 +189,7 @@ static History *history_read(struct prompt *p)
 }
 
 // Reloads the history file before saving, since another shell may have appended to it.
-void prompt_add_history(struct prompt *p, const char *entry)
+void line_editor_add_history(struct prompt *p, const char *entry)
 {
     HistEvent event;
 
@@ -206,12 +206,12 @@ void prompt_add_history(struct prompt *p, const char *entry)
 
 // --- reading ---
 
-struct prompt *prompt_new(void)
+struct prompt *line_editor_new(void)
 {
     return heap_zalloc(sizeof(struct prompt));
 }
 
-void prompt_free(struct prompt *p)
+void line_editor_free(struct prompt *p)
 {
     if (p->editor != NULL) {
         p->el_end(p->editor);
@@ -258,7 +258,7 @@ static void bind_keys(struct prompt *p)
         p->el_set(p->editor, EL_BIND, keys[i][0], keys[i][1], NULL);
 }
 
-int prompt_edit(struct prompt *p, prompt_complete_cb complete, void *arg, struct err *e)
+int line_editor_edit(struct prompt *p, prompt_complete_cb complete, void *arg, struct err *e)
 {
     // Force UTF-8: in the C locale, libedit would drop all characters but ASCII.
     if (setlocale(LC_CTYPE, "C.UTF-8") == NULL)
@@ -304,7 +304,7 @@ static void set_bracketed_paste(bool on)
     fflush(stdout);
 }
 
-enum prompt_result prompt_read(struct prompt *p, const char *text, struct buf *out)
+enum prompt_result line_editor_read(struct prompt *p, const char *text, struct buf *out)
 {
     int n = 0;
 

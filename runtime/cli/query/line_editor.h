@@ -17,13 +17,13 @@ struct prompt;
 // Adds completion candidates for the cursor position. `before` is the line up to the current word.
 typedef void (*prompt_complete_cb)(void *arg, struct bytes before, struct candidates *o);
 
-struct prompt *prompt_new(void);
-void prompt_free(struct prompt *p);
+struct prompt *line_editor_new(void);
+void line_editor_free(struct prompt *p);
 // Enables line editing. Returns LEAT_EUNSUPPORTED if libedit is not installed.
-int prompt_edit(struct prompt *p, prompt_complete_cb complete, void *arg,
-                struct err *e) LEAT_CHECKED;
+int line_editor_edit(struct prompt *p, prompt_complete_cb complete, void *arg,
+                     struct err *e) LEAT_CHECKED;
 // Shows the prompt `text`, and appends the next line, with its newline, to `out`.
-enum prompt_result prompt_read(struct prompt *p, const char *text, struct buf *out);
-void prompt_add_history(struct prompt *p, const char *entry);
+enum prompt_result line_editor_read(struct prompt *p, const char *text, struct buf *out);
+void line_editor_add_history(struct prompt *p, const char *entry);
 
 #endif

@@ -14,7 +14,7 @@ static int build_database(struct replay_session *p, const struct args *a, const 
 
     read_set_find(&p->file, sql, &reading);
     if (rc == 0 && r.until.kind == POINT_TIME)
-        rc = snapshot_rows_rewind(&p->file, &reading, r.until.n, e);
+        rc = time_travel_rows_rewind(&p->file, &reading, r.until.n, e);
     if (rc == 1) {
         replay_note(p, REPLAY_BASIS, "As of the event time %s, from the history of the tables.",
                     point_format_time(&p->arena, r.until.n));

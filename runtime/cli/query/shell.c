@@ -399,7 +399,7 @@ static void add_to_history(struct shell *s, enum statement_kind kind, struct byt
         end = t.text.p + t.text.n;
     }
     buf_append_bytes(&entry, kind == STATEMENT_SQL ? BYTES_LIT(";") : text);
-    prompt_add_history(s->prompt, buf_cstr(&entry));
+    line_editor_add_history(s->prompt, buf_cstr(&entry));
     buf_deinit(&entry);
 }
 
@@ -478,7 +478,7 @@ static int read_line(struct shell *s, struct err *e)
         job = shard_range_instance(shards, shards->first, &s->arena);
     if (interactive)
         text = arena_printf(&s->arena, "%*s> ", (int)strlen(job), s->pending.n > 0 ? "..." : job);
-    enum prompt_result got = prompt_read(s->prompt, text, &s->pending);
+    enum prompt_result got = line_editor_read(s->prompt, text, &s->pending);
     if (bytes_starts(buf_bytes(&s->pending), byte_order_mark))
         buf_consume(&s->pending, byte_order_mark.n);
     s->line += got == PROMPT_LINE;
@@ -508,20 +508,20 @@ static void welcome(struct shell *s)
     terminal_printf(stdout,
                     "Job %s, read only. SQL ends with \";\". Try .tables, .queries or .help.\n",
                     s->in->job);
-    if (prompt_edit(s->prompt, complete, s, &e) != 0)
+    if (line_editor_edit(s->prompt, complete, s, &e) != 0)
         print_error("note", &e);
 }
 
 int shell_run(struct query_run *in, const struct query_spec *given, struct err *e)
 {
-    struct shell s = {.in = in, .given = *given, .prompt = prompt_new()};
+    struct shell s = {.in = in, .given = *given, .prompt = line_editor_new()};
     int rc = 0;
 
     if (in->in_shell)
         welcome(&s);
     while (rc == 0 && !s.done)
         rc = read_line(&s, e);
-    prompt_free(s.prompt);
+    line_editor_free(s.prompt);
     buf_deinit(&s.pending);
     buf_deinit(&s.last);
     buf_deinit(&s.merge);

@@ -78,12 +78,12 @@ static int store(struct authority *ca, const char *path, const struct buf *pem, 
 
 static int load_pair(struct authority *ca, const char *name, struct tls_pair *out, struct err *e)
 {
-    int rc = plain_load(path_of(ca, name, ".pem"), FILE_BYTES_MAX, &out->cert, e);
+    int rc = io_file_load(path_of(ca, name, ".pem"), FILE_BYTES_MAX, &out->cert, e);
 
     if (rc == LEAT_ENOTFOUND)
         return err_wrap(e, rc, "run `leat tls init` first, or name its directory with --dir");
     if (rc == 0)
-        rc = plain_load(path_of(ca, name, ".key"), FILE_BYTES_MAX, &out->key, e);
+        rc = io_file_load(path_of(ca, name, ".key"), FILE_BYTES_MAX, &out->key, e);
     if (rc == LEAT_ENOTFOUND)
         return err_set(e, rc,
                        "this command needs the key %s, which is missing: copy it back, or run the "
@@ -217,7 +217,7 @@ static int update_revoked(struct authority *ca, struct bytes cert, struct err *e
 {
     const char *path = path_of(ca, "revoked", ".pem");
     struct buf list = BUF_EMPTY;
-    int rc = plain_load(path, FILE_BYTES_MAX, &list, e);
+    int rc = io_file_load(path, FILE_BYTES_MAX, &list, e);
 
     if (rc == 0 || rc == LEAT_ENOTFOUND)
         rc = tls_revoke(&ca->pair, cert, &list, e);
@@ -299,7 +299,7 @@ static int revoke_client(struct authority *ca, struct err *e)
     if (rc == 0)
         rc = load_pair(ca, "ca", &ca->pair, e);
     if (rc == 0)
-        rc = plain_load(path, FILE_BYTES_MAX, &cert, e);
+        rc = io_file_load(path, FILE_BYTES_MAX, &cert, e);
     if (rc == 0 && (rc = update_revoked(ca, bytes_str(buf_cstr(&cert)), e)) < 0)
         err_wrap(e, rc, "cannot revoke %s", path);
     buf_deinit(&cert);
@@ -388,7 +388,7 @@ static int tls_run(struct args *a)
     if (rc == 0)
         rc = v->run(&ca, &e);
     if (rc == 0)
-        rc = plain_sync(ca.dir, &e);
+        rc = io_file_sync(ca.dir, &e);
     if (rc == 0)
         (args_has(a, "--json") ? print_json : print_text)(&ca, v->run != revoke_client);
     if (rc == 0 && v->run == init && !args_has(a, "--json"))

@@ -170,7 +170,7 @@ static int run_in_dir(struct supervisor *s, int (*serve)(struct args *a))
             fprintf(stderr,
                     "leat run: the command exited with %d and the server with %d. Server log:\n",
                     code, s->server.code);
-        if (plain_load(s->log, SIZE_MAX, &log, NULL) == 0)
+        if (io_file_load(s->log, SIZE_MAX, &log, NULL) == 0)
             fwrite(log.p, 1, log.n, stderr);
         buf_deinit(&log);
     }

@@ -34,7 +34,7 @@ static bool returns_at_once(const char *file)
 {
     struct buf text = BUF_EMPTY;
 
-    (void)!plain_load(file, 4095, &text, NULL);
+    (void)!io_file_load(file, 4095, &text, NULL);
     const char *p = buf_cstr(&text);
     for (p += strspn(p, "\xef\xbb\xbf \t\r\n"); p[0] == '-' && p[1] == '-';
          p += strspn(p, " \t\r\n"))

@@ -176,9 +176,9 @@ static int fire_one(struct job *j, struct operator *o, struct err *e)
     r->arena = &j->arena;
     r->guilty = NULL;
     r->closing = true;
-    struct sampler *s = meter_work_begin(o, METER_CLOSE);
+    struct sampler *s = operator_stats_work_begin(o, METER_CLOSE);
     int rc = o->type->fire_deadline(o, e);
-    meter_work_end(o, s);
+    operator_stats_work_end(o, s);
     r->closing = false;
     r->n_undo = 0; // removing the deadline belongs to the step, not to a record
     r->undo_bytes.n = 0;

@@ -74,7 +74,7 @@ int parking_admit(struct tracer *t, struct err *e)
     struct request q = parking_request(p);
     int rc;
 
-    if (holds_block(&p->holds, &q))
+    if (record_locks_block(&p->holds, &q))
         return err_set(e, LEAT_EMISSING, "blocked by an earlier parked record");
     if (t->past == NULL || t->releasing || p->may_overwrite || p->store->ops->write_find == NULL)
         return 0;
@@ -105,9 +105,9 @@ int parking_is_outdated(struct parking *p, const struct holder *x, struct err *e
 // Records that a changelog row has a newer version, if an older version of it failed and is parked.
 static int note_version(struct parking *p, uint64_t row, int64_t rank, struct err *e)
 {
-    uint64_t mark = holds_bypass_mark(row).entity;
+    uint64_t mark = record_locks_bypass_mark(row).entity;
 
-    if (!holds_have(&p->holds, mark))
+    if (!record_locks_have(&p->holds, mark))
         return 0;
     return p->store->ops->write_note(p->store, &(struct entity_write){mark, 1, rank}, e);
 }
@@ -116,7 +116,7 @@ int parking_admitted(struct tracer *t, struct err *e)
 {
     struct parking *p = container_of(t, struct parking, tracer);
     struct request q = parking_request(p);
-    int64_t rank = holds_effective_rank(&p->holds, &q).major;
+    int64_t rank = record_locks_effective_rank(&p->holds, &q).major;
     int rc = 0;
 
     if (p->store->ops->write_note == NULL)

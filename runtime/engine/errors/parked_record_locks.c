@@ -57,35 +57,35 @@ static struct entity *entity_find(const struct holds *h, uint64_t name)
     return hashmap_get(&h->entities, bytes_of(&name, sizeof name));
 }
 
-void holds_init(struct holds *h)
+void record_locks_init(struct holds *h)
 {
     *h = (struct holds){0};
     hashmap_init(&h->entities, random_entropy_u64());
     hashmap_init(&h->by_id, random_entropy_u64());
 }
 
-void holds_deinit(struct holds *h)
+void record_locks_deinit(struct holds *h)
 {
     while (h->first != NULL)
-        holds_remove(h, h->first);
+        record_locks_remove(h, h->first);
     ASSERT(h->entities.n == 0 && h->by_id.n == 0);
     hashmap_deinit(&h->entities);
     hashmap_deinit(&h->by_id);
 }
 
-uint64_t holds_operator(struct bytes id)
+uint64_t record_locks_operator(struct bytes id)
 {
     return bytes_hash(id, 1) | 1;
 }
 
-uint64_t holds_own(struct bytes entry, struct bytes key)
+uint64_t record_locks_own(struct bytes entry, struct bytes key)
 {
     return bytes_is_null(key) ? 0 : bytes_hash(key, ~bytes_hash(entry, 0)) | 1;
 }
 
 // --- the stored form ---
 
-void holds_encode(int64_t rank, const struct touches *t, struct buf *out)
+void record_locks_encode(int64_t rank, const struct touches *t, struct buf *out)
 {
     if (rank != 0 || t->n > 0)
         buf_append_be64(out, (uint64_t)rank);
@@ -102,7 +102,7 @@ void holds_encode(int64_t rank, const struct touches *t, struct buf *out)
     }
 }
 
-int64_t holds_decode(struct bytes encoded, struct touches *out)
+int64_t record_locks_decode(struct bytes encoded, struct touches *out)
 {
     for (size_t at = 8; at + TOUCH_BYTES <= encoded.n;) {
         const uint8_t *p = encoded.p + at;
@@ -173,7 +173,7 @@ static void enqueue_all(struct holds *h, struct holder *x, bool misses)
     }
 }
 
-struct holder *holds_add(struct holds *h, const struct parked_row *row, bool holding)
+struct holder *record_locks_add(struct holds *h, const struct parked_row *row, bool holding)
 {
     struct holder *x = heap_alloc(sizeof *x);
     struct holder *replaced = hashmap_put(&h->by_id, bytes_of(&row->id, sizeof row->id), x);
@@ -181,11 +181,11 @@ struct holder *holds_add(struct holds *h, const struct parked_row *row, bool hol
     *x = (struct holder){.state = row->state,
                          .holding = holding && row->state != PARKED_SKIPPED,
                          .waits_for = row->waits_for,
-                         .own = holds_own(row->entry, row->key),
+                         .own = record_locks_own(row->entry, row->key),
                          .prev = replaced != NULL ? replaced : h->last};
     if (row->holds.n > 0)
         buf_append_bytes(&x->encoded, row->holds);
-    x->rank = (struct rank){holds_decode(buf_bytes(&x->encoded), &x->touches), row->id};
+    x->rank = (struct rank){record_locks_decode(buf_bytes(&x->encoded), &x->touches), row->id};
     if (x->rank.major == 0)
         x->rank.major = 2 * row->id;
     while (x->prev != NULL && rank_is_before(x->rank, x->prev->rank))
@@ -198,7 +198,7 @@ struct holder *holds_add(struct holds *h, const struct parked_row *row, bool hol
     return x;
 }
 
-void holds_release(struct holds *h, struct holder *x)
+void record_locks_release(struct holds *h, struct holder *x)
 {
     for (; x->n_holds > 0; x->n_holds--) {
         struct hold *hold = &x->holds[x->n_holds - 1];
@@ -212,10 +212,10 @@ void holds_release(struct holds *h, struct holder *x)
     x->holding = false;
 }
 
-void holds_remove(struct holds *h, struct holder *x)
+void record_locks_remove(struct holds *h, struct holder *x)
 {
-    holds_release(h, x);
-    if (holds_find(h, x->rank.id) == x)
+    record_locks_release(h, x);
+    if (record_locks_find(h, x->rank.id) == x)
         (void)hashmap_remove(&h->by_id, bytes_of(&x->rank.id, sizeof x->rank.id));
     *(x->prev != NULL ? &x->prev->next : &h->first) = x->next;
     *(x->next != NULL ? &x->next->prev : &h->last) = x->prev;
@@ -225,19 +225,19 @@ void holds_remove(struct holds *h, struct holder *x)
     heap_free(x);
 }
 
-struct holder *holds_find(const struct holds *h, int64_t id)
+struct holder *record_locks_find(const struct holds *h, int64_t id)
 {
     return hashmap_get(&h->by_id, bytes_of(&id, sizeof id));
 }
 
-bool holds_have(const struct holds *h, uint64_t entity)
+bool record_locks_have(const struct holds *h, uint64_t entity)
 {
     return entity_find(h, entity) != NULL;
 }
 
 // --- conflicts ---
 
-struct rank holds_effective_rank(const struct holds *h, const struct request *q)
+struct rank record_locks_effective_rank(const struct holds *h, const struct request *q)
 {
     struct rank rank = q->rank;
 
@@ -284,7 +284,7 @@ static void search_entity(struct search *s, const struct entity *en, unsigned mo
 static struct holder *search(const struct holds *h, const struct request *q, bool latest)
 {
     struct search s = {.latest = latest};
-    struct rank rank = holds_effective_rank(h, q);
+    struct rank rank = record_locks_effective_rank(h, q);
 
     if (q->own != 0)
         search_entity(&s, entity_find(h, q->own), TOUCH_ORDER, q->rank);
@@ -297,22 +297,23 @@ static struct holder *search(const struct holds *h, const struct request *q, boo
     return s.found;
 }
 
-bool holds_block(const struct holds *h, const struct request *q)
+bool record_locks_block(const struct holds *h, const struct request *q)
 {
     return search(h, q, false) != NULL;
 }
 
-struct holder *holds_blocker(const struct holds *h, const struct request *q)
+struct holder *record_locks_blocker(const struct holds *h, const struct request *q)
 {
     return search(h, q, true);
 }
 
-int64_t holds_worst_blocker(struct holds *h, int64_t *keys)
+int64_t record_locks_worst_blocker(struct holds *h, int64_t *keys)
 {
     const struct holder *worst = NULL;
 
     for (struct holder *x = h->first; x != NULL; x = x->next) {
-        const struct holder *by = x->state == PARKED_SEQUENCE ? holds_find(h, x->waits_for) : NULL;
+        const struct holder *by =
+            x->state == PARKED_SEQUENCE ? record_locks_find(h, x->waits_for) : NULL;
         bool has_failed = x->state != PARKED_SEQUENCE && x->holding;
 
         x->blocked_keys = 0;
@@ -330,7 +331,7 @@ int64_t holds_worst_blocker(struct holds *h, int64_t *keys)
     return worst != NULL ? worst->rank.id : 0;
 }
 
-struct holder *holds_next_failed(const struct holds *h, uint64_t own, int64_t after)
+struct holder *record_locks_next_failed(const struct holds *h, uint64_t own, int64_t after)
 {
     const struct entity *en = entity_find(h, own);
     struct holder *found = NULL;
@@ -346,7 +347,7 @@ struct holder *holds_next_failed(const struct holds *h, uint64_t own, int64_t af
     return found;
 }
 
-bool holds_defer(const struct holds *h, uint64_t entity, int64_t due, int64_t end)
+bool record_locks_defer(const struct holds *h, uint64_t entity, int64_t due, int64_t end)
 {
     const struct entity *en = entity_find(h, entity);
 

@@ -69,21 +69,21 @@ struct hold;
 struct holder {
     struct rank rank;
     enum parked_state state;
-    bool holding;               // whether it blocks later records
-    int64_t waits_for;          // the id of the blocking record, as stored in the row
-    uint64_t own;               // a hash of the record's entry node and key; 0: it has no key
-    struct touches touches;     // the other locked entities; their keys point into `encoded`
-    struct buf encoded;         // the locks as stored in _leat_parked.holds
-    struct hold *holds;         // the record's entries in the lock queues
-    size_t n_holds;             // the length of `holds`; 0 once the locks are released
-    struct holder *cause;       // for holds_worst_blocker: the failed record that blocks this one
-    int64_t blocked_keys;       // for holds_worst_blocker: how many keys this record blocks
+    bool holding;           // whether it blocks later records
+    int64_t waits_for;      // the id of the blocking record, as stored in the row
+    uint64_t own;           // a hash of the record's entry node and key; 0: it has no key
+    struct touches touches; // the other locked entities; their keys point into `encoded`
+    struct buf encoded;     // the locks as stored in _leat_parked.holds
+    struct hold *holds;     // the record's entries in the lock queues
+    size_t n_holds;         // the length of `holds`; 0 once the locks are released
+    struct holder *cause; // for record_locks_worst_blocker: the failed record that blocks this one
+    int64_t blocked_keys; // for record_locks_worst_blocker: how many keys this record blocks
     struct holder *prev, *next; // the neighbouring parked records, in arrival order
 };
 
 // Returns a special lock that lets newer versions of a changelog row overtake a failed version. It
 // must be the failed record's first lock. Its hash is even; ordinary hashes such as `row` are odd.
-static inline struct touch holds_bypass_mark(uint64_t row)
+static inline struct touch record_locks_bypass_mark(uint64_t row)
 {
     return (struct touch){.entity = row & ~UINT64_C(1), .modes = TOUCH_ABSENT | TOUCH_NEEDED};
 }
@@ -99,50 +99,51 @@ struct holds {
     struct holder *first, *last;
 };
 
-void holds_init(struct holds *h);
-void holds_deinit(struct holds *h);
+void record_locks_init(struct holds *h);
+void record_locks_deinit(struct holds *h);
 
-uint64_t holds_operator(struct bytes id);
+uint64_t record_locks_operator(struct bytes id);
 // Returns the lock hash for a record's key at the node `entry`, or 0 if the key is BYTES_NULL.
-uint64_t holds_own(struct bytes entry, struct bytes key);
+uint64_t record_locks_own(struct bytes entry, struct bytes key);
 // Serializes a parked record's rank and locks. Appends nothing for rank 0 without locks.
-void holds_encode(int64_t rank, const struct touches *t, struct buf *out);
+void record_locks_encode(int64_t rank, const struct touches *t, struct buf *out);
 // Decodes a parked record's stored locks, appends them to `out`, and returns the record's rank.
-int64_t holds_decode(struct bytes encoded, struct touches *out);
+int64_t record_locks_decode(struct bytes encoded, struct touches *out);
 
-// Adds a parked record and its locks. holds_find then returns it, not an older one with its id.
-struct holder *holds_add(struct holds *h, const struct parked_row *row, bool holding);
+// Adds a parked record and its locks. record_locks_find then returns it, not an older one with
+// its id.
+struct holder *record_locks_add(struct holds *h, const struct parked_row *row, bool holding);
 // Releases the parked record's locks, but keeps it in the list of parked records.
-void holds_release(struct holds *h, struct holder *x);
+void record_locks_release(struct holds *h, struct holder *x);
 // Releases the parked record's locks, and frees `x`.
-void holds_remove(struct holds *h, struct holder *x);
-struct holder *holds_find(const struct holds *h, int64_t id);
+void record_locks_remove(struct holds *h, struct holder *x);
+struct holder *record_locks_find(const struct holds *h, int64_t id);
 
 // Tests whether any parked record has a lock of any kind on the key or row with this hash.
-bool holds_have(const struct holds *h, uint64_t entity);
+bool record_locks_have(const struct holds *h, uint64_t entity);
 
 // A lock request: a record that is checked for conflicts.
 struct request {
-    uint64_t own; // the lock hash of the record's key, from holds_own
+    uint64_t own; // the lock hash of the record's key, from record_locks_own
     const struct touches *touches;
     struct rank rank;
 };
 
 // Returns the record's effective rank: its own, or that of an earlier record that failed for lack
 // of a row that this one creates (priority inheritance).
-struct rank holds_effective_rank(const struct holds *h, const struct request *q);
+struct rank record_locks_effective_rank(const struct holds *h, const struct request *q);
 // Tests whether an earlier parked record blocks the request. Only the heads of queues are read.
-bool holds_block(const struct holds *h, const struct request *q);
+bool record_locks_block(const struct holds *h, const struct request *q);
 // Returns the most recent of the earlier parked records that block the request, or NULL.
-struct holder *holds_blocker(const struct holds *h, const struct request *q);
+struct holder *record_locks_blocker(const struct holds *h, const struct request *q);
 // Returns the id of the failed record that blocks the most other keys, directly or not,
 // and sets *keys to their number. A record without a key counts as one. Returns 0 if there is none.
-int64_t holds_worst_blocker(struct holds *h, int64_t *keys);
+int64_t record_locks_worst_blocker(struct holds *h, int64_t *keys);
 // Returns the first parked record of the key `own` with an id above `after` that has failed, rather
 // than being blocked by another; NULL if there is none.
-struct holder *holds_next_failed(const struct holds *h, uint64_t own, int64_t after);
+struct holder *record_locks_next_failed(const struct holds *h, uint64_t own, int64_t after);
 // Tests whether a failed record delays the key's timer or window: the record arrived before the
 // watermark reached `due`, and its event time is before `end`.
-bool holds_defer(const struct holds *h, uint64_t entity, int64_t due, int64_t end);
+bool record_locks_defer(const struct holds *h, uint64_t entity, int64_t due, int64_t end);
 
 #endif

@@ -130,7 +130,7 @@ static void tally(struct parking *p, enum parked_state state, int n)
 void parking_init(struct parking *p, const struct plan *plan, struct store *s, struct run *r)
 {
     *p = (struct parking){.plan = plan, .store = s, .run = r, .next_at = INT64_MAX, .dirty = true};
-    holds_init(&p->holds);
+    record_locks_init(&p->holds);
     tracer_init(&p->tracer, plan, r, &p->holds);
     p->tracer.admit = parking_admit;
     p->tracer.admitted = parking_admitted;
@@ -139,7 +139,7 @@ void parking_init(struct parking *p, const struct plan *plan, struct store *s, s
 void parking_deinit(struct parking *p)
 {
     tracer_deinit(&p->tracer);
-    holds_deinit(&p->holds);
+    record_locks_deinit(&p->holds);
     parking_drop_written(p);
     heap_free(p->merged.items);
     buf_deinit(&p->encoded);
@@ -153,7 +153,7 @@ static struct request request_of(const struct holder *x)
 // Tests whether the record that the waiting one names in its row still holds anything.
 static bool names_a_holder(const struct parking *p, const struct holder *x)
 {
-    const struct holder *named = holds_find(&p->holds, x->waits_for);
+    const struct holder *named = record_locks_find(&p->holds, x->waits_for);
 
     return named != NULL && named->holding;
 }
@@ -164,7 +164,7 @@ static bool needs_review(const struct parking *p, const struct holder *x)
 
     if (x->state != PARKED_SEQUENCE)
         return x->state == PARKED_SKIPPED;
-    return !names_a_holder(p, x) || !holds_block(&p->holds, &q);
+    return !names_a_holder(p, x) || !record_locks_block(&p->holds, &q);
 }
 
 static int load_row(void *arg, const struct parked_row *row)
@@ -172,7 +172,7 @@ static int load_row(void *arg, const struct parked_row *row)
     struct parking *p = arg;
 
     tally(p, row->state, 1);
-    tracer_retain(&p->tracer, holds_add(&p->holds, row, is_holding(p, row)));
+    tracer_retain(&p->tracer, record_locks_add(&p->holds, row, is_holding(p, row)));
     return 0;
 }
 
@@ -180,8 +180,8 @@ int parking_load(struct parking *p, struct err *e)
 {
     int rc;
 
-    holds_deinit(&p->holds);
-    holds_init(&p->holds);
+    record_locks_deinit(&p->holds);
+    record_locks_init(&p->holds);
     tracer_retain_all(&p->tracer);
     parking_drop_written(p);
     p->dirty = true;
@@ -259,7 +259,7 @@ static bool takes_lock(const struct parking *p, struct touch *t)
 {
     struct request q = {.touches = &(struct touches){t, 1, 1}, .rank = parking_request(p).rank};
 
-    return t->lock == LOCK_TAKEN || holds_block(&p->holds, &q);
+    return t->lock == LOCK_TAKEN || record_locks_block(&p->holds, &q);
 }
 
 // Tests whether a stored lock is one that the job no longer takes, as after a change of edition.
@@ -294,15 +294,15 @@ static void set_holds(struct parking *p, struct parked_row *row, const struct ho
         merge_touch(&p->merged, &t, holding && locks);
     }
     buf_clear(&p->encoded);
-    holds_encode(rank != RANK_LAST.major && rank != 2 * row->id ? rank : 0, &p->merged,
-                 &p->encoded);
+    record_locks_encode(rank != RANK_LAST.major && rank != 2 * row->id ? rank : 0, &p->merged,
+                        &p->encoded);
     row->holds = p->encoded.n > 0 ? buf_bytes(&p->encoded) : BYTES_NULL;
 }
 
 void parking_find_blocker(struct parking *p)
 {
     struct request q = parking_request(p);
-    const struct holder *blocker = holds_blocker(&p->holds, &q);
+    const struct holder *blocker = record_locks_blocker(&p->holds, &q);
 
     p->blocker = blocker != NULL ? blocker->rank.id : 0;
 }
@@ -402,7 +402,7 @@ int parking_next(struct parking *p, int64_t *at, struct err *e)
 struct worst_blocker parking_worst_blocker(struct parking *p)
 {
     if (!p->worst.is_known)
-        p->worst.id = holds_worst_blocker(&p->holds, &p->worst.keys);
+        p->worst.id = record_locks_worst_blocker(&p->holds, &p->worst.keys);
     p->worst.is_known = true;
     return p->worst;
 }
@@ -470,7 +470,7 @@ static int try_row(struct parking *p, struct parked_row *row, const struct parki
         rc = number_of_row(p, MAY_OVERWRITE, row->id, true, &overwrite, e);
     if (rc < 0)
         return rc;
-    parking_begin(p, holds_own(row->entry, row->key));
+    parking_begin(p, record_locks_own(row->entry, row->key));
     p->overtaken = false;
     p->blocker = 0;
     p->may_overwrite = overwrite != 0 || bytes_eq_str(row->entry, COMMANDS_ENTRY);
@@ -495,10 +495,10 @@ static int release(struct parking *p, struct holder *x, struct holder **next, st
 {
     int rc;
 
-    holds_release(&p->holds, x);
+    record_locks_release(&p->holds, x);
     rc = tracer_resume(&p->tracer, x, e);
     *next = x->next != NULL && x->next->rank.id == x->rank.id ? x->next->next : x->next;
-    holds_remove(&p->holds, x);
+    record_locks_remove(&p->holds, x);
     tracer_enable(&p->tracer, parking_is_active(p));
     DEBUG_ASSERT(rc != 0 || parking_is_sound(p));
     return rc == 0 && !parking_is_active(p) ? forget_writes(p, e) : rc;
@@ -526,7 +526,7 @@ static int review_waiting(struct parking *p, struct holder *x, const struct park
                           struct err *e)
 {
     struct request q = request_of(x);
-    const struct holder *blocker = holds_blocker(&p->holds, &q);
+    const struct holder *blocker = record_locks_blocker(&p->holds, &q);
     struct parked_row row;
     struct arena a;
     int rc;
@@ -601,7 +601,7 @@ int parking_retry(struct parking *p, const struct parking_again *again, struct e
     arena_init(&a);
     while ((rc = first_due(p, again->now, &a, &row, e)) == 1) {
         rc = p->review ? review(p, row.id, again, e) : 0;
-        x = holds_find(&p->holds, row.id);
+        x = record_locks_find(&p->holds, row.id);
         ASSERT(x != NULL);
         if (rc == 0)
             rc = run_holder(p, x, &row, again, e);
@@ -632,14 +632,14 @@ static int let_pass(struct parking *p, struct holder *x, struct parked_row *row,
     if (holder_is_bypassed(x))
         return 0;
     p->merged.n = 0;
-    ARRAY_PUSH(p->merged.items, p->merged.n, p->merged.cap, holds_bypass_mark(name));
+    ARRAY_PUSH(p->merged.items, p->merged.n, p->merged.cap, record_locks_bypass_mark(name));
     for (size_t i = 0; i < x->touches.n; i++)
         merge_touch(&p->merged, &x->touches.items[i], true);
     buf_clear(&p->encoded);
-    holds_encode(x->rank.major != 2 * row->id ? x->rank.major : 0, &p->merged, &p->encoded);
+    record_locks_encode(x->rank.major != 2 * row->id ? x->rank.major : 0, &p->merged, &p->encoded);
     row->holds = buf_bytes(&p->encoded);
-    (void)holds_add(&p->holds, row, is_holding(p, row));
-    holds_remove(&p->holds, x);
+    (void)record_locks_add(&p->holds, row, is_holding(p, row));
+    record_locks_remove(&p->holds, x);
     p->review = true;
     return p->store->ops->park_update(p->store, row, e);
 }
@@ -671,7 +671,7 @@ static int supersede(struct parking *p, struct holder *x, const struct newer *ne
     row.reason = bytes_str(arena_printf(a, "overtaken: %.*s:%d@%lld is a newer version of its row",
                                         BYTES_FMT(by->topic), (int)by->partition,
                                         (long long)by->record->offset));
-    holds_release(&p->holds, x);
+    record_locks_release(&p->holds, x);
     p->review = true;
     return p->store->ops->park_update(p->store, &row, e);
 }
@@ -684,7 +684,7 @@ int parking_supersede(struct parking *p, const struct plan_node *source,
     int rc = 0;
 
     arena_init(&a);
-    for (int64_t id = 0; rc == 0 && (x = holds_next_failed(&p->holds, row, id)) != NULL;) {
+    for (int64_t id = 0; rc == 0 && (x = record_locks_next_failed(&p->holds, row, id)) != NULL;) {
         id = x->rank.id;
         rc = supersede(p, x, &(struct newer){source, rec, row}, &a, e);
     }

@@ -12,7 +12,7 @@
 
 struct written;
 
-// The result of holds_worst_blocker.
+// The result of record_locks_worst_blocker.
 struct worst_blocker {
     int64_t id, keys;
     bool is_known; // false once a parked record has changed
@@ -66,7 +66,7 @@ static inline bool parking_is_active(const struct parking *p)
     return p->holds.first != NULL;
 }
 
-// Announces a record, with the entity of its own key (holds_own).
+// Announces a record, with the entity of its own key (record_locks_own).
 static inline void parking_begin(struct parking *p, uint64_t own)
 {
     p->own = own;

@@ -179,10 +179,10 @@ static void note_results(struct dry_run *d, const struct run *r)
 static void note_holder(const struct parking *p, struct dry_run *d)
 {
     struct request q = parking_request(p);
-    const struct holder *x = holds_blocker(&p->holds, &q), *before;
+    const struct holder *x = record_locks_blocker(&p->holds, &q), *before;
 
     while (x != NULL && x->state == PARKED_SEQUENCE &&
-           (before = holds_find(&p->holds, x->waits_for)) != NULL && before->holding &&
+           (before = record_locks_find(&p->holds, x->waits_for)) != NULL && before->holding &&
            rank_is_before(before->rank, x->rank))
         x = before;
     if (x != NULL)
@@ -223,8 +223,8 @@ static int enter(struct job *j, const struct input_source *s, struct dry_run *d,
 
     j->run.guilty = n;
     rc = input_decode(s, &raw, &ev, e);
-    parking_begin(&j->parking,
-                  holds_own(bytes_str(n->id), ev.change != NULL ? ev.key_raw : d->record.key));
+    parking_begin(&j->parking, record_locks_own(bytes_str(n->id),
+                                                ev.change != NULL ? ev.key_raw : d->record.key));
     rc = source_stage_again(&j->run, s, &ev, rc, e);
     if (rc == 0) {
         d->time = ev.time;
@@ -275,10 +275,10 @@ static int run_observed(struct job *j, struct dry_run *d, struct err *e)
     r->born = (struct run_born){0}; // do not dead-letter records that fail in a dry run
     j->parking.tracer.admit = j->parking.tracer.admitted = admit_always;
     r->meters.records.untimed = INT64_MAX;
-    meter_divert(r, observed_process);
+    operator_stats_divert(r, observed_process);
     if (rc == 0)
         rc = run_through(j, d, e);
-    meter_divert(r, NULL);
+    operator_stats_divert(r, NULL);
     (void)t->ops->tap(t, NULL, NULL);
     r->born = before.born;
     j->parking.tracer.admit = parking_admit;

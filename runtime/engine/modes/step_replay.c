@@ -340,7 +340,7 @@ int step_replay_open(struct step_replay *t, const struct plan *p, struct store *
         return 0;
     t->job->run.witness = observed_enter;
     if (t->observer->reaches != NULL)
-        meter_divert(&t->job->run, observed_process);
+        operator_stats_divert(&t->job->run, observed_process);
     if (t->observer->opened != NULL)
         rc = t->observer->opened(t->observer, e);
     return rc != 0 ? rc : s->tables->ops->tap(s->tables, &t->observer->tap, e);

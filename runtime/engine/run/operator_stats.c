@@ -42,7 +42,7 @@ static struct meter *meter_of(const struct operator *o)
     return &o->run->meters.step[o->node - o->run->plan->nodes];
 }
 
-void meter_open(struct run *r)
+void operator_stats_open(struct run *r)
 {
     size_t n = (size_t)r->plan->n_nodes;
 
@@ -51,13 +51,13 @@ void meter_open(struct run *r)
                                 .read_ns = INT64_MAX};
 }
 
-void meter_close(struct run *r)
+void operator_stats_close(struct run *r)
 {
     heap_free(r->meters.step);
     heap_free(r->meters.works);
 }
 
-void meter_divert(struct run *r, process_cb through)
+void operator_stats_divert(struct run *r, process_cb through)
 {
     for (int i = 0; i < r->plan->n_nodes * OUT_PORTS; i++)
         for (int k = 0; k < r->ports[i].n; k++) {
@@ -82,27 +82,27 @@ static int timed_process(struct operator *o, struct event *ev, int input, struct
     return rc;
 }
 
-void meter_record_begin(struct run *r)
+void operator_stats_record_begin(struct run *r)
 {
     struct meters *m = &r->meters;
     int64_t first_ns = now_ns(), read_ns = now_ns() - first_ns;
 
     m->read_ns = min_i64(m->read_ns, read_ns);
     m->inner_ns = m->own_ns = 0;
-    meter_divert(r, timed_process);
+    operator_stats_divert(r, timed_process);
 }
 
-void meter_record_end(struct run *r, int node)
+void operator_stats_record_end(struct run *r, int node)
 {
     struct meters *m = &r->meters;
 
-    meter_divert(r, NULL);
+    operator_stats_divert(r, NULL);
     if (r->nested)
         m->step[node].ns -= m->own_ns * (m->records.gap + 1);
     m->records.untimed = m->records.gap = sampler_gap(m->records.gap, m->own_ns);
 }
 
-struct sampler *meter_work_begin(struct operator *o, enum meter_work work)
+struct sampler *operator_stats_work_begin(struct operator *o, enum meter_work work)
 {
     struct sampler *s = &o->run->meters.works[(o->node - o->run->plan->nodes) * METER_WORKS + work];
 
@@ -111,7 +111,7 @@ struct sampler *meter_work_begin(struct operator *o, enum meter_work work)
     return s;
 }
 
-void meter_work_end(struct operator *o, struct sampler *s)
+void operator_stats_work_end(struct operator *o, struct sampler *s)
 {
     if (s->untimed >= 0)
         return;
@@ -133,7 +133,7 @@ static void collect_routes(struct run *r)
         }
 }
 
-void meter_end_step(struct run *r, struct meter *totals)
+void operator_stats_end_step(struct run *r, struct meter *totals)
 {
     collect_routes(r);
     for (int i = 0; i < r->plan->n_nodes; i++) {

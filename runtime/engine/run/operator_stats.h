@@ -38,17 +38,17 @@ struct meters {
 // Returns how many calls to leave untimed next, given the last `gap` and the last sample's `ns`.
 int64_t sampler_gap(int64_t gap, int64_t ns);
 
-void meter_open(struct run *r);
-void meter_close(struct run *r);
+void operator_stats_open(struct run *r);
+void operator_stats_close(struct run *r);
 // Routes the events between operators through the callback `through`. NULL restores direct calls.
-void meter_divert(struct run *r, process_cb through);
+void operator_stats_divert(struct run *r, process_cb through);
 // These start and stop timing one record. `node` is the node that emitted it.
-void meter_record_begin(struct run *r);
-void meter_record_end(struct run *r, int node);
+void operator_stats_record_begin(struct run *r);
+void operator_stats_record_end(struct run *r, int node);
 // These start and stop timing an operator's work other than records, such as a flush.
-struct sampler *meter_work_begin(struct operator *o, enum meter_work work);
-void meter_work_end(struct operator *o, struct sampler *s);
+struct sampler *operator_stats_work_begin(struct operator *o, enum meter_work work);
+void operator_stats_work_end(struct operator *o, struct sampler *s);
 // Ends a step. Its statistics are added to `totals`, by node, or discarded if that is NULL.
-void meter_end_step(struct run *r, struct meter *totals);
+void operator_stats_end_step(struct run *r, struct meter *totals);
 
 #endif

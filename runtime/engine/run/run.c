@@ -130,7 +130,7 @@ int run_open(struct run *r, const struct plan *p, const struct operator_type *co
     r->late_of = heap_zalloc(n * sizeof *r->late_of);
     outputs_init(&r->out, p);
     make_counters(r);
-    meter_open(r);
+    operator_stats_open(r);
     for (int i = 0; i < p->n_nodes && rc == 0; i++)
         rc = open_operator(r, i, types, e);
     if (rc != 0)
@@ -162,7 +162,7 @@ void run_close(struct run *r)
         heap_free(r->numbers[i]);
     }
     outputs_deinit(&r->out);
-    meter_close(r);
+    operator_stats_close(r);
     buf_deinit(&r->undo_bytes);
     buf_deinit(&r->taken);
     run_rows_close(r);
@@ -374,12 +374,12 @@ int run_enter(struct run *r, int node, enum plan_port port, struct event *ev, st
     if (r->store->tables != NULL)
         r->store->tables->time = ev->time;
     if (--r->meters.records.untimed < 0)
-        meter_record_begin(r);
+        operator_stats_record_begin(r);
     rc = r->overrun.known ? overrun_meet(&r->overrun, node, port, ev, e) : 0;
     if (rc == 0)
         rc = attempt(r, node, port, ev, e);
     if (r->meters.records.untimed < 0)
-        meter_record_end(r, node);
+        operator_stats_record_end(r, node);
     if (rc != 0 && r->guilty != NULL)
         r->meters.step[r->guilty - r->plan->nodes].failed++;
     if (rc != 0)
@@ -477,9 +477,9 @@ int run_flush(struct run *r, struct err *e)
 
         if (o->type->flush == NULL)
             continue;
-        struct sampler *s = meter_work_begin(o, METER_FLUSH);
+        struct sampler *s = operator_stats_work_begin(o, METER_FLUSH);
         int rc = o->type->flush(o, e);
-        meter_work_end(o, s);
+        operator_stats_work_end(o, s);
         if (rc != 0) {
             r->guilty = &r->plan->nodes[i];
             return rc;
@@ -540,7 +540,7 @@ void run_committed(struct run *r)
 void run_aborted(struct run *r)
 {
     outputs_aborted(&r->out);
-    meter_end_step(r, NULL);
+    operator_stats_end_step(r, NULL);
     for (size_t i = 0; i < r->n_numbers; i++)
         r->numbers[i]->known = r->numbers[i]->dirty = false;
     for (int i = 0; i < r->plan->n_nodes; i++) {

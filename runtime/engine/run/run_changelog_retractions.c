@@ -209,10 +209,10 @@ int run_rows(struct run *r, int source, struct event *row, struct err *e)
         if (!r->sp)
             rc = run_savepoint(r, e);
         r->store->tables->time = row->time;
-        struct sampler *s = meter_work_begin(o, METER_ROW);
+        struct sampler *s = operator_stats_work_begin(o, METER_ROW);
         if (rc == 0)
             rc = o->type->row(o, row, e);
-        meter_work_end(o, s);
+        operator_stats_work_end(o, s);
         if (rc != 0 && r->guilty == NULL)
             r->guilty = o->node;
     }

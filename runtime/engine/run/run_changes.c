@@ -94,9 +94,9 @@ int run_settle(struct run *r, struct err *e)
         if (o->type->settle == NULL)
             continue;
         r->closing = true;
-        struct sampler *s = meter_work_begin(o, METER_SETTLE);
+        struct sampler *s = operator_stats_work_begin(o, METER_SETTLE);
         rc = o->type->settle(o, e);
-        meter_work_end(o, s);
+        operator_stats_work_end(o, s);
         r->closing = false;
         r->n_undo = 0;
         r->undo_bytes.n = 0;

@@ -303,7 +303,7 @@ bool operator_defers(struct operator *o, const struct value *key, int64_t due, i
 {
     struct tracer *t = o->run->tracer;
 
-    return t != NULL && holds_defer(t->holds, tracer_entity(t, o->node, key), due, end);
+    return t != NULL && record_locks_defer(t->holds, tracer_entity(t, o->node, key), due, end);
 }
 
 // --- tracing a record ---
@@ -494,7 +494,7 @@ void tracer_init(struct tracer *t, const struct plan *p, struct run *r, const st
     init_policy(t, p);
     t->scopes = heap_zalloc((size_t)p->n_nodes * sizeof *t->scopes);
     for (int i = 0; i < p->n_nodes; i++)
-        t->scopes[i] = holds_operator(bytes_str(p->nodes[i].id));
+        t->scopes[i] = record_locks_operator(bytes_str(p->nodes[i].id));
 }
 
 void tracer_deinit(struct tracer *t)

@@ -157,9 +157,9 @@ static int close_due(struct run_time *rt, struct operator *o, int64_t w, struct 
 
     if (o->type->watermark != NULL && (o->type->due == NULL || o->type->due(o) <= w)) {
         r->closing = true;
-        struct sampler *s = meter_work_begin(o, METER_CLOSE);
+        struct sampler *s = operator_stats_work_begin(o, METER_CLOSE);
         rc = o->type->watermark(o, w, e);
-        meter_work_end(o, s);
+        operator_stats_work_end(o, s);
         r->closing = false;
         r->n_undo = 0; // closing is the step's, not a record's
         r->undo_bytes.n = 0;

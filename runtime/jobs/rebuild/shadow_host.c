@@ -76,8 +76,8 @@ static struct bytes deferred_name(struct shadow_host *u, uint64_t op, struct byt
 static uint64_t cause_of(const struct shadow_host *u, uint64_t op)
 {
     for (const struct plan_node *n = u->plan->nodes; n < u->plan->nodes + u->plan->n_nodes; n++)
-        if (n->n_outs[OUT_FINAL] > 0 && holds_operator(bytes_str(n->id)) == op)
-            return holds_operator(BYTES_LIT(""));
+        if (n->n_outs[OUT_FINAL] > 0 && record_locks_operator(bytes_str(n->id)) == op)
+            return record_locks_operator(BYTES_LIT(""));
     return op;
 }
 
@@ -116,7 +116,7 @@ static void load_deferred(struct shadow_host *u)
     hashmap_init(&u->deferred, random_entropy_u64());
     arena_reset(&u->deferred_arena);
     for (size_t i = 0; hashmap_next(&l->parked, &i, &name, &parked);)
-        (void)holds_decode(((const struct primary_parked *)parked)->holds, &all);
+        (void)record_locks_decode(((const struct primary_parked *)parked)->holds, &all);
     for (size_t i = 0; i < all.n; i++)
         if (all.items[i].op != 0)
             note_deferred(u, &all.items[i]);
@@ -134,7 +134,7 @@ static bool is_deferred(struct shadow_host *u, const struct outbox_row *r)
         return false;
     if (u->deferred_commit != u->shadow.primary.commit_id)
         load_deferred(u);
-    uint64_t op = holds_operator(bytes_of(r->cause.p, (size_t)(colon - r->cause.p)));
+    uint64_t op = record_locks_operator(bytes_of(r->cause.p, (size_t)(colon - r->cause.p)));
     from = hashmap_get(&u->deferred, deferred_name(u, op, r->key));
     return from != NULL && r->time >= *from;
 }

@@ -112,11 +112,11 @@ void rerun_add_notes(struct replay_session *p, const struct rerun *r)
 static int compare_table(struct replay_session *p, struct replay_file *made,
                          const struct jobtable *t, struct err *e)
 {
-    struct snapshot_digest is, again;
-    int rc = snapshot_digest(&p->file, t, &is, e);
+    struct time_travel_digest is, again;
+    int rc = time_travel_digest(&p->file, t, &is, e);
 
     if (rc == 0)
-        rc = snapshot_digest(made, t, &again, e);
+        rc = time_travel_digest(made, t, &again, e);
     if (rc == 0 && (is.rows != again.rows || is.hash != again.hash))
         replay_note(p, REPLAY_DOUBT,
                     "replayed to the present, the job produces different rows in %s than it has "

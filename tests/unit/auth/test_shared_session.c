@@ -144,9 +144,9 @@ static void the_golden_session_opens(void **state)
     struct buf key = BUF_EMPTY, value = BUF_EMPTY, cookie = BUF_EMPTY;
     struct shared_session s;
 
-    assert_int_equal(plain_load(GOLDEN "key", 1024, &key, NULL), 0);
-    assert_int_equal(plain_load(GOLDEN "value", 1024, &value, NULL), 0);
-    assert_int_equal(plain_load(GOLDEN "cookie", 1024, &cookie, NULL), 0);
+    assert_int_equal(io_file_load(GOLDEN "key", 1024, &key, NULL), 0);
+    assert_int_equal(io_file_load(GOLDEN "value", 1024, &value, NULL), 0);
+    assert_int_equal(io_file_load(GOLDEN "cookie", 1024, &cookie, NULL), 0);
     struct access_entry entry = {buf_bytes(&key), buf_bytes(&value)};
 
     assert_int_equal(access_entry_check(entry, NULL), 0);

@@ -298,7 +298,7 @@ static void offsets_from_before_expiry_support_age_from_startup(void **state)
     assert_int_equal(create_topic(f, BYTES_LIT("t")), 0);
     assert_int_equal(commit(f, BYTES_LIT("witness"), BYTES_LIT("t"), 1), 0);
     journal_batch_init(&b, c.commit_ms);
-    journal_add_offset(&b, BYTES_LIT("resting"), &c);
+    group_records_add_offset(&b, BYTES_LIT("resting"), &c);
     append_to_journal(f, 0, &b);
     when_days_later(f, 30);
     assert_gone(f, BYTES_LIT("witness"));
@@ -320,10 +320,10 @@ static void offsets_of_a_deleted_topic_are_removed_at_startup(void **state)
     assert_int_equal(create_topic(f, BYTES_LIT("again")), 0);
     assert_int_equal(commit(f, BYTES_LIT("g"), BYTES_LIT("t"), 5), 0);
     journal_batch_init(&b, c.commit_ms);
-    journal_add_offset(&b, BYTES_LIT("g"), &c);
+    group_records_add_offset(&b, BYTES_LIT("g"), &c);
     c.topic = BYTES_LIT("again");
     c.topic_id = uuid_random();
-    journal_add_offset(&b, BYTES_LIT("g"), &c);
+    group_records_add_offset(&b, BYTES_LIT("g"), &c);
     append_to_journal(f, 0, &b);
     when_restarted(f);
     assert_int_equal(committed(f, BYTES_LIT("g")), 5);
@@ -402,7 +402,7 @@ static void groups_are_found_where_they_were_written(void **state)
         c.offset = (int64_t)i;
         c.commit_ms = clock_wall_ms(clock_system());
         journal_batch_init(&b, 0);
-        journal_add_offset(&b, groups[i], &c);
+        group_records_add_offset(&b, groups[i], &c);
         append_to_journal(f, (home + 1 + (int32_t)i % 3) % 4, &b);
     }
     for (int round = 0; round < 3; round++) {
@@ -450,7 +450,7 @@ static void the_server_starts_with_more_groups_than_the_limit(void **state)
         if (i % 1000 == 0)
             journal_batch_init(&b, 0);
         snprintf(name, sizeof name, "run-%d", i);
-        journal_add_offset(&b, bytes_str(name), &c);
+        group_records_add_offset(&b, bytes_str(name), &c);
         if (i % 1000 == 999)
             append_to_journal(f, 0, &b);
     }

@@ -281,15 +281,15 @@ static void test_stored_and_sent_forms_still_open(void **state)
     assert_int_equal(node_file_load(GOLDEN, &f, NULL), 0);
     assert_true(f.id.number == 2 && f.starts == 7 && f.process == (1ULL << 62) + 1);
     assert_true(f.is_recorded && f.has_log && !f.is_founder && f.n_founders == 3);
-    assert_int_equal(plain_load(GOLDEN "/node", 4096, &text, NULL), 0);
+    assert_int_equal(io_file_load(GOLDEN "/node", 4096, &text, NULL), 0);
     node_file_write_json(&f, NULL, &again);
     assert_memory_equal(again.p, text.p, text.n - 1);
 
-    assert_int_equal(plain_load(GOLDEN "/hello", 4096, &text, NULL), 0);
+    assert_int_equal(io_file_load(GOLDEN "/hello", 4096, &text, NULL), 0);
     assert_int_equal(membership_hello_decode(buf_bytes(&text), &hello), 0);
     assert_true(hello.is_complete && hello.record.starts == 7 && hello.record.peer.port == 9094);
     assert_int_equal(membership_hello_decode(bytes_of(text.p, text.n / 2), &hello), LEAT_EPROTO);
-    assert_int_equal(plain_load(GOLDEN "/welcome", 4096, &text, NULL), 0);
+    assert_int_equal(io_file_load(GOLDEN "/welcome", 4096, &text, NULL), 0);
     assert_int_equal(membership_reply_decode(buf_bytes(&text), &reply), 0);
     assert_true(reply.verdict == VERDICT_WELCOME && reply.number == 4);
     assert_true(uuid_eq(reply.file.cluster, f.cluster));

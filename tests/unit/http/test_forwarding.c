@@ -227,7 +227,7 @@ static int teardown(void **state)
     if (fx->stream != NULL)
         http_stream_release(fx->stream);
     failpoint_arm(NULL);
-    for (const char **name = plain_names(fx->dir, &fx->arena); *name != NULL; name++)
+    for (const char **name = io_file_names(fx->dir, &fx->arena); *name != NULL; name++)
         (void)unlink(path_of(fx, *name));
     (void)rmdir(fx->dir);
     tls_identities_free(fx->identities);
@@ -639,7 +639,7 @@ static const char *store(struct fixture *fx, int i, const char *kind, const stru
 {
     const char *path = path_of(fx, arena_printf(&fx->arena, "%d.%s", i, kind));
 
-    assert_true(plain_write(path, buf_bytes(pem), PLAIN_PRIVATE));
+    assert_true(io_file_write(path, buf_bytes(pem), PLAIN_PRIVATE));
     return path;
 }
 

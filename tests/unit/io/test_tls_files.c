@@ -59,7 +59,7 @@ static void try_file(struct tls_rig *r, const char *path, struct bytes contents,
 {
     struct buf old = BUF_EMPTY;
 
-    assert_int_equal(plain_load(path, SIZE_MAX, &old, NULL), 0);
+    assert_int_equal(io_file_load(path, SIZE_MAX, &old, NULL), 0);
     rig_store(path, contents);
     expect_rejected(r, path, reason);
     rig_store(path, buf_bytes(&old));

@@ -98,19 +98,19 @@ static inline struct bytes load(const char *path)
 {
     struct buf contents = BUF_EMPTY;
 
-    assert_int_equal(plain_load(path, FILE_BYTES_MAX, &contents, NULL), 0);
+    assert_int_equal(io_file_load(path, FILE_BYTES_MAX, &contents, NULL), 0);
     return arena_move(&rig.arena, &contents);
 }
 
 static inline void store(const char *path, struct bytes contents)
 {
-    assert_true(plain_write(path, contents, 0));
+    assert_true(io_file_write(path, contents, 0));
 }
 
 static inline void copy_files(const char *from, const char *to)
 {
     (void)mkdir(to, 0755);
-    for (const char **name = plain_names(from, &rig.arena); *name != NULL; name++)
+    for (const char **name = io_file_names(from, &rig.arena); *name != NULL; name++)
         store(arena_printf(&rig.arena, "%s/%s", to, *name),
               load(arena_printf(&rig.arena, "%s/%s", from, *name)));
 }

@@ -215,7 +215,7 @@ static void each_byte_of_base_is_harmless_or_reported(void **state)
 static void damage_each_file(enum victim victim)
 {
     struct arena arena = {0};
-    const char **names = plain_names(prepare(victim)->directory, &arena);
+    const char **names = io_file_names(prepare(victim)->directory, &arena);
 
     for (; *names != NULL; names++) {
         // The index of an open WAL is shared memory.

@@ -87,7 +87,7 @@ static void load_stored(const char *name, struct buf *out)
 {
     char *path = heap_printf("tests/fuzz/seeds/shipment/%s", name);
 
-    assert_int_equal(plain_load(path, SHIPMENT_RECORD_BYTES, out, NULL), 0);
+    assert_int_equal(io_file_load(path, SHIPMENT_RECORD_BYTES, out, NULL), 0);
     heap_free(path);
 }
 

@@ -291,7 +291,7 @@ static void write_versions(struct rig *r, const char *text)
 {
     const char *from = path_of(r, "versions.tmp");
 
-    assert_true(plain_write(from, bytes_str(text), 0));
+    assert_true(io_file_write(from, bytes_str(text), 0));
     assert_true(db_capture_rename_versions(from, path_of(r, "versions"), bytes_str(text)));
 }
 

@@ -25,14 +25,14 @@ static const char *copy_golden(struct arena *a)
     assert_int_equal(tmpdir_create(a, &root, NULL), 0);
     assert_int_equal(mkdir(arena_printf(a, "%s/jobs", root), 0755), 0);
     assert_int_equal(mkdir(arena_printf(a, "%s/jobs/sums", root), 0755), 0);
-    for (const char **name = plain_names(GOLDEN "/jobs/sums", a); *name != NULL; name++) {
+    for (const char **name = io_file_names(GOLDEN "/jobs/sums", a); *name != NULL; name++) {
         struct buf contents = BUF_EMPTY;
 
         assert_int_equal(
-            plain_load(arena_printf(a, GOLDEN "/jobs/sums/%s", *name), 1 << 20, &contents, NULL),
+            io_file_load(arena_printf(a, GOLDEN "/jobs/sums/%s", *name), 1 << 20, &contents, NULL),
             0);
-        assert_true(
-            plain_write(arena_printf(a, "%s/jobs/sums/%s", root, *name), buf_bytes(&contents), 0));
+        assert_true(io_file_write(arena_printf(a, "%s/jobs/sums/%s", root, *name),
+                                  buf_bytes(&contents), 0));
         buf_deinit(&contents);
     }
     return root;
@@ -62,9 +62,9 @@ static void expect_stored_like(const char *root, struct bytes code, const char *
 
     assert_int_equal(submitted_code_store(root, "sums", code, NULL), 0);
     assert_int_equal(
-        plain_load(arena_printf(&arena, "%s/jobs/sums/submitted", root), 4096, &stored, NULL), 0);
+        io_file_load(arena_printf(&arena, "%s/jobs/sums/submitted", root), 4096, &stored, NULL), 0);
     assert_int_equal(
-        plain_load(arena_printf(&arena, "%s/jobs/sums/submitted", golden), 4096, &expected, NULL),
+        io_file_load(arena_printf(&arena, "%s/jobs/sums/submitted", golden), 4096, &expected, NULL),
         0);
     assert_true(bytes_eq(buf_bytes(&stored), buf_bytes(&expected)));
     buf_deinit(&stored);
@@ -85,12 +85,12 @@ static void the_submitted_code_has_a_checksum_from_level_2(void **state)
     expect_stored_like(root, buf_bytes(&code), GOLDEN);
     feature_level_set(FEATURE_LEVEL);
     expect_stored_like(root, buf_bytes(&code), GOLDEN_2);
-    assert_int_equal(plain_load(path, 4096, &text, NULL), 0);
+    assert_int_equal(io_file_load(path, 4096, &text, NULL), 0);
     for (size_t i = 0; i < text.n; i++) {
-        assert_true(plain_write(path, bytes_of(text.p, i), 0));
+        assert_true(io_file_write(path, bytes_of(text.p, i), 0));
         assert_int_not_equal(submitted_code_load(root, "sums", &code, NULL), 0);
         text.p[i] ^= 1;
-        assert_true(plain_write(path, buf_bytes(&text), 0));
+        assert_true(io_file_write(path, buf_bytes(&text), 0));
         assert_int_not_equal(submitted_code_load(root, "sums", &code, NULL), 0);
         text.p[i] ^= 1;
     }
