@@ -44,6 +44,7 @@ static void defer(struct view_stage_run *s, struct view_pass_run *p, struct view
 {
     size_t max_bytes = fail_switch("view_defers_little") ? 1 : DEFERRED_BYTES;
 
+    DEBUG_ASSERT(s->is_drained);
     for (size_t i = 0; i < n && !s->is_built; i++)
         (void)view_row_set_put(&p->deferred, units[i], p->pass->n_unit, &s->deferred_arena);
     if (s->deferred_arena.used > max_bytes) {
@@ -138,6 +139,7 @@ static int write_difference(struct view_stage_run *s, struct err *e)
 static int apply_batch(struct view_stage_run *s, struct view_pass_run *p, bool failed,
                        struct err *e)
 {
+    DEBUG_ASSERT(s->result.n == 0 && s->stored.n == 0);
     int rc = failed ? 0 : read_result(s, p, e);
 
     if (rc == 0 && (failed || !s->was_empty))
@@ -158,6 +160,7 @@ static int compute_units(struct view_stage_run *s, struct view_pass_run *p,
 {
     struct err why;
 
+    DEBUG_ASSERT(n > 0);
     err_clear(&why);
     p->batch->rows = units;
     p->batch->n = n;
@@ -166,6 +169,7 @@ static int compute_units(struct view_stage_run *s, struct view_pass_run *p,
         for (size_t i = 0; s->has_errors && !p->pass->repeats && i < n && rc == 0; i++)
             rc = view_errors_set(s, p, units[i], NULL, e);
     } else if (rc == TOO_MANY_ROWS) {
+        DEBUG_ASSERT(n > 1); // the rows of one unit are never split
         p->batch_units = n / 2;
         rc = compute_batches(s, p, units, n, e);
     } else if (rc == KEY_IS_TAKEN) {

@@ -77,12 +77,26 @@ static int create_batches(struct view_refresh *r, struct view_stage_run *s, stru
     return rc;
 }
 
+// Asserts what view_stage.h promises of a compiled stage.
+static void assert_compiled(const struct view_stage *s)
+{
+    DEBUG_ASSERT(s->n_pk > 0);
+    for (int i = 0; i < s->n_pk; i++)
+        DEBUG_ASSERT(s->pk[i] >= 0 && s->pk[i] < s->n_columns);
+    for (int i = 0; i < s->n_passes; i++)
+        DEBUG_ASSERT(s->passes[i].n_unit > 0);
+    DEBUG_ASSERT(s->n_passes == 0 || !s->passes[0].repeats);
+    DEBUG_ASSERT(s->kind == VIEW_STAGE_ROW || s->n_passes == 1);
+    DEBUG_ASSERT(s->group == NULL || s->kind == VIEW_STAGE_GROUP);
+}
+
 static void init_stage(struct view_refresh *r, struct view_stage_run *s,
                        const struct view_stage *stage)
 {
     struct arena *a = &r->arena;
     int width = stage->n_columns;
 
+    assert_compiled(stage);
     s->stage = s->writer.stage = stage;
     s->db.db = r->db;
     s->writer.db = &s->db;
@@ -362,6 +376,7 @@ static int find_changes(struct view_stage_run *s, const struct view_stage_run *d
     for (int i = 0; i < s->stage->n_inputs; i++) {
         struct view_input_run *input = &s->inputs[i];
 
+        DEBUG_ASSERT(!is_written_from(s, input->source)); // a stage follows those that it reads
         input->has_changes = false;
         if (drained != NULL && !is_written_from(drained, input->source))
             continue;
@@ -405,6 +420,7 @@ static int run_stage(struct view_refresh *r, struct view_stage_run *s,
 {
     bool resumes = drained == NULL && view_passes_resume(s);
 
+    DEBUG_ASSERT(drained == NULL || drained < s);
     if (s->is_built ? drained != NULL : !has_pending_input(s) && !resumes)
         return 0;
     s->is_drained = drained != NULL;
@@ -456,6 +472,7 @@ static int run_stages(struct view_refresh *r, struct err *e)
 {
     int rc = 0;
 
+    DEBUG_ASSERT(r->first_pending <= r->epoch);
     for (int i = 0; i < r->n_stages && rc == 0; i++)
         rc = run_stage(r, &r->stages[i], NULL, e);
     for (int i = 0; i < r->n_stages; i++) {
