@@ -16,6 +16,7 @@
 #include "runtime/base/cond_timed_wait.h"
 #include "runtime/base/crc32c.h"
 #include "runtime/base/failpoint.h"
+#include "runtime/base/lock_rank.h"
 #include "runtime/base/minmax.h"
 #include "runtime/db/commit_gate.h"
 #include "runtime/db/db_capture_internal.h"
@@ -128,21 +129,21 @@ int64_t capture_note_commit(struct db_capture *c)
 
 void capture_report_damage(struct db_capture *c, const char *what)
 {
-    pthread_mutex_lock(&c->reporting);
+    lock_ranked(&c->reporting, LOCK_RANK_CAPTURE_REPORTING);
     if (c->damage.code == 0)
         err_set(&c->damage, LEAT_ECORRUPT, "%s", what);
     commit_gate_fail(c->source.gate, what);
     if (c->wake != NULL)
         c->wake(c->arg);
-    pthread_mutex_unlock(&c->reporting);
+    unlock_ranked(&c->reporting, LOCK_RANK_CAPTURE_REPORTING);
 }
 
 int db_capture_damage(struct db_capture *c, struct err *e)
 {
-    pthread_mutex_lock(&c->reporting);
+    lock_ranked(&c->reporting, LOCK_RANK_CAPTURE_REPORTING);
     int rc = c->damage.code != 0 ? err_set(e, LEAT_ECORRUPT, "%s", c->damage.text) : 0;
 
-    pthread_mutex_unlock(&c->reporting);
+    unlock_ranked(&c->reporting, LOCK_RANK_CAPTURE_REPORTING);
     return rc;
 }
 
@@ -161,13 +162,13 @@ static void remove_file(struct db_capture *c, struct captured_file *f)
     size_t kept = 0;
 
     page_guard_disclaim(f->guard);
-    pthread_mutex_lock(&c->lock);
+    lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     for (size_t i = 0; i < c->n_files; i++)
         if (c->files[i] != f)
             c->files[kept++] = c->files[i];
     c->n_files = kept;
     (void)capture_note_commit(c);
-    pthread_mutex_unlock(&c->lock);
+    unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     captured_file_release(f);
 }
 
@@ -179,11 +180,11 @@ static int add_file(struct db_capture *c, const char *name, const struct page_ch
 
     if (rc != 0)
         return rc;
-    pthread_mutex_lock(&c->lock);
+    lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     f->checkpointed = c->last_trailer;
     f->id = is_new ? capture_note_commit(c) : 0;
     ARRAY_PUSH(c->files, c->n_files, c->cap_files, f);
-    pthread_mutex_unlock(&c->lock);
+    unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     return 0;
 }
 
@@ -193,7 +194,7 @@ static int acquire_file(struct db_capture *c, const char *path, struct captured_
 {
     struct stat identity;
 
-    pthread_mutex_lock(&c->opening);
+    lock_ranked(&c->opening, LOCK_RANK_CAPTURE_OPENING);
     int rc = commit_gate_check(c->source.gate, INT64_MAX, e) == LEAT_EFENCED ? LEAT_EFENCED : 0;
     struct captured_file *f = rc == 0 ? find_file(c, name_of(path)) : NULL;
 
@@ -206,7 +207,7 @@ static int acquire_file(struct db_capture *c, const char *path, struct captured_
     *out = rc == 0 ? find_file(c, name_of(path)) : NULL;
     if (*out != NULL)
         (*out)->references++;
-    pthread_mutex_unlock(&c->opening);
+    unlock_ranked(&c->opening, LOCK_RANK_CAPTURE_OPENING);
     return rc;
 }
 
@@ -219,9 +220,9 @@ int db_capture_attach(struct db *db, const char *path, struct err *e)
     int rc = acquire_file(c, path, &db->vfs->captured, e);
 
     if (db->vfs->captured != NULL) {
-        pthread_mutex_lock(&c->lock);
+        lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
         db->vfs->captured->connections++;
-        pthread_mutex_unlock(&c->lock);
+        unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     }
     capture_release(c);
     return rc;
@@ -234,9 +235,9 @@ void db_capture_detach(struct db *db)
     if (f == NULL)
         return;
     ASSERT(!db->vfs->is_writing);
-    pthread_mutex_lock(&f->capture->lock);
+    lock_ranked(&f->capture->lock, LOCK_RANK_CAPTURE);
     f->connections--;
-    pthread_mutex_unlock(&f->capture->lock);
+    unlock_ranked(&f->capture->lock, LOCK_RANK_CAPTURE);
     captured_file_release(f);
 }
 
@@ -246,12 +247,12 @@ void db_capture_forget(const char *path)
 
     if (c == NULL)
         return;
-    pthread_mutex_lock(&c->opening);
+    lock_ranked(&c->opening, LOCK_RANK_CAPTURE_OPENING);
     struct captured_file *f = find_file(c, name_of(path));
 
     if (f != NULL)
         remove_file(c, f);
-    pthread_mutex_unlock(&c->opening);
+    unlock_ranked(&c->opening, LOCK_RANK_CAPTURE_OPENING);
     capture_release(c);
 }
 
@@ -264,12 +265,12 @@ int db_capture_adopt(const char *path, int64_t ms, struct err *e)
     if (f != NULL) {
         int64_t deadline = cond_deadline(ms);
 
-        pthread_mutex_lock(&c->lock);
+        lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
         while (c->complete_commit < f->id)
             if (!cond_wait_until(&c->changed, &c->lock, deadline))
                 break;
         rc = c->complete_commit < f->id ? LEAT_EAGAIN : 0;
-        pthread_mutex_unlock(&c->lock);
+        unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
         captured_file_release(f);
     }
     capture_release(c);
@@ -282,9 +283,9 @@ bool db_capture_read_versions(const char *path, struct buf *text)
 
     if (c == NULL)
         return false;
-    pthread_mutex_lock(&c->lock);
+    lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     buf_append_bytes(text, buf_bytes(&c->versions));
-    pthread_mutex_unlock(&c->lock);
+    unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     capture_release(c);
     return true;
 }
@@ -297,7 +298,7 @@ bool db_capture_rename_versions(const char *from, const char *path, struct bytes
 
     if (c == NULL)
         return rename(from, path) == 0;
-    pthread_mutex_lock(&c->lock);
+    lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     (void)capture_note_commit(c);
     bool renamed = rename(from, path) == 0;
     int reason = errno;
@@ -306,7 +307,7 @@ bool db_capture_rename_versions(const char *from, const char *path, struct bytes
         buf_clear(&c->versions);
         buf_append_bytes(&c->versions, text);
     }
-    pthread_mutex_unlock(&c->lock);
+    unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     capture_release(c);
     errno = reason;
     return renamed;
@@ -345,7 +346,7 @@ static int source_cut(struct change_source *s, struct change_cut *out, struct er
     struct db_capture *c = capture_from(s);
 
     drop_cut(c);
-    pthread_mutex_lock(&c->lock);
+    lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     hold_files(c);
     c->cut_entries = heap_zalloc((c->n_cut + 1) * sizeof *c->cut_entries);
     for (size_t i = 0; i < c->n_cut; i++) {
@@ -360,7 +361,7 @@ static int source_cut(struct change_source *s, struct change_cut *out, struct er
     c->cut_commit = commit_gate_ticket(s->gate);
     c->uncut_since_ns = 0;
     c->is_awaited = false;
-    pthread_mutex_unlock(&c->lock);
+    unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
 
     // A commit that follows a failed read may be a consequence of it.
     int rc = db_capture_damage(c, e);
@@ -369,10 +370,10 @@ static int source_cut(struct change_source *s, struct change_cut *out, struct er
         struct captured_file *f = c->cut_files[i];
 
         // A restart of the WAL zeroes both counts, but only while they are equal.
-        pthread_mutex_lock(&c->lock);
+        lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
         uint32_t from = f->confirmed, to = f->cut;
 
-        pthread_mutex_unlock(&c->lock);
+        unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
         rc = captured_file_list_changes(f, from, to, e);
         c->cut_entries[i].changed = f->after.pages;
         c->cut_entries[i].n_changed = f->after.n;
@@ -397,13 +398,13 @@ static void source_confirm(struct change_source *s, int64_t trailer)
 {
     struct db_capture *c = capture_from(s);
 
-    pthread_mutex_lock(&c->lock);
+    lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     c->last_trailer = trailer;
     c->unconfirmed_since_ns = c->uncut_since_ns;
     for (size_t i = 0; i < c->n_cut; i++)
         captured_file_confirm(c->cut_files[i]);
     pthread_cond_broadcast(&c->changed);
-    pthread_mutex_unlock(&c->lock);
+    unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     drop_cut(c);
 }
 
@@ -412,15 +413,15 @@ static void source_confirm(struct change_source *s, int64_t trailer)
 static void close_files(struct db_capture *c)
 {
     drop_cut(c);
-    pthread_mutex_lock(&c->opening);
-    pthread_mutex_lock(&c->lock);
-    pthread_mutex_lock(&c->reporting);
+    lock_ranked(&c->opening, LOCK_RANK_CAPTURE_OPENING);
+    lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
+    lock_ranked(&c->reporting, LOCK_RANK_CAPTURE_REPORTING);
     c->wake = NULL;
-    pthread_mutex_unlock(&c->reporting);
-    pthread_mutex_unlock(&c->lock);
+    unlock_ranked(&c->reporting, LOCK_RANK_CAPTURE_REPORTING);
+    unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     while (c->n_files > 0)
         remove_file(c, c->files[0]);
-    pthread_mutex_unlock(&c->opening);
+    unlock_ranked(&c->opening, LOCK_RANK_CAPTURE_OPENING);
 }
 
 static int register_capture(struct db_capture *c, struct err *e)
@@ -451,7 +452,7 @@ static int add_first_files(struct db_capture *c, const struct db_capture_options
 {
     int rc = 0;
 
-    pthread_mutex_lock(&c->opening);
+    lock_ranked(&c->opening, LOCK_RANK_CAPTURE_OPENING);
     for (const char *const *name = o->names; *name != NULL && rc == 0; name++)
         if (db_capture_is_file_name(*name))
             rc = add_file(c, *name, directory_checksums_find(o->checksums, *name), false, e);
@@ -459,7 +460,7 @@ static int add_first_files(struct db_capture *c, const struct db_capture_options
         if (find_file(c, o->checksums->files[i].name) == NULL)
             rc = err_set(e, LEAT_ECORRUPT, "%s/%s was removed", c->directory,
                          o->checksums->files[i].name);
-    pthread_mutex_unlock(&c->opening);
+    unlock_ranked(&c->opening, LOCK_RANK_CAPTURE_OPENING);
     return db_capture_damage(c, e) != 0 ? LEAT_ECORRUPT : rc;
 }
 
@@ -511,7 +512,7 @@ struct change_source *db_capture_source(struct db_capture *c)
 
 void db_capture_status(struct db_capture *c, struct db_capture_status *out)
 {
-    pthread_mutex_lock(&c->lock);
+    lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     *out = (struct db_capture_status){.is_awaited = c->is_awaited, .checkpointed = c->last_trailer};
     if (c->unconfirmed_since_ns != 0)
         out->unconfirmed_ms = (clock_mono_ns(clock_system()) - c->unconfirmed_since_ns) / 1000000;
@@ -521,22 +522,22 @@ void db_capture_status(struct db_capture *c, struct db_capture_status *out)
         out->unconfirmed_bytes += (int64_t)(f->committed - f->confirmed) * CHANGE_PAGE_BYTES;
         out->checkpointed = min_i64(out->checkpointed, f->checkpointed);
     }
-    pthread_mutex_unlock(&c->lock);
+    unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
 }
 
 void db_capture_note_complete(struct db_capture *c)
 {
-    pthread_mutex_lock(&c->lock);
+    lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     c->complete_commit = c->cut_commit;
     pthread_cond_broadcast(&c->changed);
-    pthread_mutex_unlock(&c->lock);
+    unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
 }
 
 void db_capture_checkpoint(struct db_capture *c)
 {
-    pthread_mutex_lock(&c->lock);
+    lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     hold_files(c);
-    pthread_mutex_unlock(&c->lock);
+    unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     for (size_t i = 0; i < c->n_cut; i++)
         captured_file_checkpoint(c->cut_files[i]);
     drop_cut(c);
@@ -563,9 +564,9 @@ static void scrub_versions(struct db_capture *c)
     bool differs = file_differs(path, buf_bytes(&c->cut_versions));
     struct err e;
 
-    pthread_mutex_lock(&c->lock);
+    lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     differs = differs && file_differs(path, buf_bytes(&c->versions));
-    pthread_mutex_unlock(&c->lock);
+    unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     if (differs && !fail_switch("keeps_damaged_pages")) {
         err_set(&e, LEAT_ECORRUPT, "%s was changed or removed", path);
         capture_report_damage(c, e.text);
@@ -577,9 +578,9 @@ bool db_capture_scrub(struct db_capture *c, bool restart)
 {
     uint32_t pages = SCRUB_STEP_PAGES;
 
-    pthread_mutex_lock(&c->lock);
+    lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     hold_files(c);
-    pthread_mutex_unlock(&c->lock);
+    unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     for (size_t i = 0; i < c->n_cut; i++) {
         if (restart)
             c->cut_files[i]->scrubbed = 0;
@@ -594,10 +595,10 @@ bool db_capture_scrub(struct db_capture *c, bool restart)
 
 void db_capture_checksums(struct db_capture *c, struct directory_checksums *out)
 {
-    pthread_mutex_lock(&c->lock);
+    lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     for (size_t i = 0; i < c->n_files; i++)
         page_guard_export(c->files[i]->guard, directory_checksums_add(out, c->files[i]->name));
     page_checksums_set(directory_checksums_add(out, CAPTURE_VERSIONS), 1,
                        crc32c(buf_bytes(&c->versions)));
-    pthread_mutex_unlock(&c->lock);
+    unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
 }

@@ -24,6 +24,7 @@
 #include "runtime/base/err_tag.h"
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/lock_rank.h"
 #include "runtime/db/commit_gate.h"
 #include "runtime/db/db_capture_internal.h"
 
@@ -202,12 +203,12 @@ int captured_file_read(struct captured_file *f, uint32_t page, enum change_side 
 {
     uint32_t frame = side == CHANGE_AFTER ? map_find(&f->after, page) : 0;
 
-    pthread_mutex_lock(&f->reading);
+    lock_ranked(&f->reading, LOCK_RANK_CAPTURE_READING);
     if (frame == 0)
         frame = map_find(&f->before, page);
     int rc = frame != 0 ? read_frame(f, frame, page, out) : read_database(f, page, out);
 
-    pthread_mutex_unlock(&f->reading);
+    unlock_ranked(&f->reading, LOCK_RANK_CAPTURE_READING);
     return rc == SQLITE_OK ? 0 : cannot_read(f, rc, e);
 }
 
@@ -229,9 +230,9 @@ uint32_t captured_file_scrub(struct captured_file *f, uint32_t pages)
 // Notes that the synced database file contains all confirmed frames.
 static void note_clean(struct captured_file *f)
 {
-    pthread_mutex_lock(&f->reading);
+    lock_ranked(&f->reading, LOCK_RANK_CAPTURE_READING);
     map_clear(&f->before);
-    pthread_mutex_unlock(&f->reading);
+    unlock_ranked(&f->reading, LOCK_RANK_CAPTURE_READING);
     f->clean = f->offered = f->confirmed;
     f->checkpointed = f->capture->last_trailer;
 }
@@ -243,9 +244,9 @@ static void note_header(struct captured_file *f, const struct index_header *h)
     if (memcmp(h->salt, f->salt, sizeof f->salt) != 0) {
         f->committed = f->cut = f->confirmed = 0;
         note_clean(f);
-        pthread_mutex_lock(&f->reading);
+        lock_ranked(&f->reading, LOCK_RANK_CAPTURE_READING);
         memcpy(f->salt, h->salt, sizeof f->salt);
-        pthread_mutex_unlock(&f->reading);
+        unlock_ranked(&f->reading, LOCK_RANK_CAPTURE_READING);
     }
     if (h->frames > f->committed) {
         f->committed = h->frames;
@@ -258,9 +259,9 @@ static void note_header(struct captured_file *f, const struct index_header *h)
 void captured_file_confirm(struct captured_file *f)
 {
     if (f->after.n > 0) {
-        pthread_mutex_lock(&f->reading);
+        lock_ranked(&f->reading, LOCK_RANK_CAPTURE_READING);
         map_merge(&f->before, &f->after);
-        pthread_mutex_unlock(&f->reading);
+        unlock_ranked(&f->reading, LOCK_RANK_CAPTURE_READING);
     }
     f->confirmed = f->cut;
     if (f->clean == f->confirmed)
@@ -308,9 +309,9 @@ void db_capture_barrier(struct db_vfs *v)
     struct captured_file *f = v->captured;
     struct index_header h = read_header(f, 1);
 
-    pthread_mutex_lock(&f->capture->lock);
+    lock_ranked(&f->capture->lock, LOCK_RANK_CAPTURE);
     note_header(f, &h);
-    pthread_mutex_unlock(&f->capture->lock);
+    unlock_ranked(&f->capture->lock, LOCK_RANK_CAPTURE);
 }
 
 static int lock_for_checkpoint(struct db_vfs *v, int flags)
@@ -318,12 +319,12 @@ static int lock_for_checkpoint(struct db_vfs *v, int flags)
     struct captured_file *f = v->captured;
     int rc = SQLITE_OK;
 
-    pthread_mutex_lock(&f->capture->lock);
+    lock_ranked(&f->capture->lock, LOCK_RANK_CAPTURE);
     if (flags & SQLITE_SHM_LOCK)
         rc = begin_checkpoint(f, v) ? SQLITE_OK : SQLITE_BUSY;
     else if (f->checkpointer == v)
         end_checkpoint(f);
-    pthread_mutex_unlock(&f->capture->lock);
+    unlock_ranked(&f->capture->lock, LOCK_RANK_CAPTURE);
     return rc;
 }
 
@@ -334,7 +335,7 @@ static int lock_for_writing(struct db_vfs *v, sqlite3_file *real, int flags)
     struct db_capture *c = f->capture;
     bool locks = (flags & SQLITE_SHM_LOCK) != 0;
 
-    pthread_mutex_lock(&c->lock);
+    lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     while (locks && f->checkpointer != NULL && f->checkpointer != v)
         pthread_cond_wait(&c->changed, &c->lock);
     int rc = real->pMethods->xShmLock(real, LOCK_WRITE, 1, flags);
@@ -342,7 +343,7 @@ static int lock_for_writing(struct db_vfs *v, sqlite3_file *real, int flags)
     f->writing -= v->is_writing;
     v->is_writing = locks && rc == SQLITE_OK;
     f->writing += v->is_writing;
-    pthread_mutex_unlock(&c->lock);
+    unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     return rc;
 }
 
@@ -374,7 +375,7 @@ int db_capture_await(struct db *db, struct err *e)
     struct captured_file *f = db->vfs->captured;
     struct db_capture *c = f->capture;
 
-    pthread_mutex_lock(&c->lock);
+    lock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     if (f->cut < f->committed && c->wake != NULL) {
         c->is_awaited = true;
         c->wake(c->arg);
@@ -384,7 +385,7 @@ int db_capture_await(struct db *db, struct err *e)
             break;
     int64_t bytes = (int64_t)(f->committed - f->confirmed) * CHANGE_PAGE_BYTES;
 
-    pthread_mutex_unlock(&c->lock);
+    unlock_ranked(&c->lock, LOCK_RANK_CAPTURE);
     if (bytes == 0)
         return 0;
     return err_set_tagged(e, LEAT_EBUSY, ERR_TAG_UNREPLICATED,
@@ -399,10 +400,10 @@ int db_capture_is_full(struct db *db, struct err *e)
 
     if (commit_gate_check(f->capture->source.gate, INT64_MAX, e) == LEAT_EFENCED)
         return LEAT_EFENCED;
-    pthread_mutex_lock(&f->capture->lock);
+    lock_ranked(&f->capture->lock, LOCK_RANK_CAPTURE);
     uint32_t added = f->committed - f->offered;
 
-    pthread_mutex_unlock(&f->capture->lock);
+    unlock_ranked(&f->capture->lock, LOCK_RANK_CAPTURE);
     return added >= frames_max();
 }
 
@@ -513,11 +514,11 @@ void captured_file_release(struct captured_file *f)
 // in the WAL, and the next checkpoint copies them.
 void captured_file_checkpoint(struct captured_file *f)
 {
-    pthread_mutex_lock(&f->capture->lock);
+    lock_ranked(&f->capture->lock, LOCK_RANK_CAPTURE);
     int mode = f->connections == 0 ? SQLITE_CHECKPOINT_TRUNCATE : SQLITE_CHECKPOINT_PASSIVE;
     bool is_due = f->clean < f->committed || (f->connections == 0 && f->committed > 0);
 
-    pthread_mutex_unlock(&f->capture->lock);
+    unlock_ranked(&f->capture->lock, LOCK_RANK_CAPTURE);
     (void)sqlite3_busy_timeout(f->keeper->h, 0);
     if (is_due)
         (void)sqlite3_wal_checkpoint_v2(f->keeper->h, NULL, mode, NULL, NULL);

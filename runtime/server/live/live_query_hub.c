@@ -30,6 +30,7 @@
 #include <time.h>
 
 #include "runtime/base/cond_timed_wait.h"
+#include "runtime/base/lock_rank.h"
 #include "runtime/base/thread_start.h"
 #include "runtime/server/live/live_query_subscribers.h"
 #include "runtime/server/live/live_query_policy.h"
@@ -203,7 +204,7 @@ static struct live_query *query_hold(struct live_hub *h, const struct http_job *
     struct buf identity = BUF_EMPTY;
 
     write_identity(job, r, &identity);
-    pthread_mutex_lock(&h->lock);
+    lock_ranked(&h->lock, LOCK_RANK_LIVE_HUB);
     struct live_query *q = hashmap_get(&h->queries, buf_bytes(&identity));
     if (q == NULL) {
         q = query_new(&identity, r);
@@ -215,7 +216,7 @@ static struct live_query *query_hold(struct live_hub *h, const struct http_job *
             pthread_cond_broadcast(&h->wake);
     }
     q->holds++;
-    pthread_mutex_unlock(&h->lock);
+    unlock_ranked(&h->lock, LOCK_RANK_LIVE_HUB);
     buf_deinit(&identity);
     return q;
 }
@@ -245,7 +246,7 @@ static void query_release(struct live_hub *h, struct live_query *q)
 // Locks the query, and returns the facts from which live_query_policy.h decides whether to run it.
 static struct live_facts query_enter(struct live_hub *h, struct live_query *q)
 {
-    pthread_mutex_lock(&q->lock);
+    lock_ranked(&q->lock, LOCK_RANK_LIVE_QUERY);
     int64_t now = now_us();
 
     if (q->subscribers.n > 0)
@@ -271,7 +272,7 @@ static void query_leave(struct live_hub *h, struct live_query *q)
     h->n_subscribers += q->subscribers.n - q->counted_subscribers;
     q->counted_bytes = bytes;
     q->counted_subscribers = q->subscribers.n;
-    pthread_mutex_unlock(&q->lock);
+    unlock_ranked(&q->lock, LOCK_RANK_LIVE_QUERY);
 }
 
 // --- running a query ---
@@ -398,12 +399,12 @@ static void live_worker_sleep(struct live_worker *l, int64_t until_us, bool wake
     struct live_hub *h = l->hub;
 
     ASSERT(l->read_txn.job == NULL); // sleeping in a transaction would make the WAL grow
-    pthread_mutex_lock(&h->lock);
+    lock_ranked(&h->lock, LOCK_RANK_LIVE_HUB);
     while (!h->stopping && !(wake_on_commit && l->notified) && now_us() < until_us)
         cond_wait_until(&h->wake, &h->lock, until_us * 1000);
     while (!h->stopping && h->n_queries == 0)
         pthread_cond_wait(&h->wake, &h->lock);
-    pthread_mutex_unlock(&h->lock);
+    unlock_ranked(&h->lock, LOCK_RANK_LIVE_HUB);
 }
 
 static void live_worker_pause(struct live_worker *l)
@@ -425,7 +426,7 @@ static size_t live_worker_gather(struct live_worker *l, struct live_query ***out
     struct bytes name;
     void *found;
 
-    pthread_mutex_lock(&h->lock);
+    lock_ranked(&h->lock, LOCK_RANK_LIVE_HUB);
     l->notified = false;
     for (size_t i = 0; hashmap_next(&h->jobs, &i, &name, &found);) {
         struct live_job *j = found;
@@ -438,7 +439,7 @@ static size_t live_worker_gather(struct live_worker *l, struct live_query ***out
             ARRAY_PUSH(*out, n, cap, q);
         }
     }
-    pthread_mutex_unlock(&h->lock);
+    unlock_ranked(&h->lock, LOCK_RANK_LIVE_HUB);
     return n;
 }
 
@@ -461,10 +462,10 @@ static bool live_worker_round(struct live_worker *l)
     }
     read_txn_end(&l->read_txn);
     arena_deinit(&l->arena);
-    pthread_mutex_lock(&l->hub->lock);
+    lock_ranked(&l->hub->lock, LOCK_RANK_LIVE_HUB);
     for (size_t i = 0; i < n; i++)
         query_release(l->hub, queries[i]);
-    pthread_mutex_unlock(&l->hub->lock);
+    unlock_ranked(&l->hub->lock, LOCK_RANK_LIVE_HUB);
     heap_free(queries);
     return ran;
 }
@@ -491,13 +492,13 @@ static int start_workers(struct live_hub *h, struct err *e)
 {
     int rc = 0;
 
-    pthread_mutex_lock(&h->lock);
+    lock_ranked(&h->lock, LOCK_RANK_LIVE_HUB);
     while (h->n_started < N_WORKERS && rc == 0) {
         struct live_worker *l = &h->workers[h->n_started];
         rc = thread_start(&l->thread, "live-query", live_worker_run, l);
         h->n_started += rc == 0;
     }
-    pthread_mutex_unlock(&h->lock);
+    unlock_ranked(&h->lock, LOCK_RANK_LIVE_HUB);
     return rc == 0 ? 0 : err_errno(e, rc, "cannot start a thread for live queries");
 }
 
@@ -519,10 +520,10 @@ struct live_hub *live_hub_new(struct http_server *http)
 
 void live_hub_free(struct live_hub *h)
 {
-    pthread_mutex_lock(&h->lock);
+    lock_ranked(&h->lock, LOCK_RANK_LIVE_HUB);
     h->stopping = true;
     pthread_cond_broadcast(&h->wake);
-    pthread_mutex_unlock(&h->lock);
+    unlock_ranked(&h->lock, LOCK_RANK_LIVE_HUB);
     for (int i = 0; i < h->n_started; i++)
         pthread_join(h->workers[i].thread, NULL);
     for (int i = 0; i < N_WORKERS; i++)
@@ -559,16 +560,16 @@ void live_hub_subscribe(struct live_hub *h, struct http_call *c, const struct ht
     if (stream != NULL)
         subscribers_join(&q->subscribers, stream, http_header(c, "Last-Event-ID"));
     query_leave(h, q);
-    pthread_mutex_lock(&h->lock);
+    lock_ranked(&h->lock, LOCK_RANK_LIVE_HUB);
     query_release(h, q);
-    pthread_mutex_unlock(&h->lock);
+    unlock_ranked(&h->lock, LOCK_RANK_LIVE_HUB);
 }
 
 void live_hub_notify(struct live_hub *h, const char *job)
 {
     if (h->n_queries == 0)
         return;
-    pthread_mutex_lock(&h->lock);
+    lock_ranked(&h->lock, LOCK_RANK_LIVE_HUB);
     struct live_job *j = hashmap_get(&h->jobs, bytes_str(job));
     if (j != NULL) {
         j->changes++;
@@ -576,7 +577,7 @@ void live_hub_notify(struct live_hub *h, const char *job)
             pthread_cond_broadcast(&h->wake);
         h->workers[QUICK_WORKER].notified = h->workers[SLOW_WORKER].notified = true;
     }
-    pthread_mutex_unlock(&h->lock);
+    unlock_ranked(&h->lock, LOCK_RANK_LIVE_HUB);
 }
 
 struct live_stats live_hub_stats(struct live_hub *h)
