@@ -20,6 +20,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
+#include "runtime/base/thread_start.h"
 #include "runtime/base/thread_wakeup.h"
 #include "runtime/db/commit_gate.h"
 #include "runtime/db/db_capture.h"
@@ -174,7 +175,6 @@ static void plan_truncation(struct shipper *s, const struct shipment_progress *p
 
 static void on_confirmed(struct shipper *s, int64_t trailer)
 {
-    (void)failpoint("shipment_confirmed");
     shipment_builder_confirm(s->builder, trailer);
     struct shipment_progress p = shipment_builder_progress(s->builder);
 
@@ -229,7 +229,6 @@ static void ship(struct shipper *s, int64_t now)
         end(s, rc, e.text);
         return;
     }
-    (void)failpoint("shipment_sent");
     if (rc == 0)
         rc = s->log->confirm(s->log, &trailer, &e);
     s->has_confirmed = s->has_confirmed || rc == 0;
@@ -359,7 +358,6 @@ static void *shipper_run(void *arg)
 {
     struct shipper *s = arg;
 
-    (void)pthread_setname_np(pthread_self(), "shipper");
     for (int64_t ms = shipper_step(s); !has_ended(s); ms = shipper_step(s))
         if (ms > 0)
             (void)wakeup_wait(&s->wakeup, ms);
@@ -376,11 +374,11 @@ static int start_capture(struct shipper *s, const struct shipper_options *o, str
     struct arena a = {0};
     struct buf versions = BUF_EMPTY;
     const char **names = NULL;
-    int rc = plain_load(arena_printf(&a, "%s/versions", o->directory), SHIPMENT_VERSIONS_BYTES + 1,
-                        &versions, e);
+    int rc = io_file_load(arena_printf(&a, "%s/versions", o->directory),
+                          SHIPMENT_VERSIONS_BYTES + 1, &versions, e);
 
     if (rc == 0 || rc == LEAT_ENOTFOUND)
-        rc = plain_list(o->directory, &a, &names, e);
+        rc = io_file_list(o->directory, &a, &names, e);
     const struct db_capture_options capture = {.directory = o->directory,
                                                .names = names,
                                                .versions = buf_bytes(&versions),
@@ -425,7 +423,7 @@ int shipper_start(const struct shipper_options *o, struct shipper **out, struct 
     if (rc == 0)
         s->builder = shipment_builder_new(o, s->source, (struct shipment_sink){append, s});
     if (rc == 0 && !o->threadless) {
-        s->has_thread = pthread_create(&s->thread, NULL, shipper_run, s) == 0;
+        s->has_thread = thread_start(&s->thread, "shipper", shipper_run, s) == 0;
         if (!s->has_thread)
             rc = err_set(e, LEAT_ENOMEM, "cannot start a thread to replicate %s", o->directory);
     }
