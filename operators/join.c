@@ -522,7 +522,9 @@ static void join_tables(struct declaring *d)
 
     if (j->with != JOIN_STREAM)
         declare_table(d, j->table, j->with == JOIN_AS_OF ? TABLE_AS_OF : TABLE_LOOKUP);
-    if (j->with != JOIN_STREAM && j->kind == JOIN_LEFT)
+    if (j->with == JOIN_STREAM)
+        d->effects->of.deletions = DELETIONS_ENDED;
+    else if (j->kind == JOIN_LEFT)
         d->effects->of.deletions = DELETIONS_KEPT;
 }
 

@@ -70,18 +70,17 @@ static void stale_rows(void **state)
     static const struct lint list[] = {
         {JOB T
          "from 'a' :into(t) t:changes() :where 'n > 0' :into(table 'u' [[id text primary key]])",
-         "j:2: in where: a row of u becomes stale when its next change is filtered out. For the "
-         "rows that currently match, use a view (select * from the table where ...) (law 4)\n"},
+         "j:2: in where: a row of u becomes stale when its next change is filtered out. Read the "
+         "rows with changelog() instead of changes() (law 4)\n"},
         {JOB T "from 'a' :into(t) t:changes() :into(table 'u' [[id text primary key]])", ""},
         {JOB T "from 'a' :into(t) t:changes() :where 'n > 0' :to 'b'",
          "j:2: in where: no tombstone is published when a row stops passing, so \"b\" keeps its "
-         "last value that passed. To publish one, filter with :map(function(v) return v and "
-         "CONDITION and v or null end), and test fields that may be nil first (law 4)\n"},
+         "last value that passed. Read the rows with changelog() instead of changes() (law 4)\n"},
         {JOB T "from 'a' :into(t) t:changes() :into(table 'u' [[s text primary key, id text]])",
          "j:2: in into: the primary key of u lacks id, so its rows stay when those of t are "
-         "deleted or get another key. Query t through a view or an index (law 4)\n"},
+         "deleted or get another key. Read the rows with changelog() instead of changes() "
+         "(law 4)\n"},
         {JOB T "from 'a' :into(t) t:changes() :where 'n > $old.n' :to 'b'", ""},
-        {JOB T "from 'a' :into(t) t:changes() :where 'n > 0' :to('b', { key = 's' })", ""},
     };
 
     (void)state;
@@ -395,7 +394,7 @@ static void arrival_order(void **state)
     check_all(list, ARRAY_LEN(list));
 }
 
-#define DEADLINE \
+#define DEADLINE                                                                                   \
     "on = function(v, ctx) ctx:deadline('d', ctx.time) end, timer = function() return {} end"
 
 static void deadlines(void **state)
@@ -433,6 +432,19 @@ static void deadlines(void **state)
 #define TTL "{ ttl = '1d after at' }"
 
 // Each `want` is a part of the warnings, or NULL if none may name a law.
+static void check_laws(const struct lint *list, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        struct buf out = BUF_EMPTY;
+
+        warnings_of(list[i].text, &out);
+        if (list[i].want != NULL ? strstr(buf_cstr(&out), list[i].want) == NULL
+                                 : strstr(buf_cstr(&out), "(law ") != NULL)
+            fail_msg("%s\n--- warns\n%s", list[i].text, buf_cstr(&out));
+        buf_deinit(&out);
+    }
+}
+
 static void view_readers(void **state)
 {
     static const struct lint list[] = {
@@ -451,15 +463,87 @@ static void view_readers(void **state)
     };
 
     (void)state;
-    for (size_t i = 0; i < ARRAY_LEN(list); i++) {
-        struct buf out = BUF_EMPTY;
+    check_laws(list, ARRAY_LEN(list));
+}
 
-        warnings_of(list[i].text, &out);
-        if (list[i].want != NULL ? strstr(buf_cstr(&out), list[i].want) == NULL
-                                 : strstr(buf_cstr(&out), "(law ") != NULL)
-            fail_msg("%s\n--- warns\n%s", list[i].text, buf_cstr(&out));
-        buf_deinit(&out);
-    }
+#define ROWS JOB T "from 'a' { changelog = true } :into(t) "
+#define RESHAPE(rest) ":map(function(v) return v and { n = v.n }" rest " end)"
+#define COPY(key) ":into(table 'u' [[id text, s text, primary key (" key ")]])"
+
+static void changes_as_rows(void **state)
+{
+    static const struct lint list[] = {
+        {ROWS "t:changes()" RESHAPE("") ":to 'b'", "deletion of a row may be dropped"},
+        {ROWS "t:changes()" RESHAPE(" or null") ":to 'b'", NULL},
+        {ROWS "t:changelog()" RESHAPE("") ":to 'b'", NULL},
+        {JOB T "from 'a' :into(t) t:changes()" RESHAPE("") ":to 'b'", NULL},
+        {ROWS "t:changes():map(function(v) return v end)" COPY("id"), "so u keeps the row"},
+        {ROWS "t:changes():to('b', { key = 's' })", "keeps the old key"},
+        {ROWS "t:changes():to('b', { key = 'id' })", NULL},
+        {ROWS "t:changelog():to('b', { key = 's' })", NULL},
+        {ROWS "t:changes():where 'n > 0' :to('b', { key = 'id' })", "no tombstone"},
+        {ROWS "t:changes():where 'n > 0' :set { was = '$old.n' } :to 'b'", "no tombstone"},
+        {ROWS "t:changes():select { was = '$old.n' } :where 'was > 0' :to 'b'", NULL},
+        {ROWS "t:changes():flatmap(function(v) return { v } end):to 'b'", "no tombstone"},
+        {ROWS "t:changes():dedupe { within = '1m' } :to 'b'", "without :dedupe"},
+        {ROWS "t:changes():process { on = function(v) if v then return {} end end } :to 'b'", NULL},
+        {ROWS "t:changes():by 's'" COPY("s"), "lacks id"},
+        {ROWS "t:changes()" COPY("s, id"), "an update can change s"},
+        {ROWS "t:changelog()" COPY("s, id"), NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+#define GET ":map(function(v, ctx) return ctx.db.t:get(v.id) end) :to 'o'"
+#define BRANCH(write) JOB T "local a = from 'a' a" write " a"
+#define JOIN(on) ":join(t, { on = '" on "', as = 'x' }) :to 'o'"
+#define SQL "from 'a' :map(function(v, ctx) ctx.db:sql 'delete from t' end)"
+
+static void table_reads(void **state)
+{
+    static const struct lint list[] = {
+        {ROWS "from 'b'" GET, "what ctx.db finds in t depends"},
+        {ROWS "from 'b' :map(function(v, ctx) ctx.db.t:add(v.id, { n = 1 }) end)", NULL},
+        {JOB T "local s = from 'a' :merge(from 'b') :sort() s:into(t) s" JOIN("$key"), NULL},
+        {BRANCH(":into(t)") GET, "blocked behind a parked one"},
+        {BRANCH(":where 'n > 0' :into(t)") JOIN("id"), "blocked behind a parked one"},
+        {BRANCH(":into(t)") JOIN("s"), "blocked behind a parked one"},
+        {BRANCH(":into(t)") JOIN("$key"), NULL},
+        {BRANCH(":into(t)") ":by 'id'" JOIN("$key"), "blocked behind a parked one"},
+        {BRANCH(":match 'k' { A = t:add('id', { n = '1' }) }") JOIN("id"), "blocked behind"},
+        {JOB T "local a = from 'a' { key = 'id' } a:into(t) a" JOIN("id"), NULL},
+        {JOB T "from 'a' :match 'k' { A = t:put { id = 'id' }, "
+               "B = function(v, ctx) return ctx.db.t:get(v.id) end }",
+         "blocked behind a parked one"},
+        {JOB T "{ history = '1d' } local a = from 'a' a:into(t) "
+               "a:join(t, { on = 'id', as = 'x', at = '$time', wait = '1m' }) :to 'o'",
+         NULL},
+        {JOB T TTL SQL, "it sees expired rows"},
+        {"job 'x' { errors = { park = 'record' } }" T SQL, NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+#define ALARM(id, options)                                                                         \
+    JOB T "from 'a' :process { on = function(v, ctx) ctx:timer('t', ctx.time) end, "               \
+          "timer = function(_, ctx) return { id = " id ", n = 1 } end" options " } :into(t)"
+
+static void keys_that_meet(void **state)
+{
+    static const struct lint list[] = {
+        {ALARM("'all'", ""), "write one row of t for different keys"},
+        {ALARM("ctx.key", ""), NULL},
+        {ALARM("'all'", ", ordered = true"), NULL},
+        {JOB "from 'a' :sort() :by 'k' :lag { p = 'n' } :to 'o'", "others overtake them"},
+        {JOB "from 'a' :sort() :by 'k' :sort() :lag { p = 'n' } :to 'o'", NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
 }
 
 int main(void)
@@ -481,6 +565,9 @@ int main(void)
         cmocka_unit_test(arrival_order),
         cmocka_unit_test(deadlines),
         cmocka_unit_test(view_readers),
+        cmocka_unit_test(changes_as_rows),
+        cmocka_unit_test(table_reads),
+        cmocka_unit_test(keys_that_meet),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

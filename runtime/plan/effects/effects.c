@@ -177,13 +177,24 @@ static bool races(const struct plan *p, int source, int reader)
     return false;
 }
 
+// Returns the sort that all records of the node have passed, or -1.
+static int sort_before(const struct plan *p, int node)
+{
+    while (!plan_node_sorts(&p->nodes[node]) && p->nodes[node].n_inputs == 1)
+        node = p->nodes[node].inputs[0].node;
+    return plan_node_sorts(&p->nodes[node]) ? node : -1;
+}
+
 const struct plan_node *plan_racing_source(const struct plan *p, int reader, int table)
 {
+    int sort = sort_before(p, reader);
+
     for (int source = 0; source < p->n_nodes; source++) {
         if (p->nodes[source].kind != NODE_SOURCE || !races(p, source, reader))
             continue;
         for (int i = source; i < p->n_nodes; i++)
-            if (plan_node_feeds(p, &p->nodes[i], table) && plan_reaches(p, source, i))
+            if (plan_node_feeds(p, &p->nodes[i], table) && plan_reaches(p, source, i) &&
+                (sort < 0 || sort_before(p, i) != sort))
                 return &p->nodes[source];
     }
     return NULL;

@@ -4,7 +4,7 @@
 // warnings that involve several nodes. Warnings about one operator are in its `lint` hook, and
 // warnings about tables are in projections/tables/check.c.
 #include "runtime/plan/plan_lookup_joins.h"
-#include "runtime/plan/fn_facts.h"
+#include "runtime/plan/lint/plan_lint_table_reads.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_postgres_validation.h"
@@ -139,23 +139,11 @@ static void lint_keyless(struct plan *p, const struct plan_node *n)
                   plan_node_word(n));
 }
 
-static void find_sql(void *arg, struct fn *f)
-{
-    const struct fn_facts *facts = fn_facts(f);
-
-    if (fact_may(facts->uses_sql) && name_set_has(&facts->constants, BYTES_LIT("sql")))
-        *(bool *)arg = true;
-}
-
 // Warns about ctx.db:sql. The engine cannot tell which rows raw SQL uses, so it cannot lock those
 // rows while a failed record waits to be retried.
 static void lint_sql(struct plan *p, struct plan_node *n)
 {
-    bool found = false;
-
-    if (p->errors.park == PARK_KEY)
-        plan_node_fns(n, find_sql, &found);
-    if (found)
+    if (p->errors.park == PARK_KEY && plan_node_uses_sql(n))
         plan_warn(p, n->line,
                   "in %s: a parked record does not block records of other keys from the rows that "
                   "ctx.db:sql uses. Use get, put, patch, add and delete of ctx.db.TABLE (law 3)",

@@ -2,11 +2,14 @@
 #include "runtime/plan/lint/plan_lint_view_reads.h"
 
 #include "runtime/plan/effects/effects.h"
+#include "runtime/plan/lint/plan_lint_table_reads.h"
 #include "runtime/plan/plan_lookup_joins.h"
 
-static bool reads(const struct plan_node *n, int table)
+// SQL is left out. It has one warning under each law, instead of one for each view.
+static bool reads(struct plan_node *n, int table)
 {
-    return plan_node_uses(n, table, TABLE_LOOKUP | TABLE_FN_READ);
+    return plan_node_uses(n, table, TABLE_LOOKUP) ||
+           (plan_node_uses(n, table, TABLE_FN_READ) && !plan_node_uses_sql(n));
 }
 
 // Tests whether one source feeds both the node and the table. Between two sources there is no order

@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// What the warnings about reads of tables and of views have in common.
+#ifndef LEAT_PLAN_LINT_PLAN_LINT_TABLE_READS_H
+#define LEAT_PLAN_LINT_PLAN_LINT_TABLE_READS_H
+
+#include "runtime/plan/plan.h"
+
+// Returns whether a function of the node calls ctx.db:sql, and so counts as a reader of all tables.
+bool plan_node_uses_sql(struct plan_node *n);
+
+#endif
