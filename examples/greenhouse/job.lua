@@ -4,7 +4,8 @@ job "greenhouse" { version = 1, edition = 4 }
 
 from "greenhouse.moisture" { time = "at", disorder = "5s" }
   :by "bed"
-  :process {                                            -- leat: allow law 2 (readings are minutes apart)
+  :process {
+    ordered = true,                                     -- readings wait for the watermark, and are sorted
     state = { waterings = 0 },                          -- initial state of each bed; stored in SQLite
     ttl   = "30d",
 

@@ -13,18 +13,18 @@ cars:window { size = "10m", every = "5m" }
   :final()
   :to "crossings.load"
 
-cars:window { last = "1m" }                          -- sliding: one result per car, over the last minute
-  :aggregate { mean = avg "speed", seen = count() }  -- leat: allow law 2 (cars pass one by one)
+cars:window { last = "1m", grace = "1ms" }           -- sliding: one result per car, over the last minute
+  :aggregate { mean = avg "speed", seen = count() }
   :where "seen >= 3 and speed > 1.5 * mean"
   :to "crossings.speeders"
 
-test("statistics per five minutes, load per ten, speeders at once", function(t)
+test("statistics per five minutes, load per ten, speeders per car", function(t)
   for i, speed in ipairs { 40.0, 42.0, 38.0, 90.0 } do
     t:send("cars.passed", { crossing = "c1", plate = "p" .. i, speed = speed,
                             at = "2026-05-01T08:00:" .. 10 * i .. "Z" })
   end
   t:rows("select cars, p90 from speeds", { { cars = 4, p90 = 90.0 } })
-  t:expect("crossings.speeders", { { plate = "p4", speed = 90.0, seen = 4 } })
   t:send("cars.passed", { crossing = "c1", plate = "p5", speed = 41.0, at = "2026-05-01T08:05:00Z" })
+  t:expect("crossings.speeders", { { plate = "p4", speed = 90.0, seen = 4 } })
   t:expect("crossings.load", { { crossing = "c1", cars = 4 } })
 end)

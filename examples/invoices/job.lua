@@ -34,7 +34,7 @@ positions
 -- In a Lua function, a decimal behaves like a number and stays exact.
 local limit = dec "1000"
 
-invoices:changes()
+invoices:changelog()                                -- an invoice that falls below the limit gets a tombstone
   :map(function(v, ctx)
     local gross = v.net + v.vat
     if gross > limit then return { invoice = v.invoice, gross = gross } end

@@ -12,20 +12,17 @@ local found = table "found" [[
 
 local calls = table "calls" [[
   item text not null references found on delete cascade,
-  n    integer not null,
+  at   time not null,
   who  text not null,
-  primary key (item, n)
+  primary key (item, at, who)
 ]]
 
 local events = from "desk.events" { time = "at" }
 
-events:match "type" {  -- leat: allow law 3 (the statement reads only the calls of the record's key)
+events:match "type" {
   Found = found:insert { id = "id", what = "what", desk = "desk", found = "$time" },
   Moved = found:patch("id", { desk = "desk" }),
-  Call = function(e, ctx)
-    local n = ctx.db:sql("select coalesce(max(n), 0) as n from calls where item = ?", { e.id })[1].n
-    ctx.db.calls:insert { item = e.id, n = n + 1, who = e.who }
-  end,
+  Call = calls:put { item = "id", at = "$time", who = "who" },
   Claimed = found:patch("id", { claimed = "who" }),
   Fetched = found:delete "id",
 }

@@ -1,4 +1,4 @@
--- Two tables, a view that joins them, and a topic of dish changes enriched with the restaurant.
+-- Two tables, a view that joins them, and a topic with the changes of the dishes.
 -- Querying joined tables needs no operator: a view has no state and is always up to date.
 job "menus" { version = 1, edition = 4 }
 
@@ -25,8 +25,7 @@ query "cheapest" {
 }
 
 dishes:changes()                                        -- $old is the previous row; a deletion is a tombstone
-  :join(restaurants, { on = "restaurant", as = "at", kind = "left" })  -- leat: allow law 2
-  :select { dish = "$key", "price", dearer = "price - $old.price", gone = "name == nil", restaurant = "at.name" }
+  :select { dish = "$key", "restaurant", "price", dearer = "price - $old.price", gone = "name == nil" }
   :to("menus.changed", { key = "dish" })
 
 test("the view follows both tables, the topic tells each change", function(t)
@@ -38,7 +37,7 @@ test("the view follows both tables, the topic tells each change", function(t)
   t:query("cheapest", {}, {})
   t:send("dishes", nil, { key = "d1" })
   t:expect("menus.changed", {
-    { dish = "d1", price = 900, restaurant = "Fjord", gone = false },
+    { dish = "d1", price = 900, restaurant = "r1", gone = false },
     { dish = "d1", price = 950, dearer = 50 },
     { dish = "d1", gone = true },
   })

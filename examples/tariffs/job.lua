@@ -11,7 +11,7 @@ local tariffs = table "tariffs" [[
 from "grid.tariffs" { changelog = true, time = "since" } :into(tariffs)
 
 from "grid.usage" { time = "counted", disorder = "1h" }
-  :join(tariffs, { on = "zone", as = "tariff", at = "$time", kind = "left" })  -- leat: allow law 2
+  :join(tariffs, { on = "zone", as = "tariff", at = "$time", wait = "1m", kind = "left" })
   :select { "meter", "zone", "kwh", cents = "round(kwh * tariff.cents_kwh, 1)", currency = "tariff.currency" }
   :to ("grid.billed", { key = "meter" })
 
@@ -37,6 +37,7 @@ test("a reading gets the tariff of its own hour", function(t)
   usage(t, "m2", "north", 10, 1, 23)              -- late, and billed at the earlier tariff
   usage(t, "m3", "north", 10, 2, 0)               -- a tariff is valid from its start time, inclusive
   usage(t, "m4", "south", 10, 2, 2)               -- no tariff for this zone
+  t:advance "2h"                                  -- readings wait for tariffs that may still arrive
   t:expect("grid.billed", { { meter = "m1", cents = 200.0, currency = "EUR" },
                             { meter = "m2", cents = 300.0 }, { meter = "m3", cents = 200.0 },
                             { meter = "m4", zone = "south" } })
@@ -48,6 +49,7 @@ test("a tariff that has ended is none; readings older than the history are parke
   tariff(t, 3, "north", nil)
   usage(t, "m1", "north", 10, 3, 0)
   usage(t, "m2", "north", 10, 2, 23)
+  t:advance "2h"
   t:expect("grid.billed", { { meter = "m1" }, { meter = "m2", cents = 300.0 } })
   t:advance "90d"
   usage(t, "m3", "north", 10, 2, 23)

@@ -119,14 +119,14 @@ def ferries(rnd):
 
 
 def freight(rnd):
-    def cargo(i):
-        goods = {"goods": rnd.choice(["fish", "peas"]), "coldest": -25.0, "warmest": -18.0}
-        return Sent(f"c{rnd.randrange(8)}", goods if i < 8 or rnd.random() < 0.7 else None)
+    def event(i):
+        kind = "Loaded" if i < 4 else rnd.choice(["Loaded", "Unloaded", *["Reading"] * 6])
+        more = {"Loaded": {"goods": rnd.choice(["fish", "peas"]), "coldest": -25.0,
+                           "warmest": -18.0},
+                "Unloaded": {}, "Reading": {"celsius": rnd.uniform(-30, -10)}}[kind]
+        return {"type": kind, "container": f"c{rnd.randrange(10)}", "at": T0 + i * 1000, **more}
 
-    return {"cargo": (2, None, [cargo(i) for i in range(RECORDS // 4)]),
-        "containers.readings": (2, "container", [
-            {"container": f"c{rnd.randrange(10)}", "celsius": rnd.uniform(-30, -10),
-             "at": T0 + i * 1000} for i in range(RECORDS)])}
+    return {"containers.events": (2, "container", [event(i) for i in range(RECORDS)])}
 
 
 def greenhouse(rnd):
@@ -510,7 +510,7 @@ def records_in_blocks(db, table):
 def waiting_records(job, db, names):
     """Lists the unexpired records. Whether one is in a block or in a row depends on the steps."""
     watermark, = db.execute("select min(watermark) from _leat_offsets").fetchone()
-    days, = re.findall(r'within = { "0s", "(\d+)d" }', job.source)
+    days, = re.findall(r'within = { "0s", "(\d+)d" }', job.source) or [0]  # a sort has none
     waits_ms = (int(days) * DAY, 0)
     found = [x for name in names
              for x in (records_in_blocks if "_blocks_" in name else records_in_rows)(db, name)]
@@ -527,7 +527,7 @@ def tables(job, data, name="*"):
     buffers = [n for n in names if re.search("^_leat_win.*_(join|sort)_(blocks_)?[0-9a-f]{4}$", n)]
     out = {f"table {n}": rows(job, db, n, has_sessions) for n in names if n not in buffers}
     if any("_blocks_" in n for n in buffers):
-        out["records that wait in a join"] = waiting_records(job, db, buffers)
+        out["records that wait in a join or a sort"] = waiting_records(job, db, buffers)
     db.close()
     return out
 

@@ -73,12 +73,13 @@ REFUSED = [
 
 # What each example needs to be split: None if it cannot be, or else replacements in its source.
 EXAMPLES = {
-    "alerts": {}, "ferries": {}, "freight": {}, "weather": {},
+    "alerts": {}, "ferries": {}, "weather": {},
     "tariffs": {'time = "counted",': 'time = "counted", key = "zone",'},
     "intersections": {'{ time = "at" }': '{ time = "at", key = "crossing" }'},
     "rides": {'{ time = "at",': '{ key = "bike", time = "at",'},
     "shop": {'time = "at" }': 'time = "at", key = "customer" }'},
     "menus": {"version = 1": 'version = 1, shards = "by key"'},
+    "freight": {"version = 1": 'version = 1, shards = "by key"'},
     "repairs": {"version = 1,": 'version = 1, shards = "by key",'},
     **dict.fromkeys(["bakery", "charts", "greenhouse", "invoices", "library", "logs",
                      "lostproperty", "parcels", "tickets"]),
