@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: Apache-2.0
 --
--- A saga over two entities, whose deadline is keyed by a field of their events. It must load
--- without a warning.
+-- A saga over two entities, whose deadline is keyed by a field of their events. The deadline must
+-- get no warning.
 job "saga" { version = 1 }
 
 local order = entity "order" { evolve = function() end }
