@@ -6,10 +6,12 @@
 
 #include "runtime/expr/compared_fields.h"
 #include "runtime/plan/effects/lineage.h"
+#include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_errors.h"
 #include "runtime/plan/plan_field_destinations.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/plan/schemas/plan_avro_times.h"
 #include "runtime/plan/schemas/plan_name_list.h"
 #include "runtime/schema/debezium/debezium.h"
 
@@ -49,10 +51,31 @@ int plan_debezium_check(struct plan *p, struct plan_node *n, struct err *e)
     return 0;
 }
 
+static void search_facts(void *arg, const struct fn_facts *facts)
+{
+    *(bool *)arg |= name_set_has(&facts->code_constants, BYTES_LIT("after"));
+}
+
+static int search_after(void *arg, struct plan_expr *x)
+{
+    for (int i = 0; x->compiled != NULL && i < expr_paths(x->compiled); i++)
+        *(bool *)arg |= bytes_eq_str(expr_field(x->compiled, i), "after");
+    return 0;
+}
+
+static bool reads_after(struct plan_node *n)
+{
+    bool found = false;
+
+    fn_facts_of_node(n, search_facts, &found);
+    (void)plan_node_exprs(n, search_after, &found);
+    return found;
+}
+
 static void warn_of_envelopes(struct plan *p, const struct plan_node *source)
 {
     for (int i = 0; i < source->n_outs[OUT_MAIN]; i++) {
-        if (!plan_node_names_field(&p->nodes[source->outs[OUT_MAIN][i].node], "after"))
+        if (!reads_after(&p->nodes[source->outs[OUT_MAIN][i].node]))
             continue;
         plan_warn(p, source->line,
                   "in from: the job seems to take its rows from the field `after` of Debezium's "
@@ -105,8 +128,7 @@ static int search_expr(void *arg, struct plan_expr *x)
     return 0;
 }
 
-// Returns the columns that reach a comparison, or an aggregate of numbers, as they came. Unlike
-// plan_fields_reaching, this never includes a field that only has the same name.
+// Returns the columns that reach a comparison, or an aggregate of numbers, as they came.
 static struct schema_names compared_columns(struct plan *p, const struct plan_node *source)
 {
     struct comparing c = {.plan = p, .source = source};
@@ -124,6 +146,12 @@ static struct schema_names compared_columns(struct plan *p, const struct plan_no
         }
     }
     return (struct schema_names){name_list_has, c.columns};
+}
+
+static struct schema_names columns_used_as(struct plan *p, const struct plan_node *source,
+                                           enum type_kind kind)
+{
+    return (struct schema_names){name_list_has, plan_fields_used_as(p, source, kind, false)};
 }
 
 int plan_pass_debezium(struct plan *p, struct err *e)
@@ -145,14 +173,14 @@ int plan_pass_debezium(struct plan *p, struct err *e)
             *o = *s->debezium.options;
         s->debezium.options = o;
         if (s->debezium.on) {
-            o->times = plan_fields_reaching(p, DESTINATION_TIME);
-            o->decimals = plan_fields_reaching(p, DESTINATION_DECIMAL);
-            o->blobs = plan_fields_reaching(p, DESTINATION_BLOB);
+            o->times = columns_used_as(p, n, TYPE_TIME);
+            o->decimals = columns_used_as(p, n, TYPE_DECIMAL);
+            o->blobs = columns_used_as(p, n, TYPE_BYTES);
             o->compared = compared_columns(p, n);
             continue;
         }
         if (s->format == FORMAT_AVRO)
-            o->times = plan_fields_reaching_times_through_lua(p);
+            o->times = plan_avro_times(p, n);
         if (s->changelog && s->postgres.address == NULL) {
             o->refuses_truncates = would_keep_rows(p, (int)(n - p->nodes));
             warn_of_envelopes(p, n);

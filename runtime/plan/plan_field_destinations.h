@@ -1,28 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// A backward data-flow analysis over field names: which input fields does a job use as times, as
-// decimals or as bytes? It compares names only, so it may include a field that merely has the name
-// of another.
+// Finds the fields of a source that a job uses as times, as decimals or as bytes, from the nodes'
+// declared uses and column lineage.
 #ifndef LEAT_PLAN_PLAN_FIELD_DESTINATIONS_H
 #define LEAT_PLAN_PLAN_FIELD_DESTINATIONS_H
 
 #include "runtime/plan/plan.h"
-#include "runtime/schema/schema.h"
+#include "runtime/plan/schemas/plan_name_list.h"
 
-enum destination {
-    DESTINATION_TIME,    // a time in a table or a schema, an event time, a function of times
-    DESTINATION_DECIMAL, // a decimal in a table or a schema, dec()
-    DESTINATION_BLOB,    // a blob column
-};
-
-// Returns the fields that reach such a destination under their own names or through expressions.
-// Threads may share the result, which lives as long as the plan.
-struct schema_names plan_fields_reaching(struct plan *p, enum destination d);
-// Does the same for times, and assumes that a Lua function may rename any field that it names.
-// Leaves out the fields of a function that seems to convert units itself.
-struct schema_names plan_fields_reaching_times_through_lua(struct plan *p);
-
-// Returns whether a Lua function or an expression of the node names the field.
-bool plan_node_names_field(struct plan_node *n, const char *name);
+// Returns the fields that reach a value of this kind without being multiplied or divided. With
+// `nested`, the list also has the last names of nested fields. It lives as long as the plan.
+const struct name_list *plan_fields_used_as(struct plan *p, const struct plan_node *source,
+                                            enum type_kind kind, bool nested);
 
 #endif

@@ -12,7 +12,7 @@ struct walk {
     struct arena *arena;
     struct lineage_origin *found;
     struct lineage_origin *seen;     // the outputs that have been followed, which bounds the walk
-    struct lineage_origin **columns; // the same for each table, which may be filled from itself
+    struct lineage_origin **columns; // each table's columns that have been followed
     bool has_key;                    // the record's key is among the things that were found
     bool passes_tables;
 };
@@ -131,15 +131,17 @@ static void follow_stored(void *arg, const struct fn_facts *facts)
 {
     const struct call *c = arg;
     const char *table = c->walk->plan->tables[c->table].name;
-    bool stores_record = facts->tables_written.is_open;
+    bool stores_record = facts->tables_written.is_open, is_assigned = false;
 
     if (!name_set_may_have(&facts->tables_written, bytes_str(table)))
         return;
     for (const struct fn_row *r = facts->rows; r < facts->rows + facts->n_rows; r++)
         if (r->writes && r->constants == NULL && r->table != NULL && strcmp(r->table, table) == 0)
             stores_record = true;
+    for (size_t i = 0; i < facts->n_moves; i++)
+        is_assigned = is_assigned || bytes_eq(facts->moves[i].to, c->at.field);
     follow_moves(c->walk, facts, c->at);
-    if (stores_record || name_set_may_have(&facts->fields_read, c->at.field))
+    if (stores_record || (!is_assigned && name_set_may_have(&facts->fields_read, c->at.field)))
         follow_input(c->walk, c->at.node, from(c->at, c->at.field, DERIVED_UNKNOWN));
 }
 
@@ -360,6 +362,15 @@ const struct lineage_origin *lineage_of_stored(const struct plan *p, const struc
     if (plan_node_uses(n, table, TABLE_FN_WRITE | TABLE_FN_UNKNOWN))
         fn_facts_of_node(&p->nodes[n - p->nodes], follow_stored,
                          &(struct call){&w, {.node = n, .field = column}, table});
+    return w.found;
+}
+
+const struct lineage_origin *lineage_of_column(const struct plan *p, int table, struct bytes column,
+                                               struct arena *a)
+{
+    struct walk w = {.plan = p, .arena = a, .passes_tables = true};
+
+    follow_column(&w, table, (struct lineage_origin){.field = column});
     return w.found;
 }
 
