@@ -201,6 +201,7 @@ static int into_open(struct operator *o, struct err *e)
     ASSERT(p->tables[o->node->into.table].aggregate < 0);
     in->retracts = o->node->tracks_rows;
     in->shared = o->node->on_changelog && is_shared(in);
+    unfilled_columns_open(&in->unfilled, o, into_table(in), true);
     rc = into_columns(in, e);
     in->from_changes = !o->node->on_changelog && is_told(p, o->node);
     if (rc == 0 && o->node->on_changelog)
@@ -218,6 +219,8 @@ int into_eval(struct into *in, struct event *ev, struct err *e)
     const struct value *parts;
     int n_parts = group_key_parts(&ev->key, &parts), rc = 0;
 
+    if (in->unfilled.n > 0)
+        unfilled_columns_note(&in->unfilled, &in->op, ev);
     for (int i = 0; i < in->n && rc == 0; i++) {
         struct value *cell = &in->cells[i];
 
@@ -363,10 +366,16 @@ static int into_process(struct operator *o, struct event *ev, int input, struct 
     return rc < 0 ? rc : t->ops->run(in->put, NULL, in->cells, NULL, e);
 }
 
+static const char *into_warning(const struct operator *o)
+{
+    return ((const struct into *)o)->unfilled.warning.text;
+}
+
 static void into_close(struct operator *o)
 {
     struct into *in = (struct into *)o;
 
+    unfilled_columns_close(&in->unfilled);
     heap_free(in->names);
     heap_free(in->fields);
     heap_free(in->key_part);
@@ -381,6 +390,7 @@ static const struct operator_type operator_into = {
     .open = into_open,
     .process = into_process,
     .row = into_row,
+    .warning = into_warning,
     .close = into_close,
 };
 

@@ -8,6 +8,7 @@
 
 #include "operators/support/rowkey.h"
 #include "operators/support/retraction_state.h"
+#include "operators/support/unfilled_columns.h"
 
 struct into {
     struct operator op;
@@ -17,6 +18,7 @@ struct into {
     int *key_part;              // per column: the key part used if the field is missing, or -1
     struct value *cells;        // each column's value for the current record
     struct value *cleared;      // each column's value for a cleared field; MISSING stands for NULL
+    struct unfilled_columns unfilled;
     // The fields below, except `put`, are used only if the input is a changelog.
     bool retracts;     // whether old rows are retracted, by into_from_changelog.c
     bool shared;       // another `into` writes a changelog to the same table

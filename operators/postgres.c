@@ -10,6 +10,7 @@
 #include <strings.h>
 
 #include "operators/cache/groupkey.h"
+#include "operators/support/unfilled_columns.h"
 #include "runtime/base/datetime.h"
 #include "runtime/engine/delivery.h"
 #include "runtime/plan/plan_passes.h"
@@ -36,6 +37,7 @@ struct append {
     struct append_column *columns;
     int n;
     struct buf body;
+    struct unfilled_columns unfilled;
 };
 
 static enum encoding encoding_of(const char *type)
@@ -56,6 +58,7 @@ static int append_open(struct operator *o, struct err *e)
     x->n = postgres_parse_columns(plan_postgres_append(o->node)->columns, &x->arena, &listed, e);
     if (x->n < 0)
         return x->n;
+    unfilled_columns_open(&x->unfilled, o, plan_postgres_append(o->node)->table, false);
     x->columns = arena_alloc(&x->arena, (size_t)x->n * sizeof *x->columns);
     for (int i = 0; i < x->n; i++) {
         x->columns[i] = (struct append_column){listed[i].name, encoding_of(listed[i].type), -1};
@@ -137,6 +140,8 @@ static int append_process(struct operator *o, struct event *ev, int input, struc
     if (!value_is_object(&ev->view.root))
         return err_set(e, LEAT_ETYPE, "a row of %s needs an object, not %s", t->table,
                        value_type_name(&ev->view.root));
+    if (x->unfilled.n > 0)
+        unfilled_columns_note(&x->unfilled, o, ev);
     buf_clear(&x->body);
     json_put_open(&x->body, NULL, '{');
     for (int i = 0; i < x->n && rc == 0; i++)
@@ -152,10 +157,16 @@ static int append_process(struct operator *o, struct event *ev, int input, struc
                        e);
 }
 
+static const char *append_warning(const struct operator *o)
+{
+    return ((const struct append *)o)->unfilled.warning.text;
+}
+
 static void append_close(struct operator *o)
 {
     struct append *x = (struct append *)o;
 
+    unfilled_columns_close(&x->unfilled);
     arena_deinit(&x->arena);
     buf_deinit(&x->body);
 }
@@ -164,6 +175,7 @@ static const struct operator_type operator_append = {
     .size = sizeof(struct append),
     .open = append_open,
     .process = append_process,
+    .warning = append_warning,
     .close = append_close,
 };
 

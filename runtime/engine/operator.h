@@ -82,6 +82,8 @@ struct operator_type {
     // Between steps: gives back what its rows have as well, least recently used first, until it
     // holds at most `bytes` or there is no more of that.
     void (*shrink)(struct operator *o, size_t bytes);
+    // Returns a warning for the job's status, or "". Optional.
+    const char *(*warning)(const struct operator *o);
     void (*close)(struct operator *o); // after a failed open too. Optional.
 };
 

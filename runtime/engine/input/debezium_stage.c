@@ -22,6 +22,7 @@
 #include "runtime/base/plural.h"
 #include "runtime/base/trace.h"
 #include "runtime/engine/class.h"
+#include "runtime/engine/input/debezium_columns.h"
 #include "runtime/engine/input/debezium_rows.h"
 #include "runtime/engine/run/run.h"
 
@@ -30,6 +31,7 @@ enum { NAME_BYTES = 300 };
 struct debezium_stage {
     struct source_stage stage;
     struct debezium_rows rows;
+    struct debezium_columns columns;
     int64_t n_stale;
     bool knows_stale, has_logged_stale;
     struct err null_warning, key_warning; // the code is 0 until the first occurrence
@@ -114,6 +116,10 @@ static int note_outcome(struct run *r, const struct input_source *s, const struc
     struct debezium_stage *d = stage_of(r, s);
     int rc = 0;
 
+    if (ev->change->op == DEBEZIUM_UPSERT && ev->change->shape != 0 && !o->is_ignored &&
+        debezium_columns_check(&d->columns, r->plan, &r->plan->nodes[s->node], ev, o->before,
+                               r->arena))
+        log_warning(r, d->columns.warning.text);
     if (o->doubtful_null.n > 0 && d->null_warning.code == 0) {
         (void)err_set(&d->null_warning, LEAT_ESCHEMA,
                       "%.90s/%d@%lld sets %.*s to null, but for its type Debezium also sends null "
@@ -173,8 +179,11 @@ static void stage_warning(struct run *r, const struct input_source *s, int64_t l
 {
     const struct debezium_stage *d = stage_of(r, s);
 
-    if (!report_stale(r, s, lag, may_read, out))
-        *out = d->key_warning.code != 0 ? d->key_warning : d->null_warning;
+    if (report_stale(r, s, lag, may_read, out))
+        return;
+    *out = d->key_warning.code != 0 ? d->key_warning : d->null_warning;
+    if (out->code == 0)
+        *out = d->columns.warning;
 }
 
 // --- changes ---
@@ -376,7 +385,10 @@ static struct bytes stage_row(const struct event *ev)
 
 static void stage_close(struct source_stage *stage)
 {
-    heap_free(container_of(stage, struct debezium_stage, stage));
+    struct debezium_stage *d = container_of(stage, struct debezium_stage, stage);
+
+    arena_deinit(&d->columns.arena);
+    heap_free(d);
 }
 
 int debezium_stage_open(struct source_stage **out, struct states *states, const struct plan_node *n,

@@ -35,4 +35,7 @@ void source_stages_warn(struct run *r, const struct inputs *in, int64_t lag, boo
         if (text[0] == 0)
             snprintf(text, ERR_TEXT_MAX, "%s", why.text);
     }
+    for (int i = 0; i < r->plan->n_nodes && text[0] == 0; i++)
+        if (r->ops[i] != NULL && r->ops[i]->type->warning != NULL)
+            snprintf(text, ERR_TEXT_MAX, "%s", r->ops[i]->type->warning(r->ops[i]));
 }

@@ -49,7 +49,7 @@ int source_stage_open(struct source_stage **out, struct states *states, const st
 int source_stage_again(struct run *r, const struct input_source *s, struct event *ev, int class,
                        struct err *e) LEAT_CHECKED;
 
-// Asks all stages for their warnings, and copies the first into `text` if that is empty.
+// Copies the first warning of the stages, or else of the operators, into `text` if that is empty.
 void source_stages_warn(struct run *r, const struct inputs *in, int64_t lag, bool may_read,
                         char text[ERR_TEXT_MAX]);
 

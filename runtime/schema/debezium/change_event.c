@@ -367,6 +367,7 @@ static int read_row(struct reading *x, const struct datum *row)
         const struct connect_type *t = row->type ? connect_field(row->type, name, i) : declared;
         int rc = 0;
 
+        c->shape = bytes_hash(name, c->shape);
         if (declared != NULL && declared->kind == CONNECT_DROPPED) {
             *v = VALUE_OF_MISSING;
             continue;

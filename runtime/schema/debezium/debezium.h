@@ -106,6 +106,7 @@ struct debezium_change {
     struct bytes before;
     // The fields of the key, and of key and row, that are base64 (binary_fields.h), or BYTES_NULL.
     struct bytes binary_key_fields, binary_fields;
+    uint64_t shape; // a hash of the names of the row's columns; 0 for a completed row
     struct debezium_gap *gaps;
     size_t n_gaps;
     // The null columns that may be unchanged, if their previous value could be stored out of line.
