@@ -65,6 +65,11 @@ CASES = [
      't:send("in", { id = "e", aggregatetype = "a", aggregateid = "1", type = "T",'
      ' payload = null })',
      't:expect("out", { { kind = "T" } })', 't:expect("out", { null })'),
+    ("declared-units",
+     """from "in" { format = "debezium" }
+          :postgres("pg", { table = "log", columns = "id integer, at time" })""",
+     't:send("in", { op = "c", after = { id = 1, at = 1767225600000 } }, { key = { id = 1 } })',
+     't:parked {}', 't:parked { { topic = "in" } }'),
     ("text-as-bytes", 'from "in" :to("out", { proto = "seal.proto" })',
      't:send("in", { mark = "YW5u" })',
      't:expect("out", { { mark = "ann" } })', 't:expect("out", { { mark = "YW5u" } })'),

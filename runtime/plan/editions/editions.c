@@ -223,6 +223,11 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
          "bytes",
          "the string's own bytes are written, as in Avro, and unbase64() decodes", true,
          line_of_node},
+    [RULE_DECLARED_UNITS] =
+        {"declared-units", 4,
+         "Debezium's value without a schema is taken as it is if an append or a function makes a "
+         "time, a decimal or bytes of it",
+         "its record is parked until `types` names the column", true, line_of_node},
 };
 
 bool edition_has(int edition, enum language_rule rule)

@@ -164,8 +164,8 @@ static bool lint_read(struct plan *p, int reader, int table)
                   plan_node_word(n),
                   uses_sql ? "whatever ctx.db:sql reads from" : "what ctx.db finds in", name,
                   source->source.topic, advice(&p->tables[table]));
-    if (source != NULL)
-        return true;
+    if (source != NULL) // a function's read of a view is reported for the view
+        return plan_node_uses(n, table, TABLE_LOOKUP | TABLE_FN_READ);
     // SQL has a warning of its own under law 3.
     if (p->errors.park != PARK_KEY || uses_sql || plan_node_uses(n, table, TABLE_FN_WRITE))
         return false;

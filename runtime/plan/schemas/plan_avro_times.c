@@ -16,6 +16,7 @@
 
 struct reach {
     struct plan *plan;
+    enum type_kind kind;
     const struct name_list *names;
     const struct name_list *renamed;   // named by a function that may copy a field to a destination
     const struct name_list *converted; // named by one that also has a conversion factor
@@ -42,7 +43,7 @@ static void add_typed(struct reach *r, const struct type *t, struct bytes name)
 {
     if (t == NULL)
         return;
-    if (t->kind == TYPE_TIME)
+    if (t->kind == r->kind)
         add(r, name);
     add_typed(r, t->element, name);
     for (size_t i = 0; i < t->n_fields; i++)
@@ -78,7 +79,9 @@ static int add_calls(void *arg, struct plan_expr *x)
 
     if (x->compiled == NULL)
         return 0;
-    for (int i = 0; expr_function(i) != NULL; i++)
+    if (r->kind == TYPE_DECIMAL)
+        expr_first_arguments(x->compiled, "dec", add, r);
+    for (int i = 0; r->kind == TYPE_TIME && expr_function(i) != NULL; i++)
         if (expr_function_zone(i) >= 0)
             expr_first_arguments(x->compiled, expr_function(i), add, r);
     return 0;
@@ -93,15 +96,15 @@ static void add_destinations(struct reach *r)
             continue;
         add_typed(r, plan_row_type(p, t), BYTES_NULL);
     }
-    for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+    for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes && r->kind != TYPE_BYTES; n++) {
         if (n->kind == NODE_TO)
             add_typed(r, n->to.schema.type, BYTES_NULL);
         if (n->kind == NODE_SOURCE && n->source.schema.subject == NULL)
             add_typed(r, n->source.schema.type, BYTES_NULL);
         (void)plan_node_exprs(n, add_calls, r);
-        if (n->kind == NODE_SOURCE && n->source.has_time)
+        if (r->kind == TYPE_TIME && n->kind == NODE_SOURCE && n->source.has_time)
             (void)add_operands(r, &n->source.time);
-        if (plan_node_sets_time(n))
+        if (r->kind == TYPE_TIME && plan_node_sets_time(n))
             (void)plan_node_exprs(n, add_operands, r);
     }
 }
@@ -132,12 +135,12 @@ static void follow_settings(struct reach *r, const struct setting *table, void *
     }
 }
 
-static struct reach *analyse(struct plan *p)
+static struct reach *analyse(struct plan *p, enum type_kind kind)
 {
     struct reach *r = arena_alloc(&p->arena, sizeof *r);
     const struct name_list *known = NULL;
 
-    *r = (struct reach){.plan = p};
+    *r = (struct reach){.plan = p, .kind = kind};
     add_destinations(r);
     while (r->names != known) {
         known = r->names;
@@ -145,6 +148,11 @@ static struct reach *analyse(struct plan *p)
             follow_settings(r, p->nodes[i].word->settings, plan_node_settings(&p->nodes[i]));
     }
     return r;
+}
+
+const struct name_list *plan_fields_named_as(struct plan *p, enum type_kind kind)
+{
+    return analyse(p, kind)->names;
 }
 
 // --- Lua ---
@@ -217,7 +225,7 @@ static void review_type(struct review *x, const struct avro *t, struct bytes nam
 struct schema_names plan_avro_times(struct plan *p, const struct plan_node *source)
 {
     const struct plan_subject *subject = source->source.schema.subject;
-    struct reach *r = analyse(p);
+    struct reach *r = analyse(p, TYPE_TIME);
 
     for (int i = 0; i < p->n_nodes && r->names != NULL; i++)
         plan_node_fns(&p->nodes[i], classify_fn, r);

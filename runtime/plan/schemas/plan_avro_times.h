@@ -7,9 +7,13 @@
 #define LEAT_PLAN_SCHEMAS_PLAN_AVRO_TIMES_H
 
 #include "runtime/plan/plan.h"
+#include "runtime/plan/schemas/plan_name_list.h"
 #include "runtime/schema/schema.h"
 
 // Returns the fields to convert, and adds warnings to the plan. Threads may share the result.
 struct schema_names plan_avro_times(struct plan *p, const struct plan_node *source);
+// Returns the guess without Lua, for times, decimals or bytes. Editions before 4 guard these fields
+// of a source with format = "debezium".
+const struct name_list *plan_fields_named_as(struct plan *p, enum type_kind kind);
 
 #endif

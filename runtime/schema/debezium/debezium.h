@@ -28,12 +28,17 @@ struct debezium_options {
     // The fields that the job uses as times, as decimals and as bytes. A value without a type is
     // refused there if its unit, scale or encoding would have to be guessed.
     struct schema_names times, decimals, blobs;
+    // `times` and those that an older edition reads as milliseconds. A number is refused there only
+    // if it is too small for that, as a date in days is.
+    struct schema_names all_times;
     // The columns that the job compares or sums as they are. Decimals and zoned timestamps are
     // refused there, because they are strings that do not sort by value.
     struct schema_names compared;
     bool refuses_truncates; // a changelog in another format parks Debezium's truncate events
 };
 
+// Returns whether the job's `types` has the column.
+bool debezium_declares(const struct debezium_options *o, struct bytes column);
 // Sets `placeholder` and `declared` from a source's settings. `placeholder` may be NULL, and
 // `types` MISSING. LEAT_EINVAL explains an invalid setting.
 int debezium_options_parse(struct debezium_options *o, const char *placeholder,
