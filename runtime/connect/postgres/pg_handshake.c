@@ -448,7 +448,10 @@ int pg_handshake(struct pg_session *v, struct err *e)
         rc = may_start_over(v, verdict, verdict_message(verdict, &f, &v->scratch), e);
     for (int i = 0; i < v->n_tables && rc == 0; i++)
         rc = settle_table(v, &v->tables[i], verdict, e);
-    if (rc == 0 && verdict != PG_CONTINUE)
+    if (rc != 0)
+        return waivers_note_failure(v, rc, e);
+    waivers_end(v);
+    if (verdict != PG_CONTINUE)
         rc = note_repeats(v, &f, e);
     if (verdict != PG_CONTINUE) {
         v->lsn = 0;

@@ -102,6 +102,14 @@ bool pg_receiver_is_resumed(struct pg_receiver *f)
     return resumed;
 }
 
+void pg_receiver_end_resume(struct pg_receiver *f)
+{
+    pthread_mutex_lock(&f->lock);
+    f->resume_ended = f->resume_ended || f->resumed;
+    f->resumed = false;
+    pthread_mutex_unlock(&f->lock);
+}
+
 int pg_receiver_pause(struct pg_receiver *f, int ms)
 {
     struct pollfd stop = {.fd = f->stop_fd, .events = POLLIN};
@@ -196,7 +204,8 @@ int pg_receiver_poll(struct pg_receiver *f, struct spool_stream *streams, struct
     pthread_mutex_lock(&f->lock);
     for (int i = 0; i < f->n_sources; i++)
         streams[i] = f->sources[i].stream;
-    rc = wait_reason(f, e);
+    rc = f->resume_ended ? 0 : wait_reason(f, e);
+    f->resume_ended = false;
     pthread_mutex_unlock(&f->lock);
     f->resuming = f->resuming && rc != 0 && rc != LEAT_ESTOPPED;
     return rc;

@@ -56,6 +56,7 @@ struct pg_receiver {
     char clean_error[ERR_TEXT_MAX]; // why processed outbox rows cannot be deleted or marked, or ""
     int64_t since_ms;               // when `state` began; if STREAMING, the last response
     bool resumed;                   // `leat inputs resume` was run; cleared once STREAMING
+    bool resume_ended;              // it has ended at a condition that it does not waive
     bool behind;       // the receiver has not caught up with the server since it connected
     int64_t wal_bytes; // WAL retained by the slot; -1: unknown
 };
@@ -80,6 +81,8 @@ void pg_receiver_resume(struct pg_receiver *f);
 
 void pg_receiver_report(struct pg_receiver *f, enum pg_receiver_state state, const char *why);
 bool pg_receiver_is_resumed(struct pg_receiver *f);
+// Completes a pending `leat inputs resume` although nothing streams, so that another can follow.
+void pg_receiver_end_resume(struct pg_receiver *f);
 // Sleeps for `ms`. Returns LEAT_ECANCELED if the job stops meanwhile.
 int pg_receiver_pause(struct pg_receiver *f, int ms) LEAT_CHECKED;
 

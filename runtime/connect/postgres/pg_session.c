@@ -25,8 +25,8 @@ enum {
 };
 
 static const char *const session_note_names[PG_SESSION_NOTES] = {
-    "database",    "slot",    "timeline", "lsn",   "time",   "went back",
-    "publication", "options", "sources",  "stuck", "redated"};
+    "database", "slot",    "timeline", "lsn",     "time",  "went back", "publication",
+    "options",  "sources", "stuck",    "redated", "shown", "waived"};
 static const char *const table_note_names[TABLE_NOTES] = {
     "read", "tie", "shape", "handles", "stuck", "columns", "children", "repeats"};
 
@@ -398,6 +398,7 @@ static int open_spool(struct pg_session *v, struct err *e)
 
     if (rc == 0)
         rc = load_notes(v, NULL, e);
+    waivers_begin(v);
     v->lsn = continuity_lsn(buf_cstr(&v->notes[NOTE_LSN]));
     v->time_ms = strtoll(buf_cstr(&v->notes[NOTE_TIME]), NULL, 10);
     for (int i = 0; i < v->n_tables && rc == 0; i++) {
@@ -468,10 +469,8 @@ static void session_deinit(struct pg_session *v)
 
 int pg_session_run(struct pg_receiver *f, struct err *e)
 {
-    struct pg_session v = {.receiver = f,
-                           .plan = plan_postgres_of(f->plan),
-                           .resumed = pg_receiver_is_resumed(f),
-                           .n_tables = f->n_sources};
+    struct pg_session v = {
+        .receiver = f, .plan = plan_postgres_of(f->plan), .n_tables = f->n_sources};
 
     arena_init(&v.arena);
     arena_init(&v.scratch);

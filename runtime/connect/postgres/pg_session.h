@@ -15,6 +15,7 @@
 //   record_time.c    derives the timestamps of records from the server's times
 //   outbox_polling.c        reads the rows that became visible between two snapshots
 //   used_columns.c   reports columns that the job uses and the table does not deliver
+//   waivers.c        decides what `leat inputs resume` waives
 //   binary_columns.c lists the bytea columns for the job
 //
 // In a replicated job a takeover may discard the spool's last commits, so PostgreSQL is changed
@@ -50,6 +51,8 @@ enum pg_session_note {
     NOTE_SOURCES,     // the tables that the last session read, by stream number: "<1><2>"
     NOTE_STUCK,       // "LSN: error" of a stream that cannot continue from that position
     NOTE_REDATED,     // the LSN of the last commit whose time was not trusted
+    NOTE_SHOWN,       // the condition that `leat inputs resume` would waive (waivers.c)
+    NOTE_WAIVED,      // the conditions that it has waived, in the form of column_set.h
     PG_SESSION_NOTES
 };
 
@@ -102,6 +105,8 @@ struct pg_session {
     struct pg_receiver *receiver;
     const struct plan_postgres *plan;
     bool resumed; // `leat inputs resume` has allowed a new snapshot despite lost changes
+    const char *needed_waivers; // the part of NOTE_WAIVED that waivers_require has used
+    const char *unwaived;       // the condition for which waivers_require has failed, or NULL
     struct spool *spool;
     struct pg_connection *conn;   // the connection for ordinary SQL
     struct pg_connection *stream; // the replication connection
@@ -240,6 +245,17 @@ int pg_time_repair(struct pg_session *v, struct err *e) LEAT_CHECKED;
 // job uses and has received so far, or if its new key does not fit the job's copy.
 int used_columns_check(struct pg_session *v, struct pg_session_table *t,
                        struct err *e) LEAT_CHECKED;
+
+// --- waivers.c ---
+
+// Applies a pending `leat inputs resume`, and sets pg_session.resumed. Precedes the first commit.
+void waivers_begin(struct pg_session *v);
+// Fails with the message `condition`, unless an operator has seen and waived it.
+int waivers_require(struct pg_session *v, const char *condition, struct err *e) LEAT_CHECKED;
+// Forgets the waivers that the handshake has used up. Precedes the handshake's commit.
+void waivers_end(struct pg_session *v);
+// Stores the condition that the handshake has failed for, if any. Returns the session's result.
+int waivers_note_failure(struct pg_session *v, int failure, struct err *e) LEAT_CHECKED;
 
 // --- binary_columns.c ---
 

@@ -308,11 +308,13 @@ static int check_lost(struct pg_session *v, struct pg_table *t, struct err *e)
     }
     if (n == 0)
         return 0;
-    return err_set(e, LEAT_EINVAL,
-                   "%s no longer delivers the column%s %.160s, which the job uses. Restore the "
-                   "column or change the job; `leat inputs resume %s %s --reason ...` continues "
-                   "with nil in its place",
-                   t->name, plural(n), names, s.plan->job, t->plan->topic);
+    const char *why =
+        arena_printf(s.arena,
+                     "%s no longer delivers the column%s %.160s, which the job uses. Restore the "
+                     "column or change the job; `leat inputs resume %s %s --reason ...` continues "
+                     "with nil in its place",
+                     t->name, plural(n), names, s.plan->job, t->plan->topic);
+    return waivers_require(v, why, e);
 }
 
 // Adds the table's columns to those that it has ever delivered, and reports those that are gone and
@@ -384,11 +386,15 @@ static int check_key(struct pg_session *v, struct pg_session_table *t, struct er
         if (n->kind == NODE_INTO && n->into.n == 0 && receives_row(&s, n) &&
             !(n->row_effects & (ROWS_REBUILT | ROWS_REKEYED)) &&
             has_other_key(&s, &s.plan->tables[n->into.table]))
-            return err_set(e, LEAT_EINVAL,
-                           "the key of %s is now (%.120s), but the job's table %s has another "
-                           "primary key. Restore the former key or replica identity, or deploy a "
-                           "version of the job with the new key and another `name` for the source",
-                           t->table.name, key, s.plan->tables[n->into.table].name);
+            return waivers_require(
+                v,
+                arena_printf(
+                    s.arena,
+                    "the key of %s is now (%.120s), but the job's table %s has another "
+                    "primary key. Restore the former key or replica identity, or deploy a "
+                    "version of the job with the new key and another `name` for the source",
+                    t->table.name, key, s.plan->tables[n->into.table].name),
+                e);
     }
     return 0;
 }
@@ -398,8 +404,8 @@ int used_columns_check(struct pg_session *v, struct pg_session_table *t, struct 
     if (!t->table.kind->keyed)
         return 0; // an outbox waits for every column that the job reads (outbox.c)
 
-    int rc = v->resumed ? 0 : check_lost(v, &t->table, e);
-    if (rc == 0 && !v->resumed)
+    int rc = check_lost(v, &t->table, e);
+    if (rc == 0)
         rc = check_key(v, t, e);
     if (rc == 0)
         rc = report_former(v, t, e);

@@ -165,6 +165,31 @@ class Types(unittest.TestCase):
         self.expect("select spent from totals", (None,))
         self.server.wait_job("j", lambda job: "reads 'total'" in job["schema_why"])
 
+    def test_a_resume_waives_only_what_was_shown(self) -> None:
+        def resume(shown: str) -> None:
+            self.server.wait_job("j", lambda job: shown in job["why"])
+            self.assertEqual(self.rows("select a, b from t"), [(5, 6)])
+            leat("inputs", "resume", "j", "t", "--reason", "test", "--data", self.server.data)
+
+        self.app.sql("create table t (id int primary key, a int, b int);"
+                     "insert into t values (1, 5, 6)")
+        self.start('rows "t" :into(table "t" "id integer primary key, a integer, b integer")')
+        self.expect("select a, b from t", (5, 6))
+        self.server.terminate()
+        until("the slot is free", lambda: not self.app.sql(
+            "select 1 from pg_replication_slots where active and database = current_database()"))
+        self.app.sql("alter table t drop a")
+        self.app.sql("select pg_replication_slot_advance(current_database(), pg_current_wal_lsn())")
+        self.server.start()
+        resume("ahead of the job")
+        self.server.wait_job("j", lambda job: "the column a," in job["why"])
+        self.server.terminate()
+        self.app.sql("alter table t drop b")
+        leat("inputs", "resume", "j", "t", "--reason", "for a", "--data", self.server.data)
+        self.server.start()
+        resume("the columns a, b,")
+        self.expect("select a, b from t", (None, None))
+
     def test_a_version_that_uses_a_lost_column_does_not_take_over_unnoticed(self) -> None:
         def command(*args: str, code: int = 0) -> str:
             done = leat(*args, "--data", self.server.data, code=code)
