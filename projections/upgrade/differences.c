@@ -135,6 +135,7 @@ static void compare_columns(struct finding *f, const struct sketch_table *was,
         if (why == NULL && seen < was->n_columns)
             why = "it comes before existing columns: add it after them";
         table_differs(f, is, '+', column_text(f, c), why);
+        f->out->items[f->out->n - 1].new_column = why == NULL ? c : NULL;
     }
     for (int i = 0; i < was->n_columns; i++)
         if (sketch_find_column(is, was->columns[i].name) == NULL)
@@ -233,11 +234,12 @@ static void compare_history(struct finding *f, const struct sketch_table *was,
     if (old == new || (old != NULL && new != NULL && strcmp(old, new) == 0))
         return;
     if (old == NULL)
-        d = (struct difference){UPGRADE_REBUILD,      true,  '+', d.what, d.name, "is new",
-                                "it would begin now", d.line};
+        d = (struct difference){UPGRADE_REBUILD,      true,   '+', d.what, d.name, "is new",
+                                "it would begin now", d.line, NULL};
     else if (new == NULL)
-        d = (struct difference){UPGRADE_REMOVED,           false, '-', d.what, d.name, "is gone",
-                                "its versions are deleted", d.line};
+        d = (struct difference){
+            UPGRADE_REMOVED, false, '-', d.what, d.name, "is gone", "its versions are deleted",
+            d.line,          NULL};
     else
         d.class = UPGRADE_IN_PLACE, d.sign = '~',
         d.text = arena_printf(f->arena, "%s → %s", old, new);

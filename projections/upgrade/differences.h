@@ -37,6 +37,7 @@ struct difference {
     const char *text; // "column tax decimal(14,2) not null"
     const char *why;  // the reason for the class, such as "no default"; "" where it is obvious
     int line;         // the line in the job's source; 0 for something that was removed
+    const struct sketch_column *new_column; // set for a column that can be added in place
 };
 
 struct differences {

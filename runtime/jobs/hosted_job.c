@@ -22,6 +22,7 @@
 #include "runtime/jobs/rehearsal.h"
 #include "runtime/jobs/job_subjects.h"
 #include "runtime/jobs/stored_edition.h"
+#include "runtime/jobs/unfilled_columns.h"
 #include "runtime/jobs/upgrade_report.h"
 #include "runtime/jobs/watch.h"
 #include "runtime/base/datetime.h"
@@ -349,6 +350,8 @@ int hosted_job_check(struct hosted_job *j, const struct job_host *host, struct e
     take_gate(j);
     options = options_of(j, host);
     rc = v.there ? jobfile_may_open(j->plan, &options, e) : 0; // a draft is made again
+    if (rc == 0 && v.there && !options.from_now)
+        rc = unfilled_columns_refuse(j->plan, j->db, e);
     return rc == 0 ? host->home->ops->check_file(host->home, j->db, e) : rc;
 }
 
@@ -686,8 +689,8 @@ void hosted_job_note_stop(struct hosted_job *j)
     hosted_job_read(j, &status);
     bool stopped = status.state == JOB_STOPPED;
     if (stopped != j->stop_noted)
-        j->stopped_empty = stopped && j->db != NULL &&
-                           jobfile_used(j->db, &used, &(struct err){0}) == 0 && !used;
+        j->stopped_empty =
+            stopped && j->db != NULL && jobfile_used(j->db, &used, &(struct err){0}) == 0 && !used;
     j->stop_noted = stopped;
 }
 

@@ -401,6 +401,26 @@ int spool_newest_row(struct spool_stream *l, struct arena *a, struct bytes *valu
     return rc;
 }
 
+int spool_has_row(struct spool *s, const char *name, spool_match_cb *matches, void *arg,
+                  struct err *e)
+{
+    struct db_stmt *query = s->stmts[STREAM];
+    struct spool_stream l = {.spool = s};
+
+    db_bind_str(query, 1, name);
+    int rc = db_next(query, e);
+    if (rc != 1)
+        return rc;
+    l.number = db_column_int(query, 0);
+    struct db_stmt *rows = ranged(&l, NEWEST_ROW, 1, db_column_int(query, 2));
+    do
+        rc = db_next(rows, e);
+    while (rc == 1 && !matches(arg, db_column_blob(rows, 0)));
+    db_reset(rows);
+    db_reset(query);
+    return rc;
+}
+
 static const char *binary_note(const struct spool_stream *l, struct arena *a)
 {
     return arena_printf(a, "binary fields %lld", (long long)l->number);

@@ -9,7 +9,8 @@
 #include "runtime/base/uuid.h"
 #include "runtime/record/row_record.h"
 
-#define SPOOL_FILE "postgres.db" // in the job's directory
+#define SPOOL_FILE "postgres.db"      // in the job's directory
+#define SPOOL_TABLE_STREAM "table %s" // the name of a captured table's stream, by its topic
 // Suffix of the empty marker file that a restore from backup leaves beside the spool.
 #define SPOOL_RESTORED ".restored"
 // The note with the lowest job version that gets bytea columns as bytes (binary_columns.c). Only a
@@ -66,6 +67,11 @@ int spool_latest(struct spool_stream *l, struct bytes key, struct arena *a, stru
 // Copies the newest value that no later record has replaced, like spool_latest.
 int spool_newest_row(struct spool_stream *l, struct arena *a, struct bytes *value,
                      struct err *e) LEAT_CHECKED;
+// Returns whether the caller is looking for this row.
+typedef bool spool_match_cb(void *arg, struct bytes value);
+// Returns 1 if the newest value of any key of the named stream matches, and otherwise 0.
+int spool_has_row(struct spool *s, const char *name, spool_match_cb *matches, void *arg,
+                  struct err *e) LEAT_CHECKED;
 // Sets the value of BINARY_FIELDS_HEADER (record/binary_fields.h) with which spool_read delivers
 // the records that are appended from now on; "" for none. The first call also covers earlier
 // records.

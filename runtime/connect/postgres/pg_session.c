@@ -410,7 +410,7 @@ static int open_spool(struct pg_session *v, struct err *e)
             kind = &pg_messages_kind;
         t->table = (struct pg_table){.plan = s, .kind = kind, .arena = &v->row};
         t->stream_name =
-            arena_printf(&v->arena, "%s %s", kind->keyed ? "table" : "outbox", s->topic);
+            arena_printf(&v->arena, kind->keyed ? SPOOL_TABLE_STREAM : "outbox %s", s->topic);
         v->n_keyed += kind->keyed;
         rc = spool_stream(v->spool, t->stream_name, kind->keyed, &t->table.stream, e);
         t->first_end = t->table.stream.end;
