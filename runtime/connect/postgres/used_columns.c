@@ -14,9 +14,8 @@
 // A job that also uses the new name of a renamed column is prepared for it, and does not wait.
 // A job also waits if the table's key changes to other columns than the primary key of its copy.
 //
-// A warning needs certainty, so it considers only the operators that receive the table's own
-// fields. Waiting can be overridden, so it considers every operator downstream, with the fields
-// that their Lua functions read.
+// The plan's lineage says which columns the job uses. A warning needs certainty, while waiting can
+// be overridden, so it also considers the uses that are only possible.
 #include "runtime/connect/postgres/pg_session.h"
 
 #include <stdio.h>
@@ -25,7 +24,7 @@
 #include "runtime/base/suggest.h"
 #include "runtime/base/trace.h"
 #include "runtime/connect/postgres/column_set.h"
-#include "runtime/expr/expr.h"
+#include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_columns.h"
 #include "runtime/plan/plan_lookup_joins.h"
@@ -39,7 +38,6 @@ struct search {
     struct arena *arena;
     int source;                // the table's node in the plan
     const struct value *among; // a stored row, to whose fields the search is limited; or NULL
-    const struct type *added;  // fields that operators have added before the current one; or NULL
     struct bytes missing[MISSING_MAX];
     int n_missing;
 };
@@ -62,8 +60,7 @@ static bool has_field(const struct value *row, struct bytes name, struct arena *
 
 static void note_use(struct search *s, struct bytes name)
 {
-    bool skips = bytes_is_null(name) || s->n_missing == MISSING_MAX ||
-                 (s->added != NULL && type_field(s->added, name) != NULL);
+    bool skips = bytes_is_null(name) || s->n_missing == MISSING_MAX;
 
     for (int i = 0; i < s->table->n_columns && !skips; i++)
         skips = bytes_eq_str(name, s->table->columns[i].name);
@@ -73,107 +70,83 @@ static void note_use(struct search *s, struct bytes name)
         s->missing[s->n_missing++] = name;
 }
 
-static int search_expr(void *arg, struct plan_expr *x)
-{
-    for (int i = 0; x->compiled != NULL && i < expr_paths(x->compiled); i++)
-        note_use(arg, expr_field(x->compiled, i));
-    return 0;
-}
-
-static bool has_other_writer(const struct plan *p, const struct plan_node *into)
+static bool has_other_writer(const struct plan *p, const struct plan_node *into, int table)
 {
     for (int i = 0; i < p->n_nodes; i++)
         if (&p->nodes[i] != into &&
-            (plan_node_writes(&p->nodes[i], into->into.table) || plan_node_names_db(p, i)))
+            (plan_node_writes(&p->nodes[i], table) || plan_node_names_db(p, i)))
             return true;
     return false;
 }
 
-// Key columns are skipped, since they are filled from the record's key.
-static void search_into(struct search *s, const struct plan_node *n)
+// Returns whether the node's records may come from another input than the table.
+static bool follows_junction(const struct search *s, const struct plan_node *n)
 {
-    const struct plan_table *t = &s->plan->tables[n->into.table];
+    int node = (int)(n - s->plan->nodes);
 
-    if (t->row == NULL || (s->among == NULL && has_other_writer(s->plan, n)))
-        return;
-    for (size_t i = 0; i < t->row->n_fields; i++) {
-        struct bytes name = t->row->fields[i].name;
-
-        if (!plan_column_is_key(t, name, s->arena) &&
-            (s->among != NULL || !plan_column_fills_itself(t, name, s->arena)))
-            note_use(s, name);
-    }
+    for (int i = s->source; i <= node; i++)
+        if (s->plan->nodes[i].n_inputs > 1 && plan_reaches(s->plan, s->source, i) &&
+            (i == node || plan_reaches(s->plan, i, node)))
+            return true;
+    return false;
 }
 
-struct fn_search {
-    struct search *search;
-    bool is_open; // a function of the node passes the record to where the analysis cannot follow
-};
-
-static void find_open(void *arg, const struct fn_facts *facts)
+// Returns whether the use is of a key column of the job, which the record's key fills.
+static bool is_key_column(const struct search *s, const struct field_use *use)
 {
-    struct fn_search *s = arg;
-
-    s->is_open = s->is_open || facts->fields_read.is_open;
+    return use != NULL && use->role == ROLE_COLUMN && use->table >= 0 &&
+           plan_column_is_key(&s->plan->tables[use->table], use->name, s->arena);
 }
 
-// A record that one function keeps in ctx.state may be read by another, by any of its constants.
-static void search_facts(void *arg, const struct fn_facts *facts)
+// Returns whether the job is surely mistaken if the table has never had the field. An output schema
+// may have defaults for such fields.
+static bool expects_value(const struct search *s, const struct lineage_used *x)
 {
-    const struct fn_search *s = arg;
+    const struct field_use *use = x->use;
 
+    if (!x->is_certain || follows_junction(s, x->node))
+        return false;
+    if (use == NULL || use->role != ROLE_COLUMN)
+        return use == NULL || use->role != ROLE_OUTPUT_FIELD;
+    if (use->table < 0)
+        return !lineage_has_key(s->plan, x->node, use, s->arena);
+    return !has_other_writer(s->plan, x->node, use->table) &&
+           !plan_column_fills_itself(&s->plan->tables[use->table], use->name, s->arena);
+}
+
+// A record that the lineage has lost, as in ctx.state, may be read by any name in a function.
+static void note_names(void *arg, const struct fn_facts *facts)
+{
     for (size_t i = 0; i < facts->fields_read.n; i++)
-        note_use(s->search, facts->fields_read.names[i]);
-    for (size_t i = 0; s->is_open && i < facts->constants.n; i++)
-        note_use(s->search, facts->constants.names[i]);
+        note_use(arg, facts->fields_read.names[i]);
+    for (size_t i = 0; i < facts->constants.n; i++)
+        note_use(arg, facts->constants.names[i]);
 }
 
-static void search_functions(struct search *s, struct plan_node *n)
+static void find_missing(struct search *s)
 {
-    struct fn_search in_lua = {s, false};
+    const struct plan_node *source = &s->plan->nodes[s->source];
+    const struct type *schema = source->source.schema.type;
+    struct lineage_used *in_order = NULL;
+    bool is_unknown;
 
-    fn_facts_of_node(n, find_open, &in_lua);
-    fn_facts_of_node(n, search_facts, &in_lua);
-}
-
-// Returns whether the node's input is the table's row, perhaps with added fields of known names.
-static bool receives_row(const struct search *s, struct plan_node *n)
-{
-    while (n->n_inputs == 1) {
-        n = &s->plan->nodes[n->inputs[0].node];
-        if (n->kind != NODE_SOURCE && !plan_node_has(n, TRAIT_SAME_VALUE) &&
-            (!plan_node_has(n, TRAIT_KEEPS_FIELDS) || plan_node_has_fn(n)))
-            return false;
-    }
-    return n == &s->plan->nodes[s->source];
-}
-
-static void search_schema(struct search *s, const struct type *schema)
-{
     for (size_t i = 0; schema != NULL && i < schema->n_fields; i++)
         note_use(s, schema->fields[i].name);
-}
+    for (const struct lineage_used *x = lineage_used_fields(s->plan, source, &is_unknown, s->arena);
+         x != NULL; x = x->next) { // the list begins with the job's last use
+        struct lineage_used *copy = arena_alloc(s->arena, sizeof *copy);
 
-static void search_plan(struct search *s)
-{
-    search_schema(s, s->table->plan->schema.type);
-    for (int i = s->source; i < s->plan->n_nodes; i++) {
-        struct plan_node *n = &s->plan->nodes[i];
-        bool is_direct = receives_row(s, n);
-
-        if (!is_direct && (s->among == NULL || !plan_reaches(s->plan, s->source, i)))
-            continue;
-        s->added = n->in.value != NULL && n->in.value->kind == TYPE_OBJECT ? n->in.value : NULL;
-        (void)plan_node_exprs(n, search_expr, s);
-        if (n->kind == NODE_INTO && n->into.n == 0)
-            search_into(s, n);
-        // An output schema would publish a default, such as Protobuf's 0, for a lost column. It may
-        // have defaults for fields that the table never had, so those get no warning.
-        if (n->kind == NODE_TO && s->among != NULL)
-            search_schema(s, n->to.schema.type);
-        if (s->among != NULL)
-            search_functions(s, n);
+        *copy = *x;
+        copy->next = in_order;
+        in_order = copy;
     }
+    for (const struct lineage_used *x = in_order; x != NULL; x = x->next)
+        if (!is_key_column(s, x->use) && (s->among != NULL || expects_value(s, x)))
+            note_use(s, x->field);
+    for (int i = s->source; i < s->plan->n_nodes && s->among != NULL; i++)
+        if (plan_reaches(s->plan, s->source, i) &&
+            (is_unknown || follows_junction(s, &s->plan->nodes[i])))
+            fn_facts_of_node(&s->plan->nodes[i], note_names, s);
 }
 
 // Appends why the table does not deliver the column `name`.
@@ -227,7 +200,7 @@ static int warn(struct pg_session *v, struct pg_session_table *t, struct err *e)
     struct buf text = BUF_EMPTY, why = BUF_EMPTY;
     int rc = 0;
 
-    search_plan(&s);
+    find_missing(&s);
     for (int i = 0; i < s.n_missing; i++)
         buf_printf(&text, "%s'%.*s'", i > 0 ? ", " : "the job reads ", BYTES_FMT(s.missing[i]));
     for (int i = 0; i < s.n_missing && rc == 0; i++) {
@@ -276,7 +249,7 @@ static bool uses(struct pg_session *v, const struct pg_table *t, const char *nam
     struct value_object only = {1, &field, &VALUE_OF_NULL};
 
     s.among = &(struct value){.type = VALUE_OBJECT, .object = &only};
-    search_plan(&s);
+    find_missing(&s);
     return s.n_missing > 0;
 }
 
@@ -295,7 +268,7 @@ static int check_lost(struct pg_session *v, struct pg_table *t, struct err *e)
     if (rc <= 0 || value_decode(FORMAT_JSON, stored, s.arena, &row, NULL) != 0)
         return rc < 0 ? rc : 0;
     s.among = &row;
-    search_plan(&s);
+    find_missing(&s);
     for (int i = 0; i < s.n_missing; i++) {
         const char *now = successor(&s, s.missing[i]);
 
@@ -346,6 +319,18 @@ static int report_former(struct pg_session *v, const struct pg_session_table *t,
     snprintf(f->sources[t - v->tables].lost_columns, ERR_TEXT_MAX, "%s", lost);
     pthread_mutex_unlock(&f->lock);
     return spool_put_note(v->spool, note, all, e);
+}
+
+// Returns whether the node's input is the table's row, perhaps with added fields of known names.
+static bool receives_row(const struct search *s, struct plan_node *n)
+{
+    while (n->n_inputs == 1) {
+        n = &s->plan->nodes[n->inputs[0].node];
+        if (n->kind != NODE_SOURCE && !plan_node_has(n, TRAIT_SAME_VALUE) &&
+            (!plan_node_has(n, TRAIT_KEEPS_FIELDS) || plan_node_has_fn(n)))
+            return false;
+    }
+    return n == &s->plan->nodes[s->source];
 }
 
 // Returns whether the copy's primary key consists of other columns of the table than its key.

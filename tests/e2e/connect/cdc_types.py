@@ -190,6 +190,45 @@ class Types(unittest.TestCase):
         resume("the columns a, b,")
         self.expect("select a, b from t", (None, None))
 
+    def test_a_new_column_is_added_in_place_unless_rows_have_values(self) -> None:
+        def write(columns: str, version: int = 1) -> str:
+            head = (HEAD % self.app.one("select current_database()")).replace("= 1", f"= {version}")
+            return self.server.file(
+                "j.lua", f'{head}rows "t" :into(table "t" "id integer primary key{columns}")')
+
+        self.app.sql("""create table t (id int primary key, a int, b text default 'it''s', c int);
+                        insert into t (id, c) values (1, 7), (2, null)""")
+        self.start('rows "t" :into(table "t" "id integer primary key")')
+        self.expect("select count(*) from t", (2,))
+        self.server.terminate()
+        harmless = ", a integer, b text default 'it''s'"
+        write(harmless)
+        self.server.start()
+        self.expect("select a, b from t where id = 1", (None, "it's"))
+        self.server.terminate()
+        file = write(harmless + ", c integer")
+        shown = leat("plan", file, "--data", self.server.data, code=None).out
+        self.assertIn("already have values", " ".join(shown.split()))
+        refused = leat("run", file, "--until", "end", "--data", self.server.data, code=None)
+        self.assertIn("Set version = 2", " ".join(refused.err.split()))
+        write(harmless + ", c integer", version=2)
+        self.server.start()
+        self.expect("select c from t where id = 1", (7,))
+
+    def test_a_lost_column_of_an_append_makes_the_job_wait(self) -> None:
+        self.app.sql("create table t (id int primary key, total int); insert into t values (1, 5)")
+        slot = self.app.one("select current_database()")
+        self.server.file("j.lua", HEAD % slot + """
+            rows "t" :postgres("pg", { table = "log", columns = "id integer, total integer" })""")
+        self.server.args.append(self.server.file(
+            "leat.lua", 'return { jobs = { "j.lua" }, sinks = { pg = { postgres = "env:APP" } } }'))
+        self.server.start()
+        until("the append", lambda: self.app.one("select to_regclass('log') is not null") == "t"
+              and self.app.one("select count(*) from log") == "1")
+        self.app.sql("alter table t rename total to amount; insert into t values (2, 6)")
+        self.server.wait_job("j", lambda job: "the column total (renamed" in job["why"])
+        self.assertEqual(self.app.one("select count(*) from log"), "1")
+
     def test_a_version_that_uses_a_lost_column_does_not_take_over_unnoticed(self) -> None:
         def command(*args: str, code: int = 0) -> str:
             done = leat(*args, "--data", self.server.data, code=code)
