@@ -417,6 +417,8 @@ int cell_convert(const struct column *c, const struct value *v, struct arena *tm
         *to = forced;
         return 0;
     }
+    if (v->type == VALUE_LAZY && (c->type == LOGICAL_TEXT || c->type == LOGICAL_BLOB))
+        (void)numeric_unwrap(&forced);
     if (v->type == VALUE_LAZY && !keeps_digits(c, v)) {
         bool as_key = c->pk > 0 && c->type != LOGICAL_TIME && !is_decimal(c);
 

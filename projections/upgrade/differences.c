@@ -372,6 +372,21 @@ static void find_settings(struct finding *f)
     }
 }
 
+// Tests whether operators would keep a captured numeric both as a string and as a decimal.
+static bool would_mix_numerics(const struct finding *f)
+{
+    enum language_rule rule = RULE_CAPTURED_DECIMALS;
+
+    if (f->is->plan == NULL ||
+        edition_has(f->was->edition, rule) == edition_has(f->is->edition, rule) ||
+        plan_rule_line(f->is->plan, rule) == 0)
+        return false;
+    for (int i = 0; i < f->is->n_nodes; i++)
+        if (f->is->nodes[i].stateful && f->is->plan->nodes[i].kind != NODE_INTO)
+            return true;
+    return false;
+}
+
 static void find_edition(struct finding *f)
 {
     int was = f->was->edition, is = f->is->edition;
@@ -380,7 +395,15 @@ static void find_edition(struct finding *f)
         return;
     const char *rules =
         f->is->plan != NULL ? edition_differences(f->is->plan, was, is, f->arena) : "";
-    finding_add(f, &(struct difference){.class = rules[0] ? UPGRADE_FROM_NOW : UPGRADE_IN_PLACE,
+    enum upgrade_class class = rules[0] ? UPGRADE_FROM_NOW : UPGRADE_IN_PLACE;
+
+    if (would_mix_numerics(f)) {
+        class = UPGRADE_REBUILD;
+        rules =
+            arena_printf(f->arena, "%s; state may mix numerics as strings and as decimals", rules);
+    }
+    finding_add(f, &(struct difference){.class = class,
+                                        .from_now = class == UPGRADE_REBUILD,
                                         .sign = '~',
                                         .what = "job",
                                         .name = "edition",

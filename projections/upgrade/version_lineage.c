@@ -8,6 +8,7 @@
 #include "runtime/record/json_get.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/outbox_settings.h"
+#include "runtime/plan/plan_postgres_validation.h"
 
 // The dependency graph of one job version's operators and tables, and which of them have changed.
 struct side {
@@ -45,6 +46,19 @@ static bool tables_equal(const struct sketch_table *x, const struct sketch_table
     return equal;
 }
 
+// State that was computed from a captured table's strings cannot continue with its decimals.
+static bool is_retyped(const struct side *s, int part, int other)
+{
+    const struct plan *p = (s->is_old ? s->other : s->own)->plan;
+    enum language_rule rule = RULE_CAPTURED_DECIMALS;
+
+    if (p == NULL || edition_has(s->own->edition, rule) == edition_has(s->other->edition, rule))
+        return false;
+    const struct plan_node *n = &p->nodes[s->is_old ? other : part];
+    return n->kind == NODE_SOURCE && plan_postgres_is_untyped_table(&n->source) &&
+           plan_rule_line(p, rule) != 0;
+}
+
 static bool is_equal(const struct side *s, int part)
 {
     int other = counterpart(s, part);
@@ -59,7 +73,7 @@ static bool is_equal(const struct side *s, int part)
                             &s->other->tables[other - s->other->n_nodes], s->arena);
     const struct sketch_node *x = &s->own->nodes[part], *y = &s->other->nodes[other];
     return x->fingerprint == y->fingerprint && x->shape == y->shape &&
-           sketch_retracts(x) == sketch_retracts(y) &&
+           sketch_retracts(x) == sketch_retracts(y) && !is_retyped(s, part, other) &&
            protobuf_name_lost(s->is_old ? x : y, s->is_old ? y : x, s->arena) == NULL;
 }
 

@@ -108,11 +108,19 @@ struct bytes plan_postgres_column(const struct plan_postgres *s, const char *rol
     return bytes_str(role);
 }
 
-// Returns a CDC source without a schema that is upstream of the node, or NULL.
+bool plan_postgres_is_untyped_table(const struct plan_source *s)
+{
+    return s->postgres.address != NULL && s->changelog && s->schema.type == NULL;
+}
+
+// Returns a CDC source that is upstream of the node and delivers numerics as strings, or NULL.
 static const struct plan_source *untyped_table(const struct plan *p, const struct plan_node *n)
 {
     const struct plan_source *table = NULL;
 
+    if (n->kind == NODE_SOURCE && plan_postgres_is_untyped_table(&n->source) &&
+        plan_follows(p, RULE_CAPTURED_DECIMALS))
+        return NULL;
     if (n->kind == NODE_SOURCE && (n->source.postgres.address != NULL || n->source.debezium.on) &&
         n->source.outbox.table == NULL && n->source.schema.type == NULL)
         return &n->source;
@@ -151,8 +159,9 @@ bool plan_postgres_misorders(const struct plan *p, struct plan_node *n, struct e
     if (table != NULL)
         (void)err_set(warning, LEAT_ETYPE,
                       "in %s: %s \"%s\" has no schema, so a numeric column is ordered as text "
-                      "(\"7.50\" above \"19.90\"): give it a schema, with numerics as decimals",
+                      "(\"7.50\" above \"19.90\"): give it a schema, with numerics as decimals%s",
                       plan_node_word(n), table->debezium.on ? "from" : "from.table",
-                      table->debezium.on ? table->topic : table->postgres.table);
+                      table->debezium.on ? table->topic : table->postgres.table,
+                      table->debezium.on ? "" : ", or use edition 4");
     return table != NULL;
 }

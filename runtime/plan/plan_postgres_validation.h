@@ -20,4 +20,7 @@ struct bytes plan_postgres_column(const struct plan_postgres *s, const char *rol
 // Returns true and sets `warning` if the node may sort a PostgreSQL numeric column as text.
 bool plan_postgres_misorders(const struct plan *p, struct plan_node *n, struct err *warning);
 
+// Returns whether the source is a from.table without a schema, as RULE_CAPTURED_DECIMALS requires.
+bool plan_postgres_is_untyped_table(const struct plan_source *s);
+
 #endif

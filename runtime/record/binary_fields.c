@@ -8,6 +8,7 @@
 #include "runtime/record/passthrough_token.h"
 
 #define DETAIL "base64"
+#define NUMERIC_DETAIL "numeric" // the same for a decimal that is written as its string
 
 static struct value binary_token(struct bytes base64, struct arena *a)
 {
@@ -33,6 +34,18 @@ bool binary_unwrap(struct value *v, struct arena *a)
     if (!binary_is_marked(v) || !base64_read(token_decoded(v).s, a, &data))
         return false;
     *v = (struct value){.type = VALUE_BYTES, .s = data};
+    return true;
+}
+
+bool numeric_unwrap(struct value *v)
+{
+    if (!token_is_typed(v))
+        return false;
+
+    struct typed_token token = token_parts(v);
+    if (token.kind != 0 || !bytes_eq_str(token.detail, NUMERIC_DETAIL))
+        return false;
+    *v = token.written;
     return true;
 }
 
@@ -77,9 +90,23 @@ static void mark(struct value *v, struct arena *a)
     *v = (struct value){.type = VALUE_ARRAY, .array = array};
 }
 
+// Makes a string read as a decimal, and keeps it for output. "NaN" and longer numbers stay strings.
+static void mark_decimal(struct value *v, struct arena *a)
+{
+    struct value text = *v;
+    struct decimal d;
+
+    if (!token_is_typed(v) && value_force(&text, a, NULL) == 0 && text.type == VALUE_TEXT &&
+        value_decimal(&text, &d) == 0)
+        *v = token_typed(&(struct typed_token){.decoded = value_of_decimal(d),
+                                               .written = text,
+                                               .detail = BYTES_LIT(NUMERIC_DETAIL)},
+                         a);
+}
+
 void binary_fields_mark(struct bytes names, struct value *object, struct arena *a)
 {
-    struct value list, old = *object;
+    struct value list, decimals, old = *object;
     struct value_iter it;
 
     if (bytes_is_null(names) || value_decode(FORMAT_JSON, names, a, &list, NULL) != 0)
@@ -90,6 +117,9 @@ void binary_fields_mark(struct bytes names, struct value *object, struct arena *
         return;
     }
 
+    bool has_decimals =
+        value_element(&list, (int64_t)value_count(&list), a, &decimals, NULL) == 0 &&
+        value_is_array(&decimals);
     size_t n = value_count(object);
     struct value_object *o = arena_zalloc(a, sizeof *o);
     o->names = arena_alloc(a, (n + 1) * sizeof *o->names);
@@ -98,6 +128,8 @@ void binary_fields_mark(struct bytes names, struct value *object, struct arena *
     for (; value_iter_token(&it, &o->names[o->n], &o->values[o->n], NULL) == 1; o->n++)
         if (is_listed(&list, o->names[o->n], a))
             mark(&o->values[o->n], a);
+        else if (has_decimals && is_listed(&decimals, o->names[o->n], a))
+            mark_decimal(&o->values[o->n], a);
     *object = (struct value){.type = VALUE_OBJECT, .object = o};
 }
 

@@ -13,12 +13,17 @@
 #include "runtime/record/event.h"
 
 // The value is a JSON array of field names. The empty name stands for a key of a single column.
+// Its last item may be an array of further names: those fields are decimals that arrive as strings.
 #define BINARY_FIELDS_HEADER "leat.binary"
 
 bool binary_is_marked(const struct value *v);
 // Replaces a marked value with its VALUE_BYTES. Returns false, and changes nothing, for other
 // values and for a string that is not base64.
 bool binary_unwrap(struct value *v, struct arena *a);
+
+// Replaces a decimal that has arrived as a string with that string, for a destination that takes
+// the original form. Returns false, and changes nothing, for other values.
+bool numeric_unwrap(struct value *v);
 
 // Removes BINARY_FIELDS_HEADER from the event, and stores its value in ev->binary_fields.
 void binary_fields_take_header(struct event *ev);

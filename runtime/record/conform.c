@@ -8,6 +8,7 @@
 #include "runtime/base/datetime.h"
 #include "runtime/base/decimal.h"
 #include "runtime/base/limits.h"
+#include "runtime/record/binary_fields.h"
 #include "runtime/record/timestamp.h"
 #include "runtime/record/passthrough_token.h"
 
@@ -192,7 +193,8 @@ static int check_text(const struct check *c, const struct type *t, struct value 
 
     if (token_decoded(v).type == VALUE_TEXT || is_escaped_text(v))
         return 0;
-    if (!value_digits(v, c->arena, &digits))
+    digits = *v;
+    if (!numeric_unwrap(&digits) && !value_digits(v, c->arena, &digits))
         return refuse(c, t, v, at);
     *v = digits;
     *changed = true;

@@ -70,7 +70,8 @@ CASES = [
      't:expect("out", { { mark = "ann" } })', 't:expect("out", { { mark = "YW5u" } })'),
 ]
 # The other rules, and the scripts that test them.
-ELSEWHERE = {"money-amounts": "tests/upgrade/stored_editions.py",
+ELSEWHERE = {"captured-decimals": "tests/e2e/connect/cdc_types.py",
+             "money-amounts": "tests/upgrade/stored_editions.py",
              "string-arithmetic": "tests/upgrade/edition_rules.py",
              "free-constant-keys": "tests/upgrade/constant_keys.py"}
 SINCE = {name: int(since) for name, since in re.findall(

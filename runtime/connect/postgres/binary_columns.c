@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Lists a table's bytea columns for the job, to which they arrive as base64 strings
-// (record/binary_fields.h).
+// (record/binary_fields.h). Under RULE_CAPTURED_DECIMALS, numeric and money columns are listed too.
 //
 // Releases with spool format 1 had no such list, so blob columns got the letters of the base64. A
 // job version with such rows must keep getting them: bytes would give a blob key a second row, and
@@ -23,7 +23,27 @@
 #include "runtime/connect/postgres/outbox_messages.h"
 #include "runtime/connect/postgres/type_conversion.h"
 #include "runtime/plan/plan_columns.h"
+#include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/sinks/plan_postgres_targets.h"
+
+// The list is kept in every edition, since a later version may read the same records.
+static int note_decimals(struct pg_table *t, const struct pg_column *columns, int n, struct err *e)
+{
+    struct buf names = BUF_EMPTY;
+
+    for (int i = 0; i < n; i++) {
+        if (!pg_type_is_decimal(columns[i].type))
+            continue;
+        buf_append_byte(&names, names.n > 0 ? ',' : '[');
+        json_write_text(bytes_str(columns[i].name), &names);
+    }
+    if (names.n > 0)
+        buf_append_byte(&names, ']');
+
+    int rc = spool_set_fields(&t->stream, FIELDS_DECIMAL, buf_cstr(&names), t->arena, e);
+    buf_deinit(&names);
+    return rc;
+}
 
 int binary_columns_note(struct pg_table *t, const struct pg_column *columns, int n, struct err *e)
 {
@@ -44,9 +64,9 @@ int binary_columns_note(struct pg_table *t, const struct pg_column *columns, int
         buf_append_str(&names,
                        t->kind->keyed && n_keys == 1 && n_binary_keys == 1 ? ",\"\"]" : "]");
 
-    int rc = spool_set_binary_fields(&t->stream, buf_cstr(&names), t->arena, e);
+    int rc = spool_set_fields(&t->stream, FIELDS_BINARY, buf_cstr(&names), t->arena, e);
     buf_deinit(&names);
-    return rc;
+    return rc == 0 && t->kind->keyed ? note_decimals(t, columns, n, e) : rc;
 }
 
 static bool appends_blobs(const struct postgres_target *target, struct arena *a)
@@ -107,7 +127,7 @@ static void warn(struct pg_session *v, const struct pg_session_table *t, struct 
         trace_job(TRACE_WARN, f->plan->job, "PostgreSQL: %s", text);
 }
 
-int binary_columns_open(struct pg_session *v, struct err *e)
+static int open_binary(struct pg_session *v, struct err *e)
 {
     const struct plan *p = v->receiver->plan;
     bool has_blobs = has_blob_columns(p, &v->scratch);
@@ -124,10 +144,27 @@ int binary_columns_open(struct pg_session *v, struct err *e)
         struct bytes names;
 
         l->as_base64 = has_blobs && !gets_bytes(p->version, bytes_from);
-        rc = spool_binary_fields(l, INT64_MAX, &v->scratch, &names, e);
+        rc = spool_fields(l, FIELDS_BINARY, INT64_MAX, &v->scratch, &names, e);
         t->withheld = has_blobs && !l->as_base64 && bytes_is_null(names) && l->end > 1 &&
                       !pg_is_messages(&t->table);
         warn(v, t, names);
+    }
+    return rc;
+}
+
+// The stored rows of an earlier release are withheld until their decimal columns are known.
+int binary_columns_open(struct pg_session *v, struct err *e)
+{
+    bool follows = plan_follows(v->receiver->plan, RULE_CAPTURED_DECIMALS);
+    int rc = open_binary(v, e);
+
+    for (struct pg_session_table *t = v->tables; t < v->tables + v->n_tables && rc == 0; t++) {
+        struct spool_stream *l = &t->table.stream;
+        struct bytes names;
+
+        l->as_decimals = follows && plan_postgres_is_untyped_table(t->table.plan);
+        rc = spool_fields(l, FIELDS_DECIMAL, INT64_MAX, &v->scratch, &names, e);
+        t->withheld = t->withheld || (l->as_decimals && bytes_is_null(names) && l->end > 1);
     }
     return rc;
 }
@@ -138,7 +175,7 @@ int binary_columns_begin(struct pg_session *v, struct pg_session_table *t, struc
     int rc = binary_columns_note(&t->table, t->table.columns, t->table.n_columns, e);
 
     if (rc == 0)
-        rc = spool_binary_fields(&t->table.stream, INT64_MAX, &v->scratch, &names, e);
+        rc = spool_fields(&t->table.stream, FIELDS_BINARY, INT64_MAX, &v->scratch, &names, e);
     if (rc != 0)
         return rc;
     t->withheld = false;
@@ -146,20 +183,29 @@ int binary_columns_begin(struct pg_session *v, struct pg_session_table *t, struc
     return 0;
 }
 
-int binary_columns_changed(struct pg_table *t, int64_t offset, struct err *e)
+static int list_changed(struct pg_table *t, enum field_list list, int64_t offset, struct err *e)
 {
     struct buf name = BUF_EMPTY;
     struct bytes names;
-    int rc = spool_binary_fields(&t->stream, offset, t->arena, &names, e);
+    int rc = spool_fields(&t->stream, list, offset, t->arena, &names, e);
 
     for (int i = 0; i < t->n_columns && rc == 0; i++) {
         buf_clear(&name);
         if (names.n > 0)
             json_write_text(bytes_str(t->columns[i].name), &name);
 
-        bool was_binary = names.n > 0 && memmem(names.p, names.n, name.p, name.n) != NULL;
-        rc = was_binary != pg_type_is_binary(t->columns[i].type);
+        uint32_t type = t->columns[i].type;
+        bool was_listed = names.n > 0 && memmem(names.p, names.n, name.p, name.n) != NULL;
+        rc = was_listed !=
+             (list == FIELDS_BINARY ? pg_type_is_binary(type) : pg_type_is_decimal(type));
     }
     buf_deinit(&name);
     return rc;
+}
+
+int binary_columns_changed(struct pg_table *t, int64_t offset, struct err *e)
+{
+    int rc = list_changed(t, FIELDS_BINARY, offset, e);
+
+    return rc == 0 && t->stream.as_decimals ? list_changed(t, FIELDS_DECIMAL, offset, e) : rc;
 }

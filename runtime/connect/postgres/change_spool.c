@@ -21,7 +21,8 @@
 //
 // Headers are stored as name, value, name, value; each is a 32-bit length (-1: null) and the bytes.
 // The header that lists a table's binary columns is not stored with each record. The note "binary
-// fields N" has a line "OFFSET VALUE" for each change of that list in stream N.
+// fields N" has a line "OFFSET VALUE" for each change of that list in stream N. The note "decimal
+// fields N" has the same for numeric and money columns.
 #include "runtime/connect/postgres/change_spool.h"
 
 #include <stdlib.h>
@@ -421,13 +422,14 @@ int spool_has_row(struct spool *s, const char *name, spool_match_cb *matches, vo
     return rc;
 }
 
-static const char *binary_note(const struct spool_stream *l, struct arena *a)
+static const char *fields_note(const struct spool_stream *l, enum field_list list, struct arena *a)
 {
-    return arena_printf(a, "binary fields %lld", (long long)l->number);
+    return arena_printf(a, "%s fields %lld", list == FIELDS_BINARY ? "binary" : "decimal",
+                        (long long)l->number);
 }
 
-// Skips the lines of a note on binary fields that apply up to `offset`, and updates *names.
-static void follow_binary_note(const char **lines, int64_t offset, struct bytes *names)
+// Skips the lines of a note on fields that apply up to `offset`, and updates *names.
+static void follow_fields_note(const char **lines, int64_t offset, struct bytes *names)
 {
     char *rest;
 
@@ -438,30 +440,30 @@ static void follow_binary_note(const char **lines, int64_t offset, struct bytes 
     }
 }
 
-int spool_binary_fields(struct spool_stream *l, int64_t offset, struct arena *a,
-                        struct bytes *names, struct err *e)
+int spool_fields(struct spool_stream *l, enum field_list list, int64_t offset, struct arena *a,
+                 struct bytes *names, struct err *e)
 {
     const char *lines;
-    int rc = spool_note(l->spool, binary_note(l, a), a, &lines, e);
+    int rc = spool_note(l->spool, fields_note(l, list, a), a, &lines, e);
 
     *names = BYTES_NULL;
-    follow_binary_note(&lines, offset, names);
+    follow_fields_note(&lines, offset, names);
     return rc;
 }
 
-int spool_set_binary_fields(struct spool_stream *l, const char *names, struct arena *a,
-                            struct err *e)
+int spool_set_fields(struct spool_stream *l, enum field_list list, const char *names,
+                     struct arena *a, struct err *e)
 {
     struct bytes last = BYTES_NULL;
     const char *note, *lines;
-    int rc = spool_note(l->spool, binary_note(l, a), a, &note, e);
+    int rc = spool_note(l->spool, fields_note(l, list, a), a, &note, e);
 
     lines = note;
-    follow_binary_note(&lines, INT64_MAX, &last);
+    follow_fields_note(&lines, INT64_MAX, &last);
     if (rc != 0 || (note[0] != 0 && bytes_eq_str(last, names)))
         return rc;
     int64_t from = note[0] != 0 ? l->end : 1;
-    return spool_put_note(l->spool, binary_note(l, a),
+    return spool_put_note(l->spool, fields_note(l, list, a),
                           arena_printf(a, "%s%lld %s\n", note, (long long)from, names), e);
 }
 
@@ -651,27 +653,43 @@ static int add_record(struct spool *s, struct db_stmt *row, struct bytes binary,
     return 0;
 }
 
+// Returns the JSON array `binary`, which may be absent, with `decimals` as its last item.
+static struct bytes join_lists(struct bytes binary, struct bytes decimals, struct arena *a)
+{
+    if (binary.n == 0)
+        return bytes_str(arena_printf(a, "[%.*s]", BYTES_FMT(decimals)));
+    binary.n--;
+    return bytes_str(arena_printf(a, "%.*s,%.*s]", BYTES_FMT(binary), BYTES_FMT(decimals)));
+}
+
 int spool_read(const struct spool_stream *l, int64_t *offset, size_t bytes_max, struct buf *out,
                struct err *e)
 {
     struct batch_builder *b = &l->spool->batch;
     struct db_stmt *s = ranged(l, READ, *offset, l->end);
-    struct bytes batch = BYTES_NULL, binary = BYTES_NULL;
+    struct bytes batch = BYTES_NULL, binary = BYTES_NULL, decimals = BYTES_NULL;
     int64_t next = l->end;
-    const char *lines;
+    const char *lines, *decimal_lines = "";
     struct arena a;
 
     arena_init(&a);
-    int rc = spool_note(l->spool, binary_note(l, &a), &a, &lines, e);
+    int rc = spool_note(l->spool, fields_note(l, FIELDS_BINARY, &a), &a, &lines, e);
+    if (rc == 0 && l->as_decimals)
+        rc = spool_note(l->spool, fields_note(l, FIELDS_DECIMAL, &a), &a, &decimal_lines, e);
     batch_builder_reset(b);
     while (rc == 0 && (rc = db_next(s, e)) == 1) {
         int64_t found = db_column_int(s, 0) - at(l, 0);
 
-        follow_binary_note(&lines, found, &binary);
+        follow_fields_note(&lines, found, &binary);
+        if (l->as_decimals)
+            follow_fields_note(&decimal_lines, found, &decimals);
+        struct bytes header = l->as_base64 ? BYTES_NULL : binary;
+        if (decimals.n > 0)
+            header = join_lists(header, decimals, &a);
         if (b->buf.n >= bytes_max || !batch_builder_place(b, found, 0))
             next = found;
         else
-            rc = add_record(l->spool, s, l->as_base64 ? BYTES_NULL : binary, e);
+            rc = add_record(l->spool, s, header, e);
     }
     arena_deinit(&a);
     db_reset(s);

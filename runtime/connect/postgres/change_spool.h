@@ -24,13 +24,17 @@ struct spool_stream {
     struct spool *spool;
     int64_t number;
     struct uuid id;
-    bool keyed;      // compacted: the newest record of each key is kept, even a tombstone
-    int64_t end;     // the offset of the next record
-    int64_t trimmed; // records below this offset have been deleted, or compacted if `keyed`
-    int64_t bytes;   // the size of the records from `trimmed` on
-    bool as_base64;  // spool_read leaves out BINARY_FIELDS_HEADER
+    bool keyed;       // compacted: the newest record of each key is kept, even a tombstone
+    int64_t end;      // the offset of the next record
+    int64_t trimmed;  // records below this offset have been deleted, or compacted if `keyed`
+    int64_t bytes;    // the size of the records from `trimmed` on
+    bool as_base64;   // spool_read leaves FIELDS_BINARY out of BINARY_FIELDS_HEADER
+    bool as_decimals; // spool_read adds FIELDS_DECIMAL to that header
     struct spool_stream *next; // next stream of the same spool
 };
+
+// The lists of columns whose type the JSON of a record does not show.
+enum field_list { FIELDS_BINARY, FIELDS_DECIMAL };
 
 struct spool_row {
     int64_t offset;
@@ -72,14 +76,14 @@ typedef bool spool_match_cb(void *arg, struct bytes value);
 // Returns 1 if the newest value of any key of the named stream matches, and otherwise 0.
 int spool_has_row(struct spool *s, const char *name, spool_match_cb *matches, void *arg,
                   struct err *e) LEAT_CHECKED;
-// Sets the value of BINARY_FIELDS_HEADER (record/binary_fields.h) with which spool_read delivers
+// Sets a list for BINARY_FIELDS_HEADER (record/binary_fields.h), with which spool_read delivers
 // the records that are appended from now on; "" for none. The first call also covers earlier
 // records.
-int spool_set_binary_fields(struct spool_stream *l, const char *names, struct arena *a,
-                            struct err *e) LEAT_CHECKED;
+int spool_set_fields(struct spool_stream *l, enum field_list list, const char *names,
+                     struct arena *a, struct err *e) LEAT_CHECKED;
 // Gets that value for the record at `offset`, or BYTES_NULL if none has ever been set.
-int spool_binary_fields(struct spool_stream *l, int64_t offset, struct arena *a,
-                        struct bytes *names, struct err *e) LEAT_CHECKED;
+int spool_fields(struct spool_stream *l, enum field_list list, int64_t offset, struct arena *a,
+                 struct bytes *names, struct err *e) LEAT_CHECKED;
 // Exempts a record from the stream's next spool_delete_older, which must precede the next commit.
 // Returns 1, or 0 if the record is exempt already.
 int spool_keep(struct spool_stream *l, int64_t offset, struct err *e) LEAT_CHECKED;

@@ -20,6 +20,7 @@ enum { // PostgreSQL's values
     OID_BYTEA_ARRAY = 1001,
     OID_MONEY = 790,
     OID_MONEY_ARRAY = 791,
+    OID_NUMERIC = 1700,
     OID_TEXT_ARRAY = 1009,
 };
 
@@ -222,6 +223,11 @@ void pg_value(uint32_t type, struct bytes text, int money_scale, struct arena *a
 bool pg_type_is_binary(uint32_t type)
 {
     return type == OID_BYTEA || type == OID_BYTEA_ARRAY;
+}
+
+bool pg_type_is_decimal(uint32_t type)
+{
+    return type == OID_NUMERIC || type == OID_MONEY;
 }
 
 bool pg_type_is_money(uint32_t type)

@@ -21,4 +21,7 @@ bool pg_type_is_money(uint32_t type);
 // column's declared type. It resolves domains, also in array elements.
 const char *pg_value_type_sql(struct arena *a, const char *oid);
 
+// Tests for numeric and money, but not for arrays of them.
+bool pg_type_is_decimal(uint32_t type);
+
 #endif

@@ -6,9 +6,11 @@
 
 #include "runtime/expr/expr.h"
 #include "runtime/plan/editions/constant_keys.h"
+#include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/plan_columns.h"
 #include "runtime/plan/plan_passes.h"
+#include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/plan/plan_schema_subjects.h"
 
 // --- the jobs that a rule affects ---
@@ -171,6 +173,27 @@ static int line_of_revived_tombstone(const struct plan *p, enum language_rule ru
     return 0;
 }
 
+// The plan does not know which columns are numeric. One that is only copied keeps its form.
+static int line_of_computed_column(const struct plan *p, enum language_rule rule)
+{
+    struct arena a = {0};
+    int line = 0;
+
+    (void)rule;
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes && line == 0; n++) {
+        bool computes = false;
+
+        if (n->kind != NODE_SOURCE || !plan_postgres_is_untyped_table(&n->source))
+            continue;
+        for (const struct lineage_used *x = lineage_used_fields(p, n, &computes, &a); x != NULL;
+             x = x->next)
+            computes = computes || x->use == NULL;
+        line = computes ? n->line : 0;
+    }
+    arena_deinit(&a);
+    return line;
+}
+
 // --- the rules ---
 
 const struct edition_rule edition_rules[EDITION_RULES] = {
@@ -223,6 +246,10 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
          "bytes",
          "the string's own bytes are written, as in Avro, and unbase64() decodes", true,
          line_of_node},
+    [RULE_CAPTURED_DECIMALS] =
+        {"captured-decimals", 4,
+         "a numeric or money column of a from.table without a schema is a string, ordered as text",
+         "it is a decimal", false, line_of_computed_column},
 };
 
 bool edition_has(int edition, enum language_rule rule)

@@ -129,6 +129,44 @@ class Types(unittest.TestCase):
         for shown in ("infinity", "10000-01-01 00:00:00+00", "NaN", str(10**40)):
             self.assertRegex(reasons, r"as (text|any)[^{}]*the value is \\\"" + shown[:10])
 
+    def test_numerics_are_decimals_from_edition_4_on(self) -> None:
+        def write(settings: str) -> str:
+            head = HEAD % self.app.one("select current_database()")
+            return self.server.file("j.lua", head.replace("version = 1", settings) + """
+                local t = rows "t"
+                t :by "k" :aggregate { most = max "n" } :into "m"
+                t :into(table "t" "id text primary key, n text, fee any, seal blob")
+                t :map(function(r) return r and { n = r.n, fee = r.fee } end)
+                  :into(table "mapped" "id text primary key, n text, fee decimal(9,2)")""")
+
+        def expect_copies() -> None:
+            self.expect("select id, n, fee, hex(seal) from t where n = '7.50'",
+                        ("1.0", "7.50", "2.50", "00FF"))
+            self.expect("select n, fee from mapped where id = '1.0'", ("7.50", "2.50"))
+
+        self.app.sql(r"""create table t (id numeric primary key, k int default 1, n numeric(8,2),
+                                         fee money, seal bytea);
+            insert into t (id, n, fee, seal) values (1.0, 7.5, 2.5, '\x00ff'), (2, 19.9, 1, null),
+                                                    (3, 100, 1, null)""")
+        self.server.args.append(write("version = 1, edition = 3"))
+        self.server.start()
+        self.expect("select most from m", ("7.50",))
+        expect_copies()
+        self.server.terminate()
+        refused = leat("run", write("version = 1, edition = 4"), "--until", "end",
+                       "--data", self.server.data, code=None)
+        self.assertIn("state may mix", " ".join(refused.err.split()))
+        self.assertNotIn("ordered as text", refused.err)
+        write("version = 2, edition = 4")
+        self.server.start()
+        self.expect("select most from m", ("100.00",))
+        expect_copies()
+        self.server.terminate()
+        self.app.sql("delete from t where id = 3")
+        self.server.start()
+        self.expect("select most from m", ("19.90",))
+        self.assertEqual(self.server.job("j")["parked"], 0)
+
     def test_columns_that_never_come_are_named(self) -> None:
         self.app.sql("""create table t (id int primary key, qty int,
             twice int generated always as (qty * 2) stored); insert into t values (1, 3)""")
