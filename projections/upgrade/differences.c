@@ -135,6 +135,7 @@ static void compare_columns(struct finding *f, const struct sketch_table *was,
         if (why == NULL && seen < was->n_columns)
             why = "it comes before existing columns: add it after them";
         table_differs(f, is, '+', column_text(f, c), why);
+        f->out->items[f->out->n - 1].new_column = why == NULL ? c : NULL;
     }
     for (int i = 0; i < was->n_columns; i++)
         if (sketch_find_column(is, was->columns[i].name) == NULL)
@@ -233,11 +234,12 @@ static void compare_history(struct finding *f, const struct sketch_table *was,
     if (old == new || (old != NULL && new != NULL && strcmp(old, new) == 0))
         return;
     if (old == NULL)
-        d = (struct difference){UPGRADE_REBUILD,      true,  '+', d.what, d.name, "is new",
-                                "it would begin now", d.line};
+        d = (struct difference){UPGRADE_REBUILD,      true,   '+', d.what, d.name, "is new",
+                                "it would begin now", d.line, NULL};
     else if (new == NULL)
-        d = (struct difference){UPGRADE_REMOVED,           false, '-', d.what, d.name, "is gone",
-                                "its versions are deleted", d.line};
+        d = (struct difference){
+            UPGRADE_REMOVED, false, '-', d.what, d.name, "is gone", "its versions are deleted",
+            d.line,          NULL};
     else
         d.class = UPGRADE_IN_PLACE, d.sign = '~',
         d.text = arena_printf(f->arena, "%s → %s", old, new);
@@ -370,6 +372,21 @@ static void find_settings(struct finding *f)
     }
 }
 
+// Tests whether operators would keep a captured numeric both as a string and as a decimal.
+static bool would_mix_numerics(const struct finding *f)
+{
+    enum language_rule rule = RULE_CAPTURED_DECIMALS;
+
+    if (f->is->plan == NULL ||
+        edition_has(f->was->edition, rule) == edition_has(f->is->edition, rule) ||
+        plan_rule_line(f->is->plan, rule) == 0)
+        return false;
+    for (int i = 0; i < f->is->n_nodes; i++)
+        if (f->is->nodes[i].stateful && f->is->plan->nodes[i].kind != NODE_INTO)
+            return true;
+    return false;
+}
+
 static void find_edition(struct finding *f)
 {
     int was = f->was->edition, is = f->is->edition;
@@ -378,7 +395,15 @@ static void find_edition(struct finding *f)
         return;
     const char *rules =
         f->is->plan != NULL ? edition_differences(f->is->plan, was, is, f->arena) : "";
-    finding_add(f, &(struct difference){.class = rules[0] ? UPGRADE_FROM_NOW : UPGRADE_IN_PLACE,
+    enum upgrade_class class = rules[0] ? UPGRADE_FROM_NOW : UPGRADE_IN_PLACE;
+
+    if (would_mix_numerics(f)) {
+        class = UPGRADE_REBUILD;
+        rules =
+            arena_printf(f->arena, "%s; state may mix numerics as strings and as decimals", rules);
+    }
+    finding_add(f, &(struct difference){.class = class,
+                                        .from_now = class == UPGRADE_REBUILD,
                                         .sign = '~',
                                         .what = "job",
                                         .name = "edition",

@@ -129,6 +129,44 @@ class Types(unittest.TestCase):
         for shown in ("infinity", "10000-01-01 00:00:00+00", "NaN", str(10**40)):
             self.assertRegex(reasons, r"as (text|any)[^{}]*the value is \\\"" + shown[:10])
 
+    def test_numerics_are_decimals_from_edition_4_on(self) -> None:
+        def write(settings: str) -> str:
+            head = HEAD % self.app.one("select current_database()")
+            return self.server.file("j.lua", head.replace("version = 1", settings) + """
+                local t = rows "t"
+                t :by "k" :aggregate { most = max "n" } :into "m"
+                t :into(table "t" "id text primary key, n text, fee any, seal blob")
+                t :map(function(r) return r and { n = r.n, fee = r.fee } end)
+                  :into(table "mapped" "id text primary key, n text, fee decimal(9,2)")""")
+
+        def expect_copies() -> None:
+            self.expect("select id, n, fee, hex(seal) from t where n = '7.50'",
+                        ("1.0", "7.50", "2.50", "00FF"))
+            self.expect("select n, fee from mapped where id = '1.0'", ("7.50", "2.50"))
+
+        self.app.sql(r"""create table t (id numeric primary key, k int default 1, n numeric(8,2),
+                                         fee money, seal bytea);
+            insert into t (id, n, fee, seal) values (1.0, 7.5, 2.5, '\x00ff'), (2, 19.9, 1, null),
+                                                    (3, 100, 1, null)""")
+        self.server.args.append(write("version = 1, edition = 3"))
+        self.server.start()
+        self.expect("select most from m", ("7.50",))
+        expect_copies()
+        self.server.terminate()
+        refused = leat("run", write("version = 1, edition = 4"), "--until", "end",
+                       "--data", self.server.data, code=None)
+        self.assertIn("state may mix", " ".join(refused.err.split()))
+        self.assertNotIn("ordered as text", refused.err)
+        write("version = 2, edition = 4")
+        self.server.start()
+        self.expect("select most from m", ("100.00",))
+        expect_copies()
+        self.server.terminate()
+        self.app.sql("delete from t where id = 3")
+        self.server.start()
+        self.expect("select most from m", ("19.90",))
+        self.assertEqual(self.server.job("j")["parked"], 0)
+
     def test_columns_that_never_come_are_named(self) -> None:
         self.app.sql("""create table t (id int primary key, qty int,
             twice int generated always as (qty * 2) stored); insert into t values (1, 3)""")
@@ -164,6 +202,70 @@ class Types(unittest.TestCase):
         leat("inputs", "resume", "j", "t", "--reason", "test", "--data", self.server.data)
         self.expect("select spent from totals", (None,))
         self.server.wait_job("j", lambda job: "reads 'total'" in job["schema_why"])
+
+    def test_a_resume_waives_only_what_was_shown(self) -> None:
+        def resume(shown: str) -> None:
+            self.server.wait_job("j", lambda job: shown in job["why"])
+            self.assertEqual(self.rows("select a, b from t"), [(5, 6)])
+            leat("inputs", "resume", "j", "t", "--reason", "test", "--data", self.server.data)
+
+        self.app.sql("create table t (id int primary key, a int, b int);"
+                     "insert into t values (1, 5, 6)")
+        self.start('rows "t" :into(table "t" "id integer primary key, a integer, b integer")')
+        self.expect("select a, b from t", (5, 6))
+        self.server.terminate()
+        until("the slot is free", lambda: not self.app.sql(
+            "select 1 from pg_replication_slots where active and database = current_database()"))
+        self.app.sql("alter table t drop a")
+        self.app.sql("select pg_replication_slot_advance(current_database(), pg_current_wal_lsn())")
+        self.server.start()
+        resume("ahead of the job")
+        self.server.wait_job("j", lambda job: "the column a," in job["why"])
+        self.server.terminate()
+        self.app.sql("alter table t drop b")
+        leat("inputs", "resume", "j", "t", "--reason", "for a", "--data", self.server.data)
+        self.server.start()
+        resume("the columns a, b,")
+        self.expect("select a, b from t", (None, None))
+
+    def test_a_new_column_is_added_in_place_unless_rows_have_values(self) -> None:
+        def write(columns: str, version: int = 1) -> str:
+            head = (HEAD % self.app.one("select current_database()")).replace("= 1", f"= {version}")
+            return self.server.file(
+                "j.lua", f'{head}rows "t" :into(table "t" "id integer primary key{columns}")')
+
+        self.app.sql("""create table t (id int primary key, a int, b text default 'it''s', c int);
+                        insert into t (id, c) values (1, 7), (2, null)""")
+        self.start('rows "t" :into(table "t" "id integer primary key")')
+        self.expect("select count(*) from t", (2,))
+        self.server.terminate()
+        harmless = ", a integer, b text default 'it''s'"
+        write(harmless)
+        self.server.start()
+        self.expect("select a, b from t where id = 1", (None, "it's"))
+        self.server.terminate()
+        file = write(harmless + ", c integer")
+        shown = leat("plan", file, "--data", self.server.data, code=None).out
+        self.assertIn("already have values", " ".join(shown.split()))
+        refused = leat("run", file, "--until", "end", "--data", self.server.data, code=None)
+        self.assertIn("Set version = 2", " ".join(refused.err.split()))
+        write(harmless + ", c integer", version=2)
+        self.server.start()
+        self.expect("select c from t where id = 1", (7,))
+
+    def test_a_lost_column_of_an_append_makes_the_job_wait(self) -> None:
+        self.app.sql("create table t (id int primary key, total int); insert into t values (1, 5)")
+        slot = self.app.one("select current_database()")
+        self.server.file("j.lua", HEAD % slot + """
+            rows "t" :postgres("pg", { table = "log", columns = "id integer, total integer" })""")
+        self.server.args.append(self.server.file(
+            "leat.lua", 'return { jobs = { "j.lua" }, sinks = { pg = { postgres = "env:APP" } } }'))
+        self.server.start()
+        until("the append", lambda: self.app.one("select to_regclass('log') is not null") == "t"
+              and self.app.one("select count(*) from log") == "1")
+        self.app.sql("alter table t rename total to amount; insert into t values (2, 6)")
+        self.server.wait_job("j", lambda job: "the column total (renamed" in job["why"])
+        self.assertEqual(self.app.one("select count(*) from log"), "1")
 
     def test_a_version_that_uses_a_lost_column_does_not_take_over_unnoticed(self) -> None:
         def command(*args: str, code: int = 0) -> str:
