@@ -155,7 +155,7 @@ class Types(unittest.TestCase):
         self.server.terminate()
         refused = leat("run", write("version = 1, edition = 4"), "--until", "end",
                        "--data", self.server.data, code=None)
-        self.assertIn("state may mix", " ".join(refused.err.split()))
+        self.assertIn("captured-decimals; state may mix", " ".join(refused.err.split()))
         self.assertNotIn("ordered as text", refused.err)
         write("version = 2, edition = 4")
         self.server.start()
