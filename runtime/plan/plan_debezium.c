@@ -148,19 +148,20 @@ static struct schema_names compared_columns(struct plan *p, const struct plan_no
     return (struct schema_names){name_list_has, c.columns};
 }
 
-// Returns the columns that need a type. Marks the source if the edition matters for one of them.
+// Returns the columns that need a type, and marks the source if the edition matters for one. Those
+// that are found by name are kept, because lineage ends at views and at what ctx.db returns.
 static struct schema_names columns_used_as(struct plan *p, struct plan_node *source,
                                            enum type_kind kind)
 {
-    const struct name_list *named = plan_fields_named_as(p, kind), *guarded = NULL;
+    const struct name_list *named = plan_fields_named_as(p, kind), *guarded = named;
 
     for (const struct name_list *x = plan_fields_used_as(p, source, kind, false); x != NULL;
          x = x->next) {
-        bool is_named = name_list_has(named, x->text);
-
-        if (!is_named && !debezium_declares(source->source.debezium.options, x->text))
-            source->traits.rules |= RULE_BIT(RULE_DECLARED_UNITS);
-        if (is_named || plan_follows(p, RULE_DECLARED_UNITS))
+        if (name_list_has(named, x->text) ||
+            debezium_declares(source->source.debezium.options, x->text))
+            continue;
+        source->traits.rules |= RULE_BIT(RULE_DECLARED_UNITS);
+        if (plan_follows(p, RULE_DECLARED_UNITS))
             name_list_add(&guarded, x->text, &p->arena);
     }
     return (struct schema_names){name_list_has, guarded};
@@ -186,8 +187,6 @@ int plan_pass_debezium(struct plan *p, struct err *e)
         s->debezium.options = o;
         if (s->debezium.on) {
             o->times = columns_used_as(p, n, TYPE_TIME);
-            o->all_times =
-                (struct schema_names){name_list_has, plan_fields_used_as(p, n, TYPE_TIME, false)};
             o->decimals = columns_used_as(p, n, TYPE_DECIMAL);
             o->blobs = columns_used_as(p, n, TYPE_BYTES);
             o->compared = compared_columns(p, n);

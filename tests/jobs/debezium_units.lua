@@ -1,5 +1,5 @@
--- A number without a schema is parked wherever it would become a time, and nowhere else.
-job "units"
+-- A number without a schema is parked wherever it would become a time.
+job "units" { edition = 4 }
 local function source(topic) return from(topic) { format = "debezium" } end
 local function times(name) return table(name) "id integer primary key, birthday time" end
 
@@ -18,9 +18,11 @@ source "joined" :into(raw, { id = "id", day = "born" })
 from "visits" :join(raw, { on = "id", as = "person" })
   :select { id = "id", birthday = "person.day" } :into(times "d")
 
-source "scaled" :map(function(v) return v and { id = v.id, birthday = v.birthday * 86400000 } end)
+source "scaled" :map(function(v) return v and { id = v.id, birthday = v.days * 86400000 } end)
   :into(times "e")
-source "namesake" :into(table "f" "id integer primary key, birthday integer")
+source "kept" :into(table "f" "id integer primary key, days integer")
+source "wrapped" :map(function(v) return { row = v } end)
+  :map(function(v) return v.row end) :into(times "g")
 
 for _, topic in ipairs { "appended", "renamed", "stored", "keyed", "joined" } do
   test("no unit is guessed: " .. topic, function(t)
@@ -30,9 +32,14 @@ for _, topic in ipairs { "appended", "renamed", "stored", "keyed", "joined" } do
 end
 
 test("a number that the job converts or keeps needs no unit", function(t)
-  for _, topic in ipairs { "scaled", "namesake" } do
-    t:send(topic, { op = "c", after = { id = 1, birthday = 2 } }, { key = { id = 1 } })
+  for _, topic in ipairs { "scaled", "kept" } do
+    t:send(topic, { op = "c", after = { id = 1, days = 2 } }, { key = { id = 1 } })
   end
   t:rows("select birthday from e", { { birthday = 2 * 86400000 } })
-  t:rows("select birthday from f", { { birthday = 2 } })
+  t:rows("select days from f", { { days = 2 } })
+end)
+
+test("a column with the name of a time is guarded where lineage ends", function(t)
+  t:send("wrapped", { op = "c", after = { id = 1, birthday = 7305 } }, { key = { id = 1 } })
+  t:parked { { topic = "wrapped" } }
 end)

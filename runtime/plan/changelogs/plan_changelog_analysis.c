@@ -9,6 +9,7 @@
 // Operators such as windows are rejected on a changelog: they would count each update as an event.
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
 
+#include "runtime/base/heap.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/plan_passes.h"
 
@@ -40,10 +41,21 @@ static void classify_input(struct plan *p, struct plan_node *n)
 
 const struct plan_node *plan_table_changelog_of(const struct plan *p, const struct plan_node *n)
 {
-    const struct plan_node *found = plan_is_table_changelog(n) ? n : NULL;
+    // One backward pass, because a walk of each path is exponential in a chain of merges.
+    int last = (int)(n - p->nodes);
+    bool *feeds = heap_zalloc((size_t)last + 1);
+    const struct plan_node *found = NULL;
 
-    for (int i = 0; i < n->n_inputs && n->on_changelog && found == NULL; i++)
-        found = plan_table_changelog_of(p, &p->nodes[n->inputs[i].node]);
+    feeds[last] = true;
+    for (int i = last; i >= 0; i--) {
+        const struct plan_node *x = &p->nodes[i];
+
+        if (feeds[i] && plan_is_table_changelog(x))
+            found = x;
+        for (int k = 0; feeds[i] && x->on_changelog && k < x->n_inputs; k++)
+            feeds[x->inputs[k].node] = true;
+    }
+    heap_free(feeds);
     return found;
 }
 

@@ -12,8 +12,8 @@
 
 // Returns the fields to convert, and adds warnings to the plan. Threads may share the result.
 struct schema_names plan_avro_times(struct plan *p, const struct plan_node *source);
-// Returns the guess without Lua, for times, decimals or bytes. Editions before 4 guard these fields
-// of a source with format = "debezium".
+// Returns the guess without Lua, for times, decimals or bytes. A source with format = "debezium"
+// guards these fields in every edition.
 const struct name_list *plan_fields_named_as(struct plan *p, enum type_kind kind);
 
 #endif

@@ -240,15 +240,6 @@ static const char *shown(const struct value *v, struct arena *a)
     return arena_move_str(a, &cut);
 }
 
-// Returns whether the number, as milliseconds, is within a day of 1970, but not 0 in every unit.
-static bool is_near_epoch(struct value v, struct arena *a)
-{
-    enum { DAY_MS = 24 * 3600 * 1000 };
-
-    return value_force(&v, a, NULL) == 0 && v.type == VALUE_INT && v.i != 0 && v.i > -DAY_MS &&
-           v.i < DAY_MS;
-}
-
 // Refuses a value without a type if the job uses it in a way that needs one.
 static int check_untyped(struct reading *x, struct bytes name, const struct value *v, struct err *e)
 {
@@ -260,8 +251,7 @@ static int check_untyped(struct reading *x, struct bytes name, const struct valu
     if (v->type == VALUE_DOC_ARRAY && bytes_starts(v->s, BYTES_LIT("[\"[Ljava.")))
         return err_set(e, LEAT_ESCHEMA, "%.*s is %s, which is not a valid array", BYTES_FMT(name),
                        shown(v, x->arena));
-    if (is_number && (schema_names_have(o->times, name) ||
-                      (schema_names_have(o->all_times, name) && is_near_epoch(*v, x->arena)))) {
+    if (is_number && schema_names_have(o->times, name)) {
         use = "a time", lacks = "its unit", example = "MicroTimestamp";
         other = "\"Date\" for days, \"Timestamp\" for milliseconds";
     } else if (v->type == VALUE_TEXT && schema_names_have(o->decimals, name) && v->s.n % 4 == 0 &&

@@ -28,9 +28,6 @@ struct debezium_options {
     // The fields that the job uses as times, as decimals and as bytes. A value without a type is
     // refused there if its unit, scale or encoding would have to be guessed.
     struct schema_names times, decimals, blobs;
-    // `times` and those that an older edition reads as milliseconds. A number is refused there only
-    // if it is too small for that, as a date in days is.
-    struct schema_names all_times;
     // The columns that the job compares or sums as they are. Decimals and zoned timestamps are
     // refused there, because they are strings that do not sort by value.
     struct schema_names compared;
