@@ -6,13 +6,14 @@
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 
-// Binds the parameters of both statements: ?1 id, ?2 guid, ?3 subject, ?4 text.
+// Binds the parameters of both statements: ?1 id, ?2 guid, ?3 subject, ?4 text, ?5 version.
 static void bind_schema(struct db_stmt *s, const struct store_schema *x)
 {
     db_bind_int(s, 1, x->id);
     db_bind_blob(s, 2, uuid_is_zero(x->guid) ? BYTES_NULL : bytes_of(x->guid.b, sizeof x->guid.b));
     db_bind_text(s, 3, bytes_str(x->subject));
     db_bind_text(s, 4, x->text != NULL ? x->text->text : BYTES_NULL);
+    db_bind_int(s, 5, x->version);
 }
 
 static void write_parts(const struct schema_text *t, struct buf *out)
@@ -45,7 +46,6 @@ int schema_keep(struct store *store, const struct store_schema *x, struct err *e
         return jf_error(jf, rc, e);
     write_parts(x->text, &parts);
     bind_schema(s, x);
-    db_bind_int(s, 5, x->version);
     db_bind_str(s, 6, schema_kind_names[x->text->kind]);
     db_bind_text(s, 7, buf_bytes(&parts));
     rc = db_run(s, e);
@@ -118,7 +118,8 @@ int stored_schemas_find(const char *path, const struct store_schema *like, struc
                         struct catalog_entry *out)
 {
     static const char sql[] = "SELECT id, version, schema, subject, type, parts FROM _leat_schemas"
-                              " WHERE id = ?1 OR guid = ?2 OR (subject = ?3 AND schema = ?4)";
+                              " WHERE id = ?1 OR guid = ?2"
+                              " OR (subject = ?3 AND (schema = ?4 OR version = ?5))";
     struct db_stmt *s = NULL;
     struct db *db;
     bool found = false;

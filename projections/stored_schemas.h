@@ -9,7 +9,7 @@
 #include "runtime/schema/schema_lookup_catalog.h"
 
 // Searches the job database at `path` for the schema that `like` describes: by id, by guid, or by
-// subject and text. LEAT_ENOTFOUND if the database lacks it, or cannot be read.
+// subject and text or version. LEAT_ENOTFOUND if the database lacks it, or cannot be read.
 int stored_schemas_find(const char *path, const struct store_schema *like, struct arena *a,
                         struct catalog_entry *out) LEAT_CHECKED;
 

@@ -82,8 +82,11 @@ static int by_subject(struct catalog *c, const char *subject, int32_t version, s
                       struct catalog_entry *out, struct err *e)
 {
     struct catalog *r = of(c)->registry;
+    struct store_schema like = {.subject = subject, .version = version};
+    int rc = r != NULL ? r->ops->by_subject(r, subject, version, a, out, e) : no_registry(e);
 
-    return r != NULL ? r->ops->by_subject(r, subject, version, a, out, e) : no_registry(e);
+    // Only the registry knows which version is the latest.
+    return version > 0 ? from_files(of(c), rc, BYTES_NULL, &like, a, out) : rc;
 }
 
 static int enroll(struct catalog *c, const char *subject, const struct schema_text *t, int32_t *id,

@@ -115,6 +115,27 @@ static int recording_id_of(struct catalog *c, struct bytes context, struct uuid 
     return 0;
 }
 
+// Returns the subject as the registry names it, which may add a context to the job's name for it.
+static const char *registered_name(const struct plan_schema *schema)
+{
+    return schema->subject->entry.subject != NULL ? schema->subject->entry.subject : schema->name;
+}
+
+// Returns the latest version of the subject with which the job reads keys, or 0.
+static int32_t key_reader_version(const struct plan *p, const char *subject)
+{
+    int32_t latest = 0;
+
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        const struct plan_schema *key = n->kind == NODE_SOURCE ? &n->source.key_schema : NULL;
+
+        if (key != NULL && key->subject != NULL && strcmp(registered_name(key), subject) == 0 &&
+            key->subject->entry.version > latest)
+            latest = key->subject->entry.version;
+    }
+    return latest;
+}
+
 static int recording_by_subject(struct catalog *c, const char *subject, int32_t version,
                                 struct arena *a, struct catalog_entry *out, struct err *e)
 {
@@ -124,8 +145,10 @@ static int recording_by_subject(struct catalog *c, const char *subject, int32_t 
         return err_set(e, LEAT_ENOTFOUND, "no schema registry is configured");
 
     int rc = s->catalog->ops->by_subject(s->catalog, subject, version, a, out, e);
-    if (rc == 0 && s->shared != NULL)
-        schema_cache_add(s->shared, out, (struct uuid){0});
+    if (rc == 0)
+        remember(s, out, (struct uuid){0});
+    else if (rc == LEAT_ENOTFOUND && s->shared != NULL)
+        schema_cache_add_missing(s->shared, subject, version, key_reader_version(s->plan, subject));
     return map_catalog_error(rc, e);
 }
 
@@ -150,11 +173,9 @@ static void open_source(struct schemas *s, int node)
             how.times = n->source.debezium.options->times;
         if (subject != NULL) {
             how.reader = subject->schema;
-            how.subject = plan_node_schema(n, k)->name;
+            how.subject = registered_name(plan_node_schema(n, k));
             how.version = subject->entry.version;
-            how.context =
-                subject_context(subject->entry.subject != NULL ? subject->entry.subject
-                                                               : plan_node_schema(n, k)->name);
+            how.context = subject_context(how.subject);
             how.needed = plan_subject_needed(subject);
         }
         if (subject != NULL || (k == 0 && format_has_id(n->source.format)))

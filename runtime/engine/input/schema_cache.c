@@ -17,6 +17,15 @@ static bool is_in(const struct catalog_entry *entry, struct bytes context)
     return bytes_eq(subject_context(entry->subject), context);
 }
 
+// Returns the entry's version in the subject, or 0 if that is unknown.
+static int32_t version_in(const struct catalog_entry *entry, const char *subject)
+{
+    bool is_same =
+        entry->subject != NULL && subject != NULL && strcmp(entry->subject, subject) == 0;
+
+    return is_same ? entry->version : 0;
+}
+
 static int give(const struct catalog_entry *entry, struct arena *a, struct catalog_entry *out)
 {
     *out = *entry;
@@ -30,7 +39,7 @@ static int cached_by_id(struct catalog *c, struct bytes context, int32_t id, str
     struct schema_cache *m = container_of(c, struct schema_cache, catalog);
 
     for (int i = 0, n = atomic_load(&m->n); i < n; i++)
-        if (m->all[i].entry.id == id && is_in(&m->all[i].entry, context))
+        if (m->all[i].entry.id == id && !m->all[i].is_deleted && is_in(&m->all[i].entry, context))
             return give(&m->all[i].entry, a, out);
     return not_cached(e);
 }
@@ -40,12 +49,10 @@ static int cached_by_subject(struct catalog *c, const char *subject, int32_t ver
 {
     struct schema_cache *m = container_of(c, struct schema_cache, catalog);
 
-    for (int i = 0, n = atomic_load(&m->n); i < n; i++) {
-        const struct catalog_entry *x = &m->all[i].entry;
-
-        if (x->version == version && x->subject != NULL && strcmp(x->subject, subject) == 0)
-            return give(x, a, out);
-    }
+    for (int i = 0, n = atomic_load(&m->n); i < n; i++)
+        if (version > 0 && version_in(&m->all[i].entry, subject) == version)
+            return m->all[i].is_deleted ? err_set(e, LEAT_ENOTFOUND, "the version has been deleted")
+                                        : give(&m->all[i].entry, a, out);
     return not_cached(e);
 }
 
@@ -79,15 +86,22 @@ void schema_cache_free(struct schema_cache *m)
     heap_free(m);
 }
 
+static bool is_full(const struct schema_cache *m, int n)
+{
+    return n == SCHEMA_CACHE_MAX || m->arena.used > SCHEMA_BYTES_MAX;
+}
+
 void schema_cache_add(struct schema_cache *m, const struct catalog_entry *entry, struct uuid guid)
 {
+    int32_t version = version_in(entry, entry->subject);
     int n = atomic_load(&m->n);
 
-    if (n == SCHEMA_CACHE_MAX || m->arena.used > SCHEMA_BYTES_MAX)
+    if (is_full(m, n))
         return;
     for (int i = 0; i < n; i++)
         if (m->all[i].entry.id == entry->id &&
             is_in(&m->all[i].entry, subject_context(entry->subject)) &&
+            (version == 0 || version_in(&m->all[i].entry, entry->subject) == version) &&
             (uuid_is_zero(guid) || uuid_eq(m->all[i].guid, guid)))
             return;
     m->all[n].entry = (struct catalog_entry){schema_text_copy(&entry->text, &m->arena),
@@ -95,5 +109,26 @@ void schema_cache_add(struct schema_cache *m, const struct catalog_entry *entry,
     if (entry->subject != NULL)
         m->all[n].entry.subject = arena_strdup(&m->arena, entry->subject);
     m->all[n].guid = guid;
+    atomic_store(&m->n, n + 1);
+}
+
+void schema_cache_add_missing(struct schema_cache *m, const char *subject, int32_t version,
+                              int32_t known)
+{
+    int n = atomic_load(&m->n);
+    bool has_later = known > version;
+
+    for (int i = 0; i < n; i++) {
+        int32_t cached = version_in(&m->all[i].entry, subject);
+
+        if (cached == version)
+            return;
+        has_later = has_later || cached > version;
+    }
+    if (!has_later || is_full(m, n))
+        return;
+    m->all[n].entry =
+        (struct catalog_entry){.subject = arena_strdup(&m->arena, subject), .version = version};
+    m->all[n].is_deleted = true;
     atomic_store(&m->n, n + 1);
 }

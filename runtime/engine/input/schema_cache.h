@@ -19,6 +19,7 @@ struct schema_cache {
     struct {
         struct catalog_entry entry;
         struct uuid guid; // the schema's guid; zero if it was looked up by id
+        bool is_deleted;  // the entry has only a subject and a version
     } all[SCHEMA_CACHE_MAX];
     atomic_int n;
 };
@@ -27,5 +28,9 @@ struct schema_cache *schema_cache_new(void);
 void schema_cache_free(struct schema_cache *m); // `m` may be NULL
 // Copies the schema into the cache, unless it is already cached or the cache is full.
 void schema_cache_add(struct schema_cache *m, const struct catalog_entry *entry, struct uuid guid);
+// Caches that the version has been deleted, but only if it is below a cached one or `known`, a
+// version that exists. Otherwise it may yet be registered.
+void schema_cache_add_missing(struct schema_cache *m, const char *subject, int32_t version,
+                              int32_t known);
 
 #endif

@@ -3,6 +3,7 @@
 """Tests that a key with a schema is identified by its value, whichever schema version wrote it."""
 import contextlib
 import json
+import re
 import sqlite3
 import sys
 import unittest
@@ -12,7 +13,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
 
 from tests.support.avro_records import Registry, encode, field, framed, record
 from tests.support.raw_kafka import batch
-from tests.support.server import Server, main, until
+from tests.support.runner import BUILD, OTHER_BUILD
+from tests.support.server import Server, leat, main, until
 
 JOB = """
 job "bank" { version = 1 }
@@ -22,6 +24,7 @@ rows :by "owner" :into(table "owners" [[ owner text primary key, balance integer
 rows :select { change = "(balance or 0) - ($old.balance or 0)" } :to "changes"
 """
 NARROW, WIDE = record(id="int"), record(id="long")
+DECODE_AHEAD = {"LEAT_SCOUT": "always"}
 
 
 class Keys(unittest.TestCase):
@@ -86,8 +89,8 @@ class Keys(unittest.TestCase):
 class NewerWriters(unittest.TestCase):
     """The job keeps the first version of the key's schema while the producer uses newer ones."""
 
-    def start(self, schema, kind="AVRO"):
-        self.server = Server("--topic", "accounts=1", command="run")
+    def start(self, schema, kind="AVRO", env=None):
+        self.server = Server("--topic", "accounts=1", command="run", env=env)
         self.job = self.server.file("job.lua", JOB)
         self.server.args.insert(0, self.job)
         self.enterContext(self.server)
@@ -127,15 +130,60 @@ class NewerWriters(unittest.TestCase):
         until("the new version has both rows", lambda: "110" in self.server.leat(
             "query", "bank", "select total from totals").out)
 
+    def key_with_default(self, bank, number="int", subject="accounts-key"):
+        """Registers a schema whose `bank` has this default, and returns a key that holds it."""
+        schema = record(id=number, bank=field("string", default=bank))
+        return framed(self.registry.register(subject, schema),
+                      encode(schema, {"id": 7, "bank": bank}))
+
+    def check_replay(self):
+        leat("replay", "bank", "--exact", "-d", self.server.data)
+
+    def decoded_ahead(self):
+        return int(re.search(r'^leat_job_second_core_records_total\{job="bank"\} (\d+)',
+                             self.server.get("/metrics").body, re.M)[1])
+
+    def await_decode_ahead(self, key):
+        """Sends the key until the decode-ahead thread has decoded it."""
+        if BUILD == "release":
+            self.skipTest(OTHER_BUILD)
+        before = self.decoded_ahead()
+        until("the key is decoded ahead", lambda: self.send(key) or self.decoded_ahead() > before)
+
     def test_a_changed_default_does_not_merge_keys(self):
         self.start(NARROW)
-        keys = []
-        for bank in "main", "west":
-            schema = record(id="int", bank=field("string", default=bank))
-            keys.append(framed(self.registry.register("accounts-key", schema),
-                               encode(schema, {"id": 7, "bank": bank})))
-        self.send(*keys)
+        self.send(self.key_with_default("main"), self.key_with_default("west"))
         self.check((1, 1), 'field "bank", whose default has changed')
+        self.check_replay()
+
+    def test_a_replay_knows_a_default_that_no_record_has_used(self):
+        first = self.start(NARROW)
+        self.key_with_default("main")
+        self.key_with_default("west", subject="a-key")  # so its id does not tell its version
+        self.send(framed(first, encode(NARROW, {"id": 7})), self.key_with_default("west"))
+        self.check((1, 1), 'field "bank", whose default has changed')
+        self.check_replay()
+
+    def test_a_replay_knows_a_version_that_was_only_decoded_ahead(self):
+        self.start(NARROW, env=DECODE_AHEAD)
+        earlier, later = self.key_with_default("main"), self.key_with_default("main", "long")
+        self.await_decode_ahead(later)
+        self.send(later, earlier)
+        self.check((1, 10))
+        self.check_replay()
+
+    def test_a_schema_of_two_subjects_is_decoded_ahead(self):
+        self.start(NARROW, env=DECODE_AHEAD)
+        self.key_with_default("main", subject="a-key")
+        self.await_decode_ahead(self.key_with_default("main"))
+
+    def test_keys_are_decoded_ahead_after_a_version_is_deleted(self):
+        self.start(NARROW, env=DECODE_AHEAD)
+        self.key_with_default("west")
+        key = self.key_with_default("main")
+        self.registry.call("DELETE", "/subjects/accounts-key/versions/2")
+        self.await_decode_ahead(key)
+        self.check((1, 1))
 
     def test_a_new_field_of_a_nested_record(self):
         def nested(**fields):
