@@ -168,8 +168,9 @@ static const struct lineage_origin *vanished_origin(struct table_diff *d,
         const struct plan_schema *s = x->node->kind == NODE_SOURCE ? &x->node->source.schema : NULL;
 
         if (s != NULL && s->subject != NULL && s->type != NULL && s->type->kind == TYPE_OBJECT &&
-            !bytes_is_null(x->field) && !x->is_lua_computed && !s->type->open &&
-            type_field(s->type, x->field) == NULL && has_other_schema(&d->pair, x->node))
+            x->derivation != DERIVED_UNKNOWN && !bytes_is_null(x->field) && !x->is_lua_computed &&
+            !s->type->open && type_field(s->type, x->field) == NULL &&
+            has_other_schema(&d->pair, x->node))
             return x;
     }
     return NULL;

@@ -5,6 +5,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/expr/expr.h"
 #include "runtime/engine/routing.h"
+#include "runtime/plan/effects/effects.h"
 
 // --- tables ---
 
@@ -488,6 +489,7 @@ int fake_node(struct run *r, const char *word, int input, enum plan_port port)
     ASSERT(i < FAKE_NODES_MAX);
     if (word != FAKE_SINK)
         plan_node_init(n, word_named(word), &r->keep);
+    n->effects = arena_zalloc(&r->keep, sizeof *n->effects);
     n->id = n->name = arena_printf(&r->keep, "n%d", i);
     if (n->kind == NODE_INTO)
         n->into.table = 0;
