@@ -59,7 +59,9 @@ bool fn_calls_method(struct fn *f, const char *name)
 {
     const struct fn_facts *facts = fn_facts(f);
 
-    return name_set_may_have(&facts->methods, bytes_str(name)) &&
+    if (facts->methods.is_open)
+        return name_set_may_have(&facts->method_names, bytes_str(name));
+    return name_set_has(&facts->methods, bytes_str(name)) &&
            name_set_has(&facts->constants, bytes_str(name));
 }
 

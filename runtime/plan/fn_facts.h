@@ -64,6 +64,7 @@ struct fn_row {
 struct fn_facts {
     struct name_set constants;      // the strings in the code, its variables and its tables
     struct name_set code_constants; // those in the code alone
+    struct name_set method_names;   // the names that the code calls as `anything:name()`
     const double *code_numbers;     // the numbers in the code's lists of constants
     size_t n_code_numbers;
 
@@ -91,6 +92,8 @@ struct fn_facts {
     // Like sets_state, for the field `state` of any parameter of any function, and without aliases.
     // The first state of a key in :process depends on exactly this rule.
     enum fact sets_state_of_parameter;
+    // It decodes bytes, or takes a key or a header apart, in a job that RULE_BINARY_KEYS changes.
+    bool uses_untyped_bytes;
 };
 
 extern const struct fn_facts fn_facts_unknown;
@@ -101,7 +104,8 @@ const struct fn_facts *fn_facts(struct fn *f);
 // Calls `visit` with the facts of each function of the node, also one in place of an expression.
 void fn_facts_of_node(struct plan_node *n, void (*visit)(void *arg, const struct fn_facts *facts),
                       void *arg);
-// Returns whether the function may use this method of ctx, and has its name among its constants.
+// Returns whether the function uses this method of ctx. If ctx has escaped, any call of a method of
+// that name counts, but a field of that name does not.
 bool fn_calls_method(struct fn *f, const char *name);
 
 static inline bool fact_may(enum fact f)

@@ -47,7 +47,7 @@ static void push_headers(lua_State *L, const struct event *ev)
         if (bytes_is_null(h->value))
             lua_pushlightuserdata(L, value_null());
         else
-            value_push(L, &v, current_call(L)->arena);
+            value_push_untyped(L, &v, current_call(L)->arena);
         lua_rawset(L, -3);
     }
 }
@@ -276,7 +276,7 @@ static int push_field(lua_State *L, enum ctx_field f)
 
     switch (f) {
     case CTX_KEY:
-        value_push(L, &ev->key, c->arena);
+        value_push_untyped(L, &ev->key, c->arena);
         return 1;
     case CTX_TIME:
         lua_pushinteger(L, ev->time);

@@ -85,7 +85,7 @@ static void push_result(lua_State *L, const struct value *out, bool is_new_list)
             luaL_error(L, "a JSON document can only be read while a function handles a record");
         kept = value_copy(out, call->arena);
     }
-    value_push(L, &kept, call != NULL ? call->arena : NULL);
+    value_push_untyped(L, &kept, call != NULL ? call->arena : NULL);
 }
 
 // Tests whether the function reads a string as its bytes, which need not be UTF-8.

@@ -19,8 +19,10 @@
 #include "scripts/host/context.h"
 #include "scripts/sandbox/equality_bytecode_patch.h"
 #include "runtime/plan/job_permissions.h"
+#include "runtime/plan/plan_errors.h"
 #include "runtime/plan/sinks/sink_settings.h"
 #include "scripts/host/script_host.h"
+#include "scripts/sandbox/lua_binary_userdata.h"
 #include "scripts/sandbox/source.h"
 
 void script_load_text(lua_State *L, struct bytes source, const char *file)
@@ -71,12 +73,23 @@ int script_run_file(struct script *s, struct err *e)
     if (rc != 0)
         return rc;
     s->host.loading = true;
+    s->host.lacks_binary_words = !binary_legacy_has_words(s->source);
     rc = host_run(&s->host, run_file, s, 0, e);
     s->host.loading = false;
     s->host.asked = NULL; // from now on another thread may run the file again
     if (rc == LEAT_ELUA && e != NULL)
         e->code = LEAT_ELOAD;
     return rc == LEAT_ELUA ? LEAT_ELOAD : rc;
+}
+
+// The function may be in a module, so the warning is placed at the job's line.
+static void warn_of_unpatched_function(const struct host *h, struct plan *p)
+{
+    if (h->unpatched.line != 0)
+        plan_warn(p, p->line,
+                  "the function at %s:%d is so large that in it a decimal never equals a number, "
+                  "and binary data never equals a string or a table's key: split it up",
+                  h->unpatched.file, h->unpatched.line);
 }
 
 // --- the script ---
@@ -222,6 +235,10 @@ int script_load(struct plan **out, const struct script_options *o, struct err *e
         if (o->type_views != NULL)
             o->type_views(p);
         rc = plan_finish(p, e);
+    }
+    if (rc == 0 && !o->outline) {
+        s->host.has_typed_bytes = binary_is_declared(p);
+        warn_of_unpatched_function(&s->host, p);
     }
     if (rc == 0 && o->permissions != NULL)
         rc = job_permissions_check(o->permissions, p, e);

@@ -38,6 +38,9 @@ struct function {
     struct buf rewritten; // the new code
     uint32_t stack;       // number of registers that the original code uses
     uint32_t same;        // the index of the first added upvalue
+    bool is_too_large;    // the code stays as it is
+    bool lacks_upvalues;  // it, or a function around it, has no room for the added upvalues
+    int *unpatched_line;  // gets the line of the first function that needs more than it can take
 };
 
 // Converts a table key: binary data becomes a string, and a decimal is an error.
@@ -246,8 +249,20 @@ static uint32_t put_key(struct function *f, uint32_t key)
     return f->stack + 1;
 }
 
+static bool needs_rewriting(const struct function *f)
+{
+    for (size_t pc = 0; pc < f->n_code; pc++) {
+        uint32_t word = word_at(f->code, pc);
+
+        if (is_comparison(f, word) || (word & 0x7f) == OP_GETTABLE || (word & 0x7f) == OP_SETTABLE)
+            return true;
+    }
+    return false;
+}
+
 static void put_code(struct function *f)
 {
+    f->to.n = f->rewritten.n = 0;
     for (size_t pc = 0; pc <= f->n_code; pc++) {
         uint32_t place = (uint32_t)(f->rewritten.n / 4), word;
 
@@ -255,6 +270,10 @@ static void put_code(struct function *f)
         if (pc == f->n_code)
             break;
         word = word_at(f->code, pc);
+        if (f->is_too_large) {
+            put(f, word);
+            continue;
+        }
         if (is_comparison(f, word)) {
             put_comparison(f, word);
             continue;
@@ -307,11 +326,11 @@ static void move_jumps(struct function *f)
             word = operation | distance << 7;
         } else if (operation == OP_FORLOOP || operation == OP_TFORLOOP) {
             distance = at + 1 - new_start(f, pc + 1 - back);
-            f->r->bad = f->r->bad || distance > LOOP_MAX;
+            f->is_too_large = f->is_too_large || distance > LOOP_MAX;
             word = (word & 0x7fff) | distance << 15;
         } else if (operation == OP_FORPREP || operation == OP_TFORPREP) {
             distance = new_start(f, pc + 1 + ahead) - at - 1 - (ahead - back);
-            f->r->bad = f->r->bad || distance > LOOP_MAX;
+            f->is_too_large = f->is_too_large || distance > LOOP_MAX;
             word = (word & 0x7fff) | distance << 15;
         } else {
             continue;
@@ -389,6 +408,11 @@ static size_t copy_count(struct function *f)
     return n;
 }
 
+static uint32_t added_upvalues(const struct function *f)
+{
+    return f->lacks_upvalues ? 0 : EQUALITY_PATCH_UPVALUES;
+}
+
 static void copy_names(struct function *f)
 {
     size_t n = copy_count(f);
@@ -400,10 +424,10 @@ static void copy_names(struct function *f)
     }
     // From 5.4.5 on, Lua reads a name for each upvalue, whatever this count is.
     n = dump_count(f->r);
-    dump_put_count(f->out, n + EQUALITY_PATCH_UPVALUES);
+    dump_put_count(f->out, n + added_upvalues(f));
     for (size_t i = 0; i < n && !f->r->bad; i++)
         copy_text(f);
-    for (size_t i = 0; i < EQUALITY_PATCH_UPVALUES; i++) {
+    for (size_t i = 0; i < added_upvalues(f); i++) {
         dump_put_count(f->out, strlen(upvalue_names[i]) + 1);
         buf_append_str(f->out, upvalue_names[i]);
     }
@@ -422,16 +446,24 @@ static const uint8_t *read_code(struct function *f)
     return constants;
 }
 
+// Writes the number of registers and the code.
 static void write_code(struct function *f)
 {
-    put_code(f);
-    move_jumps(f);
-    for (size_t pc = 0; pc + 1 < f->n_code; pc++)
+    if (!f->is_too_large) {
+        put_code(f);
+        move_jumps(f); // may find a loop too long
+    }
+    if (f->is_too_large)
+        put_code(f);
+    for (size_t pc = 0; pc + 1 < f->n_code && !f->is_too_large; pc++)
         if (is_comparison(f, word_at(f->code, pc)))
             shorten_jumps(f, pc);
-    buf_append(&f->rewritten, f->code, f->n_code * 4);
-    put(f, (uint32_t)OP_EXTRAARG | (uint32_t)f->n_code << 7);
-    put(f, (uint32_t)OP_EXTRAARG | (MARK | f->stack) << 7);
+    if (!f->lacks_upvalues) {
+        buf_append(&f->rewritten, f->code, f->n_code * 4);
+        put(f, (uint32_t)OP_EXTRAARG | (uint32_t)f->n_code << 7);
+        put(f, (uint32_t)OP_EXTRAARG | (MARK | f->stack) << 7);
+    }
+    buf_append_byte(f->out, (uint8_t)(f->stack + (f->is_too_large ? 0 : STACK_MORE)));
     dump_put_count(f->out, f->rewritten.n / 4);
     buf_append_bytes(f->out, buf_bytes(&f->rewritten));
 }
@@ -441,11 +473,11 @@ static void copy_function(const struct function *outer, struct dump_reader *r, s
 static void copy_upvalues(struct function *f, uint32_t outer_same)
 {
     size_t n = dump_count(f->r);
-    const uint8_t *upvalues = dump_take(f->r, n <= UPVALUES_MAX ? n * 3 : SIZE_MAX);
+    const uint8_t *upvalues = dump_take(f->r, n <= UINT8_MAX ? n * 3 : SIZE_MAX);
 
-    dump_put_count(f->out, n + EQUALITY_PATCH_UPVALUES);
+    dump_put_count(f->out, n + added_upvalues(f));
     buf_append(f->out, upvalues, f->r->bad ? 0 : n * 3);
-    for (uint32_t i = 0; i < EQUALITY_PATCH_UPVALUES; i++) {
+    for (uint32_t i = 0; i < added_upvalues(f); i++) {
         buf_append_byte(f->out, 0); // Lua's `instack`: 0 is an upvalue of the enclosing function
         buf_append_byte(f->out, (uint8_t)(outer_same + i));
         buf_append_byte(f->out, 0); // Lua's upvalue `kind`: 0 is neither <const> nor <close>
@@ -465,7 +497,7 @@ static uint32_t count_upvalues(const struct function *f)
 
 static void copy_function(const struct function *outer, struct dump_reader *r, struct buf *out)
 {
-    struct function f = {.r = r, .out = out};
+    struct function f = {.r = r, .out = out, .unpatched_line = outer->unpatched_line};
     const uint8_t *shape, *constants;
     size_t line;
 
@@ -475,12 +507,14 @@ static void copy_function(const struct function *outer, struct dump_reader *r, s
     shape = dump_take(r, 3);
     constants = read_code(&f);
     f.same = count_upvalues(&f);
-    r->bad = r->bad || shape[2] > STACK_MAX - STACK_MORE;
+    f.lacks_upvalues = outer->lacks_upvalues || f.same > UPVALUES_MAX;
     if (!r->bad) {
         f.stack = shape[2];
+        f.is_too_large = f.lacks_upvalues || f.stack > STACK_MAX - STACK_MORE;
         buf_append(out, shape, 2);
-        buf_append_byte(out, (uint8_t)(f.stack + STACK_MORE));
         write_code(&f);
+        if (f.is_too_large && *f.unpatched_line == 0 && needs_rewriting(&f))
+            *f.unpatched_line = line > 0 ? (int)line : 1;
         buf_append(out, constants, (size_t)(r->p - constants));
         copy_upvalues(&f, outer->same);
         copy_lines(&f, line);
@@ -505,11 +539,23 @@ bool equality_patch_original(const uint8_t *code, size_t n_code, struct original
     return true;
 }
 
+// The chunk is on top of the stack.
+static void note_unpatched(lua_State *L, int line)
+{
+    struct host *h = host_of(L);
+    lua_Debug chunk;
+
+    lua_pushvalue(L, -1);
+    (void)lua_getinfo(L, ">S", &chunk);
+    memcpy(h->unpatched.file, chunk.short_src, sizeof h->unpatched.file);
+    h->unpatched.line = line;
+}
+
 void equality_patch_apply(lua_State *L)
 {
     struct buf before = BUF_EMPTY, after = BUF_EMPTY;
     struct dump_reader r;
-    int status = LUA_OK;
+    int status = LUA_OK, unpatched_line = 0;
 
     dump_function(L, -1, false, &before);
     r = (struct dump_reader){before.p, before.p + before.n, false};
@@ -517,17 +563,18 @@ void equality_patch_apply(lua_State *L)
     buf_append(&after, before.p, r.bad ? 0 : (size_t)(r.p - before.p));
     if (!r.bad) {
         after.p[after.n - 1] += EQUALITY_PATCH_UPVALUES; // the header's last byte counts upvalues
-        copy_function(&(struct function){0}, &r, &after);
+        copy_function(&(struct function){.unpatched_line = &unpatched_line}, &r, &after);
     }
     if (!r.bad)
         status = luaL_loadbufferx(L, (const char *)after.p, after.n, "=job", "b");
     buf_deinit(&before);
     buf_deinit(&after);
     if (r.bad)
-        luaL_error(L, "a function is too large, or this Lua library writes bytecode that leat "
-                      "cannot read");
+        luaL_error(L, "this Lua library writes bytecode that leat cannot read");
     if (status != LUA_OK)
         lua_error(L);
     lua_remove(L, -2);
+    if (unpatched_line != 0 && host_of(L)->unpatched.line == 0)
+        note_unpatched(L, unpatched_line);
     share_upvalues(L);
 }

@@ -22,7 +22,8 @@
 //                            JMP     there
 //
 // The original code is appended after the new code and never runs. Fingerprints use the original,
-// so they do not depend on the rewriting.
+// so they do not depend on the rewriting. A function that would exceed a limit of Lua stays as it
+// is, and host.unpatched names it for a warning.
 #ifndef LEAT_SCRIPTS_SANDBOX_EQUALITY_BYTECODE_PATCH_H
 #define LEAT_SCRIPTS_SANDBOX_EQUALITY_BYTECODE_PATCH_H
 

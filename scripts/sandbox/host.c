@@ -378,6 +378,7 @@ int host_open(struct host *h, int64_t time_ms, struct err *e)
     if (h->memory_max == 0)
         h->memory_max = LUA_MEMORY_MAX;
     h->spent = h->decimals = h->binary = false;
+    h->raw_call = 0;
     h->watchdog = watchdog_new((void (*)(lua_State *, void *))on_expired, time_ms, e);
     if (h->watchdog == NULL)
         return e != NULL ? e->code : LEAT_ENOMEM;

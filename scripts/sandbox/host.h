@@ -48,6 +48,7 @@ enum host_key {
     KEY_MODULES,    // name -> what that module has returned to require
     KEY_ZONES,      // name -> time zone, for the zones that functions have named
     KEY_LAZY,       // lazy table -> struct lazy, for the running call (lua_state_lazy_table.h)
+    KEY_RAW,        // the set of strings that are bytes but look like cut text; see host.raw_call
     KEYS
 };
 
@@ -62,6 +63,8 @@ struct host {
     bool loading;               // the file itself is running, so that require is allowed
     bool decimals;              // the state has had a decimal (equality_bytecode_patch.h)
     bool binary;                // the state has had binary data (lua_binary_userdata.h)
+    bool lacks_binary_words;    // see binary_legacy_has_words
+    bool has_typed_bytes;       // see binary_is_declared
     bool lazy;                  // the running call has lazy tables, and KEY_LAZY is valid
     bool spent;                 // the state ran out of memory or time and must not run again
     int fatal;                  // the code of an error that pcall must not catch; 0 for none
@@ -71,6 +74,7 @@ struct host {
     struct random random;
     struct fn_call *call;     // the call of a user function that is running; NULL: none
     uint64_t generation;      // number of calls so far
+    uint64_t raw_call;        // 1 + the generation for which KEY_RAW is valid
     struct list_index *lists; // indexes of the long lists that calls have read (views.c)
     size_t arena_before;      // bytes that the call's arena held when the call began
     struct origins origins;   // the tokens that the running call has read
@@ -78,6 +82,11 @@ struct host {
     size_t n_emits, cap_emits;
     const struct plan *plan; // gives ctx.db the names of the tables
     struct action_cache *actions;
+    // The first function that is too large for equality_bytecode_patch.c; line 0: there is none.
+    struct {
+        char file[LUA_IDSIZE];
+        int line;
+    } unpatched;
     struct block_cache blocks; // small blocks that Lua has freed; not counted in memory_used
 };
 

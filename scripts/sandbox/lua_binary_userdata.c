@@ -4,11 +4,12 @@
 // it wherever it accepts a string (lib_string.c).
 #include "scripts/sandbox/lua_binary_userdata.h"
 
+#include "runtime/plan/plan.h"
 #include "scripts/sandbox/equality_bytecode_patch.h"
 
 enum { CUT_ALONE_MAX = 3, TEXT_PER_CUT = 2 };
 
-void binary_push(lua_State *L, struct bytes s)
+static void binary_push(lua_State *L, struct bytes s)
 {
     void *p;
 
@@ -116,6 +117,104 @@ void binary_take_string(struct bytes s, struct arena *a, struct value *out)
         out->type = VALUE_BYTES;
         out->s = arena_copy(a, s);
     }
+}
+
+// --- bytes as strings, in jobs without RULE_BINARY_KEYS ---
+
+// The results of existing jobs depend on exactly this list, even on a word in a comment.
+bool binary_legacy_has_words(struct bytes source)
+{
+    static const char *const words[] = {"msgpack",  "bytes",    "blob",    "BLOB",
+                                        "pack",     "require",  "avro",    "schema",
+                                        "protobuf", ".proto\"", ".proto'", ".proto]"};
+
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+        if (memmem(source.p, source.n, words[i], strlen(words[i])) != NULL)
+            return true;
+    return false;
+}
+
+static bool has_bytes(const struct type *t)
+{
+    if (t == NULL)
+        return false;
+    for (size_t i = 0; t->kind == TYPE_OBJECT && i < t->n_fields; i++)
+        if (has_bytes(t->fields[i].type))
+            return true;
+    return type_is_bytes(t) || (t->kind == TYPE_ARRAY && has_bytes(t->element));
+}
+
+// A database, and any format but JSON and text, declares its types outside of the job.
+static bool source_has_bytes(const struct plan_source *s)
+{
+    return s->postgres.address != NULL || s->debezium.on || has_bytes(s->schema.type) ||
+           (s->format != FORMAT_JSON && s->format != FORMAT_TEXT);
+}
+
+bool binary_is_declared(const struct plan *p)
+{
+    for (const struct plan_table *t = p->tables; t < p->tables + p->n_tables; t++)
+        if (!t->generated && has_bytes(t->row))
+            return true;
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        if (n->kind == NODE_SOURCE && source_has_bytes(&n->source))
+            return true;
+    return false;
+}
+
+// Adds the string on top of the stack to KEY_RAW.
+static void note_raw_string(lua_State *L)
+{
+    struct host *h = host_of(L);
+
+    luaL_checkstack(L, 3, "too deep");
+    if (h->raw_call != h->generation + 1) {
+        lua_newtable(L);
+        host_set_key(L, KEY_RAW);
+        h->raw_call = h->generation + 1;
+    }
+    host_push_key(L, KEY_RAW);
+    lua_pushvalue(L, -2);
+    lua_pushboolean(L, true);
+    lua_rawset(L, -3);
+    lua_pop(L, 1);
+}
+
+bool binary_is_raw_string(lua_State *L, int i)
+{
+    if (host_of(L)->raw_call != host_of(L)->generation + 1)
+        return false;
+    luaL_checkstack(L, 3, "too deep");
+    lua_pushvalue(L, i);
+    host_push_key(L, KEY_RAW);
+    lua_insert(L, -2);
+
+    bool is_raw = lua_rawget(L, -2) != LUA_TNIL;
+    lua_pop(L, 2);
+    return is_raw;
+}
+
+// The edition is not known while the file itself runs, and a second run must give the same values.
+void binary_push_untyped(lua_State *L, struct bytes s)
+{
+    const struct host *h = host_of(L);
+
+    if (!h->lacks_binary_words ||
+        (!h->loading && h->plan != NULL && plan_follows(h->plan, RULE_BINARY_KEYS))) {
+        binary_push(L, s);
+        return;
+    }
+    lua_pushlstring(L, s.n > 0 ? (const char *)s.p : "", s.n);
+    if (!bytes_is_utf8(s) && is_cut_text(s))
+        note_raw_string(L);
+}
+
+void binary_push_field(lua_State *L, struct bytes s)
+{
+    if (host_of(L)->has_typed_bytes)
+        binary_push(L, s);
+    else
+        binary_push_untyped(L, s);
 }
 
 // --- metamethods ---

@@ -10,13 +10,14 @@
 //
 // Comparing binary data with strings and using it as a table key work by bytecode rewriting
 // (equality_bytecode_patch.h).
+//
+// Without RULE_BINARY_KEYS, some jobs get bytes that have no declared type as plain strings.
 #ifndef LEAT_SCRIPTS_SANDBOX_LUA_BINARY_USERDATA_H
 #define LEAT_SCRIPTS_SANDBOX_LUA_BINARY_USERDATA_H
 
 #include "runtime/record/value.h"
 #include "scripts/sandbox/host.h"
 
-void binary_push(lua_State *L, struct bytes s);
 // Returns whether the value at index i is binary data; if so, *out points into it.
 bool binary_get(lua_State *L, int i, struct bytes *out);
 void binary_wrap(lua_State *L);
@@ -26,6 +27,17 @@ bool binary_arguments(lua_State *L);
 // Converts a Lua string to a value: text, with U+FFFD for truncated UTF-8 characters, or bytes if
 // it does not resemble text.
 void binary_take_string(struct bytes s, struct arena *a, struct value *out);
+
+// Returns whether a job with this source gets all bytes as binary data in every edition.
+bool binary_legacy_has_words(struct bytes source);
+// Returns whether a table or a source of the finished plan can have a binary type.
+bool binary_is_declared(const struct plan *p);
+// Pushes the bytes of a key, a header or a function's result, in the form that the job expects.
+void binary_push_untyped(lua_State *L, struct bytes s);
+// Pushes the bytes of a field, which are untyped in a job that declares no binary type.
+void binary_push_field(lua_State *L, struct bytes s);
+// Returns whether the running call got the string at index i as bytes, so that it needs no repair.
+bool binary_is_raw_string(lua_State *L, int i);
 
 // Creates the metatable of binary data, and adds `bytes` to the globals table on top of the stack.
 void binary_open(lua_State *L);

@@ -68,7 +68,10 @@ static void take_text(struct take *t, int i, struct value *out)
 
     t->bytes += s.n;
     check_budget(t);
-    binary_take_string(s, t->arena, out);
+    if (binary_is_raw_string(t->L, i))
+        *out = (struct value){.type = VALUE_BYTES, .s = arena_copy(t->arena, s)};
+    else
+        binary_take_string(s, t->arena, out);
 }
 
 static void take_array(struct take *t, int i, size_t n, struct value *out)
@@ -562,7 +565,7 @@ static bool push_scalar(lua_State *L, const struct value *v)
         lua_pushlstring(L, v->s.n > 0 ? (const char *)v->s.p : "", v->s.n);
         return true;
     case VALUE_BYTES:
-        binary_push(L, v->s);
+        binary_push_field(L, v->s);
         return true;
     default:
         return false;
@@ -602,6 +605,14 @@ void value_push_from(lua_State *L, const struct origin_site *at, const struct va
 void value_push(lua_State *L, const struct value *v, struct arena *a)
 {
     value_push_from(L, &(struct origin_site){0}, v, a);
+}
+
+void value_push_untyped(lua_State *L, const struct value *v, struct arena *a)
+{
+    if (v->type == VALUE_BYTES)
+        binary_push_untyped(L, v->s);
+    else
+        value_push(L, v, a);
 }
 
 void value_note_copied(lua_State *L, int from, int to)

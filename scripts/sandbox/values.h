@@ -15,6 +15,8 @@ void *value_null(void);
 
 // Pushes a scalar as itself, nil for missing and null, and a view of an object or array.
 void value_push(lua_State *L, const struct value *v, struct arena *a);
+// Like value_push, for a key, a header or a function's result (binary_push_untyped).
+void value_push_untyped(lua_State *L, const struct value *v, struct arena *a);
 // Like value_push for a member or element, which is noted as coming from `at` (token_origins.h).
 void value_push_from(lua_State *L, const struct origin_site *at, const struct value *v,
                      struct arena *a);

@@ -73,6 +73,11 @@ CASES = [
     ("text-as-bytes", 'from "in" :to("out", { proto = "seal.proto" })',
      't:send("in", { mark = "YW5u" })',
      't:expect("out", { { mark = "ann" } })', 't:expect("out", { { mark = "YW5u" } })'),
+    *(("binary-keys",
+       f'from "in" :map(function(v, ctx) return {{ id = "n-" .. {part} }} end) :to "out"',
+       r't:send("in", { x = "YWI=" }, { key = "\xffab", headers = { h = "\xffab" } })',
+       't:expect("out", { { id = "n-ab" } })', 't:expect("out", { { id = "bi1hYg==" } })')
+      for part in ("ctx.key:sub(2)", "string.sub(ctx.headers.h, 2)", "unbase64(v.x)")),
 ]
 # The other rules, and the scripts that test them.
 ELSEWHERE = {"captured-decimals": "tests/e2e/connect/cdc_types.py",
@@ -114,6 +119,30 @@ class Rules(unittest.TestCase):
         for edition, outcome in ((3, 'expect("out", { { x = 3 } })'),
                                  (4, 'parked { { class = "type" } }')):
             run("test", job(body, 't:send("in", { x = "2" }) t:' + outcome), "--edition", edition)
+
+    def test_binary_keys_are_noted_only_where_they_may_change(self):
+        body = 'from "in" :map(function(v, ctx) return { id = %s } end) :to "out" %s'
+        for value, comment in ("ctx.key", ""), ("v.x:sub(2)", ""), ("ctx.key:sub(2)", "-- bytes"):
+            self.assertNotIn("binary-keys", noted_rules(job(body % (value, comment)), 3))
+        test = r"""t:send("in", {}, { key = "\xffab" }) t:expect("out", { { id = "YWI=" } })"""
+        run("test", job(body % ("ctx.key:sub(2)", "-- bytes"), test), "--edition", 3)
+
+    def test_a_function_that_is_too_large_to_rewrite_loads(self):
+        def names(prefix):
+            return ", ".join(f"{prefix}{i}" for i in range(127))
+
+        wide = "string.char(" + ", ".join(["65"] * 251) + ")"
+        loop = "for _ = 1, 1 do if " + "v == 1 or " * 14000 + "false then v = 2 end end"
+        for before, body, after in (
+                ("", wide, ""), ("", loop, ""),
+                (f"local {names('a')} local function make() local {names('b')} ",
+                 f"local _ = {{ {names('a')}, {names('b')} }}", "return f end local f = make()")):
+            text = job(f"""{before} local function f(v) {body}
+                             return (function() return v end)(), v == 1 end {after}
+                           from "in" :map(function(v) return {{ x = f(v.x) }} end) :to "out" """,
+                       't:send("in", { x = 5 }) t:expect("out", { { x = 5 } })', "edition = 3")
+            self.assertIn("job.lua:3 is so large", run("check", text).out)
+            run("test", text)
 
     def test_the_types_of_stored_events_are_read(self):
         leat("test", ROOT / "tests/golden/event-types-1.lua")

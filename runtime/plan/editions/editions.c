@@ -8,6 +8,7 @@
 #include "runtime/plan/editions/constant_keys.h"
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/entities/plan_entities.h"
+#include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_columns.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_postgres_validation.h"
@@ -194,6 +195,25 @@ static int line_of_computed_column(const struct plan *p, enum language_rule rule
     return line;
 }
 
+static void find_untyped_bytes(void *found, const struct fn_facts *facts)
+{
+    if (facts->uses_untyped_bytes)
+        *(bool *)found = true;
+}
+
+static int line_of_untyped_bytes(const struct plan *p, enum language_rule rule)
+{
+    (void)rule;
+    for (int i = 0; i < p->n_nodes; i++) {
+        bool found = false;
+
+        fn_facts_of_node(&p->nodes[i], find_untyped_bytes, &found);
+        if (found)
+            return p->nodes[i].line;
+    }
+    return 0;
+}
+
 // --- the rules ---
 
 const struct edition_rule edition_rules[EDITION_RULES] = {
@@ -255,6 +275,11 @@ const struct edition_rule edition_rules[EDITION_RULES] = {
         {"captured-decimals", 4,
          "a numeric or money column of a from.table without a schema is a string, ordered as text",
          "it is a decimal", false, line_of_computed_column},
+    [RULE_BINARY_KEYS] =
+        {"binary-keys", 4,
+         "a key or header that is not UTF-8, and the result of unbase64() or unhex(), is a string "
+         "in Lua unless the job's file has a word such as `bytes` or `schema`",
+         "it is binary data, and so are its parts", false, line_of_untyped_bytes},
 };
 
 bool edition_has(int edition, enum language_rule rule)

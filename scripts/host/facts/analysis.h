@@ -155,6 +155,7 @@ struct table_call {
 };
 
 enum { ATOM_BUCKETS = 256, ANALYSIS_STEPS_MAX = 2000000, ITEMS_PER_STEP = 64 };
+enum { NESTED_MAX = 100 }; // the analysis gives up on deeper calls, and on longer chains of copies
 
 struct analysis {
     struct arena *arena;
@@ -171,14 +172,19 @@ struct analysis {
     struct built foreign; // takes the assignments to tables that the function has not built
     struct table_call *table_calls;
     bool uses_db, uses_sql, deletes_rows;
-    bool indexes_nil; // in this round
+    bool emits_with_scalar; // an argument that is written as the options is a result of the library
+    bool reads_headers, decodes_bytes;
+    unsigned string_operands; // the kinds of the values that are given to string functions
+    bool indexes_nil;         // in this round
 };
 
 // What a function reaches. The lists hold struct bytes and double, with duplicates.
 struct reachable {
     struct arena *arena;
     struct atom function;
-    struct buf *constants, *code_constants, *code_numbers, *assignments;
+    struct buf *constants, *code_constants, *code_numbers, *assignments, *method_names;
+    bool has_unordered_keys; // a table has a key that is neither a string nor an integer
+    bool has_code_in_keys;   // such a key reaches a function, which the analysis would not follow
 };
 
 // --- reachable.c ---

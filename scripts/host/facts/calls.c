@@ -6,7 +6,6 @@
 enum {
     CALLERS_MAX = 8,  // deeper calls share a frame
     FRAMES_MAX = 256, // further calls share a frame
-    NESTED_MAX = 100, // the analysis gives up on deeper calls
 };
 
 // --- functions of the job ---
@@ -101,6 +100,8 @@ static struct results call_ctx(struct analysis *x, const struct call *c, struct 
     if (bytes_eq_str(method, "emit")) {
         values_add(x, &x->emitted, list_at(&c->arguments, 1));
         values_add(x, &x->emit_options, list_at(&c->arguments, 2));
+        if (c->arguments.n > 2 && (c->arguments.items[2].kinds & ATOM_SCALAR))
+            x->emits_with_scalar = true;
     } else {
         store_arguments(x, &c->arguments);
     }

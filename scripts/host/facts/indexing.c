@@ -4,6 +4,7 @@
 #include "scripts/host/facts/analysis.h"
 
 enum { KEYS_NUMERIC = ATOM_INTEGER | ATOM_NUMBER };
+enum { TABLES_WITH_ANY_KEY = ATOMS_TABLE | ATOM_OTHER }; // the others have no key `false`
 enum { ITEMS_FOLLOWED_MAX = 32 }; // in a larger table, the further tables of data count as unknown
 
 static struct bytes name_of(const struct atom *key)
@@ -60,6 +61,8 @@ static struct values get_of_ctx(struct analysis *x, struct bytes name)
         return values_of_kinds(x, ATOM_NUMBER);
     if (bytes_eq_str(name, "key"))
         return values_of_kinds(x, ATOM_KEY | ATOMS_UNKNOWN);
+    if (bytes_eq_str(name, "headers"))
+        x->reads_headers = true;
     if (bytes_is_null(name))
         call_escape(x, values_of_kinds(x, ATOM_CTX));
     return values_of_kinds(x, ATOMS_UNKNOWN);
@@ -175,9 +178,12 @@ static struct values get_of_built(struct analysis *x, const struct atom *of, con
         if (bytes_is_null(f->name) ||
             (key->kind == ATOM_TEXT ? bytes_eq(f->name, key->name) : !(key->kind & KEYS_NUMERIC)))
             v = values_join(x, v, f->value);
+    if (++x->depth >= NESTED_MAX)
+        x->steps += ANALYSIS_STEPS_MAX;
     t->is_being_read = true;
     v = values_join(x, v, index_get(x, t->originals, values_of(x, *key)));
     t->is_being_read = false;
+    x->depth--;
     if (has_escaped(x, of))
         v = values_with(x, v, ATOMS_UNKNOWN);
     return values_with(x, key->kind == ATOM_TEXT ? v : values_widen(x, v), ATOM_NIL);
@@ -219,10 +225,11 @@ struct values index_get(struct analysis *x, struct values table, struct values k
     key = values_without(x, key, ATOM_SOURCE);
     if (key.kinds & ATOMS_FALSY)
         v = values_of_kinds(x, table.kinds & ~(unsigned)ATOMS_FALSY ? ATOM_NIL : 0);
-    key = values_without(x, key, ATOMS_FALSY);
+    key = values_without(x, key, ATOM_NIL);
     for (size_t i = 0; i < table.n && !analysis_gave_up(x); i++)
         for (size_t k = 0; k < key.n; k++)
-            v = values_join(x, v, get(x, table.atoms[i], key.atoms[k]));
+            if (key.atoms[k]->kind != ATOM_FALSE || (table.atoms[i]->kind & TABLES_WITH_ANY_KEY))
+                v = values_join(x, v, get(x, table.atoms[i], key.atoms[k]));
     return v;
 }
 
@@ -233,6 +240,7 @@ struct values index_method(struct analysis *x, struct values table, struct value
         ATOM_FIELD | ATOM_RECORD | ATOM_SOURCE | ATOM_TEXT | ATOM_NUMBER | ATOM_SCALAR;
     struct values v = index_get(x, values_without(x, table, table.kinds & scalars), key);
 
+    x->string_operands |= table.kinds;
     return table.kinds & scalars ? values_with(x, v, ATOM_SCALAR) : v;
 }
 
@@ -260,7 +268,7 @@ static void set_of_built(struct analysis *x, struct built *t, const struct atom 
 
 void index_set(struct analysis *x, struct values table, struct values key, struct values v)
 {
-    key = values_without(x, key, ATOM_SOURCE | ATOMS_FALSY);
+    key = values_without(x, key, ATOM_SOURCE | ATOM_NIL);
     call_escape(x, key);
     for (size_t i = 0; i < table.n && !analysis_gave_up(x); i++) {
         const struct atom *of = table.atoms[i];

@@ -232,6 +232,18 @@ static struct results model_number(struct analysis *x, const struct call *c)
     return one(x, compute(x, c, ATOM_NUMBER).first);
 }
 
+static struct results model_decode(struct analysis *x, const struct call *c)
+{
+    x->decodes_bytes = true;
+    return compute(x, c, ATOM_SCALAR | ATOMS_FALSY);
+}
+
+static struct results model_substring(struct analysis *x, const struct call *c)
+{
+    x->string_operands |= argument(c, 0).kinds;
+    return compute(x, c, ATOM_SCALAR | ATOMS_FALSY);
+}
+
 struct results library_call(struct analysis *x, const struct call *c, struct bytes name)
 {
     static const struct {
@@ -265,6 +277,12 @@ struct results library_call(struct analysis *x, const struct call *c, struct byt
         {"tostring", model_text},
         {"stringformat", model_text},
         {"tableconcat", model_text},
+        {"unbase64", model_decode},
+        {"unhex", model_decode},
+        {"stringsub", model_substring},
+        {"stringgsub", model_substring},
+        {"stringmatch", model_substring},
+        {"stringgmatch", model_substring},
         {"mathfloor", model_number},
         {"mathceil", model_number},
         {"mathabs", model_number},

@@ -33,6 +33,23 @@ struct atom reachable_constant(const struct bytecode_constant *c)
     }
 }
 
+// A name that does not fit into the instruction is loaded by the one before it.
+static void list_method_names(struct reachable *r, const struct bytecode_tree *code)
+{
+    for (size_t pc = 0; pc < code->n_code; pc++) {
+        uint32_t word = code->code[pc], name = word >> 24U;
+
+        if ((word & 0x7fU) != OP_SELF)
+            continue;
+        if (!(word >> 15U & 1U) && pc > 0) {
+            word = code->code[pc - 1];
+            name = word >> ((word & 0x7fU) == OP_EXTRAARG ? 7U : 15U);
+        }
+        if (name < code->n_constants)
+            buf_append(r->method_names, &code->constants[name].content, sizeof(struct bytes));
+    }
+}
+
 static void list_constants(struct reachable *r, const struct bytecode_tree *code)
 {
     for (size_t i = 0; i < code->n_constants; i++) {
@@ -48,6 +65,7 @@ static void list_constants(struct reachable *r, const struct bytecode_tree *code
         if (c.kind == ATOM_NUMBER || c.kind == ATOM_INTEGER)
             buf_append(r->code_numbers, &number, sizeof number);
     }
+    list_method_names(r, code);
     for (size_t i = 0; i < code->n_inner; i++)
         list_constants(r, &code->inner[i]);
 }
@@ -57,8 +75,10 @@ static void read_function(lua_State *L, struct reachable *r, struct file_object 
     int function = lua_gettop(L);
     struct err e = {0};
 
+    // The first state of a key must stay as it is, and it has never depended on the code that
+    // comes after a table with unordered keys.
     if (bytecode_read_tree(L, function, r->arena, &o->code, &e) != 0 ||
-        bytecode_assignments(L, function, r->assignments, &e) != 0)
+        (!r->has_unordered_keys && bytecode_assignments(L, function, r->assignments, &e) != 0))
         luaL_error(L, "%s", e.text);
     list_constants(r, &o->code);
     o->items = arena_alloc(r->arena, (o->code.n_upvalues + 1) * sizeof *o->items);
@@ -67,26 +87,74 @@ static void read_function(lua_State *L, struct reachable *r, struct file_object 
     ASSERT(o->n_items == o->code.n_upvalues);
 }
 
+static bool is_ordered_key(lua_State *L, int i)
+{
+    return lua_type(L, i) == LUA_TSTRING || lua_isinteger(L, i);
+}
+
+static bool has_unordered_key(lua_State *L, int table)
+{
+    for (lua_pushnil(L); lua_next(L, table) != 0; lua_pop(L, 1)) {
+        if (!is_ordered_key(L, -2)) {
+            lua_pop(L, 2);
+            return true;
+        }
+    }
+    return false;
+}
+
+// Pushes the table's keys as a sequence: first those that `pairs` can order, then the others.
+static void push_keys(lua_State *L, struct reachable *r, int table)
+{
+    if (!has_unordered_key(L, table)) {
+        lib_ordered_keys(L, table);
+        return;
+    }
+    r->has_unordered_keys = true;
+    lua_newtable(L);
+    for (lua_pushnil(L); lua_next(L, table) != 0; lua_settop(L, table + 2)) {
+        if (!is_ordered_key(L, -2))
+            continue;
+        lua_pushvalue(L, -2);
+        lua_pushboolean(L, true);
+        lua_rawset(L, table + 1);
+    }
+    lib_ordered_keys(L, table + 1);
+    lua_replace(L, table + 1);
+    for (lua_pushnil(L); lua_next(L, table) != 0; lua_settop(L, table + 2)) {
+        if (is_ordered_key(L, -2))
+            continue;
+        lua_pushvalue(L, -2);
+        lua_rawseti(L, table + 1, (lua_Integer)lua_rawlen(L, table + 1) + 1);
+    }
+}
+
+static bool is_data(const struct atom *a)
+{
+    return a->object != NULL ? a->object->is_data : a->kind != ATOM_LIBRARY;
+}
+
 static void read_table(lua_State *L, struct reachable *r, struct file_object *o, int depth)
 {
     int table = lua_gettop(L);
 
     freeze_see_through(L, table);
-    lib_ordered_keys(L, table); // [table, keys]
+    push_keys(L, r, table); // [table, keys]
     o->items = arena_alloc(r->arena, (2 * lua_rawlen(L, -1) + 1) * sizeof *o->items);
     for (lua_Integer k = 1; lua_rawgeti(L, table + 1, k) != LUA_TNIL; k++) { // [table, keys, key]
         lua_pushvalue(L, -1);
         o->items[o->n_items++] = read_value(L, r, depth);
+        r->has_code_in_keys = r->has_code_in_keys || !is_data(&o->items[o->n_items - 1]);
         (void)lua_rawget(L, table);
         o->items[o->n_items++] = read_value(L, r, depth);
     }
     if (lua_getmetatable(L, table))
         o->metatable = read_value(L, r, depth).object;
 
-    bool is_data = o->metatable == NULL;
-    for (const struct atom *a = o->items; a < o->items + o->n_items && is_data; a++)
-        is_data = a->object != NULL ? a->object->is_data : a->kind != ATOM_LIBRARY;
-    o->is_data = is_data;
+    bool has_only_data = o->metatable == NULL;
+    for (const struct atom *a = o->items; a < o->items + o->n_items && has_only_data; a++)
+        has_only_data = is_data(a);
+    o->is_data = has_only_data;
 }
 
 static struct atom read_object(lua_State *L, struct reachable *r, int depth)

@@ -131,12 +131,21 @@ static void add_column(struct buf *columns, struct bytes name, const struct atom
     buf_append(columns, &column, sizeof column);
 }
 
+// A field with a computed name may replace any other.
+static bool has_known_fields(const struct built *t)
+{
+    for (const struct built_field *f = t->fields; f != NULL; f = f->next)
+        if (bytes_is_null(f->name))
+            return false;
+    return t->originals.n == 0;
+}
+
 static struct fn_row row_of(const struct atom *method, struct values key, struct arena *a)
 {
     struct fn_row row = {.table = arena_printf(a, "%.*s", BYTES_FMT(method->within)),
                          .writes = !bytes_eq_str(method->name, "get")};
     const struct atom *only = key.n == 1 ? key.atoms[0] : &(struct atom){.kind = ATOM_OTHER};
-    bool is_built = only->kind == ATOM_BUILT && only->built->originals.n == 0;
+    bool is_built = only->kind == ATOM_BUILT && has_known_fields(only->built);
     struct buf columns = BUF_EMPTY;
 
     if (bytes_eq_str(method->name, "put") && !is_built && only->kind != ATOM_FILE_TABLE)
@@ -144,8 +153,7 @@ static struct fn_row row_of(const struct atom *method, struct values key, struct
     add_column(&columns, BYTES_NULL, values_literal(key), a);
     for (const struct built_field *f = is_built ? only->built->fields : NULL; f != NULL;
          f = f->next)
-        if (!bytes_is_null(f->name))
-            add_column(&columns, f->name, values_literal(f->value), a);
+        add_column(&columns, f->name, values_literal(f->value), a);
     for (size_t i = 0; only->kind == ATOM_FILE_TABLE && i < only->object->n_items; i += 2)
         if (only->object->items[i].kind == ATOM_TEXT)
             add_column(&columns, only->object->items[i].name, &only->object->items[i + 1], a);
@@ -188,15 +196,38 @@ static bool is_only_nil_or_empty(struct values v)
     return true;
 }
 
+// Options can be parsed from a text, as by json().
+static bool has_key_in_text(const struct name_set *constants)
+{
+    for (const struct bytes *c = constants->names; c < constants->names + constants->n; c++)
+        if (c->n > 0 && memmem(c->p, c->n, "key", strlen("key")) != NULL)
+            return true;
+    return false;
+}
+
+// The values of `...` are not told apart, so any of them may seem to be the options. They count
+// only in code that names the option.
+static enum fact find_sets_key(struct analysis *x, const struct fn_facts *facts)
+{
+    bool is_parsed = x->emits_with_scalar && has_key_in_text(&facts->constants);
+
+    if (!has_constant(facts, "key"))
+        return fact_of(false, is_parsed);
+
+    bool is_lost = (x->escaped.kinds & (ATOM_CTX | ATOM_CTX_METHOD)) && has_constant(facts, "emit");
+    struct values options = values_only(x, x->emit_options, ATOMS_TABLE);
+    struct values key = index_get(x, options, values_named(x, ATOM_TEXT, BYTES_LIT("key")));
+    return fact_of((key.kinds & ~(unsigned)ATOM_NIL) != 0,
+                   is_lost || is_parsed ||
+                       (x->emit_options.kinds & (ATOM_RECORD | ATOM_FIELD | ATOM_OTHER)));
+}
+
 // A member of a ctx that has escaped counts as unused if no constant names it.
 static void find_ctx_uses(struct analysis *x, struct fn_facts *facts, struct arena *a)
 {
     bool is_lost = (x->escaped.kinds & ATOM_CTX) != 0;
     bool is_db_lost = (x->escaped.kinds & ATOM_DB) || (is_lost && has_constant(facts, "db"));
-    bool is_emit_lost = (x->escaped.kinds & (ATOM_CTX | ATOM_CTX_METHOD)) &&
-                        has_constant(facts, "emit") && has_constant(facts, "key");
-    struct values options = values_only(x, x->emit_options, ATOMS_TABLE);
-    struct values key = index_get(x, options, values_named(x, ATOM_TEXT, BYTES_LIT("key")));
+    enum fact sets_key = find_sets_key(x, facts);
 
     facts->uses_db =
         fact_of(x->uses_db, is_db_lost || name_set_has(&facts->code_constants, BYTES_LIT("db")));
@@ -205,10 +236,9 @@ static void find_ctx_uses(struct analysis *x, struct fn_facts *facts, struct are
     facts->tables_written = set_of(x->tables_written, is_db_lost || x->uses_sql, a);
     facts->deletes_rows = fact_of(x->deletes_rows, is_db_lost || x->uses_sql);
     facts->methods = set_of(x->methods, is_lost, a);
-    facts->sets_key =
-        fact_of((key.kinds & ~(unsigned)ATOM_NIL) != 0,
-                is_emit_lost || (x->emit_options.kinds & (ATOM_RECORD | ATOM_FIELD)) ||
-                    ((x->emit_options.kinds & ATOM_OTHER) && has_constant(facts, "key")));
+    facts->sets_key = sets_key;
+    facts->uses_untyped_bytes = x->decodes_bytes || (x->string_operands & ATOM_KEY) ||
+                                (x->reads_headers && (x->string_operands & ATOM_OTHER));
     facts->sets_state =
         fact_of(!is_only_nil_or_empty(x->states), is_lost && has_constant(facts, "state"));
 }
@@ -268,6 +298,8 @@ static void interpret(const struct reachable *r, struct fn_facts *facts, struct 
     }
     if (!has_constant(facts, "emit") || !has_constant(facts, "key"))
         facts->sets_key = FACT_NO;
+    if (r->has_code_in_keys)
+        return;
     analysis_run(&x, r->function, ATOM_RECORD | ATOM_NIL);
     find_rows(&x, facts, a);
     found = *facts;
@@ -308,25 +340,32 @@ static int read_function(lua_State *L)
 const struct fn_facts *function_facts(struct host *h, int index, struct arena *a)
 {
     struct buf constants = BUF_EMPTY, in_code = BUF_EMPTY, numbers = BUF_EMPTY;
-    struct buf assignments = BUF_EMPTY;
+    struct buf assignments = BUF_EMPTY, method_names = BUF_EMPTY;
     struct arena scratch = {0};
-    struct reachable r = {&scratch, {0}, &constants, &in_code, &numbers, &assignments};
+    struct reachable r = {.arena = &scratch,
+                          .constants = &constants,
+                          .code_constants = &in_code,
+                          .code_numbers = &numbers,
+                          .assignments = &assignments,
+                          .method_names = &method_names};
     struct fn_facts *facts = arena_alloc(a, sizeof *facts);
     struct err e;
-    bool is_read = h->L != NULL && !h->spent &&
-                   host_run(h, read_function, &(struct reading){index, &r}, 0, &e) == 0 &&
-                   r.function.kind == ATOM_FILE_FUNCTION;
+    bool is_walked = h->L != NULL && !h->spent &&
+                     host_run(h, read_function, &(struct reading){index, &r}, 0, &e) == 0;
+    bool is_read = is_walked && r.function.kind == ATOM_FILE_FUNCTION;
 
     *facts = fn_facts_unknown;
     facts->constants = set_of_list(&constants, a);
     facts->code_constants = set_of_list(&in_code, a);
     facts->constants.is_open = facts->code_constants.is_open = !is_read;
+    facts->method_names = set_of_list(&method_names, a);
+    facts->method_names.is_open = !is_walked;
     facts->n_code_numbers = numbers.n / sizeof(double);
     facts->code_numbers = keep_list(&numbers, a);
-    if (is_read) {
-        facts->sets_state_of_parameter = fact_of(assigns_state(&assignments), false);
+    facts->sets_state_of_parameter = fact_of(assigns_state(&assignments), false);
+    if (is_read)
         interpret(&r, facts, a);
-    }
+    facts->uses_untyped_bytes = facts->uses_untyped_bytes && h->lacks_binary_words;
     buf_deinit(&assignments);
     arena_deinit(&scratch);
     return facts;

@@ -55,13 +55,22 @@ static const struct {
     {"rows(p=a) fields(k)", "local T = {} for i = 1, 5000 do T['k' .. i] = { n = i } end",
      "return T[v.k].n + ctx.db.p:get('a').n"},
     {"rows(p)", "", "local k = 'a' for _ = 1, 2 do ctx.db.p:get(k) k = k .. 'a' end"},
+    {"rows(p+?)", "",
+     "local r = { id = 'a' } for k, x in pairs(v) do r[k] = x end ctx.db.p:put(r)"},
 
     {"methods(emit) key(no)", "", "ctx:emit(v.keyword) ctx:emit({ key = ctx.key })"},
     {"key(no)", "", "ctx:emit(string.upper(v.key)) ctx:emit(v.key:match('(a)(b)'))"},
     {"key(yes)", "", "ctx:emit(v, { key = v.id })"},
     {"key(yes)", "local function out(c, o) c.emit(c, 1, o) end",
      "local o = {} o.key = 1 out(ctx, o)"},
-    {"key(unknown)", "", "ctx:emit(v, v.options)"},
+    {"key(unknown)", "", "ctx:emit(v, v.key and v.options)"},
+    {"key(no)", "local function send(c, ...) c:emit(...) end", "send(ctx, v)"},
+    {"key(unknown)", "", "ctx:emit(v, json(string.format([[{\"key\":%q}]], v.k)))"},
+    {"key(yes)", "local function f(c) c:emit(1, { key = 1 }) end",
+     "local on = { [false] = f } on[v.n > 3](ctx)"},
+    {"fields(a) methods(timer)", "local T = { [0.5] = 1, [null] = 2, [true] = 3, [{}] = 4, a = 5 }",
+     "ctx:timer('a', T[v.a])"},
+    {"methods(*)", "local T = { [function(c) c:timer('a', 1) end] = true }", "next(T)(ctx)"},
     {"methods(deadline timer)", "", "local c = ctx c:timer('a', 1) c.deadline(c, 'b', 2)"},
     {"methods()", "local o = { timer = function() end }", "o:timer()"},
     {"state(no)", "", "ctx.state.n = 1 ctx.state = {} ctx.state = nil"},
@@ -217,6 +226,26 @@ static void code_that_is_too_deep_is_unknown(void **state)
                           "f(ctx)"));
 }
 
+static void a_long_chain_of_copies_is_unknown(void **state)
+{
+    struct buf body = BUF_EMPTY;
+
+    for (int i = 0; i < 300; i++)
+        buf_append_str(&body, "v = copy(v) ");
+    buf_append_str(&body, "return v.a");
+    assert_true(has_facts(*state, "fields(*) deletion(unknown)", "", buf_cstr(&body)));
+    buf_deinit(&body);
+}
+
+static void a_field_is_no_method_of_an_escaped_ctx(void **state)
+{
+    struct fixture *fx = *state;
+
+    (void)facts_of(fx, "", "local o = setmetatable({ c = ctx }, {}) o.c:timer('a', o.deadline)");
+    assert_true(fn_calls_method(fx->fn, "timer"));
+    assert_false(fn_calls_method(fx->fn, "deadline"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -225,6 +254,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(many_constants_change_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(calls_do_not_multiply, setup, teardown),
         cmocka_unit_test_setup_teardown(code_that_is_too_deep_is_unknown, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_long_chain_of_copies_is_unknown, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_field_is_no_method_of_an_escaped_ctx, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
