@@ -198,7 +198,7 @@ class ReusedOffsets(Case):
             self.assertEqual(c.offset_fetch("g", "t", 0)[:2], (0, 0))
 
 
-class Shards(unittest.TestCase):
+class ShardedOlderCopy(unittest.TestCase):
     def test_an_older_copy_that_grows_before_a_shard_looks(self) -> None:
         server = Server("--topic", "t=2", "--topic", "out=1", "--shards", "j=2")
         job = server.file("j.lua", 'job "j" { version = 1 }\nfrom "t" :to "out"')
