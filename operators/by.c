@@ -117,7 +117,7 @@ const struct word word_by = {
     .kind = NODE_BY,
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_IMMEDIATE | TRAIT_PASSES_ROWS,
                .row_effects = ROWS_REKEYED},
-    .effects = {KEY_REPLACED, ORDER_IGNORED, DELETIONS_KEPT},
+    .effects = {.key = KEY_REPLACED, .order = ORDER_IGNORED, .deletions = DELETIONS_KEPT},
     .fields = by_fields,
     .gives = by_gives,
     .explain = by_says,

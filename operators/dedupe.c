@@ -484,7 +484,7 @@ const struct word word_dedupe = {
     .settings = settings,
     .size = sizeof(struct dedupe_settings),
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_IMMEDIATE, .for_events = "dedupe is"},
-    .effects = {KEY_KEPT, ORDER_OF_KEY, DELETIONS_FILTERED, .drops_duplicates = true},
+    .effects = {.key = KEY_KEPT, .order = ORDER_OF_KEY, .deletions = DELETIONS_FILTERED, .drops_duplicates = true},
     .fields = dedupe_fields,
     .shape = dedupe_shape,
     .explain = dedupe_says,

@@ -22,7 +22,7 @@ const struct word word_every = {
     .after = PLACE_FILE,
     .settings = settings,
     .kind = NODE_EVERY,
-    .effects = {KEY_REPLACED, ORDER_IGNORED, DELETIONS_ENDED},
+    .effects = {.key = KEY_REPLACED, .order = ORDER_IGNORED, .deletions = DELETIONS_ENDED},
     .id = every_id,
     .runs = &operator_passive,
 };

@@ -143,7 +143,7 @@ const struct word word_explode = {
     .size = sizeof(struct explode_settings),
     .traits = {.flags = TRAIT_KEEPS_FIELDS | TRAIT_STATELESS | TRAIT_IMMEDIATE | TRAIT_PASSES_ROWS,
                .row_effects = ROWS_FILTERED | ROWS_REBUILT | ROWS_REKEYED},
-    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_FILTERED},
+    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_FILTERED},
     .fields = explode_fields,
     .gives = explode_gives,
     .check_types = explode_check_types,

@@ -84,6 +84,6 @@ const struct word word_flatmap = {
     .size = sizeof(struct flatmap_settings),
     .traits = {.flags = TRAIT_STATELESS | TRAIT_IMMEDIATE | TRAIT_PASSES_ROWS,
                .row_effects = ROWS_FILTERED | ROWS_REBUILT | ROWS_REKEYED},
-    .effects = {KEY_BY_FUNCTION, ORDER_IGNORED, DELETIONS_FILTERED},
+    .effects = {.key = KEY_BY_FUNCTION, .order = ORDER_IGNORED, .deletions = DELETIONS_FILTERED},
     .runs = &operator_flatmap,
 };

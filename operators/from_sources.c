@@ -464,7 +464,7 @@ const struct word word_from = {
     .settings = settings,
     .kind = NODE_SOURCE,
     .traits = {.flags = TRAIT_KEEPS_FIELDS},
-    .effects = {KEY_REPLACED, ORDER_IGNORED, DELETIONS_KEPT},
+    .effects = {.key = KEY_REPLACED, .order = ORDER_IGNORED, .deletions = DELETIONS_KEPT},
     .fields = from_fields,
     .check = from_check,
     .receives = from_receives,

@@ -475,7 +475,7 @@ const struct word word_http = {
     .size = sizeof(struct plan_http),
     .sink = "http",
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_SINK},
-    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_ENDED},
+    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_ENDED},
     .check = http_check,
     .check_types = http_check_types,
     .lint = http_lint,

@@ -480,7 +480,7 @@ const struct word word_into = {
     .settings = settings,
     .kind = NODE_INTO,
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_SINK},
-    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_APPLIED},
+    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_APPLIED},
     .tables = into_tables,
     .fields = into_fields,
     .check_types = into_check_types,

@@ -597,7 +597,7 @@ const struct word word_join = {
     .size = sizeof(struct join_settings),
     .traits = {.flags = TRAIT_KEEPS_FIELDS | TRAIT_PASSES_ROWS | TRAIT_COUNTS_LATE,
                .row_effects = ROWS_FILTERED | ROWS_REBUILT},
-    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_FILTERED},
+    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_FILTERED},
     .tables = join_tables,
     .fields = join_fields,
     .refine = join_refine,

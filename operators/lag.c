@@ -259,7 +259,7 @@ const struct word word_lag = {
     .traits = {.flags = TRAIT_KEEPS_FIELDS | TRAIT_IMMEDIATE,
                .for_events = "lag is",
                .rules = RULE_BIT(RULE_NULLS)},
-    .effects = {KEY_KEPT, ORDER_OF_KEY, DELETIONS_KEPT},
+    .effects = {.key = KEY_KEPT, .order = ORDER_OF_KEY, .deletions = DELETIONS_KEPT},
     .fields = lag_fields,
     .check = lag_check,
     .gives = lag_gives,

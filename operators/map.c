@@ -52,6 +52,6 @@ const struct word word_map = {
     .traits = {.flags = TRAIT_SAME_CHANGE | TRAIT_STATELESS | TRAIT_IMMEDIATE | TRAIT_PASSES_ROWS,
                .row_effects = ROWS_FILTERED | ROWS_REBUILT | ROWS_REKEYED,
                .rules = RULE_BIT(RULE_NULLS)},
-    .effects = {KEY_BY_FUNCTION, ORDER_IGNORED, DELETIONS_BY_FUNCTION},
+    .effects = {.key = KEY_BY_FUNCTION, .order = ORDER_IGNORED, .deletions = DELETIONS_BY_FUNCTION},
     .runs = &operator_map,
 };

@@ -344,7 +344,7 @@ const struct word word_match = {
     .settings = settings,
     .kind = NODE_MATCH,
     .traits = {.flags = TRAIT_IMMEDIATE},
-    .effects = {KEY_BY_FUNCTION, ORDER_IGNORED, DELETIONS_ENDED},
+    .effects = {.key = KEY_BY_FUNCTION, .order = ORDER_IGNORED, .deletions = DELETIONS_ENDED},
     .tables = match_tables,
     .fields = match_fields,
     .check_types = match_check_types,

@@ -47,7 +47,7 @@ const struct word word_merge = {
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_MERGES | TRAIT_STATELESS | TRAIT_IMMEDIATE |
                         TRAIT_PASSES_ROWS,
                .row_effects = ROWS_FILTERED | ROWS_REBUILT | ROWS_REKEYED},
-    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_KEPT},
+    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_KEPT},
     .receives = merge_receives,
     .runs = &operator_merge,
 };

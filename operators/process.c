@@ -614,7 +614,7 @@ const struct word word_process = {
     .settings = settings,
     .size = sizeof(struct process_settings),
     .traits = {.flags = TRAIT_TIMERS, .rules = RULE_BIT(RULE_NULLS)},
-    .effects = {KEY_BY_FUNCTION, ORDER_OF_KEY, DELETIONS_ENDED},
+    .effects = {.key = KEY_BY_FUNCTION, .order = ORDER_OF_KEY, .deletions = DELETIONS_ENDED},
     .refine = process_refine,
     .fingerprint = process_means,
     .shape = process_shape,

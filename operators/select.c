@@ -172,7 +172,7 @@ const struct word word_select = {
     .size = sizeof(struct select_settings),
     .traits = {.flags = TRAIT_SAME_CHANGE | TRAIT_STATELESS | TRAIT_IMMEDIATE | TRAIT_PASSES_ROWS,
                .rules = RULE_BIT(RULE_NULLS)},
-    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_KEPT},
+    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_KEPT},
     .fields = assigned_fields,
     .gives = select_gives,
     .shard = select_shard,
@@ -188,7 +188,7 @@ const struct word word_set = {
     .traits = {.flags = TRAIT_KEEPS_FIELDS | TRAIT_SAME_CHANGE | TRAIT_STATELESS | TRAIT_IMMEDIATE |
                         TRAIT_PASSES_ROWS,
                .rules = RULE_BIT(RULE_NULLS) | RULE_BIT(RULE_SET_TOMBSTONES)},
-    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_KEPT},
+    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_KEPT},
     .fields = assigned_fields,
     .gives = set_gives,
     .shard = select_shard,

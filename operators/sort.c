@@ -272,7 +272,7 @@ const struct word word_sort = {
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_SAME_CHANGE | TRAIT_COUNTS_LATE,
                .for_events = "sorting by event time is",
                .waits = "sorted records"},
-    .effects = {KEY_KEPT, ORDER_SORTED, DELETIONS_KEPT},
+    .effects = {.key = KEY_KEPT, .order = ORDER_SORTED, .deletions = DELETIONS_KEPT},
     .shape = sort_shape,
     .details = sort_details,
     .shard = sort_shard,

@@ -54,6 +54,6 @@ const struct word word_split = {
     .size = sizeof(struct split_settings),
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_STATELESS | TRAIT_IMMEDIATE | TRAIT_PASSES_ROWS,
                .row_effects = ROWS_FILTERED | ROWS_REBUILT},
-    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_FILTERED},
+    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_FILTERED},
     .runs = &operator_split,
 };

@@ -624,7 +624,7 @@ const struct word word_to = {
     .settings = settings,
     .kind = NODE_TO,
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_SINK},
-    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_APPLIED},
+    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_APPLIED},
     .fields = to_fields,
     .check = to_check,
     .check_types = to_check_types,

@@ -61,6 +61,6 @@ const struct word word_where = {
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_SAME_CHANGE | TRAIT_STATELESS | TRAIT_IMMEDIATE |
                         TRAIT_PASSES_ROWS,
                .row_effects = ROWS_FILTERED},
-    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_FILTERED},
+    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_FILTERED},
     .runs = &operator_where,
 };

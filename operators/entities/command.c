@@ -407,7 +407,7 @@ const struct word word_command = {
     .settings = settings,
     .size = sizeof(struct plan_commands),
     .traits = {.flags = TRAIT_READ_ONLY | TRAIT_IMMEDIATE},
-    .effects = {KEY_REPLACED, ORDER_OF_KEY, DELETIONS_ENDED},
+    .effects = {.key = KEY_REPLACED, .order = ORDER_OF_KEY, .deletions = DELETIONS_ENDED},
     .check = commands_check,
     .explain = commands_explain,
     .runs = &operator_command,

@@ -303,7 +303,7 @@ const struct word word_entity = {
     .settings = settings,
     .size = sizeof(struct plan_entity),
     .traits = {.flags = TRAIT_READ_ONLY | TRAIT_SAME_VALUE | TRAIT_IMMEDIATE},
-    .effects = {KEY_KEPT, ORDER_OF_KEY, DELETIONS_KEPT},
+    .effects = {.key = KEY_KEPT, .order = ORDER_OF_KEY, .deletions = DELETIONS_KEPT},
     .gives = entity_gives,
     .shape = entity_shape,
     .details = entity_details,

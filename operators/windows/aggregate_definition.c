@@ -222,7 +222,7 @@ const struct word word_aggregate = {
     .settings = settings,
     .kind = NODE_AGGREGATE,
     .traits = {.flags = TRAIT_COUNTS_LATE},
-    .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_ENDED},
+    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_ENDED},
     .tables = aggregate_tables,
     .fields = aggregate_fields,
     .refine = aggregate_refine,

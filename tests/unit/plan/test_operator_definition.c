@@ -52,12 +52,13 @@ static void given_language(struct fixture *f)
 
     memset(f, 0, sizeof *f);
     memcpy(f->rows, probe_settings, sizeof f->rows);
-    f->probe = (struct word){.name = "probe",
-                             TEXTS,
-                             .settings = f->rows,
-                             .size = sizeof(struct probe),
-                             .effects = {KEY_KEPT, ORDER_IGNORED, DELETIONS_KEPT},
-                             .runs = &operator_passive};
+    f->probe = (struct word){
+        .name = "probe",
+        TEXTS,
+        .settings = f->rows,
+        .size = sizeof(struct probe),
+        .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_KEPT},
+        .runs = &operator_passive};
     f->words[n++] = &f->probe;
     for (const struct word *const *w = job_language.words; *w != NULL; w++)
         if (*w != word_named("explode"))
