@@ -196,7 +196,7 @@ static bool is_only_nil_or_empty(struct values v)
     return true;
 }
 
-// Options can be parsed from a text, as by json().
+// Returns whether a string constant contains "key", as JSON with the options of ctx:emit would.
 static bool has_key_in_text(const struct name_set *constants)
 {
     for (const struct bytes *c = constants->names; c < constants->names + constants->n; c++)
