@@ -67,7 +67,7 @@ class Hosting:
     def install(self, service, sinks: dict):
         """Writes the files of every node."""
         topics = {t: {"partitions": n, "retention": "forever"} for t, n in service.topics.items()}
-        jobs = service.jobs_on(type(self))
+        jobs = service.deployed_jobs()
         self.job = jobs[0].name
         shared = {"jobs": [f"{job.name}.lua" for job in jobs], "sinks": sinks}
         if self.has_shards:
@@ -239,9 +239,10 @@ class ThreeNodes(PeerSecret, Hosting):
 
 HOSTINGS = {h.name: h for h in (Hosting, LocalShards, External, Replicated, ThreeNodes)}
 
-# The release that introduced each interface which events and checks use.
+# The release that introduced each interface which jobs, events and checks use.
 CAPABILITIES = dict.fromkeys(
-    ("serving-probe", "clock-skew", "token-rotation", "peer-secrets", "read-repair"), (0, 3, 0)
+    "serving-probe clock-skew token-rotation peer-secrets read-repair table-changelog".split(),
+    (0, 3, 0),
 )
 
 

@@ -8,13 +8,15 @@ import json
 import random
 import sqlite3
 import struct
-from collections import Counter, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable
 from contextlib import closing
+from decimal import Decimal
 from pathlib import Path
 from typing import NamedTuple
 
 from tests.lifecycle import formats
+from tests.lifecycle.hostings import CAPABILITIES
 from tests.lifecycle.machines import Unavailable
 from tests.lifecycle.oracle import Log, Rows
 from tests.support.postgres_test_server import SqlError
@@ -60,6 +62,11 @@ class Service:
     def features_on(cls, hosting) -> set[str]:
         features = {feature for j in cls.jobs_on(hosting) for feature in j.features}
         return features if hosting.has_shards else features - {"shards"}
+
+    def deployed_jobs(self) -> list[Job]:
+        """Returns the jobs that both the hosting and the binary can run."""
+        lacking = set(CAPABILITIES) - self.life.capabilities
+        return [j for j in self.jobs_on(self.life.hosting) if lacking.isdisjoint(j.features)]
 
     def prepare(self):
         """Creates what the jobs need before they start."""
@@ -131,6 +138,7 @@ class Shop(Service):
     jobs = [
         job("orders", "entity saga deadline view mirror append webhook"),
         job("reviews", "json changelog lookup-join aggregate webhook validation shards"),
+        job("auctions", "entity typed-events table-changelog aggregate"),
     ]
     topics = {"products": 1, "reviews": 2, "reviews.published": 2}
     strict_input, webhook = ("reviews", "reviews"), ("reviews", "/reviews")
@@ -149,6 +157,9 @@ class Shop(Service):
         self.review_hooks = self.hook("/reviews", "product")
         self.published = self.topic("reviews.published")
         self.events = self.topic("orders.events", self.decode_event)
+        self.has_auctions = any(j.name == "auctions" for j in self.deployed_jobs())
+        if self.has_auctions:
+            self.lots, self.debts = self.table("auctions/lots"), self.table("auctions/debts")
 
     @staticmethod
     def decode_event(record) -> tuple:
@@ -178,6 +189,21 @@ class Shop(Service):
         if self.round % 3 == 0:
             self.reward()
         self.review(self.rng.choice(self.PRODUCTS))
+        if self.has_auctions:
+            self.bid(self.rng.choice(self.PRODUCTS), self.rng.choice(self.ACCOUNTS))
+
+    def bid(self, lot: str, bidder: str):
+        """Bids more than the best bid. As strings, 9.50 would stay above 10.25."""
+        best = self.lots.get(lot)
+        amount = Decimal(best[1] if best else "8.00") + Decimal("0.75") * self.rng.randint(1, 3)
+        self.lots.put(lot, (bidder, str(amount)))
+        bids = defaultdict(list)
+        for leader, owed in filter(None, map(self.lots.get, self.PRODUCTS)):
+            bids[leader].append(Decimal(owed))
+        self.debts.replace({name: (len(owed), str(sum(owed))) for name, owed in bids.items()})
+        params = {"id": lot, "bidder": bidder, "amount": str(amount)}
+        command = "bid" if best else "open"
+        self.unsent.append(self.life.clients.command("auctions", command, params, {"status": 200}))
 
     def reward(self) -> Callable[[], None]:
         """Returns the call that sends the command, which may be repeated at any time."""
