@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/plan/plan_lookup_joins.h"
 
+#include "runtime/plan/effects/effects.h"
+
 bool plan_reaches(const struct plan *p, int from, int to)
 {
     for (int k = 0; from < to && k < p->nodes[to].n_inputs; k++)
@@ -28,11 +30,14 @@ bool plan_fills(const struct plan *p, int node, int table)
         if (source >= 0 && plan_fills(p, node, source))
             return true;
     }
+    if (t->history != NULL && plan_node_uses(n, table, TABLE_FN_WRITE))
+        return true;
     return t->select == NULL &&
            (plan_node_writes(n, table) || (!n->native && !has_native_writer(p, table)));
 }
 
-bool plan_source_fills(const struct plan *p, int source, int table)
+// Returns whether the source's records reach a writer of the table.
+static bool source_fills(const struct plan *p, int source, int table)
 {
     for (int i = source; i < p->n_nodes; i++)
         if (plan_fills(p, i, table) && plan_reaches(p, source, i))
@@ -45,7 +50,7 @@ static bool joins(const struct plan *p, int reader, int writer, enum plan_trait 
 {
     for (int i = reader; i < p->n_nodes; i++)
         if (plan_node_has(&p->nodes[i], trait) && plan_reaches(p, reader, i) &&
-            plan_source_fills(p, writer, p->nodes[i].traits.table))
+            source_fills(p, writer, p->nodes[i].traits.table))
             return true;
     return false;
 }
@@ -68,7 +73,7 @@ static bool may_look_up(const struct plan *p, int reader, int writer)
     }
     for (int t = 0; t < p->n_tables; t++)
         fills = fills || (p->tables[t].aggregate < 0 && has_native_writer(p, t) &&
-                          plan_source_fills(p, writer, t) && !plan_source_fills(p, reader, t));
+                          source_fills(p, writer, t) && !source_fills(p, reader, t));
     return calls && fills;
 }
 

@@ -4,8 +4,9 @@
 // dependencies, which decide the order of merging sources and when a temporal join must wait.
 //
 // A function counts as a writer of the tables that no operator writes, and as a reader of those
-// that operators write. Its exact sets (effects/effects.h) are not used here, because another order
-// of merging would change the results of a job's next rebuild.
+// that operators write. Its exact sets (effects/effects.h) only add the tables with a history, for
+// which a temporal join must wait. Elsewhere, another order of merging would change the results of
+// a job's next rebuild without making them more right.
 #ifndef LEAT_PLAN_PLAN_LOOKUP_JOINS_H
 #define LEAT_PLAN_PLAN_LOOKUP_JOINS_H
 
@@ -16,8 +17,6 @@ bool plan_reaches(const struct plan *p, int from, int to);
 // Returns whether the node writes the table, or runs Lua while no operator writes the table.
 // A materialized view is filled by the nodes that fill the tables that it reads.
 bool plan_fills(const struct plan *p, int node, int table);
-// Returns whether the source's records reach a writer of the table.
-bool plan_source_fills(const struct plan *p, int source, int table);
 // Returns whether the source writes a table that the records of another source look up. It returns
 // false for two sources that look up each other's tables.
 bool plan_is_table_source(const struct plan *p, int source);

@@ -16,10 +16,13 @@ static bool reads(struct plan_node *n, int table)
 // that a failure could change.
 static bool shares_source(const struct plan *p, int node, int table)
 {
-    for (int i = 0; i < node; i++)
-        if (p->nodes[i].kind == NODE_SOURCE && plan_reaches(p, i, node) &&
-            plan_source_fills(p, i, table))
-            return true;
+    for (int source = 0; source < node; source++) {
+        if (p->nodes[source].kind != NODE_SOURCE || !plan_reaches(p, source, node))
+            continue;
+        for (int i = source; i < p->n_nodes; i++)
+            if (plan_node_feeds(p, &p->nodes[i], table) && plan_reaches(p, source, i))
+                return true;
+    }
     return false;
 }
 
