@@ -110,13 +110,10 @@ static bool can_run_everywhere(const struct analysis *a, int node)
 
     if (n->kind == NODE_TO || a->uses_db[node] || partitioned_source(a, node) != NULL)
         return false;
-    for (int t = 0; t < a->plan->n_tables; t++) {
-        bool uses =
-            plan_node_writes(n, t) || (plan_node_has(n, TRAIT_LOOKS_UP) && n->traits.table == t);
-
-        if (uses && !is_broadcast_table(a, t))
+    for (int t = 0; t < a->plan->n_tables; t++)
+        if (plan_node_uses(n, t, TABLE_STORE | TABLE_LOOKUP | TABLE_AS_OF) &&
+            !is_broadcast_table(a, t))
             return false;
-    }
     return true;
 }
 
@@ -365,7 +362,7 @@ static bool touches(const struct analysis *a, int node, int table)
     if (t->broadcast)
         return false;
     return a->uses_db[node] || (plan_node_writes(n, table) && t->aggregate < 0) ||
-           (plan_node_has(n, TRAIT_LOOKS_UP) && n->traits.table == table);
+           plan_node_uses(n, table, TABLE_LOOKUP | TABLE_AS_OF);
 }
 
 static int reject_table(const struct analysis *a, int node, int table, struct err *e)
