@@ -150,8 +150,8 @@ struct source_ops {
     // Opening cannot fail: a partition that cannot be reached says so whenever it is used.
     struct source_partition *(*open)(struct source *s, const char *topic, struct uuid id,
                                      int32_t partition);
-    // Forgets the marks of a topic, as if none of it had been read. May be NULL.
-    void (*forget)(struct source *s, const char *topic);
+    // Forgets a topic's marks, for `leat inputs resume` with the id `request`, or 0. May be NULL.
+    void (*forget)(struct source *s, const char *topic, int64_t request);
     // After how many ms the job should look again. NULL if the job is woken when records arrive.
     int64_t (*poll_ms)(struct source *s);
 };

@@ -11,6 +11,7 @@
 #include "runtime/base/lock_assertions.h"
 #include "runtime/base/thread_start.h"
 #include "runtime/base/trace.h"
+#include "runtime/connect/postgres/column_set.h"
 #include "runtime/connect/postgres/pg_session.h"
 #include "runtime/db/commit_gate.h"
 
@@ -79,6 +80,14 @@ void pg_receiver_deinit(struct pg_receiver *f)
     heap_free(f->path);
 }
 
+static void spend_requests(struct pg_receiver *f)
+{
+    ASSERT_LOCKED(&f->lock);
+    f->resumed = false;
+    for (int i = 0; i < f->n_sources; i++)
+        f->sources[i].is_spent = true;
+}
+
 void pg_receiver_report(struct pg_receiver *f, enum pg_receiver_state state, const char *why)
 {
     pthread_mutex_lock(&f->lock);
@@ -87,7 +96,8 @@ void pg_receiver_report(struct pg_receiver *f, enum pg_receiver_state state, con
     if (state == PG_RECEIVER_STREAMING || (moved && f->state == PG_RECEIVER_STOPPED))
         f->since_ms = clock_mono_ms(f->host.clock);
     f->state = state;
-    f->resumed = f->resumed && state != PG_RECEIVER_STREAMING;
+    if (state == PG_RECEIVER_STREAMING && f->resumed)
+        spend_requests(f);
     f->behind = f->behind || state != PG_RECEIVER_STREAMING;
     snprintf(f->why, sizeof f->why, "%s", why);
     pthread_mutex_unlock(&f->lock);
@@ -103,11 +113,27 @@ bool pg_receiver_is_resumed(struct pg_receiver *f)
     return resumed;
 }
 
-void pg_receiver_end_resume(struct pg_receiver *f)
+bool pg_receiver_repeats_requests(struct pg_receiver *f, const char *spent)
+{
+    bool repeats = true;
+    char id[sizeof "-9223372036854775808"];
+
+    pthread_mutex_lock(&f->lock);
+    for (int i = 0; i < f->n_sources && repeats; i++) {
+        snprintf(id, sizeof id, "%lld", (long long)f->sources[i].request);
+        repeats = f->sources[i].request == 0 || column_set_has(spent, bytes_str(id));
+    }
+    pthread_mutex_unlock(&f->lock);
+    return repeats;
+}
+
+void pg_receiver_end_resume(struct pg_receiver *f, struct buf *spent)
 {
     pthread_mutex_lock(&f->lock);
-    f->resume_ended = f->resume_ended || f->resumed;
-    f->resumed = false;
+    for (int i = 0; i < f->n_sources; i++)
+        if (f->sources[i].request != 0)
+            buf_printf(spent, "%lld" COLUMN_SET_END, (long long)f->sources[i].request);
+    spend_requests(f);
     pthread_mutex_unlock(&f->lock);
 }
 
@@ -208,17 +234,20 @@ int pg_receiver_poll(struct pg_receiver *f, struct spool_stream *streams, struct
     rc = f->resume_ended ? 0 : wait_reason(f, e);
     f->resume_ended = false;
     pthread_mutex_unlock(&f->lock);
-    f->resuming = f->resuming && rc != 0 && rc != LEAT_ESTOPPED;
     return rc;
 }
 
-// The job calls this repeatedly while `leat inputs resume` is pending; only the first call counts.
-void pg_receiver_resume(struct pg_receiver *f)
+void pg_receiver_resume(struct pg_receiver *f, int source, int64_t request)
 {
-    if (f->resuming)
-        return;
-    f->resuming = true;
+    struct pg_receiver_source *s = &f->sources[source];
+
     pthread_mutex_lock(&f->lock);
-    f->resumed = f->state != PG_RECEIVER_STREAMING;
+    bool streams = f->state == PG_RECEIVER_STREAMING;
+    if (request != s->request) {
+        s->request = request;
+        s->is_spent = streams;
+        f->resumed = !streams;
+    }
+    f->resume_ended = s->is_spent && !streams;
     pthread_mutex_unlock(&f->lock);
 }

@@ -31,6 +31,8 @@ struct pg_receiver_source {
     struct spool_stream stream;        // queue offsets at the last commit; zero before the first
     int64_t committed;                 // the job's committed offset; 0: not reported yet
     int64_t confirmed;                 // the part of `committed` that no takeover can discard
+    int64_t request;                   // the id of the last `leat inputs resume`, or 0
+    bool is_spent;                     // that request can waive nothing more
     char warning[ERR_TEXT_MAX];        // the columns that the job uses and does not get, or ""
     char lost_columns[ERR_TEXT_MAX];   // the used columns that the table has had, and has no longer
     char base64_warning[ERR_TEXT_MAX]; // set if bytea columns reach blob columns as base64
@@ -46,7 +48,6 @@ struct pg_receiver {
     struct db_lock owner; // keeps a second version of the job from using the local queue
     pthread_t thread;
     bool started;
-    bool resuming; // the job waits for the outcome of pg_receiver_resume
     int stop_fd;
     struct stream_failures failures; // used by the receiver thread only
 
@@ -56,7 +57,7 @@ struct pg_receiver {
     char clean_error[ERR_TEXT_MAX]; // why processed outbox rows cannot be deleted or marked, or ""
     int64_t since_ms;               // when `state` began; if STREAMING, the last response
     bool resumed;                   // `leat inputs resume` was run; cleared once STREAMING
-    bool resume_ended;              // it has ended at a condition that it does not waive
+    bool resume_ended;              // the next poll completes a request that is spent
     bool behind;       // the receiver has not caught up with the server since it connected
     int64_t wal_bytes; // WAL retained by the slot; -1: unknown
 };
@@ -75,14 +76,19 @@ void pg_receiver_deinit(struct pg_receiver *f);
 // Fails with the reason if the job has no records left and PostgreSQL is not being streamed.
 int pg_receiver_poll(struct pg_receiver *f, struct spool_stream *streams,
                      struct err *e) LEAT_CHECKED;
-void pg_receiver_resume(struct pg_receiver *f);
+// Passes on a `leat inputs resume` for a source. The job repeats this before each poll until that
+// request is complete.
+void pg_receiver_resume(struct pg_receiver *f, int source, int64_t request);
 
 // --- for the receiver thread ---
 
 void pg_receiver_report(struct pg_receiver *f, enum pg_receiver_state state, const char *why);
 bool pg_receiver_is_resumed(struct pg_receiver *f);
-// Completes a pending `leat inputs resume` although nothing streams, so that another can follow.
-void pg_receiver_end_resume(struct pg_receiver *f);
+// Returns whether `spent`, which pg_receiver_end_resume has written, has all current requests.
+bool pg_receiver_repeats_requests(struct pg_receiver *f, const char *spent);
+// Completes each pending `leat inputs resume` although nothing streams, so that another can follow.
+// Appends their ids to `spent`.
+void pg_receiver_end_resume(struct pg_receiver *f, struct buf *spent);
 // Sleeps for `ms`. Returns LEAT_ECANCELED if the job stops meanwhile.
 int pg_receiver_pause(struct pg_receiver *f, int ms) LEAT_CHECKED;
 

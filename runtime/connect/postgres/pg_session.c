@@ -26,7 +26,7 @@ enum {
 
 static const char *const session_note_names[PG_SESSION_NOTES] = {
     "database", "slot",    "timeline", "lsn",     "time",  "went back", "publication",
-    "options",  "sources", "stuck",    "redated", "shown", "waived"};
+    "options",  "sources", "stuck",    "redated", "shown", "waived",    "spent"};
 static const char *const table_note_names[TABLE_NOTES] = {
     "read", "tie", "shape", "handles", "stuck", "columns", "children", "repeats"};
 

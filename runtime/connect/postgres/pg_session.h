@@ -53,6 +53,7 @@ enum pg_session_note {
     NOTE_REDATED,     // the LSN of the last commit whose time was not trusted
     NOTE_SHOWN,       // the condition that `leat inputs resume` would waive (waivers.c)
     NOTE_WAIVED,      // the conditions that it has waived, in the form of column_set.h
+    NOTE_SPENT,       // the ids of the requests that preceded NOTE_SHOWN, in the same form
     PG_SESSION_NOTES
 };
 
@@ -104,7 +105,8 @@ struct pg_session_publication {
 struct pg_session {
     struct pg_receiver *receiver;
     const struct plan_postgres *plan;
-    bool resumed; // `leat inputs resume` has allowed a new snapshot despite lost changes
+    bool resumed;        // `leat inputs resume` has allowed a new snapshot despite lost changes
+    bool repeats_resume; // the pending `leat inputs resume` preceded NOTE_SHOWN
     const char *needed_waivers; // the part of NOTE_WAIVED that waivers_require has used
     const char *unwaived;       // the condition for which waivers_require has failed, or NULL
     struct spool *spool;

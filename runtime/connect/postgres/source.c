@@ -180,14 +180,15 @@ static struct source_partition *source_open(struct source *src, const char *topi
     return &p->base;
 }
 
-static void source_forget(struct source *src, const char *topic)
+static void source_forget(struct source *src, const char *topic, int64_t request)
 {
     struct source *next = of(src)->link.next;
+    int i = index_of(of(src), topic);
 
-    if (index_of(of(src), topic) >= 0)
-        pg_receiver_resume(&of(src)->receiver);
+    if (i >= 0)
+        pg_receiver_resume(&of(src)->receiver, i, request);
     else if (next->ops->forget != NULL)
-        next->ops->forget(next, topic);
+        next->ops->forget(next, topic, request);
 }
 
 static int64_t source_poll(struct source *src)

@@ -9,7 +9,10 @@
 //   the handshake meets another one     becomes it     stays; the resume is used up
 //   the handshake succeeds              is cleared     keeps those that the snapshot still needs
 //
-// Both notes are in the spool, since the server may restart between a message and the command.
+// All requests that are pending when NOTE_SHOWN changes are used up, also those for other tables.
+// NOTE_SPENT lists them, in case the server stops before the job has recorded that.
+//
+// The notes are in the spool, since the server may restart between a message and the command.
 #include "runtime/connect/postgres/pg_session.h"
 
 #include "runtime/connect/postgres/column_set.h"
@@ -24,8 +27,11 @@ static bool is_waived(struct pg_session *v, const char *condition)
 void waivers_begin(struct pg_session *v)
 {
     const char *shown = buf_cstr(&v->notes[NOTE_SHOWN]);
+    bool is_requested = pg_receiver_is_resumed(v->receiver);
 
-    if (pg_receiver_is_resumed(v->receiver) && !is_waived(v, shown))
+    v->repeats_resume =
+        is_requested && pg_receiver_repeats_requests(v->receiver, buf_cstr(&v->notes[NOTE_SPENT]));
+    if (is_requested && !v->repeats_resume && !is_waived(v, shown))
         buf_printf(&v->notes[NOTE_WAIVED], "%s" COLUMN_SET_END, shown);
     v->resumed = is_waived(v, GAP);
     v->needed_waivers = "";
@@ -45,16 +51,22 @@ int waivers_require(struct pg_session *v, const char *condition, struct err *e)
 void waivers_end(struct pg_session *v)
 {
     buf_clear(&v->notes[NOTE_SHOWN]);
+    buf_clear(&v->notes[NOTE_SPENT]);
     pg_session_set_note(&v->notes[NOTE_WAIVED], v->needed_waivers);
 }
 
 int waivers_note_failure(struct pg_session *v, int failure, struct err *e)
 {
     const char *condition = failure == LEAT_ESTOPPED ? GAP : v->unwaived;
+    struct buf spent = BUF_EMPTY;
 
-    if (condition == NULL || strcmp(condition, buf_cstr(&v->notes[NOTE_SHOWN])) == 0)
+    if (condition == NULL ||
+        (strcmp(condition, buf_cstr(&v->notes[NOTE_SHOWN])) == 0 && !v->repeats_resume))
         return failure;
-    int rc = pg_session_abort(v, NULL, NOTE_SHOWN, condition, e);
-    pg_receiver_end_resume(v->receiver);
+    pg_receiver_end_resume(v->receiver, &spent);
+    int rc = pg_session_abort(v, NULL, NOTE_SPENT, buf_cstr(&spent), e);
+    if (rc == 0)
+        rc = pg_session_abort(v, NULL, NOTE_SHOWN, condition, e);
+    buf_deinit(&spent);
     return rc != 0 ? rc : failure;
 }

@@ -133,7 +133,7 @@ static struct source_partition *source_open(struct source *src, const char *topi
     return &p->base;
 }
 
-static void source_forget(struct source *src, const char *topic)
+static void source_forget(struct source *src, const char *topic, int64_t request)
 {
     struct outbox_file *f = find(of(src), topic);
     struct source *next = of(src)->link.next;
@@ -141,7 +141,7 @@ static void source_forget(struct source *src, const char *topic)
     if (f != NULL)
         outbox_file_forget(f);
     else if (next->ops->forget != NULL)
-        next->ops->forget(next, topic);
+        next->ops->forget(next, topic, request);
 }
 
 static int64_t source_poll(struct source *src)

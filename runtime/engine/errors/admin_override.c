@@ -86,7 +86,7 @@ static int mark_is_valid(struct source *s, struct source_partition *log,
         return 1;
     int rc = log->ops->resume(log, was->mark, e);
     if (s->ops->forget != NULL)
-        s->ops->forget(s, was->topic);
+        s->ops->forget(s, was->topic, 0);
     return rc == LEAT_ESTOPPED ? 0 : rc != 0 && log->ops->remote != NULL ? rc : 1;
 }
 
@@ -208,7 +208,7 @@ static int reposition_all(struct repositioning *p, struct err *e)
     int rc;
 
     if (p->ruling != NULL && ops->forget != NULL) // clear the source's remembered error
-        ops->forget(p->c->source, p->stored_offsets.topic);
+        ops->forget(p->c->source, p->stored_offsets.topic, p->ruling->id);
     rc = ops->topic(p->c->source, p->stored_offsets.topic, &p->topic, e);
     if (rc == 0)
         rc = p->c->store->ops->offsets(p->c->store, collect_offset, &p->stored_offsets, e);
@@ -255,12 +255,30 @@ static int override_input(const struct override_context *c, const struct plan_so
     return rc == LEAT_ENOTFOUND ? 0 : rc; // a missing topic is reported later, by inputs_open
 }
 
+// Tells the source of all pending overrides before it acts on the first, since several inputs may
+// share a connection. None of them was meant for a problem that only the first one uncovers.
+static int announce_overrides(const struct override_context *c, struct err *e)
+{
+    for (const struct plan_node *n = c->plan->nodes; n < c->plan->nodes + c->plan->n_nodes; n++) {
+        struct ruling r;
+
+        if (n->kind != NODE_SOURCE || c->source->ops->forget == NULL)
+            continue;
+        int rc = c->store->ops->ruling_get(c->store, false, n->source.topic, &r, e);
+        if (rc < 0)
+            return rc;
+        if (rc == 1)
+            c->source->ops->forget(c->source, n->source.topic, r.id);
+    }
+    return 0;
+}
+
 int override_inputs(const struct override_context *c, struct err *e)
 {
-    int rc = 0;
-
     if (c->store->ops->ruling_get == NULL)
         return 0;
+
+    int rc = announce_overrides(c, e);
     for (int i = 0; i < c->plan->n_nodes && rc == 0; i++)
         if (c->plan->nodes[i].kind == NODE_SOURCE)
             rc = override_input(c, &c->plan->nodes[i].source, e);

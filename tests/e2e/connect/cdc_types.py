@@ -2,8 +2,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests that captured values keep their types, and that missing columns are reported."""
 import json
+import sqlite3
 import sys
 import unittest
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -266,6 +268,39 @@ class Types(unittest.TestCase):
         self.app.sql("alter table t rename total to amount; insert into t values (2, 6)")
         self.server.wait_job("j", lambda job: "the column total (renamed" in job["why"])
         self.assertEqual(self.app.one("select count(*) from log"), "1")
+
+    def test_resumes_that_are_pending_together_waive_one_condition(self) -> None:
+        def resume(*tables: str) -> None:
+            for table in tables:
+                leat("inputs", "resume", "j", table, "--reason", "x", "--data", self.server.data)
+
+        self.app.sql("create table t (id int primary key, a int); insert into t values (1, 5);"
+                     "create table u (id int primary key, b int); insert into u values (1, 6)")
+        self.start("""rows "t" :into(table "t" "id integer primary key, a integer")
+                      rows "u" :into(table "u" "id integer primary key, b integer")""")
+        self.expect("select a, b from t, u", (5, 6))
+        self.server.terminate()
+        self.app.sql("alter table t drop a; alter table u drop b")
+        self.server.start()
+        self.server.wait_job("j", lambda job: "the column a," in job["why"])
+        self.server.terminate()
+        resume("t", "u")
+        self.server.start()
+        pending = "select count(*) from _leat_rulings where done_at is null"
+        self.expect(pending, (0,))
+        self.assertEqual(self.rows("select b from u"), [(6,)])
+        self.server.wait_job("j", lambda job: "the column b," in job["why"])
+
+        # As if the server had stopped before the job recorded the outcome.
+        self.server.terminate()
+        with closing(sqlite3.connect(Path(self.server.data) / "jobs/j/1.db")) as db, db:
+            db.execute("update _leat_rulings set done_at = null")
+        self.server.start()
+        self.expect(pending, (0,))
+        self.assertEqual(self.rows("select b from u"), [(6,)])
+        self.server.wait_job("j", lambda job: "the column b," in job["why"])
+        resume("u")
+        self.expect("select a, b from t, u", (None, None))
 
     def test_a_version_that_uses_a_lost_column_does_not_take_over_unnoticed(self) -> None:
         def command(*args: str, code: int = 0) -> str:
