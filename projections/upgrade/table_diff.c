@@ -35,9 +35,10 @@ struct table_diff {
     struct arena arena;
     struct lineage lineage;
     struct pair pair;
-    const char **reasons; // for each operator and table: why it may differ, or NULL
-    int64_t parked;       // the number of records that failed in only one job version
-    int64_t watermark;    // the later of the two versions' watermarks
+    const char **reasons;  // for each operator and table: why it may differ, or NULL
+    const char **vanished; // for each: a note on a vanished field that it depends on, or NULL
+    int64_t parked;        // the number of records that failed in only one job version
+    int64_t watermark;     // the later of the two versions' watermarks
     atomic_bool cancelled;
 };
 
@@ -405,6 +406,8 @@ int table_diff_run(struct table_diff *d, struct buf *json, struct buf *unexplain
         choose_columns(d, part, &c);
         compare_rows(d, owner, &c);
         const char *emptied = emptied_column(d, &c);
+        if (emptied == NULL)
+            emptied = d->vanished[part];
         const char *reason = emptied != NULL ? NULL : reason_for(d, part, &c);
         long long differ = c.changed + c.only_old + c.only_new;
         if (d->pair.err.code == 0)
@@ -430,7 +433,8 @@ static int is_cancelled(void *arg)
     return atomic_load(&((struct table_diff *)arg)->cancelled);
 }
 
-struct table_diff *table_diff_open(const struct plan *p, const char *new_path, const char *old_path)
+struct table_diff *table_diff_open(const struct plan *p, const char *new_path, const char *old_path,
+                                   const char *const *vanished)
 {
     struct table_diff *d = heap_zalloc(sizeof *d);
     struct err *e = &d->pair.err;
@@ -447,6 +451,12 @@ struct table_diff *table_diff_open(const struct plan *p, const char *new_path, c
     if (e->code != 0 || missing_state_lineage(&d->lineage, p, old_path, &d->arena, e) != 0 ||
         find_reasons(d, new_path, old_path, e) != 0)
         return d;
+    d->vanished = arena_zalloc(&d->arena, ((size_t)d->lineage.n + 1) * sizeof *d->vanished);
+    for (int i = 0; vanished != NULL && i < p->n_nodes; i++)
+        if (vanished[i] != NULL && d->vanished[i] == NULL) { // the first use is the one to name
+            d->vanished[i] = arena_printf(&d->arena, " (%s)", vanished[i]);
+            propagate(&d->lineage, d->vanished);
+        }
     sqlite3_progress_handler(db_handle(d->pair.db), 1000, is_cancelled, d);
     return d;
 }

@@ -135,6 +135,7 @@ static void destroy(struct http_job *h)
     reader_pool_deinit(&j->readers);
     hosted_job_unload(j);
     commit_gate_release(j->http.gate);
+    arena_deinit(&j->vanished.arena);
     heap_free(j->file);
     heap_free(j->db);
     heap_free(j);
@@ -496,6 +497,18 @@ static int hand_over_views(const struct hosted_job *j, const struct job_versions
     return 0;
 }
 
+// Compares the schemas with those of the version that is replaced, or of this version's last run.
+static void warn_of_vanished_fields(struct hosted_job *j, int runs, const char *data_dir)
+{
+    int version = runs > 0 && runs < j->plan->version ? runs : j->plan->version;
+    char *path = job_version_path(data_dir, plan_instance(j->plan), version);
+
+    vanished_fields_find(&j->vanished, j->plan, path);
+    if (j->vanished.warning[0] != 0)
+        trace_job(TRACE_WARN, plan_instance(j->plan), "%s", j->vanished.warning);
+    heap_free(path);
+}
+
 int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct err *e)
 {
     struct jobfile_options options;
@@ -516,6 +529,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
     }
     options = options_of(j, host);
     upgrade_report_log_job(host->data_dir, j->plan);
+    warn_of_vanished_fields(j, v.runs, host->data_dir);
     rc = jobfile_open(&store, j->plan, &options, e);
     if (rc == 0 && j->understudy == NULL)
         rc = hand_over_views(j, &v, host->data_dir, store, e);
@@ -746,6 +760,8 @@ static void write_newer(struct hosted_job *j, struct buf *out)
     struct buf newer = BUF_EMPTY;
 
     job_subjects_warnings(j, &newer);
+    if (j->vanished.warning[0] != 0)
+        buf_printf(&newer, "%s%s", newer.n > 0 ? "; " : "", j->vanished.warning);
     json_put_text(out, "schema_note", buf_cstr(&newer));
     buf_deinit(&newer);
 }

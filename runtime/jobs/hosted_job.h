@@ -21,6 +21,7 @@
 #include "runtime/jobs/fallback_reader.h"
 #include "runtime/jobs/hosted_sinks.h"
 #include "runtime/jobs/lifecycle.h"
+#include "runtime/jobs/vanished_fields.h"
 #include "runtime/jobs/worker.h"
 #include "scripts/script.h"
 
@@ -53,6 +54,7 @@ struct hosted_job {
     char why[ERR_TEXT_MAX]; // why the job is not running, for display only
     int64_t missed_ms; // when a missing subject was last looked for, as in struct job_status
     char note[ERR_TEXT_MAX]; // why the last reload failed; empty if none did
+    struct vanished_fields vanished; // what hosted_job_start has found
     struct http_job http;    // its count of holds is the count for the whole job
     struct reader_pool readers;
     int64_t next_try_ms;     // when a job that is far behind takes the next dry run; for its thread

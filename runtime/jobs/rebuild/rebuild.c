@@ -411,7 +411,8 @@ static bool check_tables(struct rebuild *r)
         return false;
     }
     if (r->check == NULL)
-        r->check = table_comparison_start(r->host.data_dir, plan_of(r), r->from);
+        r->check =
+            table_comparison_start(r->host.data_dir, plan_of(r), r->from, r->next->vanished.notes);
     if (table_comparison_is_running(r->check))
         return true;
     pthread_mutex_lock(&r->lock);

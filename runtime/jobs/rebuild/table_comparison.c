@@ -36,13 +36,13 @@ static void *compare(void *arg)
 }
 
 struct table_comparison *table_comparison_start(const char *data_dir, const struct plan *p,
-                                                int from)
+                                                int from, const char *const *vanished)
 {
     struct table_comparison *c = heap_zalloc(sizeof *c);
     char *old = job_version_path(data_dir, plan_instance(p), from);
     char *built = job_version_path(data_dir, plan_instance(p), p->version);
 
-    c->diff = table_diff_open(p, built, old);
+    c->diff = table_diff_open(p, built, old, vanished);
     heap_free(built);
     heap_free(old);
     c->started = thread_start(&c->thread, "comparison", compare, c) == 0;

@@ -12,8 +12,9 @@ struct table_comparison;
 
 // Starts comparing the tables of version p->version with those of version `from`. Both must be
 // halted at the same offsets until this returns. The plan must outlive the comparison.
+// `vanished` is as in table_diff_open.
 struct table_comparison *table_comparison_start(const char *data_dir, const struct plan *p,
-                                                int from);
+                                                int from, const char *const *vanished);
 // Frees the comparison, and cancels it if it is still running. Accepts NULL.
 void table_comparison_free(struct table_comparison *c);
 bool table_comparison_is_running(const struct table_comparison *c); // accepts NULL
