@@ -187,7 +187,7 @@ static bool warn_of_cut_time(struct plan *p, const struct plan_node *n, struct b
 {
     if (have == NULL || have->kind != want->kind)
         return false;
-    if (want->kind == TYPE_ARRAY)
+    if (want->element != NULL) // an array or a map
         return warn_of_cut_time(p, n, name, have->element, want->element);
     for (size_t i = 0; i < want->n_fields; i++)
         if (warn_of_cut_time(p, n, want->fields[i].name, type_member(have, want->fields[i].name),

@@ -35,8 +35,14 @@ static bool may_put_text_into_bytes(const struct type *have, const struct type *
 {
     if (have->kind == TYPE_NIL)
         return false;
-    if (want->kind == TYPE_ARRAY)
-        return may_put_text_into_bytes(have->kind == TYPE_ARRAY ? have->element : &type_any,
+    if (want->element != NULL && have->kind == TYPE_OBJECT && !have->open) { // a record as a map
+        for (size_t i = 0; i < have->n_fields; i++)
+            if (may_put_text_into_bytes(have->fields[i].type, want->element))
+                return true;
+        return false;
+    }
+    if (want->element != NULL)
+        return may_put_text_into_bytes(have->element != NULL ? have->element : &type_any,
                                        want->element);
     for (size_t i = 0; i < want->n_fields; i++) {
         const struct type *member = type_member(have, want->fields[i].name);

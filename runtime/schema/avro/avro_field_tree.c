@@ -2,6 +2,7 @@
 //
 // Derives the job type and the field tree of an Avro schema in one traversal. A record that is not
 // expanded (see field_tree.h) gets the type of an open object.
+#include "runtime/record/map_type.h"
 #include "runtime/schema/avro/avro.h"
 
 #include "runtime/base/array.h"
@@ -215,8 +216,7 @@ static const struct type *visit_collection(struct walk *w, const struct avro *t,
     w->depth++;
     const struct type *element = visit(w, t->element, g);
     w->depth--;
-    return t->kind == AVRO_ARRAY ? type_array(w->arena, element)
-                                 : type_object(w->arena, NULL, 0, true);
+    return t->kind == AVRO_ARRAY ? type_array(w->arena, element) : map_type(w->arena, element);
 }
 
 static const struct type *visit(struct walk *w, const struct avro *t, struct gathered *g)

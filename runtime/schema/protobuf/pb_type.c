@@ -5,15 +5,27 @@
 #include "runtime/schema/protobuf/protobuf_codec.h"
 
 #include "runtime/base/limits.h"
+#include "runtime/record/map_type.h"
 
 struct walk {
     struct arena *arena;
     const struct type **types; // by message id; `open_object` while the message is being visited
     const struct type *open_object;
+    struct walk *in_maps; // the walk of maps' values, which must not affect this one; or NULL
     int depth;
 };
 
 static const struct type *element_type(struct walk *w, const struct pb_field *f);
+
+// A map of messages inside another map has no type for its values, which bounds a type's size.
+static const struct type *type_of_map(struct walk *w, const struct pb_field *f)
+{
+    const struct pb_field *value = &f->message->fields[1];
+
+    if (w->in_maps == NULL && value->message != NULL && value->message->well_known == PB_PLAIN)
+        return w->open_object;
+    return map_type(w->arena, element_type(w->in_maps != NULL ? w->in_maps : w, value));
+}
 
 static const struct type *object_type(struct walk *w, const struct pb_message *m)
 {
@@ -27,7 +39,7 @@ static const struct type *object_type(struct walk *w, const struct pb_message *m
     w->depth++;
     for (size_t i = 0; i < m->n_fields; i++) {
         const struct pb_field *f = &m->fields[i];
-        const struct type *t = f->map ? w->open_object : element_type(w, f);
+        const struct type *t = f->map ? type_of_map(w, f) : element_type(w, f);
 
         if (f->repeated && !f->map)
             t = type_array(w->arena, t);
@@ -39,8 +51,11 @@ static const struct type *object_type(struct walk *w, const struct pb_message *m
 
 static const struct type *message_type(struct walk *w, const struct pb_message *m)
 {
+    static const struct type nanos = {.kind = TYPE_TIME, .encoded_digits = 9};
+
     switch (m->well_known) {
     case PB_TIMESTAMP:
+        return &nanos;
     case PB_DATE:
         return &type_time;
     case PB_DURATION:
@@ -87,6 +102,9 @@ const struct type *pb_message_type(const struct pb_schema *s, const struct pb_me
     struct walk w = {.arena = a,
                      .types = arena_zalloc(a, (s->n_messages + 1) * sizeof(const struct type *)),
                      .open_object = type_object(a, NULL, 0, true)};
+    struct walk in_maps = w;
 
+    in_maps.types = arena_zalloc(a, (s->n_messages + 1) * sizeof(const struct type *));
+    w.in_maps = &in_maps;
     return m != NULL ? object_type(&w, m) : w.open_object;
 }
