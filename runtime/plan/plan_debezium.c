@@ -106,8 +106,8 @@ static bool would_keep_rows(const struct plan *p, int source)
 
 struct comparing {
     struct plan *plan;
-    const struct plan_node *source, *node; // `node` is the one whose expressions are being searched
-    const struct name_list *columns;
+    const struct plan_node *node;     // the node whose expressions are being searched
+    const struct name_list **columns; // for each node
 };
 
 static void note_field(void *arg, struct bytes field)
@@ -115,10 +115,10 @@ static void note_field(void *arg, struct bytes field)
     struct comparing *c = arg;
     struct arena *a = &c->plan->arena;
 
-    for (const struct lineage_origin *x = lineage_of_field(c->plan, c->node, field, a);
-         x != NULL && c->node != c->source; x = x->next)
-        if (x->node == c->source && x->derivation == DERIVED_COPY)
-            name_list_add(&c->columns, x->field, a);
+    for (const struct lineage_origin *x = lineage_of_field(c->plan, c->node, field, a); x != NULL;
+         x = x->next)
+        if (x->node->kind == NODE_SOURCE && x->node != c->node && x->derivation == DERIVED_COPY)
+            name_list_add(&c->columns[x->node - c->plan->nodes], x->field, a);
 }
 
 static int search_expr(void *arg, struct plan_expr *x)
@@ -128,11 +128,12 @@ static int search_expr(void *arg, struct plan_expr *x)
     return 0;
 }
 
-// Returns the columns that reach a comparison, or an aggregate of numbers, as they came.
-static struct schema_names compared_columns(struct plan *p, const struct plan_node *source)
+// Returns for each source the columns that reach a comparison, or an aggregate of numbers, unchanged.
+static const struct name_list **compared_columns(struct plan *p)
 {
-    struct comparing c = {.plan = p, .source = source};
+    struct comparing c = {.plan = p};
 
+    c.columns = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof(const struct name_list *));
     for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
         c.node = n;
         (void)plan_node_exprs(n, search_expr, &c);
@@ -145,19 +146,29 @@ static struct schema_names compared_columns(struct plan *p, const struct plan_no
                 expr_compared_fields(a->arg.compiled, true, note_field, &c);
         }
     }
-    return (struct schema_names){name_list_has, c.columns};
+    return c.columns;
 }
+
+// The fields that the job uses as one kind. They are found once, for all sources.
+struct destinations {
+    enum type_kind kind;
+    const struct name_list *named;
+    const struct name_list **used; // for each node; NULL until a source needs it
+};
 
 // Returns the columns that need a type, and marks the source if the edition matters for one. Those
 // that are found by name are kept, because lineage ends at views and at what ctx.db returns.
 static struct schema_names columns_used_as(struct plan *p, struct plan_node *source,
-                                           enum type_kind kind)
+                                           struct destinations *d)
 {
-    const struct name_list *named = plan_fields_named_as(p, kind), *guarded = named;
+    if (d->used == NULL) {
+        d->named = plan_fields_named_as(p, d->kind);
+        d->used = plan_fields_used_as(p, d->kind, false);
+    }
 
-    for (const struct name_list *x = plan_fields_used_as(p, source, kind, false); x != NULL;
-         x = x->next) {
-        if (name_list_has(named, x->text) ||
+    const struct name_list *guarded = d->named;
+    for (const struct name_list *x = d->used[source - p->nodes]; x != NULL; x = x->next) {
+        if (name_list_has(d->named, x->text) ||
             debezium_declares(source->source.debezium.options, x->text))
             continue;
         source->traits.rules |= RULE_BIT(RULE_DECLARED_UNITS);
@@ -169,6 +180,11 @@ static struct schema_names columns_used_as(struct plan *p, struct plan_node *sou
 
 int plan_pass_debezium(struct plan *p, struct err *e)
 {
+    struct destinations times = {.kind = TYPE_TIME}, decimals = {.kind = TYPE_DECIMAL},
+                        blobs = {.kind = TYPE_BYTES};
+    const struct name_list **compared = NULL;
+    struct avro_times avro = {0};
+
     for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
         struct plan_source *s = &n->source;
 
@@ -186,14 +202,15 @@ int plan_pass_debezium(struct plan *p, struct err *e)
             *o = *s->debezium.options;
         s->debezium.options = o;
         if (s->debezium.on) {
-            o->times = columns_used_as(p, n, TYPE_TIME);
-            o->decimals = columns_used_as(p, n, TYPE_DECIMAL);
-            o->blobs = columns_used_as(p, n, TYPE_BYTES);
-            o->compared = compared_columns(p, n);
+            o->times = columns_used_as(p, n, &times);
+            o->decimals = columns_used_as(p, n, &decimals);
+            o->blobs = columns_used_as(p, n, &blobs);
+            compared = compared != NULL ? compared : compared_columns(p);
+            o->compared = (struct schema_names){name_list_has, compared[n - p->nodes]};
             continue;
         }
         if (s->format == FORMAT_AVRO)
-            o->times = plan_avro_times(p, n);
+            o->times = plan_avro_times(p, n, &avro);
         if (s->changelog && s->postgres.address == NULL) {
             o->refuses_truncates = would_keep_rows(p, (int)(n - p->nodes));
             warn_of_envelopes(p, n);

@@ -7,11 +7,11 @@
 
 struct search {
     struct plan *plan;
-    const struct plan_node *source, *node; // `node` is the one that is being searched
-    const struct plan_expr *expr;          // the expression that is being searched
+    const struct plan_node *node; // the node that is being searched
+    const struct plan_expr *expr; // the expression that is being searched
     enum type_kind kind;
     bool nested;
-    const struct name_list *fields;
+    const struct name_list **fields; // for each node
     struct arena scratch;
 };
 
@@ -21,9 +21,10 @@ static void note(struct search *s, const struct lineage_origin *x, struct bytes 
     for (; x != NULL; x = x->next) {
         struct bytes name = bytes_is_null(x->leaf) ? x->field : x->leaf;
 
-        if (x->node == s->source && !x->is_scaled && (s->nested || bytes_is_null(x->leaf)) &&
+        if (x->node->kind == NODE_SOURCE && !x->is_scaled &&
+            (s->nested || bytes_is_null(x->leaf)) &&
             (!x->is_lua_computed || bytes_eq(name, destination)))
-            name_list_add(&s->fields, name, &s->plan->arena);
+            name_list_add(&s->fields[x->node - s->plan->nodes], name, &s->plan->arena);
     }
 }
 
@@ -38,7 +39,8 @@ static void follow_typed(struct search *s, const struct field_use *use, const st
     if (t->kind == s->kind)
         note(s, lineage_to_sources(s->plan, s->node, use->expr, wanted, &s->scratch),
              bytes_is_null(leaf) ? use->name : leaf);
-    follow_typed(s, use, t->element, leaf);
+    if (t->kind == TYPE_ARRAY)
+        follow_typed(s, use, t->element, leaf);
     for (size_t i = 0; i < t->n_fields; i++)
         follow_typed(s, use, t->fields[i].type, t->fields[i].name);
 }
@@ -89,9 +91,19 @@ static void follow_table(struct search *s, int table)
                  row->fields[i].name);
 }
 
+static void follow_inline_schema(struct search *s, const struct plan_schema *schema)
+{
+    for (size_t i = 0;
+         schema->subject == NULL && schema->type != NULL && i < schema->type->n_fields; i++)
+        follow_typed(s, &(struct field_use){.name = schema->type->fields[i].name},
+                     schema->type->fields[i].type, BYTES_NULL);
+}
+
 static void search_node(struct search *s, struct plan_node *n)
 {
     s->node = n;
+    if (n->kind == NODE_SOURCE && s->kind != TYPE_BYTES)
+        follow_inline_schema(s, &n->source.schema);
     for (size_t i = 0; i < n->effects->n_uses; i++) {
         const struct field_use *use = &n->effects->uses[i];
         bool is_declared = use->table < 0 || !s->plan->tables[use->table].generated;
@@ -103,19 +115,15 @@ static void search_node(struct search *s, struct plan_node *n)
     if (s->kind != TYPE_BYTES)
         (void)plan_node_exprs(n, follow_calls, s);
     for (int t = 0; t < s->plan->n_tables; t++)
-        follow_table(s, t);
+        if (plan_node_uses(n, t, TABLE_FN_WRITE | TABLE_FN_UNKNOWN))
+            follow_table(s, t);
 }
 
-const struct name_list *plan_fields_used_as(struct plan *p, const struct plan_node *source,
-                                            enum type_kind kind, bool nested)
+const struct name_list **plan_fields_used_as(struct plan *p, enum type_kind kind, bool nested)
 {
-    struct search s = {.plan = p, .source = source, .node = source, .kind = kind, .nested = nested};
-    const struct plan_schema *schema = &source->source.schema;
-    bool is_inline = schema->subject == NULL && schema->type != NULL && kind != TYPE_BYTES;
+    struct search s = {.plan = p, .kind = kind, .nested = nested};
 
-    for (size_t i = 0; is_inline && i < schema->type->n_fields; i++)
-        follow_typed(&s, &(struct field_use){.name = schema->type->fields[i].name},
-                     schema->type->fields[i].type, BYTES_NULL);
+    s.fields = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof(const struct name_list *));
     for (int i = 0; i < p->n_nodes; i++)
         search_node(&s, &p->nodes[i]);
     arena_deinit(&s.scratch);

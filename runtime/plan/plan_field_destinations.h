@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Finds the fields of a source that a job uses as times, as decimals or as bytes, from the nodes'
+// Finds the fields of the sources that a job uses as times, as decimals or as bytes, from the nodes'
 // declared uses and column lineage.
 #ifndef LEAT_PLAN_PLAN_FIELD_DESTINATIONS_H
 #define LEAT_PLAN_PLAN_FIELD_DESTINATIONS_H
@@ -8,9 +8,9 @@
 #include "runtime/plan/plan.h"
 #include "runtime/plan/schemas/plan_name_list.h"
 
-// Returns the fields that reach a value of this kind without being multiplied or divided. With
-// `nested`, the list also has the last names of nested fields. It lives as long as the plan.
-const struct name_list *plan_fields_used_as(struct plan *p, const struct plan_node *source,
-                                            enum type_kind kind, bool nested);
+// Returns a list for each node: the fields of a source that reach a value of this kind without being
+// multiplied or divided. With `nested`, a list also has the last names of nested fields. The result
+// lives as long as the plan.
+const struct name_list **plan_fields_used_as(struct plan *p, enum type_kind kind, bool nested);
 
 #endif

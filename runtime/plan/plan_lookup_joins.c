@@ -35,7 +35,7 @@ bool plan_fills(const struct plan *p, int node, int table)
 bool plan_source_fills(const struct plan *p, int source, int table)
 {
     for (int i = source; i < p->n_nodes; i++)
-        if (plan_fills(p, i, table) && plan_reaches(p, source, i))
+        if (plan_reaches(p, source, i) && plan_fills(p, i, table))
             return true;
     return false;
 }
@@ -54,9 +54,9 @@ static bool joins(const struct plan *p, int reader, int writer, enum plan_trait 
 // `writer`. Returns false if the two streams merge, because event-time order then matters more.
 static bool may_look_up(const struct plan *p, int reader, int writer)
 {
-    bool calls = false, fills = false;
+    bool calls = false;
 
-    for (int i = 0; i < p->n_nodes; i++) {
+    for (int i = reader; i < p->n_nodes; i++) {
         if (!plan_reaches(p, reader, i))
             continue;
         if (p->nodes[i].kind == NODE_CHANGES)
@@ -66,10 +66,15 @@ static bool may_look_up(const struct plan *p, int reader, int writer)
             return false;
         calls = calls || !p->nodes[i].native;
     }
-    for (int t = 0; t < p->n_tables; t++)
-        fills = fills || (p->tables[t].aggregate < 0 && has_native_writer(p, t) &&
-                          plan_source_fills(p, writer, t) && !plan_source_fills(p, reader, t));
-    return calls && fills;
+    for (int i = writer; i < p->n_nodes && calls; i++) {
+        if (!plan_reaches(p, writer, i))
+            continue;
+        for (int t = 0; t < p->n_tables; t++)
+            if (plan_node_writes(&p->nodes[i], t) && p->tables[t].aggregate < 0 &&
+                plan_fills(p, i, t) && !plan_source_fills(p, reader, t))
+                return true;
+    }
+    return false;
 }
 
 // Returns 2 if source `reader` looks up a table that `writer` writes, 1 if it may, and else 0.

@@ -466,10 +466,14 @@ static void note_node(struct usage *u, struct plan_node *n)
         if (use->expr == NULL)
             note_origins(u, lineage_of_use(p, n, use, u->arena), use, true);
     }
-    for (int t = 0; t < p->n_tables; t++)
-        for (size_t i = 0; p->tables[t].row != NULL && i < p->tables[t].row->n_fields; i++)
-            note_origins(u, lineage_of_stored(p, n, t, p->tables[t].row->fields[i].name, u->arena),
-                         NULL, false);
+    for (int t = 0; t < p->n_tables; t++) {
+        const struct type *row = p->tables[t].row;
+
+        if (row == NULL || !plan_node_uses(n, t, TABLE_FN_WRITE | TABLE_FN_UNKNOWN))
+            continue;
+        for (size_t i = 0; i < row->n_fields; i++)
+            note_origins(u, lineage_of_stored(p, n, t, row->fields[i].name, u->arena), NULL, false);
+    }
 }
 
 const struct lineage_used *lineage_used_fields(const struct plan *p, const struct plan_node *source,

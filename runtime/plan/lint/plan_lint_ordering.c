@@ -181,7 +181,7 @@ static void lint_table(struct plan *p, const struct drivers *of, int table)
     if (p->tables[table].aggregate >= 0 || p->tables[table].history != NULL)
         return;
     for (int b = 0; b < p->n_nodes; b++)
-        for (int a = 0; a <= b; a++) {
+        for (int a = 0; a <= b && plan_node_uses(&p->nodes[b], table, TABLE_WRITES); a++) {
             struct drivers both = drivers_merged(of[a], of[b]);
             struct bytes column;
 

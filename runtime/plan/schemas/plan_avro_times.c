@@ -45,7 +45,8 @@ static void add_typed(struct reach *r, const struct type *t, struct bytes name)
         return;
     if (t->kind == r->kind)
         add(r, name);
-    add_typed(r, t->element, name);
+    if (t->kind == TYPE_ARRAY)
+        add_typed(r, t->element, name);
     for (size_t i = 0; i < t->n_fields; i++)
         add_typed(r, t->fields[i].type, t->fields[i].name);
 }
@@ -222,19 +223,23 @@ static void review_type(struct review *x, const struct avro *t, struct bytes nam
         review_type(x, t->branches[i], name);
 }
 
-struct schema_names plan_avro_times(struct plan *p, const struct plan_node *source)
+struct schema_names plan_avro_times(struct plan *p, const struct plan_node *source,
+                                    struct avro_times *shared)
 {
     const struct plan_subject *subject = source->source.schema.subject;
-    struct reach *r = analyse(p, TYPE_TIME);
 
-    for (int i = 0; i < p->n_nodes && r->names != NULL; i++)
-        plan_node_fns(&p->nodes[i], classify_fn, r);
+    if (shared->guess == NULL) {
+        shared->guess = analyse(p, TYPE_TIME);
+        shared->used = plan_fields_used_as(p, TYPE_TIME, true);
+        for (int i = 0; i < p->n_nodes && shared->guess->names != NULL; i++)
+            plan_node_fns(&p->nodes[i], classify_fn, shared->guess);
+    }
     if (subject != NULL && subject->schema->source.kind == SCHEMA_AVRO) {
         const struct avro_schema *s = avro_of(subject->schema);
-        struct review x = {r, source, plan_fields_used_as(p, source, TYPE_TIME, true),
+        struct review x = {shared->guess, source, shared->used[source - p->nodes],
                            arena_zalloc(&p->arena, (s->n_types + 1) * sizeof *x.seen)};
 
         review_type(&x, s->root, BYTES_NULL);
     }
-    return (struct schema_names){reaches, r};
+    return (struct schema_names){reaches, shared->guess};
 }

@@ -10,8 +10,15 @@
 #include "runtime/plan/schemas/plan_name_list.h"
 #include "runtime/schema/schema.h"
 
+// What the sources of a plan share. It is zeroed before the first one.
+struct avro_times {
+    struct reach *guess;
+    const struct name_list **used;
+};
+
 // Returns the fields to convert, and adds warnings to the plan. Threads may share the result.
-struct schema_names plan_avro_times(struct plan *p, const struct plan_node *source);
+struct schema_names plan_avro_times(struct plan *p, const struct plan_node *source,
+                                    struct avro_times *shared);
 // Returns the guess without Lua, for times, decimals or bytes. A source with format = "debezium"
 // guards these fields in every edition.
 const struct name_list *plan_fields_named_as(struct plan *p, enum type_kind kind);
