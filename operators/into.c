@@ -202,6 +202,7 @@ static int into_open(struct operator *o, struct err *e)
     in->retracts = o->node->tracks_rows;
     in->shared = o->node->on_changelog && is_shared(in);
     unfilled_columns_open(&in->unfilled, o, into_table(in), true);
+    base64_columns_open(&in->base64, o);
     rc = into_columns(in, e);
     in->from_changes = !o->node->on_changelog && is_told(p, o->node);
     if (rc == 0 && o->node->on_changelog)
@@ -221,6 +222,8 @@ int into_eval(struct into *in, struct event *ev, struct err *e)
 
     if (in->unfilled.n > 0)
         unfilled_columns_note(&in->unfilled, &in->op, ev);
+    if (in->base64.watched != NULL)
+        base64_columns_note(&in->base64, &in->op, ev);
     for (int i = 0; i < in->n && rc == 0; i++) {
         struct value *cell = &in->cells[i];
 
@@ -368,7 +371,9 @@ static int into_process(struct operator *o, struct event *ev, int input, struct 
 
 static const char *into_warning(const struct operator *o)
 {
-    return ((const struct into *)o)->unfilled.warning.text;
+    const struct into *in = (const struct into *)o;
+
+    return in->base64.warning.code != 0 ? in->base64.warning.text : in->unfilled.warning.text;
 }
 
 static void into_close(struct operator *o)
@@ -376,6 +381,7 @@ static void into_close(struct operator *o)
     struct into *in = (struct into *)o;
 
     unfilled_columns_close(&in->unfilled);
+    base64_columns_close(&in->base64);
     heap_free(in->names);
     heap_free(in->fields);
     heap_free(in->key_part);

@@ -8,6 +8,7 @@
 
 #include "operators/support/rowkey.h"
 #include "operators/support/retraction_state.h"
+#include "operators/support/base64_columns.h"
 #include "operators/support/unfilled_columns.h"
 
 struct into {
@@ -19,6 +20,7 @@ struct into {
     struct value *cells;        // each column's value for the current record
     struct value *cleared;      // each column's value for a cleared field; MISSING stands for NULL
     struct unfilled_columns unfilled;
+    struct base64_columns base64;
     // The fields below, except `put`, are used only if the input is a changelog.
     bool retracts;     // whether old rows are retracted, by into_from_changelog.c
     bool shared;       // another `into` writes a changelog to the same table

@@ -10,6 +10,7 @@
 #include <strings.h>
 
 #include "operators/cache/groupkey.h"
+#include "operators/support/base64_columns.h"
 #include "operators/support/unfilled_columns.h"
 #include "runtime/base/datetime.h"
 #include "runtime/engine/delivery.h"
@@ -38,6 +39,7 @@ struct append {
     int n;
     struct buf body;
     struct unfilled_columns unfilled;
+    struct base64_columns base64;
 };
 
 static enum encoding encoding_of(const char *type)
@@ -59,6 +61,7 @@ static int append_open(struct operator *o, struct err *e)
     if (x->n < 0)
         return x->n;
     unfilled_columns_open(&x->unfilled, o, plan_postgres_append(o->node)->table, false);
+    base64_columns_open(&x->base64, o);
     x->columns = arena_alloc(&x->arena, (size_t)x->n * sizeof *x->columns);
     for (int i = 0; i < x->n; i++) {
         x->columns[i] = (struct append_column){listed[i].name, encoding_of(listed[i].type), -1};
@@ -144,6 +147,8 @@ static int append_process(struct operator *o, struct event *ev, int input, struc
                        value_type_name(&ev->view.root));
     if (x->unfilled.n > 0)
         unfilled_columns_note(&x->unfilled, o, ev);
+    if (x->base64.watched != NULL)
+        base64_columns_note(&x->base64, o, ev);
     buf_clear(&x->body);
     json_put_open(&x->body, NULL, '{');
     for (int i = 0; i < x->n && rc == 0; i++)
@@ -161,7 +166,9 @@ static int append_process(struct operator *o, struct event *ev, int input, struc
 
 static const char *append_warning(const struct operator *o)
 {
-    return ((const struct append *)o)->unfilled.warning.text;
+    const struct append *x = (const struct append *)o;
+
+    return x->base64.warning.code != 0 ? x->base64.warning.text : x->unfilled.warning.text;
 }
 
 static void append_close(struct operator *o)
@@ -169,6 +176,7 @@ static void append_close(struct operator *o)
     struct append *x = (struct append *)o;
 
     unfilled_columns_close(&x->unfilled);
+    base64_columns_close(&x->base64);
     arena_deinit(&x->arena);
     buf_deinit(&x->body);
 }
@@ -258,7 +266,9 @@ static void postgres_fields(struct declaring *d)
         struct field_use use = {
             .role = ROLE_COLUMN, .name = bytes_str(columns[i].name), .table = -1};
 
-        if (type_parse(bytes_str(columns[i].type), a, &use.type, &(struct err){0}) != 0)
+        if (encoding_of(columns[i].type) == ENCODE_BLOB)
+            use.type = &type_bytes;
+        else if (type_parse(bytes_str(columns[i].type), a, &use.type, &(struct err){0}) != 0)
             use.type = NULL;
         declare_use(d, use);
     }

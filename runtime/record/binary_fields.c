@@ -69,6 +69,13 @@ static bool is_listed(const struct value *list, struct bytes name, struct arena 
     return false;
 }
 
+bool binary_fields_has(struct bytes names, struct bytes field, struct arena *a)
+{
+    struct value list;
+
+    return value_decode(FORMAT_JSON, names, a, &list, NULL) == 0 && is_listed(&list, field, a);
+}
+
 static void mark(struct value *v, struct arena *a)
 {
     struct value old = *v;

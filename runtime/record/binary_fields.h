@@ -27,6 +27,8 @@ bool numeric_unwrap(struct value *v);
 
 // Removes BINARY_FIELDS_HEADER from the event, and stores its value in ev->binary_fields.
 void binary_fields_take_header(struct event *ev);
+// Tests whether `names`, the header's value, lists the field as binary.
+bool binary_fields_has(struct bytes names, struct bytes field, struct arena *a);
 // Marks the strings in the listed fields of `object`, also inside arrays. If `object` is a scalar,
 // it is taken for a key. `names` is the header's value, or BYTES_NULL.
 void binary_fields_mark(struct bytes names, struct value *object, struct arena *a);

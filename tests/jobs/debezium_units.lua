@@ -4,6 +4,7 @@ local function source(topic) return from(topic) { format = "debezium" } end
 local function times(name) return table(name) "id integer primary key, birthday time" end
 
 source "appended" :postgres("pg", { table = "log", columns = "id integer, born time" })
+source "sealed" :postgres("pg", { table = "seals", columns = "id integer, seal blob" })
 source "renamed" :map(function(v) return v and { id = v.id, birthday = v.born } end)
   :into(times "a")
 times "b"
@@ -23,6 +24,11 @@ source "scaled" :map(function(v) return v and { id = v.id, birthday = v.days * 8
 source "kept" :into(table "f" "id integer primary key, days integer")
 source "wrapped" :map(function(v) return { row = v } end)
   :map(function(v) return v.row end) :into(times "g")
+
+test("the letters of base64 are not appended as bytes", function(t)
+  t:send("sealed", { op = "c", after = { id = 1, seal = "AP8Q" } }, { key = { id = 1 } })
+  t:parked { { topic = "sealed" } }
+end)
 
 for _, topic in ipairs { "appended", "renamed", "stored", "keyed", "joined" } do
   test("no unit is guessed: " .. topic, function(t)

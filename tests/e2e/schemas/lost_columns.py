@@ -54,6 +54,22 @@ class LostColumns(unittest.TestCase):
         done = leat("test", self.file("j.lua", job))
         self.assertIn("has filled the column note of log", done.out + done.err)
 
+    def test_a_blob_that_gets_the_base64_of_a_bytea(self) -> None:
+        for value, warns in [("same(r.seal)", True), ("unbase64(same(r.seal))", False),
+                             ("r.seal", False), ("same(r.note)", False)]:
+            for target in (':into(table "t" "id integer primary key, b blob")',
+                           ':postgres("pg", { table = "log", columns = "id integer, b blob" })'):
+                job = f"""job "j" local function same(x) return x end
+                  from.table {{ postgres = "env:APP", table = "in" }}
+                    :map(function(r) return r and {{ id = r.id, b = {value} }} end) {target}
+                  test("it", function(t)
+                    t:send("in", {{ id = 1, seal = "AP8Q", note = "AP8Q" }},
+                           {{ key = 1, headers = {{ ["leat.binary"] = '["seal"]' }} }})
+                  end)"""
+                with self.subTest(value=value, target=target):
+                    done = leat("test", self.file("j.lua", job))
+                    self.assertEqual("with unbase64" in done.out + done.err, warns, done)
+
     def test_a_debezium_column_that_is_renamed_while_the_job_is_down(self) -> None:
         server = self.start("""from "in" { format = "debezium" }
           :into(table "t" "id integer primary key, cents integer")""")
@@ -66,11 +82,30 @@ class LostColumns(unittest.TestCase):
         self.send(server, {"op": "u", "after": {"id": 1, "cents": 7}})
         self.await_warning(server, "cents", shown=False)
 
-    def test_a_field_that_vanishes_from_the_schema_holds_the_switch(self) -> None:
-        job = """job "j" { version = %d }
-          from "in" { proto = "o.proto" } :into(table "t" "id integer primary key, number text")"""
+    def test_every_use_of_a_debezium_column_counts(self) -> None:
+        self.file("out.proto", PROTO)
+        for operators in (':by "number" :aggregate { n = count() } :into "t"',
+                          ':where "number ~= nil" :to "out"',
+                          ':where(function(r) return r.number end) :to "out"',
+                          ':time "number or 0" :to "out"',
+                          ':by "id" :aggregate { n = max "number" } :into "t"',
+                          ':to("out", { proto = "out.proto" })'):
+            job = f"""job "j" from "in" {{ format = "debezium" }} {operators}
+              test("it", function(t)
+                t:send("in", {{ op = "c", after = {{ id = 1, number = "2026-01-01T00:00:00Z" }} }},
+                       {{ key = {{ id = 1 }} }})
+                t:send("in", {{ op = "u", after = {{ id = 1 }} }}, {{ key = {{ id = 1 }} }})
+              end)"""
+            with self.subTest(operators):
+                done = leat("test", self.file("j.lua", job), cwd=self.directory, code=None)
+                self.assertIn("no longer has the column number", done.out + done.err)
+
+    def rename(self, operators: str, command: str = "switch") -> tuple[Server, str]:
+        """Renames a field of a running job's source. Returns the output of the deployment."""
+        job = 'job "j" { version = %d }\nfrom "in" { proto = "o.proto" } ' + operators
         server = Server("--topic", "in=1")
         server.file("o.proto", PROTO)
+        server.file("out.proto", PROTO)
         server.file("j.lua", job % 1)
         server.args[:0] = [server.file("leat.lua", 'return { jobs = { "j.lua" } }')]
         self.enterContext(server)
@@ -78,9 +113,57 @@ class LostColumns(unittest.TestCase):
             self.assertEqual(c.produce("in", 0, batch([(None, b"\x08\x01\x12\x01A")]))[0], 0)
         server.settled("j")
         server.file("o.proto", PROTO.replace("number", "no"))
-        server.file("j.lua", job % 2)
-        done = leat("switch", "j", "--http", server.http, "--data", server.data, code=None)
-        self.assertIn("has no field number for the column number", done.out + done.err)
+        server.file("j.lua", job % (2 if command == "switch" else 1))
+        done = leat(command, "j", "--http", server.http, "--data", server.data, code=None)
+        return server, done.out + done.err
+
+    def test_a_field_that_vanishes_from_the_schema_holds_the_switch(self) -> None:
+        _, said = self.rename(':into(table "t" "id integer primary key, number text")')
+        self.assertIn("has no field number for the column number", said)
+
+    def test_so_does_one_that_a_function_computes_with(self) -> None:
+        for operators in (
+                ':where(function(r) return r.number end) :into(table "t" "id integer primary key")',
+                """:map(function(r) return { k = r.number or "none" } end)
+                   :by "k" :aggregate { n = count() } :into "t" """):
+            with self.subTest(operators):
+                _, said = self.rename(operators)
+                self.assertIn("no longer has the field number, which line 2 uses", said)
+                self.assertIn("--accept", said)
+
+    def test_a_job_that_does_not_miss_the_field_switches(self) -> None:
+        for test in "r.id or r.never", "r.no or r.number":
+            with self.subTest(test):
+                server, said = self.rename(f""":where(function(r) return {test} end)
+                                               :into(table "t" "id integer primary key")""")
+                self.assertEqual(server.job("j")["version"], 2, said)
+                self.assertEqual(server.job("j")["schema_note"], "")
+
+    def test_a_field_of_an_output_that_vanishes_in_a_reload(self) -> None:
+        server, said = self.rename(':to("out", { proto = "out.proto" })', "reload")
+        self.assertIn("no longer has the field number", server.job("j")["schema_note"], said)
+        self.assertIn("no longer has the field number", server.trace())
+
+    def test_the_values_of_maps_and_timestamps_have_types(self) -> None:
+        def check(source: str, output: str) -> str:
+            job = self.file("j.lua", f'job "j" from "in" {source} :to("out", {{ {output} }})')
+            done = leat("check", job, "--edition", "3", cwd=self.directory)
+            return done.out + done.err
+
+        self.file("m.proto", 'syntax = "proto3"; message M { map<string, bytes> m = 1; }')
+        self.file("n.proto", """syntax = "proto3"; message N { map<string, B> m = 1; }
+                                message B { bytes b = 1; }""")
+        for proto in 'proto = "m.proto"', 'proto = "n.proto", message = "N"':
+            self.assertIn("text-as-bytes", check("", proto))
+            self.assertNotIn("text-as-bytes", check(f"{{ {proto} }}", proto))
+        self.file("t.proto", """syntax = "proto3"; import "google/protobuf/timestamp.proto";
+                                message T { google.protobuf.Timestamp at = 1; }""")
+        for unit in "millis", "nanos":
+            at = {"type": "long", "logicalType": f"timestamp-{unit}"}
+            self.file("schemas/out-value.avsc", json.dumps(
+                {"type": "record", "name": "R", "fields": [{"name": "at", "type": ["null", at]}]}))
+            said = check('{ proto = "t.proto" }', 'schema = "out-value"')
+            self.assertEqual("'at' has nanoseconds" in said, unit == "millis", said)
 
     def test_a_guessed_avro_unit(self) -> None:
         date = {"type": "int", "connect.name": "io.debezium.time.Date"}

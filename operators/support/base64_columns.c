@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "operators/support/base64_columns.h"
+
+#include "runtime/base/base64.h"
+#include "runtime/base/trace.h"
+#include "runtime/plan/effects/lineage.h"
+#include "runtime/record/binary_fields.h"
+
+enum { RECORDS_WATCHED = 1000 };
+
+struct watched_blob {
+    struct bytes column, field;
+    struct watched_blob *next;
+};
+
+void base64_columns_open(struct base64_columns *b, const struct operator *o)
+{
+    const struct node_effects *effects = o->node->effects;
+
+    for (const struct field_use *use = effects->uses; use < effects->uses + effects->n_uses;
+         use++) {
+        if (use->role != ROLE_COLUMN || use->expr != NULL || use->type->kind != TYPE_BYTES)
+            continue;
+        for (const struct lineage_origin *x =
+                 lineage_of_use(run_plan(o->run), o->node, use, &b->arena);
+             x != NULL; x = x->next) {
+            if (bytes_is_null(x->field))
+                continue;
+
+            struct watched_blob *w = arena_alloc(&b->arena, sizeof *w);
+            *w = (struct watched_blob){use->name, x->field, b->watched};
+            b->watched = w;
+        }
+    }
+}
+
+static bool is_plain_base64(struct event *ev, struct bytes column, struct arena *a)
+{
+    struct value v;
+    struct bytes data;
+
+    return view_member_token(&ev->view, column, &v, NULL) == 0 && !binary_is_marked(&v) &&
+           value_force(&v, a, NULL) == 0 && v.type == VALUE_TEXT && v.s.n > 0 &&
+           base64_read(v.s, a, &data);
+}
+
+void base64_columns_note(struct base64_columns *b, const struct operator *o, struct event *ev)
+{
+    struct arena *a = run_arena(o->run);
+    const struct watched_blob *w = b->watched;
+
+    if (++b->n_records == RECORDS_WATCHED)
+        b->watched = NULL;
+    if (bytes_is_null(ev->binary_fields) || !value_is_object(&ev->view.root))
+        return;
+    for (; w != NULL; w = w->next) {
+        if (!is_plain_base64(ev, w->column, a) ||
+            !binary_fields_has(ev->binary_fields, w->field, a))
+            continue;
+        (void)err_set(&b->warning, LEAT_ETYPE,
+                      "line %d: the blob column %.*s gets the letters of a string that the job has "
+                      "made from the base64 of the binary field %.*s. To store the bytes, decode "
+                      "it with unbase64",
+                      o->node->line, BYTES_FMT(w->column), BYTES_FMT(w->field));
+        trace_job(TRACE_WARN, run_plan(o->run)->job, "%s", b->warning.text);
+        b->watched = NULL;
+        return;
+    }
+}
+
+void base64_columns_close(struct base64_columns *b)
+{
+    arena_deinit(&b->arena);
+}
