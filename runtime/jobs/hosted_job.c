@@ -497,18 +497,6 @@ static int hand_over_views(const struct hosted_job *j, const struct job_versions
     return 0;
 }
 
-// Compares the schemas with those of the version that is replaced, or of this version's last run.
-static void warn_of_vanished_fields(struct hosted_job *j, int runs, const char *data_dir)
-{
-    int version = runs > 0 && runs < j->plan->version ? runs : j->plan->version;
-    char *path = job_version_path(data_dir, plan_instance(j->plan), version);
-
-    vanished_fields_find(&j->vanished, j->plan, path);
-    if (j->vanished.warning[0] != 0)
-        trace_job(TRACE_WARN, plan_instance(j->plan), "%s", j->vanished.warning);
-    heap_free(path);
-}
-
 int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct err *e)
 {
     struct jobfile_options options;
@@ -529,7 +517,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
     }
     options = options_of(j, host);
     upgrade_report_log_job(host->data_dir, j->plan);
-    warn_of_vanished_fields(j, v.runs, host->data_dir);
+    vanished_fields_find(&j->vanished, j->plan, host->data_dir, v.runs);
     rc = jobfile_open(&store, j->plan, &options, e);
     if (rc == 0 && j->understudy == NULL)
         rc = hand_over_views(j, &v, host->data_dir, store, e);

@@ -8,8 +8,12 @@
 #include "operators/operator_registry.h"
 #include "projections/inspect/primary_version_reader.h"
 #include "projections/views/view_row_types.h"
+#include "runtime/base/heap.h"
+#include "runtime/base/trace.h"
+#include "runtime/datadir/job_path.h"
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/plan_schema_subjects.h"
+#include "runtime/plan/plan_shard.h"
 #include "scripts/script.h"
 
 struct search {
@@ -116,8 +120,11 @@ static void search_source(struct search *s, const struct plan_node *n)
             note_use(s, &n->source, x);
 }
 
-void vanished_fields_find(struct vanished_fields *out, const struct plan *p, const char *path)
+void vanished_fields_find(struct vanished_fields *out, const struct plan *p, const char *data_dir,
+                          int runs)
 {
+    int version = runs > 0 && runs < p->version ? runs : p->version;
+    char *path = job_version_path(data_dir, plan_instance(p), version);
     struct search s = {.plan = p, .path = path, .out = out};
 
     arena_reset(&out->arena);
@@ -126,6 +133,9 @@ void vanished_fields_find(struct vanished_fields *out, const struct plan *p, con
     for (int i = p->n_nodes - 1; i >= 0; i--) // like the uses, so that the first is noted last
         if (p->nodes[i].kind == NODE_SOURCE)
             search_source(&s, &p->nodes[i]);
+    if (out->warning[0] != 0)
+        trace_job(TRACE_WARN, plan_instance(p), "%s", out->warning);
     plan_free(s.earlier);
+    heap_free(path);
     arena_deinit(&s.scratch);
 }

@@ -16,8 +16,10 @@ struct vanished_fields {
     char warning[ERR_TEXT_MAX]; // about the first use, or ""
 };
 
-// Compares the plan's schemas with those of the code in the job database at `path`, if that can be
-// loaded. Call it before the job opens that database. `out` is zeroed, or an earlier result.
-void vanished_fields_find(struct vanished_fields *out, const struct plan *p, const char *path);
+// Compares the plan's schemas with those of the version `runs` that it replaces, or else of its own
+// last run, and logs the warning. Call it before the job opens its database. `out` is zeroed, or an
+// earlier result.
+void vanished_fields_find(struct vanished_fields *out, const struct plan *p, const char *data_dir,
+                          int runs);
 
 #endif

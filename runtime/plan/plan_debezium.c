@@ -128,7 +128,7 @@ static int search_expr(void *arg, struct plan_expr *x)
     return 0;
 }
 
-// Returns for each source the columns that reach a comparison, or an aggregate of numbers, unchanged.
+// Returns each source's columns that reach a comparison, or an aggregate of numbers, as they came.
 static const struct name_list **compared_columns(struct plan *p)
 {
     struct comparing c = {.plan = p};

@@ -387,10 +387,10 @@ static const struct type *either_equal(const struct type *a, const struct type *
     *t = *a;
     t->kind = b->kind;
     t->binary = a->binary && b->binary;
-    if (a->element != NULL) // also that of a map, which type_eq has ignored
-        t->element = b->element != NULL && (a->kind == TYPE_ARRAY || type_eq(a->element, b->element))
-                         ? either_equal(a->element, b->element, arena)
-                         : NULL;
+    t->element = NULL;
+    if (a->element != NULL && b->element != NULL && // type_eq has ignored the values of a map
+        (a->kind == TYPE_ARRAY || type_eq(a->element, b->element)))
+        t->element = either_equal(a->element, b->element, arena);
     for (size_t i = 0; i < a->n_fields; i++)
         fields[i] = (struct type_field){a->fields[i].name,
                                         either_equal(a->fields[i].type, b->fields[i].type, arena)};
