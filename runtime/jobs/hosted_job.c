@@ -135,6 +135,7 @@ static void destroy(struct http_job *h)
     reader_pool_deinit(&j->readers);
     hosted_job_unload(j);
     commit_gate_release(j->http.gate);
+    arena_deinit(&j->vanished.arena);
     heap_free(j->file);
     heap_free(j->db);
     heap_free(j);
@@ -516,6 +517,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
     }
     options = options_of(j, host);
     upgrade_report_log_job(host->data_dir, j->plan);
+    vanished_fields_find(&j->vanished, j->plan, host->data_dir, v.runs);
     rc = jobfile_open(&store, j->plan, &options, e);
     if (rc == 0 && j->understudy == NULL)
         rc = hand_over_views(j, &v, host->data_dir, store, e);
@@ -746,6 +748,8 @@ static void write_newer(struct hosted_job *j, struct buf *out)
     struct buf newer = BUF_EMPTY;
 
     job_subjects_warnings(j, &newer);
+    if (j->vanished.warning[0] != 0)
+        buf_printf(&newer, "%s%s", newer.n > 0 ? "; " : "", j->vanished.warning);
     json_put_text(out, "schema_note", buf_cstr(&newer));
     buf_deinit(&newer);
 }
