@@ -42,6 +42,29 @@ struct fn_move {
     bool is_stored; // MOVE_COMPUTED: it may be a field of a row or of ctx.state, and may be nil
 };
 
+// Where a table leaves a function.
+enum fn_outlet {
+    OUTLET_RESULT,
+    OUTLET_ELEMENT, // in the list that it returns
+    OUTLET_EMIT,
+    OUTLET_INSERT, // these are the methods of a table of ctx.db
+    OUTLET_PUT,
+    OUTLET_PATCH,
+};
+
+// A field of the record that is copied into a table even if it is null, and is then lost.
+struct fn_null_move {
+    enum fn_outlet outlet;
+    const char *table;        // the table of the outlet, or NULL
+    struct bytes to, from;    // `from` is the last name of the path
+    const struct bytes *path; // NULL: it passes through a list or a computed name
+    size_t n_path;
+    size_t n_fields; // the most fields that a table at the outlet can have
+    // Whenever a table at the outlet lacks `to`, that is because the path has led to nil. A move
+    // that is not certain is listed only if the function never tests the field.
+    bool is_certain;
+};
+
 // What a function does when its record is nil.
 enum fn_deletion {
     DELETION_RETURNS_NULL,
@@ -75,6 +98,8 @@ struct fn_facts {
     const struct fn_move *moves;
     size_t n_moves;
     bool has_other_moves; // `moves` may be incomplete
+    const struct fn_null_move *null_moves;
+    size_t n_null_moves;
     enum fn_deletion on_deletion;
     enum fact may_drop; // it returns nil for a record that is not nil
 

@@ -196,7 +196,9 @@ bool plan_is_key_column(struct plan *p, int table, struct bytes column)
     return plan_column_is_key(&p->tables[table], column, &p->arena);
 }
 
-bool plan_column_fills_itself(const struct plan_table *t, struct bytes column, struct arena *a)
+// Returns whether the column's definition has the keyword, followed by `then` unless that is NULL.
+static bool column_has(const struct plan_table *t, struct bytes column, const char *keyword,
+                       const char *then, struct arena *a)
 {
     struct columns c = {.arena = a};
     struct sql_token first;
@@ -206,8 +208,10 @@ bool plan_column_fills_itself(const struct plan_table *t, struct bytes column, s
     step(&c);
     for (first = c.next; !at_end(&c);) {
         bool ends_part = depth == 0 && sql_is_punct(c.next, ',');
+        struct sql_lexer ahead = c.lexer;
 
-        if (depth == 0 && (sql_is(c.next, "default") || sql_is(c.next, "as")) &&
+        if (depth == 0 && sql_is(c.next, keyword) &&
+            (then == NULL || sql_is(sql_next(&ahead), then)) &&
             bytes_eq_str(column, sql_name(first, a)))
             return true;
         depth += sql_is_punct(c.next, '(') - sql_is_punct(c.next, ')');
@@ -215,4 +219,14 @@ bool plan_column_fills_itself(const struct plan_table *t, struct bytes column, s
         first = ends_part ? c.next : first;
     }
     return false;
+}
+
+bool plan_column_fills_itself(const struct plan_table *t, struct bytes column, struct arena *a)
+{
+    return column_has(t, column, "default", NULL, a) || column_has(t, column, "as", NULL, a);
+}
+
+bool plan_column_is_required(const struct plan_table *t, struct bytes column, struct arena *a)
+{
+    return column_has(t, column, "not", "null", a);
 }

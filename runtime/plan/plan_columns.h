@@ -10,6 +10,8 @@
 bool plan_column_is_key(const struct plan_table *t, struct bytes column, struct arena *a);
 // Returns whether the column has a default or is generated.
 bool plan_column_fills_itself(const struct plan_table *t, struct bytes column, struct arena *a);
+// Returns whether the column is NOT NULL.
+bool plan_column_is_required(const struct plan_table *t, struct bytes column, struct arena *a);
 bool plan_table_has_blobs(const struct plan_table *t, struct arena *a);
 
 #endif

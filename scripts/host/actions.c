@@ -14,6 +14,7 @@
 #include "runtime/engine/table.h"
 #include "scripts/host/context.h"
 #include "runtime/base/suggest.h"
+#include "scripts/host/restored_nulls.h"
 #include "scripts/host/table_writes.h"
 #include "scripts/sandbox/values.h"
 #include "scripts/sandbox/watchdog.h"
@@ -119,7 +120,7 @@ static int take_columns(lua_State *L, const struct verb_call *v, const struct va
     return n;
 }
 
-static void take_cells(lua_State *L, int i, struct verb_call *v)
+static void take_cells(lua_State *L, int i, enum table_verb verb, struct verb_call *v)
 {
     struct value object;
 
@@ -130,6 +131,7 @@ static void take_cells(lua_State *L, int i, struct verb_call *v)
     if (!value_is_object(&object))
         luaL_error(L, "ctx.db.%s: expected columns by name: {column = value}",
                    table_name(host_of(L), v->table));
+    restored_nulls_add_columns(host_of(L)->nulls, host_of(L)->call, v->table, verb, &object);
     v->n_cells = take_columns(L, v, &object, v->cell_names, v->cells);
 }
 
@@ -229,7 +231,7 @@ void actions_run(lua_State *L, int table, int verb)
     if (keyed)
         take_key(L, 2, &v);
     if (verb != VERB_DELETE)
-        take_cells(L, keyed ? 3 : 2, &v);
+        take_cells(L, keyed ? 3 : 2, (enum table_verb)verb, &v);
     a = action_of(L, &v, (enum table_verb)verb);
     err_clear(&e);
     if (v.tables->ops->run(a, v.key, v.cells, NULL, &e) != 0)

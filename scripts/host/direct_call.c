@@ -13,6 +13,7 @@
 #include "runtime/plan/plan.h"
 #include "scripts/sandbox/lua_opcodes.h"
 #include "scripts/host/direct_operators.h"
+#include "scripts/host/restored_nulls.h"
 #include "scripts/sandbox/lua_binary_userdata.h"
 
 // The limits of one call, beyond which it is left to Lua.
@@ -476,6 +477,10 @@ static bool call_verb(struct frame *f, struct instruction *x, const struct value
     if (shape.verb != VERB_DELETE) {
         if (next == n || r[next].type != HANDLE_LITERAL || !take(f, &r[next], true, &cells))
             return false;
+        if (f->code->nulls != NULL)
+            restored_nulls_add_columns(f->code->nulls, f->call, shape.table, shape.verb, &cells);
+        if (cells.object->n > FIELDS_MAX)
+            return false;
         w.cells = cells.object->values;
         shape.columns = cells.object->names;
         shape.n_cells = (int)cells.object->n;
@@ -663,6 +668,8 @@ bool direct_call(struct direct_code *code, struct fn_call *c, struct bytes assig
     if (interpret(&f) && (!f.has_state || take_state(&f)) && c->arena->used <= f.arena_max) {
         if (c->keyed != NULL)
             keep_state(&f, c->keyed);
+        if (code->nulls != NULL)
+            restored_nulls_add(code->nulls, c);
         code->misses -= code->misses > 0;
         return true;
     }

@@ -33,6 +33,7 @@ struct direct_code {
     size_t n_code;
     struct value *constants;
     struct value *upvalues; // they never change (freeze.c); VALUE_OBJECT for all but scalars
+    const struct restored_null *nulls;
     int n_params;
     bool pure; // whether a call gives up at any use of ctx, and so never needs `host`
     int misses, paused;

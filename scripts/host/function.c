@@ -15,6 +15,7 @@
 #include "scripts/host/context.h"
 #include "scripts/host/direct_call.h"
 #include "scripts/host/entity_call.h"
+#include "scripts/host/restored_nulls.h"
 #include "scripts/host/script_host.h"
 #include "scripts/sandbox/values.h"
 
@@ -27,6 +28,7 @@ struct lua_fn {
     struct direct_code *direct; // the code for calls that bypass Lua; NULL: there are none
     const struct fn_facts *facts; // NULL until they are first asked for
     struct arena facts_memory;
+    const struct restored_null *nulls;
 };
 
 struct invocation {
@@ -91,6 +93,7 @@ static int call_in_lua(struct lua_fn *f, struct fn_call *c, struct err *e)
     h->generation++;
     h->arena_before = c->arena->used;
     h->origins = (struct origins){.arena = c->arena, .assignments = buf_bytes(&f->assignments)};
+    h->nulls = f->nulls;
     h->emits = NULL;
     h->n_emits = h->cap_emits = 0;
     random_seed(&h->random, c->seed);
@@ -98,6 +101,8 @@ static int call_in_lua(struct lua_fn *f, struct fn_call *c, struct err *e)
     rc = host_run_kept(h, KEY_INVOKE, &x, e);
     c->emits = rc == 0 ? h->emits : NULL;
     c->n_emits = rc == 0 ? h->n_emits : 0;
+    if (rc == 0 && f->nulls != NULL)
+        restored_nulls_add(f->nulls, c);
     h->call = NULL;
     h->lazy = false;
     h->origins.arena = NULL;
@@ -160,6 +165,8 @@ static int analyse(struct lua_fn *f, struct err *e)
     f->analysed = true;
     if (rc == 0 && fast_path("direct_call"))
         f->direct = direct_code_new(&f->script->host, f->index);
+    if (f->direct != NULL)
+        f->direct->nulls = f->nulls;
     return rc != 0 && f->script->host.spent ? script_run_file(f->script, e) : 0;
 }
 
@@ -234,6 +241,7 @@ static struct fn *lua_fn_copy_pure(struct fn *base)
     copy->direct = direct_code_new(&f->script->host, f->index);
     ASSERT(copy->direct != NULL);
     copy->direct->host = NULL;
+    copy->direct->nulls = f->nulls;
     copy->direct->pure = true;
     return &copy->base;
 }
@@ -255,4 +263,24 @@ struct fn *script_fn_new(struct script *s, int index, int line)
     f->script = s;
     f->index = index;
     return &f->base;
+}
+
+struct binding {
+    struct plan *plan;
+    struct plan_node *node;
+};
+
+static void bind_function(void *arg, struct fn *base)
+{
+    const struct binding *b = arg;
+    struct lua_fn *f = container_of(base, struct lua_fn, base);
+
+    ASSERT(base->ops == &lua_fn_ops);
+    f->nulls = restored_nulls_find(b->plan, b->node, base);
+}
+
+void script_fn_bind(struct plan *p)
+{
+    for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        plan_node_fns(n, bind_function, &(struct binding){p, n});
 }

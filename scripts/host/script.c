@@ -238,6 +238,7 @@ int script_load(struct plan **out, const struct script_options *o, struct err *e
     }
     if (rc == 0 && !o->outline) {
         s->host.has_typed_bytes = binary_is_declared(p);
+        script_fn_bind(p);
         warn_of_unpatched_function(&s->host, p);
     }
     if (rc == 0 && o->permissions != NULL)

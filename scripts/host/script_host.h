@@ -75,6 +75,8 @@ int plan_read(struct script *s, struct plan *p, struct err *e) LEAT_CHECKED;
 void script_fn_open(lua_State *L);
 // A struct fn for function number `index`. In function.c.
 struct fn *script_fn_new(struct script *s, int index, int line);
+// Gives the functions of a finished plan what depends on their place in it. In function.c.
+void script_fn_bind(struct plan *p);
 // Appends what the function at i does (describe.c). Overwrites the stack, and may raise.
 // `assignments` (may be NULL) gets the struct assignment of all code that the function reaches.
 void function_describe(lua_State *L, int i, struct buf *out, struct buf *assignments);

@@ -20,6 +20,7 @@
 
 struct fn_call;
 struct plan;
+struct restored_null;
 struct script_asked;
 struct watchdog;
 
@@ -78,6 +79,7 @@ struct host {
     struct list_index *lists; // indexes of the long lists that calls have read (views.c)
     size_t arena_before;      // bytes that the call's arena held when the call began
     struct origins origins;   // the tokens that the running call has read
+    const struct restored_null *nulls; // those of the running function
     struct fn_emit *emits;    // what the running call has emitted
     size_t n_emits, cap_emits;
     const struct plan *plan; // gives ctx.db the names of the tables

@@ -49,6 +49,8 @@ void nulls_add(lua_State *L, int i, struct bytes name, const struct value *v)
     lua_pushlstring(L, name.n > 0 ? (const char *)name.p : "", name.n);
     if (value_is_hidden(v))
         lua_pushlstring(L, (const char *)v->s.p, v->s.n);
+    else if (value_is_cleared(v))
+        lua_pushinteger(L, 0);
     else
         lua_pushboolean(L, value_is_json_null(v));
     lua_rawset(L, -3);
@@ -60,6 +62,8 @@ static struct value tracked_value(lua_State *L)
 {
     if (lua_type(L, -1) == LUA_TSTRING)
         return value_hidden(lua_bytes(L, -1));
+    if (lua_type(L, -1) == LUA_TNUMBER)
+        return VALUE_OF_CLEARED;
     return lua_toboolean(L, -1) ? VALUE_OF_JSON_NULL : VALUE_OF_NULL;
 }
 

@@ -4,8 +4,8 @@
 // ctx.state.
 //
 // A null reads as nil, so the table cannot hold it. The table's metatable records the field name
-// until the field is assigned, even to nil. Tables without nulls have no such metatable. A hidden
-// field (record/cleared_fields.h) is tracked in the same way, with its content.
+// until the field is assigned, even to nil. Tables without nulls have no such metatable. A cleared
+// or hidden field (record/cleared_fields.h) is tracked in the same way, with any content.
 #ifndef LEAT_SCRIPTS_SANDBOX_LUA_NULL_FIELDS_H
 #define LEAT_SCRIPTS_SANDBOX_LUA_NULL_FIELDS_H
 
@@ -13,7 +13,7 @@
 
 #include "runtime/record/value.h"
 
-// Records that the table at i has the field `name`, whose value `v` is null or hidden.
+// Records that the table at i has the field `name`, whose value `v` is null, cleared or hidden.
 void nulls_add(lua_State *L, int i, struct bytes name, const struct value *v);
 // If the table at i has null fields, pushes the set of their names and returns true.
 bool nulls_push(lua_State *L, int i);

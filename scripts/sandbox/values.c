@@ -640,6 +640,11 @@ static bool copies_nulls(lua_State *L)
     return h->call == NULL || h->plan == NULL || plan_follows(h->plan, RULE_NULLS);
 }
 
+static bool clears_column(const struct value *v)
+{
+    return v->type == VALUE_NULL || (value_is_cleared(v) && !value_clears_others(v));
+}
+
 // Puts a copy of a member or element into the table on top of the stack.
 static void copy_member(lua_State *L, const struct origin_site *at, const struct value *x,
                         bool of_state, struct arena *a)
@@ -658,7 +663,7 @@ static void copy_member(lua_State *L, const struct origin_site *at, const struct
         value_push_copy(L, x, a);
     else
         value_push_from(L, at, x, a);
-    if (lua_isnil(L, -1) && (value_is_hidden(x) || (x->type == VALUE_NULL && copies_nulls(L))))
+    if (lua_isnil(L, -1) && (value_is_hidden(x) || (clears_column(x) && copies_nulls(L))))
         nulls_add(L, -3, at->name, x);
     lua_rawset(L, -3);
 }

@@ -273,7 +273,8 @@ static int word_has(lua_State *L)
     lua_pushvalue(L, 2);
     if (lua_gettable(L, 1) == LUA_TNIL && nulls_push(L, 1)) {
         lua_pushvalue(L, 2);
-        (void)lua_rawget(L, -2);
+        if (lua_rawget(L, -2) == LUA_TNUMBER) // a cleared field is absent
+            lua_pushnil(L);
     }
     lua_pushboolean(L, !lua_isnil(L, -1));
     return 1;

@@ -2,7 +2,8 @@
 //
 // Lint for nulls that pass through Lua. Lua reads a null as nil, and a table cannot hold nil, so
 // the serializer sees an absent field. The fields that a function assigns are matched with the
-// schema's fields by name.
+// schema's fields by name. A column gets a warning where the null cannot be restored.
+#include "runtime/plan/effects/moved_nulls.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"
@@ -62,8 +63,49 @@ static void lint_node(struct plan *p, int node)
     }
 }
 
+struct column_search {
+    struct plan *plan;
+    struct plan_node *node;
+};
+
+// Only a source's schema rules a null out.
+static bool may_be_null(const struct column_search *s, const struct fn_null_move *m)
+{
+    const struct plan_node *source = plan_origin(s->plan, s->node);
+    const struct type *t = s->node->in.value;
+
+    if (source->kind != NODE_SOURCE || source->source.schema.type != t || m->path == NULL)
+        return true;
+    for (size_t i = 0; i < m->n_path && t != NULL && !t->optional; i++)
+        t = t->kind == TYPE_OBJECT ? type_member(t, m->path[i]) : NULL;
+    return t == NULL || t->optional || t->kind == TYPE_ANY || t->kind == TYPE_JSON;
+}
+
+static void lint_columns(void *arg, struct fn *f)
+{
+    const struct column_search *s = arg;
+    const struct fn_facts *facts = fn_facts(f);
+
+    for (size_t i = 0; i < facts->n_null_moves; i++) {
+        const struct fn_null_move *m = &facts->null_moves[i];
+        struct null_fate fate = plan_null_fate(s->plan, s->node, m);
+
+        if (fate.table == NULL || !may_be_null(s, m))
+            continue;
+        plan_warn(s->plan, s->node->line,
+                  "in %s: if the field %.*s is null, the function drops it, and the column %s.%.*s "
+                  "keeps its old value. Write %.*s = ... or null to clear the column, or %.*s = "
+                  "... or nil to keep it (law 1)",
+                  plan_node_word(s->node), BYTES_FMT(m->from), fate.table, BYTES_FMT(fate.column),
+                  BYTES_FMT(m->to), BYTES_FMT(m->to));
+        return;
+    }
+}
+
 void plan_lint_nulls(struct plan *p)
 {
-    for (int i = 0; i < p->n_nodes; i++)
+    for (int i = 0; i < p->n_nodes; i++) {
         lint_node(p, i);
+        plan_node_fns(&p->nodes[i], lint_columns, &(struct column_search){p, &p->nodes[i]});
+    }
 }

@@ -16,6 +16,7 @@
 //   indexing.c      reads and assigns fields
 //   calls.c         calls the job's functions and the methods of ctx; escapes; rounds
 //   library.c       calls the library's functions
+//   nulls.c         finds the nulls that are lost in tables
 //   summary.c       turns what was found into facts
 #ifndef LEAT_SCRIPTS_HOST_FACTS_ANALYSIS_H
 #define LEAT_SCRIPTS_HOST_FACTS_ANALYSIS_H
@@ -63,6 +64,7 @@ struct atom {
     int64_t number;
     const struct file_object *object; // ATOM_FILE_TABLE, ATOM_FILE_FUNCTION
     struct built *built;              // ATOM_BUILT
+    const struct atom *parent;        // ATOM_FIELD, in nulls.c: what it is read from, if known
     // The rest is set only in the atoms of a value, of which equal ones exist only once.
     struct closure *closure; // ATOM_CLOSURE, and ATOM_FILE_FUNCTION once it has been called
     size_t id;
@@ -98,6 +100,7 @@ struct built {
     struct built_field *fields;
     struct values elements;  // the values at numeric keys
     struct values originals; // what it is a copy of
+    struct values changes;   // the originals that were the second argument of `with`
     bool is_being_read;
 };
 
@@ -151,7 +154,7 @@ struct call {
 
 struct table_call {
     struct table_call *next;
-    struct values methods, key;
+    struct values methods, key, columns; // `key` and `columns` are the two arguments
 };
 
 enum { ATOM_BUCKETS = 256, ANALYSIS_STEPS_MAX = 2000000, ITEMS_PER_STEP = 64 };
@@ -163,10 +166,11 @@ struct analysis {
     size_t n_atoms, steps;
     uint64_t walk;
     int round, depth, n_frames;
-    bool has_grown; // in this round
+    bool has_grown;     // in this round
+    bool follows_nulls; // see nulls.c
 
     // What was found. Names are sets of ATOM_TEXT, with ATOM_SCALAR for a computed one.
-    struct values fields_read, tables_read, tables_written, methods;
+    struct values fields_read, fields_tested, tables_read, tables_written, methods;
     struct values returned, emitted, emit_options, states, escaped;
     struct built *built;
     struct built foreign; // takes the assignments to tables that the function has not built
@@ -235,6 +239,7 @@ struct values index_get(struct analysis *x, struct values table, struct values k
 // Like index_get, for `table:key(...)`.
 struct values index_method(struct analysis *x, struct values table, struct values key);
 void index_set(struct analysis *x, struct values table, struct values key, struct values v);
+bool index_has_escaped(const struct analysis *x, const struct atom *table);
 // Returns the table that the site creates.
 struct values index_new_table(struct analysis *x, struct site *site);
 
@@ -246,6 +251,19 @@ void call_escape(struct analysis *x, struct values v);
 bool call_may_be_hidden(const struct analysis *x);
 // Fills a zeroed analysis that has an arena. `record` gives the kinds of the first argument.
 void analysis_run(struct analysis *x, struct atom function, unsigned record);
+
+// --- nulls.c ---
+
+// Appends the function's struct fn_null_move to `moves`. What they point to is in `a`.
+void nulls_find(struct arena *scratch, struct atom function, struct buf *moves, struct arena *a);
+struct values nulls_field(struct analysis *x, const struct atom *of, struct bytes name);
+// Returns the fields in `v` that stand for their own nil. Other runs have none.
+struct values nulls_possible(struct analysis *x, struct values v);
+// Like nulls_possible, for a value that is tested for nil.
+struct values nulls_test(struct analysis *x, struct values v);
+// Returns `v` after its paths have met those of `other`, and its field `name`, if any, is assigned.
+struct values nulls_assigned(struct analysis *x, struct values v, struct values other,
+                             struct bytes name);
 
 // --- library.c ---
 

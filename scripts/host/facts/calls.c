@@ -122,6 +122,7 @@ static struct results call_db(struct analysis *x, const struct call *c, const st
     if (method->kind == ATOM_DB_METHOD) {
         values_add(x, &c->site->table_call->methods, values_of(x, *method));
         values_add(x, &c->site->table_call->key, list_at(&c->arguments, 1));
+        values_add(x, &c->site->table_call->columns, list_at(&c->arguments, 2));
     }
     return (struct results){values_of_kinds(x, kinds), values_of_kinds(x, ATOM_NIL)};
 }

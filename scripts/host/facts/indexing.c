@@ -12,10 +12,10 @@ static struct bytes name_of(const struct atom *key)
     return key->kind == ATOM_TEXT ? key->name : BYTES_NULL;
 }
 
-static bool has_escaped(const struct analysis *x, const struct atom *a)
+bool index_has_escaped(const struct analysis *x, const struct atom *table)
 {
     for (size_t i = 0; i < x->escaped.n; i++)
-        if (x->escaped.atoms[i] == a)
+        if (x->escaped.atoms[i]->built == table->built)
             return true;
     return false;
 }
@@ -28,6 +28,8 @@ static struct values get_of_record(struct analysis *x, const struct atom *of,
 {
     struct atom field = {.kind = ATOM_FIELD, .name = of->name, .within = of->within};
 
+    if (x->follows_nulls)
+        return nulls_field(x, of, name_of(key));
     if (!(key->kind & KEYS_NUMERIC)) {
         values_add_name(x, &x->fields_read, name_of(key));
         field.name = name_of(key);
@@ -184,7 +186,7 @@ static struct values get_of_built(struct analysis *x, const struct atom *of, con
     v = values_join(x, v, index_get(x, t->originals, values_of(x, *key)));
     t->is_being_read = false;
     x->depth--;
-    if (has_escaped(x, of))
+    if (index_has_escaped(x, of))
         v = values_with(x, v, ATOMS_UNKNOWN);
     return values_with(x, key->kind == ATOM_TEXT ? v : values_widen(x, v), ATOM_NIL);
 }

@@ -76,7 +76,9 @@ static void flow_to(struct run *s, size_t pc)
         target->registers = arena_zalloc(s->x->arena, (size_t)s->code->n_registers * sizeof *s->r);
     s->x->steps += (size_t)s->code->n_registers;
     for (int i = 0; i < s->code->n_registers; i++) {
-        values_add(s->x, &target->registers[i].value, s->r[i].value);
+        struct values *kept = &target->registers[i].value;
+
+        values_add(s->x, kept, nulls_assigned(s->x, s->r[i].value, *kept, BYTES_NULL));
         s->x->has_grown |= s->r[i].is_captured && !target->registers[i].is_captured;
         target->registers[i].is_captured |= s->r[i].is_captured;
     }
@@ -118,6 +120,7 @@ static void test_truth(struct run *s, struct instruction in)
     struct values falsy = values_only(s->x, s->r[r].value, ATOMS_FALSY);
     struct values truthy = values_without(s->x, s->r[r].value, ATOMS_FALSY);
 
+    falsy = values_join(s->x, falsy, nulls_test(s->x, truthy));
     branch(s, r, in.k ? falsy : truthy, in.k ? mark_never_nil(s->x, truthy) : falsy);
     s->r[in.a].value = s->r[r].value;
 }
@@ -128,10 +131,10 @@ static void test_equality(struct run *s, struct instruction in)
     struct values other = in.op == OP_EQK ? constant(s, in.b) : s->r[in.b].value;
 
     if (other.kinds == ATOM_NIL) {
-        equal = values_only(s->x, v, ATOM_NIL);
+        equal = values_join(s->x, values_only(s->x, v, ATOM_NIL), nulls_test(s->x, v));
         different = values_without(s->x, v, ATOM_NIL);
     } else if (v.kinds == ATOM_NIL) {
-        equal = other.kinds & ATOM_NIL ? v : none;
+        equal = nulls_test(s->x, other).n > 0 || (other.kinds & ATOM_NIL) ? v : none;
     } else if (v.n == 1 && other.n == 1 && (v.kinds | other.kinds) == ATOM_TEXT) {
         *(v.atoms[0] == other.atoms[0] ? &different : &equal) = none;
     }
@@ -321,6 +324,15 @@ static struct values evaluate(struct run *s, struct instruction in)
     }
 }
 
+static void set_field(struct run *s, struct instruction in, struct values key)
+{
+    struct values *table = &s->r[in.a].value;
+
+    index_set(s->x, *table, key, operand_c(s, in));
+    if (key.n == 1 && key.kinds == ATOM_TEXT)
+        *table = nulls_assigned(s->x, *table, *table, key.atoms[0]->name);
+}
+
 // Runs the instruction if it changes a table, an upvalue or several registers.
 static bool store(struct run *s, struct instruction in)
 {
@@ -341,13 +353,13 @@ static bool store(struct run *s, struct instruction in)
         index_set(x, upvalue(s, in.a)->value, constant(s, in.b), operand_c(s, in));
         return true;
     case OP_SETTABLE:
-        index_set(x, s->r[in.a].value, s->r[in.b].value, operand_c(s, in));
+        set_field(s, in, s->r[in.b].value);
         return true;
     case OP_SETI:
         index_set(x, s->r[in.a].value, integer(s, in.b), operand_c(s, in));
         return true;
     case OP_SETFIELD:
-        index_set(x, s->r[in.a].value, constant(s, in.b), operand_c(s, in));
+        set_field(s, in, constant(s, in.b));
         return true;
     case OP_SETLIST:
         l = take_list(s, in.a + 1, in.b > 0 ? in.b : -1);

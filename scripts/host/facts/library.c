@@ -49,6 +49,7 @@ static struct results model_with(struct analysis *x, const struct call *c)
         return (struct results){0};
     values_add(x, &copy.atoms[0]->built->originals,
                values_without(x, all_arguments(x, c), ATOMS_FALSY));
+    values_add(x, &copy.atoms[0]->built->changes, values_without(x, argument(c, 1), ATOMS_FALSY));
     return one(x, copy);
 }
 

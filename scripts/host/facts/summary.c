@@ -115,6 +115,19 @@ static void find_moves(struct analysis *x, struct fn_facts *facts, struct arena 
     facts->has_other_moves = (x->escaped.kinds & ATOM_RECORD) != 0;
 }
 
+static void find_null_moves(const struct reachable *r, struct fn_facts *facts, struct arena *a)
+{
+    struct buf moves = BUF_EMPTY;
+    bool has_field = false;
+
+    for (size_t i = 0; i < facts->n_moves; i++)
+        has_field |= facts->moves[i].kind == MOVE_FIELD && !facts->moves[i].never_nil;
+    if (has_field)
+        nulls_find(r->arena, r->function, &moves, a);
+    facts->n_null_moves = moves.n / sizeof *facts->null_moves;
+    facts->null_moves = keep_list(&moves, a);
+}
+
 // --- constant rows ---
 
 static void add_column(struct buf *columns, struct bytes name, const struct atom *literal,
@@ -308,6 +321,7 @@ static void interpret(const struct reachable *r, struct fn_facts *facts, struct 
     find_moves(&x, &found, a);
     if (analysis_gave_up(&x))
         return;
+    find_null_moves(r, &found, a);
     found.on_deletion = find_deletion(r->arena, r->function);
     found.may_drop = x.returned.kinds & ATOM_NIL ? find_drops(r->arena, r->function) : FACT_NO;
     *facts = found;

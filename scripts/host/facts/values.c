@@ -11,7 +11,8 @@ static bool is_same_name(struct bytes a, struct bytes b)
 static bool is_same(const struct atom *a, const struct atom *b)
 {
     return a->kind == b->kind && a->number == b->number && a->object == b->object &&
-           a->built == b->built && (a->kind != ATOM_CLOSURE || a->closure == b->closure) &&
+           a->built == b->built && a->parent == b->parent &&
+           (a->kind != ATOM_CLOSURE || a->closure == b->closure) &&
            is_same_name(a->name, b->name) && is_same_name(a->within, b->within);
 }
 
