@@ -12,6 +12,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_key_flow.h"
+#include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_names.h"
 #include "runtime/plan/plan_shard.h"
 
@@ -223,10 +224,35 @@ static struct key_flow flow_into(const struct analysis *a, const struct plan_nod
     return f;
 }
 
+// A job whose code does not name the option has always loaded, so it only gets a warning.
 static void note_rekeying(void *arg, struct fn *f)
 {
-    if (fact_may(fn_facts(f)->sets_key))
+    const struct fn_facts *facts = fn_facts(f);
+
+    if (fact_may(facts->sets_key) && name_set_may_have(&facts->constants, BYTES_LIT("key")))
         ((struct key_flow *)arg)->part = -1;
+}
+
+static void note_possible_key(void *found, struct fn *f)
+{
+    if (fact_may(fn_facts(f)->sets_key))
+        *(bool *)found = true;
+}
+
+static void warn_of_possible_keys(struct plan *p, int user)
+{
+    for (int i = 0; i < user; i++) {
+        bool found = false;
+
+        plan_node_fns(&p->nodes[i], note_possible_key, &found);
+        if (found && plan_reaches(p, i, user))
+            plan_warn(p, p->nodes[i].line,
+                      "in %s: with shards, %s on line %d needs the key of the input topic, but the "
+                      "options of ctx:emit may set another, whose records would then be spread "
+                      "over the shards. Call ctx:emit without options (law 4)",
+                      plan_node_word(&p->nodes[i]), plan_node_word(&p->nodes[user]),
+                      p->nodes[user].line);
+    }
 }
 
 static void follow_aggregate(struct key_flow_step *s)
@@ -339,9 +365,11 @@ static int check_operator(const struct analysis *a, int node, struct err *e)
                            "in to: with shards, a changelog must keep its key, since one shard "
                            "would delete a key for which another still has a row: publish it "
                            "with a job that has no shards");
-    if ((s->has_keyed_state || (counts_rows && !n->to.has_key)) && s->in.part < 0 &&
-        !fail_switch("shard_any_key"))
+    bool needs_key = s->has_keyed_state || (counts_rows && !n->to.has_key);
+    if (needs_key && s->in.part < 0 && !fail_switch("shard_any_key"))
         return reject_other_key(a, n, e);
+    if (needs_key || counts_rows)
+        warn_of_possible_keys(a->plan, node);
     if (s->foreign_key != NULL) {
         require_keys(a, node);
         plan_warn(a->plan, n->line,

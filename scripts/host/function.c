@@ -17,6 +17,7 @@
 #include "scripts/host/entity_call.h"
 #include "scripts/host/restored_nulls.h"
 #include "scripts/host/script_host.h"
+#include "scripts/sandbox/lua_binary_userdata.h"
 #include "scripts/sandbox/values.h"
 
 struct lua_fn {
@@ -29,6 +30,7 @@ struct lua_fn {
     const struct fn_facts *facts; // NULL until they are first asked for
     struct arena facts_memory;
     const struct restored_null *nulls;
+    const struct name_set *untyped_fields; // NULL if it makes no difference
 };
 
 struct invocation {
@@ -94,6 +96,7 @@ static int call_in_lua(struct lua_fn *f, struct fn_call *c, struct err *e)
     h->arena_before = c->arena->used;
     h->origins = (struct origins){.arena = c->arena, .assignments = buf_bytes(&f->assignments)};
     h->nulls = f->nulls;
+    h->untyped_fields = f->untyped_fields;
     h->emits = NULL;
     h->n_emits = h->cap_emits = 0;
     random_seed(&h->random, c->seed);
@@ -270,17 +273,36 @@ struct binding {
     struct plan_node *node;
 };
 
-static void bind_function(void *arg, struct fn *base)
+static struct lua_fn *bind_bytes(const struct binding *b, struct fn *base)
 {
-    const struct binding *b = arg;
     struct lua_fn *f = container_of(base, struct lua_fn, base);
 
     ASSERT(base->ops == &lua_fn_ops);
-    f->nulls = restored_nulls_find(b->plan, b->node, base);
+    if (f->script->host.lacks_binary_words && f->script->host.has_typed_bytes)
+        f->untyped_fields = binary_untyped_fields(b->plan, b->node);
+    return f;
+}
+
+static void bind_function(void *arg, struct fn *base)
+{
+    const struct binding *b = arg;
+
+    bind_bytes(b, base)->nulls = restored_nulls_find(b->plan, b->node, base);
+}
+
+static int bind_expression(void *arg, struct plan_expr *x)
+{
+    if (x->fn != NULL)
+        (void)bind_bytes(arg, x->fn);
+    return 0;
 }
 
 void script_fn_bind(struct plan *p)
 {
-    for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
-        plan_node_fns(n, bind_function, &(struct binding){p, n});
+    for (struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        struct binding b = {p, n};
+
+        plan_node_fns(n, bind_function, &b);
+        (void)plan_node_exprs(n, bind_expression, &b);
+    }
 }

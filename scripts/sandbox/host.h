@@ -19,6 +19,7 @@
 #include "scripts/sandbox/token_origins.h"
 
 struct fn_call;
+struct name_set;
 struct plan;
 struct restored_null;
 struct script_asked;
@@ -80,6 +81,7 @@ struct host {
     size_t arena_before;      // bytes that the call's arena held when the call began
     struct origins origins;   // the tokens that the running call has read
     const struct restored_null *nulls; // those of the running function
+    const struct name_set *untyped_fields; // its binary_untyped_fields, or NULL
     struct fn_emit *emits;    // what the running call has emitted
     size_t n_emits, cap_emits;
     const struct plan *plan; // gives ctx.db the names of the tables

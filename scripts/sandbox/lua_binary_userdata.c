@@ -4,7 +4,10 @@
 // it wherever it accepts a string (lib_string.c).
 #include "scripts/sandbox/lua_binary_userdata.h"
 
-#include "runtime/plan/plan.h"
+#include "runtime/expr/operand_fields.h"
+#include "runtime/plan/effects/effects.h"
+#include "runtime/plan/fn_facts.h"
+#include "runtime/plan/plan_lookup_joins.h"
 #include "scripts/sandbox/equality_bytecode_patch.h"
 
 enum { CUT_ALONE_MAX = 3, TEXT_PER_CUT = 2 };
@@ -162,6 +165,86 @@ bool binary_is_declared(const struct plan *p)
     return false;
 }
 
+struct untyped_search {
+    struct plan *plan;
+    struct name_set *found;
+};
+
+// The name of a binary column stays typed, since a function may read that column too.
+static void add_untyped(const struct untyped_search *s, struct bytes name)
+{
+    const struct name_set old = *s->found;
+    size_t at = 0;
+
+    if (bytes_is_null(name) || name_set_has(&old, name))
+        return;
+    for (const struct plan_table *t = s->plan->tables; t < s->plan->tables + s->plan->n_tables; t++)
+        if (t->row != NULL && has_bytes(type_member(t->row, name)))
+            return;
+
+    struct bytes *names = arena_alloc(&s->plan->arena, (old.n + 1) * sizeof *names);
+    for (size_t i = 0; i < old.n; i++) {
+        bool is_before = bytes_cmp(old.names[i], name) < 0;
+
+        names[is_before ? i : i + 1] = old.names[i];
+        at += is_before;
+    }
+    names[at] = name;
+    *s->found = (struct name_set){names, old.n + 1, old.is_open};
+}
+
+static void add_untyped_moves(void *arg, const struct fn_facts *facts)
+{
+    const struct untyped_search *s = arg;
+
+    for (const struct fn_move *m = facts->moves; m < facts->moves + facts->n_moves; m++)
+        if (m->may_be_key || (m->kind == MOVE_FIELD && name_set_has(s->found, m->from)))
+            add_untyped(s, m->to);
+}
+
+static bool may_be_untyped(const struct untyped_search *s, const struct expr *x)
+{
+    for (int i = 0; i < expr_paths(x); i++)
+        if (name_set_has(s->found, expr_field(x, i)))
+            return true;
+    return expr_names_meta(x, "$key") || expr_names_meta(x, "$header") || expr_calls(x, "unhex") ||
+           expr_calls(x, "unbase64");
+}
+
+// A view or a generated table may have bytes under any type.
+static bool reads_typed_bytes(const struct plan *p, const struct plan_node *n)
+{
+    for (int i = 0; i < p->n_tables; i++) {
+        const struct plan_table *t = &p->tables[i];
+
+        if (plan_node_uses(n, i, TABLE_READS | TABLE_WATCH | TABLE_FN_UNKNOWN) &&
+            (t->generated || t->select != NULL || has_bytes(t->row)))
+            return true;
+    }
+    return n->kind == NODE_SOURCE && source_has_bytes(&n->source);
+}
+
+const struct name_set *binary_untyped_fields(struct plan *p, const struct plan_node *n)
+{
+    struct untyped_search s = {p, arena_zalloc(&p->arena, sizeof *s.found)};
+
+    s.found->is_open = true;
+    for (struct plan_node *from = p->nodes; from <= n; from++) {
+        const struct node_effects *x = from->effects;
+
+        if (!plan_reaches(p, (int)(from - p->nodes), (int)(n - p->nodes)))
+            continue;
+        if (reads_typed_bytes(p, from))
+            s.found->is_open = false;
+        for (const struct field_write *f = x->writes; f < x->writes + x->n_writes; f++)
+            if (f->expr != NULL && f->expr->compiled != NULL &&
+                may_be_untyped(&s, f->expr->compiled))
+                add_untyped(&s, f->name);
+        fn_facts_of_node(from, add_untyped_moves, &s);
+    }
+    return s.found;
+}
+
 // Adds the string on top of the stack to KEY_RAW.
 static void note_raw_string(lua_State *L)
 {
@@ -209,9 +292,12 @@ void binary_push_untyped(lua_State *L, struct bytes s)
         note_raw_string(L);
 }
 
-void binary_push_field(lua_State *L, struct bytes s)
+void binary_push_field(lua_State *L, struct bytes name, struct bytes s)
 {
-    if (host_of(L)->has_typed_bytes)
+    const struct host *h = host_of(L);
+    const struct name_set *untyped = h->call != NULL ? h->untyped_fields : NULL;
+
+    if (h->has_typed_bytes && (untyped == NULL || !name_set_may_have(untyped, name)))
         binary_push(L, s);
     else
         binary_push_untyped(L, s);

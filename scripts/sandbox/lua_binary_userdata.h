@@ -12,11 +12,14 @@
 // (equality_bytecode_patch.h).
 //
 // Without RULE_BINARY_KEYS, some jobs get bytes that have no declared type as plain strings.
+// A value does not record its origin, so the plan decides that for each function and field.
 #ifndef LEAT_SCRIPTS_SANDBOX_LUA_BINARY_USERDATA_H
 #define LEAT_SCRIPTS_SANDBOX_LUA_BINARY_USERDATA_H
 
 #include "runtime/record/value.h"
 #include "scripts/sandbox/host.h"
+
+struct plan_node;
 
 // Returns whether the value at index i is binary data; if so, *out points into it.
 bool binary_get(lua_State *L, int i, struct bytes *out);
@@ -34,8 +37,11 @@ bool binary_legacy_has_words(struct bytes source);
 bool binary_is_declared(const struct plan *p);
 // Pushes the bytes of a key, a header or a function's result, in the form that the job expects.
 void binary_push_untyped(lua_State *L, struct bytes s);
-// Pushes the bytes of a field, which are untyped in a job that declares no binary type.
-void binary_push_field(lua_State *L, struct bytes s);
+// Returns the fields whose bytes have no declared type when a function of the node reads them. The
+// set is open if that holds for all fields, and lives in the plan's arena.
+const struct name_set *binary_untyped_fields(struct plan *p, const struct plan_node *n);
+// Pushes the bytes of a field, or of an element if `name` is BYTES_NULL.
+void binary_push_field(lua_State *L, struct bytes name, struct bytes s);
 // Returns whether the running call got the string at index i as bytes, so that it needs no repair.
 bool binary_is_raw_string(lua_State *L, int i);
 

@@ -542,7 +542,7 @@ void value_take_state(lua_State *L, int i, struct arena *a, struct value *out)
 }
 
 // Everything but objects and arrays; false for those.
-static bool push_scalar(lua_State *L, const struct value *v)
+static bool push_scalar(lua_State *L, struct bytes name, const struct value *v)
 {
     switch ((enum value_type)v->type) {
     case VALUE_MISSING:
@@ -565,7 +565,7 @@ static bool push_scalar(lua_State *L, const struct value *v)
         lua_pushlstring(L, v->s.n > 0 ? (const char *)v->s.p : "", v->s.n);
         return true;
     case VALUE_BYTES:
-        binary_push_field(L, v->s);
+        binary_push_field(L, name, v->s);
         return true;
     default:
         return false;
@@ -583,7 +583,7 @@ void value_push_from(lua_State *L, const struct origin_site *at, const struct va
     if (v->type != VALUE_LAZY) {
         if (origins_wanted(v, v))
             origins_record(&host_of(L)->origins, at, v, v);
-        if (!push_scalar(L, v))
+        if (!push_scalar(L, at->name, v))
             view_push(L, v, a);
         return;
     }
@@ -598,7 +598,7 @@ void value_push_from(lua_State *L, const struct origin_site *at, const struct va
     }
     if (origins_wanted(v, &forced))
         origins_record(&host_of(L)->origins, at, v, &forced);
-    if (!push_scalar(L, &forced))
+    if (!push_scalar(L, at->name, &forced))
         UNREACHABLE("a token is a scalar");
 }
 

@@ -27,7 +27,8 @@ input:map(function(v)
   out.phone = v.mobile or v.phone
   return out
 end):into(users "assigned")
-input:map(function(v) return { id = v.id, phone = v.home and v.home.phone } end):into(users "nested")
+input:map(function(v) return { id = v.id, phone = v.home and v.home.phone } end)
+  :into(users "nested")
 users "put"
 users "patched"
 input:map(function(v, ctx)
@@ -47,8 +48,8 @@ input:map(function(v)
 end):into(users "branched")
 input:map(function(v) return { id = v.id, phone = v.phone or nil } end):into(users "kept")
 
-local CLEARED = { "mapped", "renamed", "copied", "emitted", "listed", "changed", "assigned", "nested",
-                  "put", "patched" }
+local CLEARED = { "mapped", "renamed", "copied", "emitted", "listed", "changed", "assigned",
+                  "nested", "put", "patched" }
 local KEPT = { "tested", "branched", "kept" }
 
 local function expect_phone(t, tables, phone)
@@ -78,5 +79,6 @@ end)
 test("a column that refuses NULL keeps its value", function(t)
   t:send("in", FIRST)
   t:send("in", { id = 1, name = null })
-  t:rows("select name from mapped union all select name from put", { { name = "Ann" }, { name = "Ann" } })
+  t:rows("select name from mapped union all select name from put",
+         { { name = "Ann" }, { name = "Ann" } })
 end)

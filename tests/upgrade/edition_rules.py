@@ -73,6 +73,10 @@ CASES = [
     ("text-as-bytes", 'from "in" :to("out", { proto = "seal.proto" })',
      't:send("in", { mark = "YW5u" })',
      't:expect("out", { { mark = "ann" } })', 't:expect("out", { { mark = "YW5u" } })'),
+    ("nulls", 'from "in" :map(function(v) return { id = v.id, x = v.x } end) :into(rows)',
+     't:send("in", { id = 1, x = 5 }) t:send("in", { id = 1, x = null })',
+     't:rows("select count(x) as n from rows", { { n = 1 } })',
+     't:rows("select count(x) as n from rows", { { n = 0 } })'),
     *(("binary-keys",
        f'from "in" :map(function(v, ctx) return {{ id = "n-" .. {part} }} end) :to "out"',
        r't:send("in", { x = "YWI=" }, { key = "\xffab", headers = { h = "\xffab" } })',
@@ -126,6 +130,25 @@ class Rules(unittest.TestCase):
             self.assertNotIn("binary-keys", noted_rules(job(body % (value, comment)), 3))
         test = r"""t:send("in", {}, { key = "\xffab" }) t:expect("out", { { id = "YWI=" } })"""
         run("test", job(body % ("ctx.key:sub(2)", "-- bytes"), test), "--edition", 3)
+
+    def test_a_null_that_cannot_be_restored_gets_a_warning(self):
+        into = 'from "in" %s :map(function(v, ctx) %s end) :into(rows)'
+        some = "local r = { id = v.id } if %s then r.x = v.x end return r"
+        for source, code, is_warned in (
+                ("", "return { id = v.id, x = v.x }", False),
+                ("", some % "v.x", False), ("", some % "v.x ~= nil", False),
+                ("", some % "v.y", True), ("", some % "has(v, 'x')", True),
+                ('{ schema = schema "s" { id = "integer", x = "integer", y = "bool" } }',
+                 some % "v.y", False),
+                ("", "if v.y then return { id = 1 } end return { id = 1, x = v.x }", True),
+                ("", "local r = { id = 1 } ctx:emit(r) r.x = v.x ctx:emit(r)", True),
+                ("", "local r = { id = 1, x = v.x } if v.y then r.x = nil end return r", True),
+                ("", "for _, i in ipairs(v.l) do ctx:emit { id = i.id, x = i.x } end", True),
+                ("", "ctx.db.rows:put(ctx.db.rows:get(1) or { id = 1, x = v.x })", False),
+                ("", "local r = ctx.db.rows:get(1) r.x = v.x ctx.db.rows:put(r)", True)):
+            with self.subTest(code):
+                out = run("check", job(into % (source, code), settings="edition = 3")).out
+                self.assertEqual("rows.x keeps its old value" in " ".join(out.split()), is_warned)
 
     def test_a_function_that_is_too_large_to_rewrite_loads(self):
         def names(prefix):

@@ -4,6 +4,7 @@
 // the serializer sees an absent field. The fields that a function assigns are matched with the
 // schema's fields by name. A column gets a warning where the null cannot be restored.
 #include "runtime/plan/effects/moved_nulls.h"
+#include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"
@@ -68,13 +69,16 @@ struct column_search {
     struct plan_node *node;
 };
 
-// Only a source's schema rules a null out.
+// Only the type of a source or of an entity's events rules a null out.
 static bool may_be_null(const struct column_search *s, const struct fn_null_move *m)
 {
-    const struct plan_node *source = plan_origin(s->plan, s->node);
+    const struct plan_node *from = s->node;
     const struct type *t = s->node->in.value;
 
-    if (source->kind != NODE_SOURCE || source->source.schema.type != t || m->path == NULL)
+    do
+        from = &s->plan->nodes[from->inputs[0].node];
+    while (from->n_inputs == 1 && plan_node_has(from, TRAIT_SAME_VALUE));
+    if (m->path == NULL || (from->kind != NODE_SOURCE && plan_node_entity(from) == NULL))
         return true;
     for (size_t i = 0; i < m->n_path && t != NULL && !t->optional; i++)
         t = t->kind == TYPE_OBJECT ? type_member(t, m->path[i]) : NULL;

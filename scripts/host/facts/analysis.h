@@ -172,11 +172,11 @@ struct analysis {
     // What was found. Names are sets of ATOM_TEXT, with ATOM_SCALAR for a computed one.
     struct values fields_read, fields_tested, tables_read, tables_written, methods;
     struct values returned, emitted, emit_options, states, escaped;
+    struct values written_emit_options; // those that are not passed on from `...` or a call
     struct built *built;
     struct built foreign; // takes the assignments to tables that the function has not built
     struct table_call *table_calls;
     bool uses_db, uses_sql, deletes_rows;
-    bool emits_with_scalar; // an argument that is written as the options is a result of the library
     bool reads_headers, decodes_bytes;
     unsigned string_operands; // the kinds of the values that are given to string functions
     bool indexes_nil;         // in this round
@@ -257,9 +257,7 @@ void analysis_run(struct analysis *x, struct atom function, unsigned record);
 // Appends the function's struct fn_null_move to `moves`. What they point to is in `a`.
 void nulls_find(struct arena *scratch, struct atom function, struct buf *moves, struct arena *a);
 struct values nulls_field(struct analysis *x, const struct atom *of, struct bytes name);
-// Returns the fields in `v` that stand for their own nil. Other runs have none.
-struct values nulls_possible(struct analysis *x, struct values v);
-// Like nulls_possible, for a value that is tested for nil.
+// Notes that `v` is tested for nil. Returns its fields that stand for their own nil, if any.
 struct values nulls_test(struct analysis *x, struct values v);
 // Returns `v` after its paths have met those of `other`, and its field `name`, if any, is assigned.
 struct values nulls_assigned(struct analysis *x, struct values v, struct values other,

@@ -100,8 +100,8 @@ static struct results call_ctx(struct analysis *x, const struct call *c, struct 
     if (bytes_eq_str(method, "emit")) {
         values_add(x, &x->emitted, list_at(&c->arguments, 1));
         values_add(x, &x->emit_options, list_at(&c->arguments, 2));
-        if (c->arguments.n > 2 && (c->arguments.items[2].kinds & ATOM_SCALAR))
-            x->emits_with_scalar = true;
+        if (c->arguments.n > 2)
+            values_add(x, &x->written_emit_options, c->arguments.items[2]);
     } else {
         store_arguments(x, &c->arguments);
     }

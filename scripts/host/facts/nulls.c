@@ -26,7 +26,7 @@ struct values nulls_field(struct analysis *x, const struct atom *of, struct byte
     return values_with(x, values_of(x, field), ATOM_FALSE);
 }
 
-struct values nulls_possible(struct analysis *x, struct values v)
+static struct values nulls_possible(struct analysis *x, struct values v)
 {
     struct values fields = {0};
 
@@ -210,6 +210,18 @@ static void add_outlet(struct outlet o, struct values v)
             add_move(&o, o.names.atoms[i]->name);
 }
 
+// In `get(id) or { ... }`, the new table has no old values to keep. So only the later assignments
+// count, which are also made to the stored row.
+static struct values columns_of(struct analysis *x, const struct table_call *c, size_t verb)
+{
+    struct values v = verb == OUTLET_PATCH ? c->columns : c->key;
+
+    if (!(v.kinds & ATOM_OTHER))
+        return v;
+    return values_with(x, values_of(x, (struct atom){.kind = ATOM_BUILT, .built = &x->foreign}),
+                       ATOM_OTHER);
+}
+
 static void add_table_outlets(struct outlet o)
 {
     static const char *const verbs[] = {
@@ -234,7 +246,7 @@ static void add_table_outlets(struct outlet o)
             continue;
         for (const struct table_call *c = x->table_calls; c != NULL; c = c->next)
             if (values_join(x, c->methods, values_of(x, *method)).n == c->methods.n)
-                columns = values_join(x, columns, verb == OUTLET_PATCH ? c->columns : c->key);
+                columns = values_join(x, columns, columns_of(x, c, verb));
         o.like.outlet = (enum fn_outlet)verb;
         o.like.table = arena_printf(o.arena, "%.*s", BYTES_FMT(method->within));
         add_outlet(o, columns);

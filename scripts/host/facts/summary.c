@@ -209,30 +209,19 @@ static bool is_only_nil_or_empty(struct values v)
     return true;
 }
 
-// Returns whether a string constant contains "key", as JSON with the options of ctx:emit would.
-static bool has_key_in_text(const struct name_set *constants)
-{
-    for (const struct bytes *c = constants->names; c < constants->names + constants->n; c++)
-        if (c->n > 0 && memmem(c->p, c->n, "key", strlen("key")) != NULL)
-            return true;
-    return false;
-}
-
 // The values of `...` are not told apart, so any of them may seem to be the options. They count
 // only in code that names the option.
 static enum fact find_sets_key(struct analysis *x, const struct fn_facts *facts)
 {
-    bool is_parsed = x->emits_with_scalar && has_key_in_text(&facts->constants);
-
-    if (!has_constant(facts, "key"))
-        return fact_of(false, is_parsed);
-
+    bool names_key = has_constant(facts, "key");
     bool is_lost = (x->escaped.kinds & (ATOM_CTX | ATOM_CTX_METHOD)) && has_constant(facts, "emit");
-    struct values options = values_only(x, x->emit_options, ATOMS_TABLE);
-    struct values key = index_get(x, options, values_named(x, ATOM_TEXT, BYTES_LIT("key")));
+    struct values options = names_key ? x->emit_options : x->written_emit_options;
+    struct values key = index_get(x, values_only(x, options, ATOMS_TABLE),
+                                  values_named(x, ATOM_TEXT, BYTES_LIT("key")));
+
     return fact_of((key.kinds & ~(unsigned)ATOM_NIL) != 0,
-                   is_lost || is_parsed ||
-                       (x->emit_options.kinds & (ATOM_RECORD | ATOM_FIELD | ATOM_OTHER)));
+                   (is_lost && names_key) || (x->written_emit_options.kinds & ATOM_SCALAR) ||
+                       (options.kinds & (ATOM_RECORD | ATOM_FIELD | ATOM_OTHER)));
 }
 
 // A member of a ctx that has escaped counts as unused if no constant names it.
@@ -309,7 +298,7 @@ static void interpret(const struct reachable *r, struct fn_facts *facts, struct 
         facts->uses_db = facts->uses_sql = FACT_NO;
         facts->tables_read.is_open = facts->tables_written.is_open = false;
     }
-    if (!has_constant(facts, "emit") || !has_constant(facts, "key"))
+    if (!has_constant(facts, "emit"))
         facts->sets_key = FACT_NO;
     if (r->has_code_in_keys)
         return;

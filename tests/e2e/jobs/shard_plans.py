@@ -118,6 +118,12 @@ class Check(Files):
             with self.subTest(job):
                 self.assertIn(expected, messages.get(str(i), "accepted"))
 
+    def test_options_that_may_set_a_key_get_a_warning(self):
+        job = PLAIN + 'from "t" :map(function(v, ctx) ctx:emit(v, copy(v.options)) end)'
+        for rest, is_warned in (COUNT, True), (' :to "out"', False):
+            done = self.leat("check", job + rest)
+            self.assertEqual("options of ctx:emit" in " ".join(done.out.split()), is_warned)
+
     def test_a_changelog_that_only_fills_a_table_is_read_whole(self):
         job = PROMISE + ROWS + """local own = table "own" [[ k text primary key, n integer ]]
             from "rows" { changelog = true } :into(rows)
