@@ -100,8 +100,8 @@ static struct results call_ctx(struct analysis *x, const struct call *c, struct 
     if (bytes_eq_str(method, "emit")) {
         values_add(x, &x->emitted, list_at(&c->arguments, 1));
         values_add(x, &x->emit_options, list_at(&c->arguments, 2));
-        if (c->arguments.n > 2 && (c->arguments.items[2].kinds & ATOM_SCALAR))
-            x->emits_with_scalar = true;
+        if (c->arguments.n > 2)
+            values_add(x, &x->written_emit_options, c->arguments.items[2]);
     } else {
         store_arguments(x, &c->arguments);
     }
@@ -122,6 +122,7 @@ static struct results call_db(struct analysis *x, const struct call *c, const st
     if (method->kind == ATOM_DB_METHOD) {
         values_add(x, &c->site->table_call->methods, values_of(x, *method));
         values_add(x, &c->site->table_call->key, list_at(&c->arguments, 1));
+        values_add(x, &c->site->table_call->columns, list_at(&c->arguments, 2));
     }
     return (struct results){values_of_kinds(x, kinds), values_of_kinds(x, ATOM_NIL)};
 }
