@@ -10,6 +10,7 @@
 // however it was written.
 #include "runtime/base/hashmap.h"
 #include "runtime/base/heap.h"
+#include "runtime/base/trace.h"
 #include "runtime/plan/fn.h"
 #include "runtime/engine/table.h"
 #include "scripts/host/context.h"
@@ -135,6 +136,27 @@ static void take_cells(lua_State *L, int i, enum table_verb verb, struct verb_ca
     v->n_cells = take_columns(L, v, &object, v->cell_names, v->cells);
 }
 
+// Warns once if a blob column gets the base64 of a captured bytea. Decoding it would be wrong for a
+// table whose stored keys are such letters.
+static void warn_of_base64(struct host *h, int table, const struct bytes *names,
+                           const struct value *values, int n)
+{
+    const struct plan_table *t = &h->plan->tables[table];
+
+    for (int i = 0; i < n && !h->has_warned_of_base64 && t->row != NULL; i++) {
+        const struct type *column = type_member(t->row, names[i]);
+
+        if (column == NULL || column->kind != TYPE_BYTES ||
+            !origins_is_base64(&h->origins, &values[i]))
+            continue;
+        h->has_warned_of_base64 = true;
+        trace_job(TRACE_WARN, h->plan->job,
+                  "ctx.db.%s: the blob column %.*s gets the base64 of a binary field, not its "
+                  "bytes. Decode it with unbase64",
+                  t->name, BYTES_FMT(names[i]));
+    }
+}
+
 // A scalar for a primary key of one column, {a = …, b = …} for more. In the primary key's order.
 static void take_key(lua_State *L, int i, struct verb_call *v)
 {
@@ -165,6 +187,8 @@ static void take_key(lua_State *L, int i, struct verb_call *v)
             host_raise_class(L, LEAT_EKEY, "ctx.db.%s: column '%s' of the key is nil",
                              table_name(host_of(L), v->table), primary[k]);
     }
+    if (!bytes_is_null(c->event->binary_fields))
+        warn_of_base64(host_of(L), v->table, v->key_names, v->key, n);
 }
 
 struct table_action *actions_find(struct tables *t, const struct table_shape *shape)
@@ -232,6 +256,8 @@ void actions_run(lua_State *L, int table, int verb)
         take_key(L, 2, &v);
     if (verb != VERB_DELETE)
         take_cells(L, keyed ? 3 : 2, (enum table_verb)verb, &v);
+    if (!bytes_is_null(host_of(L)->call->event->binary_fields))
+        warn_of_base64(host_of(L), table, v.cell_names, v.cells, v.n_cells);
     a = action_of(L, &v, (enum table_verb)verb);
     err_clear(&e);
     if (v.tables->ops->run(a, v.key, v.cells, NULL, &e) != 0)

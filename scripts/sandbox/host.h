@@ -67,6 +67,7 @@ struct host {
     bool binary;                // the state has had binary data (lua_binary_userdata.h)
     bool lacks_binary_words;    // see binary_legacy_has_words
     bool has_typed_bytes;       // see binary_is_declared
+    bool has_warned_of_base64;  // in a blob column of ctx.db (host/actions.c)
     bool lazy;                  // the running call has lazy tables, and KEY_LAZY is valid
     bool spent;                 // the state ran out of memory or time and must not run again
     int fatal;                  // the code of an error that pcall must not catch; 0 for none

@@ -5,6 +5,7 @@
 // encoding.
 #include "scripts/sandbox/token_origins.h"
 
+#include "runtime/record/binary_fields.h"
 #include "runtime/record/passthrough_token.h"
 #include "scripts/sandbox/bytecode.h"
 
@@ -243,6 +244,19 @@ bool origins_decimal(struct origins *o, struct value *v)
         any = found[i]->used = true;
     }
     return true;
+}
+
+bool origins_is_base64(struct origins *o, const struct value *v)
+{
+    int seen = 0;
+
+    if (!o->any || v->type != VALUE_TEXT || v->s.n == 0)
+        return false;
+    index_origins(o);
+    for (struct origin *x = *value_bucket(o, v); x != NULL && seen++ < CHAIN_MAX; x = x->same_value)
+        if (is_same_value(&x->decoded, v) && binary_is_marked(&x->token))
+            return true;
+    return false;
 }
 
 void origins_restore(struct origins *o, const struct origin_site *at, struct value *v)

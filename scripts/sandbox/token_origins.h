@@ -60,6 +60,8 @@ void origins_record(struct origins *o, const struct origin_site *at, const struc
                     const struct value *decoded);
 // Replaces the scalar that was read from `at` with its original token, if there is one.
 void origins_restore(struct origins *o, const struct origin_site *at, struct value *v);
+// Returns whether `v` is a plain string with the base64 of a binary field (record/binary_fields.h).
+bool origins_is_base64(struct origins *o, const struct value *v);
 // Replaces a float with the exact decimal that it was decoded from, or with an error value if that
 // decimal has too many digits. If several recorded decimals match, unused ones are preferred.
 // Returns false if the choice is still ambiguous.

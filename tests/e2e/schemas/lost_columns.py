@@ -70,6 +70,22 @@ class LostColumns(unittest.TestCase):
                     done = leat("test", self.file("j.lua", job))
                     self.assertEqual("with unbase64" in done.out + done.err, warns, done)
 
+    def test_a_blob_key_that_gets_the_base64_of_a_bytea(self) -> None:
+        for call, warns in [("get(r.seal)", True), ("delete(r.seal)", True),
+                            ("add(r.seal, { n = 1 })", True), ("get(unbase64(r.seal))", False),
+                            ("put { b = r.seal }", False), ("put { b = same(r.seal) }", True)]:
+            job = f"""job "j" local function same(x) return x end
+              table "t" "b blob primary key, n integer"
+              from.table {{ postgres = "env:APP", table = "in" }}
+                :map(function(r, ctx) ctx.db.t:{call} end)
+              test("it", function(t)
+                t:send("in", {{ id = 1, seal = "AP8Q" }},
+                       {{ key = 1, headers = {{ ["leat.binary"] = '["seal"]' }} }})
+              end)"""
+            with self.subTest(call=call):
+                done = leat("test", self.file("j.lua", job))
+                self.assertEqual("with unbase64" in done.out + done.err, warns, done)
+
     def test_a_debezium_column_that_is_renamed_while_the_job_is_down(self) -> None:
         server = self.start("""from "in" { format = "debezium" }
           :into(table "t" "id integer primary key, cents integer")""")
