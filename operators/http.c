@@ -412,6 +412,14 @@ static void http_lint(struct plan *p, const struct plan_node *n)
                   settings_of(n)->sink.name);
 }
 
+static void http_fields(struct declaring *d)
+{
+    const struct plan_http *s = settings_of(d->node);
+
+    declare_cells(d, (struct field_use){.role = ROLE_ADDRESS, .table = -1}, &type_any,
+                  s->parameters, s->n_parameters);
+}
+
 static const char *http_id(struct plan *p, const struct plan_node *n)
 {
     return arena_printf(&p->arena, "http[%s]", settings_of(n)->sink.name);
@@ -475,7 +483,8 @@ const struct word word_http = {
     .size = sizeof(struct plan_http),
     .sink = "http",
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_SINK},
-    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_ENDED},
+    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_SENT},
+    .fields = http_fields,
     .check = http_check,
     .check_types = http_check_types,
     .lint = http_lint,

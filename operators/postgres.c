@@ -303,7 +303,7 @@ const struct word word_postgres = {
     .size = sizeof(struct postgres_target),
     .sink = "postgres",
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_SINK},
-    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_ENDED},
+    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_PARKED},
     .fields = postgres_fields,
     .check_types = postgres_check_types,
     .id = postgres_id,

@@ -556,6 +556,8 @@ static void to_fields(struct declaring *d)
         d->effects->of.key = KEY_REPLACED;
         declare_use(d, (struct field_use){.role = ROLE_KEY, .expr = &n->to.key, .table = -1});
     }
+    if (n->to.has_route)
+        declare_use(d, (struct field_use){.role = ROLE_ADDRESS, .expr = &n->to.route, .table = -1});
     declare_by_name(d, (struct field_use){.role = ROLE_OUTPUT_FIELD, .table = -1},
                     n->to.schema.type);
 }
@@ -624,7 +626,7 @@ const struct word word_to = {
     .settings = settings,
     .kind = NODE_TO,
     .traits = {.flags = TRAIT_SAME_VALUE | TRAIT_SINK},
-    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_APPLIED},
+    .effects = {.key = KEY_KEPT, .order = ORDER_IGNORED, .deletions = DELETIONS_SENT},
     .fields = to_fields,
     .check = to_check,
     .check_types = to_check_types,

@@ -51,6 +51,12 @@ enum fn_deletion {
     DELETION_UNKNOWN,       // it may do several of these, or it emits
 };
 
+// A column to which a call always gives ctx.key, or always the same field of the record.
+struct fn_copy {
+    struct bytes column; // BYTES_NULL: the whole primary key
+    struct bytes field;  // BYTES_NULL: ctx.key
+};
+
 // A call of a table's method, with the columns that it gives as constants.
 struct fn_row {
     const char *table;
@@ -59,6 +65,8 @@ struct fn_row {
     // it has not built itself.
     const struct plan_field *constants;
     int n_constants;
+    const struct fn_copy *copies;
+    int n_copies;
 };
 
 struct fn_facts {
@@ -85,6 +93,7 @@ struct fn_facts {
     enum fact deletes_rows;
     const struct fn_row *rows;
     size_t n_rows;
+    bool has_other_rows; // `rows` lacks a call whose table or method is computed
 
     struct name_set methods; // the methods of ctx that it uses
     enum fact sets_key;      // it calls ctx:emit with a key

@@ -156,19 +156,19 @@ bool plan_table_has_blobs(const struct plan_table *t, struct arena *a)
 }
 
 // Looks for the column in the list after PRIMARY KEY, which begins at the parenthesis.
-static bool key_lists(struct columns *c, struct bytes column)
+static int key_lists(struct columns *c, struct bytes column)
 {
-    while (sql_is_punct(c->next, '(') || sql_is_punct(c->next, ',')) {
+    for (int i = 0; sql_is_punct(c->next, '(') || sql_is_punct(c->next, ','); i++) {
         step(c);
         if (!at_end(c) && bytes_eq_str(column, sql_name(c->next, c->arena)))
-            return true;
+            return i;
         while (!at_end(c) && !sql_is_punct(c->next, ',') && !sql_is_punct(c->next, ')'))
             step(c);
     }
-    return false;
+    return -1;
 }
 
-bool plan_column_is_key(const struct plan_table *t, struct bytes column, struct arena *a)
+int plan_column_key_position(const struct plan_table *t, struct bytes column, struct arena *a)
 {
     struct columns c = {.arena = a};
     struct sql_token first;
@@ -184,11 +184,28 @@ bool plan_column_is_key(const struct plan_table *t, struct bytes column, struct 
         first = ends_part ? c.next : first;
     }
     if (at_end(&c))
-        return false;
+        return -1;
     step(&c);
     step(&c);
-    return sql_is_punct(c.next, '(') ? key_lists(&c, column)
-                                     : bytes_eq_str(column, sql_name(first, c.arena));
+    if (sql_is_punct(c.next, '('))
+        return key_lists(&c, column);
+    return bytes_eq_str(column, sql_name(first, c.arena)) ? 0 : -1;
+}
+
+bool plan_column_is_key(const struct plan_table *t, struct bytes column, struct arena *a)
+{
+    return plan_column_key_position(t, column, a) >= 0;
+}
+
+bool plan_table_has_foreign_keys(const struct plan_table *t)
+{
+    struct columns c = {0};
+
+    sql_lexer_init(&c.lexer, bytes_str(t->body));
+    step(&c);
+    while (!at_end(&c) && !sql_is(c.next, "references"))
+        step(&c);
+    return !at_end(&c);
 }
 
 bool plan_is_key_column(struct plan *p, int table, struct bytes column)

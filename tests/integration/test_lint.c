@@ -496,6 +496,76 @@ static void changes_as_rows(void **state)
     check_laws(list, ARRAY_LEN(list));
 }
 
+#define PAIRS                                                                                      \
+    JOB "local c = table 'c' [[id text, s text, primary key (id, s)]] "                            \
+        "from 'a' { changelog = true } :into(c) c:changes()"
+#define GROUPS(by, options)                                                                        \
+    JOB "from 'a' :by(" by ") :aggregate({ n = count() }" options ") :changes()"
+#define JOINED                                                                                     \
+    JOB T "local r = table 'r' [[id text primary key, g text]] "                                   \
+          "from 'a' :into(t) from 'b' :into(r) "                                                   \
+          "t:changes():join(r, { on = 'id', as = 'r', kind = 'left' })"
+#define APPEND ":postgres('pg', { table = 'log', columns = 'id text' })"
+
+static void changes_under_other_keys(void **state)
+{
+    static const struct lint list[] = {
+        {GROUPS("'s'", "") ":where 'n < 3' :to('b', { key = 's' })", "no tombstone"},
+        {GROUPS("'s'", "") ":where 'n > $old.n' :to('b', { key = 's' })", NULL},
+        {GROUPS("'s'", "") ":to('b', { key = 's' })", NULL},
+        {JOINED ":to('b', { key = 'r.g' })", "keeps the old key"},
+        {JOINED ":set { s = 'r.g' }" COPY("id, s"), "an update can change s"},
+        {ROWS "t:changes():to('b', { key = function(v, ctx) return ctx.db.t:get(v.id).id end })",
+         "another key"},
+        {JOINED ":to('b.*', { route = 'r.g' })", "another topic"},
+        {ROWS "t:changes():to('b.*', { route = 's' })", NULL},
+        {ROWS "t:changes():set { id = 'upper(id)' } :to('b', { key = 'id' })", "the old row"},
+        {ROWS "t:changes():select { i = 'id' } :by 'i' :to 'b'", "the old row"},
+        {ROWS "t:changes():set { n = '1' } :to('b', { key = 'upper(id)' })", NULL},
+        {ROWS "t:changes():set { id = 'upper(id)' }" COPY("id"), "the wrong row or none"},
+        {ROWS "t:changes():select { s = 'id' }" COPY("s"), NULL},
+        {ROWS "t:changes():select { s = '$key' }" COPY("s"), NULL},
+        {PAIRS COPY("s, id"), "the wrong row or none"},
+        {PAIRS COPY("id, s"), NULL},
+        {GROUPS("'id', 's'", ", { ttl = '1d' }") COPY("s, id"), "the wrong row or none"},
+        {GROUPS("'id', 's'", ", { ttl = '1d' }") COPY("id"), "the wrong row or none"},
+        {GROUPS("'id', 's'", ", { ttl = '1d' }") COPY("id, s"), NULL},
+        {GROUPS("'id', 's'", "") COPY("s, id"), NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+static void deletions_that_do_not_arrive(void **state)
+{
+    static const struct lint list[] = {
+        {ROWS "t:changes():where 'n > 0' :http 'h'", "sink h keeps its last value"},
+        {ROWS "t:changes()" RESHAPE("") ":http 'h'", "so sink h keeps the row"},
+        {ROWS "t:changes():http('h', { path = '/:s' })", "another path"},
+        {ROWS "t:changes():http('h', { path = '/:id', key = 's' })", NULL},
+        {ROWS "t:changes():where 'n > $old.n' :http 'h'", NULL},
+        {ROWS "t:changes()" APPEND, "the deletion of a row is parked"},
+        {ROWS "t:changes():select { id = '$old.id' }" APPEND, NULL},
+        {ROWS "t:changes():where 'id ~= nil'" APPEND, NULL},
+        {JOB T "from 'a' :into(t) t:changes()" APPEND, NULL},
+        {ROWS "t:changes():map(function(v) return { n = v.n } end) :to 'b'", "is parked here"},
+        {ROWS "t:changes():by 'id'" COPY("id"), "after the :by of line 2"},
+        {ROWS "local u = table 'u' [[id text primary key, n integer]] from 'b' :into(u) "
+              "u:changes()" RESHAPE("") ":to 'c'",
+         NULL},
+        {ROWS "local u = table 'u' [[id text primary key references t on delete cascade]] "
+              "from 'b' :into(u) u:changes()" RESHAPE("") ":to 'c'",
+         "may be dropped"},
+        {ROWS "local u = table 'u' [[id text primary key]] t:changes():into(u) "
+              "u:changes()" APPEND,
+         "is parked"},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
 #define GET ":map(function(v, ctx) return ctx.db.t:get(v.id) end) :to 'o'"
 #define BRANCH(write) JOB T "local a = from 'a' a" write " a"
 #define JOIN(on) ":join(t, { on = '" on "', as = 'x' }) :to 'o'"
@@ -506,11 +576,14 @@ static void table_reads(void **state)
     static const struct lint list[] = {
         {ROWS "from 'b'" GET, "what ctx.db finds in t depends"},
         {ROWS "from 'b' :map(function(v, ctx) ctx.db.t:add(v.id, { n = 1 }) end)", NULL},
-        {JOB T "local s = from 'a' :merge(from 'b') :sort() s:into(t) s" JOIN("$key"), NULL},
+        {JOB T "local s = from 'a' :merge(from 'b') :sort() "
+               "s:into(t, { id = '$key' }) s" JOIN("$key"),
+         NULL},
         {BRANCH(":into(t)") GET, "blocked behind a parked one"},
         {BRANCH(":where 'n > 0' :into(t)") JOIN("id"), "blocked behind a parked one"},
         {BRANCH(":into(t)") JOIN("s"), "blocked behind a parked one"},
-        {BRANCH(":into(t)") JOIN("$key"), NULL},
+        {BRANCH(":into(t, { id = '$key' })") JOIN("$key"), NULL},
+        {BRANCH(":into(t)") JOIN("$key"), "blocked behind a parked one"},
         {BRANCH(":into(t)") ":by 'id'" JOIN("$key"), "blocked behind a parked one"},
         {BRANCH(":match 'k' { A = t:add('id', { n = '1' }) }") JOIN("id"), "blocked behind"},
         {JOB T "local a = from 'a' { key = 'id' } a:into(t) a" JOIN("id"), NULL},
@@ -522,6 +595,45 @@ static void table_reads(void **state)
          NULL},
         {JOB T TTL SQL, "it sees expired rows"},
         {"job 'x' { errors = { park = 'record' } }" T SQL, NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+#define CALL(call) ":map(function(v, ctx) local t = ctx.db.t " call " end)"
+#define KEYED(write) JOB T "local a = from 'a' { key = 'id' } a" write " a"
+#define EVENTS(write)                                                                              \
+    JOB T "local e = entity 'e' { evolve = function() end } "                                      \
+          "e:command 'c' { create = true, decide = function() end } "                              \
+          "local a = e:events() a" write " a"
+#define BLOCKED "blocked behind a parked one"
+
+static void lookups_of_own_rows(void **state)
+{
+    static const struct lint list[] = {
+        {KEYED(":into(t)") CALL("t:get(ctx.key)"), NULL},
+        {KEYED(":into(t)") CALL("t:get(v.id)"), NULL},
+        {KEYED(":into(t)") CALL("t:get(v.s)"), BLOCKED},
+        {KEYED(":into(t)") CALL("t:get(v.x.id)"), BLOCKED},
+        {KEYED(":into(t)") CALL("t:get(ctx.key .. 'x')"), BLOCKED},
+        {KEYED(":into(t)") CALL("t:get(v.n and ctx.key or ctx.state)"), BLOCKED},
+        {KEYED(":into(t)") CALL("t:get(ctx.key) t:get(v.s)"), BLOCKED},
+        {KEYED(":into(t)") CALL("t:get(ctx.key) ctx.db[v.s]:get(v.s)"), BLOCKED},
+        {KEYED(":into(t)") ":set { id = 's' }" CALL("t:get(v.id)"), BLOCKED},
+        {KEYED(":set { id = 's' } :into(t)") CALL("t:get(ctx.key)"), BLOCKED},
+        {KEYED(":into(t, { id = 's' })") JOIN("$key"), BLOCKED},
+        {KEYED(":into(t)") CALL("ctx:emit(v, { key = v.s })") JOIN("$key"), BLOCKED},
+        {BRANCH(CALL("t:put { id = ctx.key, n = 1 }")) CALL("t:get(ctx.key)"), NULL},
+        {BRANCH(CALL("t:add(ctx.key, { n = 1 })")) JOIN("$key"), NULL},
+        {BRANCH(CALL("t:put { id = v.s, s = ctx.key }")) JOIN("$key"), BLOCKED},
+        {BRANCH(":match 'k' { A = t:add('$key', { n = '1' }) }") CALL("t:get(ctx.key)"), NULL},
+        {BRANCH(":match 'k' { A = t:delete '$key', B = t:delete 's' }") JOIN("$key"), BLOCKED},
+        {EVENTS(":where 'version == 1' :into(t)") JOIN("id"), NULL},
+        {EVENTS(CALL("return with(v.data, { id = v.id })") ":into(t)") JOIN("id"), NULL},
+        {EVENTS(CALL("return { id = v.data.id }") ":into(t)") JOIN("id"), BLOCKED},
+        {EVENTS(CALL("t:add(v.id, { n = 1 })")) JOIN("id"), NULL},
+        {EVENTS(":where 'version == 1' :into(t)") JOIN("data.id"), BLOCKED},
     };
 
     (void)state;
@@ -540,6 +652,12 @@ static void keys_that_meet(void **state)
         {ALARM("'all'", ", ordered = true"), NULL},
         {JOB "from 'a' :sort() :by 'k' :lag { p = 'n' } :to 'o'", "others overtake them"},
         {JOB "from 'a' :sort() :by 'k' :sort() :lag { p = 'n' } :to 'o'", NULL},
+        {JOB T "from 'a' { key = 's' } :sort() :into(t)", "overwrite newer rows of t"},
+        {JOB T "from 'a' { key = 's' } :sort() :by 'id' :into(t)", "overwrite newer rows of t"},
+        {JOB T "from 'a' { key = 's' } :by 'id' :sort() :into(t)", NULL},
+        {JOB T "from 'a' :by('id', 's') :sort() :into(t)", "overwrite newer rows of t"},
+        {JOB T "from 'a' { key = 'id' } :sort() :by 'id' :into(t)", NULL},
+        {JOB T "{ history = '1d' } from 'a' { key = 's' } :sort() :into(t)", NULL},
     };
 
     (void)state;
@@ -566,7 +684,10 @@ int main(void)
         cmocka_unit_test(deadlines),
         cmocka_unit_test(view_readers),
         cmocka_unit_test(changes_as_rows),
+        cmocka_unit_test(changes_under_other_keys),
+        cmocka_unit_test(deletions_that_do_not_arrive),
         cmocka_unit_test(table_reads),
+        cmocka_unit_test(lookups_of_own_rows),
         cmocka_unit_test(keys_that_meet),
     };
 

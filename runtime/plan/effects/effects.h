@@ -35,6 +35,8 @@ enum deletion_effect {
     DELETIONS_BY_FUNCTION, // the node's function decides
     DELETIONS_ENDED,       // the output is no longer about the rows of the input
     DELETIONS_APPLIED,     // the node keeps a copy of the rows, and deletes the row there
+    DELETIONS_SENT,        // it is sent under its key, to a receiver that may keep such a copy
+    DELETIONS_PARKED,      // the node fails
 };
 
 struct operator_effects {
@@ -66,6 +68,7 @@ enum field_role {
     ROLE_EVENT_TIME,
     ROLE_KEY,        // it becomes the record's key, or a part of it
     ROLE_LOOKUP_KEY, // it is a part of the primary key that is looked up
+    ROLE_ADDRESS,    // it chooses where the record is sent, such as its topic
 };
 
 // A value that a node takes from its input for a purpose that has a type. The fields that the

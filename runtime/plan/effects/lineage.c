@@ -14,6 +14,7 @@ struct walk {
     struct lineage_origin *seen;     // the outputs that have been followed, which bounds the walk
     struct lineage_origin **columns; // each table's columns that have been followed
     bool has_key;                    // the record's key is among the things that were found
+    bool has_lookup;                 // so is a row that a join or a function has looked up
     bool passes_tables;
 };
 
@@ -157,8 +158,10 @@ static struct bytes last_name(struct bytes path)
 static void follow_expr(struct walk *w, const struct plan_node *n, const struct plan_expr *x,
                         struct lineage_origin at)
 {
-    if (x->fn != NULL)
+    if (x->fn != NULL) {
+        w->has_lookup = w->has_lookup || fact_may(fn_facts(x->fn)->uses_db);
         follow_names(w, n, &fn_facts(x->fn)->fields_read, at);
+    }
     if (x->compiled == NULL)
         return;
     w->has_key = w->has_key || plan_expr_is_key(x);
@@ -251,7 +254,7 @@ static void follow_joined(struct walk *w, const struct plan_node *n, struct line
     for (int t = 0; t < w->plan->n_tables; t++) {
         if (!plan_node_uses(n, t, TABLE_LOOKUP | TABLE_AS_OF))
             continue;
-        has_table = true;
+        has_table = w->has_lookup = true;
         if (w->passes_tables)
             follow_column(w, t, inside(at));
     }
@@ -381,6 +384,12 @@ bool lineage_has_key(const struct plan *p, const struct plan_node *n, const stru
         if (bytes_eq_str(use->name, n->key_names[i]))
             return true;
     return walk_use(p, n, use, a).has_key;
+}
+
+bool lineage_has_lookup(const struct plan *p, const struct plan_node *n,
+                        const struct field_use *use, struct arena *a)
+{
+    return walk_use(p, n, use, a).has_lookup;
 }
 
 // --- the fields that a job uses ---

@@ -65,5 +65,8 @@ const struct lineage_used *lineage_used_fields(const struct plan *p, const struc
 // Returns whether the value may be the record's key, or is named like a part of it.
 bool lineage_has_key(const struct plan *p, const struct plan_node *n, const struct field_use *use,
                      struct arena *a);
+// Returns whether the value may come from a row that a join or a function has looked up.
+bool lineage_has_lookup(const struct plan *p, const struct plan_node *n,
+                        const struct field_use *use, struct arena *a);
 
 #endif

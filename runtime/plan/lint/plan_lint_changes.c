@@ -3,13 +3,21 @@
 // Warnings about streams from changes() that are treated as rows (law 4 in docs/jobs/laws.md).
 //
 // Such a stream consists of events, so no operator retracts what an earlier change has led to. A
-// forward pass over the nodes' declared effects finds what can leave a stale row in a table or a
-// topic: a dropped update, a dropped deletion, or a key that an update can change. A stream is
-// meant as events from where it reads $old, so what follows gives its topics no warning.
+// forward pass over the nodes' declared effects finds what can leave a stale row in a table, a
+// topic or a receiver: a dropped update, a key that an update can change, or a deletion that is
+// dropped, parked or given another key than its row. A stream is meant as events from where it
+// reads $old, so what follows gives its topics no warning.
+//
+// A deletion has no value, so no operator transforms it. Its expressions for a key or an address
+// read the old row as changes() emitted it, and :into finds the row by the record's key.
+#include "runtime/expr/expr.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/fn_facts.h"
+#include "runtime/plan/plan_columns.h"
+#include "runtime/plan/plan_names.h"
 #include "runtime/plan/plan_passes.h"
+#include "runtime/plan/sinks/plan_sinks.h"
 
 // What has happened to the changes that reach a node. All is NULL if none do.
 struct change_flow {
@@ -19,6 +27,10 @@ struct change_flow {
     const struct plan_node *rekeys;       // the last node that has given them another key
     const struct plan_node *moves_key;    // that node, if an update of a row can change the key
     const struct plan_node *rejects_rows; // a node that cannot follow changelog()
+    const struct plan_node *parks_deletions;
+    const struct plan_node *hides_deletions; // a node after which :into does not recognize them
+    const struct plan_node *misses_key;      // a node that cannot compute the key of a deletion
+    bool fills_deletions;                    // a function has turned them into ordinary records
     bool reads_old;
 };
 
@@ -41,15 +53,33 @@ static bool loses_groups(const struct plan_node *aggregate)
            aggregate->aggregate.window.kind == WINDOW_SESSION;
 }
 
-// Returns whether the node deletes rows only if a table has lost some before.
-static bool only_passes_deletions(const struct plan *p, const struct plan_node *n)
+// Returns the changes() whose deletions the node applies, or NULL if it deletes rows of its own
+// accord.
+static const struct plan_node *copied_changes(const struct plan *p, const struct plan_node *n)
 {
     if (n->kind != NODE_INTO || n->on_changelog)
-        return false;
+        return NULL;
     while (n->n_inputs > 0 && n->kind != NODE_CHANGES)
         n = &p->nodes[n->inputs[0].node];
-    return n->kind == NODE_CHANGES && n->changes.table >= 0 &&
-           p->tables[n->changes.table].select == NULL && p->tables[n->changes.table].aggregate < 0;
+    return n->kind == NODE_CHANGES ? n : NULL;
+}
+
+static bool may_lose_rows(const struct plan *p, const struct plan_node *changes);
+
+// Returns whether the table loses rows other than by a foreign key. Only nodes before `reader` are
+// followed, which bounds the recursion.
+static bool deletes_from(const struct plan *p, int table, const struct plan_node *reader)
+{
+    const struct plan_table *t = &p->tables[table];
+
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++) {
+        const struct plan_node *copied = copied_changes(p, n);
+
+        if (t->aggregate < 0 && plan_node_uses(n, table, TABLE_DELETE) &&
+            (copied == NULL || (copied < reader && may_lose_rows(p, copied))))
+            return true;
+    }
+    return t->ttl != NULL || (t->aggregate >= 0 && loses_groups(&p->nodes[t->aggregate]));
 }
 
 static bool may_lose_rows(const struct plan *p, const struct plan_node *changes)
@@ -58,17 +88,54 @@ static bool may_lose_rows(const struct plan *p, const struct plan_node *changes)
 
     if (aggregate != NULL)
         return loses_groups(aggregate);
-    // The plan does not know the foreign keys, so any deletion may cascade to the table.
-    for (int t = 0; t < p->n_tables; t++) {
-        if (p->tables[t].ttl != NULL)
-            return true;
-        for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
-            if (plan_node_uses(n, t, TABLE_DELETE) && !only_passes_deletions(p, n))
-                return true;
-    }
 
     const struct plan_table *own = &p->tables[changes->changes.table];
-    return own->select != NULL || (own->aggregate >= 0 && loses_groups(&p->nodes[own->aggregate]));
+    if (own->select != NULL)
+        return true;
+    for (int t = 0; t < p->n_tables; t++) // any deletion may cascade along a foreign key
+        if ((t == changes->changes.table || plan_table_has_foreign_keys(own)) &&
+            deletes_from(p, t, changes))
+            return true;
+    return false;
+}
+
+// Returns the index of the field among the parts of the key that changes() gives, or -1.
+static int key_position(struct plan *p, const struct plan_node *changes, struct bytes field)
+{
+    const struct plan_node *aggregate = aggregate_of(p, changes);
+
+    if (aggregate != NULL) {
+        const char **names = plan_key_fields(aggregate, &p->arena);
+        int n = aggregate->n_key_names > 0 ? aggregate->n_key_names : 1;
+
+        for (int i = 0; i < n; i++)
+            if (bytes_eq_str(field, names[i]))
+                return i;
+        return bytes_eq_str(field, "window_start") ? n : -1;
+    }
+
+    const struct plan_table *t = &p->tables[changes->changes.table];
+    for (int i = 0; i < t->n_key; i++)
+        if (bytes_eq_str(field, t->key[i].name))
+            return i;
+    return t->select == NULL ? plan_column_key_position(t, field, &p->arena) : -1;
+}
+
+static int count_key_parts(struct plan *p, const struct plan_node *changes)
+{
+    const struct plan_node *aggregate = aggregate_of(p, changes);
+    int n = 0;
+
+    if (aggregate != NULL)
+        return (aggregate->n_key_names > 0 ? aggregate->n_key_names : 1) +
+               (aggregate->aggregate.window.kind != WINDOW_NONE);
+
+    const struct type *row = plan_row_type(p, changes->changes.table);
+    for (size_t i = 0; i < row->n_fields; i++)
+        n += key_position(p, changes, row->fields[i].name) >= 0;
+    return p->tables[changes->changes.table].select != NULL
+               ? p->tables[changes->changes.table].n_key
+               : n;
 }
 
 static bool identifies_row(struct plan *p, const struct plan_node *changes, struct bytes field)
@@ -79,30 +146,56 @@ static bool identifies_row(struct plan *p, const struct plan_node *changes, stru
         return false;
     if (aggregate != NULL)
         return plan_node_write(aggregate, field) == NULL; // all but the results
-
-    const struct plan_table *t = &p->tables[changes->changes.table];
-    for (int i = 0; i < t->n_key; i++)
-        if (bytes_eq_str(field, t->key[i].name))
-            return true;
-    return t->select == NULL && plan_is_key_column(p, changes->changes.table, field);
+    return key_position(p, changes, field) >= 0;
 }
 
-// Returns a column that an update can change and that is among the origins, or NULL.
-static const struct lineage_origin *moving_origin(struct plan *p, const struct lineage_origin *from)
+// Returns whether two changes of one row can give the use different values.
+static bool moves(struct plan *p, const struct plan_node *n, const struct field_use *use)
 {
-    while (from != NULL &&
-           (from->node->kind != NODE_CHANGES || identifies_row(p, from->node, from->field)))
-        from = from->next;
-    return from;
+    const struct lineage_origin *from = lineage_of_use(p, n, use, &p->arena);
+
+    for (; from != NULL; from = from->next)
+        if (from->node->kind == NODE_CHANGES && !identifies_row(p, from->node, from->field))
+            return true;
+    return lineage_has_lookup(p, n, use, &p->arena);
 }
 
-// Returns whether the key that the node gives is made of a column that an update can change.
-static bool has_moving_key(struct plan *p, const struct plan_node *n)
+static bool is_as_emitted(struct plan *p, const struct plan_node *n, struct bytes field)
+{
+    const struct lineage_origin *from = lineage_of_field(p, n, field, &p->arena);
+
+    if (from == NULL)
+        return false;
+    for (; from != NULL; from = from->next)
+        if (from->node->kind == NODE_CHANGES &&
+            (from->derivation != DERIVED_COPY || !bytes_eq(from->field, field)))
+            return false;
+    return true;
+}
+
+// Returns whether the use reads a field that an operator has written since changes().
+static bool reads_new_field(struct plan *p, const struct plan_node *n, const struct field_use *use)
+{
+    const struct plan_expr *x = use->expr;
+    const struct name_set *read = x->fn != NULL ? &fn_facts(x->fn)->fields_read : NULL;
+
+    for (int i = 0; x->compiled != NULL && i < expr_paths(x->compiled); i++)
+        if (!is_as_emitted(p, n, expr_field(x->compiled, i)))
+            return true;
+    for (size_t i = 0; read != NULL && i < read->n; i++)
+        if (!is_as_emitted(p, n, read->names[i]))
+            return true;
+    return false;
+}
+
+// Returns whether the test holds for one of the node's uses with this role.
+static bool any_use(struct plan *p, const struct plan_node *n, enum field_role role,
+                    bool (*test)(struct plan *, const struct plan_node *, const struct field_use *))
 {
     const struct node_effects *x = n->effects;
 
     for (const struct field_use *use = x->uses; use < x->uses + x->n_uses; use++)
-        if (use->role == ROLE_KEY && moving_origin(p, lineage_of_use(p, n, use, &p->arena)) != NULL)
+        if (use->role == role && test(p, n, use))
             return true;
     return false;
 }
@@ -123,11 +216,10 @@ static bool key_has_column(struct plan *p, const struct plan_node *n, struct byt
 }
 
 // Returns whether the key that the node gives has all columns of the table's primary key.
-// An aggregate's results with a key of the job's choice count as events, such as alerts.
 static bool has_whole_key(struct plan *p, const struct plan_node *n,
                           const struct plan_node *changes)
 {
-    if (is_of_aggregate(p, changes))
+    if (changes->changes.table < 0)
         return false;
 
     const struct type *row = plan_row_type(p, changes->changes.table);
@@ -144,6 +236,13 @@ struct passing {
     struct change_flow *flow;
 };
 
+// Returns whether deletions still arrive as records without a value, and are meant as such.
+static bool has_deletions(const struct change_flow *f)
+{
+    return !f->reads_old && !f->fills_deletions && f->drops_deletions == NULL &&
+           f->parks_deletions == NULL;
+}
+
 static void pass_function(void *arg, struct fn *f)
 {
     struct passing *x = arg;
@@ -155,6 +254,10 @@ static void pass_function(void *arg, struct fn *f)
         return;
     if (facts->on_deletion == DELETION_RETURNS_NIL || facts->on_deletion == DELETION_UNKNOWN)
         x->flow->drops_deletions = x->node;
+    if (facts->on_deletion == DELETION_FAILS && has_deletions(x->flow))
+        x->flow->parks_deletions = x->node;
+    if (facts->on_deletion == DELETION_RETURNS_VALUE)
+        x->flow->fills_deletions = true;
     if (fact_may(facts->may_drop))
         x->flow->drops_updates = x->node;
 }
@@ -167,14 +270,21 @@ static void pass_node(struct plan *p, struct plan_node *n, struct change_flow *f
     flow->reads_old = flow->reads_old || plan_node_reads_old(n);
     if (effects.deletions == DELETIONS_FILTERED)
         flow->drops_updates = flow->drops_deletions = n;
+    if (effects.deletions == DELETIONS_PARKED && has_deletions(flow))
+        flow->parks_deletions = n;
     if (effects.key == KEY_BY_FUNCTION)
         plan_node_fns(n, pass_function, &(struct passing){n, flow});
     if (flow->drops_updates == n && (!flow->reads_old || plan_node_reads_old(n)))
         flow->filters_rows = flow->reads_old ? NULL : n;
     if (effects.key == KEY_REPLACED) {
-        flow->moves_key = has_moving_key(p, n) ? n : NULL;
+        flow->moves_key = any_use(p, n, ROLE_KEY, moves) ? n : NULL;
         flow->rekeys = flow->moves_key != NULL || !has_whole_key(p, n, flow->changes) ? n : NULL;
+        flow->misses_key = any_use(p, n, ROLE_KEY, reads_new_field) ? n : NULL;
     }
+    if (any_use(p, n, ROLE_ADDRESS, reads_new_field))
+        flow->misses_key = n;
+    if (!plan_node_has(n, TRAIT_SAME_CHANGE) && effects.deletions != DELETIONS_APPLIED)
+        flow->hides_deletions = n;
     if (n->traits.for_events != NULL)
         flow->rejects_rows = n;
 }
@@ -185,7 +295,8 @@ static int severity(const struct change_flow *f)
         return 0;
     if (f->filters_rows != NULL)
         return 4;
-    if (f->drops_updates == NULL && f->drops_deletions == NULL && f->moves_key == NULL)
+    if (f->drops_updates == NULL && f->drops_deletions == NULL && f->moves_key == NULL &&
+        f->parks_deletions == NULL && f->misses_key == NULL)
         return 1;
     return f->reads_old ? 2 : 3;
 }
@@ -222,27 +333,67 @@ static const char *advice(struct plan *p, const struct change_flow *f)
     return arena_printf(&p->arena, "%s, without :%s", read, plan_node_word(f->rejects_rows));
 }
 
-static void lint_topic(struct plan *p, const struct plan_node *to, const struct change_flow *f)
+// Warns if deletions are dropped or parked before they reach `target`. Returns whether they are.
+static bool lint_lost_deletions(struct plan *p, const struct change_flow *f, const char *target,
+                                const char *remedy)
 {
-    const struct plan_node *filter = f->rekeys == NULL ? f->filters_rows : NULL;
+    const struct plan_node *n =
+        f->parks_deletions != NULL ? f->parks_deletions : f->drops_deletions;
 
-    if (filter == NULL && f->reads_old)
-        return;
-    if (filter != NULL)
+    if (n == NULL || !may_lose_rows(p, f->changes))
+        return false;
+    plan_warn(p, n->line, "in %s: the deletion of a row %s here, so %s keeps the row. %s (law 4)",
+              plan_node_word(n), n == f->parks_deletions ? "is parked" : "may be dropped", target,
+              remedy);
+    return true;
+}
+
+static void lint_sent(struct plan *p, const struct plan_node *n, const struct change_flow *f)
+{
+    const struct plan_sink *sink = plan_node_sink(n);
+    const struct plan_node *filter = f->rekeys == NULL || !f->reads_old ? f->filters_rows : NULL;
+    const char *target = sink != NULL ? arena_printf(&p->arena, "sink %s", sink->name)
+                                      : arena_printf(&p->arena, "\"%s\"", n->to.topic);
+    // A sink does not retract the rows of a changelog.
+    const char *remedy = sink == NULL ? advice(p, f)
+                                      : "Send the changes() of a materialized view that has these "
+                                        "rows and keys, or select the changes with $old";
+
+    if (filter != NULL) {
         plan_warn(p, filter->line,
-                  "in %s: no tombstone is published when a row stops passing, so \"%s\" keeps its "
-                  "last value that passed. %s (law 4)",
-                  plan_node_word(filter), to->to.topic, advice(p, f));
-    else if (f->drops_deletions != NULL && may_lose_rows(p, f->changes))
-        plan_warn(p, f->drops_deletions->line,
-                  "in %s: the deletion of a row may be dropped here, so \"%s\" keeps the row. %s "
-                  "(law 4)",
-                  plan_node_word(f->drops_deletions), to->to.topic, advice(p, f));
-    else if (f->moves_key != NULL)
+                  "in %s: no tombstone is published when a row stops passing, so %s keeps its last "
+                  "value that passed. %s (law 4)",
+                  plan_node_word(filter), target, remedy);
+        return;
+    }
+    if (f->reads_old || lint_lost_deletions(p, f, target, remedy))
+        return;
+    if (f->moves_key != NULL)
         plan_warn(p, f->moves_key->line,
-                  "in %s: an update can give a row another key, and \"%s\" then keeps the old key "
+                  "in %s: an update can give a row another key, and %s then keeps the old key "
                   "without a tombstone. %s (law 4)",
-                  plan_node_word(f->moves_key), to->to.topic, advice(p, f));
+                  plan_node_word(f->moves_key), target, remedy);
+    // :to retracts a row from the topic that the old row gives.
+    else if (any_use(p, n, ROLE_ADDRESS, moves) &&
+             (sink != NULL || any_use(p, n, ROLE_ADDRESS, reads_new_field)))
+        plan_warn(p, n->line,
+                  "in %s: an update can give a row another %s of %s, and the old one then gets no "
+                  "tombstone. %s (law 4)",
+                  plan_node_word(n), sink != NULL ? "path" : "topic", target, remedy);
+    else if (f->misses_key != NULL && has_deletions(f) && may_lose_rows(p, f->changes))
+        plan_warn(p, f->misses_key->line,
+                  "in %s: for a deletion it reads the old row, which lacks the fields computed "
+                  "since changes(), so %s keeps the row. Use the row's own columns here (law 4)",
+                  plan_node_word(f->misses_key), target);
+}
+
+static void lint_append(struct plan *p, const struct plan_node *n, const struct change_flow *f)
+{
+    if (f->parks_deletions == n && may_lose_rows(p, f->changes))
+        plan_warn(p, n->line,
+                  "in %s: each change is appended, and the deletion of a row is parked. Mirror a "
+                  "table instead, or record deletions with a :select that reads $old (law 4)",
+                  plan_node_word(n));
 }
 
 // Returns a key column of the changed table that the copy's primary key lacks, or BYTES_NULL.
@@ -279,9 +430,61 @@ static struct bytes moving_key_column(struct plan *p, const struct plan_node *in
 
     for (const struct type_field *f = copy->fields; f < copy->fields + copy->n_fields; f++)
         if (plan_is_key_column(p, into->into.table, f->name) &&
-            moving_origin(p, lineage_of_field(p, into, f->name, &p->arena)) != NULL)
+            moves(p, into, &(struct field_use){.name = f->name}))
             return f->name;
     return BYTES_NULL;
+}
+
+// Returns whether the column of the copy gets, unchanged, that part of the key from changes().
+static bool gets_key_part(struct plan *p, const struct plan_node *into,
+                          const struct plan_node *changes, struct bytes column, int part)
+{
+    const struct lineage_origin *from = lineage_of_field(p, into, column, &p->arena);
+
+    if (from == NULL && part < into->n_key_names && bytes_eq_str(column, into->key_names[part]))
+        return true;
+    if (from == NULL)
+        return count_key_parts(p, changes) == 1 &&
+               lineage_has_key(p, into, &(struct field_use){.name = column}, &p->arena);
+    for (; from != NULL; from = from->next)
+        if (from->derivation != DERIVED_COPY || key_position(p, changes, from->field) != part)
+            return false;
+    return true;
+}
+
+// Returns whether the copy's primary key has the parts of the key from changes(), in their order.
+static bool has_same_key(struct plan *p, const struct plan_node *into,
+                         const struct plan_node *changes)
+{
+    const struct type *copy = plan_row_type(p, into->into.table);
+    int n = 0;
+
+    for (const struct type_field *f = copy->fields; f < copy->fields + copy->n_fields; f++) {
+        int part = plan_column_key_position(&p->tables[into->into.table], f->name, &p->arena);
+
+        if (part >= 0 && !gets_key_part(p, into, changes, f->name, part))
+            return false;
+        n += part >= 0;
+    }
+    return n == count_key_parts(p, changes);
+}
+
+// Warns if the deletions that reach a copy do not find their rows.
+static void lint_arriving_deletions(struct plan *p, const struct plan_node *into,
+                                    const struct change_flow *f)
+{
+    const char *name = p->tables[into->into.table].name;
+
+    if (f->hides_deletions != NULL)
+        plan_warn(p, into->line,
+                  "in into: after the :%s of line %d the deletion of a row is parked, so %s keeps "
+                  "the row. %s (law 4)",
+                  plan_node_word(f->hides_deletions), f->hides_deletions->line, name, advice(p, f));
+    else if (!has_same_key(p, into, f->changes))
+        plan_warn(p, into->line,
+                  "in into: a deletion has the original key, but the primary key of %s has other "
+                  "values or another order, so the wrong row or none is deleted. %s (law 4)",
+                  name, advice(p, f));
 }
 
 static void lint_copy(struct plan *p, const struct plan_node *into, const struct change_flow *f)
@@ -296,11 +499,8 @@ static void lint_copy(struct plan *p, const struct plan_node *into, const struct
                   "in %s: a row of %s becomes stale when its next change is filtered out. %s "
                   "(law 4)",
                   plan_node_word(f->drops_updates), name, advice(p, f));
-    else if (f->drops_deletions != NULL && may_lose_rows(p, f->changes))
-        plan_warn(p, f->drops_deletions->line,
-                  "in %s: the deletion of a row may be dropped here, so %s keeps the row. %s "
-                  "(law 4)",
-                  plan_node_word(f->drops_deletions), name, advice(p, f));
+    else
+        (void)lint_lost_deletions(p, f, name, advice(p, f));
     if (!bytes_is_null(missing))
         plan_warn(p, into->line,
                   "in into: the primary key of %s lacks %.*s, so its rows stay when those of %s "
@@ -311,6 +511,8 @@ static void lint_copy(struct plan *p, const struct plan_node *into, const struct
                   "in into: an update can change %.*s, which is in the primary key of %s, and the "
                   "row with the old value then stays. %s (law 4)",
                   BYTES_FMT(moving), name, advice(p, f));
+    else if (has_deletions(f) && may_lose_rows(p, f->changes))
+        lint_arriving_deletions(p, into, f);
 }
 
 void plan_lint_changes(struct plan *p)
@@ -325,9 +527,11 @@ void plan_lint_changes(struct plan *p)
         if (out[i].changes == NULL || n->kind == NODE_CHANGES)
             continue;
         pass_node(p, n, &out[i]);
-        if (n->kind == NODE_TO)
-            lint_topic(p, n, &out[i]);
-        if (n->kind == NODE_INTO && n->into.n == 0)
+        if (n->effects->of.deletions == DELETIONS_SENT)
+            lint_sent(p, n, &out[i]);
+        if (n->effects->of.deletions == DELETIONS_PARKED)
+            lint_append(p, n, &out[i]);
+        if (n->effects->of.deletions == DELETIONS_APPLIED && n->into.n == 0)
             lint_copy(p, n, &out[i]);
         if (n->kind == NODE_AGGREGATE && !has_counted)
             plan_warn(p, n->line,

@@ -6,7 +6,10 @@
 //   another source                     the row before or after a change, as records arrive   2
 //   the same source                    a later row, if it was blocked behind a parked one    3
 //
-// A join has its own warning for the first (operators/join_lint.c). The decision of a command is
+// It also warns of writers that overtake each other after a sort, which needs the same test of
+// whether a row belongs to one key.
+//
+// A join has its own warning for law 2 (operators/join_lint.c). The decision of a command is
 // left out, because it is stored as events and never repeated.
 #include "runtime/plan/lint/plan_lint_table_reads.h"
 
@@ -45,13 +48,28 @@ static bool writes_blindly(const struct plan_node *n, int table)
            (plan_node_uses(n, table, TABLE_FN_WRITE) && !plan_node_uses(n, table, TABLE_FN_READ));
 }
 
-// Returns the node that has given the key to the records that reach `n`.
-static const struct plan_node *key_giver(const struct plan *p, const struct plan_node *n)
+static void find_new_key(void *arg, const struct fn_facts *facts)
 {
-    do
-        n = &p->nodes[n->inputs[0].node];
-    while (n->n_inputs > 0 && n->effects->of.key != KEY_REPLACED);
-    return n;
+    *(bool *)arg = *(bool *)arg || fact_may(facts->sets_key);
+}
+
+static bool gives_key(struct plan_node *n)
+{
+    bool gives = n->effects->of.key == KEY_REPLACED || plan_node_entity(n) != NULL;
+
+    if (n->effects->of.key == KEY_BY_FUNCTION)
+        fn_facts_of_node(n, find_new_key, &gives);
+    return gives;
+}
+
+// Returns the node that has given the key to the records that reach `n`.
+static const struct plan_node *key_giver(struct plan *p, const struct plan_node *n)
+{
+    struct plan_node *giver = &p->nodes[n->inputs[0].node];
+
+    while (giver->n_inputs > 0 && !gives_key(giver))
+        giver = &p->nodes[giver->inputs[0].node];
+    return giver;
 }
 
 // Returns the field that the expression consists of, or BYTES_NULL.
@@ -63,27 +81,158 @@ static struct bytes field_of(const struct plan_expr *x)
     return is_field ? expr_path(x->compiled, 0) : BYTES_NULL;
 }
 
-static bool is_record_key(const struct plan_node *giver, const struct plan_expr *x)
+// Returns the field from which the node takes the key that it gives, or BYTES_NULL.
+static struct bytes key_field(const struct plan_node *giver)
 {
-    struct bytes key = BYTES_NULL;
-
     if (giver->kind == NODE_SOURCE && giver->source.has_key)
-        key = field_of(&giver->source.key);
+        return field_of(&giver->source.key);
     if (giver->kind == NODE_BY && giver->by.n == 1)
-        key = field_of(&giver->by.parts[0].expr);
-    return plan_expr_is_key(x) || (!bytes_is_null(key) && bytes_eq(key, field_of(x)));
+        return field_of(&giver->by.parts[0].expr);
+    return plan_node_entity(giver) != NULL ? BYTES_LIT("id") : BYTES_NULL;
 }
 
-// Returns whether the node looks up the row of the record's own key, and the writer's records have
-// the same kind of key. The later writers of that row are then blocked too.
-static bool looks_up_own_row(const struct plan *p, const struct plan_node *n,
-                             const struct plan_node *writer)
-{
-    const struct node_effects *x = n->effects;
+static bool expr_is_record_key(struct plan *p, const struct plan_node *n,
+                               const struct plan_expr *x);
 
-    for (const struct field_use *use = x->uses; use < x->uses + x->n_uses; use++)
-        if (use->role == ROLE_LOOKUP_KEY && is_record_key(key_giver(p, n), use->expr))
-            return key_giver(p, n) == key_giver(p, writer);
+static bool field_is_record_key(struct plan *p, const struct plan_node *n, struct bytes field);
+
+// A field of the records that the functions of a node return or emit.
+struct result_field {
+    struct plan *plan;
+    const struct plan_node *node;
+    struct bytes name;
+    bool may_be_key, may_differ;
+};
+
+static void test_result(void *arg, struct fn *f)
+{
+    struct result_field *x = arg;
+    const struct fn_facts *facts = fn_facts(f);
+
+    for (const struct fn_move *m = facts->moves; m < facts->moves + facts->n_moves; m++) {
+        if (!bytes_is_null(m->to) && !bytes_eq(m->to, x->name))
+            continue;
+        if (m->kind == MOVE_FIELD
+                ? bytes_is_null(m->within) && field_is_record_key(x->plan, x->node, m->from)
+                : m->may_be_key && m->sources.n == 0 && !m->is_stored)
+            x->may_be_key = true;
+        else
+            x->may_differ = true;
+    }
+    if (fact_may(facts->forwards_record) && field_is_record_key(x->plan, x->node, x->name))
+        x->may_be_key = true;
+    else if (fact_may(facts->forwards_record))
+        x->may_differ = true;
+    x->may_differ = x->may_differ || facts->has_other_moves;
+}
+
+static bool result_is_record_key(struct plan *p, struct plan_node *n, struct bytes field)
+{
+    struct result_field x = {.plan = p, .node = n, .name = field};
+
+    plan_node_fns(n, test_result, &x);
+    return x.may_be_key && !x.may_differ;
+}
+
+// Returns whether the field equals the key in every record that reaches the node.
+static bool field_is_record_key(struct plan *p, const struct plan_node *n, struct bytes field)
+{
+    bool is_key = !bytes_is_null(field);
+
+    for (int i = 0; is_key && i < (plan_node_has(n, TRAIT_MERGES) ? n->n_inputs : 1); i++) {
+        struct plan_node *input = &p->nodes[n->inputs[i].node];
+        const uint8_t *dot = memchr(field.p, '.', field.n);
+        const struct field_write *write = plan_node_write(
+            input, dot != NULL ? bytes_of(field.p, (size_t)(dot - field.p)) : field);
+
+        if (input->n_inputs == 0 || gives_key(input))
+            is_key = bytes_eq(field, key_field(input));
+        else if (write != NULL)
+            is_key = dot == NULL && write->is_value && expr_is_record_key(p, input, write->expr);
+        else if (input->kind == NODE_AGGREGATE)
+            is_key = input->n_key_names == 1 && bytes_eq_str(field, input->key_names[0]);
+        else if (plan_node_has(input, TRAIT_SAME_VALUE | TRAIT_KEEPS_FIELDS))
+            is_key = field_is_record_key(p, input, field);
+        else
+            is_key = result_is_record_key(p, input, field);
+    }
+    return is_key;
+}
+
+static bool expr_is_record_key(struct plan *p, const struct plan_node *n, const struct plan_expr *x)
+{
+    return plan_expr_is_key(x) || field_is_record_key(p, n, field_of(x));
+}
+
+// A test of whether a node always gives the record's key to one column of a primary key.
+struct own_rows {
+    struct plan *plan;
+    const struct plan_node *node;
+    int table;
+    struct bytes column;
+    bool writes; // the test is about the node's writes, and otherwise about its reads
+    bool holds;
+};
+
+static void test_function(void *arg, const struct fn_facts *facts)
+{
+    struct own_rows *x = arg;
+    const char *table = x->plan->tables[x->table].name;
+    const struct name_set *tables = x->writes ? &facts->tables_written : &facts->tables_read;
+
+    if (tables->is_open || facts->has_other_rows)
+        x->holds = x->holds && !name_set_may_have(tables, bytes_str(table));
+    for (const struct fn_row *r = facts->rows; r < facts->rows + facts->n_rows; r++) {
+        bool is_own = r->writes != x->writes || strcmp(r->table, table) != 0;
+
+        for (const struct fn_copy *c = r->copies; c < r->copies + r->n_copies && !is_own; c++)
+            is_own = (bytes_is_null(c->column) || bytes_eq(c->column, x->column)) &&
+                     (bytes_is_null(c->field) || field_is_record_key(x->plan, x->node, c->field));
+        x->holds = x->holds && is_own;
+    }
+}
+
+static bool uses_own_rows(struct own_rows x)
+{
+    const struct node_effects *effects = x.node->effects;
+    bool has_use = !plan_node_uses(x.node, x.table, x.writes ? TABLE_STORE : TABLE_LOOKUP);
+
+    // The record's key is the primary key of an aggregate's row, and of a plain changelog's.
+    if (x.writes && x.node->kind == NODE_INTO &&
+        (x.plan->tables[x.table].aggregate >= 0 || (x.node->on_changelog && !x.node->tracks_rows)))
+        return true;
+    x.holds = true;
+    for (const struct field_use *use = effects->uses; use < effects->uses + effects->n_uses;
+         use++) {
+        if (use->table != x.table || use->role != (x.writes ? ROLE_COLUMN : ROLE_LOOKUP_KEY) ||
+            !(bytes_is_null(use->name) || bytes_eq(use->name, x.column)))
+            continue;
+        has_use = true;
+        x.holds = x.holds && (use->expr != NULL ? expr_is_record_key(x.plan, x.node, use->expr)
+                                                : field_is_record_key(x.plan, x.node, use->name));
+    }
+    fn_facts_of_node(&x.plan->nodes[x.node - x.plan->nodes], test_function, &x);
+    return x.holds && has_use;
+}
+
+// Returns whether both nodes use only rows of the record's own key, and their records have the same
+// kind of key. The later writers of a blocked record's row are then blocked too. The key of a view
+// stands for that of its table; plan_lint_view_holds warns if it does not.
+static bool share_own_rows(struct plan *p, const struct plan_node *reader,
+                           const struct plan_node *writer, int table)
+{
+    const struct type *row = plan_row_type(p, table);
+
+    for (const struct type_field *f = row->fields; f < row->fields + row->n_fields; f++) {
+        bool is_own = plan_is_key_column(p, table, f->name) &&
+                      uses_own_rows((struct own_rows){p, writer, table, f->name, .writes = true});
+
+        for (int t = 0; t < p->n_tables && is_own; t++)
+            if (t == table || (p->tables[t].select != NULL && plan_node_feeds(p, writer, t)))
+                is_own = uses_own_rows((struct own_rows){p, reader, t, f->name, .writes = false});
+        if (is_own)
+            return key_giver(p, reader) == key_giver(p, writer);
+    }
     return false;
 }
 
@@ -133,7 +282,7 @@ static const struct plan_node *overtaking_writer(struct plan *p, int reader, int
     for (int i = 0; i < p->n_nodes; i++)
         if ((i == reader || (!plan_reaches(p, reader, i) && !plan_reaches(p, i, reader))) &&
             writes_blindly(&p->nodes[i], table) && share_source(p, i, reader) &&
-            !looks_up_own_row(p, &p->nodes[reader], &p->nodes[i]) &&
+            !share_own_rows(p, &p->nodes[reader], &p->nodes[i], table) &&
             !writes_looked_up_row(p, &p->nodes[reader], &p->nodes[i]))
             return &p->nodes[i];
     return NULL;
@@ -193,6 +342,52 @@ static void lint_expired(struct plan *p, struct plan_node *n)
     }
 }
 
+// Returns the sort that emits the node's records, or NULL.
+static const struct plan_node *sort_of(const struct plan *p, const struct plan_node *n)
+{
+    while (n->n_inputs == 1 && n->kind != NODE_CHANGES && n->kind != NODE_AGGREGATE &&
+           !plan_node_sorts(n))
+        n = &p->nodes[n->inputs[0].node];
+    return plan_node_sorts(n) ? n : NULL;
+}
+
+// Returns whether the key that `giver` gives may be in the primary key that the node writes. If a
+// source does not declare its key, any column may have it.
+static bool may_store_key(struct plan *p, const struct plan_node *n, const struct plan_node *giver)
+{
+    if (giver->kind != NODE_BY)
+        return bytes_is_null(key_field(giver));
+    for (const struct plan_field *f = giver->by.parts; f < giver->by.parts + giver->by.n; f++)
+        if (!writes_key_from(p, n, f->name) && !writes_key_from(p, n, field_of(&f->expr)))
+            return false;
+    return true;
+}
+
+// Warns if the plan shows that the records of several keys can overwrite one row after a sort.
+static void lint_sorted_writes(struct plan *p, const struct plan_node *n, int table)
+{
+    const struct plan_node *sort = sort_of(p, n);
+    const struct type *row = plan_row_type(p, table);
+    bool overwrites = false;
+
+    if (sort == NULL || p->errors.park != PARK_KEY || p->tables[table].history != NULL ||
+        may_store_key(p, n, key_giver(p, sort)))
+        return;
+    for (const struct type_field *f = row->fields; f < row->fields + row->n_fields; f++) {
+        if (!plan_is_key_column(p, table, f->name))
+            overwrites = overwrites || plan_node_overwrites(n, table, f->name);
+        else if (uses_own_rows((struct own_rows){p, n, table, f->name, .writes = true}) &&
+                 bytes_eq(key_field(key_giver(p, n)), key_field(key_giver(p, sort))))
+            return;
+    }
+    if (overwrites)
+        plan_warn(p, n->line,
+                  "in %s: line %d delays the records of a key that has a parked record, and they "
+                  "then overwrite newer rows of %s from other keys. Give the table a history, or "
+                  "put :by with its primary key before the :sort() (law 3)",
+                  plan_node_word(n), sort->line, p->tables[table].name);
+}
+
 void plan_lint_table_reads(struct plan *p)
 {
     for (int i = 0; i < p->n_nodes; i++) {
@@ -201,6 +396,9 @@ void plan_lint_table_reads(struct plan *p)
 
         if (!has_warned)
             lint_expired(p, &p->nodes[i]);
+        for (int t = 0; t < p->n_tables; t++)
+            if (plan_node_uses(n, t, TABLE_STORE))
+                lint_sorted_writes(p, n, t);
         for (int t = 0; t < p->n_tables && !has_warned; t++)
             if (plan_node_uses(n, t, TABLE_LOOKUP | TABLE_FN_READ) ||
                 (plan_node_uses(n, t, TABLE_BEHIND_VIEW) && p->tables[t].select == NULL))

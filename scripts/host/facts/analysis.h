@@ -48,7 +48,7 @@ enum atom_kind {
     ATOM_FILE_FUNCTION = 1 << 20,
     ATOM_BUILT = 1 << 21,
     ATOM_CLOSURE = 1 << 22,
-    ATOM_KEY = 1 << 23, // marks a value as ctx.key
+    ATOM_KEY = 1 << 23, // marks a value as ctx.key, which is the only ATOM_OTHER with `within`
 
     ATOMS_FALSY = ATOM_NIL | ATOM_FALSE,
     ATOMS_LITERAL = ATOM_TRUE | ATOM_TEXT | ATOM_INTEGER,

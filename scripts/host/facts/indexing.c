@@ -60,7 +60,8 @@ static struct values get_of_ctx(struct analysis *x, struct bytes name)
     if (bytes_eq_str(name, "time") || bytes_eq_str(name, "now"))
         return values_of_kinds(x, ATOM_NUMBER);
     if (bytes_eq_str(name, "key"))
-        return values_of_kinds(x, ATOM_KEY | ATOMS_UNKNOWN);
+        return values_with(x, values_of(x, (struct atom){.kind = ATOM_OTHER, .within = name}),
+                           ATOM_KEY | ATOMS_FALSY);
     if (bytes_eq_str(name, "headers"))
         x->reads_headers = true;
     if (bytes_is_null(name))

@@ -131,6 +131,27 @@ static void add_column(struct buf *columns, struct bytes name, const struct atom
     buf_append(columns, &column, sizeof column);
 }
 
+static void add_copy(struct buf *copies, struct bytes column, struct values v, struct arena *a)
+{
+    const struct atom *first = NULL;
+
+    for (size_t i = 0; i < v.n; i++) {
+        const struct atom *x = v.atoms[i];
+        bool is_key = x->kind == ATOM_OTHER && !bytes_is_null(x->within);
+        bool is_field =
+            x->kind == ATOM_FIELD && !bytes_is_null(x->name) && bytes_is_null(x->within);
+
+        if (x->kind & (ATOMS_FALSY | ATOM_KEY))
+            continue;
+        first = first != NULL ? first : x;
+        if ((!is_key && !is_field) || x->kind != first->kind || !bytes_eq(x->name, first->name))
+            return;
+    }
+    if (first != NULL)
+        buf_append(copies, &(struct fn_copy){keep_name(column, a), keep_name(first->name, a)},
+                   sizeof(struct fn_copy));
+}
+
 // A field with a computed name may replace any other.
 static bool has_known_fields(const struct built *t)
 {
@@ -146,14 +167,19 @@ static struct fn_row row_of(const struct atom *method, struct values key, struct
                          .writes = !bytes_eq_str(method->name, "get")};
     const struct atom *only = key.n == 1 ? key.atoms[0] : &(struct atom){.kind = ATOM_OTHER};
     bool is_built = only->kind == ATOM_BUILT && has_known_fields(only->built);
-    struct buf columns = BUF_EMPTY;
+    struct buf columns = BUF_EMPTY, copies = BUF_EMPTY;
 
     if (bytes_eq_str(method->name, "put") && !is_built && only->kind != ATOM_FILE_TABLE)
         return row;
     add_column(&columns, BYTES_NULL, values_literal(key), a);
+    add_copy(&copies, BYTES_NULL, key, a);
     for (const struct built_field *f = is_built ? only->built->fields : NULL; f != NULL;
-         f = f->next)
+         f = f->next) {
         add_column(&columns, f->name, values_literal(f->value), a);
+        add_copy(&copies, f->name, f->value, a);
+    }
+    row.n_copies = (int)(copies.n / sizeof *row.copies);
+    row.copies = keep_list(&copies, a);
     for (size_t i = 0; only->kind == ATOM_FILE_TABLE && i < only->object->n_items; i += 2)
         if (only->object->items[i].kind == ATOM_TEXT)
             add_column(&columns, only->object->items[i].name, &only->object->items[i + 1], a);
@@ -167,8 +193,10 @@ static void find_rows(const struct analysis *x, struct fn_facts *facts, struct a
     struct buf rows = BUF_EMPTY;
 
     for (const struct table_call *c = x->table_calls; c != NULL; c = c->next) {
-        if (c->methods.n != 1 || bytes_is_null(c->methods.atoms[0]->within))
+        if (c->methods.n != 1 || bytes_is_null(c->methods.atoms[0]->within)) {
+            facts->has_other_rows = true;
             continue;
+        }
 
         struct fn_row row = row_of(c->methods.atoms[0], c->key, a);
         buf_append(&rows, &row, sizeof row);
