@@ -92,7 +92,7 @@ def _row_for(x, versions, temporal, ttl):
 
 
 def _join_table(job, s, r):
-    temporal = r.random() < 0.7 and not s.changelog
+    temporal = r.random() < 0.8 and not s.changelog
     # With `wait`, a record without a matching row would stay in the dead-letter queue. So in that
     # case the table is loaded with a row for every key.
     wait = "1m" if r.random() < (0.8 if temporal else 0.15) and not job.has_stragglers else None

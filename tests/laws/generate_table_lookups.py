@@ -16,6 +16,7 @@ from random_job_builder import Output, duration, function, need, rule
 from random_record_value_forms import Lua
 
 OTHER_SOURCE_SHARE = 0.08  # another source writes the table, which `leat check` must warn of
+RECORD_KEY_SHARE = 0.85  # `k` is spelled as the record's key, so the plan shows that it is
 SEALS = (b"wax", b"long enough\xc3", b"\x00\xff\xfe")  # text, nearly text, and not text
 # What a function makes of a row, in Lua and in Python.
 PLAIN_READS = {"row.id": lambda row: row["id"]}
@@ -67,7 +68,7 @@ def _read(job, s, r, source, on, is_typed):
     typed = [r.choice(sorted(EQUALITIES)), *r.sample(sorted(TYPED_READS), 2)] if is_typed else []
     chosen = {job.name("c"): text for text in [*PLAIN_READS, *typed]}
     fields = ", ".join(f"{name} = {text}" for name, text in chosen.items())
-    body = f"local row = ctx.db.{source}:get(v.{on}) "
+    body = f"local row = ctx.db.{source}:get({'ctx.key' if on == '$key' else f'v.{on}'}) "
     body += f"return row and {{ id = v.id, {fields} }} or {{ id = v.id }}"
     s = job.call(s, "map", function(body))
     return s, lambda row: {name: reads[text](row) for name, text in chosen.items()}
@@ -76,7 +77,7 @@ def _read(job, s, r, source, on, is_typed):
 @rule("lookup")
 def lookup(job, s, r):
     need(s.order == "total" and not s.changelog)
-    key, on = r.choice([("k", "k")] * 3 + [("k", "g"), ("g", "k"), ("g", "g")])
+    key, on = r.choice([("k", "k")] * 9 + [("k", "g"), ("g", "k"), ("g", "g")])
     job.mixes_keys |= "g" in (key, on)
     ttl, is_typed = r.choice((None, None, 7250, 40250)), r.random() < 0.5
     writer = s
@@ -87,13 +88,16 @@ def lookup(job, s, r):
     need(writes.records and reads.records)
     # A lookup that has failed itself sees the row as of its retry, by design.
     job.may_fail = [writes]
-    table = _write(job, writes, r, key, ttl, is_typed)
+    by_record_key = r.random() < RECORD_KEY_SHARE
+    keyed = job.call(writes, "set", {"k": "$key"}) if by_record_key else writes
+    table = _write(job, keyed, r, key, ttl, is_typed)
     source = table.var
     if job.language.has("view.materialized") and r.random() < 0.5:
         source = copy_as_view(job, r, table, ["n", "id", *["amount", "seal"] * is_typed])
         if ttl:
             job.entails[2] = 4  # if the view expires late, no model can say when
-    s, fields_of = _read(job, reads, r, source, on, is_typed)
+    spelled = "$key" if by_record_key and on == "k" else on
+    s, fields_of = _read(job, reads, r, source, spelled, is_typed)
     rows, found = {}, {}
     for x in sorted(writes.records + reads.records, key=lambda x: x.arrival):
         if x.value["id"] % 2 == 0:

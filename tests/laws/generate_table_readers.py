@@ -59,10 +59,23 @@ def _by(job, s, _r):
     return job.call(s, "by", "id", keys=("id",), key_kinds=("int",))
 
 
+def _derive_key(job, s):
+    """Replaces `k` by a value that is as unique and as constant, but that the old row lacks."""
+    job.mixes_keys = True
+    records = mapped(s, lambda v: v | {"k": "x" + v["k"]})
+    return job.call(s, "set", {"k": "'x' .. k"}, records=records)
+
+
+def _http(job, s):
+    sink = job.name("sink")
+    job.outputs.append(Output(sink, "reply", s.records, s.fields, by_key=True, text_key=s.text_key))
+    return job.call(s, "http", sink, options={"reply": sink}, kind="End")
+
+
 def _to(job, s, key):
-    topic, is_own = job.name("out"), key == "k" and s.text_key
+    topic, is_own = job.name("out"), key is None and s.text_key
     job.outputs.append(Output(topic, "json", s.records, s.fields, by_key=True, text_key=is_own))
-    options = {"format": "json", "key": None if key == "k" else key}
+    options = {"format": "json", "key": key}
     return job.call(s, "to", topic, options=options, kind="End")
 
 
@@ -87,11 +100,14 @@ def follow(job, s, r):
     steps = [_set, _select, *[_map, _map, _filter, _filter, _by] * is_free]
     for step in r.sample(steps, r.randint(0, 2)):
         s = step(job, s, r)
-    key = "id" if is_free and r.random() < 0.3 else "k"
-    job.mixes_keys |= key != "k"
+    if not retracts and job.language.has("http") and r.random() < 0.2:
+        return _http(job, s)
+    key = r.choice(("id", "id", "k")) if is_free and r.random() < 0.4 else None
+    job.mixes_keys |= key is not None
+    s = _derive_key(job, s) if key == "k" else s
     if r.random() < 0.6:
         return _to(job, s, key)
-    return _into(job, s, r, key if s.text_key else "id")
+    return _into(job, s, r, key or ("k" if s.text_key else "id"))
 
 
 @rule("changelog")

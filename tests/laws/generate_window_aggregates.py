@@ -58,7 +58,7 @@ def window(job, s, r):
         every, offset = r.choice((None, None, span // 2)), r.choice((None, None, 2 * SECOND))
         options |= {"every": duration(every), "offset": duration(offset)}
         assign = _fixed(span, every or span, offset or 0)
-    graces = ("1ms", "1ms", "4s", None) if kind == "last" else (None, None, None, "4s")
+    graces = ("1ms", "1ms", "4s") * 2 + (None,) if kind == "last" else (None, None, None, "4s")
     options["grace"] = r.choice(graces)
     extra = Window(kind, span, assign, options["grace"], [x for x in s.records if x.straggler])
     records = [x for x in s.records if not x.straggler]
