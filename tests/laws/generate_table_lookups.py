@@ -11,7 +11,7 @@ import base64
 import generate_random_input
 import random_job_input_schedules
 from generate_stateless_operators import mapped
-from generate_table_writes import copy_as_view, declare, write_into
+from generate_table_writes import copied_singly, copy_as_view, declare, write_into
 from random_job_builder import Output, duration, function, need, rule
 from random_record_value_forms import Lua
 
@@ -53,7 +53,7 @@ def _write(job, s, r, key, ttl, is_typed):
         s = job.call(s, "set", {"amount": "(n + 2) % 2", "seal": f"unbase64({seal})"})
     settings = {"ttl": f"{duration(ttl)} after t" if ttl else None}
     table = declare(job, s, r, key, ["n", "id"], settings, types)
-    write_into(job, s, table, None)
+    write_into(job, s if is_typed else copied_singly(job, s, table), table, None)
     return table
 
 

@@ -169,6 +169,16 @@ def write_into(job, s, table, columns):
     return job.call(s, "into", Lua(table.var), *[columns] * bool(columns), extra=extra)
 
 
+def copied_singly(job, s, table):
+    """Sometimes passes the columns through a function, one by one. A null is nil there, but must
+    still clear its column."""
+    r = random.Random(f"{job.recipe.seed} single fields of {table.var}")
+    if job.codec or s.changelog or s.coalesced or s.word == "changes" or r.random() >= 0.5:
+        return s
+    fields = ", ".join(f"{name} = v.{name}" for name in table.fields if name != SPARE)
+    return s.but(var=f"{s.var}:map({function(f'return {{ {fields} }}')})")
+
+
 @rule("into")
 def into(job, s, r):
     if s.changelog or s.coalesced or s.word == "changes":
@@ -190,7 +200,7 @@ def into(job, s, r):
         job.use("view", "query", "query.sql")
         job.lines.append(f'view "v{table.var}" [[ select * from {table.var} ]]')
         job.lines.append(f'query "q{table.var}" {{ sql = "select * from v{table.var}" }}')
-    return write_into(job, s, table, columns)
+    return write_into(job, copied_singly(job, s, table), table, columns).but(before=s)
 
 
 @rule("into", after=("Aggregated",))
