@@ -60,7 +60,6 @@ static int stand_behind(struct plan *p, int index, struct err *e)
     const struct plan_table *t = &p->tables[n->changes.table];
     const bool *behind = mark_behind(p, index);
 
-    n->inputs = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof *n->inputs);
     n->n_inputs = 0;
     for (int i = 0; i < p->n_nodes; i++) {
         const char *written = written_by(p, &p->nodes[i], t);
@@ -91,11 +90,22 @@ static int stand_behind(struct plan *p, int index, struct err *e)
     return 0;
 }
 
+// Gives changes() only the operators that write its table, so that what stands behind any changes()
+// is known before the functions are placed.
+static void stand_behind_operators(struct plan *p, struct plan_node *n)
+{
+    n->inputs = arena_zalloc(&p->arena, (size_t)p->n_nodes * sizeof *n->inputs);
+    n->n_inputs = 0;
+    for (int i = 0; i < p->n_nodes; i++)
+        if (written_by(p, &p->nodes[i], &p->tables[n->changes.table]) != NULL)
+            n->inputs[n->n_inputs++] = (struct plan_input){.node = i, .port = OUT_CHANGES};
+}
+
 int plan_pass_writers(struct plan *p, struct err *e)
 {
     int rc = 0;
 
-    for (int i = 0; i < p->n_nodes && rc == 0; i++) {
+    for (int i = 0; i < p->n_nodes; i++) {
         struct plan_node *n = &p->nodes[i];
 
         if (n->kind != NODE_CHANGES || n->changes.name == NULL)
@@ -104,7 +114,10 @@ int plan_pass_writers(struct plan *p, struct err *e)
         if (n->changes.table < 0)
             return plan_reject(p, n->line, e, "in changes: unknown table \"%s\"", n->changes.name);
         n->changes.latest |= p->tables[n->changes.table].select != NULL;
-        rc = stand_behind(p, i, e);
+        stand_behind_operators(p, n);
     }
+    for (int i = 0; i < p->n_nodes && rc == 0; i++)
+        if (p->nodes[i].kind == NODE_CHANGES && p->nodes[i].changes.name != NULL)
+            rc = stand_behind(p, i, e);
     return rc;
 }
