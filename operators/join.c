@@ -10,16 +10,23 @@
 //   at, wait  the record first waits until the table has reached that time (join_temporal_wait.c).
 //             After that a left join does not wait for a missing row
 //
+// A key column of type any may have the key in another form (join_key_forms.h), which is tried if
+// the key's own form has no row.
+//
 // The row is read as it is now, including what earlier records of the same step wrote. A deletion
 // (a nil value of a changelog, or of a table's changes) has nothing to join on and is passed on.
 #include "operators/join.h"
 
+#include "operators/join_key_forms.h"
 #include "operators/support/cells.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/heap.h"
 #include "runtime/record/cleared_fields.h"
+#include "runtime/record/passthrough_token.h"
 #include "runtime/record/timestamp.h"
 #include "runtime/plan/plan_key_flow.h"
+
+#include <strings.h>
 
 int join_values(const struct join *j, const struct value *left, const struct value *right,
                 struct arena *a, struct value *out, struct err *e)
@@ -81,6 +88,24 @@ static bool is_own_key(const struct join_settings *x)
     return x->n_on == 0 || (text != NULL && strcmp(text, "$key") == 0);
 }
 
+static void find_column_kinds(struct join *j)
+{
+    struct tables *t = run_tables(j->op.run);
+    int table = join_settings(j->op.node)->table;
+    const char *const *names, *const *types, *const *pk;
+    int n = t->ops->columns(t, table, &names, &types);
+    int n_pk = t->ops->primary_key(t, table, &pk);
+
+    for (int i = 0; i < n_pk && i < ROWKEY_PARTS_MAX; i++) {
+        int column = column_find(names, n, bytes_str(pk[i]));
+
+        if (column < 0 || strcasecmp(types[column], "any") != 0)
+            continue;
+        j->column_kinds[i] = KEY_KIND_BIT(KEY_KIND_TEXT) | KEY_KIND_BIT(KEY_KIND_PLAIN);
+        j->has_any_key = true;
+    }
+}
+
 static int table_open(struct join *j, struct err *e)
 {
     const struct join_settings *x = join_settings(j->op.node);
@@ -98,6 +123,7 @@ static int table_open(struct join *j, struct err *e)
         return err_set(e, LEAT_EUNSUPPORTED, "at is not supported by this version");
     if (x->kind == JOIN_OUTER)
         return err_set(e, LEAT_EINVAL, "a join with a table must be inner or left");
+    find_column_kinds(j);
     if (is_own_key(x))
         return rowkey_open(&j->key, j->op.run, x->table, e);
     j->n_pk = t->ops->primary_key(t, x->table, &pk);
@@ -113,7 +139,7 @@ static int table_open(struct join *j, struct err *e)
     return 0;
 }
 
-// 0 with the primary key, 1 when a part of it is nil: there is no such row.
+// 1 with the primary key, 0 when a part of it is nil: there is no such row.
 static int table_key(struct join *j, struct event *ev, struct value *key, struct err *e)
 {
     const struct join_settings *x = join_settings(j->op.node);
@@ -126,7 +152,7 @@ static int table_key(struct join *j, struct event *ev, struct value *key, struct
             return err_wrap(e, rc, "on");
         nil = nil || value_is_nil(&key[i]);
     }
-    return nil;
+    return !nil;
 }
 
 static int time_wanted(struct join *j, struct event *ev, int64_t *time, struct err *e)
@@ -160,24 +186,43 @@ static int find_row(struct join *j, struct event *ev, const struct value *key, s
     return t->ops->get_at(t, &(struct table_moment){x->table, key, n, at}, a, row, e);
 }
 
+// Looks for the row under the other forms of a key that has no row in its own.
+static int find_other_forms(struct join *j, struct event *ev, const struct value *key,
+                            struct value *row, struct err *e)
+{
+    struct arena *a = run_arena(j->op.run);
+    struct value own[ROWKEY_PARTS_MAX], other[ROWKEY_PARTS_MAX];
+    struct key_forms forms;
+    int n = j->key.n > 0 ? j->key.n : j->n_pk, rc = 0;
+
+    for (int i = 0; i < n; i++) {
+        own[i] = key[i];
+        if (j->column_kinds[i] != 0 && token_force_key(&own[i], a, NULL) != 0)
+            return 0;
+    }
+    if (!key_forms_find(&forms, j->column_kinds, own, n, a))
+        return 0;
+    while (rc >= 0 && value_is_nil(row) && key_forms_next(&forms, other))
+        rc = find_row(j, ev, other, row, e);
+    return rc;
+}
+
 static int table_row(struct join *j, struct event *ev, struct value *row, struct err *e)
 {
     struct value key[ROWKEY_PARTS_MAX];
-    int rc = 1;
+    int rc = 0;
 
     *row = VALUE_OF_MISSING;
-    if (j->key.n == 0) {
-        rc = table_key(j, ev, key, e);
-        return rc == 0 ? find_row(j, ev, key, row, e) : rc < 0 ? rc : 0;
-    }
-    for (int way = 0; way < ROWKEY_WAYS && rc > 0 && value_is_nil(row); way++) {
-        rc = rowkey_read(&j->key, ev, NULL, way, key, e);
-        if (rc > 0) {
-            int rc2 = find_row(j, ev, key, row, e);
-
-            if (rc2 < 0)
-                return rc2;
-        }
+    for (int way = 0; way < ROWKEY_WAYS && rc >= 0 && value_is_nil(row); way++) {
+        if (j->key.n > 0)
+            rc = rowkey_read(&j->key, ev, NULL, way, key, e);
+        else
+            rc = way == 0 ? table_key(j, ev, key, e) : 0;
+        if (rc <= 0)
+            break;
+        rc = find_row(j, ev, key, row, e);
+        if (rc >= 0 && j->has_any_key && value_is_nil(row))
+            rc = find_other_forms(j, ev, key, row, e);
     }
     return rc < 0 ? rc : 0;
 }
@@ -186,7 +231,7 @@ static bool has_nil_key(struct join *j, struct event *ev)
 {
     struct value key[ROWKEY_PARTS_MAX];
 
-    return j->key.n > 0 ? value_is_nil(&ev->key) : table_key(j, ev, key, NULL) == 1;
+    return j->key.n > 0 ? value_is_nil(&ev->key) : table_key(j, ev, key, NULL) == 0;
 }
 
 // Tests whether the record is one of a left temporal join that cannot have a partner.

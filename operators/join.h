@@ -51,6 +51,9 @@ struct join {
     struct operator op;
     int *pk_of; // with a table: for each column of the primary key, its index in `on`
     int n_pk;
+    // With a table: the kinds (key_kinds.h) that a column of the primary key keeps apart.
+    uint64_t column_kinds[ROWKEY_PARTS_MAX];
+    bool has_any_key; // with a table: one of those columns has the type any
     struct rowkey key;   // with a table and without `on`: reads the record's own key
     struct waiting_records buffer; // with a stream: the records that wait for partners
     struct arena arena;  // memory of the record that is being emitted after its wait

@@ -51,14 +51,14 @@ static bool convert(const struct value *v, int kind, struct arena *a, struct val
     return (is_number || v->type == VALUE_TEXT) && as_number(v, kind, a, out);
 }
 
-bool key_forms_find(struct key_forms *f, const struct waiting_records *w, int side,
-                    const struct value *parts, struct arena *a)
+bool key_forms_find(struct key_forms *f, const uint64_t *kinds, const struct value *parts, int n,
+                    struct arena *a)
 {
     uint64_t others[LANES_PARTS_MAX], any = 0;
 
-    f->n_parts = w->rows.spec.n_key;
+    f->n_parts = n;
     for (int i = 0; i < f->n_parts; i++) {
-        others[i] = waiting_key_kinds(w, side, i) & ~key_kind_bit(&parts[i]);
+        others[i] = kinds[i] & ~key_kind_bit(&parts[i]);
         any |= others[i];
     }
     for (int i = 0; i < f->n_parts && any != 0; i++) {

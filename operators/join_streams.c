@@ -99,10 +99,12 @@ static int meet_other_forms(struct join *j, const struct value *own, struct even
 {
     struct arena *a = run_arena(j->op.run);
     struct value parts[LANES_PARTS_MAX];
+    const uint64_t *kinds =
+        waiting_key_kinds(&j->buffer, side == SIDE_LEFT ? SIDE_RIGHT : SIDE_LEFT);
     struct key_forms forms;
     int rc = 0;
 
-    if (!key_forms_find(&forms, &j->buffer, side == SIDE_LEFT ? SIDE_RIGHT : SIDE_LEFT, own, a))
+    if (!key_forms_find(&forms, kinds, own, j->buffer.rows.spec.n_key, a))
         return 0;
     while (rc >= 0 && key_forms_next(&forms, parts)) {
         struct value_array array = {(size_t)forms.n_parts, parts};
@@ -274,6 +276,7 @@ int join_streams_open(struct join *j, struct err *e)
         return err_set(e, LEAT_EINVAL, "within = {from, to}: from is after to");
     j->has_sinks = plan_has_sinks(run_plan(j->op.run));
     j->buffer.fast = fast_path("join_blocks");
+    j->buffer.finds_kinds = true;
     return waiting_open(&j->buffer, &j->op, &spec, e);
 }
 

@@ -34,7 +34,7 @@ struct record_blocks {
     char *number;           // the name under which n_live is stored
     char *alive_number;     // the name under which stored_alive is stored
     struct buf scratch, key;
-    // The kinds of each part of the keys that were loaded, or added to either tier.
+    // The kinds of each part of the keys in either tier, and of some that have expired.
     uint64_t kinds[SIDES][LANES_PARTS_MAX];
 };
 

@@ -16,6 +16,9 @@ int waiting_load(struct waiting_records *w, struct err *e)
     rc = rc < 0 ? rc : lanes_last_window(&w->rows, &spilled->unknown_to, e);
     spilled->has_unknown = rc == 1;
     w->has_rows = rc == 1 || !w->fast;
+    w->stored_kinds = (struct stored_kinds){0};
+    if (rc == 1 && w->finds_kinds)
+        rc = stored_kinds_load(&w->rows, w->blocks.kinds, e);
     rc = rc < 0 ? rc : record_blocks_load(&w->blocks, e);
     w->loaded = rc == 0;
     return rc;
@@ -306,6 +309,8 @@ int waiting_flush(struct waiting_records *w, struct err *e)
     if (w->fast && rows->written < (size_t)(rows->next_seq - rows->stored_seq))
         rows->written = (size_t)(rows->next_seq - rows->stored_seq);
     rc = lanes_flush(rows, e);
+    if (rc == 0 && for_good && w->finds_kinds)
+        rc = stored_kinds_write(&w->stored_kinds, rows, w->blocks.kinds, e);
     if (rc < 0 || !w->fast || !for_good || rows->heap.n > 0)
         return rc;
     rc = lanes_has_rows(rows, e);

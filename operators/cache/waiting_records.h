@@ -7,6 +7,7 @@
 #define LEAT_OPERATORS_CACHE_WAITING_RECORDS_H
 
 #include "operators/cache/record_blocks.h"
+#include "operators/cache/stored_kinds.h"
 
 struct waiting_records {
     struct record_blocks blocks;
@@ -14,6 +15,9 @@ struct waiting_records {
     bool fast;     // new records go into `blocks`; otherwise into `rows`
     bool loaded;   // `blocks` and `has_rows` have been read from the database
     bool has_rows; // `rows` may have records
+    // Whether the kinds of the keys in `rows` must still be known after a restart.
+    bool finds_kinds;
+    struct stored_kinds stored_kinds;
 };
 
 // A record of either tier.
@@ -61,19 +65,13 @@ static inline bool waiting_is_done(struct waiting_record x)
     return x.in_block != NULL ? x.in_block->done : x.in_lane->flags.done;
 }
 
-// Returns the kinds that a part of the key has on one side. The rows of an earlier run are not read
-// for this, and are assumed to have strings and plain numbers, and the kinds that were seen since.
-static inline uint64_t waiting_key_kinds(const struct waiting_records *w, int side, int part)
+// Returns the kinds that each part of the key may have on one side. It needs `finds_kinds`.
+static inline const uint64_t *waiting_key_kinds(const struct waiting_records *w, int side)
 {
-    const struct spill_filter *spilled = &w->blocks.spilled;
-    uint64_t seen = w->blocks.kinds[side][part];
-
-    if (!spilled->has_unknown || lanes_dead(&w->rows, spilled->unknown_to))
-        return seen;
-    return seen | KEY_KIND_BIT(KEY_KIND_TEXT) | KEY_KIND_BIT(KEY_KIND_PLAIN);
+    return w->blocks.kinds[side];
 }
 
-// Set `fast` first. Of the spec, only the key, `kept` and `ahead` may be set.
+// Set `fast` and `finds_kinds` first. Of the spec, only the key, `kept` and `ahead` may be set.
 int waiting_open(struct waiting_records *w, struct operator *o, const struct lanes_spec *spec,
                  struct err *e) LEAT_CHECKED;
 void waiting_close(struct waiting_records *w); // safe to call after a failed waiting_open

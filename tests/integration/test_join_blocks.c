@@ -267,6 +267,53 @@ static void test_no_reads_while_the_state_fits(void **state)
     driven_close(&d);
 }
 
+static const char decimals[] =
+    "job 'j' { version = 1 }\n"
+    "local o = { time = 't', idle = false }\n"
+    "from('left', o) :by 'dec(k)'\n"
+    "  :join(from('right', o) :by 'dec(k)', { as = 'r', within = { '-1m', '1m' } }) :to 'pairs'\n";
+
+static void send_key(struct driven *d, const char *topic, const char *key)
+{
+    char json[80];
+
+    (void)snprintf(json, sizeof json, "{\"k\":\"%s\",\"t\":%lld}", key, (long long)DRIVEN_START);
+    driven_send(d, topic, json);
+    driven_ok(d, driver_run(d->driver, &d->e));
+}
+
+// A spilled record meets a decimal of another scale after a restart, also if an older release has
+// left no summary of the rows' keys, or one that is out of date.
+static void test_spilled_scales_outlast_a_restart(void **state)
+{
+    static const char *const edits[] = {
+        "SELECT 0",
+        "DELETE FROM _leat_numbers WHERE name GLOB 'key-kinds-*'",
+        "UPDATE _leat_numbers SET value = 1 WHERE name GLOB 'key-kinds-*'",
+    };
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(edits); i++) {
+        const struct batch_record *pairs;
+        struct driven d = {0};
+
+        driven_load(&d, decimals);
+        driven_open(&d,
+                    (struct driver_config){.cache_bytes = TIGHT_BYTES, .step_bytes = SIZE_MAX / 2});
+        send_key(&d, "right", "1.50");
+        for (int k = 0; k < 100; k++)
+            send_key(&d, "right", "2");
+        assert_true(records_in_blocks(&d) < 100);
+        (void)number(&d, edits[i]);
+        for (int restarts = 0; restarts < 2; restarts++) {
+            driven_ok(&d, driver_restart(d.driver, &d.e));
+            send_key(&d, "left", "1.5");
+            assert_int_equal(driver_take(d.driver, "pairs", &pairs), 1);
+        }
+        driven_close(&d);
+    }
+}
+
 // A block that was edited by hand stops the job with an error.
 static void test_damaged_blocks_are_refused(void **state)
 {
@@ -306,6 +353,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_blocks_equal_rows),
                                        cmocka_unit_test(test_lost_flags_are_noticed),
+                                       cmocka_unit_test(test_spilled_scales_outlast_a_restart),
                                        cmocka_unit_test(test_damaged_blocks_are_refused),
                                        cmocka_unit_test(test_no_reads_while_the_state_fits)};
 
