@@ -85,23 +85,24 @@ static void key_take(struct plan *p, struct plan_node *n, const struct plan_node
     n->key_types = both;
 }
 
-static bool is_string_and_integer(const struct type *a, const struct type *b)
+static bool is_bytes_and_integer(const struct type *a, const struct type *b)
 {
-    return a != NULL && b != NULL && type_is_string(a) && b->kind == TYPE_INTEGER;
+    return a != NULL && b != NULL && a->kind == TYPE_BYTES && b->kind == TYPE_INTEGER;
 }
 
-// A text never equals an integer, so such a join would find nothing. Only a job with subjects is
-// refused for it, since others have always loaded.
+// A join matches an integer with its text, but never with bytes. Only a job with subjects is
+// refused for that, since others have always loaded.
 static int keys_can_meet(struct plan *p, const struct plan_node *n, const struct plan_node *other,
                          struct err *e)
 {
     for (int i = 0; i < n->n_key_names && !plan_node_has(n, TRAIT_MERGES); i++) {
         const struct type *a = n->key_types[i], *b = other->key_types[i];
 
-        if ((is_string_and_integer(a, b) || is_string_and_integer(b, a)) && plan_has_ids(p))
+        if ((is_bytes_and_integer(a, b) || is_bytes_and_integer(b, a)) && plan_has_ids(p))
             return plan_reject(p, n->line, e,
-                               "in %s: of the keys %s and %s, one is a string and one an integer, "
-                               "so they are never equal: convert one, as in :by \"text(id)\"",
+                               "in %s: of the keys %s and %s, one is bytes and one an integer, "
+                               "so they are never equal: convert the integer, as in "
+                               ":by \"text(id)\"",
                                plan_node_word(n), n->key_names[i], other->key_names[i]);
     }
     return 0;

@@ -258,6 +258,11 @@ from "weights" { schema = "weights-value" %s }
   :join(from "plain", { as = "o", within = { "0s", "1m" } })
   :to "joined"
 """
+TEXT_AND_INTEGER = """job "scale" { version = 1 }
+local weights = from "weights" { schema = "weights-value" }
+weights:by "site" :join(weights:by "id", { as = "o", within = { "0s", "1m" } })
+  :select { id = "o.id" } :to "joined"
+"""
 
 
 class Ambiguities(Case):
@@ -284,9 +289,15 @@ class Ambiguities(Case):
         self.assertIn('add key_schema = "weights-key"', self.server.leat("status").out)
         self.server.file("job.lua", KEYED % ', key_schema = "weights-key"')
         self.assertIn("give each its key with :by", self.refused_reload())
-        self.server.file("job.lua", (KEYED % ', key_schema = "weights-key"').replace(
+        self.registry.register("binary-key", "bytes")
+        self.server.file("job.lua", (KEYED % ', key_schema = "binary-key"').replace(
             '"plain"', '"plain" { schema = "weights-value" } :by "id"'))
-        self.assertIn("one is a string and one an integer", self.refused_reload())
+        self.assertIn("one is bytes and one an integer", self.refused_reload())
+
+    def test_a_declared_string_key_matches_an_integer(self) -> None:
+        self.start(TEXT_AND_INTEGER)
+        self.write(V1, {"id": 7, "kg": 1.0, "note": None, "fax": None, "site": "7"})
+        self.assertEqual([r.value for r in self.published("joined")], [b'{"id":7}'])
 
 
 def logical(kind: str, name: str, **members: Any) -> Schema:
