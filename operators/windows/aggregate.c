@@ -156,17 +156,15 @@ static int unreadable(const struct aggregate *g, int rc, struct err *e)
 }
 
 int aggregate_row_key(struct aggregate *g, const struct state_key *k, struct bytes blob,
-                      struct err *e)
+                      struct bytes *exact, struct err *e)
 {
     struct value *parts;
-    struct bytes exact;
 
     arena_reset(&g->r.arena);
     parts = arena_alloc(&g->r.arena, (size_t)g->r.n_key * sizeof(*parts));
-    if (unpack_front(g, &blob, parts, &exact) < 0)
+    if (unpack_front(g, &blob, parts, exact) < 0)
         return unreadable(g, LEAT_ECORRUPT, e);
-    buf_clear(&g->r.key);
-    return group_key_encode(&g->r.key, exact.n > 0 ? parts : k->parts, g->r.n_key, e);
+    return results_encode(&g->r, exact->n > 0 ? parts : k->parts, e);
 }
 
 // A group stored without its number of rows never becomes empty.

@@ -43,9 +43,9 @@ struct aggregate {
 // Sets close_rows, so that tests can close a window in pieces of any size.
 void aggregate_limits(struct operator *o, size_t close_rows);
 
-// Encodes the key of a state row into g->r.key.
+// Encodes the key of a state row into g->r.key, and finds its `exact` in the blob.
 int aggregate_row_key(struct aggregate *g, const struct state_key *k, struct bytes blob,
-                      struct err *e) LEAT_CHECKED;
+                      struct bytes *exact, struct err *e) LEAT_CHECKED;
 // Fills an empty group from its blob.
 int aggregate_unpack(struct aggregate *g, struct group *group, struct bytes blob,
                      struct err *e) LEAT_CHECKED;

@@ -46,13 +46,15 @@ static bool key_is_deferred(struct aggregate *g, int64_t start, const struct val
                            window_end(g->window, start));
 }
 
-static bool is_deferred(struct aggregate *g, int64_t start, struct bytes key)
+// A parked record holds its key as the record has it, and not as a column converts it.
+static bool is_deferred(struct aggregate *g, int64_t start, struct bytes key, struct bytes exact)
 {
     struct value_array parts = {.n = (size_t)g->r.n_key};
 
     arena_reset(&g->r.arena);
     parts.items = arena_alloc(&g->r.arena, parts.n * sizeof(*parts.items));
-    group_key_decode(key, parts.items, g->r.n_key, &g->r.arena);
+    results_parts(&g->r, key, g->r.key_columns != NULL ? exact : BYTES_NULL, parts.items,
+                  &g->r.arena);
     return key_is_deferred(g, start, &(struct value){.type = VALUE_ARRAY, .array = &parts});
 }
 
@@ -66,7 +68,7 @@ static int set_aside(struct aggregate *g, struct group_window *w, struct err *e)
     for (size_t i = 0; i < n && rc == 0; i++) {
         struct group *group = items[i].what;
 
-        if (!is_deferred(g, w->start, group_key(group)))
+        if (!is_deferred(g, w->start, group_key(group), group_exact(group)))
             continue;
         rc = aggregate_put(g, w, group, false, e);
         if (rc == 0)
@@ -133,15 +135,15 @@ static int piece_row(void *arg, const struct state_key *k, struct bytes blob)
     struct piece *p = arg;
     struct aggregate *g = p->g;
     struct group *group;
-    struct bytes key;
+    struct bytes key, exact;
     uint64_t hash;
     int rc;
 
-    rc = aggregate_row_key(g, k, blob, p->err);
+    rc = aggregate_row_key(g, k, blob, &exact, p->err);
     if (rc < 0)
         return rc;
     key = buf_bytes(&g->r.key);
-    if (operator_may_defer(&g->op) && is_deferred(g, p->w->start, key))
+    if (operator_may_defer(&g->op) && is_deferred(g, p->w->start, key, exact))
         return 0;
     hash = aggregate_hash(key);
     if (p->rows == 0 || bytes_cmp(key, buf_bytes(&p->last)) > 0) {

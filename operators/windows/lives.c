@@ -145,7 +145,8 @@ static int note_expired(void *arg, const struct state_key *k, struct bytes blob)
 {
     struct expired *x = arg;
     struct expired_key *key = &x->keys[x->n];
-    int rc = aggregate_row_key(x->g, k, blob, x->err);
+    struct bytes exact;
+    int rc = aggregate_row_key(x->g, k, blob, &exact, x->err);
 
     if (rc < 0)
         return rc;

@@ -8,6 +8,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/plan/plan_names.h"
+#include "runtime/record/timestamp.h"
 
 #include <strings.h>
 
@@ -40,20 +41,35 @@ static void open_names(struct results *r)
     r->n_fields = n;
 }
 
-static bool has_typed_keys(struct results *r)
+// Returns the type of a column that stores different keys as one value, and else LOGICAL_ANY.
+static enum logical converting_type(const char *type)
+{
+    if (strncasecmp(type, "decimal", strlen("decimal")) == 0)
+        return LOGICAL_DECIMAL;
+    if (strncasecmp(type, "time", strlen("time")) == 0)
+        return LOGICAL_TIME;
+    if (strcasecmp(type, "real") == 0 || strcasecmp(type, "number") == 0)
+        return LOGICAL_REAL;
+    return strcasecmp(type, "blob") == 0 ? LOGICAL_BLOB : LOGICAL_ANY;
+}
+
+static void open_key_columns(struct results *r)
 {
     struct tables *t = run_tables(r->op->run);
     const struct plan_node *node = r->op->node;
     const char *const *names, *const *types;
     int n = t->ops->columns(t, node->aggregate.table, &names, &types);
+    enum logical *columns = arena_alloc(&r->names_arena, (size_t)r->n_key * sizeof *columns);
+    bool may_convert = node->aggregate.window.kind != WINDOW_SESSION && !node->retracts;
 
     for (int i = 0; i < r->n_key; i++) {
         int c = n > 0 ? column_find(names, n, r->names[i]) : -1;
 
-        if (c < 0 || strcasecmp(types[c], "any") != 0)
-            return true;
+        r->typed_keys = r->typed_keys || c < 0 || strcasecmp(types[c], "any") != 0;
+        columns[i] = c < 0 ? LOGICAL_ANY : converting_type(types[c]);
+        if (may_convert && columns[i] != LOGICAL_ANY)
+            r->key_columns = columns;
     }
-    return false;
 }
 
 static int open_state(struct results *r, struct err *e)
@@ -97,7 +113,8 @@ int results_open(struct results *r, struct operator *o, struct err *e)
     arena_init(&r->names_arena);
     functions_open(&r->f, o);
     open_names(r);
-    r->typed_keys = r->fused && has_typed_keys(r);
+    if (r->fused)
+        open_key_columns(r);
     return open_state(r, e);
 }
 
@@ -115,6 +132,41 @@ void results_close(struct results *r)
 
 // --- keys ---
 
+// Converts a part as its column does. A part that the column refuses stays a key of its own.
+static struct value as_stored(enum logical column, struct value v, struct arena *a)
+{
+    struct timestamp t;
+    struct decimal d;
+
+    if (column == LOGICAL_DECIMAL && v.type != VALUE_DECIMAL && value_decimal(&v, &d) == 0)
+        return value_of_decimal(d);
+    if (column == LOGICAL_TIME && v.type != VALUE_INT && timestamp_of(&v, &t))
+        return timestamp_key(t, a);
+    if (column == LOGICAL_REAL && v.type == VALUE_DECIMAL) {
+        struct value f = value_float(decimal_to_float(value_as_decimal(&v)));
+
+        return value_eq(&v, &f, a) ? f : v;
+    }
+    if (column == LOGICAL_BLOB && v.type == VALUE_TEXT)
+        v.type = VALUE_BYTES;
+    return v;
+}
+
+int results_encode(struct results *r, const struct value *parts, struct err *e)
+{
+    int rc = 0;
+
+    buf_clear(&r->key);
+    if (r->key_columns == NULL)
+        return group_key_encode(&r->key, parts, r->n_key, e);
+    for (int i = 0; i < r->n_key && rc == 0; i++) {
+        struct value stored = as_stored(r->key_columns[i], parts[i], &r->arena);
+
+        rc = group_key_encode(&r->key, &stored, 1, e);
+    }
+    return rc;
+}
+
 int results_key(struct results *r, const struct event *ev, const struct value **parts,
                 struct err *e)
 {
@@ -124,8 +176,7 @@ int results_key(struct results *r, const struct event *ev, const struct value **
         return err_set(e, LEAT_EKEY, "a record without a key belongs to no group: use :by");
     if (n != r->n_key)
         return err_set(e, LEAT_EKEY, "the key has %d part%s instead of %d", n, plural(n), r->n_key);
-    buf_clear(&r->key);
-    return group_key_encode(&r->key, *parts, n, e);
+    return results_encode(r, *parts, e);
 }
 
 int results_exact(struct results *r, const struct value *parts, struct err *e)

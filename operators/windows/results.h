@@ -7,10 +7,15 @@
 // plan's order. In memory a group's key is encoded by group_key_encode, which cannot tell 1 from
 // true or from 1.0; a fused table's column types may convert it too. In these cases the original
 // parts are kept packed beside the key, as `exact`. Otherwise `exact` is empty.
+//
+// Keys that a column converts to one value, such as "7.5" and "7.50" in a decimal column, have one
+// row, so they must be one group. They are therefore encoded as that value. Sessions and aggregates
+// over a changelog have stored their encoded keys, and keep the unconverted form.
 #ifndef LEAT_OPERATORS_WINDOWS_RESULTS_H
 #define LEAT_OPERATORS_WINDOWS_RESULTS_H
 
 #include "operators/windows/functions.h"
+#include "runtime/record/logical_type.h"
 
 struct results {
     struct operator *op;
@@ -21,6 +26,7 @@ struct results {
     struct state *state;
     bool fused;      // the state's rows are those of a table
     bool typed_keys; // the table of a fused state has key columns that convert their values
+    enum logical *key_columns; // the column type of each part, if keys are converted; or NULL
     // The remaining fields are scratch space, which the operator uses too.
     struct buf key, blob;
     struct arena arena;
@@ -30,6 +36,8 @@ struct results {
 int results_open(struct results *r, struct operator *o, struct err *e) LEAT_CHECKED;
 void results_close(struct results *r); // may be called after a failed open
 
+// Encodes the n_key parts into r->key.
+int results_encode(struct results *r, const struct value *parts, struct err *e) LEAT_CHECKED;
 // Encodes the event's key into r->key. LEAT_EKEY when it has none, or one that does not fit.
 int results_key(struct results *r, const struct event *ev, const struct value **parts,
                 struct err *e) LEAT_CHECKED;
