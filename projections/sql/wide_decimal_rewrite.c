@@ -40,7 +40,7 @@ static bool is_one_of(const struct text *x, long i, const char *list)
 static bool is_column(const struct text *x, long i, bool wide)
 {
     if ((at(x, i).kind != SQL_WORD && at(x, i).kind != SQL_NAME) || is_one_of(x, i + 1, " ( . ") ||
-        is_one_of(x, i - 1, " : @ "))
+        is_one_of(x, i - 1, " : @ primary "))
         return false;
     for (int k = 0; k < x->n_columns; k++)
         if ((x->columns[k].type == LOGICAL_WIDE) == wide &&
