@@ -66,8 +66,15 @@ def http(job, s, r):
         key = options["key"] = s.pick(r, "key")
         records = [x._replace(key=(x.value[key],)) for x in records]
         text_key, ordered, job.mixes_keys = True, s.order == "total", True
-    _observe(job, s.but(records=records), r, Output(name, form, None, ordered=ordered,
-                                                    text_key=text_key))
+    output = Output(name, form, None, ordered=ordered, text_key=text_key)
+    # A delivery has the key of its group, not that of a window's row.
+    if s.window_key and (by_key or s.word == "changes"):
+        need("window_start" in s.fields)
+        output.by_window = s.window_key != "gap"
+        if s.window_key == "gap":  # the deletion of a merged session has no body to name it
+            need(all(x in s.fields for x in s.keys))
+            options["key"] = " .. '/' .. ".join(f"text({x})" for x in (*s.keys, "window_start"))
+    _observe(job, s.but(records=records), r, output)
     return job.call(s, "http", name, options=options)
 
 

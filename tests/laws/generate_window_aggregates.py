@@ -153,7 +153,7 @@ def aggregate(job, s, r):
     texts = {name: f.text for name, f in functions.items()}
     new = {"kind": "Aggregated", "fields": fields, "records": records, "modelled": modelled}
     new |= {"order": "key", "known_order": s.in_order() or not tied, "extra": extra}
-    new["window_key"] = s.window_key and extra.is_stream
+    new["window_key"] = extra.is_stream and s.window_key
     return job.call(s, "aggregate", texts, options={"ttl": duration(ttl)}, **new)
 
 
@@ -175,5 +175,5 @@ def changes(job, s, r):
     new = {"kind": "Stream", "records": records, "coalesced": coalesced, "changelog": False}
     new |= {"modelled": s.modelled and (coalesced or results.changes is not None)}
     new |= {"order": results.order, "tombstones": results.expires, "extra": s}
-    new["window_key"] = bool(w)
+    new["window_key"] = bool(w) and w.kind
     return job.call(s, "changes", options={"latest": latest}, **new)

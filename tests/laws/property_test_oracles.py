@@ -20,14 +20,15 @@ class Failure(NamedTuple):
     detail: str = ""
 
 
-def _read_back(records):
+def _read_back(output, records):
     """Returns a changelog's last record for each key, without tombstones."""
-    return [x for x in {x.key: x for x in records}.values() if x.value is not None]
+    rows = {(x.key, output.by_window and canonical(x.value["window_start"])): x for x in records}
+    return [x for x in rows.values() if x.value is not None]
 
 
 def _seen(output, result):
     items = result.outputs[output.name]
-    return _read_back(items) if output.by_key else items
+    return _read_back(output, items) if output.by_key else items
 
 
 def line(output, item, marks=True):
@@ -94,7 +95,7 @@ def changelogs_equal_tables(job, result):
             table = next(t for t in job.outputs if t.name == o.mirrors)
             rows = [
                 {c: x.value.get(c) for c in table.columns}
-                for x in _read_back(result.outputs[o.name])
+                for x in _read_back(o, result.outputs[o.name])
             ]
             got = result.outputs[table.name]
             if detail := _difference(table, rows, got, marks=False):

@@ -75,7 +75,7 @@ class Stream:
     plain_key: bool = True  # the stream still has the topic's key; `:by` has not replaced it
     timed_apart: bool = False  # timer firing depends on the progress of several partitions
     partitioned: bool = False
-    window_key: bool = False  # records are published under their key and window
+    window_key: str | bool = False  # the kind of window that is a part of the published key
     before: object = None  # the Stream that this stream's operator reads
     extra: object = None  # details of a window, aggregate or table that the next operator needs
 
@@ -118,6 +118,7 @@ class Output:
     mirrors: str | None = None  # the table that this changelog must equal
     ignores_marks: bool = False  # pass-through fields are left out of the comparison
     key_codec: object = None  # the codec that may have written the keys of a JSON output
+    by_window: bool = False  # its keys lack the window, so a row is also named by its window_start
 
 
 class Copy(NamedTuple):
