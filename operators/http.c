@@ -179,6 +179,7 @@ static int build_body(struct http *h, const struct event *ev, struct bytes *out,
 }
 
 // Gives the unit of ordering. A computed key must not be nil, or the record would lose its order.
+// The default is $key and not key_raw, so all windows of a key keep their order.
 static int find_key(struct http *h, struct event *ev, struct value *key, struct err *e)
 {
     const struct plan_http *s = settings_of(h->op.node);
@@ -392,8 +393,38 @@ static int http_check_types(struct plan *p, const struct plan_node *n, struct er
     return 0;
 }
 
+// Returns whether the node receives the changes of sessions, with their deletions and their keys.
+static bool gets_session_changes(const struct plan *p, const struct plan_node *n)
+{
+    const struct plan_node *from = &p->nodes[n->inputs[0].node];
+
+    if (from->n_inputs != 1)
+        return false;
+    if (from->kind == NODE_CHANGES) {
+        const struct plan_node *of = &p->nodes[from->inputs[0].node];
+
+        return from->changes.name == NULL && of->kind == NODE_AGGREGATE &&
+               of->aggregate.window.kind == WINDOW_SESSION;
+    }
+    return from->effects->of.key == KEY_KEPT && from->effects->of.deletions == DELETIONS_KEPT &&
+           gets_session_changes(p, from);
+}
+
+// Warns if the item of a batch does not say which session it deletes.
+static void lint_session_deletions(struct plan *p, const struct plan_node *n)
+{
+    const struct plan_http *s = settings_of(n);
+
+    if (s->sink.batch > 1 && !s->has_key && gets_session_changes(p, n))
+        plan_warn(p, n->line,
+                  "in http: when sessions merge, sink %s gets a deletion whose key lacks "
+                  "window_start. Give it a key with both, as in key = \"text(id) .. '/' .. "
+                  "iso(window_start)\" (law 4)",
+                  s->sink.name);
+}
+
 // Warns if rows of a changelog can leave the stream or change their key, which sends no request.
-static void http_lint(struct plan *p, const struct plan_node *n)
+static void lint_lost_rows(struct plan *p, const struct plan_node *n)
 {
     if (!n->on_changelog || n->row_effects == 0)
         return;
@@ -410,6 +441,12 @@ static void http_lint(struct plan *p, const struct plan_node *n)
                   "or gets another key. Store the rows with :into(t) and send t:changes(), or "
                   "select the changes with $old (law 4)",
                   settings_of(n)->sink.name);
+}
+
+static void http_lint(struct plan *p, const struct plan_node *n)
+{
+    lint_session_deletions(p, n);
+    lint_lost_rows(p, n);
 }
 
 static const char *http_id(struct plan *p, const struct plan_node *n)

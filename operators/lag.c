@@ -9,6 +9,7 @@
 #include "operators/cache/keyed.h"
 #include "operators/support/cells.h"
 #include "operators/support/object_builder.h"
+#include "operators/support/mixed_keys.h"
 #include "runtime/plan/plan_key_flow.h"
 
 struct lag_settings {
@@ -266,5 +267,6 @@ const struct word word_lag = {
     .shape = lag_shape,
     .details = lag_details,
     .shard = lag_shard,
+    .lint = lint_mixed_keys,
     .runs = &operator_lag,
 };

@@ -20,6 +20,7 @@
 // call; a large one is edited in place (operators/cache/process_state_edits.h).
 #include "operators/support/calls.h"
 #include "operators/cache/process_state_edits.h"
+#include "operators/support/mixed_keys.h"
 
 #include "runtime/base/limits.h"
 #include "runtime/engine/delivery.h"
@@ -619,5 +620,6 @@ const struct word word_process = {
     .fingerprint = process_means,
     .shape = process_shape,
     .details = process_details,
+    .lint = lint_mixed_keys,
     .runs = &operator_process,
 };

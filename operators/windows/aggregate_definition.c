@@ -8,6 +8,7 @@
 //
 // The window's settings are in window.c, and each function describes itself in aggregates/.
 #include "operators/operators.h"
+#include "operators/support/mixed_keys.h"
 #include "operators/windows/window.h"
 #include "runtime/plan/plan_names.h"
 
@@ -135,6 +136,36 @@ static void aggregate_means(const struct plan *p, const struct plan_node *n, str
     fingerprint_aggregates(p, n->aggregate.aggs, n->aggregate.n, out);
 }
 
+// Returns the type of the column that stores a part of the key, or NULL if there is no table.
+static const struct type *key_column(struct plan *p, const struct plan_node *n, int part)
+{
+    if (n->aggregate.table < 0)
+        return NULL;
+    return type_member(plan_row_type(p, n->aggregate.table),
+                       bytes_str(plan_key_fields(n, &p->arena)[part]));
+}
+
+// A column of type any stores a decimal as its digits, so a group's row is found only by the scale
+// of its first record.
+static void lint_key_columns(struct plan *p, const struct plan_node *n)
+{
+    for (int i = 0; i < n->n_key_names; i++) {
+        const struct type *key = n->key_types[i], *column = key_column(p, n, i);
+        bool converts =
+            column != NULL && (column->kind == TYPE_DECIMAL || column->kind == TYPE_TIME);
+
+        if (!converts || n->retracts || n->aggregate.window.kind == WINDOW_SESSION)
+            lint_mixed_key_part(p, n, i);
+        if (column != NULL && column->kind == TYPE_ANY && key->kind == TYPE_DECIMAL &&
+            key->precision == 0)
+            plan_warn(p, n->line,
+                      "in aggregate: %s.%s has the type any and gets decimals of any scale, so 1.5 "
+                      "and 1.50 can get two rows after a restart. Declare the table, with a type "
+                      "such as decimal(38,2) for that column (law 2)",
+                      p->tables[n->aggregate.table].name, plan_key_fields(n, &p->arena)[i]);
+    }
+}
+
 static void aggregate_lint(struct plan *p, const struct plan_node *n)
 {
     // Over a changelog, the number of groups is bounded by the number of rows.
@@ -142,6 +173,7 @@ static void aggregate_lint(struct plan *p, const struct plan_node *n)
         plan_warn(p, n->line,
                   "in aggregate: without a window its state grows with the number of keys; a ttl "
                   "expires inactive keys: :aggregate({...}, {ttl = \"30d\"})");
+    lint_key_columns(p, n);
     window_lint(p, n);
 }
 

@@ -64,6 +64,46 @@ static void growing_state(void **state)
     check_all(list, ARRAY_LEN(list));
 }
 
+#define TYPED                                                                                      \
+    JOB "local a = from 'a' { schema = schema 'a' { id = 'integer' } } "                           \
+        "local b = from 'b' { schema = schema 'b' { id = 'text' } }\n"
+#define COUNT ":aggregate({ n = count() }, { ttl = '1d' })"
+#define MIXED(word)                                                                                \
+    "j:3: in " word ": the key id is a string in one merged stream and a number in another, so 7 " \
+    "and \"7\" have separate states. Convert it, as in :by \"text(id)\" (law 1)\n"
+#define SESSIONS JOB "from 'a' :by 'id' :window { gap = '1m' } :aggregate { n = count() } "
+
+// Equal keys that would get separate states or rows, and rows that would share a key.
+static void forms_of_keys(void **state)
+{
+    static const struct lint list[] = {
+        {TYPED "a:by 'id' :merge(b:by 'id')" COUNT ":into 'c'", MIXED("aggregate")},
+        {TYPED "a:merge(b) :set { x = '1' } :by 'id'" COUNT ":into 'c'", MIXED("aggregate")},
+        {TYPED "a:merge(b) :by 'id' :sort() :lag { p = 'id' } :to 'c'", MIXED("lag")},
+        {TYPED "a:merge(b) :by 'text(id)'" COUNT ":into 'c'", ""},
+        {TYPED "a:merge(b) :set { id = 'text(id)' } :by 'id'" COUNT ":into 'c'", ""},
+        {TYPED "a:merge(b) :by 'id' :to 'c'", ""},
+        {TYPED "a:merge(b) :by 'id'" COUNT
+               ":into(table 'c' [[ id decimal(9,0) primary key, n integer ]])",
+         ""},
+        {JOB "from 'a' :by 'dec(k)'" COUNT ":into 'c'",
+         "j:2: in aggregate: c.key has the type any and gets decimals of any scale, so 1.5 and "
+         "1.50 can get two rows after a restart. Declare the table, with a type such as "
+         "decimal(38,2) for that column (law 2)\n"},
+        {JOB "from 'a' :by 'dec(k)'" COUNT
+             ":into(table 'c' [[ key decimal(38,2) primary key, n integer ]])",
+         ""},
+        {SESSIONS ":changes() :http('s', { batch = 9 })",
+         "j:2: in http: when sessions merge, sink s gets a deletion whose key lacks window_start. "
+         "Give it a key with both, as in key = \"text(id) .. '/' .. iso(window_start)\" (law 4)\n"},
+        {SESSIONS ":changes() :http('s', { batch = 9, key = \"id .. iso(window_start)\" })", ""},
+        {SESSIONS ":final() :http('s', { batch = 9 })", ""},
+    };
+
+    (void)state;
+    check_all(list, ARRAY_LEN(list));
+}
+
 // A filter between changes() and a copy or a changelog topic leaves old rows standing.
 static void stale_rows(void **state)
 {
@@ -550,6 +590,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(growing_state),
+        cmocka_unit_test(forms_of_keys),
         cmocka_unit_test(stale_rows),
         cmocka_unit_test(statements),
         cmocka_unit_test(counted_changes),

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The type of a merged key or field is `any` if its inputs disagree. So this follows a key's part
+// upstream, until its type is known on each branch.
+#include "operators/support/mixed_keys.h"
+
+#include "runtime/expr/expr.h"
+
+enum { HAS_STRINGS = 1, HAS_NUMBERS = 2 };
+
+static unsigned classes_of(const struct type *t)
+{
+    if (t == NULL)
+        return 0;
+    return (type_is_string(t) ? HAS_STRINGS : 0U) | (type_is_number(t) ? HAS_NUMBERS : 0U);
+}
+
+// Returns the top-level field that the expression consists of, or BYTES_NULL.
+static struct bytes field_of(const struct plan_expr *x)
+{
+    if (x->compiled == NULL || !expr_is_path(x->compiled, NULL) || expr_paths(x->compiled) != 1)
+        return BYTES_NULL;
+    struct bytes field = expr_field(x->compiled, 0);
+
+    return bytes_eq(field, expr_path(x->compiled, 0)) ? field : BYTES_NULL;
+}
+
+static unsigned classes_of_field(struct plan *p, const struct plan_input *in, struct bytes name)
+{
+    const struct plan_node *from = &p->nodes[in->node];
+    unsigned found = classes_of(type_member(plan_type_or_any(plan_input_types(p, in).value), name));
+    bool is_kept = plan_node_has(from, TRAIT_SAME_VALUE) ||
+                   (plan_node_has(from, TRAIT_KEEPS_FIELDS) && plan_node_write(from, name) == NULL);
+    int n_inputs = plan_node_has(from, TRAIT_MERGES) ? from->n_inputs : from->n_inputs > 0;
+
+    if (found != 0 || !is_kept)
+        return found;
+    for (int i = 0; i < n_inputs; i++)
+        found |= classes_of_field(p, &from->inputs[i], name);
+    return found;
+}
+
+static unsigned classes_of_key(struct plan *p, const struct plan_input *in, int part)
+{
+    const struct plan_node *from = &p->nodes[in->node];
+    unsigned found = 0;
+
+    if (from->kind == NODE_BY) {
+        const struct plan_expr *x = &from->by.parts[part].expr;
+
+        return bytes_is_null(field_of(x)) ? classes_of(plan_expr_type(x))
+                                          : classes_of_field(p, &from->inputs[0], field_of(x));
+    }
+    if (part >= from->n_key_names)
+        return 0;
+    if (from->n_inputs == 0 || from->effects->of.key != KEY_KEPT)
+        return classes_of(from->key_types[part]);
+    // The pairs of a join have the left key.
+    for (int i = 0; i < (plan_node_has(from, TRAIT_MERGES) ? from->n_inputs : 1); i++)
+        found |= classes_of_key(p, &from->inputs[i], part);
+    return found;
+}
+
+void lint_mixed_key_part(struct plan *p, const struct plan_node *n, int part)
+{
+    if (classes_of_key(p, &n->inputs[0], part) == (HAS_STRINGS | HAS_NUMBERS))
+        plan_warn(p, n->line,
+                  "in %s: the key %s is a string in one merged stream and a number in another, so "
+                  "7 and \"7\" have separate states. Convert it, as in :by \"text(%s)\" (law 1)",
+                  plan_node_word(n), n->key_names[part], n->key_names[part]);
+}
+
+void lint_mixed_keys(struct plan *p, const struct plan_node *n)
+{
+    for (int i = 0; i < n->n_key_names; i++)
+        lint_mixed_key_part(p, n, i);
+}
