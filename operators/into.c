@@ -23,6 +23,7 @@
 #include "operators/cache/pack.h"
 #include "runtime/base/heap.h"
 #include "runtime/expr/expr.h"
+#include "runtime/plan/plan_columns.h"
 
 static const char *into_table(const struct into *in)
 {
@@ -98,23 +99,6 @@ static int into_primary(struct into *in, struct err *e)
     return 0;
 }
 
-// A record is the whole row where nobody else writes some of its columns. (Straight from a
-// changelog it always is.)
-static bool replaces(const struct into *in)
-{
-    const struct plan *p = run_plan(in->op.run);
-    bool alone = true;
-
-    if (!in->op.node->on_changelog || !(in->op.node->row_effects & ROWS_REBUILT))
-        return in->op.node->on_changelog;
-    for (int i = 0; i < p->n_nodes; i++)
-        alone = alone &&
-                (&p->nodes[i] == in->op.node ||
-                 !(plan_node_writes(&p->nodes[i], in->op.node->into.table) ||
-                   plan_node_names_db(p, i)));
-    return alone;
-}
-
 static bool is_computed(const struct plan_field *f)
 {
     return f != NULL && (f->expr.compiled == NULL || !expr_is_path(f->expr.compiled, NULL));
@@ -128,7 +112,7 @@ static int into_prepare(struct into *in, struct err *e)
                               .verb = VERB_PUT,
                               .columns = in->names,
                               .n_cells = in->n,
-                              .replaces = replaces(in),
+                              .replaces = plan_replaces_rows(run_plan(in->op.run), in->op.node),
                               .in_order = in->op.node->on_changelog || in->from_changes};
     struct table_shape del = {.table = in->op.node->into.table,
                               .verb = VERB_DELETE,

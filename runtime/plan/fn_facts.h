@@ -50,19 +50,24 @@ enum fn_outlet {
     OUTLET_INSERT, // these are the methods of a table of ctx.db
     OUTLET_PUT,
     OUTLET_PATCH,
+    OUTLET_STATE, // at any depth of ctx.state; `to` is BYTES_NULL also for the whole record
 };
 
-// A field of the record that is copied into a table even if it is null, and is then lost.
+// A field that is copied into a table even if it is null, and is then lost.
 struct fn_null_move {
     enum fn_outlet outlet;
     const char *table;        // the table of the outlet, or NULL
-    struct bytes to, from;    // `from` is the last name of the path
+    struct bytes to;          // a name, or a path such as a.b; BYTES_NULL: the name is computed
+    struct bytes from;        // the last name of the path; BYTES_NULL: it is computed
     const struct bytes *path; // NULL: it passes through a list or a computed name
     size_t n_path;
     size_t n_fields; // the most fields that a table at the outlet can have
     // Whenever a table at the outlet lacks `to`, that is because the path has led to nil. A move
     // that is not certain is listed only if the function never tests the field.
     bool is_certain;
+    bool is_of_state; // the field belongs to ctx.state, not to the record
+    // For a nil, `with` leaves the field `to` of its first argument: the record, or another table.
+    bool keeps_of_record, keeps_of_other;
 };
 
 // What a function does when its record is nil.

@@ -230,3 +230,14 @@ bool plan_column_is_required(const struct plan_table *t, struct bytes column, st
 {
     return column_has(t, column, "not", "null", a);
 }
+
+bool plan_replaces_rows(const struct plan *p, const struct plan_node *n)
+{
+    if (n->kind != NODE_INTO || !n->on_changelog)
+        return false;
+    for (int i = 0; i < p->n_nodes && (n->row_effects & ROWS_REBUILT); i++)
+        if (&p->nodes[i] != n &&
+            (plan_node_writes(&p->nodes[i], n->into.table) || plan_node_names_db(p, i)))
+            return false;
+    return true;
+}

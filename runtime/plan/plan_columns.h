@@ -13,5 +13,8 @@ bool plan_column_fills_itself(const struct plan_table *t, struct bytes column, s
 // Returns whether the column is NOT NULL.
 bool plan_column_is_required(const struct plan_table *t, struct bytes column, struct arena *a);
 bool plan_table_has_blobs(const struct plan_table *t, struct arena *a);
+// Returns whether the node is an :into whose records are whole rows. Straight from a changelog they
+// always are, and after other operators only if no other node writes the table.
+bool plan_replaces_rows(const struct plan *p, const struct plan_node *n);
 
 #endif

@@ -19,7 +19,7 @@ input:map(function(v) return { id = v.id, tel = v.phone } end)
   :into(users "copied", { id = "id", phone = "tel" })
 input:map(function(v, ctx) ctx:emit(row(v)) end):into(users "emitted")
 input:flatmap(function(v) return v.id and { row(v) } or {} end):into(users "listed")
-input:map(function(v) return with(v, { tel = v.phone }) end)
+input:map(function(v) return with(v, { tel = v.phone }) end) -- leat: allow law 1
   :into(users "changed", { id = "id", phone = "tel" })
 input:map(function(v)
   local out = { id = v.id }
@@ -81,4 +81,16 @@ test("a column that refuses NULL keeps its value", function(t)
   t:send("in", { id = 1, name = null })
   t:rows("select name from mapped union all select name from put",
          { { name = "Ann" }, { name = "Ann" } })
+end)
+
+from "left" :by "id"
+  :join(from "right" :map(row) :by "id", { as = "r", within = { "0s", "1m" } })
+  :into(users "joined", { id = "id", phone = "r.phone" })
+
+test("a null on the right side of a join clears the column", function(t)
+  t:send("left", { id = 1 })
+  t:send("right", FIRST)
+  expect_phone(t, { "joined" }, "555")
+  t:send("right", { id = 1, phone = null })
+  expect_phone(t, { "joined" }, "none")
 end)

@@ -150,6 +150,50 @@ class Rules(unittest.TestCase):
                 out = run("check", job(into % (source, code), settings="edition = 3")).out
                 self.assertEqual("rows.x keeps its old value" in " ".join(out.split()), is_warned)
 
+    def test_a_null_that_takes_a_longer_way_gets_a_warning(self):
+        def mapped(code, source="", into=":into(rows)"):
+            return f'from "in" {source} :map(function(v, ctx) {code} end) {into}'
+
+        def stored(write, read="ctx.state.x"):
+            return f"""from "in" :process {{
+                on = function(v, ctx) {write} ctx:timer("t", ctx.time + 1) end,
+                timer = function(_, ctx) return {{ id = ctx.key, x = {read} }} end }} :into(rows)"""
+
+        typed = '{ schema = schema "s" { id = "integer", y = "integer?" } }'
+        changelog = "{ changelog = true }"
+        loop = "local r = %s for k, x in pairs(v) do r[k] = %s end "
+        listed = "local r = {} for _, k in ipairs { 'id', 'x' } do r[k] = %s end return r"
+        some = "local r = { id = v.id } if v.y then r.x = v.x end return r"
+        joined = """from "left" :join(%s, { as = "r", within = { "0s", "1m" } })
+                      :into(rows, { id = "id", x = "r.x" })"""
+        for text, is_warned in (
+                (mapped("return with(v, { x = v.y })"), True),
+                (mapped("return with(v, { x = v.y })", typed), False),
+                (mapped("return with(v, { x = v.y or nil })"), False),
+                (mapped("return with(v, { x = v.x })"), False),
+                (mapped("return with(v.old, { x = v.x })"), True),
+                (mapped(loop % ("{}", "x") + "return r"), True),
+                (mapped(loop % ("{}", "x or null") + "return r"), True),
+                (mapped(loop % ("copy(v)", "x") + "return r"), False),
+                (mapped(loop % ("{}", "x") + "ctx.db.rows:put(r)", into=""), True),
+                (mapped(loop % ("{}", "x") + "return r", into=':to "out"'), False),
+                (mapped(listed % "v[k]"), True), (mapped(listed % "v[k] or null"), False),
+                (stored("ctx.state.x = v.x"), True), (stored("ctx.state.x = v.x or null"), True),
+                (stored("ctx.state = { x = v.y }"), True),
+                (stored("ctx.state.last = v", "ctx.state.last.x"), True),
+                (stored("ctx.state.x = v.x", "ctx.state.x or null"), False),
+                (stored("ctx.state.x = (ctx.state.x or 0) + v.x"), False),
+                (stored("if v.x then ctx.state.x = v.x end"), False),
+                (joined % mapped(some, into=""), True),
+                (mapped("return { id = v.id, a = { b = v.x } }",
+                        into=':select { "id", c = "a" } :into(rows, { id = "id", x = "c.b" })'),
+                 True),
+                (mapped(some, changelog), False),
+                (mapped(some, changelog) + ' from "more" :into(rows)', True)):
+            with self.subTest(text):
+                out = run("check", job(text, settings="edition = 3")).out
+                self.assertEqual("the column rows.x" in " ".join(out.split()), is_warned, out)
+
     def test_a_function_that_is_too_large_to_rewrite_loads(self):
         def names(prefix):
             return ", ".join(f"{prefix}{i}" for i in range(127))

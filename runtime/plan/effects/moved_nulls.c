@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The walk follows a top-level field through the nodes that keep it or copy it.
+// The walk follows a field through the nodes that keep it, or copy it or an object around it.
 #include "runtime/plan/effects/moved_nulls.h"
 
 #include "runtime/expr/expr.h"
@@ -21,7 +21,7 @@ struct walk {
 struct place {
     struct walk *walk;
     struct plan_node *node;
-    struct bytes field;
+    struct bytes field; // a path such as a.b; BYTES_NULL: any field
 };
 
 static void follow_output(struct place at);
@@ -40,67 +40,125 @@ static void reach_column(struct walk *w, int table, struct bytes column, bool ke
         w->fate = (struct null_fate){.table = t->name, .column = column};
 }
 
-static void follow_move(struct place at, const struct fn_null_move *m)
+// Returns whether `path` is the field, or an object that contains it.
+static bool contains(struct bytes path, struct bytes field)
+{
+    return path.n > 0 && field.n >= path.n && memcmp(field.p, path.p, path.n) == 0 &&
+           (field.n == path.n || field.p[path.n] == '.');
+}
+
+// Returns whether the path `from` brings the field along, and moves `at` to its place in `to`.
+static bool move_field(struct place *at, struct bytes from, struct bytes to)
+{
+    if (bytes_is_null(from) || (!bytes_is_null(at->field) && !contains(from, at->field)))
+        return false;
+    if (at->field.n > from.n && !bytes_is_null(to))
+        to = bytes_str(arena_printf(&at->walk->arena, "%.*s%.*s", BYTES_FMT(to),
+                                    (int)(at->field.n - from.n), at->field.p + from.n));
+    at->field = to;
+    return true;
+}
+
+static void follow_outlet(struct place at, const struct fn_null_move *m)
 {
     int table = m->table != NULL ? plan_table_find(at.walk->plan, m->table) : -1;
+    const struct type *row = table >= 0 ? at.walk->plan->tables[table].row : NULL;
 
-    at.field = m->to;
-    if (m->table == NULL)
+    if (m->table == NULL && m->outlet != OUTLET_STATE)
         follow_output(at);
-    else if (table >= 0)
-        reach_column(at.walk, table, m->to, m->outlet != OUTLET_INSERT);
+    else if (table >= 0 && !bytes_is_null(at.field))
+        reach_column(at.walk, table, at.field, m->outlet != OUTLET_INSERT);
+    for (size_t i = 0; row != NULL && bytes_is_null(at.field) && i < row->n_fields; i++)
+        reach_column(at.walk, table, row->fields[i].name, m->outlet != OUTLET_INSERT);
 }
 
 static void follow_function(void *arg, struct fn *f)
 {
-    const struct place *at = arg;
     const struct fn_facts *facts = fn_facts(f);
 
-    for (size_t i = 0; i < facts->n_null_moves; i++)
-        if (facts->null_moves[i].n_path == 1 && bytes_eq(facts->null_moves[i].from, at->field))
-            follow_move(*at, &facts->null_moves[i]);
+    for (size_t i = 0; i < facts->n_null_moves; i++) {
+        const struct fn_null_move *m = &facts->null_moves[i];
+        struct place at = *(const struct place *)arg;
+        struct bytes from = m->n_path > 0 ? m->path[0] : BYTES_NULL;
+
+        for (size_t k = 1; k < m->n_path; k++)
+            from = bytes_str(
+                arena_printf(&at.walk->arena, "%.*s.%.*s", BYTES_FMT(from), BYTES_FMT(m->path[k])));
+        if ((m->table == NULL || at.field.n <= from.n) && move_field(&at, from, m->to))
+            follow_outlet(at, m);
+    }
     if (fact_may(facts->forwards_record))
-        follow_output(*at);
+        follow_output(*(const struct place *)arg);
 }
 
-static bool copies(const struct plan_expr *x, struct bytes field)
+// Returns the path that the expression consists of, or BYTES_NULL.
+static struct bytes copied_path(const struct plan_expr *x)
 {
-    return x != NULL && x->compiled != NULL && expr_is_field(x->compiled) &&
-           expr_paths(x->compiled) == 1 && bytes_eq(expr_path(x->compiled, 0), field);
+    if (x == NULL || x->compiled == NULL || !expr_is_field(x->compiled) ||
+        expr_paths(x->compiled) != 1)
+        return BYTES_NULL;
+    return expr_path(x->compiled, 0);
 }
 
 static void follow_input(struct place at)
 {
     const struct node_effects *x = at.node->effects;
+    bool is_replaced = false;
 
     for (const struct field_use *u = x->uses; u < x->uses + x->n_uses; u++) {
-        if (u->role != ROLE_COLUMN || u->table < 0 ||
-            !(u->expr != NULL ? copies(u->expr, at.field) : bytes_eq(u->name, at.field)))
+        struct bytes from = u->expr != NULL ? copied_path(u->expr) : u->name;
+
+        if (u->role != ROLE_COLUMN || u->table < 0 || bytes_is_null(from) ||
+            !(bytes_is_null(at.field) || bytes_eq(from, at.field)))
             continue;
         if (u->overwrites)
-            reach_column(at.walk, u->table, u->name, !at.node->on_changelog);
+            reach_column(at.walk, u->table, u->name, !plan_replaces_rows(at.walk->plan, at.node));
         else
             at.walk->is_refused = true;
     }
-    for (const struct field_write *f = x->writes; f < x->writes + x->n_writes; f++)
-        if (f->is_value && copies(f->expr, at.field))
-            follow_output((struct place){at.walk, at.node, f->name});
+    for (const struct field_write *f = x->writes; f < x->writes + x->n_writes; f++) {
+        struct place next = at;
+
+        if (f->is_value && move_field(&next, copied_path(f->expr), f->name))
+            follow_output(next);
+        is_replaced |= contains(f->name, at.field);
+    }
     if (!plan_node_has(at.node, TRAIT_SAME_VALUE | TRAIT_KEEPS_FIELDS))
         plan_node_fns(at.node, follow_function, &at);
-    else if (plan_node_write(at.node, at.field) == NULL)
+    else if (!is_replaced)
         follow_output(at);
 }
 
-// Only a merge takes its fields from other inputs than the first.
+// A join puts its second input into the field that it does not compute from the first.
+static void follow_other_input(struct place at)
+{
+    const struct node_effects *x = at.node->effects;
+
+    for (const struct field_write *f = x->writes; f < x->writes + x->n_writes; f++) {
+        struct place next = at;
+
+        if (!bytes_is_null(at.field))
+            next.field = bytes_str(arena_printf(&at.walk->arena, "%.*s.%.*s", BYTES_FMT(f->name),
+                                                BYTES_FMT(at.field)));
+        if (f->expr == NULL)
+            follow_output(next);
+    }
+}
+
 static void follow_output(struct place at)
 {
     struct plan *p = at.walk->plan;
 
-    for (struct plan_node *n = at.node + 1; n < p->nodes + p->n_nodes; n++)
-        for (int i = 0; i < n->n_inputs && (i == 0 || plan_node_has(n, TRAIT_MERGES)); i++)
-            if (&p->nodes[n->inputs[i].node] == at.node && n->kind != NODE_CHANGES &&
-                at.walk->steps++ < STEPS_MAX)
+    for (struct plan_node *n = at.node + 1; n < p->nodes + p->n_nodes; n++) {
+        for (int i = 0; i < n->n_inputs && n->kind != NODE_CHANGES; i++) {
+            if (&p->nodes[n->inputs[i].node] != at.node || at.walk->steps++ >= STEPS_MAX)
+                continue;
+            if (i == 0 || plan_node_has(n, TRAIT_MERGES))
                 follow_input((struct place){at.walk, n, at.field});
+            else
+                follow_other_input((struct place){at.walk, n, at.field});
+        }
+    }
 }
 
 struct null_fate plan_null_fate(struct plan *p, struct plan_node *n, const struct fn_null_move *m)
@@ -109,8 +167,10 @@ struct null_fate plan_null_fate(struct plan *p, struct plan_node *n, const struc
 
     // The first argument of an entity's functions is its state.
     if (plan_follows(p, RULE_NULLS) && plan_node_entity(n) == NULL)
-        follow_move((struct place){.walk = &w, .node = n}, m);
+        follow_outlet((struct place){&w, n, m->to}, m);
+    if (w.fate.table != NULL)
+        w.fate.column = arena_copy(&p->arena, w.fate.column);
     arena_deinit(&w.arena);
-    return m->is_certain && w.is_stored && !w.is_refused ? (struct null_fate){.is_restored = true}
-                                                         : w.fate;
+    w.fate.is_restored = m->is_certain && w.is_stored && !w.is_refused;
+    return w.fate;
 }

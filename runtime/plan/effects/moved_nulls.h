@@ -11,7 +11,7 @@ struct plan;
 
 struct null_fate {
     bool is_restored; // the null is put back after each call
-    // Otherwise, a column that then keeps its old value. `table` is NULL if there is none.
+    // A column that keeps its old value without the null. `table` is NULL if there is none.
     const char *table;
     struct bytes column;
 };

@@ -67,6 +67,8 @@ static void lint_node(struct plan *p, int node)
 struct column_search {
     struct plan *plan;
     struct plan_node *node;
+    struct bytes state_field;
+    bool is_found;
 };
 
 // Only the type of a source or of an entity's events rules a null out.
@@ -85,6 +87,58 @@ static bool may_be_null(const struct column_search *s, const struct fn_null_move
     return t == NULL || t->optional || t->kind == TYPE_ANY || t->kind == TYPE_JSON;
 }
 
+static void search_state(void *arg, struct fn *f)
+{
+    struct column_search *s = arg;
+    const struct fn_facts *facts = fn_facts(f);
+
+    for (size_t i = 0; i < facts->n_null_moves; i++) {
+        const struct fn_null_move *m = &facts->null_moves[i];
+        const struct fn_null_move of_record = {.path = &s->state_field, .n_path = 1};
+
+        if (m->outlet == OUTLET_STATE && (bytes_is_null(m->to) || bytes_eq(m->to, s->state_field)))
+            s->is_found |= may_be_null(s, bytes_is_null(m->to) ? &of_record : m);
+    }
+}
+
+static bool may_be_null_in_state(struct column_search s, struct bytes field)
+{
+    s.state_field = field;
+    if (!bytes_is_null(field))
+        plan_node_fns(s.node, search_state, &s);
+    return s.is_found;
+}
+
+// Returns whether `with` may leave another value in place of the null.
+static bool may_keep_other(const struct column_search *s, const struct fn_null_move *m)
+{
+    const struct type *t = s->node->in.value;
+
+    return m->keeps_of_other || (m->keeps_of_record && (t == NULL || t->kind != TYPE_OBJECT ||
+                                                        t->open || type_field(t, m->to) != NULL));
+}
+
+static void warn_of_column(const struct column_search *s, const struct fn_null_move *m,
+                           struct null_fate fate)
+{
+    if (bytes_is_null(m->from) || bytes_is_null(m->to))
+        plan_warn(s->plan, s->node->line,
+                  "in %s: the function copies fields under computed names and drops those that are "
+                  "null, so the column %s.%.*s keeps its old value. Start from copy(v), which "
+                  "keeps nulls, or write out[name] = v[name] or null without pairs (law 1)",
+                  plan_node_word(s->node), fate.table, BYTES_FMT(fate.column));
+    else
+        plan_warn(
+            s->plan, s->node->line,
+            "in %s: if the field %.*s%s is null, %s, and the column %s.%.*s %s. Write %.*s = "
+            "... or null to clear the column, or %.*s = ... or nil to keep it (law 1)",
+            plan_node_word(s->node), BYTES_FMT(m->from), m->is_of_state ? " of ctx.state" : "",
+            fate.is_restored ? "with() changes nothing" : "the function drops it", fate.table,
+            BYTES_FMT(fate.column),
+            fate.is_restored ? "gets any value that its first argument has" : "keeps its old value",
+            BYTES_FMT(m->to), BYTES_FMT(m->to));
+}
+
 static void lint_columns(void *arg, struct fn *f)
 {
     const struct column_search *s = arg;
@@ -94,15 +148,11 @@ static void lint_columns(void *arg, struct fn *f)
         const struct fn_null_move *m = &facts->null_moves[i];
         struct null_fate fate = plan_null_fate(s->plan, s->node, m);
 
-        if (fate.table == NULL || !may_be_null(s, m))
-            continue;
-        plan_warn(s->plan, s->node->line,
-                  "in %s: if the field %.*s is null, the function drops it, and the column %s.%.*s "
-                  "keeps its old value. Write %.*s = ... or null to clear the column, or %.*s = "
-                  "... or nil to keep it (law 1)",
-                  plan_node_word(s->node), BYTES_FMT(m->from), fate.table, BYTES_FMT(fate.column),
-                  BYTES_FMT(m->to), BYTES_FMT(m->to));
-        return;
+        if (fate.table != NULL && (!fate.is_restored || may_keep_other(s, m)) &&
+            (m->is_of_state ? may_be_null_in_state(*s, m->from) : may_be_null(s, m))) {
+            warn_of_column(s, m, fate);
+            return;
+        }
     }
 }
 
@@ -110,6 +160,7 @@ void plan_lint_nulls(struct plan *p)
 {
     for (int i = 0; i < p->n_nodes; i++) {
         lint_node(p, i);
-        plan_node_fns(&p->nodes[i], lint_columns, &(struct column_search){p, &p->nodes[i]});
+        plan_node_fns(&p->nodes[i], lint_columns,
+                      &(struct column_search){.plan = p, .node = &p->nodes[i]});
     }
 }

@@ -49,7 +49,8 @@ enum atom_kind {
     ATOM_FILE_FUNCTION = 1 << 20,
     ATOM_BUILT = 1 << 21,
     ATOM_CLOSURE = 1 << 22,
-    ATOM_KEY = 1 << 23, // marks a value as ctx.key
+    ATOM_KEY = 1 << 23,   // marks a value as ctx.key
+    ATOM_STATE = 1 << 24, // in nulls.c, marks a value as ctx.state
 
     ATOMS_FALSY = ATOM_NIL | ATOM_FALSE,
     ATOMS_LITERAL = ATOM_TRUE | ATOM_TEXT | ATOM_INTEGER,
@@ -257,6 +258,8 @@ void analysis_run(struct analysis *x, struct atom function, unsigned record);
 // Appends the function's struct fn_null_move to `moves`. What they point to is in `a`.
 void nulls_find(struct arena *scratch, struct atom function, struct buf *moves, struct arena *a);
 struct values nulls_field(struct analysis *x, const struct atom *of, struct bytes name);
+// Returns `v` with its fields marked as found by `pairs`, which skips a null.
+struct values nulls_skipped(struct analysis *x, struct values v);
 // Notes that `v` is tested for nil. Returns its fields that stand for their own nil, if any.
 struct values nulls_test(struct analysis *x, struct values v);
 // Returns `v` after its paths have met those of `other`, and its field `name`, if any, is assigned.

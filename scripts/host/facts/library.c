@@ -97,7 +97,7 @@ static struct results model_next(struct analysis *x, const struct call *c)
     struct values v = index_get(x, argument(c, 0), values_of_kinds(x, ATOM_SCALAR));
     unsigned keys = ATOM_SCALAR | ATOM_NIL | (call_may_be_hidden(x) ? ATOM_OTHER : 0U);
 
-    return (struct results){values_of_kinds(x, v.n > 0 ? keys : 0), v};
+    return (struct results){values_of_kinds(x, v.n > 0 ? keys : 0), nulls_skipped(x, v)};
 }
 
 static struct results model_ipairs(struct analysis *x, const struct call *c)

@@ -4,12 +4,12 @@
 // its own (analysis.follows_nulls), which differs in two ways:
 //
 //   - A field of the record has its whole path, and stands for its own nil. So ATOM_NIL is a nil
-//     that has another cause.
+//     that has another cause. A field at any depth of ctx.state has the parent ATOM_STATE.
 //   - The `number` of an ATOM_BUILT has a bit for each of the table's fields that has been assigned
 //     on every path to this place.
 #include "scripts/host/facts/analysis.h"
 
-enum { FIELD_BITS = 63, PATH_MAX_NAMES = 8 };
+enum { FIELD_BITS = 63, PATH_MAX_NAMES = 8, NESTED_OUTLETS_MAX = 3 };
 
 // --- while the function runs ---
 
@@ -18,12 +18,45 @@ static int path_length(const struct atom *field)
     return field != NULL && field->kind == ATOM_FIELD ? 1 + path_length(field->parent) : 0;
 }
 
+static bool is_of_state(const struct atom *field)
+{
+    return field->parent != NULL && field->parent->kind == ATOM_STATE;
+}
+
 struct values nulls_field(struct analysis *x, const struct atom *of, struct bytes name)
 {
     struct atom field = {.kind = ATOM_FIELD, .name = name};
 
     field.parent = path_length(of) < PATH_MAX_NAMES ? of : NULL;
+    field.parent = is_of_state(of) ? of->parent : field.parent;
     return values_with(x, values_of(x, field), ATOM_FALSE);
+}
+
+// The mark is a `within`, which has no other use in this run.
+struct values nulls_skipped(struct analysis *x, struct values v)
+{
+    struct values fields = values_only(x, v, x->follows_nulls ? ATOM_FIELD : 0);
+
+    v = values_without(x, v, fields.kinds);
+    for (size_t i = 0; i < fields.n; i++) {
+        struct atom field = *fields.atoms[i];
+
+        field.within = bytes_is_null(field.name) ? BYTES_LIT("pairs") : BYTES_NULL;
+        v = values_join(x, v, values_of(x, field));
+    }
+    return v;
+}
+
+static bool is_skipped(const struct atom *field)
+{
+    return field->kind == ATOM_FIELD && !bytes_is_null(field->within);
+}
+
+// Returns what stands for the field in analysis.fields_tested.
+static struct values test_of(struct analysis *x, const struct atom *field)
+{
+    return values_of(
+        x, (struct atom){.kind = ATOM_TEXT, .name = field->name, .number = is_of_state(field)});
 }
 
 static struct values nulls_possible(struct analysis *x, struct values v)
@@ -41,7 +74,7 @@ struct values nulls_test(struct analysis *x, struct values v)
     struct values fields = nulls_possible(x, v);
 
     for (size_t i = 0; i < fields.n; i++)
-        values_add_name(x, &x->fields_tested, fields.atoms[i]->name);
+        values_add(x, &x->fields_tested, test_of(x, fields.atoms[i]));
     return fields;
 }
 
@@ -84,11 +117,22 @@ struct values nulls_assigned(struct analysis *x, struct values v, struct values 
 
 // --- afterwards ---
 
+static bool has_all(struct analysis *x, struct values set, struct values v)
+{
+    return values_join(x, set, v).n == set.n;
+}
+
+static bool is_tested(struct analysis *x, const struct atom *field)
+{
+    return has_all(x, x->fields_tested, test_of(x, field));
+}
+
 // What the tables that may go to one outlet hold in one field.
 struct holding {
     struct bytes name;
     struct values value;
-    bool is_certain; // each table has been assigned the field, and by code that was followed
+    bool is_certain;     // each table has been assigned the field, and by code that was followed
+    struct values bases; // the first arguments of `with`, where the second has the field
 };
 
 // Returns whether the table has been assigned the field.
@@ -107,8 +151,15 @@ static bool find_holding(struct analysis *x, const struct atom *table, struct ho
     size_t n_assigned = 0;
     for (size_t i = 0; i < t->changes.n && !analysis_gave_up(x); i++)
         n_assigned += find_holding(x, t->changes.atoms[i], h, depth + 1);
-    return (table->number & bit_of(t, h->name)) != 0 ||
-           (n_assigned > 0 && n_assigned == t->changes.n);
+    if (table->number & bit_of(t, h->name))
+        return true;
+    for (size_t i = 0; n_assigned > 0 && i < t->originals.n; i++) {
+        struct values original = values_of(x, *t->originals.atoms[i]);
+
+        if (!has_all(x, t->changes, original))
+            h->bases = values_join(x, h->bases, original);
+    }
+    return n_assigned > 0 && n_assigned == t->changes.n;
 }
 
 static bool is_same_path(const struct atom *a, const struct atom *b)
@@ -132,7 +183,8 @@ static bool keep_path(const struct atom *field, struct fn_null_move *m, struct a
     size_t n = (size_t)path_length(field);
     struct bytes *path = arena_zalloc(a, (n + 1) * sizeof *path);
 
-    m->from = arena_copy(a, field->name);
+    m->from = bytes_is_null(field->name) ? BYTES_NULL : arena_copy(a, field->name);
+    m->is_of_state = is_of_state(field);
     for (size_t i = n; i > 0; field = field->parent) {
         if (bytes_is_null(field->name))
             return false;
@@ -151,35 +203,86 @@ struct outlet {
     struct buf *moves;
     struct fn_null_move like;
     struct values tables, names;
-    bool is_open; // other tables may go there too
+    bool is_open;       // other tables may go there too
+    const char *prefix; // for nested tables, the path to them with a final dot
+    int depth;
 };
+
+static void add_outlet(struct outlet o, struct values v);
+
+// Returns the field whose null the move is about, or NULL. Those of the record go first, and then
+// the longest path. An element of a list has no name, and counts only under a computed one.
+static const struct atom *find_origin(struct values fields, struct bytes to)
+{
+    const struct atom *from = NULL;
+
+    for (size_t i = 0; i < fields.n; i++) {
+        const struct atom *f = fields.atoms[i];
+
+        if (bytes_is_null(f->name) && !bytes_is_null(to) &&
+            (is_skipped(f) || f->parent == NULL || f->parent->kind != ATOM_RECORD))
+            continue;
+        if (from == NULL ||
+            (!is_of_state(f) && (is_of_state(from) || path_length(f) > path_length(from))))
+            from = f;
+    }
+    return from;
+}
+
+// Returns whether `pairs` has found one of the values, and one of the tables is not a copy, which
+// would have the nulls already.
+static bool skips_nulls(struct values tables, struct values v)
+{
+    bool is_found = false, is_new = false;
+
+    for (size_t i = 0; i < v.n; i++)
+        is_found |= is_skipped(v.atoms[i]) && !is_of_state(v.atoms[i]);
+    for (size_t i = 0; i < tables.n; i++)
+        is_new |= tables.atoms[i]->built != NULL &&
+                  !(tables.atoms[i]->built->originals.kinds & ATOM_RECORD);
+    return is_found && is_new;
+}
+
+static void add_nested(struct outlet o, struct bytes name, struct values v)
+{
+    if (!(v.kinds & ATOM_BUILT) || o.like.table != NULL || bytes_is_null(name) ||
+        ++o.depth > NESTED_OUTLETS_MAX || analysis_gave_up(o.x))
+        return;
+    o.prefix = arena_printf(o.x->arena, "%s%.*s.", o.prefix, BYTES_FMT(name));
+    o.names = (struct values){0};
+    o.is_open = true;
+    add_outlet(o, values_only(o.x, v, ATOM_BUILT));
+}
 
 static void add_move(const struct outlet *o, struct bytes name)
 {
     struct analysis *x = o->x;
     struct holding h = {.name = name, .is_certain = !o->is_open};
     struct fn_null_move m = o->like;
-    const struct atom *from = NULL;
 
     for (size_t i = 0; i < o->tables.n; i++)
         if (!find_holding(x, o->tables.atoms[i], &h, 0))
             h.is_certain = false;
+    add_nested(*o, name, h.value);
+    if (bytes_is_null(name) && skips_nulls(o->tables, h.value))
+        buf_append(o->moves, &m, sizeof m);
 
     struct values fields = nulls_possible(x, h.value);
-    for (size_t i = 0; i < fields.n; i++)
-        if (!bytes_is_null(fields.atoms[i]->name) &&
-            path_length(fields.atoms[i]) > path_length(from))
-            from = fields.atoms[i];
-    if (from == NULL)
+    const struct atom *from = find_origin(fields, name);
+    if (from == NULL || is_skipped(from))
         return;
-    m.to = arena_copy(o->arena, name);
+    if (!bytes_is_null(name))
+        m.to = bytes_str(arena_printf(o->arena, "%s%.*s", o->prefix, BYTES_FMT(name)));
     m.is_certain =
         keep_path(from, &m, o->arena) && h.is_certain && !(h.value.kinds & (ATOM_NIL | ATOM_OTHER));
     for (size_t i = 0; i < fields.n; i++)
         m.is_certain = m.is_certain && is_on_path(fields.atoms[i], from);
-
-    struct values tested = values_join(x, x->fields_tested, values_named(x, ATOM_TEXT, from->name));
-    if (m.is_certain || tested.n > x->fields_tested.n)
+    if (!is_tested(x, from)) {
+        m.keeps_of_record =
+            (h.bases.kinds & ATOM_RECORD) && !(m.n_path == 1 && bytes_eq(m.from, name));
+        m.keeps_of_other = (h.bases.kinds & ~(unsigned)ATOM_RECORD) != 0;
+    }
+    if (m.is_certain || !is_tested(x, from))
         buf_append(o->moves, &m, sizeof m);
 }
 
@@ -206,7 +309,7 @@ static void add_outlet(struct outlet o, struct values v)
     if (o.like.n_fields == 0)
         o.like.n_fields = o.names.kinds & ATOM_SCALAR ? SIZE_MAX : o.names.n;
     for (size_t i = 0; i < o.names.n; i++)
-        if (o.names.atoms[i]->kind == ATOM_TEXT)
+        if (o.names.atoms[i]->kind == ATOM_TEXT || o.depth == 0)
             add_move(&o, o.names.atoms[i]->name);
 }
 
@@ -245,7 +348,7 @@ static void add_table_outlets(struct outlet o)
         if (verb == ARRAY_LEN(verbs) || bytes_is_null(method->within))
             continue;
         for (const struct table_call *c = x->table_calls; c != NULL; c = c->next)
-            if (values_join(x, c->methods, values_of(x, *method)).n == c->methods.n)
+            if (has_all(x, c->methods, values_of(x, *method)))
                 columns = values_join(x, columns, columns_of(x, c, verb));
         o.like.outlet = (enum fn_outlet)verb;
         o.like.table = arena_printf(o.arena, "%.*s", BYTES_FMT(method->within));
@@ -253,10 +356,43 @@ static void add_table_outlets(struct outlet o)
     }
 }
 
+static void add_stored_field(const struct outlet *o, const struct built_field *f)
+{
+    struct values fields = nulls_possible(o->x, f->value);
+    struct fn_null_move m = o->like;
+
+    m.to = bytes_is_null(f->name) ? BYTES_NULL : arena_copy(o->arena, f->name);
+    if (f->value.kinds & ATOM_NULL)
+        buf_append(o->moves, &m, sizeof m);
+    for (size_t i = 0; i < fields.n; i++) {
+        struct fn_null_move copied = m;
+
+        (void)keep_path(fields.atoms[i], &copied, o->arena);
+        if (!copied.is_of_state && !is_tested(o->x, fields.atoms[i]))
+            buf_append(o->moves, &copied, sizeof copied);
+    }
+}
+
+// Any table that the function has not built may be a part of ctx.state.
+static void add_state_outlet(struct outlet o)
+{
+    struct analysis *x = o.x;
+    struct values stored = values_of(x, (struct atom){.kind = ATOM_BUILT, .built = &x->foreign});
+
+    stored = values_deep(x, values_join(x, stored, x->states));
+    o.like.outlet = OUTLET_STATE;
+    if (stored.kinds & ATOM_RECORD)
+        buf_append(o.moves, &o.like, sizeof o.like);
+    stored = values_only(x, stored, ATOM_BUILT);
+    for (size_t i = 0; i < stored.n; i++)
+        for (const struct built_field *f = stored.atoms[i]->built->fields; f != NULL; f = f->next)
+            add_stored_field(&o, f);
+}
+
 void nulls_find(struct arena *scratch, struct atom function, struct buf *moves, struct arena *a)
 {
     struct analysis x = {.arena = scratch, .follows_nulls = true};
-    struct outlet o = {.x = &x, .arena = a, .moves = moves};
+    struct outlet o = {.x = &x, .arena = a, .moves = moves, .prefix = ""};
 
     analysis_run(&x, function, ATOM_RECORD | ATOM_NIL);
     o.like.outlet = OUTLET_RESULT;
@@ -267,6 +403,7 @@ void nulls_find(struct arena *scratch, struct atom function, struct buf *moves, 
     o.is_open = (x.escaped.kinds & (ATOM_CTX | ATOM_CTX_METHOD)) != 0;
     add_outlet(o, x.emitted);
     add_table_outlets(o);
+    add_state_outlet(o);
     if (analysis_gave_up(&x))
         moves->n = 0;
 }

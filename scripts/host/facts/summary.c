@@ -66,6 +66,11 @@ static struct name_set set_of(struct values v, bool is_open, struct arena *a)
     return set;
 }
 
+static bool has_constant(const struct fn_facts *facts, const char *name)
+{
+    return name_set_has(&facts->constants, bytes_str(name));
+}
+
 static struct bytes keep_name(struct bytes name, struct arena *a)
 {
     return bytes_is_null(name) ? name : arena_copy(a, name);
@@ -121,8 +126,8 @@ static void find_null_moves(const struct reachable *r, struct fn_facts *facts, s
     bool has_field = false;
 
     for (size_t i = 0; i < facts->n_moves; i++)
-        has_field |= facts->moves[i].kind == MOVE_FIELD && !facts->moves[i].never_nil;
-    if (has_field)
+        has_field |= facts->moves[i].kind != MOVE_COMPUTED || facts->moves[i].is_stored;
+    if (has_field || has_constant(facts, "state"))
         nulls_find(r->arena, r->function, &moves, a);
     facts->n_null_moves = moves.n / sizeof *facts->null_moves;
     facts->null_moves = keep_list(&moves, a);
@@ -191,11 +196,6 @@ static void find_rows(const struct analysis *x, struct fn_facts *facts, struct a
 }
 
 // --- ctx ---
-
-static bool has_constant(const struct fn_facts *facts, const char *name)
-{
-    return name_set_has(&facts->constants, bytes_str(name));
-}
 
 static bool is_only_nil_or_empty(struct values v)
 {
