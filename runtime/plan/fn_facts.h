@@ -65,7 +65,8 @@ struct fn_null_move {
     // Whenever a table at the outlet lacks `to`, that is because the path has led to nil. A move
     // that is not certain is listed only if the function never tests the field.
     bool is_certain;
-    bool is_of_state; // the field belongs to ctx.state, not to the record
+    bool is_stored;         // the field belongs to ctx.state or to a row, not to the record
+    const char *from_table; // the table of that row, or NULL
     // For a nil, `with` leaves the field `to` of its first argument: the record, or another table.
     bool keeps_of_record, keeps_of_other;
 };

@@ -160,6 +160,7 @@ class Rules(unittest.TestCase):
                 timer = function(_, ctx) return {{ id = ctx.key, x = {read} }} end }} :into(rows)"""
 
         typed = '{ schema = schema "s" { id = "integer", y = "integer?" } }'
+        other = ' table "u" [[ id integer primary key, a integer, b integer not null ]]'
         changelog = "{ changelog = true }"
         loop = "local r = %s for k, x in pairs(v) do r[k] = %s end "
         listed = "local r = {} for _, k in ipairs { 'id', 'x' } do r[k] = %s end return r"
@@ -184,6 +185,9 @@ class Rules(unittest.TestCase):
                 (stored("ctx.state.x = v.x", "ctx.state.x or null"), False),
                 (stored("ctx.state.x = (ctx.state.x or 0) + v.x"), False),
                 (stored("if v.x then ctx.state.x = v.x end"), False),
+                (mapped("return { id = 1, x = ctx.db.u:get(1).a }") + other, True),
+                (mapped("return { id = 1, x = ctx.db.u:get(1).b }") + other, False),
+                (mapped("return { id = 1, x = ctx.db.rows:get(1).x }"), False),
                 (joined % mapped(some, into=""), True),
                 (mapped("return { id = v.id, a = { b = v.x } }",
                         into=':select { "id", c = "a" } :into(rows, { id = "id", x = "c.b" })'),

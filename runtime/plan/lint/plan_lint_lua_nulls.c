@@ -6,6 +6,7 @@
 #include "runtime/plan/effects/moved_nulls.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/fn_facts.h"
+#include "runtime/plan/plan_columns.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_schema_subjects.h"
@@ -101,11 +102,21 @@ static void search_state(void *arg, struct fn *f)
     }
 }
 
-static bool may_be_null_in_state(struct column_search s, struct bytes field)
+// A NULL that is written back to its own column is there already.
+static bool may_be_stored_null(struct column_search s, const struct fn_null_move *m,
+                               struct null_fate fate)
 {
-    s.state_field = field;
-    if (!bytes_is_null(field))
-        plan_node_fns(s.node, search_state, &s);
+    int table = m->from_table != NULL ? plan_table_find(s.plan, m->from_table) : -1;
+    const struct plan_table *t = table >= 0 ? &s.plan->tables[table] : NULL;
+
+    if (bytes_is_null(m->from))
+        return false;
+    if (t != NULL)
+        return t->body != NULL && !plan_column_is_key(t, m->from, &s.plan->arena) &&
+               !plan_column_is_required(t, m->from, &s.plan->arena) &&
+               !(strcmp(t->name, fate.table) == 0 && bytes_eq(m->from, fate.column));
+    s.state_field = m->from;
+    plan_node_fns(s.node, search_state, &s);
     return s.is_found;
 }
 
@@ -128,15 +139,15 @@ static void warn_of_column(const struct column_search *s, const struct fn_null_m
                   "keeps nulls, or write out[name] = v[name] or null without pairs (law 1)",
                   plan_node_word(s->node), fate.table, BYTES_FMT(fate.column));
     else
-        plan_warn(
-            s->plan, s->node->line,
-            "in %s: if the field %.*s%s is null, %s, and the column %s.%.*s %s. Write %.*s = "
-            "... or null to clear the column, or %.*s = ... or nil to keep it (law 1)",
-            plan_node_word(s->node), BYTES_FMT(m->from), m->is_of_state ? " of ctx.state" : "",
-            fate.is_restored ? "with() changes nothing" : "the function drops it", fate.table,
-            BYTES_FMT(fate.column),
-            fate.is_restored ? "gets any value that its first argument has" : "keeps its old value",
-            BYTES_FMT(m->to), BYTES_FMT(m->to));
+        plan_warn(s->plan, s->node->line,
+                  "in %s: if the %sfield %.*s is null, %s, and the column %s.%.*s %s. Write %.*s = "
+                  "... or null to clear the column, or %.*s = ... or nil to keep it (law 1)",
+                  plan_node_word(s->node), m->is_stored ? "stored " : "", BYTES_FMT(m->from),
+                  fate.is_restored ? "with() changes nothing" : "the function drops it", fate.table,
+                  BYTES_FMT(fate.column),
+                  fate.is_restored ? "gets any value that its first argument has"
+                                   : "keeps its old value",
+                  BYTES_FMT(m->to), BYTES_FMT(m->to));
 }
 
 static void lint_columns(void *arg, struct fn *f)
@@ -149,7 +160,7 @@ static void lint_columns(void *arg, struct fn *f)
         struct null_fate fate = plan_null_fate(s->plan, s->node, m);
 
         if (fate.table != NULL && (!fate.is_restored || may_keep_other(s, m)) &&
-            (m->is_of_state ? may_be_null_in_state(*s, m->from) : may_be_null(s, m))) {
+            (m->is_stored ? may_be_stored_null(*s, m, fate) : may_be_null(s, m))) {
             warn_of_column(s, m, fate);
             return;
         }

@@ -49,8 +49,8 @@ enum atom_kind {
     ATOM_FILE_FUNCTION = 1 << 20,
     ATOM_BUILT = 1 << 21,
     ATOM_CLOSURE = 1 << 22,
-    ATOM_KEY = 1 << 23,   // marks a value as ctx.key
-    ATOM_STATE = 1 << 24, // in nulls.c, marks a value as ctx.state
+    ATOM_KEY = 1 << 23,    // marks a value as ctx.key
+    ATOM_STORED = 1 << 24, // in nulls.c, marks ctx.state, or a row of the table `name`
 
     ATOMS_FALSY = ATOM_NIL | ATOM_FALSE,
     ATOMS_LITERAL = ATOM_TRUE | ATOM_TEXT | ATOM_INTEGER,

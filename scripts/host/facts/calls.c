@@ -124,7 +124,11 @@ static struct results call_db(struct analysis *x, const struct call *c, const st
         values_add(x, &c->site->table_call->key, list_at(&c->arguments, 1));
         values_add(x, &c->site->table_call->columns, list_at(&c->arguments, 2));
     }
-    return (struct results){values_of_kinds(x, kinds), values_of_kinds(x, ATOM_NIL)};
+
+    struct values row = {0};
+    if (x->follows_nulls && bytes_eq_str(method->name, "get") && !bytes_is_null(method->within))
+        row = values_named(x, ATOM_STORED, method->within);
+    return (struct results){values_with(x, row, kinds), values_of_kinds(x, ATOM_NIL)};
 }
 
 // --- escapes ---

@@ -64,7 +64,7 @@ static struct values get_of_ctx(struct analysis *x, struct bytes name)
     if (bytes_eq_str(name, "key"))
         return values_of_kinds(x, ATOM_KEY | ATOMS_UNKNOWN);
     if (bytes_eq_str(name, "state") && x->follows_nulls)
-        return values_of_kinds(x, ATOM_STATE | ATOMS_UNKNOWN);
+        return values_of_kinds(x, ATOM_STORED | ATOMS_UNKNOWN);
     if (bytes_eq_str(name, "headers"))
         x->reads_headers = true;
     if (bytes_is_null(name))
@@ -197,7 +197,7 @@ static struct values get(struct analysis *x, struct atom *of, const struct atom 
 {
     switch (of->kind) {
     case ATOM_RECORD:
-    case ATOM_STATE:
+    case ATOM_STORED:
     case ATOM_FIELD:
         return get_of_record(x, of, key);
     case ATOM_SOURCE: // the library may have returned the field itself

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // A definite-assignment analysis that finds the struct fn_null_move of a function. It is a run of
-// its own (analysis.follows_nulls), which differs in two ways:
+// its own (analysis.follows_nulls), which differs in three ways:
 //
 //   - A field of the record has its whole path, and stands for its own nil. So ATOM_NIL is a nil
-//     that has another cause. A field at any depth of ctx.state has the parent ATOM_STATE.
+//     that has another cause.
+//   - A field at any depth of ctx.state or of a row has the parent ATOM_STORED.
 //   - The `number` of an ATOM_BUILT has a bit for each of the table's fields that has been assigned
 //     on every path to this place.
 #include "scripts/host/facts/analysis.h"
@@ -18,9 +19,9 @@ static int path_length(const struct atom *field)
     return field != NULL && field->kind == ATOM_FIELD ? 1 + path_length(field->parent) : 0;
 }
 
-static bool is_of_state(const struct atom *field)
+static bool is_stored(const struct atom *field)
 {
-    return field->parent != NULL && field->parent->kind == ATOM_STATE;
+    return field->parent != NULL && field->parent->kind == ATOM_STORED;
 }
 
 struct values nulls_field(struct analysis *x, const struct atom *of, struct bytes name)
@@ -28,7 +29,7 @@ struct values nulls_field(struct analysis *x, const struct atom *of, struct byte
     struct atom field = {.kind = ATOM_FIELD, .name = name};
 
     field.parent = path_length(of) < PATH_MAX_NAMES ? of : NULL;
-    field.parent = is_of_state(of) ? of->parent : field.parent;
+    field.parent = is_stored(of) ? of->parent : field.parent;
     return values_with(x, values_of(x, field), ATOM_FALSE);
 }
 
@@ -56,7 +57,7 @@ static bool is_skipped(const struct atom *field)
 static struct values test_of(struct analysis *x, const struct atom *field)
 {
     return values_of(
-        x, (struct atom){.kind = ATOM_TEXT, .name = field->name, .number = is_of_state(field)});
+        x, (struct atom){.kind = ATOM_TEXT, .name = field->name, .number = is_stored(field)});
 }
 
 static struct values nulls_possible(struct analysis *x, struct values v)
@@ -184,7 +185,9 @@ static bool keep_path(const struct atom *field, struct fn_null_move *m, struct a
     struct bytes *path = arena_zalloc(a, (n + 1) * sizeof *path);
 
     m->from = bytes_is_null(field->name) ? BYTES_NULL : arena_copy(a, field->name);
-    m->is_of_state = is_of_state(field);
+    m->is_stored = is_stored(field);
+    if (m->is_stored && !bytes_is_null(field->parent->name))
+        m->from_table = arena_printf(a, "%.*s", BYTES_FMT(field->parent->name));
     for (size_t i = n; i > 0; field = field->parent) {
         if (bytes_is_null(field->name))
             return false;
@@ -223,7 +226,7 @@ static const struct atom *find_origin(struct values fields, struct bytes to)
             (is_skipped(f) || f->parent == NULL || f->parent->kind != ATOM_RECORD))
             continue;
         if (from == NULL ||
-            (!is_of_state(f) && (is_of_state(from) || path_length(f) > path_length(from))))
+            (!is_stored(f) && (is_stored(from) || path_length(f) > path_length(from))))
             from = f;
     }
     return from;
@@ -236,7 +239,7 @@ static bool skips_nulls(struct values tables, struct values v)
     bool is_found = false, is_new = false;
 
     for (size_t i = 0; i < v.n; i++)
-        is_found |= is_skipped(v.atoms[i]) && !is_of_state(v.atoms[i]);
+        is_found |= is_skipped(v.atoms[i]) && !is_stored(v.atoms[i]);
     for (size_t i = 0; i < tables.n; i++)
         is_new |= tables.atoms[i]->built != NULL &&
                   !(tables.atoms[i]->built->originals.kinds & ATOM_RECORD);
@@ -368,7 +371,7 @@ static void add_stored_field(const struct outlet *o, const struct built_field *f
         struct fn_null_move copied = m;
 
         (void)keep_path(fields.atoms[i], &copied, o->arena);
-        if (!copied.is_of_state && !is_tested(o->x, fields.atoms[i]))
+        if (!copied.is_stored && !is_tested(o->x, fields.atoms[i]))
             buf_append(o->moves, &copied, sizeof copied);
     }
 }
