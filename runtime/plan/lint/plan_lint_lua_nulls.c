@@ -6,6 +6,7 @@
 #include "runtime/plan/effects/moved_nulls.h"
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/fn_facts.h"
+#include "runtime/plan/plan_columns.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/plan_schema_subjects.h"
@@ -67,6 +68,8 @@ static void lint_node(struct plan *p, int node)
 struct column_search {
     struct plan *plan;
     struct plan_node *node;
+    struct bytes state_field;
+    bool is_found;
 };
 
 // Only the type of a source or of an entity's events rules a null out.
@@ -85,6 +88,68 @@ static bool may_be_null(const struct column_search *s, const struct fn_null_move
     return t == NULL || t->optional || t->kind == TYPE_ANY || t->kind == TYPE_JSON;
 }
 
+static void search_state(void *arg, struct fn *f)
+{
+    struct column_search *s = arg;
+    const struct fn_facts *facts = fn_facts(f);
+
+    for (size_t i = 0; i < facts->n_null_moves; i++) {
+        const struct fn_null_move *m = &facts->null_moves[i];
+        const struct fn_null_move of_record = {.path = &s->state_field, .n_path = 1};
+
+        if (m->outlet == OUTLET_STATE && (bytes_is_null(m->to) || bytes_eq(m->to, s->state_field)))
+            s->is_found |= may_be_null(s, bytes_is_null(m->to) ? &of_record : m);
+    }
+}
+
+// A NULL that is written back to its own column is there already.
+static bool may_be_stored_null(struct column_search s, const struct fn_null_move *m,
+                               struct null_fate fate)
+{
+    int table = m->from_table != NULL ? plan_table_find(s.plan, m->from_table) : -1;
+    const struct plan_table *t = table >= 0 ? &s.plan->tables[table] : NULL;
+
+    if (bytes_is_null(m->from))
+        return false;
+    if (t != NULL)
+        return t->body != NULL && !plan_column_is_key(t, m->from, &s.plan->arena) &&
+               !plan_column_is_required(t, m->from, &s.plan->arena) &&
+               !(strcmp(t->name, fate.table) == 0 && bytes_eq(m->from, fate.column));
+    s.state_field = m->from;
+    plan_node_fns(s.node, search_state, &s);
+    return s.is_found;
+}
+
+// Returns whether `with` may leave another value in place of the null.
+static bool may_keep_other(const struct column_search *s, const struct fn_null_move *m)
+{
+    const struct type *t = s->node->in.value;
+
+    return m->keeps_of_other || (m->keeps_of_record && (t == NULL || t->kind != TYPE_OBJECT ||
+                                                        t->open || type_field(t, m->to) != NULL));
+}
+
+static void warn_of_column(const struct column_search *s, const struct fn_null_move *m,
+                           struct null_fate fate)
+{
+    if (bytes_is_null(m->from) || bytes_is_null(m->to))
+        plan_warn(s->plan, s->node->line,
+                  "in %s: the function copies fields under computed names and drops those that are "
+                  "null, so the column %s.%.*s keeps its old value. Start from copy(v), which "
+                  "keeps nulls, or write out[name] = v[name] or null without pairs (law 1)",
+                  plan_node_word(s->node), fate.table, BYTES_FMT(fate.column));
+    else
+        plan_warn(s->plan, s->node->line,
+                  "in %s: if the %sfield %.*s is null, %s, and the column %s.%.*s %s. Write %.*s = "
+                  "... or null to clear the column, or %.*s = ... or nil to keep it (law 1)",
+                  plan_node_word(s->node), m->is_stored ? "stored " : "", BYTES_FMT(m->from),
+                  fate.is_restored ? "with() changes nothing" : "the function drops it", fate.table,
+                  BYTES_FMT(fate.column),
+                  fate.is_restored ? "gets any value that its first argument has"
+                                   : "keeps its old value",
+                  BYTES_FMT(m->to), BYTES_FMT(m->to));
+}
+
 static void lint_columns(void *arg, struct fn *f)
 {
     const struct column_search *s = arg;
@@ -94,15 +159,11 @@ static void lint_columns(void *arg, struct fn *f)
         const struct fn_null_move *m = &facts->null_moves[i];
         struct null_fate fate = plan_null_fate(s->plan, s->node, m);
 
-        if (fate.table == NULL || !may_be_null(s, m))
-            continue;
-        plan_warn(s->plan, s->node->line,
-                  "in %s: if the field %.*s is null, the function drops it, and the column %s.%.*s "
-                  "keeps its old value. Write %.*s = ... or null to clear the column, or %.*s = "
-                  "... or nil to keep it (law 1)",
-                  plan_node_word(s->node), BYTES_FMT(m->from), fate.table, BYTES_FMT(fate.column),
-                  BYTES_FMT(m->to), BYTES_FMT(m->to));
-        return;
+        if (fate.table != NULL && (!fate.is_restored || may_keep_other(s, m)) &&
+            (m->is_stored ? may_be_stored_null(*s, m, fate) : may_be_null(s, m))) {
+            warn_of_column(s, m, fate);
+            return;
+        }
     }
 }
 
@@ -110,6 +171,7 @@ void plan_lint_nulls(struct plan *p)
 {
     for (int i = 0; i < p->n_nodes; i++) {
         lint_node(p, i);
-        plan_node_fns(&p->nodes[i], lint_columns, &(struct column_search){p, &p->nodes[i]});
+        plan_node_fns(&p->nodes[i], lint_columns,
+                      &(struct column_search){.plan = p, .node = &p->nodes[i]});
     }
 }
