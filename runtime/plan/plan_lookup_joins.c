@@ -1,14 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/plan/plan_lookup_joins.h"
 
+#include "runtime/base/heap.h"
 #include "runtime/plan/effects/effects.h"
+
+// `seen` marks the nodes that have been searched, since a chain of merges has very many paths.
+static bool search_upstream(const struct plan *p, int from, int to, bool *seen)
+{
+    if (from >= to || seen[to])
+        return from == to;
+    seen[to] = true;
+    for (int k = 0; k < p->nodes[to].n_inputs; k++)
+        if (search_upstream(p, from, p->nodes[to].inputs[k].node, seen))
+            return true;
+    return false;
+}
 
 bool plan_reaches(const struct plan *p, int from, int to)
 {
-    for (int k = 0; from < to && k < p->nodes[to].n_inputs; k++)
-        if (plan_reaches(p, from, p->nodes[to].inputs[k].node))
-            return true;
-    return from == to;
+    while (from < to && p->nodes[to].n_inputs == 1)
+        to = p->nodes[to].inputs[0].node;
+    if (from >= to || p->nodes[to].n_inputs == 0)
+        return from == to;
+
+    bool *seen = heap_zalloc((size_t)p->n_nodes * sizeof *seen);
+    bool reaches = search_upstream(p, from, to, seen);
+    heap_free(seen);
+    return reaches;
 }
 
 static bool has_native_writer(const struct plan *p, int table)

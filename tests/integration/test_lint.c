@@ -704,6 +704,25 @@ static void keys_that_meet(void **state)
     check_laws(list, ARRAY_LEN(list));
 }
 
+#define LOOKUP_AFTER(step)                                                                         \
+    JOB T "local s = from 'a' { key = 'id' } s:into(t) for _ = 1, 40 do s = " step " end "         \
+          "s:join(t, { on = 'id', as = 't' }) :to 'o'"
+
+// Each of these plans has 2^40 paths, so an analysis that walks them all never ends.
+static void many_paths(void **state)
+{
+    static const struct lint list[] = {
+        {LOOKUP_AFTER("s:map(function(v) return v.n and v or { id = v.id } end)"), NULL},
+        {LOOKUP_AFTER("s:where('n > 1'):merge(s:where('n <= 1'))"), NULL},
+        {JOB T "from 'a' :into(t) for i = 1, 40 do "
+               "local c = table('c' .. i)('id text primary key references t(id)') "
+               "t:changes():into(c) t = c end", NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -730,6 +749,7 @@ int main(void)
         cmocka_unit_test(table_reads),
         cmocka_unit_test(lookups_of_own_rows),
         cmocka_unit_test(keys_that_meet),
+        cmocka_unit_test(many_paths),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,6 +10,7 @@
 //
 // A deletion has no value, so no operator transforms it. Its expressions for a key or an address
 // read the old row as changes() emitted it, and :into finds the row by the record's key.
+#include "runtime/base/heap.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
 #include "runtime/plan/effects/lineage.h"
@@ -64,11 +65,12 @@ static const struct plan_node *copied_changes(const struct plan *p, const struct
     return n->kind == NODE_CHANGES ? n : NULL;
 }
 
-static bool may_lose_rows(const struct plan *p, const struct plan_node *changes);
+static bool finds_loss(const struct plan *p, const struct plan_node *changes, bool *seen);
 
 // Returns whether the table loses rows other than by a foreign key. Only nodes before `reader` are
-// followed, which bounds the recursion.
-static bool deletes_from(const struct plan *p, int table, const struct plan_node *reader)
+// followed.
+static bool deletes_from(const struct plan *p, int table, const struct plan_node *reader,
+                         bool *seen)
 {
     const struct plan_table *t = &p->tables[table];
 
@@ -76,16 +78,20 @@ static bool deletes_from(const struct plan *p, int table, const struct plan_node
         const struct plan_node *copied = copied_changes(p, n);
 
         if (t->aggregate < 0 && plan_node_uses(n, table, TABLE_DELETE) &&
-            (copied == NULL || (copied < reader && may_lose_rows(p, copied))))
+            (copied == NULL || (copied < reader && finds_loss(p, copied, seen))))
             return true;
     }
     return t->ttl != NULL || (t->aggregate >= 0 && loses_groups(&p->nodes[t->aggregate]));
 }
 
-static bool may_lose_rows(const struct plan *p, const struct plan_node *changes)
+// The search ends at the first loss, so a node that is marked in `seen` has none.
+static bool finds_loss(const struct plan *p, const struct plan_node *changes, bool *seen)
 {
     const struct plan_node *aggregate = aggregate_of(p, changes);
 
+    if (seen[changes - p->nodes])
+        return false;
+    seen[changes - p->nodes] = true;
     if (aggregate != NULL)
         return loses_groups(aggregate);
 
@@ -94,9 +100,18 @@ static bool may_lose_rows(const struct plan *p, const struct plan_node *changes)
         return true;
     for (int t = 0; t < p->n_tables; t++) // any deletion may cascade along a foreign key
         if ((t == changes->changes.table || plan_table_has_foreign_keys(own)) &&
-            deletes_from(p, t, changes))
+            deletes_from(p, t, changes, seen))
             return true;
     return false;
+}
+
+static bool may_lose_rows(const struct plan *p, const struct plan_node *changes)
+{
+    bool *seen = heap_zalloc((size_t)p->n_nodes * sizeof *seen);
+    bool loses = finds_loss(p, changes, seen);
+
+    heap_free(seen);
+    return loses;
 }
 
 // Returns the index of the field among the parts of the key that changes() gives, or -1.

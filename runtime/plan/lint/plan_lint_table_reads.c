@@ -18,6 +18,7 @@
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_passes.h"
+#include "runtime/plan/schemas/plan_name_list.h"
 
 static void find_sql(void *arg, struct fn *f)
 {
@@ -91,14 +92,18 @@ static struct bytes key_field(const struct plan_node *giver)
     return plan_node_entity(giver) != NULL ? BYTES_LIT("id") : BYTES_NULL;
 }
 
-static bool expr_is_record_key(struct plan *p, const struct plan_node *n,
-                               const struct plan_expr *x);
+// A proof that a field equals the record's key. It fails if any step fails, so none is repeated.
+struct key_proof {
+    struct plan *plan;
+    const struct name_list **seen; // for each node, the fields of its input
+    struct arena arena;
+};
 
-static bool field_is_record_key(struct plan *p, const struct plan_node *n, struct bytes field);
+static bool prove_key(struct key_proof *proof, const struct plan_node *n, struct bytes field);
 
 // A field of the records that the functions of a node return or emit.
 struct result_field {
-    struct plan *plan;
+    struct key_proof *proof;
     const struct plan_node *node;
     struct bytes name;
     bool may_be_key, may_differ;
@@ -113,32 +118,37 @@ static void test_result(void *arg, struct fn *f)
         if (!bytes_is_null(m->to) && !bytes_eq(m->to, x->name))
             continue;
         if (m->kind == MOVE_FIELD
-                ? bytes_is_null(m->within) && field_is_record_key(x->plan, x->node, m->from)
+                ? bytes_is_null(m->within) && prove_key(x->proof, x->node, m->from)
                 : m->may_be_key && m->sources.n == 0 && !m->is_stored)
             x->may_be_key = true;
         else
             x->may_differ = true;
     }
-    if (fact_may(facts->forwards_record) && field_is_record_key(x->plan, x->node, x->name))
+    if (fact_may(facts->forwards_record) && prove_key(x->proof, x->node, x->name))
         x->may_be_key = true;
     else if (fact_may(facts->forwards_record))
         x->may_differ = true;
     x->may_differ = x->may_differ || facts->has_other_moves;
 }
 
-static bool result_is_record_key(struct plan *p, struct plan_node *n, struct bytes field)
+static bool result_is_record_key(struct key_proof *proof, struct plan_node *n, struct bytes field)
 {
-    struct result_field x = {.plan = p, .node = n, .name = field};
+    struct result_field x = {.proof = proof, .node = n, .name = field};
 
     plan_node_fns(n, test_result, &x);
     return x.may_be_key && !x.may_differ;
 }
 
-// Returns whether the field equals the key in every record that reaches the node.
-static bool field_is_record_key(struct plan *p, const struct plan_node *n, struct bytes field)
+static bool prove_key(struct key_proof *proof, const struct plan_node *n, struct bytes field)
 {
-    bool is_key = !bytes_is_null(field);
+    struct plan *p = proof->plan;
+    bool is_key = true;
 
+    if (bytes_is_null(field))
+        return false;
+    if (name_list_has(proof->seen[n - p->nodes], field))
+        return true;
+    name_list_add(&proof->seen[n - p->nodes], field, &proof->arena);
     for (int i = 0; is_key && i < (plan_node_has(n, TRAIT_MERGES) ? n->n_inputs : 1); i++) {
         struct plan_node *input = &p->nodes[n->inputs[i].node];
         const uint8_t *dot = memchr(field.p, '.', field.n);
@@ -148,14 +158,27 @@ static bool field_is_record_key(struct plan *p, const struct plan_node *n, struc
         if (input->n_inputs == 0 || gives_key(input))
             is_key = bytes_eq(field, key_field(input));
         else if (write != NULL)
-            is_key = dot == NULL && write->is_value && expr_is_record_key(p, input, write->expr);
+            is_key =
+                dot == NULL && write->is_value &&
+                (plan_expr_is_key(write->expr) || prove_key(proof, input, field_of(write->expr)));
         else if (input->kind == NODE_AGGREGATE)
             is_key = input->n_key_names == 1 && bytes_eq_str(field, input->key_names[0]);
         else if (plan_node_has(input, TRAIT_SAME_VALUE | TRAIT_KEEPS_FIELDS))
-            is_key = field_is_record_key(p, input, field);
+            is_key = prove_key(proof, input, field);
         else
-            is_key = result_is_record_key(p, input, field);
+            is_key = result_is_record_key(proof, input, field);
     }
+    return is_key;
+}
+
+// Returns whether the field equals the key in every record that reaches the node.
+static bool field_is_record_key(struct plan *p, const struct plan_node *n, struct bytes field)
+{
+    struct key_proof proof = {.plan = p};
+
+    proof.seen = arena_zalloc(&proof.arena, (size_t)p->n_nodes * sizeof(const struct name_list *));
+    bool is_key = prove_key(&proof, n, field);
+    arena_deinit(&proof.arena);
     return is_key;
 }
 
