@@ -153,6 +153,11 @@ static void lag_close(struct operator *o)
     buf_deinit(&((struct lag *)o)->packed);
 }
 
+static const char *lag_warning(const struct operator *o)
+{
+    return ((const struct lag *)o)->keyed.spellings.warning.text;
+}
+
 static const struct operator_type operator_lag = {
     .size = sizeof(struct lag),
     .open = lag_open,
@@ -166,6 +171,7 @@ static const struct operator_type operator_lag = {
     .aborted = lag_aborted,
     .held = lag_held,
     .shrink = lag_shrink,
+    .warning = lag_warning,
     .close = lag_close,
 };
 

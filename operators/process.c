@@ -494,6 +494,11 @@ static unsigned process_touches(const struct operator *o)
     return keyed_touches(o) | TOUCH_READ;
 }
 
+static const char *process_warning(const struct operator *o)
+{
+    return ((const struct process *)o)->keyed.spellings.warning.text;
+}
+
 static const struct operator_type operator_process = {
     .size = sizeof(struct process),
     .open = process_open,
@@ -510,6 +515,7 @@ static const struct operator_type operator_process = {
     .aborted = process_aborted,
     .held = process_held,
     .shrink = process_shrink,
+    .warning = process_warning,
     .close = process_close,
 };
 

@@ -206,6 +206,7 @@ static struct keyed_entry *entry_new(struct keyed *k, struct bytes key,
     struct value *plain = arena_alloc(a, (size_t)k->n_key * sizeof(*plain));
     struct keyed_entry *x;
 
+    key_spellings_note(&k->spellings, parts);
     group_key_plain(parts, k->n_key, plain);
     x = slab_alloc(&k->slabs, keyblock_size(sizeof(*x), key, plain, k->n_key));
     keyblock_init(x, sizeof(*x), key, plain, k->n_key);
@@ -313,6 +314,14 @@ static int load_row(void *arg, const struct state_key *key, struct bytes row)
     return rc != 0;
 }
 
+// Notes how the first stored key is spelt, and stops the scan.
+static int sample_row(void *arg, const struct state_key *key, struct bytes row)
+{
+    (void)row;
+    key_spellings_note(&((struct keyed *)arg)->spellings, key->parts);
+    return 1;
+}
+
 // Fills the empty cache with all keys, if the marker demands it or they are few.
 static int load(struct keyed *k, struct err *e)
 {
@@ -326,6 +335,8 @@ static int load(struct keyed *k, struct err *e)
         rc = ops->scan(k->state, 0, 1, load_row, k, e);
         k->whole = k->filtered = rc == 0;
         k->outgrown = rc > 0;
+    } else if (rc >= 0 && k->spellings.parts[0].notation == 0) {
+        rc = ops->scan(k->state, 0, 1, sample_row, k, e);
     }
     if (rc >= 0 && k->marked && !k->whole)
         rc = err_set(e, LEAT_ECORRUPT, "the state of a key is corrupt: it was not written by leat");
@@ -568,6 +579,8 @@ int keyed_open(struct keyed *k, struct operator *o, int64_t ttl_ms, struct err *
                         .queue = {.heap.is_before = is_before, .prefetch = prefetch_due}};
     k->queue.with_fifo = k->fast;
     arena_init(&k->arena);
+    for (int i = 0; i < k->n_key; i++)
+        key_spellings_watch(&k->spellings, o, k->n_key, i, LOGICAL_ANY);
     rc = open_state(k, names, e);
     if (rc == 0)
         rc = dueindex_open(&k->timers, o, "/timers", names, k->n_key, e);
@@ -584,6 +597,7 @@ void keyed_close(struct keyed *k)
     dueindex_close(&k->timers);
     dueindex_close(&k->ttl);
     dueindex_close(&k->deadlines);
+    key_spellings_close(&k->spellings);
     buf_deinit(&k->scratch);
     arena_deinit(&k->arena);
 }

@@ -18,6 +18,7 @@
 
 #include "operators/cache/due_queue.h"
 #include "operators/cache/dueindex.h"
+#include "operators/cache/key_spellings.h"
 #include "operators/cache/keyblock.h"
 #include "operators/cache/slab.h"
 #include "operators/cache/spill_filter.h"
@@ -90,6 +91,7 @@ struct keyed {
     size_t n_unindexed, cap_unindexed;
     size_t n_reindexed; // how many of the first items of `unindexed` have been written
     bool index_noted;   // whether the job database says that the index exists
+    struct key_spellings spellings;
     struct buf scratch;
     struct arena arena;
 };

@@ -195,7 +195,7 @@ static bool warn_of_cut_time(struct plan *p, const struct plan_node *n, struct b
             return true;
 
     int digits = have->scale > 0 ? have->scale : have->encoded_digits;
-    if (want->encoded_digits == 0 || digits <= want->encoded_digits)
+    if (want->kind != TYPE_TIME || want->encoded_digits == 0 || digits <= want->encoded_digits)
         return false;
     plan_warn(
         p, n->line,

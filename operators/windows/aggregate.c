@@ -139,7 +139,7 @@ static int pack_group(struct aggregate *g, struct group *group, struct err *e)
 }
 
 // The front of a blob: its version and the parts, 0 or n_key of them, which may be NULL.
-static int unpack_front(const struct aggregate *g, struct bytes *in, struct value *parts,
+static int unpack_front(struct aggregate *g, struct bytes *in, struct value *parts,
                         struct bytes *exact)
 {
     uint8_t version;
@@ -429,6 +429,7 @@ int aggregate_read_group(struct aggregate *g, const struct group_window *w, stru
     struct bytes blob;
     int rc;
 
+    key_spellings_note(&g->r.spellings, parts);
     arena_reset(&g->r.arena);
     if (!g->r.fused)
         k.parts = results_row_parts(&g->r, buf_bytes(&g->r.key), BYTES_NULL);
@@ -634,6 +635,17 @@ static int aggregate_watermark(struct operator *o, int64_t w, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
+static bool aggregate_stored_key(const struct operator *o, const struct value *key, struct arena *a,
+                                 struct value *out)
+{
+    return results_stored_key(&((const struct aggregate *)o)->r, key, a, out);
+}
+
+static const char *aggregate_warning(const struct operator *o)
+{
+    return ((const struct aggregate *)o)->r.spellings.warning.text;
+}
+
 const struct operator_type operator_aggregate = {
     .size = sizeof(struct aggregate),
     .open = aggregate_open,
@@ -644,11 +656,13 @@ const struct operator_type operator_aggregate = {
     .due = aggregate_due,
     .output_watermark = window_output_watermark,
     .touches = window_touches,
+    .stored_key = aggregate_stored_key,
     .resume = aggregate_resume,
     .flush = aggregate_flush,
     .committed = aggregate_committed,
     .aborted = aggregate_aborted,
     .held = aggregate_held,
     .shrink = aggregate_shrink,
+    .warning = aggregate_warning,
     .close = aggregate_close,
 };

@@ -157,7 +157,7 @@ static void lint_key_columns(struct plan *p, const struct plan_node *n)
         if (!converts || n->retracts || n->aggregate.window.kind == WINDOW_SESSION)
             lint_mixed_key_part(p, n, i);
         if (column != NULL && column->kind == TYPE_ANY && key->kind == TYPE_DECIMAL &&
-            key->precision == 0)
+            key->precision == 0 && key->encoded_digits == 0)
             plan_warn(p, n->line,
                       "in aggregate: %s.%s has the type any and gets decimals of any scale, so 1.5 "
                       "and 1.50 can get two rows after a restart. Declare the table, with a type "

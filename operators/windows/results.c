@@ -64,12 +64,32 @@ static void open_key_columns(struct results *r)
 
     for (int i = 0; i < r->n_key; i++) {
         int c = n > 0 ? column_find(names, n, r->names[i]) : -1;
+        bool is_any = c >= 0 && strcasecmp(types[c], "any") == 0;
 
-        r->typed_keys = r->typed_keys || c < 0 || strcasecmp(types[c], "any") != 0;
+        r->typed_keys = r->typed_keys || !is_any;
         columns[i] = c < 0 ? LOGICAL_ANY : converting_type(types[c]);
         if (may_convert && columns[i] != LOGICAL_ANY)
             r->key_columns = columns;
+        else if (columns[i] != LOGICAL_ANY || is_any ||
+                 (c >= 0 && strcasecmp(types[c], "json") == 0))
+            key_spellings_watch(&r->spellings, r->op, r->n_key, i, columns[i]);
     }
+}
+
+static int open_collations(struct results *r, struct err *e)
+{
+    struct tables *t = run_tables(r->op->run);
+
+    for (int i = 0; i < r->n_key && t->ops->collation != NULL; i++) {
+        const char *collation = NULL;
+        int rc = t->ops->collation(t, r->op->node->aggregate.table, key_name(r, i), &r->names_arena,
+                                   &collation, e);
+
+        if (rc < 0)
+            return rc;
+        key_spellings_collate(&r->spellings, r->op, r->n_key, i, collation);
+    }
+    return 0;
 }
 
 static int open_state(struct results *r, struct err *e)
@@ -115,12 +135,19 @@ int results_open(struct results *r, struct operator *o, struct err *e)
     open_names(r);
     if (r->fused)
         open_key_columns(r);
-    return open_state(r, e);
+    // Like a real column, our own state has one row for all scales, but a float is another group.
+    for (int i = 0; i < r->n_key && !r->fused; i++)
+        key_spellings_watch(&r->spellings, o, r->n_key, i, LOGICAL_REAL);
+
+    int rc = open_state(r, e);
+
+    return rc == 0 && r->fused ? open_collations(r, e) : rc;
 }
 
 void results_close(struct results *r)
 {
     functions_close(&r->f);
+    key_spellings_close(&r->spellings);
     heap_free(r->names);
     buf_deinit(&r->key);
     buf_deinit(&r->blob);
@@ -132,6 +159,17 @@ void results_close(struct results *r)
 
 // --- keys ---
 
+static struct value event_key(const struct results *r, struct value *parts, struct arena *a)
+{
+    struct value_array *array;
+
+    if (r->n_key == 1)
+        return parts[0];
+    array = arena_alloc(a, sizeof(*array));
+    *array = (struct value_array){.n = (size_t)r->n_key, .items = parts};
+    return (struct value){.type = VALUE_ARRAY, .array = array};
+}
+
 // Converts a part as its column does. A part that the column refuses stays a key of its own.
 static struct value as_stored(enum logical column, struct value v, struct arena *a)
 {
@@ -140,8 +178,11 @@ static struct value as_stored(enum logical column, struct value v, struct arena 
 
     if (column == LOGICAL_DECIMAL && v.type != VALUE_DECIMAL && value_decimal(&v, &d) == 0)
         return value_of_decimal(d);
-    if (column == LOGICAL_TIME && v.type != VALUE_INT && timestamp_of(&v, &t))
-        return timestamp_key(t, a);
+    if (column == LOGICAL_TIME && v.type == VALUE_INT)
+        return value_int(key_time_of(v.i));
+    if (column == LOGICAL_TIME && timestamp_of(&v, &t))
+        return v.type != VALUE_TEXT && t.nanos == 0 ? value_int(key_time_of(t.ms))
+                                                    : timestamp_key(t, a);
     if (column == LOGICAL_REAL && v.type == VALUE_DECIMAL) {
         struct value f = value_float(decimal_to_float(value_as_decimal(&v)));
 
@@ -167,6 +208,22 @@ int results_encode(struct results *r, const struct value *parts, struct err *e)
     return rc;
 }
 
+bool results_stored_key(const struct results *r, const struct value *key, struct arena *a,
+                        struct value *out)
+{
+    const struct value *parts;
+
+    if (r->key_columns == NULL || group_key_parts(key, &parts) != r->n_key)
+        return false;
+
+    struct value *stored = arena_alloc(a, (size_t)r->n_key * sizeof *stored);
+
+    for (int i = 0; i < r->n_key; i++)
+        stored[i] = as_stored(r->key_columns[i], parts[i], a);
+    *out = event_key(r, stored, a);
+    return true;
+}
+
 int results_key(struct results *r, const struct event *ev, const struct value **parts,
                 struct err *e)
 {
@@ -184,6 +241,7 @@ int results_exact(struct results *r, const struct value *parts, struct err *e)
     bool keep = r->typed_keys || !group_key_is_exact(parts, r->n_key);
     int rc = 0;
 
+    key_spellings_note(&r->spellings, parts);
     buf_clear(&r->blob);
     for (int i = 0; i < r->n_key && rc == 0 && keep; i++)
         rc = pack_value(&r->blob, &parts[i], e);
@@ -219,34 +277,28 @@ void results_pack_exact(const struct results *r, struct bytes exact, struct buf 
     buf_append_bytes(out, exact);
 }
 
-int results_unpack_exact(const struct results *r, struct bytes *in, struct value *parts,
+int results_unpack_exact(struct results *r, struct bytes *in, struct value *parts,
                          struct bytes *exact)
 {
-    struct value part;
+    struct value part = value_int(0); // stands for the parts of a key without decimals
     uint8_t n;
     int rc = unpack_u8(in, &n);
 
     if (rc < 0 || (n != 0 && n != r->n_key))
         return LEAT_ECORRUPT;
     *exact = *in;
-    for (int i = 0; i < n && rc == 0; i++)
-        rc = unpack_value(in, parts != NULL ? &parts[i] : &part);
+    for (int i = 0; i < r->n_key && rc == 0; i++) {
+        struct value *v = n > 0 && parts != NULL ? &parts[i] : &part;
+
+        rc = n > 0 ? unpack_value(in, v) : 0;
+        if (rc == 0 && (n > 0 || !r->typed_keys))
+            key_spellings_note_part(&r->spellings, i, v);
+    }
     exact->n -= in->n;
     return rc;
 }
 
 // --- results ---
-
-static struct value event_key(const struct results *r, struct value *parts, struct arena *a)
-{
-    struct value_array *array;
-
-    if (r->n_key == 1)
-        return parts[0];
-    array = arena_alloc(a, sizeof(*array));
-    *array = (struct value_array){.n = (size_t)r->n_key, .items = parts};
-    return (struct value){.type = VALUE_ARRAY, .array = array};
-}
 
 struct event results_event(struct results *r, struct value *parts, const void *acc, int64_t start,
                            int64_t end, struct arena *a)

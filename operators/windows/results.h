@@ -10,12 +10,13 @@
 //
 // Keys that a column converts to one value, such as "7.5" and "7.50" in a decimal column, have one
 // row, so they must be one group. They are therefore encoded as that value. Sessions and aggregates
-// over a changelog have stored their encoded keys, and keep the unconverted form.
+// over a changelog have stored their encoded keys, and keep the unconverted form. There, and in a
+// column of type any, several spellings of a key cause a warning (key_spellings.h).
 #ifndef LEAT_OPERATORS_WINDOWS_RESULTS_H
 #define LEAT_OPERATORS_WINDOWS_RESULTS_H
 
+#include "operators/cache/key_spellings.h"
 #include "operators/windows/functions.h"
-#include "runtime/record/logical_type.h"
 
 struct results {
     struct operator *op;
@@ -27,6 +28,7 @@ struct results {
     bool fused;      // the state's rows are those of a table
     bool typed_keys; // the table of a fused state has key columns that convert their values
     enum logical *key_columns; // the column type of each part, if keys are converted; or NULL
+    struct key_spellings spellings;
     // The remaining fields are scratch space, which the operator uses too.
     struct buf key, blob;
     struct arena arena;
@@ -38,6 +40,9 @@ void results_close(struct results *r); // may be called after a failed open
 
 // Encodes the n_key parts into r->key.
 int results_encode(struct results *r, const struct value *parts, struct err *e) LEAT_CHECKED;
+// Gives a key as the table's columns convert it. Returns false if they do not.
+bool results_stored_key(const struct results *r, const struct value *key, struct arena *a,
+                        struct value *out);
 // Encodes the event's key into r->key. LEAT_EKEY when it has none, or one that does not fit.
 int results_key(struct results *r, const struct event *ev, const struct value **parts,
                 struct err *e) LEAT_CHECKED;
@@ -52,7 +57,7 @@ struct value *results_row_parts(struct results *r, struct bytes key, struct byte
 // These two write and read `exact` in a state blob: the number of parts as u8 (n_key or 0), then
 // the parts. When reading, `parts` may be NULL, and `exact` points into `in`.
 void results_pack_exact(const struct results *r, struct bytes exact, struct buf *out);
-int results_unpack_exact(const struct results *r, struct bytes *in, struct value *parts,
+int results_unpack_exact(struct results *r, struct bytes *in, struct value *parts,
                          struct bytes *exact) LEAT_CHECKED;
 
 // The group's present row for changes(), copied into the record's arena.

@@ -557,6 +557,11 @@ static void sessions_close(struct operator *o)
     results_close(&x->r);
 }
 
+static const char *sessions_warning(const struct operator *o)
+{
+    return ((const struct sessions *)o)->r.spellings.warning.text;
+}
+
 const struct operator_type operator_session = {
     .size = sizeof(struct sessions),
     .open = sessions_open,
@@ -571,5 +576,6 @@ const struct operator_type operator_session = {
     .aborted = sessions_aborted,
     .held = sessions_held,
     .shrink = sessions_shrink,
+    .warning = sessions_warning,
     .close = sessions_close,
 };

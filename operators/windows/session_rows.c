@@ -43,7 +43,7 @@ struct front {
     struct bytes exact;
 };
 
-static int unpack_front(const struct sessions *x, struct bytes *in, struct front *f,
+static int unpack_front(struct sessions *x, struct bytes *in, struct front *f,
                         struct value *parts)
 {
     uint8_t version;

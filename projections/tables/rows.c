@@ -711,6 +711,14 @@ static int rows_primary_key(struct tables *tables, int table, const char *const 
     return t->n_pk;
 }
 
+static int rows_collation(struct tables *tables, int table, const char *column, struct arena *a,
+                          const char **out, struct err *e)
+{
+    struct jobfile *jf = container_of(tables, struct jobfile, tables);
+
+    return history_collation(jf->db, &jf->ddl.tables[table], column, a, out, e);
+}
+
 void rows_unload(struct jobfile *jf)
 {
     write_back_unload(jf);
@@ -742,6 +750,7 @@ const struct tables_ops jobfile_tables_ops = {
     .sql = rows_sql,
     .columns = rows_columns,
     .primary_key = rows_primary_key,
+    .collation = rows_collation,
     .required_default = rows_required_default,
     .watch = changes_watch,
     .next_change = changes_next,

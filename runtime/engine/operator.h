@@ -63,6 +63,10 @@ struct operator_type {
     // What an event does to the state of its key, as enum touch_mode. Events of a key wait for a
     // parked one unless both only add. Optional: without it, no state belongs to the event's key.
     unsigned (*touches)(const struct operator *o);
+    // Gives the one form of a key under which the operator keeps all its spellings, so that a
+    // parked record holds them all. Returns false if that is the key itself. Optional.
+    bool (*stored_key)(const struct operator *o, const struct value *key, struct arena *a,
+                       struct value *out);
     // Between records: a parked record that came at the watermark `since` no longer holds the key,
     // so what operator_defers has put off for it is due again. Optional.
     int (*resume)(struct operator *o, const struct value *key, int64_t since, struct err *e);

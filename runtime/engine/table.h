@@ -109,6 +109,9 @@ struct tables_ops {
                    const char *const **types);
     // Names of the primary key's columns.
     int (*primary_key)(struct tables *t, int table, const char *const **names);
+    // Gets the name of a primary key column's collation, in the arena. May be NULL.
+    int (*collation)(struct tables *t, int table, const char *column, struct arena *a,
+                     const char **out, struct err *e);
     // Gets the constant default of a NOT NULL column outside the primary key, or else MISSING. The
     // value lives as long as the tables. May be NULL.
     int (*required_default)(struct tables *t, int table, struct bytes column, struct value *out,

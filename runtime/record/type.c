@@ -378,7 +378,10 @@ static const struct type *either_object(const struct type *a, const struct type 
 static const struct type *either_equal(const struct type *a, const struct type *b,
                                        struct arena *arena)
 {
-    if (a == b || (!type_is_bytes(a) && a->kind != TYPE_ARRAY && a->kind != TYPE_OBJECT))
+    bool scales_differ = a->kind == TYPE_DECIMAL && a->encoded_digits != b->encoded_digits;
+
+    if (a == b ||
+        (!type_is_bytes(a) && a->kind != TYPE_ARRAY && a->kind != TYPE_OBJECT && !scales_differ))
         return a;
 
     struct type *t = arena_alloc(arena, sizeof *t);
@@ -387,6 +390,7 @@ static const struct type *either_equal(const struct type *a, const struct type *
     *t = *a;
     t->kind = b->kind;
     t->binary = a->binary && b->binary;
+    t->encoded_digits = 0;
     t->element = NULL;
     if (a->element != NULL && b->element != NULL && // type_eq has ignored the values of a map
         (a->kind == TYPE_ARRAY || type_eq(a->element, b->element)))

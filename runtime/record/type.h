@@ -33,8 +33,8 @@ struct type {
     bool open;     // whether an object may have fields that are not listed
     bool binary;   // a TYPE_ANY whose values are bytes (type_unchecked_bytes)
     uint8_t precision, scale;
-    // The digits of a second that a schema's encoding has for a time: 3, 6 or 9; 0: not known. Jobs
-    // do not see them, so they count for neither type_eq nor type_print.
+    // What a schema's encoding has, or 0: the digits of a time's second (3, 6 or 9), or 1 more than
+    // the scale of a decimal of precision 0. They count for neither type_eq nor type_print.
     uint8_t encoded_digits;
     const char *name; // "schema reading", "table orders"; NULL for what has none
     const struct type *element;

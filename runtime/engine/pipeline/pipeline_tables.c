@@ -172,6 +172,8 @@ DIRECT(get_at, (m, a, row, e), const struct table_moment *m, struct arena *a, st
        struct err *e)
 DIRECT(sql, (sql, params, a, rows, e), struct bytes sql, const struct value *params,
        struct arena *a, struct value *rows, struct err *e)
+DIRECT(collation, (table, column, a, out, e), int table, const char *column, struct arena *a,
+       const char **out, struct err *e)
 DIRECT(required_default, (table, column, out, e), int table, struct bytes column, struct value *out,
        struct err *e)
 DIRECT(next_change, (a, out, e), struct arena *a, struct table_change *out, struct err *e)
@@ -189,7 +191,7 @@ static int wrap_tap(struct tables *t, struct table_tap *tap, struct err *e)
 // watch, due, expire and expires stay NULL: see pipeline_suits.
 void pipeline_wrap_tables(struct pipeline *p)
 {
-    _Static_assert(sizeof(struct tables_ops) == 17 * sizeof(void *), "wrap every function");
+    _Static_assert(sizeof(struct tables_ops) == 18 * sizeof(void *), "wrap every function");
     WRAP(prepare);
     WRAP(run);
     WRAP(get);
@@ -197,6 +199,7 @@ void pipeline_wrap_tables(struct pipeline *p)
     WRAP(sql);
     WRAP(columns);
     WRAP(primary_key);
+    WRAP(collation);
     WRAP(required_default);
     WRAP(next_change);
     WRAP(tap);

@@ -250,16 +250,36 @@ static void rewind_watermark(const struct tracer *t, uint64_t entity, struct ope
     }
 }
 
-void operator_touch(struct operator *o, const struct value *key, unsigned modes)
+// Finds the form in which the operator keeps a key. Returns false unless that is another entity.
+static bool find_stored_key(struct tracer *t, struct operator *o, const struct value *key,
+                            struct arena *a, struct value *stored)
 {
-    struct tracer *t = o->run->tracer;
-    struct touch *x = t != NULL ? note_key(t, scope_of(t, o->node), key, modes) : NULL;
+    return o->type->stored_key != NULL && o->type->stored_key(o, key, a, stored) &&
+           tracer_entity(t, o->node, stored) != tracer_entity(t, o->node, key);
+}
+
+static void touch_key(struct tracer *t, struct operator *o, const struct value *key, unsigned modes)
+{
+    struct touch *x = note_key(t, scope_of(t, o->node), key, modes);
 
     if (x == NULL || !(modes & TOUCH_DEFERS))
         return;
     rewind_watermark(t, x->entity, o);
     if (t->run->probe != 0)
         note_deferral(t, x, o, key);
+}
+
+// A key is also held as it is spelt, since records that an older release parked hold only that.
+void operator_touch(struct operator *o, const struct value *key, unsigned modes)
+{
+    struct tracer *t = o->run->tracer;
+    struct value stored;
+
+    if (t == NULL)
+        return;
+    touch_key(t, o, key, modes);
+    if (find_stored_key(t, o, key, &t->arena, &stored))
+        touch_key(t, o, &stored, modes);
 }
 
 // Holds back the operator's watermark for all keys, when the affected key cannot be known yet.
@@ -302,8 +322,20 @@ bool operator_may_defer(const struct operator *o)
 bool operator_defers(struct operator *o, const struct value *key, int64_t due, int64_t end)
 {
     struct tracer *t = o->run->tracer;
+    struct value stored;
+    struct arena a;
 
-    return t != NULL && record_locks_defer(t->holds, tracer_entity(t, o->node, key), due, end);
+    if (t == NULL)
+        return false;
+    if (record_locks_defer(t->holds, tracer_entity(t, o->node, key), due, end))
+        return true;
+    arena_init(&a);
+
+    bool defers = find_stored_key(t, o, key, &a, &stored) &&
+                  record_locks_defer(t->holds, tracer_entity(t, o->node, &stored), due, end);
+
+    arena_deinit(&a);
+    return defers;
 }
 
 // --- tracing a record ---

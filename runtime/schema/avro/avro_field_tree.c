@@ -68,8 +68,7 @@ static const struct type *scalar_type(struct walk *w, const struct avro *t)
                                      {BYTES_LIT("millis"), &type_integer}};
         return type_object(w->arena, parts, ARRAY_LEN(parts), false);
     }
-    if (category == AVRO_BIG_DECIMAL ||
-        (category == AVRO_DECIMAL && t->precision > DECIMAL_NARROW_DIGITS))
+    if (category == AVRO_BIG_DECIMAL)
         return &type_decimal;
     if (category != AVRO_DECIMAL)
         return plain[t->kind];
@@ -77,6 +76,8 @@ static const struct type *scalar_type(struct walk *w, const struct avro *t)
     struct type *decimal = arena_zalloc(w->arena, sizeof *decimal);
     *decimal = (struct type){
         .kind = TYPE_DECIMAL, .precision = (uint8_t)t->precision, .scale = (uint8_t)t->scale};
+    if (t->precision > DECIMAL_NARROW_DIGITS)
+        *decimal = (struct type){.kind = TYPE_DECIMAL, .encoded_digits = (uint8_t)(t->scale + 1)};
     return decimal;
 }
 

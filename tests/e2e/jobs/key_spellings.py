@@ -1,0 +1,132 @@
+#!/usr/bin/python3
+# SPDX-License-Identifier: Apache-2.0
+"""Tests that an operator warns if it keeps the spellings of a key apart, and only then."""
+
+import json
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[3]))
+
+from tests.support.raw_kafka import batch
+from tests.support.server import Server, leat, main, until
+
+WARNING = "several spellings"
+BY = ':by "exact and dec(k) or k"'
+COUNT = ':aggregate({ n = count() }, { ttl = "1d" })'
+PROCESS = f'from "in" {BY} :process {{ on = function(v, ctx) ctx.state.n = 1 end }} :to "out"'
+ISO = '"2026-01-01T00:00:00Z"'
+
+
+def counted(column: str) -> str:
+    return f'from "in" {BY} {COUNT} :into(table "t" "key {column} primary key, n integer")'
+
+
+def sessions(column: str) -> str:
+    return f"""from "in" {BY} :window {{ gap = "1m" }} :aggregate {{ n = count() }}
+      :into(table "t" [[key {column}, window_start time, window_end time, n integer,
+                        primary key (key, window_start)]])"""
+
+
+def of_rows(column: str) -> str:
+    return f"""from "in" {{ changelog = true }} {BY} :aggregate {{ n = count() }}
+      :into(table "t" "key {column} primary key, n integer")"""
+
+
+def exact(digits: str) -> str:
+    return f'"{digits}", exact = true'
+
+
+class KeySpellings(unittest.TestCase):
+    def setUp(self) -> None:
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def check(self, job: str, first: str, second: str, warns: bool) -> None:
+        for between in ("", "t:restart()"):
+            path = self.directory / "j.lua"
+            path.write_text(f"""job "j" {{ edition = 4 }} {job}
+              test("it", function(t)
+                t:send("in", {{ k = {first} }}, {{ key = "a" }}) {between}
+                t:send("in", {{ k = {second} }}, {{ key = "b" }})
+                t:advance "2m"
+                t:parked {{}}
+              end)""")
+            with self.subTest(job=job, first=first, second=second, between=between):
+                done = leat("test", path)
+                self.assertIn("1 passed", done.out + done.err)
+                self.assertEqual((done.out + done.err).count(WARNING), int(warns), done)
+
+    def test_a_column_of_type_any(self) -> None:
+        self.check(counted("any"), exact("1.5"), '"1.5"', True)
+        self.check(counted("any"), '"1.50"', exact("1.50"), True)
+        self.check(counted("any"), exact("1.5"), exact("2.25"), False)
+        self.check(counted("any"), '"1.5"', '"1.50"', False)
+        self.check(counted("decimal(9,2)"), exact("1.5"), '"1.50"', False)
+
+    def test_a_collation(self) -> None:
+        self.check(counted("text collate nocase"), '"a"', '"A"', True)
+        self.check(counted("text collate nocase"), '"a"', '"b1"', False)
+        self.check(counted("text collate rtrim"), '"a"', '"a "', True)
+        self.check(counted("text"), '"a"', '"A "', False)
+
+    def test_a_window_without_a_table(self) -> None:
+        job = f'from "in" {BY} :window {{ size = "1m" }} :aggregate {{ n = count() }}'
+        job += ':final() :to "out"'
+        self.check(job, exact("1.5"), "1.5", True)
+        self.check(job, exact("1.5"), exact("1.50"), False)
+
+    def test_sessions_and_changelogs(self) -> None:
+        for job in (sessions, of_rows):
+            self.check(job("decimal(9,2)"), '"1.5"', '"1.50"', True)
+            self.check(job("decimal(9,2)"), '"1.5"', '"01.5"', True)
+            self.check(job("decimal(9,2)"), "1.5", exact("1.5"), True)
+            self.check(job("decimal(9,2)"), '"1.5"', '"12.25"', False)
+            self.check(job("decimal(9,2)"), exact("1.5"), exact("1.50"), False)
+            self.check(job("time"), ISO, "1767225600000", True)
+            self.check(job("time"), ISO, '"2026-01-01T01:00:00+01:00"', True)
+            self.check(job("time"), ISO, '"2026-01-02T10:00:00Z"', False)
+
+    def test_keyed_state(self) -> None:
+        for job in (PROCESS, f'from "in" {BY} :lag {{ before = "k" }} :to "out"'):
+            self.check(job, exact("1.5"), exact("1.50"), True)
+            self.check(job, "7", exact("7"), True)
+            self.check(job, exact("1.5"), exact("2.25"), False)
+            self.check(job, exact("1.50"), exact("2.25"), False)
+
+    def test_the_status(self) -> None:
+        server = Server("--topic", "in=1", command="run")
+        server.args[:0] = [server.file("j.lua", 'job "j" { version = 1 }\n' + PROCESS)]
+        records = [(b"a", json.dumps({"k": k, "exact": True}).encode()) for k in ("1.5", "1.50")]
+        with server, server.connect() as c:
+            self.assertEqual(c.produce("in", 0, batch(records))[0], 0)
+            until("the warning", lambda: WARNING in (server.job("j").get("schema_why") or ""))
+
+    def test_only_an_avro_decimal_without_a_scale_is_reported(self) -> None:
+        wide = {"type": "bytes", "logicalType": "decimal", "precision": 30}
+        types = {
+            "two": wide | {"scale": 2},
+            "three": wide | {"scale": 3},
+            "big": {"type": "bytes", "logicalType": "big-decimal"},
+        }
+        (self.directory / "schemas").mkdir()
+        for name, kind in types.items():
+            schema = {"type": "record", "name": "R", "fields": [{"name": "k", "type": kind}]}
+            (self.directory / f"schemas/{name}.avsc").write_text(json.dumps(schema))
+        for first, second, warns in [
+            ("two", "two", False),
+            ("two", "three", True),
+            ("big", "big", True),
+        ]:
+            path = self.directory / "j.lua"
+            path.write_text(f"""job "j" {{ edition = 4 }}
+              from "a" {{ schema = "{first}" }} :merge(from "b" {{ schema = "{second}" }})
+                :by "k" {COUNT} :into "t" """)
+            with self.subTest(first=first, second=second):
+                done = leat("check", path, cwd=self.directory)
+                self.assertEqual("decimals of any scale" in done.out + done.err, warns, done)
+
+
+if __name__ == "__main__":
+    main()
