@@ -271,6 +271,11 @@ static int64_t by_clock(const struct watermark *m, int64_t now)
     return w > m->w ? w : m->w;
 }
 
+int64_t watermark_by_clock(const struct watermark *m, int64_t now)
+{
+    return m->idle_ms >= 0 ? by_clock(m, now) : m->w;
+}
+
 // by_clock, solved for the clock: so it can be told after a restart as well.
 int64_t watermark_clock_at(const struct watermark *m)
 {

@@ -65,6 +65,8 @@ int64_t watermark_at(const struct watermark *m, int64_t now);
 // Whether a partition turns idle at `now` that has held the source's watermark back from where the
 // records of other partitions would have it.
 bool watermark_released(const struct watermark *m, int64_t now);
+// Returns the watermark that the source would have if it were idle.
+int64_t watermark_by_clock(const struct watermark *m, int64_t now);
 // When the clock moved the source's watermark to where it stands; WATERMARK_NONE: records did.
 int64_t watermark_clock_at(const struct watermark *m);
 // Whether the source never had a record and is idle: then it has no time.

@@ -105,6 +105,7 @@ struct source_progress {
     bool idle;      // all partitions are idle in the primary
     bool same_time; // both versions see the same newest event time
     int64_t w;      // the watermark that the shadow's settings give at the primary's clock
+    int64_t most;   // what they would give if the source were idle
 };
 
 static struct source_progress progress_of(const struct inputs *in, int source)
@@ -127,6 +128,7 @@ static struct source_progress progress_of(const struct inputs *in, int source)
     b.same_time = ours == theirs;
     with_clock.idle_ms = s->plan->idle_ms;
     b.w = b.idle ? watermark_at(&with_clock, in->lead->now) : s->wm.w;
+    b.most = watermark_by_clock(&with_clock, in->lead->now);
     return b;
 }
 
@@ -143,7 +145,10 @@ static bool align(const struct inputs *in, const struct input_part *p,
     if (o != NULL && b->arrived && b->same_time) {
         if (o->read_at != WATERMARK_NONE && o->read_at < w->read_at)
             w->read_at = o->read_at;
-        w->w = max_i64(w->w, publishes ? o->watermark : b->w);
+        // The clock may have advanced a partition that has since woken with another source.
+        int64_t own = max_i64(b->w, min_i64(o->watermark, b->most));
+
+        w->w = max_i64(w->w, publishes ? o->watermark : own);
     }
     return w->idle != was.idle || w->w != was.w || w->read_at != was.read_at;
 }
