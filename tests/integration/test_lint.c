@@ -714,6 +714,8 @@ static void many_paths(void **state)
     static const struct lint list[] = {
         {LOOKUP_AFTER("s:map(function(v) return v.n and v or { id = v.id } end)"), NULL},
         {LOOKUP_AFTER("s:where('n > 1'):merge(s:where('n <= 1'))"), NULL},
+        {JOB "local s = from 'a' for i = 1, 40 do s = s:where('n > 1'):merge(s:where('n <= 1')) "
+               "end s:by 'id' :lag { p = 'n' } :to 'out'", NULL},
         {JOB T "from 'a' :into(t) for i = 1, 40 do "
                "local c = table('c' .. i)('id text primary key references t(id)') "
                "t:changes():into(c) t = c end", NULL},
