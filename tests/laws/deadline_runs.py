@@ -55,7 +55,7 @@ def _run_of(verdict):
     schedule = random_job_input_schedules.backlog if is_backlog else random_job_input_schedules.live
     script = schedule(job)
     script.insert(r.randrange(len(script)), "t:restart()")
-    script += [_expected(inputs, delay, is_backlog), "t:rebuild()"]
+    script += [_expected(inputs, delay, is_backlog), random_job_input_schedules.rebuild_step(job)]
     return Run(job, job.text([*job.lines, BRANCH % (var, delay)]), {"deadlines": script})
 
 

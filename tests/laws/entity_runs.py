@@ -117,8 +117,9 @@ def _run_of(verdict):
     job, lines, checks = changed
     script = random_job_input_schedules.live(job)
     r = random.Random(f"entity {job.recipe.seed}")
-    script.insert(r.randrange(len(script)), r.choice(("t:restart()", "t:rebuild()")))
-    return Run(job, job.text(lines), {"entity": [*script, *checks, "t:rebuild()"]})
+    rebuild = random_job_input_schedules.rebuild_step(job)
+    script.insert(r.randrange(len(script)), r.choice(("t:restart()", rebuild)))
+    return Run(job, job.text(lines), {"entity": [*script, *checks, rebuild]})
 
 
 def compare(engine, verdicts):

@@ -43,6 +43,11 @@ class _Script(list):
         return self
 
 
+def rebuild_step(job):
+    """Returns the step that checks a rebuild. That has no past ticks, so a clock only restarts."""
+    return "t:restart()" if "every" in job.used else "t:rebuild()"
+
+
 def live(job, retry_at=None):
     """Each record is read when it arrives, and the job runs during the pauses."""
     script = _Script(job)
