@@ -379,7 +379,8 @@ static const struct setting settings[] = {
      .about = "Gets the parameters and the state, and calls `ctx:event` or `ctx:reject`. It can "
               "read `ctx.db`, but changes nothing."},
     {SPELLING("params"), .type = "table|leat.Schema",
-     .about = "The parameters by name, with their types as in a schema. Others are refused.",
+     .about = "The parameters by name, with their types as in a schema, or `bytes`. Others are "
+              "refused.",
      .example = ENTITY_EXAMPLE("", "", ENTITY_EXAMPLE_DECIDE)},
     {SPELLING("create"), .type = "boolean",
      .about = "Whether the command creates its entity, which must not exist. An id is generated if "

@@ -281,8 +281,8 @@ static const struct setting settings[] = {
      .example = ENTITY_EXAMPLE("state = { balance = 100 },", "", ENTITY_EXAMPLE_DECIDE)},
     {SETTING("events", SCHEMA, struct plan_entity, events), .flags = SETTING_BY_LUA,
      .type = "table",
-     .about = "For each kind of event, the types of its data as in a schema. They also apply to "
-              "the events that are stored already.",
+     .about = "For each kind of event, the types of its data as in a schema, or `bytes`. They "
+              "also apply to the events that are stored already.",
      .example = ENTITY_EXAMPLE("events = { Opened = { amount = \"decimal(12,2)\" } },", "",
                                ENTITY_EXAMPLE_DECIDE)},
     {SETTING("keep_results", DURATION, struct plan_entity, keep_ms),

@@ -84,7 +84,7 @@ static void put_type(const struct type *t, struct buf *out)
         [TYPE_DECIMAL] = "'type':'string','format':'decimal'",
         [TYPE_NUMBER] = "'type':'number'",
         [TYPE_TEXT] = "'type':'string'",
-        [TYPE_BYTES] = "'type':'string'",
+        [TYPE_BYTES] = "'type':'string','format':'byte'",
         [TYPE_ARRAY] = "'type':'array','items':",
         [TYPE_OBJECT] = "'type':'object'"};
     static const struct route_match no_path;

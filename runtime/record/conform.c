@@ -5,6 +5,7 @@
 // for. Objects and arrays inside are walked once more.
 #include "runtime/record/conform.h"
 
+#include "runtime/base/base64.h"
 #include "runtime/base/datetime.h"
 #include "runtime/base/decimal.h"
 #include "runtime/base/limits.h"
@@ -81,7 +82,7 @@ static void print_wanted(const struct type *t, struct buf *out)
         return;
     case TYPE_TEXT:
     case TYPE_BYTES:
-        buf_append_str(out, "text");
+        buf_append_str(out, t->binary ? "bytes or a string in base64" : "text");
         return;
     default:
         buf_printf(out, "a %s", type_kind_name(t->kind));
@@ -197,6 +198,22 @@ static int check_text(const struct check *c, const struct type *t, struct value 
     if (!numeric_unwrap(&digits) && !value_digits(v, c->arena, &digits))
         return refuse(c, t, v, at);
     *v = digits;
+    *changed = true;
+    return 0;
+}
+
+static int check_bytes(const struct check *c, const struct type *t, struct value *v,
+                       const struct where *at, bool *changed)
+{
+    struct value text = *v;
+    struct bytes data;
+
+    if (v->type == VALUE_BYTES)
+        return 0;
+    if (value_force(&text, c->arena, NULL) != 0 || text.type != VALUE_TEXT ||
+        !base64_read(text.s, c->arena, &data))
+        return refuse(c, t, v, at);
+    *v = (struct value){.type = VALUE_BYTES, .s = data};
     *changed = true;
     return 0;
 }
@@ -384,8 +401,9 @@ static int check_value(const struct check *c, const struct type *t, struct value
     case TYPE_DECIMAL:
         return check_decimal(c, t, v, at, changed);
     case TYPE_TEXT:
-    case TYPE_BYTES:
         return check_text(c, t, v, at, changed);
+    case TYPE_BYTES:
+        return t->binary ? check_bytes(c, t, v, at, changed) : check_text(c, t, v, at, changed);
     case TYPE_ARRAY:
         return value_is_array(v) ? check_array(c, t, v, at, changed) : refuse(c, t, v, at);
     case TYPE_OBJECT:
@@ -428,6 +446,7 @@ bool conform_converts(const struct type *t)
         if (conform_converts(t->fields[i].type))
             return true;
     return t->kind == TYPE_TIME || t->kind == TYPE_DECIMAL ||
+           (t->kind == TYPE_BYTES && t->binary) ||
            (t->kind == TYPE_ARRAY && conform_converts(t->element));
 }
 

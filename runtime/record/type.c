@@ -116,6 +116,11 @@ int type_parse(struct bytes text, struct arena *a, const struct type **out, stru
     *out = t;
     if (find_word(s, &t->kind))
         return 0;
+    if (bytes_eq_str(s, "bytes")) {
+        t->kind = TYPE_BYTES;
+        t->binary = true;
+        return 0;
+    }
     if (bytes_eq_str(s, "time(6)")) {
         t->kind = TYPE_TIME;
         t->scale = TIME_SCALE_MICROS;
@@ -235,7 +240,7 @@ void type_print(const struct type *t, struct buf *out)
         type_print(t->element, out);
         buf_append_byte(out, ']');
     } else {
-        buf_append_str(out, kind_words[t->kind]);
+        buf_append_str(out, t->kind == TYPE_BYTES && t->binary ? "bytes" : kind_words[t->kind]);
     }
     if (t->kind == TYPE_TIME && t->scale > 0)
         buf_printf(out, "(%d)", t->scale);

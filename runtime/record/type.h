@@ -31,7 +31,9 @@ struct type {
     enum type_kind kind;
     bool optional; // in a schema: may be missing or null
     bool open;     // whether an object may have fields that are not listed
-    bool binary;   // a TYPE_ANY whose values are bytes (type_unchecked_bytes)
+    // A TYPE_ANY whose values are bytes (type_unchecked_bytes), or a TYPE_BYTES that a job has
+    // declared, which is printed as "bytes" and takes a string as base64.
+    bool binary;
     uint8_t precision, scale;
     // The digits of a second that a schema's encoding has for a time: 3, 6 or 9; 0: not known. Jobs
     // do not see them, so they count for neither type_eq nor type_print.

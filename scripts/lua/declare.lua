@@ -342,10 +342,15 @@ local size_used = 0
 
 -- Converts "text?", { "text" }, { name = "text" } or a schema to what C reads: { kind = "text" },
 -- { element = ... } or { fields = { { name = ..., type = ... } } }.
-local function field_type(line, path, t, depth)
+local function field_type(line, path, t, depth, of_entity)
   if depth > 30 then fail(line, "in schema: %s is nested too deeply", path) end
   if type(t) == "string" then
     local wrong = host.type(t)
+    if wrong and of_entity and not t:match "^decimal" then
+      wrong = wrong .. "; binary data has the type bytes"
+    elseif not of_entity and t:match "^bytes%??$" then
+      wrong = "only an entity's events and params can declare bytes; write \"text\" for base64"
+    end
     if wrong then fail(line, "in schema: %s: %s", path, wrong) end
     return { kind = t, size = 0, depth = 0 }
   elseif type(t) == "table" and data[t] and data[t].kind == shape then
@@ -357,7 +362,7 @@ local function field_type(line, path, t, depth)
     for k in pairs(t) do
       if k ~= 1 then fail(line, "in schema: %s: a list has one type: { \"text\" }", path) end
     end
-    local element = field_type(line, path .. "[]", t[1], depth + 1)
+    local element = field_type(line, path .. "[]", t[1], depth + 1, of_entity)
     return { element = element, size = element.size + 1, depth = element.depth + 1 }
   end
   local list, size, deepest = {}, 0, 0
@@ -365,7 +370,7 @@ local function field_type(line, path, t, depth)
     if type(name) ~= "string" or name == "" then
       fail(line, "in schema: %s: fields need names: { name = \"text\" }", path)
     end
-    local inner = field_type(line, path .. "." .. name, x, depth + 1)
+    local inner = field_type(line, path .. "." .. name, x, depth + 1, of_entity)
     list[#list + 1] = { name = name, type = inner }
     size = size + 1 + #name // NAME_BYTES_PER_SIZE + inner.size
     if inner.depth > deepest then deepest = inner.depth end

@@ -37,7 +37,7 @@ do
 
   -- Returns the object type with these fields. `what` is their option, and `name` their owner.
   local function object_type(line, word, what, name, fields)
-    local t = field_type(line, name, fields, 0)
+    local t = field_type(line, name, fields, 0, true)
     if t.depth > DEPTH_MAX then
       fail(line, "in %s: %s are nested more than %d levels deep", word, what, DEPTH_MAX)
     end

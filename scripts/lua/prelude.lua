@@ -24,6 +24,15 @@ local function fail(line, text, ...)
   error(string.format("%s:%d: %s", file, line, text), 0)
 end
 
+-- The sandbox's `pairs` refuses keys that have no fixed order. This one names the job's line.
+local sandbox_pairs = pairs
+local function pairs(t)
+  local ok, step, state, first = pcall(sandbox_pairs, t)
+  if ok then return step, state, first end
+  if type(t) ~= "table" then error(step, 0) end
+  fail(line_now(), "a table in a declaration has a key that is neither a string nor an integer")
+end
+
 local function at_load(word)
   if not loading then
     error(word .. " declares something and cannot be used inside a function", 2)

@@ -195,10 +195,11 @@ function wrappers.match(_, d, line, e, ...)
       at_load(":match")
       if type(cases) ~= "table" then fail(line, ":match expects a table of cases") end
       local n = { on = on, cases = {} }
+      local unnamed = "in match: cases are named by the string they match; for a boolean or a "
+          .. 'number, write :match "text(paid)" { ["true"] = ... }'
+      if not pcall(sandbox_pairs, cases) then fail(line, unnamed) end
       for name, action in pairs(cases) do
-        if type(name) ~= "string" then
-          fail(line, "in match: cases are named by the string they match")
-        end
+        if type(name) ~= "string" then fail(line, unnamed) end
         n.cases[#n.cases + 1] = match_case(line, name, action)
       end
       if #n.cases == 0 then fail(line, ":match has no cases") end

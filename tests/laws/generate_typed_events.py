@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A family of jobs: an entity whose commands have a decimal and a time as parameters.
+"""A family of jobs: an entity whose commands have a decimal, a time and bytes as parameters.
 
 The values pass through events into `evolve` and into an aggregate, and must keep their types there.
 That needs edition 4, and an older one must be warned. Other jobs declare their events, or convert
 the values with `dec` and `time`, both of which are right in every edition.
 """
 
+from base64 import b64encode
 from datetime import datetime, timedelta, timezone
 
 import random_job_input_schedules
@@ -37,7 +38,7 @@ def _written_time(r, ms):
     return datetime.fromtimestamp(ms // 1000, timezone(timedelta(hours=hours))).isoformat()
 
 
-def _bookings(job, r):
+def _bookings(job, r, has_seal):
     """Adds the commands to the job's input, and returns their records."""
     balances, records = {}, []
     for i in range(r.randint(5, 12)):
@@ -46,6 +47,8 @@ def _bookings(job, r):
         due = START + r.randint(1, 9) * HOUR
         amount = r.choice((Digits, str))(f"{cents / 100:.2f}")
         params = {"n": i, "amount": amount, "due": _written_time(r, due)}
+        if has_seal:
+            params["seal"] = b64encode(b"\xff" * i).decode()
         balances[key] = balances.get(key, 0) + cents
         if (COMMANDS, i) in job.recipe.dropped:
             continue
@@ -101,13 +104,18 @@ def entity(job, r):
     job.paces.append(random_job_input_schedules.rebuild)
     amount, due = ("dec(%samount)", "time(%sdue)") if way == "by hand" else ("%samount", "%sdue")
     types = f'amount = "decimal({r.choice((12, 12, 24))},2)", due = "time"'
+    has_seal = way != "by hand" and job.language.declares_bytes
+    types += ', seal = "bytes"' * has_seal
     events = f'events = {{ Booked = {{ n = "integer", {types} }} }},' if way == "declared" else ""
     evolved = r.choice((["cents"], ["cents"], ["due"], ["cents", "due"]))
     evolve = " ".join(map(EVOLVE.get, evolved)).format(amount=amount % "e.data.",
                                                        due=due % "e.data.")
-    data = r.choice(("c", "{ n = c.n, amount = c.amount, due = c.due }"))
+    if has_seal:  # base64 has another length, and would spoil the state
+        evolve += " if #e.data.seal ~= e.data.n then s.due = -1 end"
+    seal = ", seal = c.seal" * has_seal
+    data = r.choice(("c", f"{{ n = c.n, amount = c.amount, due = c.due{seal} }}"))
     job.lines.append(ENTITY.format(events=events, evolve=evolve, types=types, data=data))
-    groups = grouped(_bookings(job, r))
+    groups = grouped(_bookings(job, r, has_seal))
     _states(job, groups, evolved)
     _totals(job, r, groups, amount % "data.", due % "data.")
     return Stream("", "entity", {}, [], kind="End")

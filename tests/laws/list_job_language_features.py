@@ -70,6 +70,7 @@ class Language:
             for name, body in re.findall(r"^---@class leat\.(\w+).*\n((?:---.*\n)*)", text, re.M)
         }
         self.declares_events = "events" in dict(self._classes.get("EntityOptions", ()))
+        self.declares_bytes = "as in a schema, or `bytes`" in text
         self._read_functions(text[: text.index("---@class leat.Ctx")])
         for word, options in (("from", "Source"), ("job", "Job"), ("table", "Table")):
             self._add(word, options + "Options")

@@ -192,10 +192,11 @@ static void choose_tags(struct job *j)
 
     const struct plan_command *c = plan_command_with_lost_types(j->plan);
     if (c != NULL)
-        trace_job(TRACE_WARN, j->plan->job,
-                  "topic %s has events without types, so the decimals and times of command %s are "
-                  "strings in new events too: declare the `events` of entity %s in a new version",
-                  source_of(j, x->events)->plan->topic, c->name, c->entity);
+        trace_job(
+            TRACE_WARN, j->plan->job,
+            "topic %s has events without types, so the decimals, times and bytes of command %s "
+            "are strings in new events too: declare the `events` of entity %s in a new version",
+            source_of(j, x->events)->plan->topic, c->name, c->entity);
 }
 
 int job_entities_bound(struct job *j, struct err *e)

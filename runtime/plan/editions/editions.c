@@ -308,12 +308,25 @@ int plan_rule_line(const struct plan *p, enum language_rule rule)
     return edition_rules[rule].affected_line(p, rule);
 }
 
-// Level 1 rejects the setting `edition`, and runs every job under the default edition.
+static bool declares_bytes(const struct type *t)
+{
+    for (size_t i = 0; t != NULL && i < t->n_fields; i++)
+        if (declares_bytes(t->fields[i].type))
+            return true;
+    return t != NULL && (t->kind == TYPE_BYTES || declares_bytes(t->element));
+}
+
+// Level 1 rejects the setting `edition` and the type `bytes`, and runs every job under the default
+// edition.
 int plan_feature_level(const struct plan *p)
 {
     bool uses_editions = p->edition_origin == EDITION_DECLARED || p->edition != EDITION_DEFAULT;
+    const struct plan_commands *commands = plan_commands(p);
     int level = uses_editions ? LEVEL_OF_JOB_LANGUAGE : FEATURE_LEVEL_FIRST;
 
+    for (int i = 0; commands != NULL && i < commands->n; i++)
+        if (declares_bytes(commands->items[i].params.type))
+            level = LEVEL_OF_JOB_LANGUAGE;
     for (int i = 0; i < p->n_nodes; i++) {
         const struct plan_entity *entity = plan_node_entity(&p->nodes[i]);
 

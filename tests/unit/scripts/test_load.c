@@ -254,6 +254,12 @@ static const struct refused refusals[] = {
     {JOB "local s = schema 'x' { a = { b = 'txt' } }",
      "jobs/t.lua:2: in schema: x.a.b: \"txt\" is not a type; the types are text number integer "
      "bool time time(6) decimal(p,s) json any, followed by ? if optional"},
+    {JOB "local s = schema 'x' { a = 'bytes' }",
+     "jobs/t.lua:2: in schema: x.a: only an entity's events and params can declare bytes; ..."},
+    {JOB "local s = schema 'x' { [true] = 'text' }",
+     "jobs/t.lua:2: a table in a declaration has a key that is neither a string nor an integer"},
+    {JOB "from 'a' :match 'paid' { [true] = function() end }",
+     "jobs/t.lua:2: in match: cases are named by the string they match; ..."},
     {JOB "local s = schema 'x' { a = 'decimal(39,2)' }",
      "jobs/t.lua:2: in schema: x.a: a decimal is written decimal(p,s), 1 <= p <= 38 and ..."},
     {JOB "local s = schema 'x' { a = { 'text', 'number' } }",
