@@ -51,9 +51,11 @@ enum fn_outlet {
     OUTLET_PUT,
     OUTLET_PATCH,
     OUTLET_STATE, // at any depth of ctx.state; `to` is BYTES_NULL also for the whole record
+    OUTLET_EVENT, // the data of ctx:event; such a move is never certain
 };
 
-// A field that is copied into a table even if it is null, and is then lost.
+// A field that is copied into a table even if it is null, and is then lost. So is a result that is
+// nil for a null field, as that of lower(v.mail).
 struct fn_null_move {
     enum fn_outlet outlet;
     const char *table;        // the table of the outlet, or NULL

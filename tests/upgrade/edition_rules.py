@@ -198,6 +198,46 @@ class Rules(unittest.TestCase):
                 out = run("check", job(text, settings="edition = 3")).out
                 self.assertEqual("the column rows.x" in " ".join(out.split()), is_warned, out)
 
+    def test_a_computed_null_that_is_lost_gets_a_warning(self):
+        for value, is_warned in (("lower(v.x)", False), ("v.x and v.x:lower()", False),
+                                 ("v.x and v.x:match 'a'", True), ("round(v.x, v.y)", True),
+                                 ("v.x and v.x:match 'a' or nil", False),
+                                 ("round(v.x, v.y) or null", False)):
+            with self.subTest(value):
+                code = f"return {{ id = 1, x = {value} }}"
+                text = f'from "in" :map(function(v) {code} end) :into(rows)'
+                out = run("check", job(text, settings="edition = 3")).out
+                self.assertEqual("the column rows.x" in " ".join(out.split()), is_warned, out)
+
+    def test_one_warning_names_all_lost_nulls(self):
+        text = """from "in" :map(function(v)
+                    if v.k then return { id = 1, a = v.a } end return { id = 1, b = v.b, c = v.d }
+                  end) :into(table "u" [[ id integer primary key, a text, b text, c text ]])"""
+        out = " ".join(run("check", job(text, settings="edition = 3")).out.split())
+        self.assertIn("u.a keeps its old value. A null is also lost from b (u.b), d (u.c).", out)
+
+    def test_a_null_that_an_event_omits_gets_a_warning(self):
+        text = """local e = entity "e" { evolve = function() end }
+                  e:command "set" { params = { x = "%s" }, decide = function(p, s, ctx) %s end }
+                  e:events() %s"""
+        mapped = ":map(function(v) return { id = 1, x = v.data.x%s } end) :into(rows)"
+        copied = 'ctx:event("Set", { x = p.x })'
+        for kind, code, reader, is_warned in (
+                ("integer?", copied, mapped % "", True),
+                ("integer?", copied, ':select { id = "1", "data.x" } :into(rows)', True),
+                ("integer?", 'ctx:event("Set", { x = abs(p.x) })', mapped % "", True),
+                ("integer", copied, mapped % "", False),
+                ("integer?", copied, mapped % " or null", False),
+                ("integer?", copied, ':to "out"', False),
+                ("integer?", f"if p.x then {copied} end", mapped % "", False),
+                ("integer?", 'ctx:event("Set", p)', mapped % "", False),
+                ("integer?", 'ctx:event("Set", with(p, { x = abs(p.x) }))', mapped % "", False),
+                ("integer?", 'ctx:event("Set", { x = p.x or null })', mapped % "", False),
+                ("integer?", 'ctx:event("Set", { y = p.x })', mapped % "", False)):
+            with self.subTest(kind=kind, code=code, reader=reader):
+                out = run("check", job(text % (kind, code, reader), settings="edition = 4")).out
+                self.assertEqual("the event omits it" in " ".join(out.split()), is_warned, out)
+
     def test_a_function_that_is_too_large_to_rewrite_loads(self):
         def names(prefix):
             return ", ".join(f"{prefix}{i}" for i in range(127))

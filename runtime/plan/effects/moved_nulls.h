@@ -16,8 +16,8 @@ struct null_fate {
     struct bytes column;
 };
 
-// `m` belongs to a function of the node. A null is restored only if that changes a column, and no
-// column refuses it.
+// `m` belongs to a function of the node, or to the `decide` of one of that entity's commands. A
+// null is restored only if that changes a column, and no column refuses it.
 struct null_fate plan_null_fate(struct plan *p, struct plan_node *n, const struct fn_null_move *m);
 
 #endif

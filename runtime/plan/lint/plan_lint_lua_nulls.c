@@ -129,49 +129,132 @@ static bool may_keep_other(const struct column_search *s, const struct fn_null_m
                                                         t->open || type_field(t, m->to) != NULL));
 }
 
-static void warn_of_column(const struct column_search *s, const struct fn_null_move *m,
-                           struct null_fate fate)
+// The nulls that one function loses. Its warning explains the first, and lists the others.
+struct losses {
+    const struct fn_null_move *first;
+    struct null_fate fate;
+    struct buf columns; // struct null_fate
+    struct buf others;  // the sentence that lists them
+};
+
+static void add_loss(struct losses *l, const struct fn_null_move *m, struct null_fate fate)
 {
+    for (size_t at = 0; at < l->columns.n; at += sizeof fate) {
+        struct null_fate seen;
+
+        memcpy(&seen, l->columns.p + at, sizeof seen);
+        if (strcmp(seen.table, fate.table) == 0 && bytes_eq(seen.column, fate.column))
+            return;
+    }
+    buf_append(&l->columns, &fate, sizeof fate);
+    if (l->first == NULL) {
+        l->first = m;
+        l->fate = fate;
+    } else if (!bytes_is_null(m->from) && !bytes_is_null(m->to)) {
+        buf_printf(&l->others, "%s %.*s (%s.%.*s)",
+                   l->others.n == 0 ? ". A null is also lost from" : ",", BYTES_FMT(m->from),
+                   fate.table, BYTES_FMT(fate.column));
+    }
+}
+
+static void losses_deinit(struct losses *l)
+{
+    buf_deinit(&l->columns);
+    buf_deinit(&l->others);
+}
+
+static void warn_of_columns(const struct column_search *s, struct losses *l)
+{
+    const struct fn_null_move *m = l->first;
+    struct null_fate fate = l->fate;
+
     if (bytes_is_null(m->from) || bytes_is_null(m->to))
         plan_warn(s->plan, s->node->line,
                   "in %s: the function copies fields under computed names and drops those that are "
-                  "null, so the column %s.%.*s keeps its old value. Start from copy(v), which "
+                  "null, so the column %s.%.*s keeps its old value%s. Start from copy(v), which "
                   "keeps nulls, or write out[name] = v[name] or null without pairs (law 1)",
-                  plan_node_word(s->node), fate.table, BYTES_FMT(fate.column));
+                  plan_node_word(s->node), fate.table, BYTES_FMT(fate.column),
+                  buf_cstr(&l->others));
     else
-        plan_warn(s->plan, s->node->line,
-                  "in %s: if the %sfield %.*s is null, %s, and the column %s.%.*s %s. Write %.*s = "
-                  "... or null to clear the column, or %.*s = ... or nil to keep it (law 1)",
-                  plan_node_word(s->node), m->is_stored ? "stored " : "", BYTES_FMT(m->from),
-                  fate.is_restored ? "with() changes nothing" : "the function drops it", fate.table,
-                  BYTES_FMT(fate.column),
-                  fate.is_restored ? "gets any value that its first argument has"
-                                   : "keeps its old value",
-                  BYTES_FMT(m->to), BYTES_FMT(m->to));
+        plan_warn(
+            s->plan, s->node->line,
+            "in %s: if the %sfield %.*s is null, %s, and the column %s.%.*s %s%s. Write %.*s = "
+            "... or null to clear the column, or %.*s = ... or nil to keep it (law 1)",
+            plan_node_word(s->node), m->is_stored ? "stored " : "", BYTES_FMT(m->from),
+            fate.is_restored ? "with() changes nothing" : "the function drops it", fate.table,
+            BYTES_FMT(fate.column),
+            fate.is_restored ? "gets any value that its first argument has" : "keeps its old value",
+            buf_cstr(&l->others), BYTES_FMT(m->to), BYTES_FMT(m->to));
 }
 
 static void lint_columns(void *arg, struct fn *f)
 {
     const struct column_search *s = arg;
     const struct fn_facts *facts = fn_facts(f);
+    struct losses l = {.columns = BUF_EMPTY, .others = BUF_EMPTY};
 
     for (size_t i = 0; i < facts->n_null_moves; i++) {
         const struct fn_null_move *m = &facts->null_moves[i];
         struct null_fate fate = plan_null_fate(s->plan, s->node, m);
 
-        if (fate.table != NULL && (!fate.is_restored || may_keep_other(s, m)) &&
-            (m->is_stored ? may_be_stored_null(*s, m, fate) : may_be_null(s, m))) {
-            warn_of_column(s, m, fate);
-            return;
-        }
+        if (m->outlet != OUTLET_EVENT && fate.table != NULL &&
+            (!fate.is_restored || may_keep_other(s, m)) &&
+            (m->is_stored ? may_be_stored_null(*s, m, fate) : may_be_null(s, m)))
+            add_loss(&l, m, fate);
     }
+    if (l.first != NULL)
+        warn_of_columns(s, &l);
+    losses_deinit(&l);
+}
+
+static bool is_optional_parameter(const struct type *t, const struct fn_null_move *m)
+{
+    for (size_t i = 0; i < m->n_path && t != NULL && !t->optional; i++) {
+        if (!type_is_known(t))
+            return true;
+        t = t->kind == TYPE_OBJECT ? type_member(t, m->path[i]) : NULL;
+    }
+    return t != NULL && t->optional;
+}
+
+// A stored event keeps its form, so its null is not restored. A new entity has no old values.
+static void lint_command(struct plan *p, const struct plan_command *c)
+{
+    const struct fn_facts *facts = fn_facts(c->decide);
+    int entity = plan_entity_find(p, bytes_str(c->entity));
+    struct losses l = {.columns = BUF_EMPTY, .others = BUF_EMPTY};
+
+    for (size_t i = 0; i < facts->n_null_moves && entity >= 0 && !c->create; i++) {
+        const struct fn_null_move *m = &facts->null_moves[i];
+
+        if (m->outlet != OUTLET_EVENT || !is_optional_parameter(c->params.type, m))
+            continue;
+
+        struct null_fate fate = plan_null_fate(p, &p->nodes[entity], m);
+        if (fate.table != NULL)
+            add_loss(&l, m, fate);
+    }
+    if (l.first != NULL)
+        plan_warn(
+            p, c->line,
+            "in command %s: if the parameter %.*s is null, the event omits it, and the column "
+            "%s.%.*s keeps its old value%s. Give ctx:event the parameters themselves, which "
+            "keep their nulls, or write %.*s = ... or null to clear the column, or %.*s = ... "
+            "or nil to keep it (law 1)",
+            c->name, BYTES_FMT(l.first->from), l.fate.table, BYTES_FMT(l.fate.column),
+            buf_cstr(&l.others), BYTES_FMT(l.first->to), BYTES_FMT(l.first->to));
+    losses_deinit(&l);
 }
 
 void plan_lint_nulls(struct plan *p)
 {
+    const struct plan_commands *commands = plan_commands(p);
+
     for (int i = 0; i < p->n_nodes; i++) {
         lint_node(p, i);
         plan_node_fns(&p->nodes[i], lint_columns,
                       &(struct column_search){.plan = p, .node = &p->nodes[i]});
     }
+    for (int i = 0; commands != NULL && i < commands->n; i++)
+        lint_command(p, &commands->items[i]);
 }

@@ -172,7 +172,7 @@ struct analysis {
 
     // What was found. Names are sets of ATOM_TEXT, with ATOM_SCALAR for a computed one.
     struct values fields_read, fields_tested, tables_read, tables_written, methods;
-    struct values returned, emitted, emit_options, states, escaped;
+    struct values returned, emitted, emit_options, events, states, escaped;
     struct values written_emit_options; // those that are not passed on from `...` or a call
     struct built *built;
     struct built foreign; // takes the assignments to tables that the function has not built
@@ -262,6 +262,13 @@ struct values nulls_field(struct analysis *x, const struct atom *of, struct byte
 struct values nulls_skipped(struct analysis *x, struct values v);
 // Notes that `v` is tested for nil. Returns its fields that stand for their own nil, if any.
 struct values nulls_test(struct analysis *x, struct values v);
+// Like nulls_test, for a test of truth. The fields are marked as known to be nil or false.
+struct values nulls_falsy(struct analysis *x, struct values v);
+// Returns the result of the library's function `name`, given what a model has found.
+struct values nulls_result(struct analysis *x, const struct call *c, struct bytes name,
+                           struct values result);
+// Returns the string library's function for a method that never returns nil, or else nothing.
+struct values nulls_method(struct analysis *x, struct values key);
 // Returns `v` after its paths have met those of `other`, and its field `name`, if any, is assigned.
 struct values nulls_assigned(struct analysis *x, struct values v, struct values other,
                              struct bytes name);

@@ -105,6 +105,8 @@ static struct results call_ctx(struct analysis *x, const struct call *c, struct 
     } else {
         store_arguments(x, &c->arguments);
     }
+    if (x->follows_nulls && bytes_eq_str(method, "event"))
+        values_add(x, &x->events, list_at(&c->arguments, 2));
     return (struct results){nil, nil};
 }
 
@@ -215,7 +217,8 @@ static struct results call_atom(struct analysis *x, const struct call *c, struct
         return call_db(x, c, callee);
     case ATOM_LIBRARY:
     case ATOM_SCALAR:
-        return library_call(x, c, callee->name);
+        r = library_call(x, c, callee->name);
+        return (struct results){nulls_result(x, c, callee->name, r.first), r.rest};
     case ATOM_FILE_TABLE:
     case ATOM_BUILT: // by __call
         call_escape(x, values_of(x, *callee));

@@ -245,9 +245,12 @@ struct values index_method(struct analysis *x, struct values table, struct value
     unsigned scalars =
         ATOM_FIELD | ATOM_RECORD | ATOM_SOURCE | ATOM_TEXT | ATOM_NUMBER | ATOM_SCALAR;
     struct values v = index_get(x, values_without(x, table, table.kinds & scalars), key);
+    struct values method = nulls_method(x, key);
 
     x->string_operands |= table.kinds;
-    return table.kinds & scalars ? values_with(x, v, ATOM_SCALAR) : v;
+    if (!(table.kinds & scalars))
+        return v;
+    return method.n > 0 ? values_join(x, v, method) : values_with(x, v, ATOM_SCALAR);
 }
 
 // --- assignments ---

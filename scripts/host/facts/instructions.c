@@ -120,7 +120,7 @@ static void test_truth(struct run *s, struct instruction in)
     struct values falsy = values_only(s->x, s->r[r].value, ATOMS_FALSY);
     struct values truthy = values_without(s->x, s->r[r].value, ATOMS_FALSY);
 
-    falsy = values_join(s->x, falsy, nulls_test(s->x, truthy));
+    falsy = values_join(s->x, falsy, nulls_falsy(s->x, truthy));
     branch(s, r, in.k ? falsy : truthy, in.k ? mark_never_nil(s->x, truthy) : falsy);
     s->r[in.a].value = s->r[r].value;
 }

@@ -4,13 +4,14 @@
 // its own (analysis.follows_nulls), which differs in three ways:
 //
 //   - A field of the record has its whole path, and stands for its own nil. So ATOM_NIL is a nil
-//     that has another cause.
+//     that has another cause. The field also stands for the nil that `lower` gives for it.
 //   - A field at any depth of ctx.state or of a row has the parent ATOM_STORED.
 //   - The `number` of an ATOM_BUILT has a bit for each of the table's fields that has been assigned
 //     on every path to this place.
 #include "scripts/host/facts/analysis.h"
 
 enum { FIELD_BITS = 63, PATH_MAX_NAMES = 8, NESTED_OUTLETS_MAX = 3 };
+enum { KNOWN_FALSY = -1 }; // the `number` of a field that a test has found to be nil or false
 
 // --- while the function runs ---
 
@@ -65,7 +66,7 @@ static struct values nulls_possible(struct analysis *x, struct values v)
     struct values fields = {0};
 
     for (size_t i = 0; x->follows_nulls && i < v.n; i++)
-        if (v.atoms[i]->kind == ATOM_FIELD && v.atoms[i]->number == 0)
+        if (v.atoms[i]->kind == ATOM_FIELD && v.atoms[i]->number <= 0)
             fields = values_join(x, fields, values_of(x, *v.atoms[i]));
     return fields;
 }
@@ -77,6 +78,72 @@ struct values nulls_test(struct analysis *x, struct values v)
     for (size_t i = 0; i < fields.n; i++)
         values_add(x, &x->fields_tested, test_of(x, fields.atoms[i]));
     return fields;
+}
+
+struct values nulls_falsy(struct analysis *x, struct values v)
+{
+    struct values fields = nulls_test(x, v), marked = {0};
+
+    for (size_t i = 0; i < fields.n; i++) {
+        struct atom field = *fields.atoms[i];
+
+        field.number = KNOWN_FALSY;
+        marked = values_join(x, marked, values_of(x, field));
+    }
+    return marked;
+}
+
+static bool is_listed(struct bytes name, const char *const *list)
+{
+    while (*list != NULL && !bytes_eq_str(name, *list))
+        list++;
+    return *list != NULL;
+}
+
+static const char *const never_nil[] = {"stringformat", "stringgsub",  "stringlen",
+                                        "stringlower",  "stringrep",   "stringreverse",
+                                        "stringsub",    "stringupper", NULL};
+
+struct values nulls_method(struct analysis *x, struct values key)
+{
+    if (!x->follows_nulls || key.n != 1 || key.kinds != ATOM_TEXT)
+        return (struct values){0};
+
+    struct bytes name =
+        bytes_str(arena_printf(x->arena, "string%.*s", BYTES_FMT(key.atoms[0]->name)));
+    return is_listed(name, never_nil) ? values_named(x, ATOM_LIBRARY, name) : (struct values){0};
+}
+
+// The functions in both lists return nil if their first argument is nil, and never a table.
+struct values nulls_result(struct analysis *x, const struct call *c, struct bytes name,
+                           struct values result)
+{
+    static const char *const only_for_nil[] = {
+        "abs",         "base64", "ceil",     "contains", "ends",        "floor",
+        "format_time", "hash",   "hex",      "hour",     "int",         "iso",
+        "len",         "lower",  "matches",  "num",      "regexp_like", "regexp_replace",
+        "replace",     "round",  "sha256",   "starts",   "substr",      "text",
+        "time",        "trunc",  "unbase64", "unhex",    "upper",       "utf8len",
+        "weekday",     NULL};
+    static const char *const also_for_others[] = {"regexp_extract", "tonumber", NULL};
+    const unsigned nils = ATOM_NIL | ATOM_NULL | ATOM_OTHER;
+
+    if (!x->follows_nulls || result.n == 0)
+        return result;
+    if (is_listed(name, never_nil))
+        return values_without(x, result, ATOMS_FALSY);
+    if (!is_listed(name, only_for_nil) && !is_listed(name, also_for_others))
+        return result;
+
+    struct values first = list_at(&c->arguments, 0), fields = nulls_possible(x, first);
+    bool has_other_cause = is_listed(name, only_for_nil)
+                               ? (first.kinds & nils) != 0
+                               : values_without(x, first, ATOM_FALSE).n > fields.n;
+
+    for (int i = 1; i < c->arguments.n; i++)
+        has_other_cause |= (c->arguments.items[i].kinds & nils) != 0 ||
+                           nulls_possible(x, c->arguments.items[i]).n > 0;
+    return values_join(x, has_other_cause ? result : values_without(x, result, ATOM_NIL), fields);
 }
 
 static int64_t bit_of(const struct built *t, struct bytes name)
@@ -278,14 +345,22 @@ static void add_move(const struct outlet *o, struct bytes name)
         m.to = bytes_str(arena_printf(o->arena, "%s%.*s", o->prefix, BYTES_FMT(name)));
     m.is_certain =
         keep_path(from, &m, o->arena) && h.is_certain && !(h.value.kinds & (ATOM_NIL | ATOM_OTHER));
-    for (size_t i = 0; i < fields.n; i++)
+
+    // A test means that the function handles the null, unless it stores the nil, as `and` does.
+    bool is_handled = is_tested(x, from);
+    bool is_in_place = m.n_path == 1 && bytes_eq(m.from, name);
+    for (size_t i = 0; i < fields.n; i++) {
         m.is_certain = m.is_certain && is_on_path(fields.atoms[i], from);
-    if (!is_tested(x, from)) {
-        m.keeps_of_record =
-            (h.bases.kinds & ATOM_RECORD) && !(m.n_path == 1 && bytes_eq(m.from, name));
+        if (fields.atoms[i]->number == KNOWN_FALSY && is_same_path(fields.atoms[i], from))
+            is_handled = false;
+    }
+    if (m.outlet == OUTLET_EVENT && is_in_place && (h.bases.kinds & ATOM_RECORD))
+        return;
+    if (!is_handled) {
+        m.keeps_of_record = (h.bases.kinds & ATOM_RECORD) && !is_in_place;
         m.keeps_of_other = (h.bases.kinds & ~(unsigned)ATOM_RECORD) != 0;
     }
-    if (m.is_certain || !is_tested(x, from))
+    if (m.is_certain || !is_handled)
         buf_append(o->moves, &m, sizeof m);
 }
 
@@ -407,6 +482,9 @@ void nulls_find(struct arena *scratch, struct atom function, struct buf *moves, 
     add_outlet(o, x.emitted);
     add_table_outlets(o);
     add_state_outlet(o);
+    o.like.outlet = OUTLET_EVENT;
+    o.is_open = true;
+    add_outlet(o, x.events);
     if (analysis_gave_up(&x))
         moves->n = 0;
 }

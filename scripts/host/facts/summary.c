@@ -126,7 +126,8 @@ static void find_null_moves(const struct reachable *r, struct fn_facts *facts, s
     bool has_field = false;
 
     for (size_t i = 0; i < facts->n_moves; i++)
-        has_field |= facts->moves[i].kind != MOVE_COMPUTED || facts->moves[i].is_stored;
+        has_field |= facts->moves[i].kind != MOVE_COMPUTED || facts->moves[i].is_stored ||
+                     facts->moves[i].sources.n > 0;
     if (has_field || has_constant(facts, "state"))
         nulls_find(r->arena, r->function, &moves, a);
     facts->n_null_moves = moves.n / sizeof *facts->null_moves;
