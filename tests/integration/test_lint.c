@@ -633,6 +633,14 @@ static void table_reads(void **state)
         {JOB T "{ history = '1d' } local a = from 'a' a:into(t) "
                "a:join(t, { on = 'id', as = 'x', at = '$time', wait = '1m' }) :to 'o'",
          NULL},
+        {JOB T "{ history = '1d' } from 'b' { changelog = true } :into(t) from 'a' "
+               ":join(t, { as = 'x', at = '$time', wait = '1m' }) "
+               ":join(from 'c', { as = 'y', within = '1m' }) :to 'o'",
+         "its partners here may expire"},
+        {JOB T "{ history = '1d' } from 'b' { changelog = true } :into(t) from 'a' "
+               ":join(from 'c', { as = 'y', within = '1m' }) "
+               ":join(t, { as = 'x', at = '$time', wait = '1m' }) :to 'o'",
+         NULL},
         {JOB T TTL SQL, "it sees expired rows"},
         {"job 'x' { errors = { park = 'record' } }" T SQL, NULL},
     };

@@ -16,6 +16,7 @@ struct drivers {
     bool last_is_fixed;                     // which record of a key comes last is deterministic
     const struct plan_node *latest;         // an upstream `changes { latest = true }`, or NULL
     const struct plan_node *regrouped; // a node that has replaced the key since a sort, or NULL
+    const struct plan_node *waited;    // an upstream temporal join with `wait`, or NULL
 };
 
 static struct drivers single_driver(const struct plan_node *n)
@@ -35,6 +36,7 @@ static struct drivers drivers_merged(struct drivers a, struct drivers b)
     a.last_is_fixed = same && a.last_is_fixed && b.last_is_fixed;
     a.latest = a.latest != NULL ? a.latest : b.latest;
     a.regrouped = a.regrouped != NULL ? a.regrouped : b.regrouped;
+    a.waited = a.waited != NULL ? a.waited : b.waited;
     return a;
 }
 
@@ -60,6 +62,8 @@ static struct drivers drivers_of_output(const struct plan_node *n, enum plan_por
     if (n->kind == NODE_BY && n->effects->of.key == KEY_REPLACED && in.second == NULL &&
         plan_node_sorts(in.first))
         in.regrouped = n;
+    if (plan_node_has(n, TRAIT_AS_OF) && n->traits.waits != NULL)
+        in.waited = n;
     if (n->kind == NODE_CHANGES) {
         in.last_is_fixed = true;
         in.latest = n->changes.latest ? n : in.latest;
@@ -155,6 +159,21 @@ static void lint_released(struct plan *p, struct plan_node *n, struct drivers in
             p, n->line,
             "in dedupe: records that are blocked upstream by a parked record may arrive after "
             "their ids have expired. Dedupe before the operator that blocks them (law 3)");
+}
+
+// A retried record gives up its keys when it begins to wait for a table. A window then counts it as
+// late, but its partners in a join and its key's timers go on without it.
+static void lint_waiting_retry(struct plan *p, const struct plan_node *n, struct drivers in)
+{
+    bool joins = n->n_inputs > 1 && plan_node_has(n, TRAIT_COUNTS_LATE);
+
+    if (in.waited != NULL && p->errors.park == PARK_KEY &&
+        (joins || (has_timers(n) && !plan_node_has(n, TRAIT_DEADLINES))))
+        plan_warn(p, n->line,
+                  "in %s: while a retried record waits in the join on line %d, %s. Look the table "
+                  "up after this operator (law 3)",
+                  plan_node_word(n), in.waited->line,
+                  joins ? "its partners here may expire" : "the timers of its key may fire");
 }
 
 // --- tables ---
@@ -281,6 +300,7 @@ void plan_lint_arrival(struct plan *p)
         }
         lint_operator(p, n, of[i]);
         lint_released(p, &p->nodes[i], of[i]);
+        lint_waiting_retry(p, n, of[i]);
         for (int t = 0; t < p->n_tables; t++) {
             lint_requeued(p, of, i, t);
             lint_timer_rows(p, of, i, t);
