@@ -50,7 +50,7 @@
                   " VALUES (?1, ?2, ?3, ?4, ?5, ?6)")                                              \
     X(RULING_REPLACE, "DELETE FROM _leat_rulings WHERE topic = ?1 AND done_at IS NULL"             \
                       " AND (what = 'resume') = ?2")                                               \
-    X(RULING_GET, "SELECT id, what, from_offset FROM _leat_rulings WHERE topic = ?1"               \
+    X(RULING_GET, "SELECT id, what, from_offset, at FROM _leat_rulings WHERE topic = ?1"           \
                   " AND done_at IS NULL AND (what = 'resume') = ?2")                               \
     X(RULING_DONE, "UPDATE OR ABORT _leat_rulings SET done_at = ?2, result = ?3 WHERE id = ?1")    \
     X(OUTBOX_EARLIER, "SELECT id, key, partition, batch_no FROM _leat_unbatched WHERE topic = ?1"  \

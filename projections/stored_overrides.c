@@ -66,6 +66,7 @@ int ruling_get(struct store *store, bool output, const char *topic, struct rulin
     rc = db_next(s, e);
     if (rc == 1) {
         *out = (struct ruling){.id = db_column_int(s, 0),
+                               .at = db_column_int(s, 3),
                                .from = db_column_type(s, 2) == DB_NULL ? RULING_FROM_HERE
                                                                        : db_column_int(s, 2)};
         while (out->kind < ARRAY_LEN(kinds) &&

@@ -172,6 +172,7 @@ struct ruling {
     enum ruling_kind kind;
     struct bytes topic, reason, who;
     int64_t from;
+    int64_t at; // the time of the request; set by ruling_get
 };
 
 // The topic that has the name now.

@@ -97,6 +97,15 @@ static int64_t truncated_at(struct source_partition *log, const struct store_off
         log, &(struct source_place){.next = next, .epoch = was->epoch, .mark = was->mark});
 }
 
+// Identifies a request for the source, which remembers it for longer than the job's database may
+// exist. The row id alone is used again in a new version and after a restore.
+static int64_t request_of(const struct ruling *r)
+{
+    enum { ID_BITS = 20 };
+
+    return (int64_t)(((uint64_t)r->at << ID_BITS) + (uint64_t)r->id);
+}
+
 struct repositioning {
     const struct override_context *c;
     const struct ruling *ruling; // the administrator's override; NULL for on_gap = "skip"
@@ -208,7 +217,7 @@ static int reposition_all(struct repositioning *p, struct err *e)
     int rc;
 
     if (p->ruling != NULL && ops->forget != NULL) // clear the source's remembered error
-        ops->forget(p->c->source, p->stored_offsets.topic, p->ruling->id);
+        ops->forget(p->c->source, p->stored_offsets.topic, request_of(p->ruling));
     rc = ops->topic(p->c->source, p->stored_offsets.topic, &p->topic, e);
     if (rc == 0)
         rc = p->c->store->ops->offsets(p->c->store, collect_offset, &p->stored_offsets, e);
@@ -268,7 +277,7 @@ static int announce_overrides(const struct override_context *c, struct err *e)
         if (rc < 0)
             return rc;
         if (rc == 1)
-            c->source->ops->forget(c->source, n->source.topic, r.id);
+            c->source->ops->forget(c->source, n->source.topic, request_of(&r));
     }
     return 0;
 }

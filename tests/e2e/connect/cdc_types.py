@@ -302,6 +302,28 @@ class Types(unittest.TestCase):
         resume("u")
         self.expect("select a, b from t, u", (None, None))
 
+    def test_a_resume_counts_although_its_row_id_was_used_before(self) -> None:
+        resume = ("inputs", "resume", "j", "t", "--reason", "x", "--data")
+        self.app.sql("create table t (id int primary key, a int); insert into t values (1, 5);"
+                     "create table u (id int primary key, b int); insert into u values (1, 6)")
+        self.start("""rows "t" :into(table "t" "id integer primary key, a integer")
+                      rows "u" :into(table "u" "id integer primary key, b integer")""")
+        self.expect("select a, b from t, u", (5, 6))
+        self.server.terminate()
+        self.app.sql("alter table t drop a; alter table u drop b")
+        self.server.start()
+        self.server.wait_job("j", lambda job: "the column a," in job["why"])
+        leat(*resume, self.server.data)
+        self.server.wait_job("j", lambda job: "the column b," in job["why"])
+
+        # As if the job's database had been restored from an earlier backup.
+        self.server.terminate()
+        with closing(sqlite3.connect(Path(self.server.data) / "jobs/j/1.db")) as db, db:
+            db.execute("delete from _leat_rulings")
+        leat(*resume, self.server.data)
+        self.server.start()
+        self.expect("select a, b from t, u", (None, None))
+
     def test_a_version_that_uses_a_lost_column_does_not_take_over_unnoticed(self) -> None:
         def command(*args: str, code: int = 0) -> str:
             done = leat(*args, "--data", self.server.data, code=code)
