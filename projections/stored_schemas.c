@@ -6,7 +6,7 @@
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
 
-// Binds the parameters of both statements: ?1 id, ?2 guid, ?3 subject, ?4 text, ?5 version.
+// Binds the parameters of each statement: ?1 id, ?2 guid, ?3 subject, ?4 text, ?5 version.
 static void bind_schema(struct db_stmt *s, const struct store_schema *x)
 {
     db_bind_int(s, 1, x->id);
@@ -28,6 +28,28 @@ static void write_parts(const struct schema_text *t, struct buf *out)
     json_put_close(out, ']');
 }
 
+// A row of _leat_schemas has one subject and version. If the schema has others, their entries in
+// _leat_meta, with names of this form, hold its id.
+#define OTHER_VERSION "'schema:%s:%d'"
+
+// Saves the subject and version that `x` is about to replace in its row.
+static int keep_other_version(struct db *db, const struct store_schema *x, struct err *e)
+{
+    static const char sql[] =
+        "REPLACE INTO _leat_meta SELECT printf(" OTHER_VERSION ", subject, version), id"
+        " FROM _leat_schemas WHERE id = ?1 AND subject NOTNULL AND version NOTNULL"
+        " AND (subject <> ?3 OR version <> nullif(?5, 0))";
+    struct db_stmt *s;
+    int rc = db_prepare(db, sql, &s, e);
+
+    if (rc != 0)
+        return rc;
+    bind_schema(s, x);
+    rc = db_run(s, e);
+    db_stmt_free(s);
+    return rc < 0 ? rc : 0;
+}
+
 int schema_keep(struct store *store, const struct store_schema *x, struct err *e)
 {
     static const char sql[] =
@@ -40,6 +62,8 @@ int schema_keep(struct store *store, const struct store_schema *x, struct err *e
     struct db_stmt *s;
     int rc = jf_inside(jf, e);
 
+    if (rc == 0)
+        rc = keep_other_version(jf->db, x, e);
     if (rc == 0)
         rc = db_prepare(jf->db, sql, &s, e);
     if (rc != 0)
@@ -119,7 +143,10 @@ int stored_schemas_find(const char *path, const struct store_schema *like, struc
 {
     static const char sql[] = "SELECT id, version, schema, subject, type, parts FROM _leat_schemas"
                               " WHERE id = ?1 OR guid = ?2"
-                              " OR (subject = ?3 AND (schema = ?4 OR version = ?5))";
+                              " OR (subject = ?3 AND (schema = ?4 OR version = ?5))"
+                              " UNION ALL SELECT id, ?5, schema, ?3, type, parts FROM _leat_schemas"
+                              " JOIN _leat_meta ON value = id"
+                              " WHERE name = printf(" OTHER_VERSION ", ?3, ?5)";
     struct db_stmt *s = NULL;
     struct db *db;
     bool found = false;

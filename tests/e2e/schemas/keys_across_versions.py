@@ -90,7 +90,7 @@ class NewerWriters(unittest.TestCase):
     """The job keeps the first version of the key's schema while the producer uses newer ones."""
 
     def start(self, schema, kind="AVRO", env=None):
-        self.server = Server("--topic", "accounts=1", command="run", env=env)
+        self.server = Server("--topic", "accounts=1", "--topic", "others=1", command="run", env=env)
         self.job = self.server.file("job.lua", JOB)
         self.server.args.insert(0, self.job)
         self.enterContext(self.server)
@@ -162,6 +162,23 @@ class NewerWriters(unittest.TestCase):
         self.key_with_default("west", subject="a-key")  # so its id does not tell its version
         self.send(framed(first, encode(NARROW, {"id": 7})), self.key_with_default("west"))
         self.check((1, 1), 'field "bank", whose default has changed')
+        self.check_replay()
+
+    def test_a_replay_knows_a_default_that_two_key_subjects_share(self):
+        self.start(NARROW)
+        self.registry.register("others-key", NARROW)
+        self.registry.call("PUT", "/config/others-key", {"compatibility": "NONE"})
+        Path(self.job).write_text(JOB + """
+            from "others" { changelog = true, key_schema = "others-key" }
+              :into(table "others" [[ owner text primary key ]])""")
+        leat("reload", "bank", "-d", self.server.data)
+        for topic in "accounts", "others":
+            self.key_with_default("main", subject=f"{topic}-key")
+            key = self.key_with_default("west", subject=f"{topic}-key")
+            with self.server.connect() as c:
+                self.assertEqual(c.produce(topic, 0, batch([(key, b'{"owner":"x"}')]))[0], 0)
+            self.server.settled("bank")
+        self.assertEqual(self.server.job("bank")["parked"], 2)
         self.check_replay()
 
     def test_a_replay_knows_a_version_that_was_only_decoded_ahead(self):
