@@ -60,6 +60,7 @@ struct run_time *run_time_new(struct run *r)
     rt->forecast = heap_zalloc(n * sizeof *rt->forecast);
     rt->forecast_bounds = heap_zalloc(n * sizeof *rt->forecast_bounds);
     rt->goals = heap_zalloc(n * sizeof *rt->goals);
+    rt->memo = heap_zalloc(sizeof *rt->memo + n * sizeof *rt->memo->nodes);
     rt->joins_history = heap_zalloc(n * sizeof *rt->joins_history);
     arena_init(&rt->expire_arena);
     for (size_t i = 0; i < n; i++) {
@@ -86,20 +87,28 @@ void run_time_free(struct run_time *rt)
     heap_free(rt->forecast);
     heap_free(rt->forecast_bounds);
     heap_free(rt->goals);
+    heap_free(rt->memo);
     heap_free(rt->joins_history);
     heap_free(rt);
 }
 
 // Tests whether the node can receive a source's record with an event time changed by :time.
-static bool is_retimed(const struct plan *p, const struct plan_node *n)
+static bool is_retimed(const struct plan *p, int node)
 {
-    for (int i = 0; i < n->n_inputs; i++) {
-        const struct plan_node *from = &p->nodes[n->inputs[i].node];
+    bool *retimed = heap_zalloc((size_t)node + 1);
 
-        if (n->inputs[i].port != OUT_FINAL && (plan_node_sets_time(from) || is_retimed(p, from)))
-            return true;
-    }
-    return false;
+    for (int i = 0; i <= node; i++) // each node follows its inputs
+        for (int k = 0; k < p->nodes[i].n_inputs; k++) {
+            const struct plan_input *in = &p->nodes[i].inputs[k];
+
+            if (in->port != OUT_FINAL &&
+                (retimed[in->node] || plan_node_sets_time(&p->nodes[in->node])))
+                retimed[i] = true;
+        }
+    bool result = retimed[node];
+
+    heap_free(retimed);
+    return result;
 }
 
 // The watermark advances before a record runs if results depend on that order, as with a ttl. If
@@ -117,7 +126,7 @@ bool run_time_moves_first(const struct run_time *rt)
         int n_readers = 0;
 
         if (plan_node_has(n, TRAIT_COUNTS_LATE) && (n->traits.waits != NULL || n->n_inputs > 1) &&
-            is_retimed(p, n))
+            is_retimed(p, i))
             return false;
         for (int port = 0; port < OUT_PORTS; port++)
             n_readers += n->n_outs[port];

@@ -14,6 +14,14 @@ struct source_bound {
     bool silent;  // the source is idle and never had a record, so it has no time
 };
 
+struct upstream_memo {
+    uint64_t walk; // the number of the current walk
+    struct {
+        uint64_t walk; // the walk that has set `value`
+        int64_t value;
+    } nodes[];
+};
+
 struct run_time {
     struct run *run;
     const struct watermark **sources; // each source node's watermark; NULL for other nodes
@@ -39,6 +47,9 @@ struct run_time {
     int64_t *forecast;
     struct source_bound *forecast_bounds;
     int64_t *goals; // per source node: the watermark to reach in several stages
+
+    // Scratch space with which a walk towards the sources visits each node once.
+    struct upstream_memo *memo;
 };
 
 // --- run_watermark_holdback.c ---

@@ -78,17 +78,31 @@ static int64_t needed_for(const struct run_time *rt, const struct plan_input *in
     return high;
 }
 
-int64_t run_source_time(const struct run_time *rt, int node, int64_t due)
+static int64_t source_time(const struct run_time *rt, int node, int64_t due)
 {
     const struct plan_node *n = &rt->run->plan->nodes[node];
+    struct upstream_memo *memo = rt->memo;
     int64_t most = due;
 
-    for (int i = 0; rt->holds_back && due != INT64_MAX && i < n->n_inputs; i++) {
+    if (due == INT64_MAX ||
+        (memo->nodes[node].walk == memo->walk && memo->nodes[node].value == due))
+        return due; // a repeated visit adds nothing to the maximum
+    memo->nodes[node].walk = memo->walk;
+    memo->nodes[node].value = due;
+    for (int i = 0; i < n->n_inputs; i++) {
         const struct plan_input *in = &n->inputs[i];
 
-        most = max_i64(most, run_source_time(rt, in->node, needed_for(rt, in, due)));
+        most = max_i64(most, source_time(rt, in->node, needed_for(rt, in, due)));
     }
     return most;
+}
+
+int64_t run_source_time(const struct run_time *rt, int node, int64_t due)
+{
+    if (!rt->holds_back)
+        return due;
+    rt->memo->walk++;
+    return source_time(rt, node, due);
 }
 
 static bool uses_tables(const struct plan_node *n)

@@ -103,9 +103,15 @@ static int64_t lets(const struct run_time *rt, const struct plan_input *in, cons
         return leads[in->node].lets;
     if (n->n_inputs == 0)
         return own;
-    for (int i = 0; i < n->n_inputs; i++) {
-        int64_t v = lets(rt, &n->inputs[i], w, leads);
-        least = v < least ? v : least;
+    if (rt->memo->nodes[in->node].walk == rt->memo->walk) {
+        least = rt->memo->nodes[in->node].value;
+    } else {
+        for (int i = 0; i < n->n_inputs; i++) {
+            int64_t v = lets(rt, &n->inputs[i], w, leads);
+            least = v < least ? v : least;
+        }
+        rt->memo->nodes[in->node].walk = rt->memo->walk;
+        rt->memo->nodes[in->node].value = least;
     }
     if (least > own) {
         int64_t due = pending(rt, in);
@@ -123,6 +129,8 @@ static int64_t of_inputs(const struct run_time *rt, int node, const int64_t *w,
     const struct plan_node *n = &rt->run->plan->nodes[node];
     int64_t least = INT64_MAX, most = INT64_MIN, let = INT64_MAX, time;
 
+    if (n->n_inputs > 1)
+        rt->memo->walk++;
     for (int i = 0; i < n->n_inputs; i++) {
         const struct plan_input *in = &n->inputs[i];
         int64_t v = w != NULL ? w[in->node] : rt->run->ops[in->node]->watermark, l;
