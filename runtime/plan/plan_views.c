@@ -212,3 +212,21 @@ const struct plan_node *plan_uncorrected_output(const struct plan *p)
     heap_free(gets);
     return found;
 }
+
+const struct plan_node *plan_table_changelog_output(const struct plan *p)
+{
+    bool *of_view = heap_zalloc((size_t)p->n_nodes + 1);
+    const struct plan_node *found = NULL;
+
+    for (int i = 0; i < p->n_nodes && found == NULL; i++) {
+        const struct plan_node *n = &p->nodes[i];
+
+        of_view[i] = is_view_changes(p, n);
+        for (int k = 0; k < n->n_inputs; k++)
+            of_view[i] = of_view[i] || of_view[n->inputs[k].node];
+        if (n->kind == NODE_TO && n->on_changelog && !of_view[i])
+            found = n;
+    }
+    heap_free(of_view);
+    return found;
+}

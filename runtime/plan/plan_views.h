@@ -13,5 +13,7 @@ bool plan_node_only_forwards(const struct plan *p, int node);
 // Returns an output that gets the changes of a materialized view through a node that does more than
 // forward them, or NULL.
 const struct plan_node *plan_uncorrected_output(const struct plan *p);
+// Returns a `to` that gets a changelog other than a materialized view's, or NULL.
+const struct plan_node *plan_table_changelog_output(const struct plan *p);
 
 #endif

@@ -255,6 +255,12 @@ static void find_objections(struct rebuild *r)
     else if (c->differs)
         buf_printf(add_objection(r), "%s%lld of %lld output%s would differ",
                    c->estimated ? "about " : "", differ < all ? differ : all, COUNTED(all));
+    output = c->differs ? plan_table_changelog_output(plan_of(r)) : NULL;
+    if (output != NULL)
+        buf_printf(add_objection(r),
+                   "readers of a changelog topic, such as that on line %d, keep the old keys and "
+                   "values, since nothing is retracted or published again",
+                   output->line);
     if (r->own_input.n > 0 && (c->differs || c->not_compared > 0 || c->outputs == 0))
         buf_printf(add_objection(r),
                    "it is built from what version %d wrote to topic %s, not from its own output "

@@ -89,9 +89,9 @@ class WithoutServer(unittest.TestCase):
 
 
 class WithServer(unittest.TestCase):
-    def given(self, views: str) -> None:
+    def given(self, views: str, *args: str) -> None:
         self.server = Server("--registry-listen", "none", "--topic", "items=1",
-                             "--topic", "shops=1", own_registry=False)
+                             "--topic", "shops=1", *args, own_registry=False)
         self.addCleanup(self.server.close)
         self.server.args.append(self.server.file("shop.lua", HEAD + TABLES + views))
         self.server.start()
@@ -222,6 +222,15 @@ class WithServer(unittest.TestCase):
         self.reload('job "shop" { version = 2 }' + job)
         done = leat("switch", "shop", "--data", self.server.data, code=None)
         self.assertIn("neither compared nor corrected", " ".join((done.out + done.err).split()))
+
+    def test_a_held_switchover_says_that_the_topic_of_a_table_keeps_its_keys(self) -> None:
+        job = """local copy = table "copy" [[ id text primary key, qty integer ]]
+            from "copies" :into(copy) copy:changelog():where "qty > %d" :to "big" """
+        self.given(job % 1, "--topic", "copies=1")
+        self.send("copies", {"id": "a", "qty": 2})
+        self.reload('job "shop" { version = 2 }' + TABLES + job % 5)
+        done = leat("switch", "shop", "--data", self.server.data, code=None)
+        self.assertIn("keep the old keys", " ".join((done.out + done.err).split()))
 
     def test_outbox_accept_names_the_topics_of_views(self) -> None:
         self.given(CITIES)
