@@ -329,6 +329,20 @@ static const struct difference *first_of(const struct differences *d, enum upgra
     return NULL;
 }
 
+// Cuts a long text after a word, to leave room in the message for the advice.
+static void shorten(struct buf *text)
+{
+    enum { BYTES_MAX = 200 };
+    size_t n = BYTES_MAX;
+
+    if (text->n <= BYTES_MAX)
+        return;
+    while (n > 0 && text->p[n] != ' ')
+        n--;
+    text->n = n;
+    buf_append_str(text, " …");
+}
+
 static int refuse(const struct differences *d, const struct plan *p, bool from_now, struct err *e)
 {
     const struct difference *first = first_of(d, UPGRADE_REBUILD, from_now);
@@ -336,14 +350,15 @@ static int refuse(const struct differences *d, const struct plan *p, bool from_n
     int rc;
 
     difference_print(first, &text);
+    shorten(&text);
     if (from_now)
         rc = err_set(e, LEAT_EINVAL,
-                     "%.200s: this change cannot be applied with --from-now, only by a rebuild: "
+                     "%s: this change cannot be applied with --from-now, only by a rebuild: "
                      "set version = %d",
                      buf_cstr(&text), p->version + 1);
     else
         rc = err_set(e, LEAT_EINVAL,
-                     "the job has changed since its database was created: %.200s. Set version = %d "
+                     "the job has changed since its database was created: %s. Set version = %d "
                      "to rebuild it beside version %d%s (`leat plan` lists all changes)",
                      buf_cstr(&text), p->version + 1, p->version,
                      d->from_now ? ", or start or reload it with --from-now" : "");
