@@ -248,6 +248,8 @@ static int set_up(struct jobfile *jf, const struct jobfile_options *o, const str
         rc = sqlite_repair_stamp(jf, e);
     if (rc == 0)
         rc = journal_start(jf, e);
+    if (rc == 0 && o != NULL && o->vanished_fields != NULL)
+        rc = jf_meta_put_text(jf, JOBFILE_VANISHED, bytes_str(o->vanished_fields), e);
     if (rc == 0)
         rc = mirror_capture_open(jf, e);
     if (rc == 0)

@@ -18,7 +18,11 @@ struct jobfile_options {
     bool from_now;    // accept a changed plan: what is there keeps the old meaning
     bool drop;        // accept that operators and tables are gone, and what they keep with them
     size_t cache_bytes; // the size of the page cache; 0: the default
+    const char *vanished_fields; // the new value of JOBFILE_VANISHED; NULL: it stays as it is
 };
+
+// The entry of _leat_meta with the fields that the job uses although they have left their schemas.
+#define JOBFILE_VANISHED "vanished_fields"
 
 // How a plan differs from the one that a file was made for.
 struct jobfile_comparison {

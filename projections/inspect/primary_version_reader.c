@@ -191,3 +191,14 @@ int primary_file_code(const char *path, struct buf *out, struct err *e)
                        "%s was last used by an older leat that did not store the job's code", path);
     return rc < 0 ? rc : 0;
 }
+
+void primary_file_meta(const char *path, const char *name, struct buf *out)
+{
+    struct db *db;
+
+    if (file_open_made(path, &db, NULL) != 0)
+        return;
+    (void)!db_query_append(db, "SELECT CAST(value AS BLOB) FROM _leat_meta WHERE name = ?1",
+                           DB_ARGS(db_str(name)), out, NULL);
+    db_close(db);
+}

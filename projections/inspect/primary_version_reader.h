@@ -27,5 +27,7 @@ int primary_file_copy_commands(struct primary_file *f, struct store *to, bool pa
 
 // Appends the job's last stored Lua code to `out`. Returns LEAT_ENOTFOUND if none is stored.
 int primary_file_code(const char *path, struct buf *out, struct err *e) LEAT_CHECKED;
+// Appends the text of an entry of _leat_meta, or nothing if it is missing or cannot be read.
+void primary_file_meta(const char *path, const char *name, struct buf *out);
 
 #endif

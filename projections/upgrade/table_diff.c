@@ -17,7 +17,6 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/plural.h"
 #include "runtime/db/db_query.h"
-#include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/record/json_get.h"
 #include "runtime/record/json_put.h"
@@ -159,45 +158,6 @@ static const char *reason_for(const struct table_diff *d, int part, const struct
     if (d->reasons[part] != NULL)
         return d->reasons[part];
     return d->parked > 0 && c->only_old <= d->parked ? "other records are parked" : NULL;
-}
-
-// Returns an origin that is a field which its source's new schema lacks, or NULL.
-static const struct lineage_origin *vanished_origin(struct table_diff *d,
-                                                    const struct lineage_origin *x)
-{
-    for (; x != NULL; x = x->next) {
-        const struct plan_schema *s = x->node->kind == NODE_SOURCE ? &x->node->source.schema : NULL;
-
-        if (s != NULL && s->subject != NULL && s->type != NULL && s->type->kind == TYPE_OBJECT &&
-            x->derivation != DERIVED_UNKNOWN && !bytes_is_null(x->field) && !x->is_lua_computed &&
-            !s->type->open && type_field(s->type, x->field) == NULL &&
-            has_other_schema(&d->pair, x->node))
-            return x;
-    }
-    return NULL;
-}
-
-// Returns a note on a column that has lost values with its field, or NULL. No change of the job
-// explains that, since the job still uses the field.
-static const char *emptied_column(struct table_diff *d, const struct table_result *c)
-{
-    static const char count[] = "SELECT count(\"%w\") FROM %s.\"%w\"";
-    const struct plan *p = d->lineage.plan;
-    const char *name = c->table->name;
-    int table = plan_table_find(p, name);
-
-    for (int i = 0; i < c->n_columns && table >= 0 && c->changed > 0; i++) {
-        const struct column *column = c->columns[i];
-        const struct lineage_origin *x =
-            vanished_origin(d, lineage_of_column(p, table, bytes_str(column->name), &d->arena));
-
-        if (x != NULL && pair_int(&d->pair, count, column->name, "old", name) >
-                             pair_int(&d->pair, count, column->name, "main", name))
-            return arena_printf(&d->arena, " (%s has no field %.*s for the column %s)",
-                                plan_schema_label(&x->node->source.schema, &d->arena),
-                                BYTES_FMT(x->field), column->name);
-    }
-    return NULL;
 }
 
 // --- the statements ---
@@ -405,17 +365,15 @@ int table_diff_run(struct table_diff *d, struct buf *json, struct buf *unexplain
             continue;
         choose_columns(d, part, &c);
         compare_rows(d, owner, &c);
-        const char *emptied = emptied_column(d, &c);
-        if (emptied == NULL)
-            emptied = d->vanished[part];
-        const char *reason = emptied != NULL ? NULL : reason_for(d, part, &c);
+        const char *vanished = d->vanished[part];
+        const char *reason = vanished != NULL ? NULL : reason_for(d, part, &c);
         long long differ = c.changed + c.only_old + c.only_new;
         if (d->pair.err.code == 0)
             write_table(&c, reason, json);
         if (differ > 0 && reason == NULL && n_unexplained++ < TABLES_NAMED_MAX)
             buf_printf(unexplained, "%s%lld of %lld row%s of table %s%s",
                        n_unexplained > 1 ? ", " : "", differ, COUNTED(c.old_rows + c.only_new),
-                       c.table->name, emptied != NULL ? emptied : "");
+                       c.table->name, vanished != NULL ? vanished : "");
         buf_deinit(&c.examples);
     }
     json_put_close(json, ']');

@@ -12,7 +12,7 @@ struct table_diff;
 
 // Takes a read snapshot of both databases, so the jobs may continue writing. No table rows are read
 // yet. Any error is returned later, by table_diff_run. `vanished` is NULL, or has a note for each
-// node that computes with a field that has left its schema. Nothing explains differences after it.
+// node that uses a field that has left its schema. Nothing explains differences after it.
 struct table_diff *table_diff_open(const struct plan *p, const char *new_path, const char *old_path,
                                    const char *const *vanished);
 // Reads all rows and releases the snapshots. Call it once, from any thread. Appends to `json` an

@@ -518,6 +518,7 @@ int hosted_job_start(struct hosted_job *j, const struct job_host *host, struct e
     options = options_of(j, host);
     upgrade_report_log_job(host->data_dir, j->plan);
     vanished_fields_find(&j->vanished, j->plan, host->data_dir, v.runs);
+    options.vanished_fields = j->vanished.to_store;
     rc = jobfile_open(&store, j->plan, &options, e);
     if (rc == 0 && j->understudy == NULL)
         rc = hand_over_views(j, &v, host->data_dir, store, e);

@@ -7,6 +7,8 @@
 
 #include "operators/operator_registry.h"
 #include "projections/inspect/primary_version_reader.h"
+#include "projections/jobfile.h"
+#include "projections/upgrade/file_provenance.h"
 #include "projections/views/view_row_types.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/trace.h"
@@ -14,11 +16,16 @@
 #include "runtime/plan/effects/lineage.h"
 #include "runtime/plan/plan_schema_subjects.h"
 #include "runtime/plan/plan_shard.h"
+#include "runtime/record/json_get.h"
+#include "runtime/record/json_put.h"
 #include "scripts/script.h"
 
 struct search {
     const struct plan *plan;
-    const char *path;
+    const char *path;     // the database of the earlier run
+    int version;          // the job's version in that run
+    struct value stored;  // the list in that database
+    struct buf found;     // the new list
     struct plan *earlier; // NULL until it is needed, and if it does not load
     bool has_tried;
     struct arena scratch;
@@ -28,12 +35,14 @@ struct search {
 static void load_earlier(struct search *s)
 {
     struct buf code = BUF_EMPTY;
+    struct provenance file;
     struct err e = {0};
 
     s->has_tried = true;
-    if (primary_file_code(s->path, &code, &e) == 0 && !bytes_eq(buf_bytes(&code), s->plan->code)) {
+    if (primary_file_code(s->path, &code, &e) == 0 && !bytes_eq(buf_bytes(&code), s->plan->code) &&
+        provenance_of_file(s->path, &file, &e) == 0) {
         struct script_options o = {.code = buf_bytes(&code),
-                                   .editions.fallback = s->plan->edition,
+                                   .editions.fallback = file.edition,
                                    .language = &job_language,
                                    .type_views = view_row_types_find};
 
@@ -43,8 +52,10 @@ static void load_earlier(struct search *s)
     buf_deinit(&code);
 }
 
-// Returns whether the earlier code's schema for the source's topic has the field.
-static bool had_field(struct search *s, const struct plan_source *source, struct bytes field)
+// Returns the earlier code's source with a schema for the same topic, which must have the field
+// unless that is BYTES_NULL. Returns NULL if there is none.
+static const struct plan_node *earlier_source(struct search *s, const struct plan_source *source,
+                                              struct bytes field)
 {
     if (!s->has_tried)
         load_earlier(s);
@@ -53,10 +64,23 @@ static bool had_field(struct search *s, const struct plan_source *source, struct
 
         if (n->kind == NODE_SOURCE && n->source.schema.subject != NULL &&
             strcmp(n->source.topic, source->topic) == 0 &&
-            type_field(n->source.schema.type, field) != NULL)
-            return true;
+            (bytes_is_null(field) || type_field(n->source.schema.type, field) != NULL))
+            return n;
     }
-    return false;
+    return NULL;
+}
+
+static const char *list_key(struct search *s, const struct plan_source *source, struct bytes field)
+{
+    return arena_printf(&s->scratch, "%s:%.*s", source->topic, BYTES_FMT(field));
+}
+
+// Returns the last version of the job whose schema had the field, or 0.
+static int last_version_with(struct search *s, const struct plan_source *source, struct bytes field)
+{
+    if (earlier_source(s, source, field) != NULL)
+        return s->version;
+    return (int)json_get_int(&s->stored, list_key(s, source, field), 0, &s->scratch);
 }
 
 static bool has_nested(const struct field_tree *tree, struct bytes name)
@@ -67,42 +91,61 @@ static bool has_nested(const struct field_tree *tree, struct bytes name)
     return false;
 }
 
-static bool has_vanished(struct search *s, const struct plan_source *source,
-                         const struct lineage_used *x)
+static bool is_missing(struct search *s, const struct plan_source *source,
+                       const struct lineage_used *x)
 {
     return type_field(source->schema.type, x->field) == NULL &&
            (x->is_certain || !has_nested(&source->schema.subject->schema->tree, x->field)) &&
-           (x->use == NULL || !lineage_has_key(s->plan, x->node, x->use, &s->scratch)) &&
-           had_field(s, source, x->field);
+           (x->use == NULL || !lineage_has_key(s->plan, x->node, x->use, &s->scratch));
 }
 
-// Returns whether the node also uses a field that is new in the schema, as one does that is
-// prepared for a rename.
-static bool uses_new_field(struct search *s, const struct plan_source *source,
-                           const struct lineage_used *x, const struct plan_node *node)
+// Returns whether the node, or its column, also uses a field that is new in the schema, as one does
+// that is prepared for a rename. That is decided only when the field vanishes.
+static bool is_prepared(struct search *s, const struct plan_source *source,
+                        const struct lineage_used *all, const struct lineage_used *x)
 {
-    for (; x != NULL; x = x->next)
-        if (x->node == node && type_field(source->schema.type, x->field) != NULL &&
-            !had_field(s, source, x->field))
+    if (earlier_source(s, source, x->field) == NULL)
+        return false;
+    for (const struct lineage_used *y = all; y != NULL; y = y->next)
+        if (y->node == x->node && (x->use == NULL || y->use == x->use) &&
+            type_field(source->schema.type, y->field) != NULL &&
+            earlier_source(s, source, y->field) == NULL)
             return true;
     return false;
+}
+
+static void note_node(struct search *s, const struct plan_node *n, const char *note)
+{
+    struct vanished_fields *out = s->out;
+
+    if (out->notes == NULL)
+        out->notes = arena_zalloc(&out->arena, (size_t)s->plan->n_nodes * sizeof *out->notes);
+    out->notes[n - s->plan->nodes] = note;
 }
 
 static void note_use(struct search *s, const struct plan_source *source,
                      const struct lineage_used *x)
 {
     struct vanished_fields *out = s->out;
-    const char *note = arena_printf(
-        &out->arena, "%s no longer has the field %.*s, which line %d uses",
-        plan_schema_label(&source->schema, &s->scratch), BYTES_FMT(x->field), x->node->line);
+    const char *label = plan_schema_label(&source->schema, &s->scratch);
+    const char *note =
+        arena_printf(&out->arena, "%s no longer has the field %.*s, which line %d uses", label,
+                     BYTES_FMT(x->field), x->node->line);
+    bool is_column = x->use != NULL && x->use->role == ROLE_COLUMN;
+    int version = last_version_with(s, source, x->field);
 
-    snprintf(out->warning, sizeof out->warning,
-             "%s, so the job gets nil for it. Restore the field or change the job", note);
-    if (x->use != NULL)
-        return;
-    if (out->notes == NULL)
-        out->notes = arena_zalloc(&out->arena, (size_t)s->plan->n_nodes * sizeof *out->notes);
-    out->notes[x->node - s->plan->nodes] = note;
+    if (version > 0) {
+        snprintf(out->warning, sizeof out->warning,
+                 "%s, so the job gets nil for it. Restore the field or change the job", note);
+        json_put_int(&s->found, list_key(s, source, x->field), version);
+    }
+    if (is_column)
+        note = arena_printf(&out->arena, "%s has no field %.*s for the column %.*s", label,
+                            BYTES_FMT(x->field), BYTES_FMT(x->use->name));
+    // A version that read another topic, or had no schema, may have filled the column too.
+    if (version == s->version ||
+        (is_column && s->earlier != NULL && earlier_source(s, source, BYTES_NULL) == NULL))
+        note_node(s, x->node, note);
 }
 
 static void search_source(struct search *s, const struct plan_node *n)
@@ -115,8 +158,7 @@ static void search_source(struct search *s, const struct plan_node *n)
 
     const struct lineage_used *all = lineage_used_fields(s->plan, n, &is_unknown, &s->scratch);
     for (const struct lineage_used *x = all; x != NULL; x = x->next)
-        if (has_vanished(s, &n->source, x) &&
-            (x->use != NULL || !uses_new_field(s, &n->source, all, x->node)))
+        if (is_missing(s, &n->source, x) && !is_prepared(s, &n->source, all, x))
             note_use(s, &n->source, x);
 }
 
@@ -125,17 +167,29 @@ void vanished_fields_find(struct vanished_fields *out, const struct plan *p, con
 {
     int version = runs > 0 && runs < p->version ? runs : p->version;
     char *path = job_version_path(data_dir, plan_instance(p), version);
-    struct search s = {.plan = p, .path = path, .out = out};
+    struct search s = {.plan = p, .path = path, .version = version, .out = out};
+    struct buf stored = BUF_EMPTY;
 
     arena_reset(&out->arena);
     out->notes = NULL;
+    out->to_store = NULL;
     out->warning[0] = 0;
+    primary_file_meta(path, JOBFILE_VANISHED, &stored);
+    if (stored.n > 0 &&
+        value_decode(FORMAT_JSON, buf_bytes(&stored), &s.scratch, &s.stored, NULL) != 0)
+        s.stored = (struct value){0};
+    buf_append_byte(&s.found, '{');
     for (int i = p->n_nodes - 1; i >= 0; i--) // like the uses, so that the first is noted last
         if (p->nodes[i].kind == NODE_SOURCE)
             search_source(&s, &p->nodes[i]);
+    json_put_close(&s.found, '}');
+    if (out->warning[0] != 0 || stored.n > 0)
+        out->to_store = arena_strdup(&out->arena, buf_cstr(&s.found));
     if (out->warning[0] != 0)
         trace_job(TRACE_WARN, plan_instance(p), "%s", out->warning);
     plan_free(s.earlier);
+    buf_deinit(&s.found);
+    buf_deinit(&stored);
     heap_free(path);
     arena_deinit(&s.scratch);
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Finds the fields that a job uses although they have left a source's schema since the job last
-// ran. An expression on such a field does not load, but a function, a column or a field of an
-// output's schema would get nil without an error.
+// Finds the fields that a job uses although they have left a source's schema. An expression on such
+// a field does not load, but a function, a column or a field of an output's schema would get nil
+// without an error. The job's database lists the fields for as long as the job uses them.
 #ifndef LEAT_JOBS_VANISHED_FIELDS_H
 #define LEAT_JOBS_VANISHED_FIELDS_H
 
@@ -10,9 +10,12 @@
 
 struct vanished_fields {
     struct arena arena;
-    // For each node, a note on a vanished field that it computes with, or NULL. The array is NULL
-    // if there is none. A column that only stores the field is left to table_diff.c.
+    // For each node, a note on a field that it uses, and that the version which is replaced has had
+    // but this one lacks; or NULL. The array is NULL if there is none.
     const char **notes;
+    // The list for the job's database, or NULL if it has none and needs none. This JSON object maps
+    // "topic:field" to the last version of the job that had the field.
+    const char *to_store;
     char warning[ERR_TEXT_MAX]; // about the first use, or ""
 };
 

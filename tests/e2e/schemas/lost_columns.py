@@ -116,7 +116,8 @@ class LostColumns(unittest.TestCase):
                 done = leat("test", self.file("j.lua", job), cwd=self.directory, code=None)
                 self.assertIn("no longer has the column number", done.out + done.err)
 
-    def rename(self, operators: str, command: str = "switch") -> tuple[Server, str]:
+    def rename(self, operators: str, command: str = "switch",
+               *flags: str) -> tuple[Server, str]:
         """Renames a field of a running job's source. Returns the output of the deployment."""
         job = 'job "j" { version = %d }\nfrom "in" { proto = "o.proto" } ' + operators
         server = Server("--topic", "in=1")
@@ -130,11 +131,16 @@ class LostColumns(unittest.TestCase):
         server.settled("j")
         server.file("o.proto", PROTO.replace("number", "no"))
         server.file("j.lua", job % (2 if command == "switch" else 1))
-        done = leat(command, "j", "--http", server.http, "--data", server.data, code=None)
+        done = leat(command, "j", *flags, "--http", server.http, "--data", server.data, code=None)
         return server, done.out + done.err
 
     def test_a_field_that_vanishes_from_the_schema_holds_the_switch(self) -> None:
         _, said = self.rename(':into(table "t" "id integer primary key, number text")')
+        self.assertIn("has no field number for the column number", said)
+
+    def test_so_does_one_whose_column_has_a_default(self) -> None:
+        _, said = self.rename(
+            """:into(table "t" "id integer primary key, number text not null default ''")""")
         self.assertIn("has no field number for the column number", said)
 
     def test_so_does_one_that_a_function_computes_with(self) -> None:
@@ -155,10 +161,46 @@ class LostColumns(unittest.TestCase):
                 self.assertEqual(server.job("j")["version"], 2, said)
                 self.assertEqual(server.job("j")["schema_note"], "")
 
+    def test_nor_does_a_column_that_is_prepared_for_the_rename(self) -> None:
+        server, said = self.rename(""":map(function(r) return { id = 2, n = r.no or r.number } end)
+                                      :into(table "t" "id integer primary key, n text")""")
+        self.assertEqual(server.job("j")["schema_note"], "", said)
+
     def test_a_field_of_an_output_that_vanishes_in_a_reload(self) -> None:
         server, said = self.rename(':to("out", { proto = "out.proto" })', "reload")
         self.assertIn("no longer has the field number", server.job("j")["schema_note"], said)
         self.assertIn("no longer has the field number", server.trace())
+
+    def test_the_warning_lasts_while_the_job_uses_the_field(self) -> None:
+        into = ':into(table "t" "id integer primary key, number text")'
+        job = 'job "j" { version = %d }\nfrom "in" { proto = "o.proto" } %s'
+        for command in ("switch", "--accept"), ("reload", "--from-now"):
+            with self.subTest(command):
+                server, said = self.rename(into, *command)
+                at = "--http", server.http, "--data", server.data
+                self.assertIn("no longer has the field number", leat("status", *at).out, said)
+                server.terminate()
+                server.start()
+                self.assertIn("no longer has the field number", server.job("j")["schema_note"])
+
+                # Only a version that still has the field's values holds the switch.
+                at = "--http", server.http, "--data", server.data
+                server.file("j.lua", job % (3, ':set { id = "id + 1" }' + into))
+                done = leat("switch", "j", *at, code=None)
+                self.assertEqual("--accept" in done.out + done.err, "reload" in command, done)
+                if "reload" in command:
+                    leat("switch", "j", "--accept", *at)
+                self.assertIn("no longer has the field number", server.job("j")["schema_note"])
+                server.file("j.lua", job % (4, into.replace("number", "no")))
+                leat("switch", "j", *at)
+                self.assertEqual(server.job("j")["schema_note"], "")
+
+    def test_a_long_refusal_is_cut_after_a_word(self) -> None:
+        name = "t" * 80
+        _, said = self.rename(f':into(table "{name}" "id integer primary key, number text")',
+                              "reload")
+        self.assertIn(" …. Set version = 2", said)
+        self.assertIn("lists all changes)", said)
 
     def test_the_values_of_maps_and_timestamps_have_types(self) -> None:
         def check(source: str, output: str) -> str:
