@@ -368,15 +368,6 @@ const struct lineage_origin *lineage_of_stored(const struct plan *p, const struc
     return w.found;
 }
 
-const struct lineage_origin *lineage_of_column(const struct plan *p, int table, struct bytes column,
-                                               struct arena *a)
-{
-    struct walk w = {.plan = p, .arena = a, .passes_tables = true};
-
-    follow_column(&w, table, (struct lineage_origin){.field = column});
-    return w.found;
-}
-
 bool lineage_has_key(const struct plan *p, const struct plan_node *n, const struct field_use *use,
                      struct arena *a)
 {

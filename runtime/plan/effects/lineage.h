@@ -52,9 +52,6 @@ const struct lineage_origin *lineage_to_sources(const struct plan *p, const stru
                                                 struct lineage_origin wanted, struct arena *a);
 const struct lineage_origin *lineage_of_stored(const struct plan *p, const struct plan_node *n,
                                                int table, struct bytes column, struct arena *a);
-// Follows a column through all of its writers, back to the sources.
-const struct lineage_origin *lineage_of_column(const struct plan *p, int table, struct bytes column,
-                                               struct arena *a);
 
 // Returns the top-level fields of the source that the job uses in expressions, in functions and in
 // declared uses. Sets `is_unknown` if it may use others. Forwarding a whole record uses no field.
