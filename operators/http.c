@@ -438,8 +438,8 @@ static void lint_lost_rows(struct plan *p, const struct plan_node *n)
     if (n->row_effects & (ROWS_FILTERED | ROWS_REKEYED))
         plan_warn(p, n->line,
                   "in http: sink %s is not told when a row of the changelog stops passing a filter "
-                  "or gets another key. Store the rows with :into(t) and send t:changes(), or "
-                  "select the changes with $old (law 4)",
+                  "or gets another key. Send the changes() of a materialized view that has these "
+                  "rows and keys, or filter events by a condition that reads $old (law 4)",
                   settings_of(n)->sink.name);
 }
 

@@ -55,18 +55,14 @@ int operator_emit_call(struct operator *o, struct event *ev, const struct fn_cal
     return emit_value(o, ev, &call->result, NULL, e);
 }
 
-// Tests whether the Lua function may write to tables. Only failing the record undoes such writes.
-static bool writes(struct fn *f)
-{
-    return fact_may(fn_facts(f)->uses_db);
-}
-
 int operator_call_row(struct operator *o, struct fn *f, struct event *ev, struct fn_call *call,
                       struct err *e)
 {
     int rc = operator_call(o, f, ev, call, e);
 
-    if (rc != LEAT_ELUA || !o->node->on_changelog || !value_is_nil(&ev->view.root) || writes(f))
+    if (rc != LEAT_ELUA || !o->node->on_changelog || !value_is_nil(&ev->view.root))
+        return rc;
+    if (fn_may_write(fn_facts(f))) // only failing the record undoes its writes
         return rc;
     // A Lua error caused by a tombstone's nil value is ignored; a deliberate error() is not.
     if (e != NULL && strstr(e->text, "nil value") == NULL)

@@ -14,7 +14,8 @@ int operator_call_and_emit(struct operator *o, struct fn *f, struct event *ev,
                            struct err *e) LEAT_CHECKED;
 
 // Calls a function that may be given the rows of a changelog. A deletion is given as nil, and a
-// function that does not expect it (it reads a field of nil) returns nothing instead of failing.
+// function that does not expect it (it reads a field of nil) returns nothing instead of failing,
+// unless it may write tables.
 int operator_call_row(struct operator *o, struct fn *f, struct event *ev, struct fn_call *call,
                       struct err *e) LEAT_CHECKED;
 

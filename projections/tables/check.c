@@ -324,10 +324,10 @@ static void warn_untyped_key(const struct plan *p, const struct plan_node *chang
 
         if (c->type == LOGICAL_ANY)
             buf_printf(warnings,
-                       "%s:%d: view %s: key column %s has the type any, so changes() can give "
+                       "%s:%d: view %s: key column %s has the type any, so %s() can give "
                        "two rows one record key, as for 1 and '1': select and group by "
                        "cast(... as text) or cast(... as integer)\n",
-                       p->file, changes->line, t->name, c->name);
+                       p->file, changes->line, t->name, c->name, plan_node_word(changes));
     }
 }
 

@@ -249,6 +249,14 @@ bool expr_reads_meta(const struct expr *x)
     return false;
 }
 
+bool expr_reads_beyond_key(const struct expr *x)
+{
+    for (int i = 0; i < x->n_code; i++)
+        if (x->code[i].code == CODE_META && x->code[i].a != (int32_t)META_KEY)
+            return true;
+    return false;
+}
+
 int expr_paths(const struct expr *x)
 {
     return x->n_paths;

@@ -80,6 +80,8 @@ bool expr_reads_old(const struct expr *x);
 bool expr_reads_clock(const struct expr *x);
 // Whether the expression reads anything besides the value, such as $key or $time.
 bool expr_reads_meta(const struct expr *x);
+// Whether it reads anything besides the value and $key.
+bool expr_reads_beyond_key(const struct expr *x);
 // Appends the canonical text, with the bound constants in place. Fingerprints hash it, because it
 // does not depend on blanks or on needless parentheses.
 void expr_normalised(const struct expr *x, struct buf *out);

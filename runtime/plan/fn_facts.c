@@ -10,6 +10,7 @@ const struct fn_facts fn_facts_unknown = {
     .forwards_record = FACT_UNKNOWN,
     .has_other_moves = true,
     .on_deletion = DELETION_UNKNOWN,
+    .written_for_nil.is_open = true,
     .may_drop = FACT_UNKNOWN,
     .uses_db = FACT_UNKNOWN,
     .uses_sql = FACT_UNKNOWN,

@@ -90,6 +90,8 @@ struct fn_copy {
 struct fn_row {
     const char *table;
     bool writes;
+    bool stores;        // the method is put or insert
+    bool stores_record; // its argument may be the record, or a copy of it
     // A field without a name is the whole primary key. NULL if the function stores a whole row that
     // it has not built itself.
     const struct plan_field *constants;
@@ -115,7 +117,11 @@ struct fn_facts {
     const struct fn_null_move *null_moves;
     size_t n_null_moves;
     enum fn_deletion on_deletion;
-    enum fact may_drop; // it returns nil for a record that is not nil
+    // For nil it gives out a table from the same constructor as for a record, and no field of the
+    // table tells the two apart.
+    bool builds_row_for_nil;
+    struct name_set written_for_nil; // the tables that it may write when the record is nil
+    enum fact may_drop;              // it returns nil for a record that is not nil
 
     // Stored plans have this fact, so it is never FACT_NO for code with the constant "db".
     enum fact uses_db;
@@ -151,6 +157,11 @@ bool fn_calls_method(struct fn *f, const char *name);
 static inline bool fact_may(enum fact f)
 {
     return f != FACT_NO;
+}
+
+static inline bool fn_may_write(const struct fn_facts *facts)
+{
+    return facts->tables_written.n > 0 || facts->tables_written.is_open;
 }
 
 bool name_set_has(const struct name_set *s, struct bytes name);

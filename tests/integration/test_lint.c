@@ -115,7 +115,9 @@ static void stale_rows(void **state)
         {JOB T "from 'a' :into(t) t:changes() :into(table 'u' [[id text primary key]])", ""},
         {JOB T "from 'a' :into(t) t:changes() :where 'n > 0' :to 'b'",
          "j:2: in where: no tombstone is published when a row stops passing, so \"b\" keeps its "
-         "last value that passed. Read the rows with changelog() instead of changes() (law 4)\n"},
+         "last value that passed. Read the rows with changelog() instead of changes(). If the "
+         "changes are meant as events, read $old in this condition, or end the line with "
+         "`-- leat: allow law 4` (law 4)\n"},
         {JOB T "from 'a' :into(t) t:changes() :into(table 'u' [[s text primary key, id text]])",
          "j:2: in into: the primary key of u lacks id, so its rows stay when those of t are "
          "deleted or get another key. Read the rows with changelog() instead of changes() "
@@ -146,7 +148,8 @@ static void counted_changes(void **state)
     static const char warning[] =
         "j:3: in aggregate: downstream of changes() it counts changes, not rows: a row that "
         "changes twice counts twice, and deletions count too. To count rows, use a view (select "
-        "..., count(*) from the table group by ...) (law 4)\n";
+        "..., count(*) from the table group by ...). To count changes, end the line with "
+        "`-- leat: allow law 4` (law 4)\n";
     static const struct lint list[] = {
         {JOB T " from 'a' { changelog = true } :into(t)\nlocal c = t:changes():by 's'"
                ":window { size = '1h' } c:aggregate { n = count() } :into 'b'\n"
@@ -606,6 +609,88 @@ static void deletions_that_do_not_arrive(void **state)
     check_laws(list, ARRAY_LEN(list));
 }
 
+#define U "local u = table 'u' [[id text primary key, s text, was text]] "
+#define LOG "local u = table 'u' [[id text, n integer, primary key (id, n)]] "
+#define TABLE_ROWS ROWS U "t:changelog()"
+#define SOURCE_ROWS JOB U "from 'a' { changelog = true }"
+#define EVENTS_OF_T ROWS U "t:changes()"
+#define MAP(body) ":map(function(v, ctx) " body " end)"
+#define COUNTED ":by 's' :aggregate({ c = count() }) :into 'c'"
+#define NIL_SAFE MAP("return { id = ctx.key, s = v and v.s or 'none' }")
+#define PUT "ctx.db.u:put { id = v.id, s = v.s }"
+#define WAS ":set { was = '$old.s' }"
+
+static void deletions_that_become_rows(void **state)
+{
+    static const struct lint list[] = {
+        {TABLE_ROWS NIL_SAFE ":into(u)", "builds a row all the same"},
+        {TABLE_ROWS NIL_SAFE COUNTED, "builds a row all the same"},
+        {SOURCE_ROWS NIL_SAFE ":to 'b'", "builds a row all the same"},
+        {EVENTS_OF_T NIL_SAFE ":into(u)", "return null end"},
+        {TABLE_ROWS MAP("return with(v or {}, { id = ctx.key })") ":into(u)", "builds a row"},
+        {TABLE_ROWS ":flatmap(function(v, ctx) return { { id = ctx.key, s = v and v.s } } end)"
+                    ":into(u)", "builds a row"},
+        {TABLE_ROWS ":flatmap(function(v) local l = {} for _, x in ipairs(v and v.l or {}) do "
+                    "l[#l + 1] = { id = x } end return l end) :into(u)", NULL},
+        {TABLE_ROWS MAP("if not v then return { id = ctx.key, s = 'gone' } end "
+                        "return { id = v.id, s = v.s }") ":into(u)", NULL},
+        {TABLE_ROWS MAP("return { id = ctx.key, s = v and v.s, gone = v == nil }") ":to 'b'", NULL},
+        {TABLE_ROWS MAP("local r = { id = ctx.key } if not v then r.s = 'gone' end return r")
+                    ":into(u)", NULL},
+        {TABLE_ROWS WAS ":into(u)", "makes a record of a deletion"},
+        {SOURCE_ROWS WAS COUNTED, "makes a record of a deletion"},
+        {EVENTS_OF_T WAS ":into(u)", "Read changelog(), and follow"},
+        {TABLE_ROWS WAS ":where 'id ~= nil' :into(u)", NULL},
+        {TABLE_ROWS WAS ":where 'was ~= nil' :into(u)", "makes a record of a deletion"},
+        {TABLE_ROWS WAS ":to 'b'", NULL},
+        {TABLE_ROWS ":select { id = 'id or $old.id', was = '$old.s' } :into(u)", NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+static void deletions_that_are_ignored(void **state)
+{
+    static const struct lint list[] = {
+        {TABLE_ROWS MAP("if v then " PUT " end"), "does nothing for a deletion"},
+        {SOURCE_ROWS MAP("if v then ctx.db.u:put(v) end"), "does nothing for a deletion"},
+        {EVENTS_OF_T MAP("if v then " PUT " end"), "does nothing for a deletion"},
+        {TABLE_ROWS MAP("if v then " PUT " else ctx.db.u:delete(ctx.key) end"), NULL},
+        {TABLE_ROWS ":where 'n > 0'" MAP("if v then " PUT " else ctx.db.u:delete(ctx.key) end"),
+         "drops its next change"},
+        {ROWS LOG "t:changes()" MAP("if v then ctx.db.u:insert { id = v.id, n = v.n } end"), NULL},
+        {TABLE_ROWS MAP(PUT), "is parked here"},
+        {EVENTS_OF_T MAP(PUT), "is parked here"},
+        {JOB T U "from 'a' :into(t) t:changes()" MAP(PUT), NULL},
+        {TABLE_ROWS ":process { on = function(v) return v end } :into(u)", "none for a deletion"},
+        {TABLE_ROWS ":process { on = function(v) return { id = v.id } end } :to 'b'", "is parked"},
+        {TABLE_ROWS ":process { on = function(v, ctx) if v then return v end "
+                    "ctx.db.u:delete(ctx.key) end } :into(u)", NULL},
+        {TABLE_ROWS ":merge(from 'b') :where 'n > 0' :to 'c'", "merged with events"},
+        {ROWS U "from 'b' :merge(t:changelog()) :into(u)", "merged with events"},
+        {TABLE_ROWS ":merge(from 'b') :to 'c'", NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+static void filters_on_keys(void **state)
+{
+    static const struct lint list[] = {
+        {EVENTS_OF_T ":where \"$key ~= 'x'\" :into(u)", NULL},
+        {EVENTS_OF_T ":where \"id ~= 'x'\" :into(u)", NULL},
+        {EVENTS_OF_T ":where \"id == 'x'\" :into(u)", "may be dropped"},
+        {EVENTS_OF_T ":where \"s ~= 'x'\" :into(u)", "becomes stale"},
+        {EVENTS_OF_T ":set { id = 's' } :where \"id ~= 'x'\" :to 'b'", "stops passing"},
+        {EVENTS_OF_T ":by 's' :where \"$key ~= 'x'\" :to 'b'", "stops passing"},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
 #define GET ":map(function(v, ctx) return ctx.db.t:get(v.id) end) :to 'o'"
 #define BRANCH(write) JOB T "local a = from 'a' a" write " a"
 #define JOIN(on) ":join(t, { on = '" on "', as = 'x' }) :to 'o'"
@@ -729,6 +814,9 @@ int main(void)
         cmocka_unit_test(growing_state),
         cmocka_unit_test(forms_of_keys),
         cmocka_unit_test(stale_rows),
+        cmocka_unit_test(deletions_that_become_rows),
+        cmocka_unit_test(deletions_that_are_ignored),
+        cmocka_unit_test(filters_on_keys),
         cmocka_unit_test(statements),
         cmocka_unit_test(counted_changes),
         cmocka_unit_test(unused),

@@ -2,8 +2,9 @@
 """Rules for a family of jobs: operators that follow a table or a materialized view.
 
 The table copies a changelog source, so its rows change and disappear. Whatever the operators write
-must equal what they make of the table's final rows (law 4). After `changelog()` that always holds.
-After `changes()` it holds only if they keep keys and deletions, or else `leat check` must warn.
+must equal what they make of the table's final rows (law 4). After `changelog()` that holds unless a
+function mishandles a deletion, and after `changes()` only if they also keep keys and deletions.
+Otherwise `leat check` must warn.
 """
 
 from generate_stateless_operators import mapped
@@ -13,6 +14,7 @@ from random_record_value_forms import Lua
 
 COLUMNS = {"k": "key", "g": "key", "n": "int", "id": "int"}
 RISKY_SHARE = 0.4  # of the jobs with `changes()`: those that may lose a deletion
+CARELESS_SHARE = 0.06  # of all jobs: those with a function that mishandles a deletion
 
 
 def _table(job, s, r):
@@ -86,6 +88,18 @@ def _into(job, s, r, key):
     return job.call(s, "into", Lua(table.var), kind="End")
 
 
+def _careless(job, s, r):
+    """Copies the rows with a function that accepts nil but deletes nothing."""
+    table = declare(job, s, r, "k", [name for name in s.fields if name != "k"], {})
+    rows = [dict.fromkeys(table.fields) | x.value for x in s.records]
+    job.outputs.append(Output(table.var, "table", rows, table.fields, key_column="k"))
+    cells = ", ".join(f"{name} = v and v.{name}" for name in s.fields if name != "k")
+    row = f"{{ k = ctx.key, {cells} }}"
+    if r.random() < 0.5:
+        return job.call(s, "map", function(f"if v then ctx.db.{table.var}:put {row} end"), kind="End")
+    return job.call(job.call(s, "map", function(f"return {row}")), "into", Lua(table.var), kind="End")
+
+
 @rule("follow")
 def follow(job, s, r):
     table, s = _table(job, s, r)
@@ -97,6 +111,8 @@ def follow(job, s, r):
     if not retracts and (is_view or options["latest"]):
         job.entails[4] = 2  # if old rows are left behind, the commits decide which ones
     s = job.call(s, "changelog" if retracts else "changes", options=options)
+    if r.random() < CARELESS_SHARE:
+        return _careless(job, s, r)
     steps = [_set, _select, *[_map, _map, _filter, _filter, _by] * is_free]
     for step in r.sample(steps, r.randint(0, 2)):
         s = step(job, s, r)

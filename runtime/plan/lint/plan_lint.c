@@ -4,6 +4,7 @@
 // warnings that involve several nodes. Warnings about one operator are in its `lint` hook, and
 // warnings about tables are in projections/tables/check.c.
 #include "runtime/plan/plan_lookup_joins.h"
+#include "runtime/plan/lint/plan_lint_changes.h"
 #include "runtime/plan/lint/plan_lint_table_reads.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/entities/plan_entities.h"
@@ -167,6 +168,7 @@ void plan_pass_lint(struct plan *p)
     }
     lint_dead(p);
     plan_lint_changes(p);
+    plan_lint_deletions(p);
     lint_cycles(p);
     plan_lint_arrival(p);
     plan_lint_table_reads(p);

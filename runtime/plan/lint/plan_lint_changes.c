@@ -10,6 +10,8 @@
 //
 // A deletion has no value, so no operator transforms it. Its expressions for a key or an address
 // read the old row as changes() emitted it, and :into finds the row by the record's key.
+#include "runtime/plan/lint/plan_lint_changes.h"
+
 #include "runtime/base/heap.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/changelogs/plan_changelog_analysis.h"
@@ -55,7 +57,7 @@ static bool loses_groups(const struct plan_node *aggregate)
 }
 
 // Returns the changes() whose deletions the node applies, or NULL if it deletes rows of its own
-// accord.
+// accord. An :into deletes no rows after a merge of events, so one input is enough.
 static const struct plan_node *copied_changes(const struct plan *p, const struct plan_node *n)
 {
     if (n->kind != NODE_INTO || n->on_changelog)
@@ -105,7 +107,7 @@ static bool finds_loss(const struct plan *p, const struct plan_node *changes, bo
     return false;
 }
 
-static bool may_lose_rows(const struct plan *p, const struct plan_node *changes)
+bool changes_may_delete(const struct plan *p, const struct plan_node *changes)
 {
     bool *seen = heap_zalloc((size_t)p->n_nodes * sizeof *seen);
     bool loses = finds_loss(p, changes, seen);
@@ -114,8 +116,7 @@ static bool may_lose_rows(const struct plan *p, const struct plan_node *changes)
     return loses;
 }
 
-// Returns the index of the field among the parts of the key that changes() gives, or -1.
-static int key_position(struct plan *p, const struct plan_node *changes, struct bytes field)
+int changes_key_position(struct plan *p, const struct plan_node *changes, struct bytes field)
 {
     const struct plan_node *aggregate = aggregate_of(p, changes);
 
@@ -147,7 +148,7 @@ static int count_key_parts(struct plan *p, const struct plan_node *changes)
 
     const struct type *row = plan_row_type(p, changes->changes.table);
     for (size_t i = 0; i < row->n_fields; i++)
-        n += key_position(p, changes, row->fields[i].name) >= 0;
+        n += changes_key_position(p, changes, row->fields[i].name) >= 0;
     return p->tables[changes->changes.table].select != NULL
                ? p->tables[changes->changes.table].n_key
                : n;
@@ -161,7 +162,7 @@ static bool identifies_row(struct plan *p, const struct plan_node *changes, stru
         return false;
     if (aggregate != NULL)
         return plan_node_write(aggregate, field) == NULL; // all but the results
-    return key_position(p, changes, field) >= 0;
+    return changes_key_position(p, changes, field) >= 0;
 }
 
 // Returns whether two changes of one row can give the use different values.
@@ -244,6 +245,54 @@ static bool has_whole_key(struct plan *p, const struct plan_node *n,
     return true;
 }
 
+// --- filters ---
+
+static int find_condition(void *arg, struct plan_expr *x)
+{
+    *(const struct expr **)arg = x->compiled;
+    return 0;
+}
+
+const struct expr *filter_condition(struct plan_node *n)
+{
+    const struct expr *condition = NULL;
+
+    if (n->effects->of.deletions == DELETIONS_FILTERED && plan_node_has(n, TRAIT_SAME_VALUE) &&
+        plan_node_has(n, TRAIT_STATELESS))
+        (void)plan_node_exprs(n, find_condition, (void *)&condition);
+    return condition;
+}
+
+bool filter_passes_deletions(struct plan *p, struct plan_node *n)
+{
+    const struct expr *x = filter_condition(n);
+    struct event deletion = {.view = {.arena = &p->arena, .root = VALUE_OF_MISSING}};
+    struct value v;
+
+    if (x == NULL || expr_reads_beyond_key(x))
+        return false;
+    if (expr_reads_meta(x))
+        return expr_paths(x) == 0;
+    return n->n_outs[OUT_REST] == 0 &&
+           expr_eval(x, &(struct expr_env){.event = &deletion, .arena = &p->arena}, &v, NULL) ==
+               0 &&
+           value_truthy(&v);
+}
+
+// Returns whether the filter decides alike for all versions of a row.
+static bool filters_by_key(struct plan *p, struct plan_node *n, const struct change_flow *f)
+{
+    const struct expr *x = filter_condition(n);
+
+    if (x == NULL || expr_reads_beyond_key(x) || (expr_reads_meta(x) && f->moves_key != NULL))
+        return false;
+    for (int i = 0; i < expr_paths(x); i++)
+        if (bytes_is_null(expr_field(x, i)) || !is_as_emitted(p, n, expr_field(x, i)) ||
+            moves(p, n, &(struct field_use){.name = expr_field(x, i)}))
+            return false;
+    return true;
+}
+
 // --- the flow ---
 
 struct passing {
@@ -283,8 +332,10 @@ static void pass_node(struct plan *p, struct plan_node *n, struct change_flow *f
     struct operator_effects effects = n->effects->of;
 
     flow->reads_old = flow->reads_old || plan_node_reads_old(n);
-    if (effects.deletions == DELETIONS_FILTERED)
+    if (effects.deletions == DELETIONS_FILTERED && !filters_by_key(p, n, flow))
         flow->drops_updates = flow->drops_deletions = n;
+    else if (effects.deletions == DELETIONS_FILTERED && !filter_passes_deletions(p, n))
+        flow->drops_deletions = n;
     if (effects.deletions == DELETIONS_PARKED && has_deletions(flow))
         flow->parks_deletions = n;
     if (effects.key == KEY_BY_FUNCTION)
@@ -355,11 +406,13 @@ static bool lint_lost_deletions(struct plan *p, const struct change_flow *f, con
     const struct plan_node *n =
         f->parks_deletions != NULL ? f->parks_deletions : f->drops_deletions;
 
-    if (n == NULL || !may_lose_rows(p, f->changes))
+    if (n == NULL || !changes_may_delete(p, f->changes))
         return false;
-    plan_warn(p, n->line, "in %s: the deletion of a row %s here, so %s keeps the row. %s (law 4)",
-              plan_node_word(n), n == f->parks_deletions ? "is parked" : "may be dropped", target,
-              remedy);
+    if (n != f->parks_deletions) // plan_lint_deletions.c reports a function that fails
+        plan_warn(p, n->line,
+                  "in %s: the deletion of a row may be dropped here, so %s keeps the row. %s "
+                  "(law 4)",
+                  plan_node_word(n), target, remedy);
     return true;
 }
 
@@ -372,12 +425,13 @@ static void lint_sent(struct plan *p, const struct plan_node *n, const struct ch
     // A sink does not retract the rows of a changelog.
     const char *remedy = sink == NULL ? advice(p, f)
                                       : "Send the changes() of a materialized view that has these "
-                                        "rows and keys, or select the changes with $old";
+                                        "rows and keys";
 
     if (filter != NULL) {
         plan_warn(p, filter->line,
                   "in %s: no tombstone is published when a row stops passing, so %s keeps its last "
-                  "value that passed. %s (law 4)",
+                  "value that passed. %s. If the changes are meant as events, read $old in this "
+                  "condition, or end the line with `-- leat: allow law 4` (law 4)",
                   plan_node_word(filter), target, remedy);
         return;
     }
@@ -395,7 +449,7 @@ static void lint_sent(struct plan *p, const struct plan_node *n, const struct ch
                   "in %s: an update can give a row another %s of %s, and the old one then gets no "
                   "tombstone. %s (law 4)",
                   plan_node_word(n), sink != NULL ? "path" : "topic", target, remedy);
-    else if (f->misses_key != NULL && has_deletions(f) && may_lose_rows(p, f->changes))
+    else if (f->misses_key != NULL && has_deletions(f) && changes_may_delete(p, f->changes))
         plan_warn(p, f->misses_key->line,
                   "in %s: for a deletion it reads the old row, which lacks the fields computed "
                   "since changes(), so %s keeps the row. Use the row's own columns here (law 4)",
@@ -404,7 +458,7 @@ static void lint_sent(struct plan *p, const struct plan_node *n, const struct ch
 
 static void lint_append(struct plan *p, const struct plan_node *n, const struct change_flow *f)
 {
-    if (f->parks_deletions == n && may_lose_rows(p, f->changes))
+    if (f->parks_deletions == n && changes_may_delete(p, f->changes))
         plan_warn(p, n->line,
                   "in %s: each change is appended, and the deletion of a row is parked. Mirror a "
                   "table instead, or record deletions with a :select that reads $old (law 4)",
@@ -462,7 +516,8 @@ static bool gets_key_part(struct plan *p, const struct plan_node *into,
         return count_key_parts(p, changes) == 1 &&
                lineage_has_key(p, into, &(struct field_use){.name = column}, &p->arena);
     for (; from != NULL; from = from->next)
-        if (from->derivation != DERIVED_COPY || key_position(p, changes, from->field) != part)
+        if (from->derivation != DERIVED_COPY ||
+            changes_key_position(p, changes, from->field) != part)
             return false;
     return true;
 }
@@ -526,7 +581,7 @@ static void lint_copy(struct plan *p, const struct plan_node *into, const struct
                   "in into: an update can change %.*s, which is in the primary key of %s, and the "
                   "row with the old value then stays. %s (law 4)",
                   BYTES_FMT(moving), name, advice(p, f));
-    else if (has_deletions(f) && may_lose_rows(p, f->changes))
+    else if (has_deletions(f) && changes_may_delete(p, f->changes))
         lint_arriving_deletions(p, into, f);
 }
 
@@ -549,10 +604,12 @@ void plan_lint_changes(struct plan *p)
         if (n->effects->of.deletions == DELETIONS_APPLIED && n->into.n == 0)
             lint_copy(p, n, &out[i]);
         if (n->kind == NODE_AGGREGATE && !has_counted)
-            plan_warn(p, n->line,
-                      "in aggregate: downstream of changes() it counts changes, not rows: a row "
-                      "that changes twice counts twice, and deletions count too. To count rows, "
-                      "use a view (select ..., count(*) from the table group by ...) (law 4)");
+            plan_warn(
+                p, n->line,
+                "in aggregate: downstream of changes() it counts changes, not rows: a row "
+                "that changes twice counts twice, and deletions count too. To count rows, "
+                "use a view (select ..., count(*) from the table group by ...). To count changes, "
+                "end the line with `-- leat: allow law 4` (law 4)");
         has_counted = has_counted || n->kind == NODE_AGGREGATE;
     }
 }

@@ -16,6 +16,7 @@
 //   indexing.c      reads and assigns fields
 //   calls.c         calls the job's functions and the methods of ctx; escapes; rounds
 //   library.c       calls the library's functions
+//   deletions.c     finds what the function does when its record is nil
 //   nulls.c         finds the nulls that are lost in tables
 //   summary.c       turns what was found into facts
 #ifndef LEAT_SCRIPTS_HOST_FACTS_ANALYSIS_H
@@ -95,6 +96,11 @@ struct built_field {
     struct values value;
 };
 
+// An instruction, and that of the analysed function itself which has led to it.
+struct place {
+    const uint32_t *instruction, *outermost;
+};
+
 // All tables that one instruction of one frame creates.
 struct built {
     struct built *next;
@@ -102,6 +108,7 @@ struct built {
     struct values elements;  // the values at numeric keys
     struct values originals; // what it is a copy of
     struct values changes;   // the originals that were the second argument of `with`
+    struct place place;
     bool is_being_read;
 };
 
@@ -167,6 +174,8 @@ struct analysis {
     size_t n_atoms, steps;
     uint64_t walk;
     int round, depth, n_frames;
+    struct place place;
+    bool has_looped;
     bool has_grown;     // in this round
     bool follows_nulls; // see nulls.c
 
@@ -252,6 +261,11 @@ void call_escape(struct analysis *x, struct values v);
 bool call_may_be_hidden(const struct analysis *x);
 // Fills a zeroed analysis that has an arena. `record` gives the kinds of the first argument.
 void analysis_run(struct analysis *x, struct atom function, unsigned record);
+
+// --- deletions.c ---
+
+// Sets on_deletion, builds_row_for_nil and may_drop. Returns the names of written_for_nil.
+struct values deletions_find(struct arena *scratch, struct atom function, struct fn_facts *facts);
 
 // --- nulls.c ---
 

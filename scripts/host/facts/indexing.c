@@ -295,6 +295,7 @@ struct values index_new_table(struct analysis *x, struct site *site)
     if (site->made.n == 0) {
         struct built *t = arena_zalloc(x->arena, sizeof *t);
 
+        t->place = x->place;
         t->next = x->built;
         x->built = t;
         site->made = values_of(x, (struct atom){.kind = ATOM_BUILT, .built = t});

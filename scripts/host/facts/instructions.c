@@ -465,6 +465,10 @@ void frame_run(struct analysis *x, struct frame *f)
         }
         if (!s.is_reached)
             continue;
+        x->place.instruction = &code->code[s.pc];
+        if (x->depth == 0)
+            x->place.outermost = x->place.instruction;
+        x->has_looped |= in.op == OP_FORPREP || in.op == OP_TFORPREP;
         if (in.op >= OP_EQ && in.op <= OP_LE)
             (void)use_metamethod(x, values_join(x, s.r[in.a].value, s.r[in.b].value));
         if (!control(&s, in) && !store(&s, in))

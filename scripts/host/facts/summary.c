@@ -187,6 +187,11 @@ static struct fn_row row_of(const struct atom *method, struct values key, struct
     bool is_built = only->kind == ATOM_BUILT && has_known_fields(only->built);
     struct buf columns = BUF_EMPTY, copies = BUF_EMPTY;
 
+    row.stores = bytes_eq_str(method->name, "put") || bytes_eq_str(method->name, "insert");
+    for (size_t i = 0; i < key.n; i++)
+        row.stores_record |=
+            key.atoms[i]->kind == ATOM_RECORD ||
+            (key.atoms[i]->built != NULL && (key.atoms[i]->built->originals.kinds & ATOM_RECORD));
     if (bytes_eq_str(method->name, "put") && !is_built && only->kind != ATOM_FILE_TABLE)
         return row;
     add_column(&columns, BYTES_NULL, values_literal(key), a);
@@ -287,34 +292,6 @@ static void find_record_uses(struct analysis *x, struct fn_facts *facts, struct 
     facts->forwards_record = fact_of((out.kinds & ATOM_RECORD) != 0, is_lost || has_any_field);
 }
 
-static enum fn_deletion find_deletion(struct arena *scratch, struct atom function)
-{
-    struct analysis x = {.arena = scratch};
-
-    analysis_run(&x, function, ATOM_NIL);
-
-    unsigned kinds = x.returned.kinds;
-    if (analysis_gave_up(&x) || x.emitted.n > 0 || (x.escaped.kinds & (ATOM_CTX | ATOM_CTX_METHOD)))
-        return DELETION_UNKNOWN;
-    if (kinds == 0)
-        return DELETION_FAILS;
-    if (x.indexes_nil)
-        return DELETION_UNKNOWN;
-    if (kinds == ATOM_NULL)
-        return DELETION_RETURNS_NULL;
-    if (kinds == ATOM_NIL)
-        return DELETION_RETURNS_NIL;
-    return kinds & (ATOM_NIL | ATOM_NULL | ATOM_OTHER) ? DELETION_UNKNOWN : DELETION_RETURNS_VALUE;
-}
-
-static enum fact find_drops(struct arena *scratch, struct atom function)
-{
-    struct analysis x = {.arena = scratch};
-
-    analysis_run(&x, function, ATOM_RECORD);
-    return analysis_gave_up(&x) ? FACT_UNKNOWN : fact_of((x.returned.kinds & ATOM_NIL) != 0, false);
-}
-
 // --- the whole ---
 
 static void interpret(const struct reachable *r, struct fn_facts *facts, struct arena *a)
@@ -339,8 +316,9 @@ static void interpret(const struct reachable *r, struct fn_facts *facts, struct 
     if (analysis_gave_up(&x))
         return;
     find_null_moves(r, &found, a);
-    found.on_deletion = find_deletion(r->arena, r->function);
-    found.may_drop = x.returned.kinds & ATOM_NIL ? find_drops(r->arena, r->function) : FACT_NO;
+    found.may_drop = x.returned.kinds & ATOM_NIL ? FACT_UNKNOWN : FACT_NO;
+    found.written_for_nil =
+        set_of(deletions_find(r->arena, r->function, &found), found.tables_written.is_open, a);
     *facts = found;
 }
 
