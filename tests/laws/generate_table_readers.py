@@ -48,10 +48,14 @@ def _map(job, s, r):
 
 
 def _filter(job, s, r):
-    word, argument = r.choice((("where", "id % 3 ~= 1"),
-                               ("where", function("return v == nil or v.id % 3 ~= 1")),
-                               ("map", function("return v and v.id % 3 ~= 1 and v or nil")),
-                               ("map", function("return v and v.id % 3 ~= 1 and v or null"))))
+    word, argument = r.choice(
+        (
+            ("where", "id % 3 ~= 1"),
+            ("where", function("return v == nil or v.id % 3 ~= 1")),
+            ("map", function("return v and v.id % 3 ~= 1 and v or nil")),
+            ("map", function("return v and v.id % 3 ~= 1 and v or null")),
+        )
+    )
     return job.call(s, word, argument, records=[x for x in s.records if x.value["id"] % 3 != 1])
 
 
@@ -96,8 +100,12 @@ def _careless(job, s, r):
     cells = ", ".join(f"{name} = v and v.{name}" for name in s.fields if name != "k")
     row = f"{{ k = ctx.key, {cells} }}"
     if r.random() < 0.5:
-        return job.call(s, "map", function(f"if v then ctx.db.{table.var}:put {row} end"), kind="End")
-    return job.call(job.call(s, "map", function(f"return {row}")), "into", Lua(table.var), kind="End")
+        return job.call(
+            s, "map", function(f"if v then ctx.db.{table.var}:put {row} end"), kind="End"
+        )
+    return job.call(
+        job.call(s, "map", function(f"return {row}")), "into", Lua(table.var), kind="End"
+    )
 
 
 @rule("follow")

@@ -263,20 +263,34 @@ const struct expr *filter_condition(struct plan_node *n)
     return condition;
 }
 
+// Evaluates a copy of the condition, because the original reads the slots of a scanned record.
+static bool holds_without_value(struct plan *p, const struct expr *condition)
+{
+    struct event deletion = {.view = {.arena = &p->arena, .root = VALUE_OF_MISSING}};
+    struct expr_env env = {.event = &deletion, .arena = &p->arena};
+    struct buf text = BUF_EMPTY;
+    struct expr *copy = NULL;
+    struct err e = {0};
+    struct value v;
+
+    expr_normalised(condition, &text);
+
+    bool holds = expr_compile(&copy, buf_bytes(&text), NULL, NULL, &e) == 0 &&
+                 expr_eval(copy, &env, &v, &e) == 0 && value_truthy(&v);
+    expr_free(copy);
+    buf_deinit(&text);
+    return holds;
+}
+
 bool filter_passes_deletions(struct plan *p, struct plan_node *n)
 {
     const struct expr *x = filter_condition(n);
-    struct event deletion = {.view = {.arena = &p->arena, .root = VALUE_OF_MISSING}};
-    struct value v;
 
     if (x == NULL || expr_reads_beyond_key(x))
         return false;
     if (expr_reads_meta(x))
         return expr_paths(x) == 0;
-    return n->n_outs[OUT_REST] == 0 &&
-           expr_eval(x, &(struct expr_env){.event = &deletion, .arena = &p->arena}, &v, NULL) ==
-               0 &&
-           value_truthy(&v);
+    return n->n_outs[OUT_REST] == 0 && holds_without_value(p, x);
 }
 
 // Returns whether the filter decides alike for all versions of a row.
