@@ -120,6 +120,7 @@ def follow(job, s, r):
         job.entails[4] = 2  # if old rows are left behind, the commits decide which ones
     s = job.call(s, "changelog" if retracts else "changes", options=options)
     if r.random() < CARELESS_SHARE:
+        job.entails |= {4: 2} if is_view else {}
         return _careless(job, s, r)
     steps = [_set, _select, *[_map, _map, _filter, _filter, _by] * is_free]
     for step in r.sample(steps, r.randint(0, 2)):
