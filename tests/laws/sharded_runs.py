@@ -58,7 +58,7 @@ def _why_not_compared(verdict, warnings):
 
 def _reorders_keys(job):
     """Tests whether an output can be read back in other shards than those that wrote it."""
-    return job.mixes_keys or "key_schema" in _text(job, True)
+    return job.mixes_keys or bool(re.search("key_schema|key_proto", _text(job, True)))
 
 
 def compare(engine, verdicts):
