@@ -53,6 +53,9 @@ def _why_not_compared(verdict, warnings):
     # Each shard has its own watermark, so these records are not late in all of them.
     if verdict.job.has_stragglers:
         return "with late records"
+    # A parked record without a key holds the watermark back, but only in its own shard.
+    if 4 in verdict.exempt and verdict.results["live"].parked:
+        return "with parked records"
     return "exempt from law 2" if 2 in verdict.exempt or verdict.results["live"].error else None
 
 
@@ -72,7 +75,8 @@ def compare(engine, verdicts):
         if verdict.notes["shards"] != "compared":
             continue
         job = _ended_in_every_shard(verdict.job)
-        if _reorders_keys(job):
+        # The changes of a window are published under its key and its start.
+        if _reorders_keys(job) or {"window", "changes"} <= job.used:
             job.copies = [c._replace(ordered=c.key is not None) for c in job.copies]
         pace = random.Random(f"shards {job.recipe.seed}").choice(
             [random_job_input_schedules.live, random_job_input_schedules.backlog,
