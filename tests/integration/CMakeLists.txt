@@ -76,6 +76,7 @@ list(APPEND examples examples/bookshop/orders.lua examples/helpdesk/helpdesk.lua
 leat_add_test(examples COMMAND leat test ${examples})
 leat_add_test(examples@chaos COMMAND leat test --chaos ${examples} TIER optimised sanitizers)
 leat_test(plan_lint SOURCES test_lint.c USES scripts operators projections testkit engine)
+leat_test(plan_lint_laws SOURCES test_lint_laws.c USES scripts operators projections testkit engine)
 
 # No test of this directory can reach the time limit of a call, except those that are about it.
 get_property(tests DIRECTORY PROPERTY TESTS)

@@ -7,6 +7,8 @@ local CLEARED = {
   lowered = function(v) return { id = v.id, x = lower(v.x) } end,
   chained = function(v) return { id = v.id, x = substr(upper(v.x), 1, 2) } end,
   parsed = function(v) return { id = v.id, x = text(tonumber(v.x)) } end,
+  decoded = function(v) return { id = v.id, x = text(json(v.x)) } end,
+  greatest = function(v) return { id = v.id, x = greatest(v.x) } end,
   method = function(v) return { id = v.id, x = v.x and v.x:lower() } end,
   library = function(v) return { id = v.id, x = v.x and string.upper(v.x) } end,
   helper = function(v) return { id = v.id, x = tidy(v.x) } end,

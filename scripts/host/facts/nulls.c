@@ -114,7 +114,7 @@ struct values nulls_method(struct analysis *x, struct values key)
     return is_listed(name, never_nil) ? values_named(x, ATOM_LIBRARY, name) : (struct values){0};
 }
 
-// The functions in both lists return nil if their first argument is nil, and never a table.
+// The functions in both lists return nil if their arguments are nil.
 struct values nulls_result(struct analysis *x, const struct call *c, struct bytes name,
                            struct values result)
 {
@@ -125,7 +125,8 @@ struct values nulls_result(struct analysis *x, const struct call *c, struct byte
         "replace",     "round",  "sha256",   "starts",   "substr",      "text",
         "time",        "trunc",  "unbase64", "unhex",    "upper",       "utf8len",
         "weekday",     NULL};
-    static const char *const also_for_others[] = {"regexp_extract", "tonumber", NULL};
+    static const char *const also_for_others[] = {
+        "greatest", "json", "least", "oneof", "regexp_extract", "split", "tonumber", "uuid", NULL};
     const unsigned nils = ATOM_NIL | ATOM_NULL | ATOM_OTHER;
 
     if (!x->follows_nulls || result.n == 0)

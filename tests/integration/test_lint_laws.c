@@ -1,0 +1,381 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// The warnings of `leat check` that follow from what the nodes read and write: lookups, changes()
+// and deletions.
+#include "tests/integration/lint_cases.h"
+
+#define VIEW(ttl, sql, key)                                                                        \
+    JOB T ttl " local a = from 'a' a:into(t) local v = view 'v' [[" sql "]] "                      \
+              "{ materialized = true, key = '" key "' } "
+#define READ "a:join(v, { on = 'id', as = 'v' }):to 'o'"
+#define TTL "{ ttl = '1d after at' }"
+
+// Each `want` is a part of the warnings, or NULL if none may name a law.
+static void check_laws(const struct lint *list, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        struct buf out = BUF_EMPTY;
+
+        warnings_of(list[i].text, &out);
+        if (list[i].want != NULL ? strstr(buf_cstr(&out), list[i].want) == NULL
+                                 : strstr(buf_cstr(&out), "(law ") != NULL)
+            fail_msg("%s\n--- warns\n%s", list[i].text, buf_cstr(&out));
+        buf_deinit(&out);
+    }
+}
+
+static void view_readers(void **state)
+{
+    static const struct lint list[] = {
+        {VIEW(TTL, "select id, n from t where n > 0", "id") READ, NULL},
+        {VIEW("", "select s, count(*) c from t group by s", "s") READ, "parked write to t"},
+        {VIEW("", "select a.id, b.n from t a join t b on b.id = a.s", "id") READ, "(law 3)"},
+        {VIEW("", "select a.id, b.n from t a left join t b on b.id = a.id", "id") READ, NULL},
+        {VIEW(TTL, "select s, count(*) c from t group by s", "s") READ, "expired rows of t"},
+        {VIEW("", "select id, n from t", "id") "v:changelog():where 'n > 0' :to 'o'", NULL},
+        {VIEW("", "select id, n from t", "id") "v:changelog():by 'n' :aggregate { c = count() } "
+                                               ":into 'c'",
+         NULL},
+        {VIEW("", "select id, n from t", "id") "v:changelog():by 'n' :aggregate { c = last 'id' } "
+                                               ":into 'c'",
+         "(law 2)"},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+#define ROWS JOB T "from 'a' { changelog = true } :into(t) "
+#define RESHAPE(rest) ":map(function(v) return v and { n = v.n }" rest " end)"
+#define COPY(key) ":into(table 'u' [[id text, s text, primary key (" key ")]])"
+
+static void changes_as_rows(void **state)
+{
+    static const struct lint list[] = {
+        {ROWS "t:changes()" RESHAPE("") ":to 'b'", "deletion of a row may be dropped"},
+        {ROWS "t:changes()" RESHAPE(" or null") ":to 'b'", NULL},
+        {ROWS "t:changelog()" RESHAPE("") ":to 'b'", NULL},
+        {JOB T "from 'a' :into(t) t:changes()" RESHAPE("") ":to 'b'", NULL},
+        {ROWS "t:changes():map(function(v) return v end)" COPY("id"), "so u keeps the row"},
+        {ROWS "t:changes():to('b', { key = 's' })", "keeps the old key"},
+        {ROWS "t:changes():to('b', { key = 'id' })", NULL},
+        {ROWS "t:changelog():to('b', { key = 's' })", NULL},
+        {ROWS "t:changes():where 'n > 0' :to('b', { key = 'id' })", "no tombstone"},
+        {ROWS "t:changes():where 'n > 0' :set { was = '$old.n' } :to 'b'", "no tombstone"},
+        {ROWS "t:changes():select { was = '$old.n' } :where 'was > 0' :to 'b'", NULL},
+        {ROWS "t:changes():flatmap(function(v) return { v } end):to 'b'", "no tombstone"},
+        {ROWS "t:changes():dedupe { within = '1m' } :to 'b'", "without :dedupe"},
+        {ROWS "t:changes():process { on = function(v) if v then return {} end end } :to 'b'", NULL},
+        {ROWS "t:changes():by 's'" COPY("s"), "lacks id"},
+        {ROWS "t:changes()" COPY("s, id"), "an update can change s"},
+        {ROWS "t:changelog()" COPY("s, id"), NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+#define PAIRS                                                                                      \
+    JOB "local c = table 'c' [[id text, s text, primary key (id, s)]] "                            \
+        "from 'a' { changelog = true } :into(c) c:changes()"
+#define GROUPS(by, options)                                                                        \
+    JOB "from 'a' :by(" by ") :aggregate({ n = count() }" options ") :changes()"
+#define JOINED                                                                                     \
+    JOB T "local r = table 'r' [[id text primary key, g text]] "                                   \
+          "from 'a' :into(t) from 'b' :into(r) "                                                   \
+          "t:changes():join(r, { on = 'id', as = 'r', kind = 'left' })"
+#define APPEND ":postgres('pg', { table = 'log', columns = 'id text' })"
+
+static void changes_under_other_keys(void **state)
+{
+    static const struct lint list[] = {
+        {GROUPS("'s'", "") ":where 'n < 3' :to('b', { key = 's' })", "no tombstone"},
+        {GROUPS("'s'", "") ":where 'n > $old.n' :to('b', { key = 's' })", NULL},
+        {GROUPS("'s'", "") ":to('b', { key = 's' })", NULL},
+        {JOINED ":to('b', { key = 'r.g' })", "keeps the old key"},
+        {JOINED ":set { s = 'r.g' }" COPY("id, s"), "an update can change s"},
+        {ROWS "t:changes():to('b', { key = function(v, ctx) return ctx.db.t:get(v.id).id end })",
+         "another key"},
+        {JOINED ":to('b.*', { route = 'r.g' })", "another topic"},
+        {ROWS "t:changes():to('b.*', { route = 's' })", NULL},
+        {ROWS "t:changes():set { id = 'upper(id)' } :to('b', { key = 'id' })", "the old row"},
+        {ROWS "t:changes():select { i = 'id' } :by 'i' :to 'b'", "the old row"},
+        {ROWS "t:changes():set { n = '1' } :to('b', { key = 'upper(id)' })", NULL},
+        {ROWS "t:changes():set { id = 'upper(id)' }" COPY("id"), "the wrong row or none"},
+        {ROWS "t:changes():select { s = 'id' }" COPY("s"), NULL},
+        {ROWS "t:changes():select { s = '$key' }" COPY("s"), NULL},
+        {PAIRS COPY("s, id"), "the wrong row or none"},
+        {PAIRS COPY("id, s"), NULL},
+        {GROUPS("'id', 's'", ", { ttl = '1d' }") COPY("s, id"), "the wrong row or none"},
+        {GROUPS("'id', 's'", ", { ttl = '1d' }") COPY("id"), "the wrong row or none"},
+        {GROUPS("'id', 's'", ", { ttl = '1d' }") COPY("id, s"), NULL},
+        {GROUPS("'id', 's'", "") COPY("s, id"), NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+static void deletions_that_do_not_arrive(void **state)
+{
+    static const struct lint list[] = {
+        {ROWS "t:changes():where 'n > 0' :http 'h'", "sink h keeps its last value"},
+        {ROWS "t:changes()" RESHAPE("") ":http 'h'", "so sink h keeps the row"},
+        {ROWS "t:changes():http('h', { path = '/:s' })", "another path"},
+        {ROWS "t:changes():http('h', { path = '/:id', key = 's' })", NULL},
+        {ROWS "t:changes():where 'n > $old.n' :http 'h'", NULL},
+        {ROWS "t:changes()" APPEND, "the deletion of a row is parked"},
+        {ROWS "t:changes():select { id = '$old.id' }" APPEND, NULL},
+        {ROWS "t:changes():where 'id ~= nil'" APPEND, NULL},
+        {JOB T "from 'a' :into(t) t:changes()" APPEND, NULL},
+        {ROWS "t:changes():map(function(v) return { n = v.n } end) :to 'b'", "is parked here"},
+        {ROWS "t:changes():by 'id'" COPY("id"), "after the :by of line 2"},
+        {ROWS "local u = table 'u' [[id text primary key, n integer]] from 'b' :into(u) "
+              "u:changes()" RESHAPE("") ":to 'c'",
+         NULL},
+        {ROWS "local u = table 'u' [[id text primary key references t on delete cascade]] "
+              "from 'b' :into(u) u:changes()" RESHAPE("") ":to 'c'",
+         "may be dropped"},
+        {ROWS "local u = table 'u' [[id text primary key]] t:changes():into(u) "
+              "u:changes()" APPEND,
+         "is parked"},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+#define U "local u = table 'u' [[id text primary key, s text, was text]] "
+#define LOG "local u = table 'u' [[id text, n integer, primary key (id, n)]] "
+#define TABLE_ROWS ROWS U "t:changelog()"
+#define SOURCE_ROWS JOB U "from 'a' { changelog = true }"
+#define EVENTS_OF_T ROWS U "t:changes()"
+#define MAP(body) ":map(function(v, ctx) " body " end)"
+#define COUNTED ":by 's' :aggregate({ c = count() }) :into 'c'"
+#define NIL_SAFE MAP("return { id = ctx.key, s = v and v.s or 'none' }")
+#define PUT "ctx.db.u:put { id = v.id, s = v.s }"
+#define WAS ":set { was = '$old.s' }"
+
+static void deletions_that_become_rows(void **state)
+{
+    static const struct lint list[] = {
+        {TABLE_ROWS NIL_SAFE ":into(u)", "builds a row all the same"},
+        {TABLE_ROWS NIL_SAFE COUNTED, "builds a row all the same"},
+        {SOURCE_ROWS NIL_SAFE ":to 'b'", "builds a row all the same"},
+        {EVENTS_OF_T NIL_SAFE ":into(u)", "return null end"},
+        {TABLE_ROWS MAP("return with(v or {}, { id = ctx.key })") ":into(u)", "builds a row"},
+        {TABLE_ROWS ":flatmap(function(v, ctx) return { { id = ctx.key, s = v and v.s } } end)"
+                    ":into(u)",
+         "builds a row"},
+        {TABLE_ROWS ":flatmap(function(v) local l = {} for _, x in ipairs(v and v.l or {}) do "
+                    "l[#l + 1] = { id = x } end return l end) :into(u)",
+         NULL},
+        {TABLE_ROWS MAP("if not v then return { id = ctx.key, s = 'gone' } end "
+                        "return { id = v.id, s = v.s }") ":into(u)",
+         NULL},
+        {TABLE_ROWS MAP("return { id = ctx.key, s = v and v.s, gone = v == nil }") ":to 'b'", NULL},
+        {TABLE_ROWS MAP(
+             "local r = { id = ctx.key } if not v then r.s = 'gone' end return r") ":into(u)",
+         NULL},
+        {TABLE_ROWS WAS ":into(u)", "makes a record of a deletion"},
+        {SOURCE_ROWS WAS COUNTED, "makes a record of a deletion"},
+        {EVENTS_OF_T WAS ":into(u)", "Read changelog(), and follow"},
+        {TABLE_ROWS WAS ":where 'id ~= nil' :into(u)", NULL},
+        {TABLE_ROWS WAS ":where 'was ~= nil' :into(u)", "makes a record of a deletion"},
+        {TABLE_ROWS WAS ":to 'b'", NULL},
+        {TABLE_ROWS ":select { id = 'id or $old.id', was = '$old.s' } :into(u)", NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+static void deletions_that_are_ignored(void **state)
+{
+    static const struct lint list[] = {
+        {TABLE_ROWS MAP("if v then " PUT " end"), "does nothing for a deletion"},
+        {SOURCE_ROWS MAP("if v then ctx.db.u:put(v) end"), "does nothing for a deletion"},
+        {EVENTS_OF_T MAP("if v then " PUT " end"), "does nothing for a deletion"},
+        {TABLE_ROWS MAP("if v then " PUT " else ctx.db.u:delete(ctx.key) end"), NULL},
+        {TABLE_ROWS ":where 'n > 0'" MAP("if v then " PUT " else ctx.db.u:delete(ctx.key) end"),
+         "drops its next change"},
+        {ROWS LOG "t:changes()" MAP("if v then ctx.db.u:insert { id = v.id, n = v.n } end"), NULL},
+        {TABLE_ROWS MAP(PUT), "is parked here"},
+        {EVENTS_OF_T MAP(PUT), "is parked here"},
+        {JOB T U "from 'a' :into(t) t:changes()" MAP(PUT), NULL},
+        {TABLE_ROWS ":process { on = function(v) return v end } :into(u)", "none for a deletion"},
+        {TABLE_ROWS ":process { on = function(v) return { id = v.id } end } :to 'b'", "is parked"},
+        {TABLE_ROWS ":process { on = function(v, ctx) if v then return v end "
+                    "ctx.db.u:delete(ctx.key) end } :into(u)",
+         NULL},
+        {TABLE_ROWS ":merge(from 'b') :where 'n > 0' :to 'c'", "merged with events"},
+        {ROWS U "from 'b' :merge(t:changelog()) :into(u)", "merged with events"},
+        {TABLE_ROWS ":merge(from 'b') :to 'c'", NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+static void filters_on_keys(void **state)
+{
+    static const struct lint list[] = {
+        {EVENTS_OF_T ":where \"$key ~= 'x'\" :into(u)", NULL},
+        {EVENTS_OF_T ":where \"id ~= 'x'\" :into(u)", NULL},
+        {EVENTS_OF_T ":where \"id == 'x'\" :into(u)", "may be dropped"},
+        {EVENTS_OF_T ":where \"s ~= 'x'\" :into(u)", "becomes stale"},
+        {EVENTS_OF_T ":set { id = 's' } :where \"id ~= 'x'\" :to 'b'", "stops passing"},
+        {EVENTS_OF_T ":by 's' :where \"$key ~= 'x'\" :to 'b'", "stops passing"},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+#define GET ":map(function(v, ctx) return ctx.db.t:get(v.id) end) :to 'o'"
+#define BRANCH(write) JOB T "local a = from 'a' a" write " a"
+#define JOIN(on) ":join(t, { on = '" on "', as = 'x' }) :to 'o'"
+#define SQL "from 'a' :map(function(v, ctx) ctx.db:sql 'delete from t' end)"
+
+static void table_reads(void **state)
+{
+    static const struct lint list[] = {
+        {ROWS "from 'b'" GET, "what ctx.db finds in t depends"},
+        {ROWS "from 'b' :map(function(v, ctx) ctx.db.t:add(v.id, { n = 1 }) end)", NULL},
+        {JOB T "local s = from 'a' :merge(from 'b') :sort() "
+               "s:into(t, { id = '$key' }) s" JOIN("$key"),
+         NULL},
+        {BRANCH(":into(t)") GET, "blocked behind a parked one"},
+        {BRANCH(":where 'n > 0' :into(t)") JOIN("id"), "blocked behind a parked one"},
+        {BRANCH(":into(t)") JOIN("s"), "blocked behind a parked one"},
+        {BRANCH(":into(t, { id = '$key' })") JOIN("$key"), NULL},
+        {BRANCH(":into(t)") JOIN("$key"), "blocked behind a parked one"},
+        {BRANCH(":into(t)") ":by 'id'" JOIN("$key"), "blocked behind a parked one"},
+        {BRANCH(":match 'k' { A = t:add('id', { n = '1' }) }") JOIN("id"), "blocked behind"},
+        {JOB T "local a = from 'a' { key = 'id' } a:into(t) a" JOIN("id"), NULL},
+        {JOB T "from 'a' :match 'k' { A = t:put { id = 'id' }, "
+               "B = function(v, ctx) return ctx.db.t:get(v.id) end }",
+         "blocked behind a parked one"},
+        {JOB T "{ history = '1d' } local a = from 'a' a:into(t) "
+               "a:join(t, { on = 'id', as = 'x', at = '$time', wait = '1m' }) :to 'o'",
+         NULL},
+        {JOB T "{ history = '1d' } from 'b' { changelog = true } :into(t) from 'a' "
+               ":join(t, { as = 'x', at = '$time', wait = '1m' }) "
+               ":join(from 'c', { as = 'y', within = { 0, 9 } }) :to 'o'",
+         "its partners here may expire"},
+        {JOB T "{ history = '1d' } from 'b' { changelog = true } :into(t) from 'a' "
+               ":join(from 'c', { as = 'y', within = { 0, 9 } }) "
+               ":join(t, { as = 'x', at = '$time', wait = '1m' }) :to 'o'",
+         NULL},
+        {JOB T TTL SQL, "it sees expired rows"},
+        {"job 'x' { errors = { park = 'record' } }" T SQL, NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+#define CALL(call) ":map(function(v, ctx) local t = ctx.db.t " call " end)"
+#define KEYED(write) JOB T "local a = from 'a' { key = 'id' } a" write " a"
+#define EVENTS(write)                                                                              \
+    JOB T "local e = entity 'e' { evolve = function() end } "                                      \
+          "e:command 'c' { create = true, decide = function() end } "                              \
+          "local a = e:events() a" write " a"
+#define BLOCKED "blocked behind a parked one"
+
+static void lookups_of_own_rows(void **state)
+{
+    static const struct lint list[] = {
+        {KEYED(":into(t)") CALL("t:get(ctx.key)"), NULL},
+        {KEYED(":into(t)") CALL("t:get(v.id)"), NULL},
+        {KEYED(":into(t)") CALL("t:get(v.s)"), BLOCKED},
+        {KEYED(":into(t)") CALL("t:get(v.x.id)"), BLOCKED},
+        {KEYED(":into(t)") CALL("t:get(ctx.key .. 'x')"), BLOCKED},
+        {KEYED(":into(t)") CALL("t:get(v.n and ctx.key or ctx.state)"), BLOCKED},
+        {KEYED(":into(t)") CALL("t:get(ctx.key) t:get(v.s)"), BLOCKED},
+        {KEYED(":into(t)") CALL("t:get(ctx.key) ctx.db[v.s]:get(v.s)"), BLOCKED},
+        {KEYED(":into(t)") ":set { id = 's' }" CALL("t:get(v.id)"), BLOCKED},
+        {KEYED(":set { id = 's' } :into(t)") CALL("t:get(ctx.key)"), BLOCKED},
+        {KEYED(":into(t, { id = 's' })") JOIN("$key"), BLOCKED},
+        {KEYED(":into(t)") CALL("ctx:emit(v, { key = v.s })") JOIN("$key"), BLOCKED},
+        {BRANCH(CALL("t:put { id = ctx.key, n = 1 }")) CALL("t:get(ctx.key)"), NULL},
+        {BRANCH(CALL("t:add(ctx.key, { n = 1 })")) JOIN("$key"), NULL},
+        {BRANCH(CALL("t:put { id = v.s, s = ctx.key }")) JOIN("$key"), BLOCKED},
+        {BRANCH(":match 'k' { A = t:add('$key', { n = '1' }) }") CALL("t:get(ctx.key)"), NULL},
+        {BRANCH(":match 'k' { A = t:delete '$key', B = t:delete 's' }") JOIN("$key"), BLOCKED},
+        {EVENTS(":where 'version == 1' :into(t)") JOIN("id"), NULL},
+        {EVENTS(CALL("return with(v.data, { id = v.id })") ":into(t)") JOIN("id"), NULL},
+        {EVENTS(CALL("return { id = v.data.id }") ":into(t)") JOIN("id"), BLOCKED},
+        {EVENTS(CALL("t:add(v.id, { n = 1 })")) JOIN("id"), NULL},
+        {EVENTS(":where 'version == 1' :into(t)") JOIN("data.id"), BLOCKED},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+#define ALARM(id, options)                                                                         \
+    JOB T "from 'a' :process { on = function(v, ctx) ctx:timer('t', ctx.time) end, "               \
+          "timer = function(_, ctx) return { id = " id ", n = 1 } end" options " } :into(t)"
+
+static void keys_that_meet(void **state)
+{
+    static const struct lint list[] = {
+        {ALARM("'all'", ""), "write one row of t for different keys"},
+        {ALARM("ctx.key", ""), NULL},
+        {ALARM("'all'", ", ordered = true"), NULL},
+        {JOB "from 'a' :sort() :by 'k' :lag { p = 'n' } :to 'o'", "others overtake them"},
+        {JOB "from 'a' :sort() :by 'k' :sort() :lag { p = 'n' } :to 'o'", NULL},
+        {JOB T "from 'a' { key = 's' } :sort() :into(t)", "overwrite newer rows of t"},
+        {JOB T "from 'a' { key = 's' } :sort() :by 'id' :into(t)", "overwrite newer rows of t"},
+        {JOB T "from 'a' { key = 's' } :by 'id' :sort() :into(t)", NULL},
+        {JOB T "from 'a' :by('id', 's') :sort() :into(t)", "overwrite newer rows of t"},
+        {JOB T "from 'a' { key = 'id' } :sort() :by 'id' :into(t)", NULL},
+        {JOB T "{ history = '1d' } from 'a' { key = 's' } :sort() :into(t)", NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+#define LOOKUP_AFTER(step)                                                                         \
+    JOB T "local s = from 'a' { key = 'id' } s:into(t) for _ = 1, 40 do s = " step " end "         \
+          "s:join(t, { on = 'id', as = 't' }) :to 'o'"
+
+// Each of these plans has 2^40 paths, so an analysis that walks them all never ends.
+static void many_paths(void **state)
+{
+    static const struct lint list[] = {
+        {LOOKUP_AFTER("s:map(function(v) return v.n and v or { id = v.id } end)"), NULL},
+        {LOOKUP_AFTER("s:where('n > 1'):merge(s:where('n <= 1'))"), NULL},
+        {JOB "local s = from 'a' for i = 1, 40 do s = s:where('n > 1'):merge(s:where('n <= 1')) "
+             "end s:by 'id' :lag { p = 'n' } :to 'out'",
+         NULL},
+        {JOB T "from 'a' :into(t) for i = 1, 40 do "
+               "local c = table('c' .. i)('id text primary key references t(id)') "
+               "t:changes():into(c) t = c end",
+         NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(view_readers),
+        cmocka_unit_test(changes_as_rows),
+        cmocka_unit_test(changes_under_other_keys),
+        cmocka_unit_test(deletions_that_do_not_arrive),
+        cmocka_unit_test(deletions_that_become_rows),
+        cmocka_unit_test(deletions_that_are_ignored),
+        cmocka_unit_test(filters_on_keys),
+        cmocka_unit_test(table_reads),
+        cmocka_unit_test(lookups_of_own_rows),
+        cmocka_unit_test(keys_that_meet),
+        cmocka_unit_test(many_paths),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
