@@ -647,6 +647,12 @@ static int by_row(const void *a, const void *b)
     return record_cmp(*(struct lane_record *const *)a, *(struct lane_record *const *)b);
 }
 
+// Tests whether the record has come out and died, while its row still says that it waits.
+static bool is_dead_and_unmarked(const struct lanes *b, const struct lane_record *x)
+{
+    return x->flags.dirty && x->flags.stored && x->flags.done && x->window < alive_from(b);
+}
+
 static int write_dirty(struct lanes *b, struct err *e)
 {
     int rc = 0;
@@ -659,6 +665,7 @@ static int write_dirty(struct lanes *b, struct err *e)
         struct lane_record *x = b->dirty[i];
 
         // A dead record needs no row. If it has one, the purge deletes it.
+        b->written += is_dead_and_unmarked(b, x);
         if (!x->flags.dirty || x->window < alive_from(b))
             continue;
         run_undo_bytes(b->op->run, &x->flags, sizeof(x->flags));
@@ -685,6 +692,24 @@ static int purge(struct lanes *b, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
+// Marks the rows that a purge may have left. They would come out again if the watermark went back,
+// as it does when the operator gains a source.
+static int mark_unpurged(struct lanes *b, struct err *e)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < b->n_dirty && rc == 0 && alive_from(b) > b->purged_to; i++) {
+        struct lane_record *x = b->dirty[i];
+
+        if (!is_dead_and_unmarked(b, x))
+            continue;
+        run_undo_bytes(b->op->run, &x->flags, sizeof(x->flags));
+        rc = lanes_write_row(b, x, e);
+        x->flags.dirty = false;
+    }
+    return rc;
+}
+
 int lanes_flush_seq(struct lanes *b, struct err *e)
 {
     if (!b->known || b->next_seq == b->stored_seq)
@@ -700,7 +725,8 @@ int lanes_flush(struct lanes *b, struct err *e)
 
     rc = rc < 0 ? rc : lanes_flush_seq(b, e);
     DEBUG_ASSERT(lanes_is_sound(b));
-    return rc < 0 ? rc : purge(b, e);
+    rc = rc < 0 ? rc : purge(b, e);
+    return rc < 0 ? rc : mark_unpurged(b, e);
 }
 
 // --- the end of a step ---

@@ -26,6 +26,9 @@ foreach(job IN LISTS jobs)
 endforeach()
 leat_add_test(chaos_changelogs
               COMMAND leat test --chaos tests/jobs/random/changelog.lua -k short TIER optimised)
+# A sort whose records are in rows, as after a spill.
+leat_add_test(pipeline_sort_rows COMMAND leat test tests/jobs/semantics/sort_gains_source.lua
+              ENV LEAT_FAIL=plain_sort_blocks)
 # The changes of materialized views, sorted on disk.
 leat_add_test(pipeline_view_spills
               COMMAND leat test tests/jobs/view_changes.lua tests/jobs/view_reads.lua
