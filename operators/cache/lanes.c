@@ -24,6 +24,7 @@
 #include <stdlib.h>
 
 #include "operators/cache/groupkey.h"
+#include "operators/cache/lanes_rows.h"
 #include "operators/cache/pack.h"
 #include "runtime/base/array.h"
 #include "runtime/base/heap.h"
@@ -31,13 +32,9 @@
 #define LOAD_BYTES (1024 * 1024)
 #if LEAT_TESTING
 #define LOAD_ROWS 3
-#define PURGE_ROWS_MIN 3
 #else
 #define LOAD_ROWS 512
-#define PURGE_ROWS_MIN 1000
 #endif
-
-enum row_flag { ROW_DONE = 1, ROW_OWN_KEY = 2 };
 
 static int64_t plus(int64_t a, int64_t b)
 {
@@ -51,8 +48,7 @@ int64_t lanes_window(const struct lanes *b, int side, int64_t t)
     return plus(t, b->spec.ahead[side]);
 }
 
-// The first window whose rows are kept. Some of them are dead for all but a parked record.
-static int64_t alive_from(const struct lanes *b)
+int64_t lanes_alive_from(const struct lanes *b)
 {
     return plus(operator_purges_by(b->op), -b->spec.dead_ms);
 }
@@ -64,7 +60,7 @@ bool lanes_dead(const struct lanes *b, int64_t window)
 
 // --- the heap ---
 
-static int record_cmp(const struct lane_record *a, const struct lane_record *b)
+int lanes_record_cmp(const struct lane_record *a, const struct lane_record *b)
 {
     int c;
 
@@ -85,7 +81,7 @@ static struct lane_record *record_due(struct due_link *link)
 
 static bool is_before(struct due_link *a, struct due_link *b)
 {
-    return record_cmp(record_due(a), record_due(b)) < 0;
+    return lanes_record_cmp(record_due(a), record_due(b)) < 0;
 }
 
 static void schedule(struct lanes *b, struct lane_record *x)
@@ -445,7 +441,7 @@ int lanes_cover(struct lanes *b, struct lane_key *k, int side, int64_t time, str
 
     if (time >= l->from)
         return 0;
-    from = from < alive_from(b) ? alive_from(b) : from;
+    from = from < lanes_alive_from(b) ? lanes_alive_from(b) : from;
     memcpy(prefix, k->k.array.items, (size_t)b->spec.n_key * sizeof(*prefix));
     prefix[b->spec.n_key] = value_int(side);
     rc = from < to
@@ -470,7 +466,8 @@ int lanes_know(struct lanes *b, struct err *e)
     rc = run_number_get(b->op->run, b->number, &b->next_seq, e);
     b->stored_seq = b->next_seq;
     if (rc >= 0)
-        rc = run_states(b->op->run)->ops->first(b->state, alive_from(b), INT64_MAX, &first, e);
+        rc = run_states(b->op->run)->ops->first(b->state, lanes_alive_from(b), INT64_MAX, &first,
+                                                e);
     if (rc < 0)
         return rc;
     b->whole = rc == 0;
@@ -610,106 +607,6 @@ void lanes_put_back(struct lanes *b, struct lane_record *x)
 
 // --- writing ---
 
-struct row_key {
-    struct state_key key;
-    struct value parts[LANES_PARTS_MAX + 2]; // key..., side, number
-};
-
-static void row_key(const struct lanes *b, const struct lane_record *x, struct row_key *out)
-{
-    size_t n = (size_t)b->spec.n_key;
-
-    memcpy(out->parts, x->key->k.array.items, n * sizeof(*out->parts));
-    out->parts[n] = value_int(x->side);
-    out->parts[n + 1] = value_int(x->seq);
-    out->key = (struct state_key){.window = x->window,
-                                  .window_end = x->window,
-                                  .parts = out->parts,
-                                  .fresh = !x->flags.stored};
-}
-
-int lanes_write_row(struct lanes *b, struct lane_record *x, struct err *e)
-{
-    struct row_key k;
-
-    row_key(b, x, &k);
-    buf_clear(&b->scratch);
-    pack_int(&b->scratch, x->time);
-    pack_u8(&b->scratch,
-            (uint8_t)((x->flags.done ? ROW_DONE : 0) | (x->own_key ? ROW_OWN_KEY : 0)));
-    buf_append(&b->scratch, x->packed.p, x->flags.done ? x->done_n : x->packed.n);
-    b->written++;
-    return run_states(b->op->run)->ops->put(b->state, &k.key, NULL, buf_bytes(&b->scratch), e);
-}
-
-static int by_row(const void *a, const void *b)
-{
-    return record_cmp(*(struct lane_record *const *)a, *(struct lane_record *const *)b);
-}
-
-// Tests whether the record has come out and died, while its row still says that it waits.
-static bool is_dead_and_unmarked(const struct lanes *b, const struct lane_record *x)
-{
-    return x->flags.dirty && x->flags.stored && x->flags.done && x->window < alive_from(b);
-}
-
-static int write_dirty(struct lanes *b, struct err *e)
-{
-    int rc = 0;
-
-    if (b->n_dirty > 1)
-        qsort(b->dirty, b->n_dirty, sizeof(struct lane_record *), by_row);
-    for (size_t i = 0; i < b->n_dirty; i++)
-        b->dirty[i]->dirty_at = i;
-    for (size_t i = 0; i < b->n_dirty && rc == 0; i++) {
-        struct lane_record *x = b->dirty[i];
-
-        // A dead record needs no row. If it has one, the purge deletes it.
-        b->written += is_dead_and_unmarked(b, x);
-        if (!x->flags.dirty || x->window < alive_from(b))
-            continue;
-        run_undo_bytes(b->op->run, &x->flags, sizeof(x->flags));
-        rc = lanes_write_row(b, x, e);
-        x->flags.dirty = false;
-        x->flags.stored = true;
-        b->beyond = x->window > b->horizon && x->window < b->beyond ? x->window : b->beyond;
-    }
-    return rc;
-}
-
-// Deletes dead rows, up to twice as many as were written, so that they cannot pile up.
-static int purge(struct lanes *b, struct err *e)
-{
-    size_t most = 2 * b->written > PURGE_ROWS_MIN ? 2 * b->written : PURGE_ROWS_MIN;
-    int rc;
-
-    b->written = 0;
-    if (alive_from(b) <= b->purged_to)
-        return 0;
-    rc = run_states(b->op->run)->ops->purge(b->state, alive_from(b), (int)most, e);
-    if (rc == 0)
-        b->purged_to = alive_from(b);
-    return rc < 0 ? rc : 0;
-}
-
-// Marks the rows that a purge may have left. They would come out again if the watermark went back,
-// as it does when the operator gains a source.
-static int mark_unpurged(struct lanes *b, struct err *e)
-{
-    int rc = 0;
-
-    for (size_t i = 0; i < b->n_dirty && rc == 0 && alive_from(b) > b->purged_to; i++) {
-        struct lane_record *x = b->dirty[i];
-
-        if (!is_dead_and_unmarked(b, x))
-            continue;
-        run_undo_bytes(b->op->run, &x->flags, sizeof(x->flags));
-        rc = lanes_write_row(b, x, e);
-        x->flags.dirty = false;
-    }
-    return rc;
-}
-
 int lanes_flush_seq(struct lanes *b, struct err *e)
 {
     if (!b->known || b->next_seq == b->stored_seq)
@@ -721,12 +618,11 @@ int lanes_flush_seq(struct lanes *b, struct err *e)
 
 int lanes_flush(struct lanes *b, struct err *e)
 {
-    int rc = b->known ? write_dirty(b, e) : 0;
+    int rc = b->known ? lanes_write_dirty(b, e) : 0;
 
     rc = rc < 0 ? rc : lanes_flush_seq(b, e);
     DEBUG_ASSERT(lanes_is_sound(b));
-    rc = rc < 0 ? rc : purge(b, e);
-    return rc < 0 ? rc : mark_unpurged(b, e);
+    return rc < 0 ? rc : lanes_purge(b, e);
 }
 
 // --- the end of a step ---
@@ -765,7 +661,7 @@ static void evict(struct lanes *b, struct lane_key *k)
         for (size_t i = 0; i < k->lanes[side].n; i++) {
             const struct lane_record *x = k->lanes[side].list[i];
 
-            if (x->window >= alive_from(b))
+            if (x->window >= lanes_alive_from(b))
                 b->whole = false;
             if (dueheap_has(&x->due) && x->window <= b->horizon) {
                 b->horizon = x->window - 1;
