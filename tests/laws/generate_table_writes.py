@@ -207,6 +207,7 @@ def into(job, s, r):
 def into_results(job, s, r):
     if s.extra.is_stream:
         return into(job, s.but(kind="Stream"), r)
+    need(not any(f"= {s.var}:into(" in line for line in job.lines))  # an aggregate has one table
     name = job.name("t")
     # Omit the fields that cannot be compared exactly. These are wide decimals, and the results of
     # `first` and `:lag` (names that begin with "p"), which are converted when stored in a column.
