@@ -618,11 +618,11 @@ int lanes_flush_seq(struct lanes *b, struct err *e)
 
 int lanes_flush(struct lanes *b, struct err *e)
 {
-    int rc = b->known ? lanes_write_dirty(b, e) : 0;
+    int rc = lanes_write_rows(b, e);
 
     rc = rc < 0 ? rc : lanes_flush_seq(b, e);
     DEBUG_ASSERT(lanes_is_sound(b));
-    return rc < 0 ? rc : lanes_purge(b, e);
+    return rc;
 }
 
 // --- the end of a step ---

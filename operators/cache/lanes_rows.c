@@ -44,13 +44,16 @@ static int by_row(const void *a, const void *b)
     return lanes_record_cmp(*(struct lane_record *const *)a, *(struct lane_record *const *)b);
 }
 
-// Tests whether the record has come out and died, while its row still says that it waits.
-static bool is_dead_and_unmarked(const struct lanes *b, const struct lane_record *x)
+// A dead record needs no row, and the purge deletes any that it has. A row that the purge may have
+// left must say that its record is done. That would otherwise come out again if the watermark went
+// back, as it does when the operator gains a source.
+static bool needs_write(const struct lanes *b, const struct lane_record *x)
 {
-    return x->flags.dirty && x->flags.stored && x->flags.done && x->window < lanes_alive_from(b);
+    return x->flags.dirty && (x->window >= lanes_alive_from(b) ||
+                              (x->flags.stored && x->flags.done && x->window >= b->purged_to));
 }
 
-int lanes_write_dirty(struct lanes *b, struct err *e)
+static int write_dirty(struct lanes *b, struct err *e)
 {
     int rc = 0;
 
@@ -61,9 +64,7 @@ int lanes_write_dirty(struct lanes *b, struct err *e)
     for (size_t i = 0; i < b->n_dirty && rc == 0; i++) {
         struct lane_record *x = b->dirty[i];
 
-        // A dead record needs no row. If it has one, the purge deletes it.
-        b->written += is_dead_and_unmarked(b, x);
-        if (!x->flags.dirty || x->window < lanes_alive_from(b))
+        if (!needs_write(b, x))
             continue;
         run_undo_bytes(b->op->run, &x->flags, sizeof(x->flags));
         rc = lanes_write_row(b, x, e);
@@ -74,13 +75,12 @@ int lanes_write_dirty(struct lanes *b, struct err *e)
     return rc;
 }
 
-// Deletes dead rows, up to twice as many as were written, so that they cannot pile up.
+// Deletes dead rows, up to twice as many as are written, so that they cannot pile up.
 static int purge(struct lanes *b, struct err *e)
 {
     size_t most = 2 * b->written > PURGE_ROWS_MIN ? 2 * b->written : PURGE_ROWS_MIN;
     int rc;
 
-    b->written = 0;
     if (lanes_alive_from(b) <= b->purged_to)
         return 0;
     rc = run_states(b->op->run)->ops->purge(b->state, lanes_alive_from(b), (int)most, e);
@@ -89,27 +89,14 @@ static int purge(struct lanes *b, struct err *e)
     return rc < 0 ? rc : 0;
 }
 
-// Marks the rows that a purge may have left. They would come out again if the watermark went back,
-// as it does when the operator gains a source.
-static int mark_unpurged(struct lanes *b, struct err *e)
+int lanes_write_rows(struct lanes *b, struct err *e)
 {
-    int rc = 0;
+    for (size_t i = 0; i < b->n_dirty; i++)
+        b->written += needs_write(b, b->dirty[i]);
 
-    for (size_t i = 0; i < b->n_dirty && rc == 0 && lanes_alive_from(b) > b->purged_to; i++) {
-        struct lane_record *x = b->dirty[i];
-
-        if (!is_dead_and_unmarked(b, x))
-            continue;
-        run_undo_bytes(b->op->run, &x->flags, sizeof(x->flags));
-        rc = lanes_write_row(b, x, e);
-        x->flags.dirty = false;
-    }
-    return rc;
-}
-
-int lanes_purge(struct lanes *b, struct err *e)
-{
     int rc = purge(b, e);
 
-    return rc < 0 ? rc : mark_unpurged(b, e);
+    rc = rc < 0 ? rc : write_dirty(b, e);
+    b->written = 0;
+    return rc;
 }

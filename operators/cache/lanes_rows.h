@@ -13,8 +13,7 @@ int64_t lanes_alive_from(const struct lanes *b);
 // Compares records in the order of their rows.
 int lanes_record_cmp(const struct lane_record *a, const struct lane_record *b);
 
-int lanes_write_dirty(struct lanes *b, struct err *e) LEAT_CHECKED;
-// Deletes some of the dead rows. Call it after lanes_write_dirty.
-int lanes_purge(struct lanes *b, struct err *e) LEAT_CHECKED;
+// Deletes some of the dead rows, and writes those of the changed records.
+int lanes_write_rows(struct lanes *b, struct err *e) LEAT_CHECKED;
 
 #endif
