@@ -13,6 +13,7 @@
 //   flush      what is new is written once, in key order; a slice of what is over is deleted
 //   abort      everything is forgotten and found again in state
 #include "operators/cache/groupkey.h"
+#include "operators/cache/key_spellings.h"
 #include "operators/cache/pack.h"
 #include "operators/cache/state_rowcache.h"
 #include "operators/support/cells.h"
@@ -59,6 +60,7 @@ struct dedupe {
     struct rowcache cache; // holds struct seen
     struct buf id;         // the encoded id of the current record; scratch during the flush
     struct arena arena;
+    struct key_spellings spellings;
 };
 
 static int64_t bucket_of(const struct dedupe *d, int64_t t)
@@ -95,6 +97,7 @@ static int dedupe_open(struct operator *o, struct err *e)
         .id = o->node->id, .table = -1, .windowed = true, .key_names = names, .n_key = 1};
     int64_t within = settings_of(o->node)->within_ms;
 
+    d->spellings.op = o;
     d->bucket_ms = within > BUCKET_MIN_MS ? within : BUCKET_MIN_MS;
     arena_init(&d->arena);
     return states->ops->open(states, &spec, &d->state, e);
@@ -181,11 +184,14 @@ static int encode_id(struct dedupe *d, struct event *ev, struct value *part, str
             rc = err_set(e, LEAT_EKEY, "the id to dedupe by is nil");
     }
     buf_clear(&d->id);
-    for (int i = 0; i < settings_of(n)->n && rc == 0; i++) {
-        if (parts[i].type == VALUE_ARRAY) // $key after a :by with several parts
-            rc = group_key_encode(&d->id, parts[i].array->items, (int)parts[i].array->n, e);
-        else
-            rc = group_key_encode(&d->id, &parts[i], 1, e);
+    for (int i = 0, at = 0; i < settings_of(n)->n && rc == 0; i++) {
+        const struct value *items; // several for $key after a :by with several parts
+        int n_items = group_key_parts(&parts[i], &items);
+
+        for (int k = 0; k < n_items; k++, at++)
+            if (key_may_be_bit(&items[k]))
+                key_spellings_note_bit(&d->spellings, at, &items[k]);
+        rc = group_key_encode(&d->id, items, n_items, e);
     }
     if (rc == 0)
         operator_touch(&d->op, &(struct value){.type = VALUE_BYTES, .s = buf_bytes(&d->id)},
@@ -380,6 +386,7 @@ static int dedupe_flush(struct operator *o, struct err *e)
     struct dedupe *d = (struct dedupe *)o;
     int rc = d->known ? put_dirty(d, e) : 0;
 
+    rc = rc < 0 ? rc : key_spellings_flush(&d->spellings, e);
     return rc < 0 || !d->known ? rc : delete_slice(d, e);
 }
 
@@ -402,7 +409,13 @@ static void dedupe_aborted(struct operator *o)
     struct dedupe *d = (struct dedupe *)o;
 
     forget_ids(d);
+    key_spellings_aborted(&d->spellings);
     d->known = false;
+}
+
+static const char *dedupe_warning(const struct operator *o)
+{
+    return ((const struct dedupe *)o)->spellings.warning.text;
 }
 
 static void dedupe_close(struct operator *o)
@@ -425,6 +438,7 @@ static const struct operator_type operator_dedupe = {
     .aborted = dedupe_aborted,
     .held = dedupe_held,
     .shrink = dedupe_shrink,
+    .warning = dedupe_warning,
     .close = dedupe_close,
 };
 

@@ -10,6 +10,11 @@
 
 // Any other notation is a hash, or a string's length and sign.
 enum { NOTATION_PLAIN = 1, NOTATION_DECIMAL, NOTATION_STRING, NOTATION_DAY, NOTATION_MIXED };
+enum { SCALE_BITS = 6, NOTATION_BITS = 48 }; // their widths in a stored number
+enum { BITS_PER_PART = 4, BITS_PARTS = 16 }; // further parts share the bits of these
+
+#define LOW_BITS(x, n) ((x) & ((UINT64_C(1) << (n)) - 1))
+#define BITS_OF_NUMBERS UINT64_C(0x3333333333333333)
 
 void key_spellings_watch(struct key_spellings *s, const struct operator *o, int n_parts, int part,
                          enum logical column)
@@ -110,6 +115,12 @@ static uint64_t notation_of(struct key_spelling *x, const struct value *v)
     return NOTATION_PLAIN;
 }
 
+static void announce(struct key_spellings *s)
+{
+    s->has_news = true;
+    trace_job(TRACE_WARN, run_plan(s->op->run)->job, "%s", s->warning.text);
+}
+
 static void warn(struct key_spellings *s, int part)
 {
     const struct plan_node *n = s->op->node;
@@ -133,7 +144,23 @@ static void warn(struct key_spellings *s, int part)
         "have separate states%s. %s (law 1)",
         n->line, part < n->n_key_names ? n->key_names[part] : "$key", example,
         n->kind == NODE_AGGREGATE ? " or overwrite one row" : "", fix);
-    trace_job(TRACE_WARN, run_plan(s->op->run)->job, "%s", s->warning.text);
+    announce(s);
+}
+
+// Adds what `more` knows to a part, and warns if they disagree.
+static void merge(struct key_spellings *s, int part, const struct key_spelling *more)
+{
+    struct key_spelling *x = &s->parts[part];
+
+    if (x->notation == 0)
+        x->notation = more->notation;
+    if (more->scale_min < x->scale_min)
+        x->scale_min = more->scale_min;
+    if (more->padded_max > x->padded_max)
+        x->padded_max = more->padded_max;
+    if (more->notation == NOTATION_MIXED || x->padded_max > x->scale_min ||
+        (more->notation != 0 && more->notation != x->notation))
+        warn(s, part);
 }
 
 void key_spellings_note_part(struct key_spellings *s, int part, const struct value *v)
@@ -141,18 +168,122 @@ void key_spellings_note_part(struct key_spellings *s, int part, const struct val
     if (s->parts == NULL || !s->parts[part].is_watched || s->warning.code != 0)
         return;
 
-    struct key_spelling *x = &s->parts[part];
-    uint64_t notation = notation_of(x, v);
+    const struct key_spelling *x = &s->parts[part];
+    struct key_spelling next = *x;
 
-    if (x->notation == 0)
-        x->notation = notation;
-    if (notation == NOTATION_MIXED || (notation != 0 && notation != x->notation) ||
-        x->padded_max > x->scale_min)
-        warn(s, part);
+    next.notation = LOW_BITS(notation_of(&next, v), NOTATION_BITS);
+    if ((next.notation == 0 || next.notation == x->notation) && next.scale_min == x->scale_min &&
+        next.padded_max == x->padded_max)
+        return;
+    s->has_news = true;
+    merge(s, part, &next);
 }
 
 void key_spellings_note(struct key_spellings *s, const struct value *parts)
 {
     for (int i = 0; i < s->n_parts; i++)
         key_spellings_note_part(s, i, &parts[i]);
+}
+
+// --- booleans and numbers ---
+
+static void merge_bits(struct key_spellings *s, uint64_t more)
+{
+    s->bits |= more;
+    if ((s->bits & (s->bits >> 2) & BITS_OF_NUMBERS) == 0 || s->warning.code != 0)
+        return;
+    (void)err_set(&s->warning, LEAT_EKEY,
+                  "line %d: a key arrives both as a boolean and as a number, and %s does not tell "
+                  "true from 1, or false from 0. Convert the key with text() (law 1)",
+                  s->op->node->line, plan_node_word(s->op->node));
+    announce(s);
+}
+
+// Returns 0 or 1 for that number, 2 for false, 3 for true, and -1 for any other value.
+static int bit_of(const struct value *v)
+{
+    if (v->type == VALUE_BOOL)
+        return 2 + v->b;
+    if (v->type == VALUE_INT)
+        return v->i == 0 || v->i == 1 ? (int)v->i : -1;
+    if (v->type == VALUE_FLOAT)
+        return v->f == 0 || v->f == 1 ? (int)v->f : -1;
+    if (v->type != VALUE_DECIMAL)
+        return -1;
+
+    struct decimal d = decimal_reduce(value_as_decimal(v));
+
+    return d.i == 0 || (d.i == 1 && d.scale == 0) ? (int)d.i : -1;
+}
+
+void key_spellings_note_bit(struct key_spellings *s, int part, const struct value *v)
+{
+    int at = bit_of(v);
+    uint64_t bit = at < 0 ? 0 : UINT64_C(1) << (part % BITS_PARTS * BITS_PER_PART + at);
+
+    if ((bit & ~s->bits) == 0)
+        return;
+    s->has_news = true;
+    merge_bits(s, bit);
+}
+
+// --- the job file ---
+
+// A part of which nothing is known is 0.
+static uint64_t part_pack(const struct key_spelling *x)
+{
+    return x->notation << (2 * SCALE_BITS) | (uint64_t)x->padded_max << SCALE_BITS |
+           (uint64_t)(DECIMAL_DIGITS_MAX - x->scale_min);
+}
+
+static struct key_spelling part_unpack(uint64_t n)
+{
+    return (struct key_spelling){.notation = n >> (2 * SCALE_BITS),
+                                 .padded_max = (int)LOW_BITS(n >> SCALE_BITS, SCALE_BITS),
+                                 .scale_min = DECIMAL_DIGITS_MAX - (int)LOW_BITS(n, SCALE_BITS)};
+}
+
+// Merges the stored number of a part, or for part n_parts that of the bits, and stores the result.
+static int flush_number(struct key_spellings *s, int part, struct err *e)
+{
+    bool is_bits = part == s->n_parts;
+    const char *id = s->op->node->id;
+    char *name = is_bits ? heap_printf("key-spellings-bits:%s", id)
+                         : heap_printf("key-spellings-%d:%s", part, id);
+    int64_t stored = 0;
+    int rc = run_number_get(s->op->run, name, &stored, e);
+    struct key_spelling earlier = part_unpack((uint64_t)stored);
+
+    if (rc > 0 && is_bits)
+        merge_bits(s, (uint64_t)stored);
+    else if (rc > 0 && s->warning.code == 0)
+        merge(s, part, &earlier);
+
+    int64_t now = (int64_t)(is_bits ? s->bits : part_pack(&s->parts[part]));
+
+    if (s->warning.code != 0)
+        now = 0;
+    if (rc >= 0 && now != stored)
+        rc = run_number_put(s->op->run, name, now, e);
+    heap_free(name);
+    return rc < 0 ? rc : 0;
+}
+
+int key_spellings_flush(struct key_spellings *s, struct err *e)
+{
+    int rc = 0;
+
+    while (s->has_news && rc == 0) { // a new warning needs a second round, which clears all numbers
+        run_undo_bytes(s->op->run, &s->has_news, sizeof s->has_news);
+        s->has_news = false;
+        for (int i = 0; i <= s->n_parts && rc == 0; i++)
+            if (i == s->n_parts || s->parts[i].is_watched)
+                rc = flush_number(s, i, e);
+    }
+    return rc;
+}
+
+void key_spellings_aborted(struct key_spellings *s)
+{
+    s->has_news = s->op != NULL;
 }

@@ -6,7 +6,17 @@
 //
 // Keys are not remembered. Each part has a notation, such as "string with the offset +01:00", and
 // within one notation a value has only one spelling, apart from a decimal's trailing zeros. The
-// operator notes a key when it creates or reads its state, so keys of earlier runs count too.
+// operator notes a key when it creates or reads its state.
+//
+// The reverse case gets a warning too: group_key_encode makes one key of true and 1, and of false
+// and 0. That encoding is stored, and a column of type any cannot tell them apart either.
+//
+// So that the keys of earlier runs count, what was noted is kept in numbers of the job file:
+//
+//   key-spellings-<part>:<id>   the notation, scale_min and padded_max of a watched part
+//   key-spellings-bits:<id>     key_spellings.bits
+//
+// A warning clears them, so it recurs after a restart only if the keys are mixed again.
 #ifndef LEAT_OPERATORS_CACHE_KEY_SPELLINGS_H
 #define LEAT_OPERATORS_CACHE_KEY_SPELLINGS_H
 
@@ -27,6 +37,8 @@ struct key_spellings {
     const struct operator *op;
     struct key_spelling *parts; // NULL if no part is watched
     int n_parts;
+    uint64_t bits; // four for each part: whether it was 0, 1, false or true
+    bool has_news; // something was noted that the job file may lack
     struct err warning;
 };
 
@@ -52,5 +64,19 @@ void key_spellings_close(struct key_spellings *s);
 // Notes one part of a key, or all of them.
 void key_spellings_note_part(struct key_spellings *s, int part, const struct value *v);
 void key_spellings_note(struct key_spellings *s, const struct value *parts);
+
+// Tests cheaply whether key_spellings_note_bit needs to see the value.
+static inline bool key_may_be_bit(const struct value *v)
+{
+    return v->type != VALUE_TEXT && (v->type != VALUE_INT || (uint64_t)v->i <= 1);
+}
+
+// Notes a part if it is 0, 1, false or true. An operator whose keys are those of group_key_encode
+// sets s->op, and calls this for every record.
+void key_spellings_note_bit(struct key_spellings *s, int part, const struct value *v);
+
+// These belong in the operator's hooks of the same names.
+int key_spellings_flush(struct key_spellings *s, struct err *e) LEAT_CHECKED;
+void key_spellings_aborted(struct key_spellings *s);
 
 #endif

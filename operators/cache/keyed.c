@@ -552,6 +552,7 @@ void keyed_shrink(struct keyed *k, size_t bytes)
 void keyed_aborted(struct keyed *k)
 {
     clear(k);
+    key_spellings_aborted(&k->spellings);
 }
 
 static int open_state(struct keyed *k, const char *const *names, struct err *e)

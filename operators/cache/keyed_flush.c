@@ -319,6 +319,8 @@ int keyed_flush(struct keyed *k, struct err *e)
     int rc = sweep(k, e);
 
     if (rc == 0)
+        rc = key_spellings_flush(&k->spellings, e);
+    if (rc == 0)
         rc = keyed_deadlines_flush(k, e);
     if (rc == 0 && k->whole)
         rc = prepare_whole(k, e);

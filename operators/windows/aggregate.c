@@ -354,6 +354,8 @@ static int aggregate_flush(struct operator *o, struct err *e)
     for (size_t i = 0; i < g->groups.n_windows && rc == 0; i++)
         if (g->groups.windows[i]->n_dirty > 0)
             rc = flush_window(g, g->groups.windows[i], e);
+    if (rc == 0)
+        rc = key_spellings_flush(&g->r.spellings, e);
     g->cache_missed = has_missed(g);
     g->n_counted = 0;
     g->first_end = INT64_MAX;
@@ -397,6 +399,7 @@ static void aggregate_aborted(struct operator *o)
     awaited_clear(g);
     g->n_counted = 0;
     agg_env_clear(&g->r.f.env);
+    key_spellings_aborted(&g->r.spellings);
     g->stale = true;
 }
 

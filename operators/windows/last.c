@@ -327,7 +327,10 @@ static int last_resume(struct operator *o, const struct value *key, int64_t sinc
 
 static int last_flush(struct operator *o, struct err *e)
 {
-    return lanes_flush(&((struct last *)o)->lanes, e);
+    struct last *x = (struct last *)o;
+    int rc = lanes_flush(&x->lanes, e);
+
+    return rc < 0 ? rc : key_spellings_flush(&x->r.spellings, e);
 }
 
 static void last_committed(struct operator *o)
@@ -338,6 +341,12 @@ static void last_committed(struct operator *o)
 static void last_aborted(struct operator *o)
 {
     lanes_aborted(&((struct last *)o)->lanes);
+    key_spellings_aborted(&((struct last *)o)->r.spellings);
+}
+
+static const char *last_warning(const struct operator *o)
+{
+    return ((const struct last *)o)->r.spellings.warning.text;
 }
 
 static size_t last_held(struct operator *o)
@@ -417,5 +426,6 @@ const struct operator_type operator_last = {
     .aborted = last_aborted,
     .held = last_held,
     .shrink = last_shrink,
+    .warning = last_warning,
     .close = last_close,
 };

@@ -128,6 +128,7 @@ static int open_state(struct results *r, struct err *e)
 int results_open(struct results *r, struct operator *o, struct err *e)
 {
     r->op = o;
+    r->spellings.op = o;
     r->fused = o->node->aggregate.table >= 0;
     arena_init(&r->arena);
     arena_init(&r->names_arena);
@@ -233,6 +234,9 @@ int results_key(struct results *r, const struct event *ev, const struct value **
         return err_set(e, LEAT_EKEY, "a record without a key belongs to no group: use :by");
     if (n != r->n_key)
         return err_set(e, LEAT_EKEY, "the key has %d part%s instead of %d", n, plural(n), r->n_key);
+    for (int i = 0; i < n; i++)
+        if (key_may_be_bit(&(*parts)[i]))
+            key_spellings_note_bit(&r->spellings, i, &(*parts)[i]);
     return results_encode(r, *parts, e);
 }
 
@@ -293,6 +297,8 @@ int results_unpack_exact(struct results *r, struct bytes *in, struct value *part
         rc = n > 0 ? unpack_value(in, v) : 0;
         if (rc == 0 && (n > 0 || !r->typed_keys))
             key_spellings_note_part(&r->spellings, i, v);
+        if (rc == 0 && n > 0 && v->type == VALUE_BOOL)
+            key_spellings_note_bit(&r->spellings, i, v);
     }
     exact->n -= in->n;
     return rc;

@@ -11,7 +11,8 @@
 // Keys that a column converts to one value, such as "7.5" and "7.50" in a decimal column, have one
 // row, so they must be one group. They are therefore encoded as that value. Sessions and aggregates
 // over a changelog have stored their encoded keys, and keep the unconverted form. There, and in a
-// column of type any, several spellings of a key cause a warning (key_spellings.h).
+// column of type any, several spellings of a key cause a warning (key_spellings.h). So do true
+// and 1 in one part.
 #ifndef LEAT_OPERATORS_WINDOWS_RESULTS_H
 #define LEAT_OPERATORS_WINDOWS_RESULTS_H
 

@@ -475,7 +475,10 @@ static int64_t sessions_due(struct operator *o)
 
 static int sessions_flush(struct operator *o, struct err *e)
 {
-    return session_rows_flush((struct sessions *)o, e);
+    struct sessions *x = (struct sessions *)o;
+    int rc = session_rows_flush(x, e);
+
+    return rc < 0 ? rc : key_spellings_flush(&x->r.spellings, e);
 }
 
 static void sessions_committed(struct operator *o)
@@ -500,6 +503,7 @@ static void sessions_aborted(struct operator *o)
 
     session_keys_clear(x);
     agg_env_clear(&x->r.f.env);
+    key_spellings_aborted(&x->r.spellings);
     dueindex_forget(&x->due);
     x->resident.mark_known = x->resident.marked = false;
 }

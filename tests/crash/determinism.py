@@ -64,7 +64,7 @@ PASSAGES = (1, 5)
 SKIPPED_TABLES = {"_leat_commits", "_leat_meta", "_leat_batches", "_leat_relay", "_leat_upgrades",
                   "_leat_journal"}
 CLOCKED_NUMBERS = ("expiring$|every-watermark:|meeting:|held-back:|leads$|lets:|silent:|buffered:"
-                   "|expired:|key-kinds-")
+                   "|expired:|key-kinds-|key-spellings-")
 SKIPPED_COLUMNS = {"_leat_parked": {"parked_at", "next_at"},
                    "_leat_offsets": {"idle", "read_at", "topic_id"}}
 TIME_COLUMNS = {"_leat_parked": {"timestamp", "time", "holds"},

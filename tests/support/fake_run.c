@@ -404,20 +404,30 @@ void run_undo_call(struct run *r, void (*undo)(void *arg), void *arg)
     r->undo[r->n_undo++] = (struct fake_undo){.p = arg, .call = undo};
 }
 
+// Returns the number of this name, or else a free entry.
+static struct fake_number *find_number(struct run *r, uint64_t name)
+{
+    struct fake_number *x = r->numbers.all;
+
+    for (; x->name != 0 && x->name != name; x++)
+        ASSERT(x + 1 < r->numbers.all + ARRAY_LEN(r->numbers.all));
+    return x;
+}
+
 int run_number_get(struct run *r, const char *name, int64_t *v, struct err *e)
 {
+    const struct fake_number *x = find_number(r, bytes_hash(bytes_str(name), 0));
     int rc = fake_fault(r, e);
 
-    (void)name;
-    *v = r->number;
-    return rc < 0 ? rc : r->has_number;
+    *v = x->value;
+    return rc < 0 ? rc : x->name != 0;
 }
 
 int run_number_put(struct run *r, const char *name, int64_t v, struct err *e)
 {
-    (void)name;
-    r->number = v;
-    r->has_number = true;
+    uint64_t hash = bytes_hash(bytes_str(name), 0);
+
+    *find_number(r, hash) = (struct fake_number){hash, v};
     return fake_fault(r, e);
 }
 
@@ -626,7 +636,7 @@ int fake_commit(struct run *r)
     }
     undo_drop(r);
     r->text_committed = r->text.n;
-    r->number_committed = r->number;
+    r->numbers_committed = r->numbers;
     r->late_committed = r->late;
     for (int i = 0; i < r->plan.n_nodes; i++) {
         r->watermarks[i] = r->ops[i]->watermark;
@@ -646,7 +656,7 @@ void fake_abort(struct run *r)
         r->state[i].last_put = BYTES_NULL;
     }
     r->text.n = r->text_committed;
-    r->number = r->number_committed;
+    r->numbers = r->numbers_committed;
     r->late = r->late_committed;
     for (int i = 0; i < r->plan.n_nodes; i++) {
         r->ops[i]->watermark = r->watermarks[i];

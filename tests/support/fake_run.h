@@ -79,8 +79,14 @@ struct run {
     size_t text_committed;
     struct fake_undo undo[65536];
     size_t n_undo;
-    int64_t now, number, number_committed;
-    bool has_number, careful;
+    int64_t now;
+    struct fake_numbers {
+        struct fake_number {
+            uint64_t name; // its hash; 0 if the entry is free
+            int64_t value;
+        } all[16];
+    } numbers, numbers_committed;
+    bool careful;
     int64_t late, late_committed, skipped, undo_bytes, gets, puts;
     bool check_order;   // puts of one step come once each and in order
     size_t cache_bytes; // what operators may hold after a commit

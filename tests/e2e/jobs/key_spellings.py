@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Tests that an operator warns if it keeps the spellings of a key apart, and only then."""
+"""Tests that an operator warns if it keeps the spellings of a key apart or merges true and 1."""
 
 import json
 import sys
@@ -43,7 +43,8 @@ class KeySpellings(unittest.TestCase):
     def setUp(self) -> None:
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
 
-    def check(self, job: str, first: str, second: str, warns: bool) -> None:
+    def check(self, job: str, first: str, second: str, warns: bool,
+              warning: str = WARNING) -> None:
         for between in ("", "t:restart()"):
             path = self.directory / "j.lua"
             path.write_text(f"""job "j" {{ edition = 4 }} {job}
@@ -56,7 +57,7 @@ class KeySpellings(unittest.TestCase):
             with self.subTest(job=job, first=first, second=second, between=between):
                 done = leat("test", path)
                 self.assertIn("1 passed", done.out + done.err)
-                self.assertEqual((done.out + done.err).count(WARNING), int(warns), done)
+                self.assertEqual((done.out + done.err).count(warning), int(warns), done)
 
     def test_a_column_of_type_any(self) -> None:
         self.check(counted("any"), exact("1.5"), '"1.5"', True)
@@ -64,6 +65,34 @@ class KeySpellings(unittest.TestCase):
         self.check(counted("any"), exact("1.5"), exact("2.25"), False)
         self.check(counted("any"), '"1.5"', '"1.50"', False)
         self.check(counted("decimal(9,2)"), exact("1.5"), '"1.50"', False)
+
+    def test_the_keys_of_earlier_runs_count(self) -> None:
+        path = self.directory / "j.lua"
+        for job in (counted("any"), sessions("any"), of_rows("any"), PROCESS):
+            for first, second in [(exact("1.5"), exact("1.50")), (exact("1.50"), exact("1.5")),
+                                  ("1.5", exact("1.5")), (exact("7"), "7")]:
+                path.write_text(f"""job "j" {{ edition = 4 }} {job}
+                  test("it", function(t)
+                    t:send("in", {{ k = {first} }}, {{ key = "a" }})
+                    t:advance "2m" t:restart() t:restart()
+                    t:send("in", {{ k = {second} }}, {{ key = "b" }})
+                  end)""")
+                with self.subTest(job=job, first=first, second=second):
+                    done = leat("test", path)
+                    self.assertEqual((done.out + done.err).count(WARNING), 1, done)
+
+    def test_booleans_and_numbers(self) -> None:
+        keyed = 'from "in" :by "k"'
+        jobs = [f'{keyed} {COUNT} :into "t"', sessions("any"), of_rows("any"),
+                'from "in" :dedupe { by = "k", within = "1h" } :to "out"']
+        for window, end in [('size = "1m"', ":final()"), ('last = "1m", grace = "1ms"', "")]:
+            jobs += [f'{keyed} :window {{ {window} }} :aggregate {{ n = count() }} {end} :to "out"']
+        for job in (x.replace(BY, ':by "k or k"') for x in jobs):
+            for first, second, warns in [("true", "1", True), ("0.0", "false", True),
+                                         ("true", "false", False), ("true", "0", False)]:
+                self.check(job, first, second, warns, "true from 1")
+        self.check(jobs[0].replace('"k"', '"text(k)"'), "true", "1", False, "true from 1")
+        self.check(PROCESS.replace(BY, ':by "k"'), "true", "1", False, "true from 1")
 
     def test_a_collation(self) -> None:
         self.check(counted("text collate nocase"), '"a"', '"A"', True)
