@@ -14,6 +14,7 @@
 #include "operators/aggregates/blocks.h"
 #include "runtime/plan/plan_type_inference.h"
 #include "runtime/plan/operator_definition.h"
+#include "runtime/record/binary_fields.h"
 
 #define AGG_ARGS_MAX 2 // the maximum number of values passed to a function
 
@@ -70,6 +71,14 @@ const struct agg_type *agg_reversible(const struct agg_type *code);
 bool agg_always_retracts(const struct agg_type *code);
 
 extern const struct agg_type agg_exact_sum, agg_exact_avg;
+
+// Orders two arguments of a function with AGG_WANTS_ORDERED. Captured binary data is the only token
+// that such a function gets.
+static inline int agg_cmp(const struct value *a, const struct value *b, int *cmp, struct err *e)
+{
+    return a->type == VALUE_LAZY || b->type == VALUE_LAZY ? binary_cmp(a, b, cmp, e)
+                                                          : value_cmp(a, b, cmp, e);
+}
 
 // Converts a number to a float. Any other value gives LEAT_ETYPE.
 int agg_number(const struct agg_env *env, const struct value *v, double *d,

@@ -16,7 +16,7 @@ static int extreme_add(struct agg_env *env, struct value *acc, const struct valu
         return err_set(e, LEAT_ETYPE, "cannot compare %s", value_type_name(v));
     if (acc->type == VALUE_MISSING)
         return kept_set(env, acc, v, e);
-    rc = value_cmp(v, acc, &cmp, e);
+    rc = agg_cmp(v, acc, &cmp, e);
     if (rc < 0)
         return rc;
     return cmp * sign > 0 ? kept_set(env, acc, v, e) : 0;
@@ -57,7 +57,7 @@ static int extreme_retract(struct agg_env *env, void *acc, const struct value *v
     int cmp = 0;
 
     (void)env, (void)time, (void)e;
-    return value_cmp(v, acc, &cmp, NULL) < 0 || cmp == 0;
+    return agg_cmp(v, acc, &cmp, NULL) < 0 || cmp == 0;
 }
 
 static struct value extreme_result(const struct plan_aggregate *spec, const void *acc,
@@ -247,7 +247,7 @@ static int ranked_offer(struct agg_env *env, struct acc_ranked *r,
     if (candidate->by.type == VALUE_MISSING)
         return 0;
     if (r->by.type != VALUE_MISSING)
-        rc = value_cmp(&candidate->by, &r->by, &cmp, e);
+        rc = agg_cmp(&candidate->by, &r->by, &cmp, e);
     if (rc == 0)
         rc = extreme_add(env, &r->by, &candidate->by, sign, e);
     if (rc == 0 && (cmp * sign > 0 || (cmp == 0 && candidate->winner.time < r->winner.time)))

@@ -27,7 +27,7 @@ struct acc_top {
 
 static bool has_bytes(const struct value *v)
 {
-    return v->type == VALUE_TEXT || v->type == VALUE_BYTES;
+    return v->type == VALUE_TEXT || v->type == VALUE_BYTES || v->type == VALUE_LAZY;
 }
 
 static struct item *item_fill(struct item *it, const struct value *by, struct bytes object,
@@ -66,7 +66,7 @@ static int place_of(const struct acc_top *t, const struct value *by, int64_t tim
 {
     for (*place = t->n; *place > 0; --*place) {
         const struct item *before = t->items[*place - 1];
-        int cmp, rc = value_cmp(by, &before->by, &cmp, e);
+        int cmp, rc = agg_cmp(by, &before->by, &cmp, e);
 
         if (rc < 0)
             return rc;

@@ -4,6 +4,7 @@
 #include "operators/support/cells.h"
 #include "runtime/base/heap.h"
 #include "runtime/expr/expr.h"
+#include "runtime/plan/plan_postgres_validation.h"
 #include "runtime/record/passthrough_token.h"
 
 enum { ARG_CARRIED = 1, ARG_COMPUTED = 2 };
@@ -47,6 +48,13 @@ static void place_arguments(struct functions *f, int i)
     f->n_args += has_second_value(&f->specs[i]) ? 2 : 1;
 }
 
+// Tests whether the function may get a captured bytea, which it orders and returns as binary data.
+static bool may_order_binary(struct operator *o, const struct plan_aggregate *a)
+{
+    return a->function->wants == AGG_WANTS_ORDERED && !type_is_number(plan_expr_type(&a->arg)) &&
+           plan_captures_rows(run_plan(o->run));
+}
+
 void functions_open(struct functions *f, struct operator *o)
 {
     size_t room = (size_t)o->node->aggregate.n + 1;
@@ -70,6 +78,8 @@ void functions_open(struct functions *f, struct operator *o)
         f->drops = f->drops || f->types[i]->drop != NULL;
         place_arguments(f, i);
         f->uses[f->arg_at[i]] |= code->carries ? ARG_CARRIED : ARG_COMPUTED;
+        if (may_order_binary(o, &f->specs[i]))
+            f->uses[f->arg_at[i]] |= ARG_CARRIED;
         f->n++;
     }
 }
@@ -130,7 +140,9 @@ static int eval_carried(struct functions *f, const struct plan_expr *x, struct e
 const struct value *functions_decode(const struct functions *f, int i, const struct value *arg,
                                      struct value *room)
 {
-    if (f->specs[i].function->code->carries)
+    const struct agg_function *function = f->specs[i].function;
+
+    if (function->code->carries || (function->wants == AGG_WANTS_ORDERED && binary_is_marked(arg)))
         return arg;
     *room = *arg;
     if (value_force(room, NULL, NULL) != 0)

@@ -157,7 +157,7 @@ static int queue_add(struct queue *q, enum agg_sliding k, const struct value *v,
         int cmp = 0, rc = 0;
 
         if (k != SLIDES_LAST)
-            rc = value_cmp(v, &q->items[q->first + q->n - 1].v, &cmp, e);
+            rc = agg_cmp(v, &q->items[q->first + q->n - 1].v, &cmp, e);
         if (rc < 0)
             return rc;
         if ((k == SLIDES_LEAST && cmp >= 0) || (k == SLIDES_GREATEST && cmp <= 0))
@@ -320,6 +320,7 @@ static uint8_t kind_of(const struct value *v)
     case VALUE_DECIMAL:
         return IS_DECIMAL;
     case VALUE_TEXT:
+    case VALUE_LAZY: // captured binary data, if the function orders its values
         return IS_TEXT;
     default:
         return IS_OTHER;

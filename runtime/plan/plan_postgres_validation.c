@@ -147,13 +147,17 @@ static bool orders_untyped(struct plan_node *n)
     return plan_node_exprs(n, find_untyped_order, NULL) != 0;
 }
 
+bool plan_captures_rows(const struct plan *p)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (p->nodes[i].kind == NODE_SOURCE && p->nodes[i].source.debezium.on)
+            return true;
+    return plan_postgres_of(p) != NULL;
+}
+
 bool plan_postgres_misorders(const struct plan *p, struct plan_node *n, struct err *warning)
 {
-    bool captures = plan_postgres_of(p) != NULL;
-
-    for (int i = 0; i < p->n_nodes; i++)
-        captures = captures || (p->nodes[i].kind == NODE_SOURCE && p->nodes[i].source.debezium.on);
-
+    bool captures = plan_captures_rows(p);
     const struct plan_source *table = captures && orders_untyped(n) ? untyped_table(p, n) : NULL;
 
     if (table != NULL)

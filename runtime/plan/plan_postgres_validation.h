@@ -14,6 +14,8 @@ int plan_postgres_check(struct plan *p, struct plan_node *n, const char *word,
                         struct err *e) LEAT_CHECKED;
 // Returns the settings of the job's first PostgreSQL source, or NULL.
 const struct plan_postgres *plan_postgres_of(const struct plan *p);
+// Returns whether the plan has a PostgreSQL or a Debezium source.
+bool plan_captures_rows(const struct plan *p);
 // Returns the name of the outbox column with a role such as "aggregateid", or BYTES_NULL if the job
 // declares that there is none.
 struct bytes plan_postgres_column(const struct plan_postgres *s, const char *role);

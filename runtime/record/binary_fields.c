@@ -37,6 +37,29 @@ bool binary_unwrap(struct value *v, struct arena *a)
     return true;
 }
 
+// Returns the value of the base64 digit at this position, or -1 for padding and beyond the end.
+static int digit_at(struct bytes base64, size_t i)
+{
+    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    const char *digit = i < base64.n ? memchr(digits, base64.p[i], sizeof digits - 1) : NULL;
+
+    return digit != NULL ? (int)(digit - digits) : -1;
+}
+
+int binary_cmp(const struct value *a, const struct value *b, int *cmp, struct err *e)
+{
+    struct value x = binary_is_marked(a) ? token_decoded(a) : *a;
+    struct value y = binary_is_marked(b) ? token_decoded(b) : *b;
+    size_t i = 0;
+
+    if (x.type != VALUE_TEXT || y.type != VALUE_TEXT || (x.type == a->type && y.type == b->type))
+        return value_cmp(&x, &y, cmp, e);
+    while (i < x.s.n && i < y.s.n && x.s.p[i] == y.s.p[i])
+        i++;
+    *cmp = (digit_at(x.s, i) > digit_at(y.s, i)) - (digit_at(x.s, i) < digit_at(y.s, i));
+    return 0;
+}
+
 bool numeric_unwrap(struct value *v)
 {
     if (!token_is_typed(v))

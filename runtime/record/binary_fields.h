@@ -20,6 +20,9 @@ bool binary_is_marked(const struct value *v);
 // Replaces a marked value with its VALUE_BYTES. Returns false, and changes nothing, for other
 // values and for a string that is not base64.
 bool binary_unwrap(struct value *v, struct arena *a);
+// Like value_cmp, but a marked value is ordered by its bytes. A string that is compared with one is
+// taken for base64 too.
+int binary_cmp(const struct value *a, const struct value *b, int *cmp, struct err *e) LEAT_CHECKED;
 
 // Replaces a decimal that has arrived as a string with that string, for a destination that takes
 // the original form. Returns false, and changes nothing, for other values.
