@@ -5,6 +5,7 @@
 #include "operators/support/mixed_keys.h"
 
 #include "runtime/expr/expr.h"
+#include "runtime/plan/plan_names.h"
 #include "runtime/plan/schemas/plan_name_list.h"
 
 enum { HAS_STRINGS = 1, HAS_NUMBERS = 2 };
@@ -21,16 +22,6 @@ static unsigned classes_of(const struct type *t)
     if (t == NULL)
         return 0;
     return (type_is_string(t) ? HAS_STRINGS : 0U) | (type_is_number(t) ? HAS_NUMBERS : 0U);
-}
-
-// Returns the top-level field that the expression consists of, or BYTES_NULL.
-static struct bytes field_of(const struct plan_expr *x)
-{
-    if (x->compiled == NULL || !expr_is_path(x->compiled, NULL) || expr_paths(x->compiled) != 1)
-        return BYTES_NULL;
-    struct bytes field = expr_field(x->compiled, 0);
-
-    return bytes_eq(field, expr_path(x->compiled, 0)) ? field : BYTES_NULL;
 }
 
 static unsigned classes_of_field(struct search *s, const struct plan_input *in, struct bytes name)
@@ -60,9 +51,11 @@ static unsigned classes_of_key(struct search *s, const struct plan_input *in, in
     s->seen_keys[in->node] = true;
     if (from->kind == NODE_BY) {
         const struct plan_expr *x = &from->by.parts[part].expr;
+        struct bytes path = plan_expr_path(x);
+        bool is_top_level = !bytes_is_null(path) && bytes_eq(path, expr_field(x->compiled, 0));
 
-        return bytes_is_null(field_of(x)) ? classes_of(plan_expr_type(x))
-                                          : classes_of_field(s, &from->inputs[0], field_of(x));
+        return is_top_level ? classes_of_field(s, &from->inputs[0], path)
+                            : classes_of(plan_expr_type(x));
     }
     if (part >= from->n_key_names)
         return 0;

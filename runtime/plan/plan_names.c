@@ -223,3 +223,11 @@ int plan_pass_names(struct plan *p, struct err *e)
     hashmap_deinit(&used);
     return rc;
 }
+
+struct bytes plan_expr_path(const struct plan_expr *x)
+{
+    bool is_path =
+        x->compiled != NULL && expr_is_path(x->compiled, NULL) && expr_paths(x->compiled) == 1;
+
+    return is_path ? expr_path(x->compiled, 0) : BYTES_NULL;
+}

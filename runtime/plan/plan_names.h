@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The names of the key fields in an aggregate's results.
+// The names of fields: the one that an expression reads, and the keys in an aggregate's results.
 #ifndef LEAT_PLAN_PLAN_NAMES_H
 #define LEAT_PLAN_PLAN_NAMES_H
 
 #include "runtime/plan/plan.h"
+
+// Returns the path that the expression consists of, such as "a" or "a.b", or BYTES_NULL.
+struct bytes plan_expr_path(const struct plan_expr *x);
 
 // Returns a field name for each part of the aggregate's key. The Kafka record key counts as one
 // part. If a name is already used by a window bound, an aggregate result or another key part, "_2",

@@ -17,6 +17,7 @@
 #include "runtime/plan/entities/plan_entities.h"
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/plan_lookup_joins.h"
+#include "runtime/plan/plan_names.h"
 #include "runtime/plan/plan_passes.h"
 #include "runtime/plan/schemas/plan_name_list.h"
 
@@ -73,22 +74,13 @@ static const struct plan_node *key_giver(struct plan *p, const struct plan_node 
     return giver;
 }
 
-// Returns the field that the expression consists of, or BYTES_NULL.
-static struct bytes field_of(const struct plan_expr *x)
-{
-    bool is_field =
-        x->compiled != NULL && expr_is_path(x->compiled, NULL) && expr_paths(x->compiled) == 1;
-
-    return is_field ? expr_path(x->compiled, 0) : BYTES_NULL;
-}
-
 // Returns the field from which the node takes the key that it gives, or BYTES_NULL.
 static struct bytes key_field(const struct plan_node *giver)
 {
     if (giver->kind == NODE_SOURCE && giver->source.has_key)
-        return field_of(&giver->source.key);
+        return plan_expr_path(&giver->source.key);
     if (giver->kind == NODE_BY && giver->by.n == 1)
-        return field_of(&giver->by.parts[0].expr);
+        return plan_expr_path(&giver->by.parts[0].expr);
     return plan_node_entity(giver) != NULL ? BYTES_LIT("id") : BYTES_NULL;
 }
 
@@ -158,9 +150,9 @@ static bool prove_key(struct key_proof *proof, const struct plan_node *n, struct
         if (input->n_inputs == 0 || gives_key(input))
             is_key = bytes_eq(field, key_field(input));
         else if (write != NULL)
-            is_key =
-                dot == NULL && write->is_value &&
-                (plan_expr_is_key(write->expr) || prove_key(proof, input, field_of(write->expr)));
+            is_key = dot == NULL && write->is_value &&
+                     (plan_expr_is_key(write->expr) ||
+                      prove_key(proof, input, plan_expr_path(write->expr)));
         else if (input->kind == NODE_AGGREGATE)
             is_key = input->n_key_names == 1 && bytes_eq_str(field, input->key_names[0]);
         else if (plan_node_has(input, TRAIT_SAME_VALUE | TRAIT_KEEPS_FIELDS))
@@ -184,7 +176,7 @@ static bool field_is_record_key(struct plan *p, const struct plan_node *n, struc
 
 static bool expr_is_record_key(struct plan *p, const struct plan_node *n, const struct plan_expr *x)
 {
-    return plan_expr_is_key(x) || field_is_record_key(p, n, field_of(x));
+    return plan_expr_is_key(x) || field_is_record_key(p, n, plan_expr_path(x));
 }
 
 // A test of whether a node always gives the record's key to one column of a primary key.
@@ -266,7 +258,7 @@ static bool writes_key_from(struct plan *p, const struct plan_node *into, struct
 
     for (const struct field_use *use = x->uses; use < x->uses + x->n_uses; use++)
         if (plan_is_key_column(p, use->table, use->name) &&
-            bytes_eq(use->expr != NULL ? field_of(use->expr) : use->name, field))
+            bytes_eq(use->expr != NULL ? plan_expr_path(use->expr) : use->name, field))
             return !bytes_is_null(field);
     return false;
 }
@@ -281,7 +273,7 @@ static bool writes_looked_up_row(struct plan *p, const struct plan_node *n,
     if (writer->kind != NODE_INTO || !plan_node_has(n, TRAIT_LOOKS_UP))
         return false;
     for (const struct field_use *use = x->uses; use < x->uses + x->n_uses; use++)
-        if (use->role == ROLE_LOOKUP_KEY && !writes_key_from(p, writer, field_of(use->expr)))
+        if (use->role == ROLE_LOOKUP_KEY && !writes_key_from(p, writer, plan_expr_path(use->expr)))
             return false;
     for (; n->n_inputs == 1; n = &p->nodes[n->inputs[0].node])
         if (n->inputs[0].node == writer->inputs[0].node &&
@@ -381,7 +373,7 @@ static bool may_store_key(struct plan *p, const struct plan_node *n, const struc
     if (giver->kind != NODE_BY)
         return bytes_is_null(key_field(giver));
     for (const struct plan_field *f = giver->by.parts; f < giver->by.parts + giver->by.n; f++)
-        if (!writes_key_from(p, n, f->name) && !writes_key_from(p, n, field_of(&f->expr)))
+        if (!writes_key_from(p, n, f->name) && !writes_key_from(p, n, plan_expr_path(&f->expr)))
             return false;
     return true;
 }
