@@ -23,6 +23,7 @@
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
 #include "runtime/plan/plan_lookup_joins.h"
+#include "runtime/record/key_parts.h"
 
 #include <stdio.h>
 
@@ -54,31 +55,13 @@ int join_wait_open(struct join *j, struct err *e)
     return queue_open(&j->queue, &j->op, e);
 }
 
-// Operators take the parts of a key from an array, and a stored array is a document.
-static int split_key(struct value *key, struct arena *a, struct err *e)
-{
-    struct value_array *parts = arena_zalloc(a, sizeof *parts);
-    struct value_iter it;
-    struct bytes none;
-    int rc;
-
-    parts->items = arena_alloc(a, (value_count(key) + 1) * sizeof *parts->items);
-    value_iter_init(&it, key, a);
-    while ((rc = value_iter_next(&it, &none, &parts->items[parts->n], e)) == 1)
-        parts->n++;
-    *key = (struct value){.type = VALUE_ARRAY, .array = parts};
-    return rc;
-}
-
 static int event_of(struct join *j, struct bytes packed, struct event *ev, struct err *e)
 {
     arena_reset(&j->arena);
     struct bytes in = arena_copy(&j->arena, packed);
     if (unpack_value(&in, &ev->key) != 0 || unpack_event(in, ev, &j->arena) != 0)
         return err_set(e, LEAT_ECORRUPT, "a buffered record cannot be read");
-    if (j->op.node->n_key_names > 1 && value_is_array(&ev->key))
-        return split_key(&ev->key, &j->arena, e);
-    return value_force(&ev->key, &j->arena, e);
+    return key_parts_restore(&ev->key, &j->arena, e);
 }
 
 // Returns 1 with the first record's header and its packed event, or 0 if no record waits.

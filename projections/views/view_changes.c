@@ -24,6 +24,7 @@
 #include "runtime/base/failpoint.h"
 #include "runtime/base/heap.h"
 #include "runtime/db/db_query.h"
+#include "runtime/record/key_parts.h"
 
 // The memory of the log. The switch view_small_runs makes it spill to disk in small tests.
 enum { LOG_BYTES = 16 * 1024 * 1024, SMALL_LOG_BYTES = 200 };
@@ -288,7 +289,7 @@ int view_changes_decode(struct db_stmt *s, struct arena *a, struct table_change 
                               e);
     }
     if (rc == 0)
-        rc = value_force(&out->key, a, e);
+        rc = key_parts_restore(&out->key, a, e);
     return rc < 0 ? err_set(e, LEAT_ECORRUPT, "a row of _leat_view_changes cannot be decoded") : 0;
 }
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "runtime/engine/errors/dlq_derived_record.h"
 
+#include "runtime/record/key_parts.h"
+
 enum { KEY, ROW, HEADERS, VALUE, MEMBERS };
 
 static const char *const member_names[MEMBERS] = {"key", "row", "headers", "value"};
@@ -100,5 +102,5 @@ int derived_record_read(struct bytes raw, struct arena *a, struct event *ev, str
     ev->key = values[KEY];
     ev->key_raw = values[ROW].type == VALUE_BYTES ? values[ROW].s : BYTES_NULL;
     *value = values[VALUE];
-    return rc == 0 ? value_force(&ev->key, a, e) : rc;
+    return rc == 0 ? key_parts_restore(&ev->key, a, e) : rc;
 }

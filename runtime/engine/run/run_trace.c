@@ -23,6 +23,7 @@
 #include "runtime/engine/run/run_event_time.h"
 #include "runtime/expr/expr.h"
 #include "runtime/plan/editions/constant_keys.h"
+#include "runtime/record/key_parts.h"
 #include "runtime/record/passthrough_token.h"
 
 enum { MERGED_MAX = 64 }; // how many recent entries are searched to merge a repeated key or row
@@ -624,25 +625,6 @@ void tracer_retain_all(struct tracer *t)
         tracer_retain(t, x);
 }
 
-// Decodes a stored key as :by builds it: a scalar, or an array of its parts.
-static int decode_key(struct bytes stored, struct arena *a, struct value *key, struct err *e)
-{
-    struct value_array *parts;
-    int rc = value_decode(FORMAT_STATE, stored, a, key, e);
-
-    if (rc == 0)
-        rc = value_force(key, a, e);
-    if (rc != 0 || !value_is_array(key))
-        return rc;
-    parts = arena_alloc(a, sizeof *parts);
-    parts->n = value_count(key);
-    parts->items = arena_alloc(a, parts->n * sizeof *parts->items);
-    for (size_t i = 0; i < parts->n && rc == 0; i++)
-        rc = value_element(key, (int64_t)i + 1, a, &parts->items[i], e);
-    *key = (struct value){.type = VALUE_ARRAY, .array = parts};
-    return rc;
-}
-
 static int resume_one(struct tracer *t, const struct touch *x, struct err *e)
 {
     struct operator *o = operator_of(t, x);
@@ -652,7 +634,9 @@ static int resume_one(struct tracer *t, const struct touch *x, struct err *e)
     if (o == NULL || o->type->resume == NULL || x->key.n == 0)
         return 0;
     arena_reset(&t->arena);
-    rc = decode_key(x->key, &t->arena, &key, e);
+    rc = value_decode(FORMAT_STATE, x->key, &t->arena, &key, e);
+    if (rc == 0)
+        rc = key_parts_restore(&key, &t->arena, e);
     if (rc == 0)
         rc = o->type->resume(o, &key, x->watermark, e);
     operator_overdue(o);
