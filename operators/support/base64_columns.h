@@ -16,6 +16,9 @@ struct base64_columns {
 
 // Starts watching the columns that the operator fills by name. `b` must be zeroed.
 void base64_columns_open(struct base64_columns *b, const struct operator *o);
+// Starts watching a column that a part of the key fills, which a :by has set.
+void base64_columns_watch_key(struct base64_columns *b, const struct operator *o, int part,
+                              struct bytes column);
 // Call this for each record while b->watched is not NULL.
 void base64_columns_note(struct base64_columns *b, const struct operator *o, struct event *ev);
 void base64_columns_close(struct base64_columns *b);

@@ -646,7 +646,7 @@ static bool aggregate_stored_key(const struct operator *o, const struct value *k
 
 static const char *aggregate_warning(const struct operator *o)
 {
-    return ((const struct aggregate *)o)->r.spellings.warning.text;
+    return results_warning(&((const struct aggregate *)o)->r);
 }
 
 const struct operator_type operator_aggregate = {

@@ -346,7 +346,7 @@ static void last_aborted(struct operator *o)
 
 static const char *last_warning(const struct operator *o)
 {
-    return ((const struct last *)o)->r.spellings.warning.text;
+    return results_warning(&((const struct last *)o)->r);
 }
 
 static size_t last_held(struct operator *o)

@@ -68,6 +68,8 @@ static void open_key_columns(struct results *r)
 
         r->typed_keys = r->typed_keys || !is_any;
         columns[i] = c < 0 ? LOGICAL_ANY : converting_type(types[c]);
+        if (columns[i] == LOGICAL_BLOB)
+            base64_columns_watch_key(&r->base64, r->op, i, r->names[i]);
         if (may_convert && columns[i] != LOGICAL_ANY)
             r->key_columns = columns;
         else if (columns[i] != LOGICAL_ANY || is_any ||
@@ -149,6 +151,7 @@ void results_close(struct results *r)
 {
     functions_close(&r->f);
     key_spellings_close(&r->spellings);
+    base64_columns_close(&r->base64);
     heap_free(r->names);
     buf_deinit(&r->key);
     buf_deinit(&r->blob);
@@ -156,6 +159,11 @@ void results_close(struct results *r)
         return;
     arena_deinit(&r->arena);
     arena_deinit(&r->names_arena);
+}
+
+const char *results_warning(const struct results *r)
+{
+    return r->base64.warning.code != 0 ? r->base64.warning.text : r->spellings.warning.text;
 }
 
 // --- keys ---
@@ -237,6 +245,11 @@ int results_key(struct results *r, const struct event *ev, const struct value **
     for (int i = 0; i < n; i++)
         if (key_may_be_bit(&(*parts)[i]))
             key_spellings_note_bit(&r->spellings, i, &(*parts)[i]);
+    if (r->base64.watched != NULL) {
+        struct event copy = *ev;
+
+        base64_columns_note(&r->base64, r->op, &copy);
+    }
     return results_encode(r, *parts, e);
 }
 

@@ -17,6 +17,7 @@
 #define LEAT_OPERATORS_WINDOWS_RESULTS_H
 
 #include "operators/cache/key_spellings.h"
+#include "operators/support/base64_columns.h"
 #include "operators/windows/functions.h"
 
 struct results {
@@ -30,6 +31,7 @@ struct results {
     bool typed_keys; // the table of a fused state has key columns that convert their values
     enum logical *key_columns; // the column type of each part, if keys are converted; or NULL
     struct key_spellings spellings;
+    struct base64_columns base64;
     // The remaining fields are scratch space, which the operator uses too.
     struct buf key, blob;
     struct arena arena;
@@ -38,6 +40,8 @@ struct results {
 
 int results_open(struct results *r, struct operator *o, struct err *e) LEAT_CHECKED;
 void results_close(struct results *r); // may be called after a failed open
+// Returns what operator_type.warning does.
+const char *results_warning(const struct results *r);
 
 // Encodes the n_key parts into r->key.
 int results_encode(struct results *r, const struct value *parts, struct err *e) LEAT_CHECKED;

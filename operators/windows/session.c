@@ -563,7 +563,7 @@ static void sessions_close(struct operator *o)
 
 static const char *sessions_warning(const struct operator *o)
 {
-    return ((const struct sessions *)o)->r.spellings.warning.text;
+    return results_warning(&((const struct sessions *)o)->r);
 }
 
 const struct operator_type operator_session = {

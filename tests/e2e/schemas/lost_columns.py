@@ -86,6 +86,20 @@ class LostColumns(unittest.TestCase):
                 done = leat("test", self.file("j.lua", job))
                 self.assertEqual("with unbase64" in done.out + done.err, warns, done)
 
+    def test_an_aggregate_whose_blob_key_gets_the_base64_of_a_bytea(self) -> None:
+        for key, column, warns in [("seal", "blob", True), ("unbase64(seal)", "blob", False),
+                                   ("seal", "text", False), ("note", "blob", False)]:
+            job = f"""job "j" from.table {{ postgres = "env:APP", table = "in" }}
+                :by {{ b = "{key}" }} :aggregate {{ n = count() }}
+                :into(table "t" "b {column} primary key, n integer")
+              test("it", function(t)
+                t:send("in", {{ id = 1, seal = "AP8Q", note = "AP8Q" }},
+                       {{ key = 1, headers = {{ ["leat.binary"] = '["seal"]' }} }})
+              end)"""
+            with self.subTest(key=key, column=column):
+                done = leat("test", self.file("j.lua", job))
+                self.assertEqual("with unbase64" in done.out + done.err, warns, done)
+
     def test_a_debezium_column_that_is_renamed_while_the_job_is_down(self) -> None:
         server = self.start("""from "in" { format = "debezium" }
           :into(table "t" "id integer primary key, cents integer")""")
