@@ -142,6 +142,18 @@ static void find_broadcast(const struct analysis *a)
         p->tables[t].broadcast = is_broadcast_table(a, t);
 }
 
+static void warn_of_broadcast_writes(struct plan *p)
+{
+    for (const struct plan_node *n = p->nodes; n < p->nodes + p->n_nodes; n++)
+        for (int t = 0; t < p->n_tables; t++)
+            if (p->tables[t].broadcast && plan_node_uses(n, t, TABLE_FN_WRITE))
+                plan_warn(p, n->line,
+                          "in %s: with shards, a record is parked if its function writes table %s, "
+                          "because a changelog fills a copy of it in every shard. Write to another "
+                          "table",
+                          plan_node_word(n), p->tables[t].name);
+}
+
 // Returns any source whose records reach the node other than through ctx.db, or NULL.
 static const struct plan_node *any_source(const struct plan *p, const struct plan_node *n)
 {
@@ -449,6 +461,7 @@ int plan_pass_shards(struct plan *p, struct err *e)
         if (is_source(&p->nodes[i]))
             a.reaches[i] = find_reach(&a, i);
     find_broadcast(&a);
+    warn_of_broadcast_writes(p);
     for (int i = 0; i < p->n_nodes && rc == 0; i++) {
         if (partitioned_source(&a, i) == NULL)
             continue;

@@ -146,6 +146,13 @@ class Check(Files):
         self.assertIn("1.lua:3: in join: with shards, `on` is not known", out)
         self.assertIn("2.lua:3: in from: every shard reads all inputs", out)
 
+    def test_a_function_that_writes_a_table_of_every_shard_gets_a_warning(self):
+        job = (PROMISE + ROWS + 'from "t" { changelog = true } :into(rows) '
+               'from "u" :map(function(v, ctx) ctx.db.rows:%s end)')
+        warning = "a record is parked if its function writes table rows"
+        self.assertIn(warning, self.leat("check", job % "put(v)").out)
+        self.assertNotIn(warning, self.leat("check", job % "get(v.id)").out)
+
     def test_keys_with_a_schema_are_refused_only_where_they_are_compared(self):
         (self.dir / "schemas").mkdir()
         (self.dir / "schemas/t-key.avsc").write_text('"string"')
