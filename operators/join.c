@@ -414,6 +414,7 @@ static const struct operator_type operator_join = {
     .process = join_process,
     .watermark = join_watermark,
     .due = join_due,
+    .awaits = join_wait_awaits,
     .output_watermark = join_output_watermark,
     .touches = join_touches,
     .resume = join_resume,

@@ -79,6 +79,7 @@ int join_wait_open(struct join *j, struct err *e) LEAT_CHECKED;
 int join_wait_push(struct join *j, const struct event *ev, int64_t at, struct err *e) LEAT_CHECKED;
 int join_wait_watermark(struct join *j, int64_t w, struct err *e) LEAT_CHECKED;
 int64_t join_wait_due(struct join *j);
+int join_wait_awaits(struct operator *o, const int **nodes, int64_t *w);
 int64_t join_wait_output_watermark(struct join *j, int64_t w);
 int join_wait_flush(struct join *j, struct err *e) LEAT_CHECKED;
 

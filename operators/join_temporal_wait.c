@@ -22,6 +22,7 @@
 #include "operators/cache/buffered_event_codec.h"
 #include "runtime/base/heap.h"
 #include "runtime/base/minmax.h"
+#include "runtime/plan/effects/effects.h"
 #include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/record/key_parts.h"
 
@@ -50,7 +51,8 @@ int join_wait_open(struct join *j, struct err *e)
         return rc;
     j->writers = heap_alloc((size_t)p->n_nodes * sizeof(*j->writers));
     for (int i = 0; i < p->n_nodes; i++) // waiting for a downstream writer would deadlock
-        if (plan_fills(p, i, join_settings(j->op.node)->table) && !plan_reaches(p, self, i))
+        if (plan_node_feeds(p, &p->nodes[i], join_settings(j->op.node)->table) &&
+            !plan_reaches(p, self, i))
             j->writers[j->n_writers++] = i;
     return queue_open(&j->queue, &j->op, e);
 }
@@ -111,6 +113,19 @@ int64_t join_wait_due(struct join *j)
     int rc = first(j, &t, &event, NULL); // join_wait_watermark reports any error
 
     return rc < 0 ? INT64_MIN : rc == 0 ? INT64_MAX : due_at(j, &t);
+}
+
+int join_wait_awaits(struct operator *o, const int **nodes, int64_t *w)
+{
+    struct join *j = (struct join *)o;
+    struct item_header t;
+    struct bytes event;
+
+    if (first(j, &t, &event, NULL) != 1)
+        return 0;
+    *nodes = j->writers;
+    *w = add_saturated(t.at, 1);
+    return j->n_writers;
 }
 
 int64_t join_wait_output_watermark(struct join *j, int64_t w)

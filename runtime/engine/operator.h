@@ -48,6 +48,9 @@ struct operator_type {
     // The smallest watermark at which there is something to do; INT64_MAX for nothing. Cheap; asked
     // often. Optional.
     int64_t (*due)(struct operator *o);
+    // Gives the other nodes whose watermarks make something due as soon as all have reached *w, and
+    // returns their number. Optional.
+    int (*awaits)(struct operator *o, const int **nodes, int64_t *w);
     // Between records: gives a lower bound for the wall-clock time of the operator's first
     // deadline, or INT64_MAX. Only called if operator.has_deadlines is set, as is the next hook.
     int (*first_deadline)(struct operator *o, int64_t *at, struct err *e);

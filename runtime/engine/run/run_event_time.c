@@ -189,12 +189,26 @@ static int64_t reached_at(const struct run_time *rt, int64_t now, int64_t due)
     return first;
 }
 
+// Returns the first wall-clock time after `now` at which the operator's wait for others may end.
+static int64_t wait_ends_at(const struct run_time *rt, struct operator *o, int64_t now)
+{
+    const int *nodes = NULL;
+    int64_t wanted = 0, first = INT64_MAX;
+    int n = o->type->awaits != NULL ? o->type->awaits(o, &nodes, &wanted) : 0;
+
+    for (int i = 0; i < n; i++)
+        first = min_i64(first, reached_at(rt, now, run_source_time(rt, nodes[i], wanted)));
+    return first;
+}
+
 int64_t run_time_next_due(const struct run_time *rt, int64_t now)
 {
     int64_t next = INT64_MAX;
 
     for (int i = 0; i <= rt->run->plan->n_nodes; i++)
         next = min_i64(next, reached_at(rt, now, run_due(rt, i)));
+    for (int i = 0; i < rt->run->plan->n_nodes; i++)
+        next = min_i64(next, wait_ends_at(rt, rt->run->ops[i], now));
     return next;
 }
 

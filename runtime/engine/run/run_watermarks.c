@@ -296,6 +296,19 @@ int run_catch_up(struct run_time *rt, struct err *e)
 
 // --- what is due ---
 
+// Tests whether the watermarks `w` of other nodes end the operator's wait.
+static bool ends_wait(struct operator *o, const int64_t *w)
+{
+    const int *nodes = NULL;
+    int64_t wanted = 0;
+    int n = o->type->awaits != NULL ? o->type->awaits(o, &nodes, &wanted) : 0;
+
+    for (int i = 0; i < n; i++)
+        if (w[nodes[i]] < wanted)
+            return false;
+    return n > 0;
+}
+
 bool run_would_close(const struct run_time *rt, int64_t *w, const struct source_bound *leads)
 {
     const struct run *r = rt->run;
@@ -311,6 +324,9 @@ bool run_would_close(const struct run_time *rt, int64_t *w, const struct source_
         if (o->type->watermark != NULL && o->type->due != NULL && o->type->due(o) <= w[i])
             return true;
     }
+    for (int i = 0; i < r->plan->n_nodes; i++)
+        if (ends_wait(r->ops[i], w))
+            return true;
     return rows_due(rt, time) <= time;
 }
 
