@@ -11,15 +11,17 @@
 // Variables are not tables: a function that assigns to a local of the file, or to a global, is
 // refused by looking at its code (bytecode.c).
 //
-// The contents keep the table's own metatable, so an __index chain of the job still works; other
-// metamethods are copied. What belongs to us (handles, the environment) has a protected metatable
-// or an origin outside of the job's file, and is left alone.
+// Lua finds no metamethods in a frozen table, which is empty. So those of a table's own metatable
+// are copied, and setmetatable uses a copy of a frozen metatable. What belongs to us (handles, the
+// environment) has a protected metatable or an origin outside of the job's file, and is left alone.
 #include "scripts/sandbox/host.h"
 
 #include "runtime/plan/entities/fn_entity.h"
 #include "scripts/sandbox/bytecode.h"
 
 static const char contents_key; // metatable[&contents_key] = the contents
+static const char copy_key;     // metatable[&copy_key] = the copy that serves as a metatable
+static const char original_key; // copy[&original_key] = the frozen table
 
 bool freeze_is_frozen(lua_State *L, int i)
 {
@@ -41,6 +43,63 @@ void freeze_see_through(lua_State *L, int i)
     else
         lua_pop(L, 1);
     lua_pop(L, 1);
+}
+
+// Pops a table, and copies its entries to the table at the absolute index `to`.
+static void copy_entries(lua_State *L, int to)
+{
+    freeze_see_through(L, lua_gettop(L));
+    lua_pushnil(L);
+    while (lua_next(L, -2) != 0) { // [from, key, value]
+        lua_pushvalue(L, -2);
+        lua_insert(L, -2); // [from, key, key, value]
+        lua_rawset(L, to);
+    }
+    lua_pop(L, 1);
+}
+
+void freeze_as_metatable(lua_State *L, int i)
+{
+    if (!freeze_is_frozen(L, i))
+        return;
+    (void)lua_getmetatable(L, i);
+    if (lua_rawgetp(L, -1, &copy_key) == LUA_TNIL) {
+        lua_pop(L, 1);
+        lua_newtable(L); // [meta, copy]
+        lua_pushvalue(L, i);
+        copy_entries(L, lua_gettop(L) - 1);
+        lua_pushvalue(L, i);
+        lua_rawsetp(L, -2, &original_key);
+        lua_pushvalue(L, -1);
+        lua_rawsetp(L, -3, &copy_key);
+    }
+    lua_replace(L, i);
+    lua_pop(L, 1);
+}
+
+void freeze_original_metatable(lua_State *L)
+{
+    if (lua_rawgetp(L, -1, &original_key) != LUA_TNIL)
+        lua_insert(L, -2);
+    lua_pop(L, 1);
+}
+
+// The __index of a frozen table that has one of its own, which is the upvalue.
+static int inherited_field(lua_State *L)
+{
+    lua_pushvalue(L, 1);
+    freeze_see_through(L, 3);
+    lua_pushvalue(L, 2);
+    if (lua_rawget(L, 3) != LUA_TNIL)
+        return 1;
+    lua_settop(L, 2);
+    lua_pushvalue(L, lua_upvalueindex(1));
+    lua_insert(L, 1); // [__index, table, key]
+    if (lua_isfunction(L, 1))
+        lua_call(L, 2, 1);
+    else
+        (void)lua_gettable(L, 1);
+    return 1;
 }
 
 static int refuse_write(lua_State *L)
@@ -73,20 +132,17 @@ static void fill_metatable(lua_State *L, int m, int contents, bool has_meta)
 {
     if (has_meta) { // the job's own metamethods but for what we define
         (void)lua_getmetatable(L, contents);
-        lua_pushnil(L);
-        while (lua_next(L, -2) != 0) { // [own, key, value]
-            lua_pushvalue(L, -2);
-            lua_insert(L, -2); // [own, key, key, value]
-            lua_rawset(L, m);
-        }
-        lua_pop(L, 1);
+        copy_entries(L, m);
     }
     if (lua_getfield(L, m, "__len") == LUA_TNIL) {
         lua_pushcfunction(L, contents_length);
         lua_setfield(L, m, "__len");
     }
     lua_pop(L, 1);
-    lua_pushvalue(L, contents);
+    if (lua_getfield(L, m, "__index") != LUA_TNIL)
+        lua_pushcclosure(L, inherited_field, 1);
+    else
+        lua_copy(L, contents, -1);
     lua_setfield(L, m, "__index");
     lua_pushcfunction(L, refuse_write);
     lua_setfield(L, m, "__newindex");

@@ -165,6 +165,10 @@ void freeze_function(lua_State *L, int i);
 void freeze_table(lua_State *L, int i);
 // Replaces a frozen table at stack index i by the table that holds its contents.
 void freeze_see_through(lua_State *L, int i);
+// If the value at the absolute index i is frozen, replaces it by a table that works as a metatable.
+void freeze_as_metatable(lua_State *L, int i);
+// Reverses freeze_as_metatable for the table at the top of the stack.
+void freeze_original_metatable(lua_State *L);
 bool freeze_is_frozen(lua_State *L, int i);
 
 #endif

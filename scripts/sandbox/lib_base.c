@@ -73,6 +73,7 @@ static int base_setmetatable(lua_State *L)
     lazy_fill(L, 2);
     if (freeze_is_frozen(L, 1) || luaL_getmetafield(L, 1, "__metatable") != LUA_TNIL)
         return luaL_error(L, "cannot change a protected metatable");
+    freeze_as_metatable(L, 2);
     for (int i = 0; type == LUA_TTABLE && refused[i] != NULL; i++) {
         lua_pushstring(L, refused[i]);
         if (lua_rawget(L, 2) != LUA_TNIL)
@@ -98,7 +99,8 @@ static int base_getmetatable(lua_State *L)
     }
     if (luaL_getmetafield(L, 1, "__metatable") != LUA_TNIL)
         return 1;
-    return 1; // the metatable itself
+    freeze_original_metatable(L);
+    return 1;
 }
 
 void lib_tostring(lua_State *L, int i)
