@@ -9,6 +9,7 @@ const struct fn_facts fn_facts_unknown = {
     .fields_read.is_open = true,
     .forwards_record = FACT_UNKNOWN,
     .has_other_moves = true,
+    .has_other_null_moves = true,
     .on_deletion = DELETION_UNKNOWN,
     .written_for_nil.is_open = true,
     .may_drop = FACT_UNKNOWN,

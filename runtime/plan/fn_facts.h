@@ -50,8 +50,22 @@ enum fn_outlet {
     OUTLET_INSERT, // these are the methods of a table of ctx.db
     OUTLET_PUT,
     OUTLET_PATCH,
-    OUTLET_STATE, // at any depth of ctx.state; `to` is BYTES_NULL also for the whole record
     OUTLET_EVENT, // the data of ctx:event; such a move is never certain
+    // These two list what may be a null, even if it is not lost. `to` is a name at any depth, and
+    // is BYTES_NULL also for the whole origin. Only `to` is set for the constant `null`.
+    OUTLET_STATE,    // ctx.state, or an entity's state
+    OUTLET_IN_EVENT, // the data of ctx:event
+};
+
+// What a copied field belongs to.
+enum fn_origin {
+    ORIGIN_RECORD,
+    ORIGIN_STATE,   // ctx.state
+    ORIGIN_ROW,     // a row of a table or a view
+    ORIGIN_SQL,     // the result of ctx.db:sql
+    ORIGIN_ENTITY,  // the state that `decide` gets
+    ORIGIN_EVENT,   // the data of the event that `evolve` gets
+    ORIGIN_UNKNOWN, // the value has passed through a metatable
 };
 
 // A field that is copied into a table even if it is null, and is then lost. So is a result that is
@@ -67,8 +81,9 @@ struct fn_null_move {
     // Whenever a table at the outlet lacks `to`, that is because the path has led to nil. A move
     // that is not certain is listed only if the function never tests the field.
     bool is_certain;
-    bool is_stored;         // the field belongs to ctx.state or to a row, not to the record
-    const char *from_table; // the table of that row, or NULL
+    bool is_whole; // `to`, or else the table itself, gets the whole origin, with all its fields
+    enum fn_origin origin;
+    const char *from_table; // for ORIGIN_ROW
     // For a nil, `with` leaves the field `to` of its first argument: the record, or another table.
     bool keeps_of_record, keeps_of_other;
 };
@@ -93,6 +108,7 @@ struct fn_row {
     const char *table;
     bool writes;
     bool stores;        // the method is put or insert
+    bool patches;       // the method is patch
     bool stores_record; // its argument may be the record, or a copy of it
     // A field without a name is the whole primary key. NULL if the function stores a whole row that
     // it has not built itself.
@@ -100,6 +116,11 @@ struct fn_row {
     int n_constants;
     const struct fn_copy *copies;
     int n_copies;
+};
+
+// A read of a nested field, such as v.a.b.c, by the first name of its path and the last.
+struct fn_nested_read {
+    struct bytes within, name;
 };
 
 struct fn_facts {
@@ -112,12 +133,15 @@ struct fn_facts {
     // The names read from the record or from values inside it. A value is not followed through
     // ctx.state or ctx.db. Returning or emitting the record reads nothing.
     struct name_set fields_read;
+    const struct fn_nested_read *nested_reads;
+    size_t n_nested_reads;
     enum fact forwards_record; // it returns or emits the record or a copy, or a table that has one
     const struct fn_move *moves;
     size_t n_moves;
     bool has_other_moves; // `moves` may be incomplete
     const struct fn_null_move *null_moves;
     size_t n_null_moves;
+    bool has_other_null_moves; // the function could not be analysed
     enum fn_deletion on_deletion;
     // For nil it gives out a table from the same constructor as for a record, and no field of the
     // table tells the two apart.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The warnings of `leat check` that follow from what the nodes read and write: lookups, changes()
-// and deletions.
+// The warnings of `leat check` that follow from what the nodes read and write: lookups, changes(),
+// deletions and nulls.
 #include "tests/integration/lint_cases.h"
 
 #define VIEW(ttl, sql, key)                                                                        \
@@ -217,6 +217,121 @@ static void deletions_that_are_ignored(void **state)
     check_laws(list, ARRAY_LEN(list));
 }
 
+#define MATCH(cases) ":match 'k' { " cases " }"
+#define CASE(name, body) name " = function(v, ctx) " body " end"
+#define LOOP(head)                                                                                 \
+    ":flatmap(function(v, ctx) local l = {} for " head " do "                                      \
+    "l[#l + 1] = { id = ctx.key, s = v and v.s } end return l end) :into(u)"
+#define PATCH "ctx.db.u:patch(ctx.key, { s = v.s })"
+#define OTHER_ROWS JOB U "from 'b' { changelog = true } :into(u) from 'a' { changelog = true }"
+
+static void deletions_in_cases_loops_and_patches(void **state)
+{
+    static const struct lint list[] = {
+        {SOURCE_ROWS MATCH(CASE("A", PUT)), "no case removes the copy"},
+        {SOURCE_ROWS MATCH("A = u:put { id = 'id' }, B = u:delete 'id'"), "no case removes"},
+        {SOURCE_ROWS MATCH("A = u:put { id = 'id' }, _ = u:delete '$key'"), NULL},
+        {SOURCE_ROWS MATCH(CASE("A", PUT) ", " CASE("_", "ctx.db.u:delete(ctx.key)")), NULL},
+        {SOURCE_ROWS ":match \"k or 'gone'\" { A = u:put { id = 'id' }, gone = u:delete '$key' }",
+         NULL},
+        {SOURCE_ROWS MATCH("A = u:put { id = 's' }"), NULL},
+        {SOURCE_ROWS MATCH(CASE("_", PUT)), "is parked here"},
+        {SOURCE_ROWS MATCH(CASE("A", "return v")) ":into(u)", "in the case `_`"},
+        {JOB U "from 'a'" MATCH(CASE("A", PUT)), NULL},
+        {SOURCE_ROWS LOOP("i = 1, 2"), "builds a row"},
+        {SOURCE_ROWS LOOP("_ in ipairs { 'a', 'b' }"), "builds a row"},
+        {SOURCE_ROWS LOOP("i = 1, #{ 'a', 'b' }"), "builds a row"},
+        {SOURCE_ROWS LOOP("i = 1, #(v and v.l or {})"), NULL},
+        {SOURCE_ROWS LOOP("i = 1, v and v.n or 0"), NULL},
+        {SOURCE_ROWS LOOP("_ in pairs(v or {})"), NULL},
+        {SOURCE_ROWS MAP("for _ in pairs(v or {}) do end ctx:emit { id = ctx.key }") ":into(u)",
+         "builds a row"},
+        {SOURCE_ROWS MAP("if v then local r = {} for k, x in pairs(v) do r[k] = x end "
+                         "ctx.db.u:put(r) end"),
+         "does nothing for a deletion"},
+        {OTHER_ROWS MAP("if v then " PATCH " end"), "so u keeps its values"},
+        {OTHER_ROWS MATCH("A = u:patch('id', { s = 's' })"), "no case removes"},
+        {SOURCE_ROWS MAP("if v then " PATCH " else ctx.db.u:patch(ctx.key, { s = null }) end"),
+         NULL},
+        {SOURCE_ROWS MAP("if v then ctx.db.u:patch(v.s, { was = v.id }) end"), NULL},
+        {JOB U "local a = from 'a' { changelog = true } a:into(u) a" MAP("if v then " PATCH " end"),
+         NULL},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+#define JOB_4 "job 'x' { edition = 4, errors = { park = 'record' } }\n" U
+#define RETURNS(row) "from 'a'" MAP("return " row) ":into(u)"
+#define ENTITY(type, data, evolve, published)                                                      \
+    JOB_4 "local e = entity 'e' { evolve = function(s, e) " evolve " end } "                       \
+          "e:command 'set' { params = { p = " type " }, "                                          \
+          "decide = function(c, s, ctx) ctx:event('Set', " data ") end } "                         \
+          "e:command 'show' { decide = function(c, s, ctx) ctx:event('Shown', " published          \
+          ") end } e:events()" MAP("return { id = v.id, s = v.data.s }") ":into(u)"
+#define KEEP "s.q = e.data.p"
+#define OMITTED "stored field q is null, the event omits it"
+
+static void nulls_in_entities(void **state)
+{
+    static const struct lint list[] = {
+        {ENTITY("'text?'", "c", KEEP, "{ s = s.q }"), OMITTED},
+        {ENTITY("'text'", "c", KEEP, "{ s = s.q }"), NULL},
+        {ENTITY("'text?'", "c", KEEP, "{ s = s.q or null }"), NULL},
+        {ENTITY("'text?'", "c", KEEP, "{ other = s.q }"), NULL},
+        {ENTITY("'text?'", "c", "s.q = e.data.p or 'none'", "{ s = s.q }"), NULL},
+        {ENTITY("'text?'", "c", "s.q = e.data.p or null", "{ s = s.q }"), OMITTED},
+        {ENTITY("'text?'", "c", "return { q = e.data.p }", "{ s = s.q }"), OMITTED},
+        {ENTITY("'text?'", "c", "s.q = s.r s.r = e.data.p", "{ s = s.q }"), OMITTED},
+        {ENTITY("'text?'", "{ q = c.p or null }", "return with(s, e.data)", "{ s = s.q }"),
+         OMITTED},
+        {ENTITY("'text?'", "{ p = c.p or 'none' }", KEEP, "{ s = s.q }"), NULL},
+        {ENTITY("{ q = 'text?' }", "c", "s.o = e.data.p", "{ s = s.o.q }"), OMITTED},
+        {ENTITY("'text?'", "c", "s.s = e.data.p", "s"), "In evolve, write s ="},
+        {ENTITY("'text?'", "c", "s.s = e.data.p or null", "s"), NULL},
+        {ENTITY("'text'", "c", "", "{ s = ctx.db.u:get('a').was }"), "stored field was is null"},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
+#define DEEP                                                                                       \
+    "local f = function(v) return { id = v.id, s = v.s } end "                                     \
+    "for _ = 1, 110 do local g = f f = function(v) return (g(v)) end end "
+#define PROXY "setmetatable({}, { __index = v })"
+
+static void nulls_that_are_hard_to_follow(void **state)
+{
+    static const struct lint list[] = {
+        {JOB_4 RETURNS("{ id = v.id, s = ctx.db:sql('select was from u')[1].was }"), "field was"},
+        {JOB_4 RETURNS("{ id = v.id, s = ctx.db:sql('select was from u')[1].was or null }"), NULL},
+        {JOB_4 "view 'w' [[select id, was from u]] { materialized = true, key = 'id' } " RETURNS(
+             "{ id = v.id, s = ctx.db.w:get(v.id).was }"),
+         "stored field was"},
+        {JOB_4 RETURNS("setmetatable({ id = v.id, s = v.s }, {})"), "field s is null"},
+        {JOB_4 RETURNS("setmetatable({ id = v.id, s = v.s or null }, {})"), NULL},
+        {JOB_4 RETURNS("{ id = v.id, s = " PROXY ".s }"), "uses a metatable"},
+        {JOB_4 RETURNS("{ id = v.id, s = " PROXY ".s or null }"), NULL},
+        {JOB_4 DEEP RETURNS("f(v)"), "too complex to analyse"},
+        {JOB_4 DEEP "from 'a'" MAP("ctx.db.u:put(f(v))"), "too complex to analyse"},
+        {JOB_4 DEEP "from 'a' :map(f) :to 'b'", NULL},
+        {JOB_4 DEEP "from 'a' :where(f) :into(u)", NULL},
+        {JOB_4 RETURNS("{ id = v.id, s = uuid('a', v.s) }"), "field s is null"},
+        {JOB_4 RETURNS("{ id = v.id, s = greatest('a', v.s) }"), "field s is null"},
+        {JOB_4 "from 'a' :process { on = function(v, ctx) local r = { id = v.id, s = v.s } "
+               "ctx.state.last = r return r end } :into(u)",
+         "field s is null"},
+        {JOB_4 "from 'a' :process { on = function(v, ctx) local s = ctx.state s.a = s.b s.b = v.s "
+               "return { id = v.id, s = s.a } end } :into(u)",
+         "stored field a is null"},
+    };
+
+    (void)state;
+    check_laws(list, ARRAY_LEN(list));
+}
+
 static void filters_on_keys(void **state)
 {
     static const struct lint list[] = {
@@ -370,6 +485,9 @@ int main(void)
         cmocka_unit_test(deletions_that_do_not_arrive),
         cmocka_unit_test(deletions_that_become_rows),
         cmocka_unit_test(deletions_that_are_ignored),
+        cmocka_unit_test(deletions_in_cases_loops_and_patches),
+        cmocka_unit_test(nulls_in_entities),
+        cmocka_unit_test(nulls_that_are_hard_to_follow),
         cmocka_unit_test(filters_on_keys),
         cmocka_unit_test(table_reads),
         cmocka_unit_test(lookups_of_own_rows),

@@ -64,7 +64,7 @@ static void follow_outlet(struct place at, const struct fn_null_move *m)
     int table = m->table != NULL ? plan_table_find(at.walk->plan, m->table) : -1;
     const struct type *row = table >= 0 ? at.walk->plan->tables[table].row : NULL;
 
-    if (m->table == NULL && m->outlet != OUTLET_STATE && m->outlet != OUTLET_EVENT)
+    if (m->table == NULL && m->outlet <= OUTLET_EMIT)
         follow_output(at);
     else if (table >= 0 && !bytes_is_null(at.field))
         reach_column(at.walk, table, at.field, m->outlet != OUTLET_INSERT);
@@ -171,6 +171,9 @@ struct null_fate plan_null_fate(struct plan *p, struct plan_node *n, const struc
     else if (plan_follows(p, RULE_NULLS) && m->outlet == OUTLET_EVENT && !bytes_is_null(m->to))
         follow_output((struct place){
             &w, n, bytes_str(arena_printf(&w.arena, "data.%.*s", BYTES_FMT(m->to)))});
+    else if (plan_follows(p, RULE_NULLS) && m->outlet == OUTLET_EVENT &&
+             m->origin == ORIGIN_UNKNOWN)
+        follow_output((struct place){&w, n, BYTES_NULL});
     if (w.fate.table != NULL)
         w.fate.column = arena_copy(&p->arena, w.fate.column);
     arena_deinit(&w.arena);

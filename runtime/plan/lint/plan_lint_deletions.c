@@ -11,6 +11,7 @@
 #include "runtime/plan/fn_facts.h"
 #include "runtime/plan/lint/plan_lint_changes.h"
 #include "runtime/plan/plan_columns.h"
+#include "runtime/plan/plan_lookup_joins.h"
 #include "runtime/plan/plan_names.h"
 #include "runtime/plan/plan_passes.h"
 
@@ -20,7 +21,7 @@ enum fate {
     FATE_ARRIVES,
     FATE_MERGED,        // they arrive, but a changelog has been merged with events
     FATE_FILTERED,      // after that merge, a filter may drop them
-    FATE_IGNORED,       // :process gives nothing for them
+    FATE_IGNORED,       // :process or :match gives nothing for them
     FATE_FILLED_BY_OLD, // an expression that reads $old has made records of them
     FATE_FILLED_BY_FUNCTION,
 };
@@ -81,7 +82,7 @@ static bool gets_key(struct plan *p, const struct plan_node *n, const struct del
     if (row == NULL || row->stores_record)
         return is_key_field(p, n, d, column, is_whole_key);
     for (const struct fn_copy *c = row->copies; c < row->copies + row->n_copies; c++)
-        if (bytes_eq(c->column, column))
+        if (bytes_is_null(c->column) ? is_whole_key && row->patches : bytes_eq(c->column, column))
             return bytes_is_null(c->field)
                        ? !d->is_rekeyed
                        : is_key_field(p, n, d, c->field,
@@ -132,34 +133,73 @@ static void take_first(void *arg, struct fn *f)
         *facts = fn_facts(f);
 }
 
-// Returns the facts of the function that gets each record, or NULL. That of :match gets only the
-// records of its case.
+// Returns the facts of the function that gets each record, or NULL.
 static const struct fn_facts *body_of(struct plan_node *n)
 {
     const struct fn_facts *facts = NULL;
 
-    if (n->effects->of.key == KEY_BY_FUNCTION && n->kind != NODE_MATCH)
+    if (n->effects->of.key == KEY_BY_FUNCTION)
         plan_node_fns(n, take_first, (void *)&facts);
     return facts;
 }
 
-// A copy whose rows a foreign key or a ttl may remove needs no deletion by the function.
+// Returns whether the deletion that reaches the node also removes the row of the table.
+static bool is_deleted_elsewhere(const struct plan *p, const struct plan_node *n,
+                                 const struct deletions *d, int table)
+{
+    for (int i = 0; i < p->n_nodes; i++)
+        if (&p->nodes[i] != n && plan_node_uses(&p->nodes[i], table, TABLE_DELETE) &&
+            plan_reaches(p, (int)(d->start - p->nodes), i))
+            return true;
+    return plan_node_uses(d->start, table, TABLE_WATCH);
+}
+
+// Returns whether the call leaves a copy of the row, or of some columns, that the node has to
+// remove. A foreign key or a ttl may do that for it.
+static bool leaves_copy(struct plan *p, const struct plan_node *n, const struct deletions *d,
+                        const struct fn_row *row)
+{
+    int table = row->stores || row->patches ? plan_table_find(p, row->table) : -1;
+
+    return table >= 0 && p->tables[table].ttl == NULL &&
+           !plan_table_has_foreign_keys(&p->tables[table]) && is_copy(p, n, d, table, row) &&
+           !(row->patches && is_deleted_elsewhere(p, n, d, table));
+}
+
+static void warn_of_dropped(struct plan *p, const struct plan_node *n, const struct deletions *d,
+                            const char *table)
+{
+    plan_warn(p, n->line,
+              "in %s: %s stores each row in %s, where it stays when the :%s of line %d drops its "
+              "next change. Return the row and use :into, after changelog() (law 4)",
+              plan_node_word(n), n->kind == NODE_MATCH ? "a case" : "the function", table,
+              plan_node_word(d->drops), d->drops->line);
+}
+
+static void warn_of_parked(struct plan *p, const struct plan_node *n)
+{
+    plan_warn(p, n->line,
+              "in %s: the deletion of a row is parked here, because the function fails for nil. "
+              "Handle nil first, and delete there what the row has written (law 4)",
+              plan_node_word(n));
+}
+
 static void lint_stored_copies(struct plan *p, const struct plan_node *n, const struct deletions *d,
                                const struct fn_facts *facts)
 {
     for (const struct fn_row *row = facts->rows; row < facts->rows + facts->n_rows; row++) {
-        int table = row->stores ? plan_table_find(p, row->table) : -1;
         bool is_handled = name_set_may_have(&facts->written_for_nil, bytes_str(row->table));
 
-        if (table < 0 || (is_handled && d->drops == NULL) || p->tables[table].ttl != NULL ||
-            plan_table_has_foreign_keys(&p->tables[table]) || !is_copy(p, n, d, table, row))
+        if ((is_handled && d->drops == NULL) || !leaves_copy(p, n, d, row))
             continue;
         if (d->drops != NULL)
+            warn_of_dropped(p, n, d, row->table);
+        else if (row->patches)
             plan_warn(p, n->line,
-                      "in %s: the function stores each row in %s, where it stays when the :%s of "
-                      "line %d drops its next change. Return the row and use :into, after "
-                      "changelog() (law 4)",
-                      plan_node_word(n), row->table, plan_node_word(d->drops), d->drops->line);
+                      "in %s: the function patches each row into %s but does nothing for a "
+                      "deletion, so %s keeps its values. Set those columns to null, or delete the "
+                      "row, when the record is nil (law 4)",
+                      plan_node_word(n), row->table, row->table);
         else
             plan_warn(
                 p, n->line,
@@ -180,10 +220,7 @@ static struct deletions pass_function(struct plan *p, const struct plan_node *n,
     if (!arrive(&d))
         return d.fate == FATE_FILLED_BY_OLD || !plan_node_has(n, TRAIT_PASSES_ROWS) ? none : d;
     if (facts->on_deletion == DELETION_FAILS && (!keeps_rows || fn_may_write(facts))) {
-        plan_warn(p, n->line,
-                  "in %s: the deletion of a row is parked here, because the function fails for "
-                  "nil. Handle nil first, and delete there what the row has written (law 4)",
-                  plan_node_word(n));
+        warn_of_parked(p, n);
         return none;
     }
     lint_stored_copies(p, n, &d, facts);
@@ -197,6 +234,112 @@ static struct deletions pass_function(struct plan *p, const struct plan_node *n,
     if (facts->on_deletion == DELETION_RETURNS_NIL && facts->written_for_nil.n == 0)
         return with_fate(d, FATE_IGNORED, n);
     return none;
+}
+
+// --- :match ---
+
+// Returns the call that a function would make in place of the action.
+static struct fn_row row_of_action(struct plan *p, const struct plan_action *a)
+{
+    struct fn_copy *copies =
+        arena_alloc(&p->arena, ((size_t)a->n_key + (size_t)a->n_cells + 1) * sizeof *copies);
+    struct fn_row row = {.table = p->tables[a->table].name,
+                         .stores = a->verb == VERB_PUT || a->verb == VERB_INSERT,
+                         .patches = a->verb == VERB_PATCH,
+                         .copies = copies};
+
+    for (int i = 0; i < a->n_key + a->n_cells; i++) {
+        const struct plan_field *f = i < a->n_key ? &a->key[i] : &a->cells[i - a->n_key];
+        const struct expr *x = f->expr.compiled;
+
+        if (plan_expr_is_key(&f->expr))
+            copies[row.n_copies++] = (struct fn_copy){f->name, BYTES_NULL};
+        else if (x != NULL && expr_is_field(x) && expr_paths(x) == 1)
+            copies[row.n_copies++] = (struct fn_copy){f->name, expr_path(x, 0)};
+    }
+    return row;
+}
+
+static bool has_computed_type(const struct plan_node *n)
+{
+    const struct expr *on = n->match.on.compiled;
+
+    return on == NULL || !expr_is_field(on) || expr_reads_meta(on);
+}
+
+// A deletion has no fields, so it goes to `_` unless the type is computed.
+static bool may_get_deletions(const struct plan_node *n, const struct plan_case *c)
+{
+    return bytes_is_null(c->type) || has_computed_type(n);
+}
+
+// Returns whether a case may delete or change a row of the table for a deletion.
+static bool has_deleting_case(const struct plan *p, const struct plan_node *n, const char *table)
+{
+    for (const struct plan_case *c = n->match.cases; c < n->match.cases + n->match.n; c++) {
+        if (!may_get_deletions(n, c))
+            continue;
+        if (c->fn != NULL && name_set_may_have(&fn_facts(c->fn)->written_for_nil, bytes_str(table)))
+            return true;
+        for (const struct plan_action *a = c->actions; a < c->actions + c->n_actions; a++)
+            if (strcmp(p->tables[a->table].name, table) == 0 &&
+                (a->verb == VERB_DELETE || a->verb == VERB_PATCH || !bytes_is_null(c->type)))
+                return true;
+    }
+    return false;
+}
+
+static void warn_of_match(struct plan *p, const struct plan_node *n, const char *table)
+{
+    plan_warn(p, n->line,
+              "in match: no case removes the copy of a deleted row, so %s keeps it. A deletion "
+              "goes to the case `_` as nil: call ctx.db.%s:delete(ctx.key) there (law 4)",
+              table, table);
+}
+
+// Returns whether it has warned.
+static bool lint_case(struct plan *p, const struct plan_node *n, const struct deletions *d,
+                      const struct plan_case *c)
+{
+    const struct fn_facts *facts = c->fn != NULL ? fn_facts(c->fn) : NULL;
+
+    for (size_t i = 0; i < (facts != NULL ? facts->n_rows : (size_t)c->n_actions); i++) {
+        struct fn_row row = facts != NULL ? facts->rows[i] : row_of_action(p, &c->actions[i]);
+
+        if (!leaves_copy(p, n, d, &row) || (d->drops == NULL && has_deleting_case(p, n, row.table)))
+            continue;
+        if (d->drops != NULL)
+            warn_of_dropped(p, n, d, row.table);
+        else
+            warn_of_match(p, n, row.table);
+        return true;
+    }
+    return false;
+}
+
+static struct deletions pass_match(struct plan *p, const struct plan_node *n, struct deletions d)
+{
+    const struct plan_case *end = n->match.cases + n->match.n;
+    bool is_ignored = arrive(&d), sets_key = false;
+
+    for (const struct plan_case *c = n->match.cases; c < end && arrive(&d); c++) {
+        const struct fn_facts *facts = c->fn != NULL ? fn_facts(c->fn) : NULL;
+
+        sets_key = sets_key || (facts != NULL && fact_may(facts->sets_key));
+        if (!may_get_deletions(n, c))
+            continue;
+        if (facts != NULL && facts->on_deletion == DELETION_FAILS && !has_computed_type(n)) {
+            warn_of_parked(p, n);
+            return none;
+        }
+        is_ignored = is_ignored && facts != NULL && facts->written_for_nil.n == 0 &&
+                     facts->on_deletion == DELETION_RETURNS_NIL;
+    }
+    for (const struct plan_case *c = n->match.cases; c < end; c++)
+        if ((arrive(&d) || d.fate == FATE_DROPPED) && lint_case(p, n, &d, c))
+            return none;
+    d.is_rekeyed = d.is_rekeyed || sets_key;
+    return is_ignored ? with_fate(d, FATE_IGNORED, n) : none;
 }
 
 // --- the flow ---
@@ -295,9 +438,10 @@ static bool lint_kept_rows(struct plan *p, const struct plan_node *n, const stru
     else if (d->fate == FATE_IGNORED && is_into && is_copy(p, n, d, n->into.table, NULL))
         plan_warn(p, d->cause->line,
                   "in %s: its results are events, and it has none for a deletion, so %s keeps the "
-                  "row. Call ctx.db.%s:delete(ctx.key) when the record is nil (law 4)",
+                  "row. Call ctx.db.%s:delete(ctx.key) when the record is nil%s (law 4)",
                   plan_node_word(d->cause), p->tables[n->into.table].name,
-                  p->tables[n->into.table].name);
+                  p->tables[n->into.table].name,
+                  d->cause->kind == NODE_MATCH ? ", in the case `_`" : "");
     else if (d->fate == FATE_FILTERED || (d->fate == FATE_MERGED && !is_sent))
         plan_warn(p, d->cause->line,
                   "in %s: a changelog that is merged with events becomes events, so the :%s of "
@@ -314,6 +458,8 @@ static struct deletions pass_node(struct plan *p, struct plan_node *n, struct de
     const struct fn_facts *body = body_of(n);
     struct operator_effects effects = n->effects->of;
 
+    if (n->kind == NODE_MATCH)
+        return pass_match(p, n, d);
     if (body != NULL)
         return pass_function(p, n, d, body);
     if (lint_kept_rows(p, n, &d) || effects.deletions == DELETIONS_ENDED)

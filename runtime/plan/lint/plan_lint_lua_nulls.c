@@ -68,9 +68,13 @@ static void lint_node(struct plan *p, int node)
 struct column_search {
     struct plan *plan;
     struct plan_node *node;
+    struct null_fate fate; // of the null whose origin is searched
     struct bytes state_field;
+    int depth; // the number of copies from state to state that have been followed
     bool is_found;
 };
+
+enum { STATE_COPIES_MAX = 3 };
 
 // Only the type of a source or of an entity's events rules a null out.
 static bool may_be_null(const struct column_search *s, const struct fn_null_move *m)
@@ -88,35 +92,150 @@ static bool may_be_null(const struct column_search *s, const struct fn_null_move
     return t == NULL || t->optional || t->kind == TYPE_ANY || t->kind == TYPE_JSON;
 }
 
+static bool may_be_stored_null(struct column_search s, const struct fn_null_move *m);
+
+// Returns whether a move to OUTLET_STATE or OUTLET_IN_EVENT may fill the field. If so, `source`
+// becomes that move, with the name that the field has in its origin.
+static bool fills(const struct fn_null_move *m, struct bytes field, struct fn_null_move *source)
+{
+    *source = *m;
+    if (bytes_is_null(m->to))
+        source->from = field;
+    return bytes_is_null(m->to) || bytes_eq(m->to, field);
+}
+
 static void search_state(void *arg, struct fn *f)
 {
     struct column_search *s = arg;
     const struct fn_facts *facts = fn_facts(f);
 
-    for (size_t i = 0; i < facts->n_null_moves; i++) {
-        const struct fn_null_move *m = &facts->null_moves[i];
+    for (size_t i = 0; i < facts->n_null_moves && !s->is_found; i++) {
         const struct fn_null_move of_record = {.path = &s->state_field, .n_path = 1};
+        struct fn_null_move m;
 
-        if (m->outlet == OUTLET_STATE && (bytes_is_null(m->to) || bytes_eq(m->to, s->state_field)))
-            s->is_found |= may_be_null(s, bytes_is_null(m->to) ? &of_record : m);
+        if (facts->null_moves[i].outlet != OUTLET_STATE ||
+            !fills(&facts->null_moves[i], s->state_field, &m))
+            continue;
+        if (m.origin == ORIGIN_RECORD)
+            s->is_found = may_be_null(s, bytes_is_null(m.to) ? &of_record : &m);
+        else if (m.origin != ORIGIN_STATE || !bytes_eq(m.from, s->state_field))
+            s->is_found = may_be_stored_null(*s, &m);
     }
 }
 
-// A NULL that is written back to its own column is there already.
-static bool may_be_stored_null(struct column_search s, const struct fn_null_move *m,
-                               struct null_fate fate)
+// Returns whether a field of this name may be null, at a depth of at least `least`.
+static bool has_optional(const struct type *t, struct bytes name, int least)
 {
-    int table = m->from_table != NULL ? plan_table_find(s.plan, m->from_table) : -1;
-    const struct plan_table *t = table >= 0 ? &s.plan->tables[table] : NULL;
-
-    if (bytes_is_null(m->from))
+    if (t == NULL)
         return false;
-    if (t != NULL)
-        return t->body != NULL && !plan_column_is_key(t, m->from, &s.plan->arena) &&
-               !plan_column_is_required(t, m->from, &s.plan->arena) &&
-               !(strcmp(t->name, fate.table) == 0 && bytes_eq(m->from, fate.column));
+    for (const struct type_field *f = t->fields; f < t->fields + t->n_fields; f++)
+        if ((least <= 0 && f->type->optional && bytes_eq(f->name, name)) ||
+            has_optional(f->type, name, least - 1))
+            return true;
+    return has_optional(t->element, name, least);
+}
+
+static bool is_optional_parameter(const struct type *t, const struct fn_null_move *m)
+{
+    if (m->path == NULL)
+        return has_optional(t, m->from, 0);
+    for (size_t i = 0; i < m->n_path && t != NULL && !t->optional; i++) {
+        if (!type_is_known(t))
+            return true;
+        t = t->kind == TYPE_OBJECT ? type_member(t, m->path[i]) : NULL;
+    }
+    return t != NULL && t->optional;
+}
+
+// A new entity has no old values, so the nulls of a command that creates it do not count.
+static bool changes_entity(const struct column_search *s, const struct plan_command *c)
+{
+    return !c->create && strcmp(c->entity, plan_node_entity(s->node)->name) == 0;
+}
+
+static bool gives_event_null(const struct column_search *s, const struct plan_command *c,
+                             struct bytes field)
+{
+    const struct fn_facts *facts = fn_facts(c->decide);
+
+    for (size_t i = 0; i < facts->n_null_moves; i++) {
+        struct fn_null_move m;
+
+        if (facts->null_moves[i].outlet != OUTLET_IN_EVENT ||
+            !fills(&facts->null_moves[i], field, &m))
+            continue;
+        if (m.origin != ORIGIN_RECORD
+                ? may_be_stored_null(*s, &m)
+                : bytes_is_null(m.from) || is_optional_parameter(c->params.type, &m))
+            return true;
+    }
+    return facts->has_other_null_moves && has_optional(c->params.type, field, 0);
+}
+
+// With `is_nested`, the field is inside an object that is passed on as a whole.
+static bool may_be_null_in_event(const struct column_search *s, struct bytes field, bool is_nested)
+{
+    const struct plan_commands *all = plan_commands(s->plan);
+
+    for (const struct plan_command *c = all->items; c < all->items + all->n; c++)
+        if (changes_entity(s, c) &&
+            (is_nested ? has_optional(c->params.type, field, 1) : gives_event_null(s, c, field)))
+            return true;
+    return false;
+}
+
+// The first argument of `evolve` is the state, so its moves of ORIGIN_RECORD are within the state.
+static bool may_be_null_in_entity(const struct column_search *s, struct bytes field)
+{
+    const struct fn_facts *facts = fn_facts(plan_node_entity(s->node)->evolve);
+    bool is_assigned = false;
+
+    for (size_t i = 0; i < facts->n_null_moves; i++) {
+        struct fn_null_move m;
+
+        if (facts->null_moves[i].outlet != OUTLET_STATE || !fills(&facts->null_moves[i], field, &m))
+            continue;
+        if (m.origin == ORIGIN_RECORD && (bytes_is_null(m.to) || bytes_eq(m.from, field)))
+            continue;
+        m.origin = m.origin == ORIGIN_RECORD ? ORIGIN_ENTITY : m.origin;
+        if ((m.origin == ORIGIN_ENTITY && bytes_is_null(m.from)) || may_be_stored_null(*s, &m))
+            return true;
+    }
+    for (size_t i = 0; i < facts->n_moves; i++)
+        is_assigned |= bytes_eq(facts->moves[i].to, field);
+    return facts->has_other_null_moves || (!is_assigned && may_be_null_in_event(s, field, true));
+}
+
+// A NULL that is written back to its own column is there already.
+static bool may_be_null_in_row(const struct column_search *s, const struct fn_null_move *m)
+{
+    int table = m->from_table != NULL ? plan_table_find(s->plan, m->from_table) : -1;
+    const struct plan_table *t = table >= 0 ? &s->plan->tables[table] : NULL;
+
+    if (t == NULL)
+        return m->from_table == NULL;
+    return t->body != NULL && !plan_column_is_key(t, m->from, &s->plan->arena) &&
+           !plan_column_is_required(t, m->from, &s->plan->arena) &&
+           !(strcmp(t->name, s->fate.table) == 0 && bytes_eq(m->from, s->fate.column));
+}
+
+static bool may_be_stored_null(struct column_search s, const struct fn_null_move *m)
+{
+    bool is_entity = plan_node_entity(s.node) != NULL;
+
+    if (bytes_is_null(m->from) || s.depth++ > STATE_COPIES_MAX)
+        return m->origin == ORIGIN_UNKNOWN;
+    if (m->origin == ORIGIN_ROW)
+        return may_be_null_in_row(&s, m);
+    if (m->origin == ORIGIN_ENTITY)
+        return is_entity && may_be_null_in_entity(&s, m->from);
+    if (m->origin == ORIGIN_EVENT)
+        return is_entity && may_be_null_in_event(&s, m->from, false);
+    if (m->origin == ORIGIN_SQL)
+        return true;
     s.state_field = m->from;
-    plan_node_fns(s.node, search_state, &s);
+    if (!is_entity)
+        plan_node_fns(s.node, search_state, &s);
     return s.is_found;
 }
 
@@ -163,12 +282,25 @@ static void losses_deinit(struct losses *l)
     buf_deinit(&l->others);
 }
 
+static void warn_of_unknown(struct plan *p, int line, const char *place, struct null_fate fate,
+                            bool is_analysed)
+{
+    plan_warn(p, line,
+              "in %s: the function %s, so a null that it copies may be dropped, and the column "
+              "%s.%.*s then keeps its old value. Write %.*s = ... or null for each such field, and "
+              "if this warning stays, end the line with `-- leat: allow law 1` (law 1)",
+              place, is_analysed ? "uses a metatable" : "is too complex to analyse", fate.table,
+              BYTES_FMT(fate.column), BYTES_FMT(fate.column));
+}
+
 static void warn_of_columns(const struct column_search *s, struct losses *l)
 {
     const struct fn_null_move *m = l->first;
     struct null_fate fate = l->fate;
 
-    if (bytes_is_null(m->from) || bytes_is_null(m->to))
+    if (m->origin == ORIGIN_UNKNOWN)
+        warn_of_unknown(s->plan, s->node->line, plan_node_word(s->node), fate, true);
+    else if (bytes_is_null(m->from) || bytes_is_null(m->to))
         plan_warn(s->plan, s->node->line,
                   "in %s: the function copies fields under computed names and drops those that are "
                   "null, so the column %s.%.*s keeps its old value%s. Start from copy(v), which "
@@ -180,69 +312,130 @@ static void warn_of_columns(const struct column_search *s, struct losses *l)
             s->plan, s->node->line,
             "in %s: if the %sfield %.*s is null, %s, and the column %s.%.*s %s%s. Write %.*s = "
             "... or null to clear the column, or %.*s = ... or nil to keep it (law 1)",
-            plan_node_word(s->node), m->is_stored ? "stored " : "", BYTES_FMT(m->from),
+            plan_node_word(s->node), m->origin != ORIGIN_RECORD ? "stored " : "",
+            BYTES_FMT(m->from),
             fate.is_restored ? "with() changes nothing" : "the function drops it", fate.table,
             BYTES_FMT(fate.column),
             fate.is_restored ? "gets any value that its first argument has" : "keeps its old value",
             buf_cstr(&l->others), BYTES_FMT(m->to), BYTES_FMT(m->to));
 }
 
+// A function that could not be analysed may give any field to its output, and to each table that
+// its code names.
+static void lint_unknown(const struct column_search *s, const struct fn_facts *facts)
+{
+    struct fn_null_move m = {.outlet = OUTLET_RESULT};
+    struct null_fate fate = {0};
+
+    if (!plan_node_has(s->node, TRAIT_SAME_VALUE | TRAIT_KEEPS_FIELDS))
+        fate = plan_null_fate(s->plan, s->node, &m);
+    for (int t = 0; t < s->plan->n_tables && fate.table == NULL; t++) {
+        m = (struct fn_null_move){.outlet = OUTLET_PUT, .table = s->plan->tables[t].name};
+        if (fn_may_write(facts) && name_set_may_have(&facts->constants, bytes_str(m.table)))
+            fate = plan_null_fate(s->plan, s->node, &m);
+    }
+    if (fate.table != NULL)
+        warn_of_unknown(s->plan, s->node->line, plan_node_word(s->node), fate, false);
+}
+
 static void lint_columns(void *arg, struct fn *f)
 {
-    const struct column_search *s = arg;
+    struct column_search *s = arg;
     const struct fn_facts *facts = fn_facts(f);
     struct losses l = {.columns = BUF_EMPTY, .others = BUF_EMPTY};
 
+    if (facts->has_other_null_moves)
+        lint_unknown(s, facts);
     for (size_t i = 0; i < facts->n_null_moves; i++) {
         const struct fn_null_move *m = &facts->null_moves[i];
-        struct null_fate fate = plan_null_fate(s->plan, s->node, m);
 
-        if (m->outlet != OUTLET_EVENT && fate.table != NULL &&
-            (!fate.is_restored || may_keep_other(s, m)) &&
-            (m->is_stored ? may_be_stored_null(*s, m, fate) : may_be_null(s, m)))
-            add_loss(&l, m, fate);
+        s->fate = plan_null_fate(s->plan, s->node, m);
+        if (m->outlet != OUTLET_EVENT && s->fate.table != NULL &&
+            (!s->fate.is_restored || may_keep_other(s, m)) &&
+            (m->origin != ORIGIN_RECORD ? may_be_stored_null(*s, m) : may_be_null(s, m)))
+            add_loss(&l, m, s->fate);
     }
     if (l.first != NULL)
         warn_of_columns(s, &l);
     losses_deinit(&l);
 }
 
-static bool is_optional_parameter(const struct type *t, const struct fn_null_move *m)
+// --- commands ---
+
+// An event that gets the whole state lacks the fields for which `evolve` has stored a nil.
+static void add_state_losses(struct column_search *s, const struct fn_null_move *whole,
+                             struct losses *l)
 {
-    for (size_t i = 0; i < m->n_path && t != NULL && !t->optional; i++) {
-        if (!type_is_known(t))
-            return true;
-        t = t->kind == TYPE_OBJECT ? type_member(t, m->path[i]) : NULL;
-    }
-    return t != NULL && t->optional;
-}
+    const struct fn_facts *facts = fn_facts(plan_node_entity(s->node)->evolve);
+    struct arena *a = &s->plan->arena;
 
-// A stored event keeps its form, so its null is not restored. A new entity has no old values.
-static void lint_command(struct plan *p, const struct plan_command *c)
-{
-    const struct fn_facts *facts = fn_facts(c->decide);
-    int entity = plan_entity_find(p, bytes_str(c->entity));
-    struct losses l = {.columns = BUF_EMPTY, .others = BUF_EMPTY};
+    for (size_t i = 0; i < facts->n_null_moves; i++) {
+        const struct fn_null_move *kept = &facts->null_moves[i];
 
-    for (size_t i = 0; i < facts->n_null_moves && entity >= 0 && !c->create; i++) {
-        const struct fn_null_move *m = &facts->null_moves[i];
-
-        if (m->outlet != OUTLET_EVENT || !is_optional_parameter(c->params.type, m))
+        if (kept->outlet != OUTLET_STATE || kept->origin != ORIGIN_EVENT || bytes_is_null(kept->to))
             continue;
 
-        struct null_fate fate = plan_null_fate(p, &p->nodes[entity], m);
-        if (fate.table != NULL)
-            add_loss(&l, m, fate);
+        struct fn_null_move *m = arena_alloc(a, sizeof *m);
+        *m = *whole;
+        m->from = kept->to;
+        m->to = bytes_str(arena_printf(a, "%.*s%s%.*s", BYTES_FMT(whole->to),
+                                       whole->to.n > 0 ? "." : "", BYTES_FMT(kept->to)));
+        s->fate = plan_null_fate(s->plan, s->node, m);
+        if (s->fate.table != NULL && may_be_stored_null(*s, kept))
+            add_loss(l, m, s->fate);
+    }
+}
+
+static void warn_of_event(struct plan *p, const struct plan_command *c, struct losses *l)
+{
+    const struct fn_null_move *m = l->first;
+    bool is_parameter = m->origin == ORIGIN_RECORD;
+    struct bytes name = m->is_whole ? m->from : m->to;
+
+    if (m->origin == ORIGIN_UNKNOWN)
+        warn_of_unknown(p, c->line, arena_printf(&p->arena, "command %s", c->name), l->fate,
+                        !fn_facts(c->decide)->has_other_null_moves);
+    else
+        plan_warn(p, c->line,
+                  "in command %s: if the %s %.*s is null, the event omits it, and the column "
+                  "%s.%.*s keeps its old value%s. %s %.*s = ... or null to clear the column, or "
+                  "%.*s = ... or nil to keep it (law 1)",
+                  c->name, is_parameter ? "parameter" : "stored field", BYTES_FMT(m->from),
+                  l->fate.table, BYTES_FMT(l->fate.column), buf_cstr(&l->others),
+                  is_parameter
+                      ? "Give ctx:event the parameters themselves, which keep their nulls, or write"
+                  : m->is_whole ? "In evolve, write"
+                                : "Write",
+                  BYTES_FMT(name), BYTES_FMT(name));
+}
+
+// A stored event keeps its form, so its null is not restored.
+static void lint_command(struct plan *p, const struct plan_command *c)
+{
+    static const struct fn_null_move unknown = {.outlet = OUTLET_EVENT, .origin = ORIGIN_UNKNOWN};
+    const struct fn_facts *facts = fn_facts(c->decide);
+    int entity = plan_entity_find(p, bytes_str(c->entity));
+
+    if (entity < 0 || c->create)
+        return;
+
+    struct column_search s = {.plan = p, .node = &p->nodes[entity]};
+    struct losses l = {.columns = BUF_EMPTY, .others = BUF_EMPTY};
+    for (size_t i = 0; i < facts->n_null_moves + facts->has_other_null_moves; i++) {
+        const struct fn_null_move *m = i < facts->n_null_moves ? &facts->null_moves[i] : &unknown;
+
+        if (m->outlet != OUTLET_EVENT)
+            continue;
+        if (m->is_whole && m->origin == ORIGIN_ENTITY)
+            add_state_losses(&s, m, &l);
+        s.fate = plan_null_fate(p, s.node, m);
+        if (s.fate.table != NULL &&
+            (m->origin == ORIGIN_RECORD ? is_optional_parameter(c->params.type, m)
+                                        : may_be_stored_null(s, m)))
+            add_loss(&l, m, s.fate);
     }
     if (l.first != NULL)
-        plan_warn(
-            p, c->line,
-            "in command %s: if the parameter %.*s is null, the event omits it, and the column "
-            "%s.%.*s keeps its old value%s. Give ctx:event the parameters themselves, which "
-            "keep their nulls, or write %.*s = ... or null to clear the column, or %.*s = ... "
-            "or nil to keep it (law 1)",
-            c->name, BYTES_FMT(l.first->from), l.fate.table, BYTES_FMT(l.fate.column),
-            buf_cstr(&l.others), BYTES_FMT(l.first->to), BYTES_FMT(l.first->to));
+        warn_of_event(p, c, &l);
     losses_deinit(&l);
 }
 

@@ -33,7 +33,7 @@ enum atom_kind {
     ATOM_NULL = 1 << 3,
     ATOM_TEXT = 1 << 4,    // the string `name`
     ATOM_INTEGER = 1 << 5, // the integer `number`
-    ATOM_NUMBER = 1 << 6,  // any number
+    ATOM_NUMBER = 1 << 6,  // any number; `number` is 1 for the length of a list that has items
     ATOM_SCALAR = 1 << 7,  // any result of the library, or of a concatenation
     ATOM_OTHER = 1 << 8,   // anything stored or escaped; `number`: it is a field, and may be nil
     ATOM_RECORD = 1 << 9,
@@ -51,7 +51,7 @@ enum atom_kind {
     ATOM_BUILT = 1 << 21,
     ATOM_CLOSURE = 1 << 22,
     ATOM_KEY = 1 << 23,    // marks a value as ctx.key, which is the only ATOM_OTHER with `within`
-    ATOM_STORED = 1 << 24, // in nulls.c, marks ctx.state, or a row of the table `name`
+    ATOM_STORED = 1 << 24, // in nulls.c, marks the enum fn_origin `number`; `name`: a row's table
 
     ATOMS_FALSY = ATOM_NIL | ATOM_FALSE,
     ATOMS_LITERAL = ATOM_TRUE | ATOM_TEXT | ATOM_INTEGER,
@@ -175,19 +175,21 @@ struct analysis {
     uint64_t walk;
     int round, depth, n_frames;
     struct place place;
-    bool has_looped;
+    bool is_in_doubt;   // the instruction is in a loop that may have no rounds
     bool has_grown;     // in this round
     bool follows_nulls; // see nulls.c
 
     // What was found. Names are sets of ATOM_TEXT, with ATOM_SCALAR for a computed one.
     struct values fields_read, fields_tested, tables_read, tables_written, methods;
     struct values returned, emitted, emit_options, events, states, escaped;
+    struct values nested_read;          // the ATOM_FIELD that have both names
+    struct values doubtful;             // what is emitted or put into a list while `is_in_doubt`
     struct values written_emit_options; // those that are not passed on from `...` or a call
     struct built *built;
     struct built foreign; // takes the assignments to tables that the function has not built
     struct table_call *table_calls;
     bool uses_db, uses_sql, deletes_rows;
-    bool reads_headers, decodes_bytes;
+    bool reads_headers, decodes_bytes, uses_metatable, reads_event;
     unsigned string_operands; // the kinds of the values that are given to string functions
     bool indexes_nil;         // in this round
 };
@@ -267,10 +269,17 @@ void analysis_run(struct analysis *x, struct atom function, unsigned record);
 // Sets on_deletion, builds_row_for_nil and may_drop. Returns the names of written_for_nil.
 struct values deletions_find(struct arena *scratch, struct atom function, struct fn_facts *facts);
 
+// Returns whether a generic `for` over `v` is known to have a round.
+bool deletions_has_items(struct analysis *x, struct values v);
+
 // --- nulls.c ---
 
-// Appends the function's struct fn_null_move to `moves`. What they point to is in `a`.
-void nulls_find(struct arena *scratch, struct atom function, struct buf *moves, struct arena *a);
+// Appends the function's struct fn_null_move to `moves`. What they point to is in `a`. Returns
+// false, and appends nothing, if the analysis gives up.
+bool nulls_find(struct arena *scratch, struct atom function, struct buf *moves, struct arena *a);
+// Returns `v`, marked as that origin if this run follows nulls.
+struct values nulls_origin(struct analysis *x, struct values v, enum fn_origin origin,
+                           struct bytes table);
 struct values nulls_field(struct analysis *x, const struct atom *of, struct bytes name);
 // Returns `v` with its fields marked as found by `pairs`, which skips a null.
 struct values nulls_skipped(struct analysis *x, struct values v);

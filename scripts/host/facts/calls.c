@@ -99,6 +99,8 @@ static struct results call_ctx(struct analysis *x, const struct call *c, struct 
         return (struct results){0}; // they raise an error
     if (bytes_eq_str(method, "emit")) {
         values_add(x, &x->emitted, list_at(&c->arguments, 1));
+        if (x->is_in_doubt)
+            values_add(x, &x->doubtful, list_at(&c->arguments, 1));
         values_add(x, &x->emit_options, list_at(&c->arguments, 2));
         if (c->arguments.n > 2)
             values_add(x, &x->written_emit_options, c->arguments.items[2]);
@@ -127,10 +129,12 @@ static struct results call_db(struct analysis *x, const struct call *c, const st
         values_add(x, &c->site->table_call->columns, list_at(&c->arguments, 2));
     }
 
-    struct values row = {0};
-    if (x->follows_nulls && bytes_eq_str(method->name, "get") && !bytes_is_null(method->within))
-        row = values_named(x, ATOM_STORED, method->within);
-    return (struct results){values_with(x, row, kinds), values_of_kinds(x, ATOM_NIL)};
+    struct values result = values_of_kinds(x, kinds);
+    if (method->kind == ATOM_DB_SQL)
+        result = nulls_origin(x, result, ORIGIN_SQL, BYTES_NULL);
+    else if (bytes_eq_str(method->name, "get"))
+        result = nulls_origin(x, result, ORIGIN_ROW, method->within);
+    return (struct results){result, values_of_kinds(x, ATOM_NIL)};
 }
 
 // --- escapes ---
@@ -221,6 +225,7 @@ static struct results call_atom(struct analysis *x, const struct call *c, struct
         return (struct results){nulls_result(x, c, callee->name, r.first), r.rest};
     case ATOM_FILE_TABLE:
     case ATOM_BUILT: // by __call
+        x->uses_metatable |= callee->object != NULL && callee->object->metatable != NULL;
         call_escape(x, values_of(x, *callee));
         return call_unknown(x, c);
     case ATOM_OTHER:
@@ -259,6 +264,8 @@ void analysis_run(struct analysis *x, struct atom function, unsigned record)
     struct site site = {0};
     struct call call = {NULL, &site, {arguments, 3, values_of_kinds(x, ATOM_NIL)}};
 
+    if (has_third)
+        arguments[1] = nulls_origin(x, arguments[1], ORIGIN_ENTITY, BYTES_NULL);
     x->built = &x->foreign;
     do {
         x->round++;

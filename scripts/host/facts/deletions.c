@@ -66,16 +66,38 @@ static bool is_same_row(const struct built *for_nil, const struct built *for_rec
            (for_nil->fields != NULL || for_nil->originals.n > 0) && !has_mark(for_nil, for_record);
 }
 
-// The body of a loop is analysed even if its list is empty, so it is no evidence.
+static bool is_doubtful(struct analysis *x, const struct atom *a)
+{
+    return values_join(x, x->doubtful, values_of(x, *a)).n == x->doubtful.n;
+}
+
+static bool has_item(struct analysis *x, const struct atom *table)
+{
+    if (table->kind != ATOM_BUILT)
+        return table->kind == ATOM_FILE_TABLE && table->object->n_items > 0;
+
+    struct values items = values_without(x, table->built->elements, ATOM_NIL);
+    for (size_t i = 0; i < items.n; i++)
+        if (!is_doubtful(x, items.atoms[i]))
+            return true;
+    return false;
+}
+
+bool deletions_has_items(struct analysis *x, struct values v)
+{
+    for (size_t i = 0; i < v.n; i++)
+        if (!has_item(x, v.atoms[i]))
+            return false;
+    return true;
+}
+
+// The body of a loop is analysed even if its list is empty, so a doubtful row is no evidence.
 static bool builds_same_row(struct analysis *for_nil, struct analysis *for_record)
 {
-    struct values a = tables_given(for_nil, !for_nil->has_looped);
-    struct values b = tables_given(for_record, true);
+    struct values a = tables_given(for_nil, true), b = tables_given(for_record, true);
 
-    if (for_nil->has_looped && for_nil->emitted.n > 0)
-        return false;
     for (size_t i = 0; i < a.n; i++)
-        for (size_t k = 0; k < b.n; k++)
+        for (size_t k = 0; k < b.n && !is_doubtful(for_nil, a.atoms[i]); k++)
             if (is_same_row(a.atoms[i]->built, b.atoms[k]->built))
                 return true;
     return false;

@@ -34,6 +34,8 @@ static struct values get_of_record(struct analysis *x, const struct atom *of,
         values_add_name(x, &x->fields_read, name_of(key));
         field.name = name_of(key);
         field.within = bytes_is_null(of->within) ? of->name : of->within;
+        if (!bytes_is_null(field.name) && !bytes_is_null(field.within))
+            values_add(x, &x->nested_read, values_of(x, field));
     }
     return values_with(x, values_of(x, field), ATOMS_FALSY);
 }
@@ -64,8 +66,12 @@ static struct values get_of_ctx(struct analysis *x, struct bytes name)
     if (bytes_eq_str(name, "key"))
         return values_with(x, values_of(x, (struct atom){.kind = ATOM_OTHER, .within = name}),
                            ATOM_KEY | ATOMS_FALSY);
-    if (bytes_eq_str(name, "state") && x->follows_nulls)
-        return values_of_kinds(x, ATOM_STORED | ATOMS_UNKNOWN);
+    if (bytes_eq_str(name, "state"))
+        return nulls_origin(x, values_of_kinds(x, ATOMS_UNKNOWN), ORIGIN_STATE, BYTES_NULL);
+    if (bytes_eq_str(name, "data")) { // `evolve` gets the event in place of ctx
+        x->reads_event = true;
+        return nulls_origin(x, values_of_kinds(x, ATOMS_UNKNOWN), ORIGIN_EVENT, BYTES_NULL);
+    }
     if (bytes_eq_str(name, "headers"))
         x->reads_headers = true;
     if (bytes_is_null(name))
@@ -164,6 +170,7 @@ static struct values get_of_file_table(struct analysis *x, struct atom *of, cons
         if (item == NULL)
             break;
         if (item->kind != ATOM_FILE_TABLE) {
+            x->uses_metatable = true;
             call_escape(x, values_join(x, values_of(x, *of), values_of(x, *key)));
             return values_with(x, v, ATOMS_UNKNOWN);
         }
@@ -263,6 +270,8 @@ static void set_of_built(struct analysis *x, struct built *t, const struct atom 
 
     if (key->kind & KEYS_NUMERIC) {
         values_add(x, &t->elements, v);
+        if (x->is_in_doubt)
+            values_add(x, &x->doubtful, v);
         return;
     }
     for (; *at != NULL; at = &(*at)->next, x->steps++)

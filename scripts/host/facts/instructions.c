@@ -149,8 +149,9 @@ static bool use_metamethod(struct analysis *x, struct values operands)
     bool may = (operands.kinds & (ATOM_BUILT | ATOM_OTHER)) && (x->escaped.kinds & ATOMS_FUNCTION);
 
     for (size_t i = 0; i < operands.n; i++)
-        may = may || (operands.atoms[i]->kind == ATOM_FILE_TABLE &&
-                      operands.atoms[i]->object->metatable != NULL);
+        if (operands.atoms[i]->kind == ATOM_FILE_TABLE &&
+            operands.atoms[i]->object->metatable != NULL)
+            may = x->uses_metatable = true;
     if (may)
         call_escape(x, operands);
     return may;
@@ -168,6 +169,8 @@ static struct values arithmetic(const struct run *s, struct instruction in)
     bool scales = in.op == OP_MULK || in.op == OP_DIVK || in.op == OP_IDIVK || in.op == OP_MUL ||
                   in.op == OP_DIV || in.op == OP_IDIV;
 
+    if (in.op == OP_LEN && deletions_has_items(s->x, operands) && !use_metamethod(s->x, operands))
+        return values_of(s->x, (struct atom){.kind = ATOM_NUMBER, .number = 1});
     if (in.op >= OP_ADD && in.op <= OP_SHR)
         operands = values_join(s->x, operands, s->r[in.c].value);
     return compute(s->x, operands, ATOM_NUMBER, scales);
@@ -446,11 +449,31 @@ static bool control(struct run *s, struct instruction in)
     }
 }
 
+// Returns whether the instruction begins a loop that may have no rounds.
+static bool may_skip_loop(const struct run *s, struct instruction in)
+{
+    if (in.op != OP_FORPREP)
+        return in.op == OP_TFORPREP && !deletions_has_items(s->x, s->r[in.a + 1].value);
+
+    const struct atom *first = values_literal(s->r[in.a].value);
+    const struct atom *step = values_literal(s->r[in.a + 2].value);
+    struct values limit = s->r[in.a + 1].value;
+
+    if (first == NULL || step == NULL || limit.n != 1)
+        return true;
+    if (limit.kinds == ATOM_INTEGER && step->number < 0)
+        return first->number < limit.atoms[0]->number;
+    return step->number < 0 || limit.atoms[0]->number < first->number ||
+           (limit.kinds != ATOM_INTEGER && limit.atoms[0]->number == 0);
+}
+
 void frame_run(struct analysis *x, struct frame *f)
 {
     const struct bytecode_tree *code = f->closure->code;
     size_t size = (size_t)code->n_registers * sizeof(struct variable);
     struct run s = {.x = x, .frame = f, .code = code, .r = heap_zalloc(size), .is_reached = true};
+    bool was_in_doubt = x->is_in_doubt;
+    size_t doubt_end = 0;
 
     for (int i = 0; i < code->n_params; i++)
         s.r[i].value = f->parameters[i];
@@ -468,7 +491,9 @@ void frame_run(struct analysis *x, struct frame *f)
         x->place.instruction = &code->code[s.pc];
         if (x->depth == 0)
             x->place.outermost = x->place.instruction;
-        x->has_looped |= in.op == OP_FORPREP || in.op == OP_TFORPREP;
+        if (s.pc >= doubt_end && may_skip_loop(&s, in))
+            doubt_end = s.pc + 1 + (size_t)in.bx;
+        x->is_in_doubt = was_in_doubt || s.pc < doubt_end;
         if (in.op >= OP_EQ && in.op <= OP_LE)
             (void)use_metamethod(x, values_join(x, s.r[in.a].value, s.r[in.b].value));
         if (!control(&s, in) && !store(&s, in))
@@ -476,5 +501,6 @@ void frame_run(struct analysis *x, struct frame *f)
         if (code->n_inner > 0)
             share_captured(&s);
     }
+    x->is_in_doubt = was_in_doubt;
     heap_free(s.r);
 }

@@ -72,11 +72,19 @@ static struct results model_rawset(struct analysis *x, const struct call *c)
     return one(x, argument(c, 0));
 }
 
-// For the functions that are not followed, such as setmetatable.
+// For the functions that are not followed, such as table.move.
 static struct results model_escape(struct analysis *x, const struct call *c)
 {
     call_escape(x, all_arguments(x, c));
     return one(x, values_with(x, argument(c, 0), ATOM_OTHER));
+}
+
+static struct results model_setmetatable(struct analysis *x, const struct call *c)
+{
+    struct results r = model_escape(x, c);
+
+    x->uses_metatable = true;
+    return x->follows_nulls ? one(x, argument(c, 0)) : r;
 }
 
 static struct results model_getmetatable(struct analysis *x, const struct call *c)
@@ -256,7 +264,7 @@ struct results library_call(struct analysis *x, const struct call *c, struct byt
         {"has", model_has},
         {"rawget", model_rawget},
         {"rawset", model_rawset},
-        {"setmetatable", model_escape},
+        {"setmetatable", model_setmetatable},
         {"getmetatable", model_getmetatable},
         {"pairs", model_pairs},
         {"next", model_next},

@@ -5,7 +5,7 @@
 //
 //   - A field of the record has its whole path, and stands for its own nil. So ATOM_NIL is a nil
 //     that has another cause. The field also stands for the nil that `lower` gives for it.
-//   - A field at any depth of ctx.state or of a row has the parent ATOM_STORED.
+//   - A field at any depth of another enum fn_origin has the parent ATOM_STORED.
 //   - The `number` of an ATOM_BUILT has a bit for each of the table's fields that has been assigned
 //     on every path to this place.
 #include "scripts/host/facts/analysis.h"
@@ -23,6 +23,14 @@ static int path_length(const struct atom *field)
 static bool is_stored(const struct atom *field)
 {
     return field->parent != NULL && field->parent->kind == ATOM_STORED;
+}
+
+struct values nulls_origin(struct analysis *x, struct values v, enum fn_origin origin,
+                           struct bytes table)
+{
+    struct atom mark = {.kind = ATOM_STORED, .name = table, .number = origin};
+
+    return x->follows_nulls ? values_join(x, v, values_of(x, mark)) : v;
 }
 
 struct values nulls_field(struct analysis *x, const struct atom *of, struct bytes name)
@@ -114,7 +122,7 @@ struct values nulls_method(struct analysis *x, struct values key)
     return is_listed(name, never_nil) ? values_named(x, ATOM_LIBRARY, name) : (struct values){0};
 }
 
-// The functions in both lists return nil if their arguments are nil.
+// The functions in both lists return nil if an argument is nil; `oneof` only for its first.
 struct values nulls_result(struct analysis *x, const struct call *c, struct bytes name,
                            struct values result)
 {
@@ -141,9 +149,12 @@ struct values nulls_result(struct analysis *x, const struct call *c, struct byte
                                ? (first.kinds & nils) != 0
                                : values_without(x, first, ATOM_FALSE).n > fields.n;
 
-    for (int i = 1; i < c->arguments.n; i++)
-        has_other_cause |= (c->arguments.items[i].kinds & nils) != 0 ||
-                           nulls_possible(x, c->arguments.items[i]).n > 0;
+    for (int i = 1; i < c->arguments.n && !bytes_eq_str(name, "oneof"); i++) {
+        struct values others = nulls_possible(x, c->arguments.items[i]);
+
+        has_other_cause |= (c->arguments.items[i].kinds & nils) != 0 || others.n > 0;
+        fields = values_join(x, fields, others);
+    }
     return values_join(x, has_other_cause ? result : values_without(x, result, ATOM_NIL), fields);
 }
 
@@ -209,10 +220,11 @@ static bool find_holding(struct analysis *x, const struct atom *table, struct ho
 {
     const struct built *t = table->built;
 
-    if (t == NULL || depth == PATH_MAX_NAMES || index_has_escaped(x, table)) {
+    if (t == NULL || depth == PATH_MAX_NAMES) {
         h->is_certain = false;
         return false;
     }
+    h->is_certain = h->is_certain && !index_has_escaped(x, table);
     for (const struct built_field *f = t->fields; f != NULL; f = f->next, x->steps++)
         if (bytes_is_null(f->name) || bytes_eq(f->name, h->name))
             h->value = values_join(x, h->value, f->value);
@@ -253,8 +265,8 @@ static bool keep_path(const struct atom *field, struct fn_null_move *m, struct a
     struct bytes *path = arena_zalloc(a, (n + 1) * sizeof *path);
 
     m->from = bytes_is_null(field->name) ? BYTES_NULL : arena_copy(a, field->name);
-    m->is_stored = is_stored(field);
-    if (m->is_stored && !bytes_is_null(field->parent->name))
+    m->origin = is_stored(field) ? (enum fn_origin)field->parent->number : ORIGIN_RECORD;
+    if (is_stored(field) && !bytes_is_null(field->parent->name))
         m->from_table = arena_printf(a, "%.*s", BYTES_FMT(field->parent->name));
     for (size_t i = n; i > 0; field = field->parent) {
         if (bytes_is_null(field->name))
@@ -325,6 +337,29 @@ static void add_nested(struct outlet o, struct bytes name, struct values v)
     add_outlet(o, values_only(o.x, v, ATOM_BUILT));
 }
 
+// Adds a move of something other than a single field to `name`, or to the outlet itself.
+static void add_whole(const struct outlet *o, struct bytes name, enum fn_origin origin)
+{
+    struct fn_null_move m = o->like;
+
+    if (!bytes_is_null(name))
+        m.to = bytes_str(arena_printf(o->arena, "%s%.*s", o->prefix, BYTES_FMT(name)));
+    m.origin = origin;
+    m.is_whole = true;
+    buf_append(o->moves, &m, sizeof m);
+}
+
+// Returns whether `v` may be the whole origin, or a copy of it.
+static bool has_origin(struct values v, enum fn_origin origin, int depth)
+{
+    for (size_t i = 0; i < v.n && depth < NESTED_OUTLETS_MAX; i++)
+        if (v.atoms[i]->built != NULL
+                ? has_origin(v.atoms[i]->built->originals, origin, depth + 1)
+                : v.atoms[i]->kind == ATOM_STORED && v.atoms[i]->number == origin)
+            return true;
+    return false;
+}
+
 static void add_move(const struct outlet *o, struct bytes name)
 {
     struct analysis *x = o->x;
@@ -340,6 +375,11 @@ static void add_move(const struct outlet *o, struct bytes name)
 
     struct values fields = nulls_possible(x, h.value);
     const struct atom *from = find_origin(fields, name);
+    if (m.outlet == OUTLET_EVENT && has_origin(h.value, ORIGIN_ENTITY, 0))
+        add_whole(o, name, ORIGIN_ENTITY);
+    if (from == NULL && x->uses_metatable && (h.value.kinds & ATOM_OTHER) &&
+        (h.value.kinds & ATOM_NIL) && !(h.value.kinds & ATOM_KEY))
+        add_whole(o, name, ORIGIN_UNKNOWN);
     if (from == NULL || is_skipped(from))
         return;
     if (!bytes_is_null(name))
@@ -381,6 +421,9 @@ static void add_names(struct outlet *o, struct values tables)
 static void add_outlet(struct outlet o, struct values v)
 {
     o.tables = values_only(o.x, v, ATOMS_TABLE | ATOM_FIELD | ATOM_SCALAR | ATOM_OTHER);
+    if (o.x->uses_metatable && (v.kinds & ATOM_OTHER) && !(v.kinds & ATOM_STORED) &&
+        o.like.outlet != OUTLET_ELEMENT)
+        add_whole(&o, BYTES_NULL, ORIGIN_UNKNOWN);
     add_names(&o, o.tables);
     for (size_t i = 0; i < o.tables.n; i++)
         if (o.tables.atoms[i]->built != NULL)
@@ -400,8 +443,8 @@ static struct values columns_of(struct analysis *x, const struct table_call *c, 
 
     if (!(v.kinds & ATOM_OTHER))
         return v;
-    return values_with(x, values_of(x, (struct atom){.kind = ATOM_BUILT, .built = &x->foreign}),
-                       ATOM_OTHER);
+    return values_join(x, values_of(x, (struct atom){.kind = ATOM_BUILT, .built = &x->foreign}),
+                       values_only(x, v, ATOM_OTHER | ATOM_STORED));
 }
 
 static void add_table_outlets(struct outlet o)
@@ -447,28 +490,35 @@ static void add_stored_field(const struct outlet *o, const struct built_field *f
         struct fn_null_move copied = m;
 
         (void)keep_path(fields.atoms[i], &copied, o->arena);
-        if (!copied.is_stored && !is_tested(o->x, fields.atoms[i]))
+        if (!is_tested(o->x, fields.atoms[i]))
             buf_append(o->moves, &copied, sizeof copied);
     }
 }
 
-// Any table that the function has not built may be a part of ctx.state.
+static void add_stored(const struct outlet *o, struct values stored)
+{
+    stored = values_deep(o->x, stored);
+    if (stored.kinds & ATOM_RECORD)
+        add_whole(o, BYTES_NULL, ORIGIN_RECORD);
+    if (has_origin(stored, ORIGIN_EVENT, 0))
+        add_whole(o, BYTES_NULL, ORIGIN_EVENT);
+    stored = values_only(o->x, stored, ATOM_BUILT);
+    for (size_t i = 0; i < stored.n; i++)
+        for (const struct built_field *f = stored.atoms[i]->built->fields; f != NULL; f = f->next)
+            add_stored_field(o, f);
+}
+
+// Any table that the function has not built may be a part of the state, which `evolve` may return.
 static void add_state_outlet(struct outlet o)
 {
     struct analysis *x = o.x;
     struct values stored = values_of(x, (struct atom){.kind = ATOM_BUILT, .built = &x->foreign});
 
-    stored = values_deep(x, values_join(x, stored, x->states));
     o.like.outlet = OUTLET_STATE;
-    if (stored.kinds & ATOM_RECORD)
-        buf_append(o.moves, &o.like, sizeof o.like);
-    stored = values_only(x, stored, ATOM_BUILT);
-    for (size_t i = 0; i < stored.n; i++)
-        for (const struct built_field *f = stored.atoms[i]->built->fields; f != NULL; f = f->next)
-            add_stored_field(&o, f);
+    add_stored(&o, values_join(x, stored, x->reads_event ? x->returned : x->states));
 }
 
-void nulls_find(struct arena *scratch, struct atom function, struct buf *moves, struct arena *a)
+bool nulls_find(struct arena *scratch, struct atom function, struct buf *moves, struct arena *a)
 {
     struct analysis x = {.arena = scratch, .follows_nulls = true};
     struct outlet o = {.x = &x, .arena = a, .moves = moves, .prefix = ""};
@@ -486,6 +536,11 @@ void nulls_find(struct arena *scratch, struct atom function, struct buf *moves, 
     o.like.outlet = OUTLET_EVENT;
     o.is_open = true;
     add_outlet(o, x.events);
+    if (has_origin(x.events, ORIGIN_ENTITY, 0))
+        add_whole(&o, BYTES_NULL, ORIGIN_ENTITY);
+    o.like.outlet = OUTLET_IN_EVENT;
+    add_stored(&o, x.events);
     if (analysis_gave_up(&x))
         moves->n = 0;
+    return !analysis_gave_up(&x);
 }

@@ -128,8 +128,10 @@ static void find_null_moves(const struct reachable *r, struct fn_facts *facts, s
     for (size_t i = 0; i < facts->n_moves; i++)
         has_field |= facts->moves[i].kind != MOVE_COMPUTED || facts->moves[i].is_stored ||
                      facts->moves[i].sources.n > 0;
-    if (has_field || has_constant(facts, "state"))
-        nulls_find(r->arena, r->function, &moves, a);
+    facts->has_other_null_moves =
+        (has_field || facts->has_other_moves || has_constant(facts, "state") ||
+         has_constant(facts, "event") || has_constant(facts, "data")) &&
+        !nulls_find(r->arena, r->function, &moves, a);
     facts->n_null_moves = moves.n / sizeof *facts->null_moves;
     facts->null_moves = keep_list(&moves, a);
 }
@@ -180,6 +182,19 @@ static bool has_known_fields(const struct built *t)
     return t->originals.n == 0;
 }
 
+// A loop that copies fields under their computed names makes a copy too.
+static bool may_be_record(const struct atom *table)
+{
+    if (table->built == NULL)
+        return table->kind == ATOM_RECORD;
+    for (const struct built_field *f = table->built->fields; f != NULL; f = f->next)
+        for (size_t i = 0; i < f->value.n && bytes_is_null(f->name); i++)
+            if (f->value.atoms[i]->kind == ATOM_FIELD && bytes_is_null(f->value.atoms[i]->name) &&
+                bytes_is_null(f->value.atoms[i]->within))
+                return true;
+    return (table->built->originals.kinds & ATOM_RECORD) != 0;
+}
+
 static struct fn_row row_of(const struct atom *method, struct values key, struct arena *a)
 {
     struct fn_row row = {.table = arena_printf(a, "%.*s", BYTES_FMT(method->within)),
@@ -189,10 +204,9 @@ static struct fn_row row_of(const struct atom *method, struct values key, struct
     struct buf columns = BUF_EMPTY, copies = BUF_EMPTY;
 
     row.stores = bytes_eq_str(method->name, "put") || bytes_eq_str(method->name, "insert");
+    row.patches = bytes_eq_str(method->name, "patch");
     for (size_t i = 0; i < key.n; i++)
-        row.stores_record |=
-            key.atoms[i]->kind == ATOM_RECORD ||
-            (key.atoms[i]->built != NULL && (key.atoms[i]->built->originals.kinds & ATOM_RECORD));
+        row.stores_record |= may_be_record(key.atoms[i]);
     if (bytes_eq_str(method->name, "put") && !is_built && only->kind != ATOM_FILE_TABLE)
         return row;
     add_column(&columns, BYTES_NULL, values_literal(key), a);
@@ -290,6 +304,13 @@ static void find_record_uses(struct analysis *x, struct fn_facts *facts, struct 
         has_any_field |= out.atoms[i]->kind == ATOM_FIELD && bytes_is_null(out.atoms[i]->name) &&
                          bytes_is_null(out.atoms[i]->within);
     facts->fields_read = set_of(x->fields_read, is_lost, a);
+
+    struct fn_nested_read *reads = arena_alloc(a, (x->nested_read.n + 1) * sizeof *reads);
+    for (size_t i = 0; i < x->nested_read.n; i++)
+        reads[i] = (struct fn_nested_read){arena_copy(a, x->nested_read.atoms[i]->within),
+                                           arena_copy(a, x->nested_read.atoms[i]->name)};
+    facts->nested_reads = reads;
+    facts->n_nested_reads = x->nested_read.n;
     facts->forwards_record = fact_of((out.kinds & ATOM_RECORD) != 0, is_lost || has_any_field);
 }
 
